@@ -1093,6 +1093,8 @@ DECLARE
   moment timestamptz := alkstore._now();
   -- Mostly all claims have one attempt, the first: then none needs looking up.
   common_attempt bigint := CASE WHEN attempts[1] = ALL (attempts) THEN attempts[1] END;
+  first_id bigint := job_ids[1];
+  last_id bigint := job_ids[cardinality(job_ids)];
   accepted bigint;
   keyed record;
 BEGIN
@@ -1107,15 +1109,26 @@ BEGIN
             HINT = format('They have %s and %s.', cardinality(ack_batch.job_ids), cardinality(ack_batch.attempts));
   END IF;
   -- The primary key is read in the order of the ids, waiting: two batches over the same rows never deadlock.
-  DELETE FROM alkstore._job j
-  WHERE j.id = ANY (ack_batch.job_ids) AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
-    AND j.serial_key IS NULL
-    AND (
-      j.attempts = common_attempt
-      OR (j.id, j.attempts) IN (SELECT unnest(ack_batch.job_ids), unnest(ack_batch.attempts))
-      OR j.id IN (
-        SELECT g.id FROM unnest(ack_batch.job_ids, ack_batch.attempts) g (id, attempt)
-        WHERE g.attempt IS NULL));
+  IF common_attempt IS NOT NULL AND last_id::numeric - first_id < least(cardinality(job_ids), 1000)
+    AND first_id <= ALL (job_ids) AND last_id >= ALL (job_ids)
+  THEN
+    -- Ids without a gap, as those of a backlog, in one walk: before PostgreSQL 17 each of a list is sought from the index's root.
+    -- One that is not at its place in the list is searched for in all of it: hence no more than 1000.
+    DELETE FROM alkstore._job j
+    WHERE j.id BETWEEN first_id AND last_id AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
+      AND j.serial_key IS NULL AND j.attempts = common_attempt
+      AND (j.id = job_ids[j.id - first_id + 1] OR j.id = ANY (job_ids));
+  ELSE
+    DELETE FROM alkstore._job j
+    WHERE j.id = ANY (ack_batch.job_ids) AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
+      AND j.serial_key IS NULL
+      AND (
+        j.attempts = common_attempt
+        OR (j.id, j.attempts) IN (SELECT unnest(ack_batch.job_ids), unnest(ack_batch.attempts))
+        OR j.id IN (
+          SELECT g.id FROM unnest(ack_batch.job_ids, ack_batch.attempts) g (id, attempt)
+          WHERE g.attempt IS NULL));
+  END IF;
   GET DIAGNOSTICS accepted = ROW_COUNT;
   IF accepted < cardinality(ack_batch.job_ids) THEN
     FOR keyed IN
@@ -2223,7 +2236,7 @@ COMMENT ON FUNCTION alkstore.unsubscribe(stream text, consumer text) IS 'Removes
 CREATE FUNCTION alkstore.version() RETURNS text
     LANGUAGE sql IMMUTABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
-    AS $$ SELECT '0.4.0' $$;
+    AS $$ SELECT '0.4.1' $$;
 
 COMMENT ON FUNCTION alkstore.version() IS 'The version of the alkstore schema that is installed.';
 

@@ -38,6 +38,7 @@ OTHER_IDS = {
 POSTGRES_TITLES = {
     "SQLite's call takes rows, not arrays": {
         "[ack-batch] PostgreSQL: NULL for the ids and arrays of two lengths are AK003",
+        "[ack-batch] PostgreSQL: ids may be of any size, in an array of any shape",
         "[options] a batch refuses what enqueue refuses",
         "[options] the options of a batch hold for each of its jobs",
         "[payload] a batch is one JSON array",

@@ -35,6 +35,7 @@ def test_a_claim_costs_the_same_at_a_thousand_and_a_million_jobs(session: Sessio
 BY_ID = {
     "ack": "SELECT alkstore.ack('q', {id}, 1)",
     "ack_batch": "SELECT alkstore.ack_batch('q', ARRAY[{id}, {id} - 1], '{{1, 1}}')",
+    "ack_batch without gaps": "SELECT alkstore.ack_batch('q', ARRAY[{id} - 1, {id}], '{{1, 1}}')",
     "ack_batch without attempts": "SELECT alkstore.ack_batch('q', ARRAY[{id}, {id} - 1])",
     "retry": "SELECT alkstore.retry('q', {id}, 1, 'error')",
     "retry, to the dead": "SELECT alkstore.retry('q', {id}, 3, 'error')",
@@ -81,6 +82,15 @@ def test_a_call_by_id_uses_the_primary_key_only(session: Session, call: str) -> 
     session.empty()
     session.store(claimed, 100)
     assert check() <= 2 * few
+
+
+def test_a_batch_without_gaps_is_one_walk_of_the_primary_key(session: Session) -> None:
+    session.store(CLAIMED, 1_000)
+    ids = "ARRAY(SELECT generate_series(501, 600))"
+    with session.connection.transaction():
+        before = dict(session.run(SCANS))["alkstore._job_pkey"]
+        acked = session.run(f"SELECT alkstore.ack_batch('q', {ids}, array_fill(1, '{{100}}'))")
+        assert (acked, dict(session.run(SCANS))["alkstore._job_pkey"] - before) == ([(100,)], 1)
 
 
 # -- what stands in the way -----------------------------------------------------------------------

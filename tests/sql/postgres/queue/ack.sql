@@ -1,6 +1,6 @@
 -- ack, ack_batch
 BEGIN;
-SELECT plan(12);
+SELECT plan(14);
 \ir ../clock.sql
 \ir ../_effects.sql
 
@@ -78,6 +78,21 @@ SELECT is(
   pg_temp.effect($$ alkstore.ack_batch(queue => 'q', job_ids => '{1,2}', attempts => '{1,1}') $$)
     || pg_temp.lines($$ SELECT job_id, attempt, worker_id FROM alkstore.claim('q', 'v', 2) $$),
   '{"1, changed",1|2|v}', '[ack-batch] in one batch each claim goes by its own deadline');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue_batch('q', json_agg(n)) FROM generate_series(1, 15) n; SELECT alkstore.claim('q', 'w', 15);
+SELECT is(
+  ARRAY[
+    alkstore.ack_batch('q', '{1,3,2,4}', '{1,1,1,1}'), alkstore.ack_batch('q', '{5,5,7}', '{1,1,1}'),
+    alkstore.ack_batch('q', '{9,8,11}', '{1,1,1}'), alkstore.ack_batch('q', '{12,15,14}', '{1,1,1}')]
+    || pg_temp.lines($$ SELECT job_id FROM alkstore.jobs ORDER BY job_id $$)::bigint[],
+  '{4,2,3,3, 6,10,13}', '[ack-batch] among neighbours only those that are named are acked, in whatever order');
+SELECT is(
+  ARRAY[
+    alkstore.ack_batch('q', '{-9223372036854775808,6,9223372036854775807}', '{1,1,1}'),
+    alkstore.ack_batch('q', '{9,NULL,11}', '{1,1,1}'), alkstore.ack_batch('q', '[0:1]={10,11}', '{1,1}'),
+    alkstore.ack_batch('q', '{{12},{13}}', '{1,1}')],
+  '{1,0,1,1}', '[ack-batch] PostgreSQL: ids may be of any size, in an array of any shape');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1'); SELECT alkstore.claim('q', 'w');

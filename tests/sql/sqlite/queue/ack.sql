@@ -131,6 +131,13 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'v', 2);
 SELECT job_id, attempt, worker_id FROM alkstore_claimed;
 --> 1|2|v
 
+-- [ack-batch] among neighbours only those that are named are acked, in whatever order
+INSERT INTO alkstore_enqueue(queue, payload) SELECT 'q', '1' FROM json_each('[1,2,3,4,5,6,7]');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 7);
+INSERT INTO alkstore_ack_batch(queue, job_id, attempt) SELECT 'q', value, 1 FROM json_each('[1,3,2,4,5,5,7]');
+SELECT job_id FROM alkstore_jobs;
+--> 6
+
 -- [idle] a refused ack_batch writes nothing
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
