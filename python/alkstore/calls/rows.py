@@ -58,7 +58,7 @@ def instant(unix_seconds: int) -> datetime:
 
 _INSTANTS: dict[tuple[str, ...], list[int]] = {
     columns: [place for place, column in enumerate(columns) if column.endswith("_at")]
-    for columns in (CLAIM_COLUMNS, JOB_COLUMNS, EVENT_COLUMNS)
+    for columns in (JOB_COLUMNS, EVENT_COLUMNS)
 }
 
 

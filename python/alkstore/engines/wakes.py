@@ -41,6 +41,10 @@ class Subscription:
         """Look no more, and wake another who does: there may be jobs for others."""
         self._wakes.pass_on(self)
 
+    def found(self, work: bool) -> None:
+        """After a claim: who has found work will claim again without a wake."""
+        self._wakes.found(self, work)
+
     def ring(self) -> None:
         self.woken = True
         self._bell.ring()
@@ -71,6 +75,8 @@ class Wakes(ABC):
         self._closed = False
         self._subscriptions: set[Subscription] = set()
         self._looking: dict[Subscription, None] = {}  # who has looked for longest comes first
+        self._idle: set[Subscription] = set()  # all but those whose last claim found work
+        self._needed = Bell()  # rung when somebody has become idle
         self._thread: threading.Thread | None = None
 
     def subscribe(self, queue: str, bell: Bell) -> AbstractContextManager[Subscription]:
@@ -88,12 +94,14 @@ class Wakes(ABC):
                 self._thread = thread
             self._subscriptions.add(subscription)
         self._changed()
+        self.found(subscription, work=False)
         try:
             yield subscription
         finally:
             if os.getpid() == self._owner:  # else it is that of a fork's parent
                 with self._lock:
                     self._subscriptions.discard(subscription)
+                    self._idle.discard(subscription)
                     self._looking.pop(subscription, None)
                 # It may have been told of a job, or when one is due, what nobody else was.
                 self.wake(subscription.queue)
@@ -111,6 +119,14 @@ class Wakes(ABC):
         with self._lock:
             subscription.woken = False
             self._looking[subscription] = None
+
+    def found(self, subscription: Subscription, work: bool) -> None:
+        if work:
+            self._idle.discard(subscription)
+            self.pass_on(subscription)
+        else:
+            self._idle.add(subscription)
+            self._needed.ring()
 
     def pass_on(self, subscription: Subscription) -> None:
         with self._lock:

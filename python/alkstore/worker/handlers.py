@@ -51,7 +51,7 @@ def _is(handler: Any, kind: Callable[[object], bool]) -> bool:
 def finish(result: object) -> None:
     """Refuse what has done nothing yet."""
     # By its type: a proxy may raise when it is asked for its class.
-    if issubclass(type(result), CoroutineType | GeneratorType | AsyncGeneratorType):
+    if type(result) in (CoroutineType, GeneratorType, AsyncGeneratorType):
         if isinstance(result, CoroutineType):
             result.close()  # without a warning that it was never awaited
         raise TypeError(f"the handler returned a {type(result).__name__}, which nobody runs")

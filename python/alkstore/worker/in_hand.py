@@ -33,6 +33,7 @@ class InHand:
         self._given_up: set[Claimed] = set()  # of those, whose handlers run for nothing
         self._claimed_at = -inf
         self._average_s: float | None = None
+        self._few = 0  # when no more than so many wait, others are claimed
         self._not_ahead_until = -inf
         self._clear_by: float | None = None  # until when a job waits to be alone
         self._long: set[Claimed] = set()  # what it has waited for in vain
@@ -129,23 +130,22 @@ class InHand:
         return {claimed for claimed in claims if not claimed.lost}
 
     def few(self) -> bool:
-        """Whether it is time to claim more."""
-        with self._lock:
-            return len(self._waiting) <= self._ahead() // 2
+        """Whether it is time to claim more, by what room() last found: this is asked every job."""
+        return len(self._waiting) <= self._few
 
     def room(self) -> int:
         """How many jobs to claim now: none while handlers are busy and enough are ahead of them,
         nor while one is alone, or waits to be."""
-        claims = self.claims()
+        if time.monotonic() < (self._clear_by or 0.0) and self.claims() - self._long:
+            return 0
         with self._lock:
             begun = self._running.keys() - self._given_up
             if any(claimed.job.alone for claimed in (*self._waiting, *begun)):
                 return 0
-            if claims - self._long and time.monotonic() < (self._clear_by or 0.0):
-                return 0
             ahead = self._ahead()
+            self._few = ahead // 2
             taken = len(self._waiting) + len(self._running)
-            if len(self._waiting) > ahead // 2 and taken >= self._concurrency:
+            if not self.few() and taken >= self._concurrency:
                 return 0
             return max(0, self._concurrency + ahead - taken)
 

@@ -230,6 +230,14 @@ def test_ack_batch_counts_what_it_accepted(queue: Queue) -> None:
     assert queue.ack_batch(handles) == 0
 
 
+@pytest.mark.parametrize("order", [1, -1])
+def test_ack_batch_takes_two_claims_of_one_job(queue: Queue, clock: Clock, order: int) -> None:
+    queue.enqueue(1)
+    old = claim(queue)
+    clock.advance(301)
+    assert queue.ack_batch([old, claim(queue)][::order]) == 1
+
+
 def test_ack_batch_takes_bare_ids_without_looking_at_the_attempt(
     queue: Queue, clock: Clock
 ) -> None:

@@ -356,6 +356,33 @@ def test_a_job_makes_the_watcher_fast_again(monkeypatch: pytest.MonkeyPatch) -> 
     assert watched.bell.wait(0)
 
 
+def test_the_watcher_rests_while_all_have_work(monkeypatch: pytest.MonkeyPatch) -> None:
+    watched = Watched(monkeypatch)
+    rung: list[bool] = []
+
+    def rest(seconds: float) -> None:
+        watched.clock.sleep(seconds)
+        rung.append(Bell.wait(watched.wakes._needed, 0))
+
+    def claim(number: int) -> None:
+        Bell.wait(watched.wakes._needed, 0)
+        watched.subscription.found(work=2 <= number < 5)
+
+    monkeypatch.setattr(watched.wakes._needed, "wait", rest)
+    watched.run(7, claim)
+    assert rung == [False, False, True]  # the claim that finds nothing ends the rest at once
+    assert watched.clock.pauses == [0.025] * 5 + [0.0005] * 2
+
+
+def test_the_watcher_does_not_rest_while_another_waits(monkeypatch: pytest.MonkeyPatch) -> None:
+    watched = Watched(monkeypatch)
+    watched.database.due_s = 0
+    monkeypatch.setattr(watched.wakes._needed, "wait", watched.clock.sleep)
+    with monkeypatched_thread(watched.wakes), watched.wakes.subscribe("p", Bell()):
+        watched.run(3, lambda number: watched.subscription.found(work=True))
+    assert watched.clock.pauses == [0.0005] * 3
+
+
 def test_the_watcher_wakes_when_a_job_is_due(monkeypatch: pytest.MonkeyPatch) -> None:
     watched = Watched(monkeypatch)
     watched.database.due_s = 3.0
