@@ -18,7 +18,7 @@ import psycopg
 ROOT = Path(__file__).resolve().parents[1]
 sys.path[:0] = [str(ROOT), str(ROOT / "python")]
 
-from bench.instructions import CALLS, WARM, install, with_sums  # noqa: E402
+from bench.instructions import CALLS, WARM, install, preparation, with_sums  # noqa: E402
 from bench.turns import in_turns  # noqa: E402
 from tests.harness.server import Server  # noqa: E402
 
@@ -29,8 +29,9 @@ def one_round(server: Server, database: str) -> dict[str, float]:
     took = {}
     with psycopg.connect(server.database_url(database), autocommit=True) as connection:
         connection.execute(f"TRUNCATE {TABLES[database]} RESTART IDENTITY")
-        for name, (values, *calls) in CALLS.items():
-            connection.execute(f"PREPARE call (text) AS SELECT {calls[database == 'pgmq']}")
+        for name, (values, *_) in CALLS.items():
+            for statement in preparation(name, database):
+                connection.execute(statement)
             times = [time.perf_counter()]
             for value in values:
                 answer = connection.pgconn.exec_prepared(b"call", [str(value).encode()])

@@ -27,6 +27,7 @@ JOB = '{"n": 1, "to": "somebody@example.org"}'
 ARRAY = "[" + ", ".join([JOB] * 100) + "]"
 SQL_ARRAY = "{" + ", ".join(['"' + JOB.replace('"', '\\"') + '"'] * 100) + "}"
 IDS = "ARRAY(SELECT generate_series($1::int, $1::int + 99))"
+EVERY_OTHER_ID = "ARRAY(SELECT generate_series($1::int, $1::int + 199, 2))"
 
 # Each $1, and the call: ours, pgmq's. Claims hand out the ids from 1 on.
 CALLS: dict[str, tuple[Sequence[object], str, str]] = {
@@ -68,7 +69,21 @@ CALLS: dict[str, tuple[Sequence[object], str, str]] = {
         "alkstore.release('q', $1::int, 1)",
         "pgmq.set_vt('q', $1::int, 0)",
     ),
+    "ack_batch of 100 with gaps": (
+        range(1700, 4500, 200),
+        f"alkstore.ack_batch('q', {EVERY_OTHER_ID}, array_fill(1, '{{100}}'))",
+        f"count(*) FROM pgmq.delete('q', {EVERY_OTHER_ID})",
+    ),
 }
+# The calls that are made before one, and not counted.
+BEFORE = {"ack_batch of 100 with gaps": ["enqueue_batch of 100"] * 30 + ["claim of 100"] * 30}
+
+
+def preparation(name: str, database: str) -> list[str]:
+    """What prepares a call, under the name `call`."""
+    column = 2 if database == "pgmq" else 1
+    before = [f"SELECT {CALLS[call][column]}".replace("$1", "''") for call in BEFORE.get(name, [])]
+    return [*before, f"PREPARE call (text) AS SELECT {CALLS[name][column]}"]
 
 
 def with_sums(each: dict[str, float]) -> dict[str, float]:
@@ -84,11 +99,11 @@ def costs(server: Server, database: str) -> dict[str, float]:
     mark = "SELECT pg_backend_pid()"  # callgrind counts from one to the next
     script, times = [mark], {"enqueue, first of a session": 1}
     for name, (values, *calls) in CALLS.items():
-        sql = "SELECT " + calls[database == "pgmq"]
         if name == "enqueue":
+            sql = "SELECT " + calls[database == "pgmq"]
             script += [mark, sql.replace("$1", f"'{JOB}'"), mark]
         run = [f"EXECUTE call ('{value}')" for value in values]
-        script += [f"PREPARE call (text) AS {sql}", *run[:WARM], mark, *run[WARM:], mark]
+        script += [*preparation(name, database), *run[:WARM], mark, *run[WARM:], mark]
         script += ["DEALLOCATE call"]
         times[name] = len(values) - WARM
     out = server.folder / database
