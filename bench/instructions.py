@@ -75,15 +75,19 @@ CALLS: dict[str, tuple[Sequence[object], str, str]] = {
         f"count(*) FROM pgmq.delete('q', {EVERY_OTHER_ID})",
     ),
 }
-# The calls that are made before one, and not counted.
+# Made before a call, and not counted: here 3,000 more jobs are claimed, up to an id beyond 4,500.
 BEFORE = {"ack_batch of 100 with gaps": ["enqueue_batch of 100"] * 30 + ["claim of 100"] * 30}
+
+
+def statement(name: str, database: str) -> str:
+    _, ours, pgmq = CALLS[name]
+    return f"SELECT {pgmq if database == 'pgmq' else ours}"
 
 
 def preparation(name: str, database: str) -> list[str]:
     """What prepares a call, under the name `call`."""
-    column = 2 if database == "pgmq" else 1
-    before = [f"SELECT {CALLS[call][column]}".replace("$1", "''") for call in BEFORE.get(name, [])]
-    return [*before, f"PREPARE call (text) AS SELECT {CALLS[name][column]}"]
+    before = [statement(call, database).replace("$1", "''") for call in BEFORE.get(name, [])]
+    return [*before, f"PREPARE call (text) AS {statement(name, database)}"]
 
 
 def with_sums(each: dict[str, float]) -> dict[str, float]:
@@ -98,10 +102,9 @@ def costs(server: Server, database: str) -> dict[str, float]:
     """Of each call, and of the first one in a session. The server is down."""
     mark = "SELECT pg_backend_pid()"  # callgrind counts from one to the next
     script, times = [mark], {"enqueue, first of a session": 1}
-    for name, (values, *calls) in CALLS.items():
+    for name, (values, *_) in CALLS.items():
         if name == "enqueue":
-            sql = "SELECT " + calls[database == "pgmq"]
-            script += [mark, sql.replace("$1", f"'{JOB}'"), mark]
+            script += [mark, statement(name, database).replace("$1", f"'{JOB}'"), mark]
         run = [f"EXECUTE call ('{value}')" for value in values]
         script += [*preparation(name, database), *run[:WARM], mark, *run[WARM:], mark]
         script += ["DEALLOCATE call"]

@@ -23,8 +23,8 @@ and its claim has not expired. Errors: AK001 invalid_name.';
 CREATE OR REPLACE FUNCTION alkstore.ack_batch(queue text, job_ids bigint[], attempts bigint[] DEFAULT NULL) RETURNS bigint
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- Any number of ids: a plan for these very arrays would not hash long ones, nor a bitmap beyond work_mem be exact, and each
--- row would be compared with every id.
-SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off
+-- row would be compared with every id. A range is taken for a share of all jobs, and among millions compiled at each call.
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
 DECLARE
   moment timestamptz := alkstore._now();
@@ -46,11 +46,11 @@ BEGIN
             HINT = format('They have %s and %s.', cardinality(ack_batch.job_ids), cardinality(ack_batch.attempts));
   END IF;
   -- The primary key is read in the order of the ids, waiting: two batches over the same rows never deadlock.
-  IF common_attempt IS NOT NULL AND last_id::numeric - first_id < least(cardinality(job_ids), 1000)
+  IF common_attempt IS NOT NULL AND last_id::numeric - first_id < least(cardinality(job_ids), 1000)  -- bigint might overflow
     AND first_id <= ALL (job_ids) AND last_id >= ALL (job_ids)
   THEN
-    -- Ids without a gap, as those of a backlog, in one walk: before PostgreSQL 17 each of a list is sought from the index's root.
-    -- One that is not at its place in the list is searched for in all of it: hence no more than 1000.
+    -- A range no wider than the list, as from a backlog, is one walk: before PostgreSQL 17 each id of a list is sought from the root.
+    -- Ids given twice leave gaps, so each row must be named: mostly at its place, else anywhere, which is why 1000 are the most.
     DELETE FROM alkstore._job j
     WHERE j.id BETWEEN first_id AND last_id AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
       AND j.serial_key IS NULL AND j.attempts = common_attempt

@@ -93,6 +93,14 @@ def test_a_batch_without_gaps_is_one_walk_of_the_primary_key(session: Session) -
         assert (acked, dict(session.run(SCANS))["alkstore._job_pkey"] - before) == ([(100,)], 1)
 
 
+def test_no_plan_for_any_arguments_is_compiled(session: Session) -> None:
+    """It is thought to cost by the size of the table, however few rows are asked for."""
+    compiled = """
+        SELECT DISTINCT 'jit=off' <> ALL (proconfig) FROM pg_proc
+        WHERE 'plan_cache_mode=force_generic_plan' = ANY (proconfig)"""
+    assert session.run(compiled) == [(False,)]
+
+
 # -- what stands in the way -----------------------------------------------------------------------
 
 

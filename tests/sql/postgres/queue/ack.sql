@@ -1,6 +1,6 @@
 -- ack, ack_batch
 BEGIN;
-SELECT plan(14);
+SELECT plan(15);
 \ir ../clock.sql
 \ir ../_effects.sql
 
@@ -93,6 +93,15 @@ SELECT is(
     alkstore.ack_batch('q', '{9,NULL,11}', '{1,1,1}'), alkstore.ack_batch('q', '[0:1]={10,11}', '{1,1}'),
     alkstore.ack_batch('q', '{{12},{13}}', '{1,1}')],
   '{1,0,1,1}', '[ack-batch] PostgreSQL: ids may be of any size, in an array of any shape');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue_batch('q', '[1,2,3,4,5]', visibility_timeout_s => 10); SELECT alkstore.claim('q', 'w', 5);
+SELECT pg_temp.advance(11); SELECT alkstore.claim('q', 'v', 5); SELECT pg_temp.advance(10);
+SELECT is(
+  ARRAY[
+    alkstore.ack_batch('q', '{1,2}', '{1,1}'), alkstore.ack_batch('q', '{3,5}', '{1,1}'),
+    alkstore.ack_batch('q', '{1,2}', '{2,2}'), alkstore.ack_batch('q', '{3,5}', '{2,2}')],
+  '{0,0,2,2}', '[ack-batch] neighbours or not, claims count by their attempt, and up to their last second');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1'); SELECT alkstore.claim('q', 'w');

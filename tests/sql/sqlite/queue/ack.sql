@@ -138,6 +138,16 @@ INSERT INTO alkstore_ack_batch(queue, job_id, attempt) SELECT 'q', value, 1 FROM
 SELECT job_id FROM alkstore_jobs;
 --> 6
 
+-- [ack-batch] neighbours or not, claims count by their attempt, and up to their last second
+INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) SELECT 'q', '1', 10 FROM json_each('[1,2,3,4,5]');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 5);
+UPDATE test_clock SET now = now + 11;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'v', 5);
+UPDATE test_clock SET now = now + 10;
+INSERT INTO alkstore_ack_batch(queue, job_id, attempt) VALUES ('q', 1, 2), ('q', 2, 2), ('q', 3, 2), ('q', 4, 1), ('q', 5, 2);
+SELECT job_id FROM alkstore_jobs;
+--> 4
+
 -- [idle] a refused ack_batch writes nothing
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
