@@ -12,7 +12,7 @@ from ..errors import InvalidPayload
 
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
-# In the order of the fields of Job, JobHandle and JobRecord.
+# In the order of the fields of Job and JobRecord; JobHandle._of takes each by its place.
 _SHARED_COLUMNS = (
     "max_attempts",
     "created_at",

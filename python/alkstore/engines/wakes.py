@@ -42,7 +42,7 @@ class Subscription:
         self._wakes.pass_on(self)
 
     def found(self, work: bool) -> None:
-        """After a claim: who has found work will claim again without a wake."""
+        """After a claim: who has found work wakes the next, and needs no wake to claim again."""
         self._wakes.found(self, work)
 
     def ring(self) -> None:
@@ -75,8 +75,9 @@ class Wakes(ABC):
         self._closed = False
         self._subscriptions: set[Subscription] = set()
         self._looking: dict[Subscription, None] = {}  # who has looked for longest comes first
+        # For a thread that polls, and may rest while nobody waits for it.
         self._idle: set[Subscription] = set()  # all but those whose last claim found work
-        self._needed = Bell()  # rung when somebody has become idle
+        self._became_idle = Bell()
         self._thread: threading.Thread | None = None
 
     def subscribe(self, queue: str, bell: Bell) -> AbstractContextManager[Subscription]:
@@ -94,7 +95,7 @@ class Wakes(ABC):
                 self._thread = thread
             self._subscriptions.add(subscription)
         self._changed()
-        self.found(subscription, work=False)
+        self.found(subscription, work=False)  # not yet
         try:
             yield subscription
         finally:
@@ -126,7 +127,7 @@ class Wakes(ABC):
             self.pass_on(subscription)
         else:
             self._idle.add(subscription)
-            self._needed.ring()
+            self._became_idle.ring()
 
     def pass_on(self, subscription: Subscription) -> None:
         with self._lock:

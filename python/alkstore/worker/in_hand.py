@@ -130,17 +130,19 @@ class InHand:
         return {claimed for claimed in claims if not claimed.lost}
 
     def few(self) -> bool:
-        """Whether it is time to claim more, by what room() last found: this is asked every job."""
+        """Whether it is time to claim more, by what room() last found."""
+        # Without the lock: handlers ask after each job, and room() while it has it.
         return len(self._waiting) <= self._few
 
     def room(self) -> int:
         """How many jobs to claim now: none while handlers are busy and enough are ahead of them,
         nor while one is alone, or waits to be."""
-        if time.monotonic() < (self._clear_by or 0.0) and self.claims() - self._long:
-            return 0
+        claims = self.claims()
         with self._lock:
             begun = self._running.keys() - self._given_up
             if any(claimed.job.alone for claimed in (*self._waiting, *begun)):
+                return 0
+            if claims - self._long and time.monotonic() < (self._clear_by or 0.0):
                 return 0
             ahead = self._ahead()
             self._few = ahead // 2

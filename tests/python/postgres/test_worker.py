@@ -446,3 +446,7 @@ def test_a_stop_while_the_server_is_away_ends_in_time(
             assert time.monotonic() - began < 40
     assert "job 1 of 'q': its ack could not be sent, it will be run again" in warnings(caplog)
     until(lambda: not handlers_alive())
+
+
+def test_claims_are_sent_in_the_order_of_their_ids() -> None:
+    assert calls._arrays([(10, 1), (9, 2), (11, 3)]) == ["{9,10,11}", "{2,1,3}"]

@@ -362,22 +362,32 @@ def test_the_watcher_rests_while_all_have_work(monkeypatch: pytest.MonkeyPatch) 
 
     def rest(seconds: float) -> None:
         watched.clock.sleep(seconds)
-        rung.append(Bell.wait(watched.wakes._needed, 0))
+        rung.append(Bell.wait(watched.wakes._became_idle, 0))
 
     def claim(number: int) -> None:
-        Bell.wait(watched.wakes._needed, 0)
+        Bell.wait(watched.wakes._became_idle, 0)
         watched.subscription.found(work=2 <= number < 5)
 
-    monkeypatch.setattr(watched.wakes._needed, "wait", rest)
+    monkeypatch.setattr(watched.wakes._became_idle, "wait", rest)
     watched.run(7, claim)
     assert rung == [False, False, True]  # the claim that finds nothing ends the rest at once
     assert watched.clock.pauses == [0.025] * 5 + [0.0005] * 2
 
 
+def test_a_consumer_needs_the_watcher_only_while_it_finds_nothing(store: Store) -> None:
+    queue, idle = store.queue("q"), store._engine.wakes._idle
+    at_work: list[int] = []
+    queue.enqueue(1)
+    with Consumer(queue, work=lambda job: at_work.append(len(idle))) as consumer:
+        consumer.expect(1)
+        until(lambda: len(idle) == 1)
+    assert (at_work, idle) == ([0], set())
+
+
 def test_the_watcher_does_not_rest_while_another_waits(monkeypatch: pytest.MonkeyPatch) -> None:
     watched = Watched(monkeypatch)
     watched.database.due_s = 0
-    monkeypatch.setattr(watched.wakes._needed, "wait", watched.clock.sleep)
+    monkeypatch.setattr(watched.wakes._became_idle, "wait", watched.clock.sleep)
     with monkeypatched_thread(watched.wakes), watched.wakes.subscribe("p", Bell()):
         watched.run(3, lambda number: watched.subscription.found(work=True))
     assert watched.clock.pauses == [0.0005] * 3

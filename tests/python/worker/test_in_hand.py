@@ -17,7 +17,7 @@ from alkstore.worker.heartbeats import Heartbeats
 from alkstore.worker.in_hand import InHand
 from alkstore.worker.outcomes import Outcome, Outcomes
 from tests.python.helpers.waiting import until
-from tests.python.helpers.working import Running, warnings
+from tests.python.helpers.working import Running, execute, warnings
 
 VISIBILITY_S = 60
 
@@ -53,6 +53,41 @@ def test_what_is_lost_while_it_waits_for_a_thread_is_not_begun(
     with Heartbeats(store._engine, in_hand.claims, "w"):
         until(lambda: claimed.lost)
     assert in_hand.begin() == []
+
+
+@pytest.mark.parametrize(("waiting", "room", "few"), [(51, 0, False), (50, 50, True)])
+def test_more_is_claimed_when_half_of_what_was_ahead_is_left(
+    claimed: Claimed,
+    outcomes: Outcomes,
+    monkeypatch: pytest.MonkeyPatch,
+    waiting: int,
+    room: int,
+    few: bool,
+) -> None:
+    monkeypatch.setattr(InHand, "_ahead", lambda in_hand: 100)
+    in_hand = InHand(1, 100, outcomes)
+    in_hand.add([Claimed(claimed.job, time.monotonic()) for _ in range(1 + waiting)])
+    in_hand.begin()
+    assert (in_hand.room(), in_hand.few()) == (room, few)
+
+
+def test_a_row_that_cannot_be_read_is_a_claim_that_failed(
+    store: Store, engine: str, session: Session, caplog: pytest.LogCaptureFixture
+) -> None:
+    damage = {
+        "sqlite": "UPDATE __alkstore_job_2 SET created_at = created_at * 1000",
+        "postgres": "UPDATE alkstore._job SET created_at = '20000-01-01' RETURNING id",
+    }
+    store.queue("q").enqueue("damaged")
+    execute(store, damage[engine])
+    store.queue("q").enqueue("good")
+    with store._engine.wakes.subscribe("q", Bell()) as subscription:
+        claimer = Claimer(store, subscription, "w", 60)
+        assert claimer.claim(session, 1) == []
+        [good] = claimer.claim(session, 1)
+    assert good.job.payload == "good"
+    assert good.job.alone is False
+    assert "queue 'q': date value out of range; trying again" in caplog.text
 
 
 def test_a_claim_counts_from_before_the_call(
