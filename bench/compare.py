@@ -2,12 +2,12 @@
 
     make compare                                            # 20 minutes
     build/venv/bin/python bench/compare.py --quick          # a few, only to see that it works
-    build/venv/bin/python bench/compare.py --quick pgmq huey
+    build/venv/bin/python bench/compare.py --minutes 3 pgmq  # only that one beside alkstore
 
 It gets the others (`peers/`) into build/peers, and starts a PostgreSQL; PG=18 for another version.
 Each exercise (`contestant.py`) is done by all in turn, in as many rounds as there is time for. The
-result goes into docs/performance.md. It needs Linux, 10 GB of disk, and a machine that has nothing
-else to do.
+result of all goes into docs/performance.md. It needs Linux, 10 GB of disk, and a machine that has
+nothing else to do.
 """
 
 from __future__ import annotations
@@ -50,14 +50,17 @@ Rounds = dict[tuple[Peer, Kind], list[float]]
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("packages", nargs="*", help="only these")
+    parser.add_argument("packages", nargs="*", help="only these beside alkstore, printed alone")
     parser.add_argument("--minutes", type=float, default=18, help="begin no round that ends later")
     parser.add_argument("--quick", action="store_true", help="one small round, printed alone")
     options = parser.parse_args()
+    known = {peer.package for peer in PEERS}
+    if unknown := set(options.packages) - known:
+        parser.error(f"no {', '.join(sorted(unknown))}; there are {', '.join(sorted(known))}")
 
     until = time.monotonic() + 60 * options.minutes
     notes: dict[str, None] = {}  # each once, in their order
-    versions = install(options.packages, notes)
+    versions = install({"alkstore", *(options.packages or known)}, notes)
     peers = [peer for peer in PEERS if peer.package in versions]
     with Server(durable=True, settings=SETTINGS) as server, TemporaryDirectory() as folder:
         databases = {"PostgreSQL": Postgres(server), "SQLite": Sqlite(Path(folder))}
@@ -89,17 +92,19 @@ def main() -> None:
                 of_kind[peer.package] = Figures(measured)
     text = page.markdown(results, rounds, versions, list(notes))
     print(text)
-    if not options.quick:
+    if options.quick:
+        print("One round with few jobs: it shows that all of them run, not who is faster.")
+    elif not options.packages:
         page.write(text, results)
 
 
-def install(packages: list[str], notes: dict[str, None]) -> dict[str, str]:
+def install(packages: set[str], notes: dict[str, None]) -> dict[str, str]:
     """The versions of those that could be installed."""
     versions = {}
     say("installing")
     installing.make_environment()
     for peer in PEERS:
-        if peer.package not in versions and (not packages or peer.package in packages):
+        if peer.package not in versions and peer.package in packages:
             try:
                 versions[peer.package] = installing.install(peer)
             except installing.CannotInstall as error:

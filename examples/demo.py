@@ -191,7 +191,7 @@ class Demo:
         print(f"retries          {retries:,}")
         print(f"dead letters     {len(dead):,}", *dead, sep="\n                 ")
         print(f"reclaimed jobs   {reclaimed:,}")
-        print(f"jobs per second  {rate:,.0f} (those done at the first attempt)")
+        print(f"jobs per second  {rate:,.0f} (first attempts; each reads a file and commits)")
         print(f"problems         {len(problems):,}", *problems, sep="\n                 ")
         return 1 if problems else 0
 

@@ -82,7 +82,7 @@ retries          [12]
 dead letters     1
                  {vanished}: No such file or directory
 reclaimed jobs   (\d+)
-jobs per second  [\d,]+ \(those done at the first attempt\)
+jobs per second  [\d,]+ \(first attempts; each reads a file and commits\)
 problems         0
 """
     found = re.fullmatch(expected, summary)

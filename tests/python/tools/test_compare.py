@@ -10,7 +10,7 @@ import pytest
 
 from bench import page
 from bench.chart import chart
-from bench.compare import EXERCISES
+from bench.compare import EXERCISES, main
 from bench.contestant import Contestant, Size
 from bench.databases import Postgres, Sqlite
 from bench.figures import HELD, KINDS, ONE, WAKE, Figures
@@ -60,3 +60,14 @@ def test_the_chart_is_svg() -> None:
     texts = [text.text for text in ElementTree.fromstring(chart(RESULTS)).iter() if text.text]
     assert "enqueue one by one, jobs/s" in texts
     assert "12,300" in texts
+
+
+def test_a_peer_that_is_not_known_is_refused(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(sys, "argv", ["compare.py", "--quick", "huey", "graphile"])
+    with pytest.raises(SystemExit, match="2"):
+        main()
+    assert (
+        "error: no graphile; there are alkstore, awa-pg, graphile-worker" in capsys.readouterr().err
+    )
