@@ -144,6 +144,28 @@ def test_an_ack_goes_with_the_next_claim(store: Store, monkeypatch: pytest.Monke
     assert (calls.number["acked with a claim"], calls.number["ack"]) == (20, 0)
 
 
+def test_an_ack_that_is_overdue_after_a_wait_goes_with_the_claim_too(
+    store: Store, gate: Gate, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """As when many quick handlers in a row have not let it have the interpreter."""
+    hoard_s = InHand.hoard_s
+
+    def before_a_wait(in_hand: InHand) -> float:
+        if in_hand.running():
+            gate.open()
+            until(lambda: not in_hand.running())
+        return hoard_s(in_hand)
+
+    monkeypatch.setattr(InHand, "hoard_s", before_a_wait)
+    monkeypatch.setattr(_outcomes, "_GROUP_S", 0)
+    calls = Calls(store, monkeypatch)
+    queue = store.queue("q")
+    job_id = queue.enqueue(1)
+    with running(store, {"q": gate}, prefetch=0):
+        until(lambda: is_gone(queue, job_id))
+    assert (calls.number["acked with a claim"], calls.number["ack"]) == (1, 0)
+
+
 def test_what_a_handler_has_acked_fails_no_claim(
     store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
