@@ -2237,7 +2237,7 @@ COMMENT ON FUNCTION alkstore.unsubscribe(stream text, consumer text) IS 'Removes
 CREATE FUNCTION alkstore.version() RETURNS text
     LANGUAGE sql IMMUTABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
-    AS $$ SELECT '0.4.1' $$;
+    AS $$ SELECT '0.5.0' $$;
 
 COMMENT ON FUNCTION alkstore.version() IS 'The version of the alkstore schema that is installed.';
 

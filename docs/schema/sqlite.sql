@@ -1,6 +1,6 @@
 -- What sql/sqlite/install.sql makes, written by `python -m tests.harness.schema_dump`. Not for installing.
 
-CREATE VIEW alkstore_version(version) AS SELECT '0.4.1';
+CREATE VIEW alkstore_version(version) AS SELECT '0.5.0';
 
 CREATE TABLE sqlite_sequence(name,seq);
 

@@ -3,7 +3,7 @@
 -- with the installer's rights. The Python package asks the same query when it opens a database.
 DO $$
 DECLARE
-  brought text := '0.4.1';
+  brought text := '0.5.0';
   version text;
   stranger regrole;
   alone boolean := false;
