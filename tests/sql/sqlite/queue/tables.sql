@@ -27,10 +27,10 @@ SELECT d.job_id, d.payload = s.payload FROM alkstore_dead_jobs d JOIN sent s ON 
 -- [payload] what is long is told by its bytes
 INSERT INTO alkstore_enqueue(queue, payload)
 VALUES ('q', '"' || replace(hex(zeroblob(999)), '00', 'é') || '"'), ('q', '"' || replace(hex(zeroblob(1000)), '00', 'é') || '"');
-SELECT job_id, length(payload), length(CAST(payload AS BLOB)) FROM alkstore_jobs;
+SELECT job_id, length(payload), length(CAST(payload AS BLOB)) FROM alkstore_jobs ORDER BY job_id;
 --> 1|1001|2000
 --> 2|1002|2002
-SELECT j.id, length(j.payload), length(p.payload) FROM __alkstore_job_2 j LEFT JOIN __alkstore_payload p ON p.id = j.id;
+SELECT j.id, length(j.payload), length(p.payload) FROM __alkstore_job_2 j LEFT JOIN __alkstore_payload p ON p.id = j.id ORDER BY j.id;
 --> 1|1001|NULL
 --> 2|NULL|1002
 

@@ -151,7 +151,7 @@ INSERT INTO alkstore_enqueue(queue, payload, unique_key, priority) VALUES ('q', 
 --! AK003
 INSERT INTO alkstore_enqueue(queue, payload, unique_key, priority) VALUES ('q', '2', 'l', 2147483648);
 --! AK003
-SELECT job_id, state FROM alkstore_jobs;
+SELECT job_id, state FROM alkstore_jobs ORDER BY job_id;
 --> 1|pending
 --> 2|pending
 

@@ -9,7 +9,7 @@ SELECT payload FROM alkstore_unread WHERE stream = 's' AND consumer = 'c' LIMIT 
 -- [subscribe] or after the given offset: behind the last one it reads only what comes from now on
 INSERT INTO alkstore_publish(stream, payload) VALUES ('s', '1'), ('s', '2'), ('s', '3');
 INSERT INTO alkstore_subscribe(stream, consumer, after)
-SELECT 's', 'from ' || payload, event_offset FROM alkstore_events WHERE payload <> '2' RETURNING consumer;
+SELECT 's', 'from ' || payload, event_offset FROM alkstore_events WHERE payload <> '2' ORDER BY event_offset RETURNING consumer;
 --> from 1
 --> from 3
 INSERT INTO alkstore_publish(stream, payload) VALUES ('s', '4');
