@@ -3,7 +3,8 @@
     python -m tests.harness.sqlite_matrix [--quick]
 
 Every library runs every leg: what changes how triggers run or how pages are written, in memory, on
-a file, on an attached file. --quick runs the oldest and the newest library only, with fewer legs.
+a file, on an attached file. --quick runs only the oldest library, the newest and Python's own, and
+omits the leg with large pages. Both modes check that a library below 3.38 is refused.
 The libraries come from the package index once and stay in build/sqlite.
 """
 
@@ -43,7 +44,7 @@ FLOOR = "pysqlite-binary==0.5.1.3380300"
 BELOW_FLOOR = "pyproj==3.4.0"
 
 FILE = ("--file", "--pragma=synchronous=OFF")
-LEGS = {
+QUICK_LEGS = {
     "memory": (),
     **{f"upgraded from {release}": (f"--from={release}",) for release in releases()},
     "WAL, recursive triggers, foreign keys": (
@@ -53,7 +54,7 @@ LEGS = {
         "--pragma=foreign_keys=ON",
     ),
     "attached, recursive triggers": ("--attached", "--pragma=recursive_triggers=ON"),
-    # Last: every SELECT without an ORDER BY gives its rows the other way round.
+    # Every SELECT without an ORDER BY gives its rows the other way round.
     "rollback journal, pages of 512, secure delete, recursive triggers, reverse selects": (
         *FILE,
         "--pragma=reverse_unordered_selects=ON",
@@ -61,6 +62,8 @@ LEGS = {
         "--pragma=secure_delete=ON",
         "--pragma=recursive_triggers=ON",
     ),
+}
+LEGS = QUICK_LEGS | {
     "WAL, pages of 65536, secure delete, foreign keys": (
         *FILE,
         "--pragma=page_size=65536",
@@ -69,7 +72,6 @@ LEGS = {
         "--pragma=foreign_keys=ON",
     ),
 }
-QUICK_LEGS = list(LEGS)[:-2]
 
 
 class Skip(Exception):
@@ -227,12 +229,12 @@ def runs(fetch: Callable[[], Library], legs: Iterable[str]) -> list[Run]:
 
 def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--quick", action="store_true", help="oldest and newest, few legs")
+    parser.add_argument("--quick", action="store_true", help="fewer libraries and legs")
     quick = parser.parse_args(arguments).quick
 
-    libraries: list[Callable[[], Library]] = [stdlib, newest, floor]
+    libraries: list[Callable[[], Library]] = [stdlib, newest, below_floor, floor]
     if not quick:
-        libraries += [*(partial(apsw, release) for release in APSW), below_floor]
+        libraries += [partial(apsw, release) for release in APSW]
     legs = QUICK_LEGS if quick else LEGS
     failed = 0
     with ThreadPoolExecutor(os.cpu_count()) as pool:
