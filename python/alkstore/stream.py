@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Iterable, Iterator
 from typing import Any, Generic, overload
 
-from .calls import Call
+from .calls import Call, Steps, batches
 from .calls.arguments import (
     at_least,
     integer,
@@ -113,14 +113,19 @@ class Stream(Generic[Tx]):
         return self._store._calls.last_offset(self.name).within(tx)
 
     @called
-    def trim_to(self, offset: int | None = None, *, tx: Tx | None = None) -> Call[int]:
+    def trim_to(
+        self, offset: int | None = None, *, n: int | None = None, tx: Tx | None = None
+    ) -> Steps[int]:
         """Delete the events up to that offset, but none that a consumer has still to read.
 
         None: all that every consumer has read, and nothing without consumers. Returns how many.
-        SQL: trim_stream. Raises InvalidOption.
+        A large trim is committed in batches, unless you pass `tx`. With `n` it is one batch: the n
+        oldest events at most. SQL: trim_stream. Raises InvalidOption.
         """
-        offset = integer_or_none("offset", offset)
-        return self._store._calls.trim_stream(self.name, offset).within(tx)
+        calls, offset = self._store._calls, integer_or_none("offset", offset)
+        if n is not None or tx is not None:
+            return calls.trim_stream(self.name, offset, integer_or_none("n", n)).within(tx)
+        return lambda make: sum(batches.trim(calls, make, self.name, offset))
 
     @overload
     def consume(

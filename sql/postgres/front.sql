@@ -239,12 +239,13 @@ BEGIN
     SELECT format('GRANT EXECUTE ON FUNCTION %s TO PUBLIC', p.oid::regprocedure)
     FROM pg_proc p WHERE p.pronamespace = 'alkstore_front'::regnamespace AND p.proname ~ '^view_'
     UNION ALL
-    -- A call that has got more arguments takes the place of the one before, and its grants.
+    -- A call that has got more optional arguments takes the place of the one before, and its grants.
     SELECT concat(
       (SELECT string_agg(format('GRANT EXECUTE ON FUNCTION %s TO %s; ', n.oid::regprocedure, a.grantee::regrole), '')
        FROM aclexplode(o.proacl) a),
       'DROP FUNCTION ', o.oid::regprocedure)
     FROM pg_proc o JOIN pg_proc n ON (n.pronamespace, n.proname) = (o.pronamespace, o.proname) AND n.pronargs > o.pronargs
+      AND n.proname !~ 'sweep_expired$'  -- these have two overloads
     WHERE o.pronamespace IN ('alkstore'::regnamespace, 'alkstore_front'::regnamespace)
   LOOP
     EXECUTE statement;

@@ -48,11 +48,13 @@ SET LOCAL client_min_messages = warning;
 \ir core/upgrade.sql
 \ir upgrades/0.2.0.sql
 \ir upgrades/0.3.0.sql
+\ir upgrades/0.5.0.sql
 
 -- the ground: clock, argument checks, wakes
 \ir core/clock.sql
 \ir core/names.sql
 \ir core/options.sql
+\ir core/payload.sql
 \ir core/wake.sql
 \ir core/version.sql
 \ir core/rights.sql

@@ -46,6 +46,7 @@ BEGIN IMMEDIATE;
 .read sql/sqlite/core/clock.sql
 .read sql/sqlite/core/names.sql
 .read sql/sqlite/core/options.sql
+.read sql/sqlite/core/payload.sql
 
 -- the life of a job, and of a message in an outbox
 .read sql/sqlite/outbox/outbox.sql

@@ -88,6 +88,10 @@ POSTGRES_TITLES = {
         "view stays the same",
         "[refusals] PostgreSQL: a histogram has one dimension, and begins with element 1",
     },
+    "SQLite has no statement_timeout, and one failing schedule fails its whole firing": {
+        "[batch-size] PostgreSQL: a failing schedule does not use up the batch",
+        "[batch-size] PostgreSQL: a firing stops when half of the statement_timeout has passed",
+    },
     "SQLite's messages are literals": {"[refusals] schedule: the message quotes the spec"},
 }
 SQLITE_TITLES = {

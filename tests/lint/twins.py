@@ -23,6 +23,7 @@ POSTGRES_ALONE = {
     "core/wake.sql": "SQLite consumers watch PRAGMA data_version",
     "core/rights.sql": "SQLite has no roles",
     "core/privileges.sql": "likewise",
+    "upgrades/0.5.0.sql": "on SQLite no table changes, and views are always replaced",
     "ops/doctor/rights.sql": "likewise",
     "ops/doctor/server.sql": "SQLite has no server",
     "queue/get_job.sql": "in SQLite a SELECT from alkstore_jobs",

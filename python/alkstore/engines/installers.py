@@ -20,7 +20,7 @@ _SQL = _PACKAGED if _PACKAGED.exists() else Path(__file__).parents[3] / "sql"
 SCHEMA_VERSION = (_SQL / "postgres/core/version.sql").read_text(encoding="utf-8").split("'")[1]
 
 #: The oldest schema that has all that this package calls.
-OLDEST_SCHEMA = "0.4.0"
+OLDEST_SCHEMA = "0.5.0"
 
 # The releases before it. An extension is upgraded from each by a script of that name.
 _EARLIER = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.4.1"]

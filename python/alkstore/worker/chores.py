@@ -5,11 +5,12 @@ from __future__ import annotations
 import threading
 import time
 from collections import Counter, deque
+from collections.abc import Iterator
 from contextlib import suppress
 from datetime import datetime, timedelta
 from math import inf
 
-from ..calls import Told
+from ..calls import Told, batches
 from ..engines.engine import Engine, Session
 from ..errors import Busy, StoreClosed, Unavailable
 from ..stop import Bell
@@ -110,15 +111,23 @@ class Chores:
         first_at = time.monotonic() + _FIRST_S
         tell_at = first_at if self._check_in else inf
         sweep_at = inf if self._sweep_s is None else first_at
+        sweeps: deque[Iterator[object]] = deque()
         with suppress(StoreClosed), self._session.another() as session:
             while not self._ended:
                 now = time.monotonic()
                 if now >= tell_at:
                     tell_at = now + self._tell(session)
-                if self._sweep_s is not None and now >= sweep_at:
+                if self._sweep_s is not None and now >= sweep_at and not sweeps:
                     sweep_at = now + self._sweep_s
-                    self._sweep(session)
-                self._bell.wait(min(tell_at, sweep_at, now + _COUNT_S) - time.monotonic())
+                    sweeps.extend(self._sweep(session, queue) for queue in self._tallies)
+                if sweeps:
+                    # One batch at a time, so that a large backlog delays neither check-ins, nor
+                    # the sweeps of other queues, nor a shutdown.
+                    sweep = sweeps.popleft()
+                    if next(sweep, None) is not None:
+                        sweeps.append(sweep)
+                else:
+                    self._bell.wait(min(tell_at, sweep_at, now + _COUNT_S) - time.monotonic())
                 self._count()
             if self._check_in:
                 self._leave(session)
@@ -166,11 +175,11 @@ class Chores:
             with suppress(Exception):  # it will be missed soon
                 session.make(session.calls.accepted("check_out", worker_id=self._worker_id))
 
-    def _sweep(self, session: Session) -> None:
-        for queue in list(self._tallies):
-            try:
-                session.make(session.calls.sweep_expired(queue))
-            except StoreClosed:
-                raise
-            except Exception as error:
-                self._complain("sweep of %r: %s; trying again", queue, error)
+    def _sweep(self, session: Session, queue: str) -> Iterator[object]:
+        """Sweep one batch of the queue for each item that is taken."""
+        try:
+            yield from batches.sweep(session.calls, session.make, queue)
+        except StoreClosed:
+            raise
+        except Exception as error:
+            self._complain("sweep of %r: %s; trying again", queue, error)

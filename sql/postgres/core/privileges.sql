@@ -31,8 +31,8 @@ CREATE OR REPLACE FUNCTION alkstore.grant_producer(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT alkstore._grant(grant_producer.role, 'producer') $$;
 COMMENT ON FUNCTION alkstore.grant_producer(text) IS
-'Lets a role add and send: enqueue, enqueue_batch, outbox_enqueue, publish, publish_batch, notify, version. Only the owner of the schema
-can grant.';
+'Lets a role add and send: enqueue, enqueue_batch, outbox_enqueue, publish, publish_batch, notify, payload_limit, version. Only the
+owner of the schema can grant.';
 
 CREATE OR REPLACE FUNCTION alkstore.grant_worker(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
@@ -46,8 +46,8 @@ CREATE OR REPLACE FUNCTION alkstore.grant_scheduler(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT alkstore._grant(grant_scheduler.role, 'scheduler') $$;
 COMMENT ON FUNCTION alkstore.grant_scheduler(text) IS
-'Lets a role schedule and fire: schedule, unschedule, fire_schedules, lead_schedules, resign_schedules, version, and the views
-schedules and locks. Only the owner of the schema can grant.';
+'Lets a role schedule and fire: schedule, unschedule, fire_schedules, lead_schedules, resign_schedules, payload_limit, version,
+and the views schedules and locks. Only the owner of the schema can grant.';
 
 CREATE OR REPLACE FUNCTION alkstore.grant_viewer(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
@@ -59,8 +59,8 @@ CREATE OR REPLACE FUNCTION alkstore.grant_operator(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT alkstore._grant(grant_operator.role, 'operator') $$;
 COMMENT ON FUNCTION alkstore.grant_operator(text) IS
-'Lets a role do everything that producers, workers and schedulers do, cancel, revive, discard, pause, resume, unsubscribe, and read the
-views. Only the owner of the schema can grant.';
+'Lets a role do everything that producers, workers and schedulers do, cancel, revive, discard, pause, resume, unsubscribe,
+set_payload_limit, and read the views. Only the owner of the schema can grant.';
 
 CREATE OR REPLACE FUNCTION alkstore.revoke_all(role text) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, pg_temp

@@ -70,14 +70,19 @@ END $$;
 COMMENT ON FUNCTION alkstore.outbox_cancel(text, bigint) IS
 'Deletes a message that is waiting or in delivery. False when there is none (a dead one stays). Errors: AK001 invalid_name.';
 
-CREATE OR REPLACE FUNCTION alkstore.outbox_sweep_expired(outbox text, OUT expired bigint, OUT pruned bigint)
+CREATE OR REPLACE FUNCTION alkstore.outbox_sweep_expired(outbox text, n bigint, OUT expired bigint, OUT pruned bigint)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-SET enable_seqscan = off
 AS $$
 BEGIN
   SELECT s.expired, s.pruned INTO expired, pruned
-  FROM alkstore._sweep_expired(alkstore._outbox_queue(outbox_sweep_expired.outbox)) s;
+  FROM alkstore._sweep_expired(alkstore._outbox_queue(outbox_sweep_expired.outbox), outbox_sweep_expired.n) s;
 END $$;
+COMMENT ON FUNCTION alkstore.outbox_sweep_expired(text, bigint) IS
+'One batch of the sweep of an outbox, with n as for sweep_expired. Errors: AK001 invalid_name, AK003 invalid_option.';
+
+CREATE OR REPLACE FUNCTION alkstore.outbox_sweep_expired(outbox text, OUT expired bigint, OUT pruned bigint)
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+AS $$ SELECT s.expired, s.pruned FROM alkstore.outbox_sweep_expired(outbox, NULL) s $$;
 COMMENT ON FUNCTION alkstore.outbox_sweep_expired(text) IS
 'Moves the messages of an outbox that are past their expires_at to the dead ones. Returns counts as sweep_expired does.
 Errors: AK001 invalid_name.';

@@ -1,38 +1,5 @@
 -- enqueue, enqueue_batch: all options are resolved here, once, onto the row.
 
--- The value as JSON, or AK002. The block costs a subtransaction without an id, since it writes nothing.
--- format() prints a value of any type; a cast could be the caller's own function, run with the rights of our owner.
-CREATE OR REPLACE FUNCTION alkstore._check_payload(payload anycompatible) RETURNS json
-LANGUAGE plpgsql STABLE SET bytea_output = hex  -- in which no blob is JSON
-AS $$
-DECLARE
-  detail text;
-BEGIN
-  IF payload IS NULL THEN
-    RAISE EXCEPTION 'invalid_payload: the payload is NULL'
-      USING ERRCODE = 'AK002', HINT = 'The JSON value null is written ''null''.';
-  END IF;
-  RETURN format('%s', payload)::json;
-EXCEPTION
-  WHEN invalid_text_representation OR statement_too_complex THEN
-    GET STACKED DIAGNOSTICS detail = PG_EXCEPTION_DETAIL;
-    RAISE EXCEPTION 'invalid_payload: the payload is not JSON' USING ERRCODE = 'AK002', HINT = detail;
-END $$;
-
--- For publish_batch too.
-CREATE OR REPLACE FUNCTION alkstore._check_batch(payloads anycompatible) RETURNS json
-LANGUAGE plpgsql STABLE
-AS $$
-DECLARE
-  batch json := alkstore._check_payload(payloads);
-BEGIN
-  IF json_typeof(batch) <> 'array' THEN
-    RAISE EXCEPTION 'invalid_payload: payloads must be one JSON array'
-      USING ERRCODE = 'AK002', HINT = format('It is a JSON %s.', json_typeof(batch));
-  END IF;
-  RETURN batch;
-END $$;
-
 -- AK003 unless all options are in range; else what they come to for a job added at that moment.
 CREATE OR REPLACE FUNCTION alkstore._check_options(
   moment timestamptz, delay_s bigint, INOUT run_at timestamptz, priority bigint, expires_s bigint, max_attempts bigint,

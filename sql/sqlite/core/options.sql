@@ -9,6 +9,7 @@ WHEN CAST(NEW.value AS INTEGER) IS NOT NEW.value OR CAST(NEW.value AS INTEGER) N
 BEGIN
   SELECT CASE NEW.name
     WHEN 'n' THEN RAISE(ABORT, 'AK003 invalid_option: n must be a whole number')
+    WHEN 'batch size' THEN RAISE(ABORT, 'AK003 invalid_option: n must be a whole number from 1 to 2147483647')
     WHEN 'delay_s' THEN RAISE(ABORT, 'AK003 invalid_option: delay_s must be a whole number from 0 to 2147483647')
     WHEN 'extend_s' THEN RAISE(ABORT, 'AK003 invalid_option: extend_s must be a whole number from 1 to 2147483647')
     WHEN 'ttl_s' THEN RAISE(ABORT, 'AK003 invalid_option: ttl_s must be a whole number from 1 to 2147483647')

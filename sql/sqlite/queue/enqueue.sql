@@ -30,15 +30,6 @@ CREATE TABLE IF NOT EXISTS alkstore_enqueue (
 -- Ids go on where they were before an upgrade.
 UPDATE main.sqlite_sequence SET name = 'alkstore_enqueue' WHERE name = '__alkstore_enqueue';
 
-CREATE VIEW IF NOT EXISTS __alkstore_check_payload(payload) AS SELECT NULL WHERE 0;
-
-CREATE TRIGGER IF NOT EXISTS __alkstore_check_payload_call INSTEAD OF INSERT ON __alkstore_check_payload
-WHEN typeof(NEW.payload) IN ('null', 'blob') OR instr(CAST(NEW.payload AS BLOB), x'00') > 0
-  OR NOT json_valid(CAST(NEW.payload AS TEXT))
-BEGIN
-  SELECT RAISE(ABORT, 'AK002 invalid_payload: the payload is not JSON text');
-END;
-
 CREATE TRIGGER IF NOT EXISTS __alkstore_enqueue_check BEFORE INSERT ON alkstore_enqueue
 BEGIN
   INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);

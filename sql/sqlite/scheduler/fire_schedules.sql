@@ -6,6 +6,8 @@
 -- One job per missed boundary with run_at = the boundary, oldest first, at most 64 per schedule (the rest is skipped). What was
 -- enqueued stands in alkstore_fired. Any number may call it, as often as they like: no boundary fires twice. SQLite cannot catch an
 -- error here: when one schedule cannot enqueue, the call fails and nothing has fired; fire the others by name.
+-- With a batch size n it stops after the schedule that brings it to n boundaries, and the remaining schedules stay due.
+-- Errors: AK003 invalid_option.
 
 -- What the last firing of this database enqueued, in order.
 CREATE TABLE IF NOT EXISTS __alkstore_fired (
@@ -20,28 +22,40 @@ CREATE TABLE IF NOT EXISTS __alkstore_fired (
 CREATE VIEW IF NOT EXISTS alkstore_fired AS
 SELECT name, queue, job_id, boundary FROM __alkstore_fired ORDER BY position;
 
--- Every boundary that is to fire now.
-CREATE VIEW IF NOT EXISTS __alkstore_due_boundary(name, boundary, next_run_at) AS
-WITH RECURSIVE step(n) AS (VALUES (0) UNION ALL SELECT n + 1 FROM step WHERE n < 63)
-SELECT s.name, s.next_run_at + step.n * s.interval_s, s.next_run_at
-FROM __alkstore_clock c CROSS JOIN __alkstore_schedule_2 s ON s.next_run_at <= c.now
-CROSS JOIN step ON s.next_run_at + step.n * s.interval_s <= c.now;
-
-CREATE VIEW IF NOT EXISTS alkstore_fire_schedules(name) AS SELECT NULL WHERE 0;
+CREATE VIEW IF NOT EXISTS alkstore_fire_schedules(name, n) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_fire_schedules_call INSTEAD OF INSERT ON alkstore_fire_schedules
 BEGIN
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('batch size', NEW.n, 1, 2147483647);
   -- With a WHERE: clearing an empty table whole would write a page and wake every watcher of the file.
   DELETE FROM __alkstore_fired WHERE position > 0;
+  INSERT INTO __alkstore_fire_schedule(name, next_run_at, interval_s, missed)
+  SELECT name, next_run_at, interval_s, missed
+  FROM (
+    SELECT *, sum(min(missed, 64)) OVER (ORDER BY next_run_at, name) - min(missed, 64) AS boundaries_before
+    FROM (
+      SELECT s.name, s.next_run_at, s.interval_s, (c.now - s.next_run_at) / s.interval_s + 1 AS missed
+      FROM __alkstore_clock c CROSS JOIN __alkstore_schedule_2 s ON s.next_run_at <= c.now
+      WHERE NEW.name IS NULL OR s.name = NEW.name
+      ORDER BY s.next_run_at, s.name
+      LIMIT coalesce(CAST(NEW.n AS INTEGER), -1)))
+  WHERE NEW.n IS NULL OR boundaries_before < CAST(NEW.n AS INTEGER)
+  ORDER BY next_run_at, name;
+END;
+
+-- One due schedule: a job for each of the first 64 boundaries that it has missed, then it advances past all of them.
+CREATE VIEW IF NOT EXISTS __alkstore_fire_schedule(name, next_run_at, interval_s, missed) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_fire_schedule_call INSTEAD OF INSERT ON __alkstore_fire_schedule
+BEGIN
   INSERT INTO __alkstore_fire(name, boundary)
-  SELECT name, boundary FROM __alkstore_due_boundary
-  WHERE NEW.name IS NULL OR name = NEW.name
-  ORDER BY next_run_at, name, boundary;
-  UPDATE __alkstore_schedule_2 SET
-    next_run_at = next_run_at + ((c.now - next_run_at) / interval_s + 1) * interval_s,
-    last_error = NULL
-  FROM __alkstore_clock c
-  WHERE next_run_at <= c.now AND (NEW.name IS NULL OR name = NEW.name);
+  SELECT NEW.name, NEW.next_run_at + step * NEW.interval_s
+  FROM (
+    WITH RECURSIVE steps(step) AS (VALUES (0) UNION ALL SELECT step + 1 FROM steps WHERE step + 1 < min(NEW.missed, 64))
+    SELECT step FROM steps)
+  ORDER BY step;
+  UPDATE __alkstore_schedule_2 SET next_run_at = NEW.next_run_at + NEW.missed * NEW.interval_s, last_error = NULL
+  WHERE name = NEW.name;
 END;
 
 -- One boundary, one job; none while a job of the schedule's unique_key waits for its first claim: then nothing is inserted.

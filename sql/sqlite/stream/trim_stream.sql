@@ -2,38 +2,40 @@
 --
 --   INSERT INTO alkstore_trim_stream(stream, event_offset) VALUES ('orders', 1000) RETURNING (SELECT trimmed FROM alkstore_trimmed);
 --
--- Up to that offset; without one, all that every consumer has read. Errors: AK001 invalid_name, AK003 invalid_option.
+-- Up to that offset; without one, all that every consumer has read. With a batch size n only the n oldest of them: repeat the
+-- call until it deletes fewer than n. Errors: AK001 invalid_name, AK003 invalid_option.
 CREATE TABLE IF NOT EXISTS __alkstore_trimmed (id INTEGER PRIMARY KEY CHECK (id = 1), trimmed INTEGER NOT NULL);
 INSERT OR IGNORE INTO __alkstore_trimmed (id, trimmed) VALUES (1, 0);
 
 -- alkstore_trimmed: how many events the last trim of this database deleted. Read it in the trim's own transaction.
 CREATE VIEW IF NOT EXISTS alkstore_trimmed(trimmed) AS SELECT trimmed FROM __alkstore_trimmed;
 
-CREATE VIEW IF NOT EXISTS alkstore_trim_stream(stream, event_offset) AS SELECT NULL, NULL WHERE 0;
+CREATE VIEW IF NOT EXISTS alkstore_trim_stream(stream, event_offset, n) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_trim_stream_check INSTEAD OF INSERT ON alkstore_trim_stream
 BEGIN
   INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('stream', NEW.stream);
   SELECT RAISE(ABORT, 'AK003 invalid_option: event_offset must be a whole number')
   WHERE CAST(NEW.event_offset AS INTEGER) IS NOT NEW.event_offset;
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('batch size', NEW.n, 1, 2147483647);
   -- The lesser of the two, NULL being none.
-  INSERT INTO __alkstore_trim_stream(stream, last)
-  SELECT NEW.stream, min(last) FROM (
+  INSERT INTO __alkstore_trim_stream(stream, last, n)
+  SELECT NEW.stream, min(last), coalesce(CAST(NEW.n AS INTEGER), -1) FROM (
     SELECT CAST(NEW.event_offset AS INTEGER) AS last UNION ALL
     SELECT event_offset FROM __alkstore_consumer WHERE stream = NEW.stream);
 END;
 
--- The trim proper, up to and with last; none when that is NULL.
-CREATE VIEW IF NOT EXISTS __alkstore_trim_stream(stream, last) AS SELECT NULL, NULL WHERE 0;
+-- The trim proper, up to and with last; none when that is NULL. An n of -1 is no limit.
+CREATE VIEW IF NOT EXISTS __alkstore_trim_stream(stream, last, n) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_trim_stream_call INSTEAD OF INSERT ON __alkstore_trim_stream
 BEGIN
   -- Only when it differs: a trim with nothing to do must not write.
   UPDATE __alkstore_trimmed SET trimmed = t.n
-  FROM (SELECT count(*) AS n FROM alkstore_events WHERE stream = NEW.stream AND event_offset <= NEW.last) t
+  FROM (SELECT count(*) AS n FROM (SELECT 1 FROM alkstore_events WHERE stream = NEW.stream AND event_offset <= NEW.last LIMIT NEW.n)) t
   WHERE trimmed <> t.n;
   INSERT INTO __alkstore_forget_event(event_offset)
-  SELECT event_offset FROM alkstore_events WHERE stream = NEW.stream AND event_offset <= NEW.last;
+  SELECT event_offset FROM alkstore_events WHERE stream = NEW.stream AND event_offset <= NEW.last ORDER BY event_offset LIMIT NEW.n;
 END;
 
 -- One by one: a DELETE can't name its index here, and would read all streams on the statistics of a small table.

@@ -9,7 +9,7 @@ BEGIN
   SET CONSTRAINTS ALL IMMEDIATE;
   PERFORM set_config('alkstore._marks', '', true);
   TRUNCATE alkstore._job, alkstore._dead_job, alkstore._schedule, alkstore._lock, alkstore._paused_queue, alkstore._keyed_job,
-    alkstore._event, alkstore._place, alkstore._consumer, alkstore._activity RESTART IDENTITY;
+    alkstore._event, alkstore._place, alkstore._consumer, alkstore._activity, alkstore._setting RESTART IDENTITY;
   PERFORM pg_temp.set_now('2001-09-09 01:46:40+00');
 END $$;
 
@@ -57,7 +57,9 @@ AS $$
     UNION ALL
     (SELECT (c.ctid, c.*)::text FROM alkstore._consumer c ORDER BY c.stream, c.name)
     UNION ALL
-    (SELECT (a.ctid, a.*)::text FROM alkstore._activity a ORDER BY a.worker_id, a.minute, a.queue))
+    (SELECT (a.ctid, a.*)::text FROM alkstore._activity a ORDER BY a.worker_id, a.minute, a.queue)
+    UNION ALL
+    (SELECT (s.ctid, s.*)::text FROM alkstore._setting s ORDER BY s.name))
 $$;
 
 -- What a call gives, its value or its SQLSTATE, and what it does to the storage:

@@ -53,7 +53,8 @@ SELECT is(
       SELECT d.adrelid::regclass::text, pg_get_expr(d.adbin, d.adrelid) FROM pg_attrdef d JOIN pg_class c ON c.oid = d.adrelid
       WHERE c.relnamespace = 'alkstore'::regnamespace
     ) o (name, source)
-    WHERE o.name NOT IN ('_now', '_doctor_others')  -- which tells when the clock is wrong
+    -- The doctor compares the clock with the server's, and a firing measures how much of its statement_timeout is left.
+    WHERE o.name NOT IN ('_now', '_doctor_others', 'fire_schedules')
       AND o.source ~* '(?<!_)now\(|(clock|statement|transaction)_timestamp|current_(date|time)|localtime|timeofday|''now'''),
   '{}'::name[],
   '[clock] nothing else reads the time');

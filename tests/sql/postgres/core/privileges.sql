@@ -35,7 +35,7 @@ $$;
 CREATE FUNCTION pg_temp.calls(role name) RETURNS text[]
 LANGUAGE sql
 AS $$
-  SELECT array_agg(p.proname::text ORDER BY p.proname) FROM pg_proc p
+  SELECT array_agg(DISTINCT p.proname::text ORDER BY p.proname::text) FROM pg_proc p
   WHERE p.pronamespace = 'alkstore'::regnamespace AND has_function_privilege(calls.role, p.oid, 'EXECUTE')
 $$;
 
@@ -55,14 +55,14 @@ CREATE ROLE operator;
 SELECT alkstore.grant_producer('producer'), alkstore.grant_worker('worker'), alkstore.grant_scheduler('scheduler'),
   alkstore.grant_viewer('viewer'), alkstore.grant_operator('operator');
 
-SELECT is(pg_temp.calls('producer'), '{enqueue,enqueue_batch,notify,outbox_enqueue,publish,publish_batch,version}',
+SELECT is(pg_temp.calls('producer'), '{enqueue,enqueue_batch,notify,outbox_enqueue,payload_limit,publish,publish_batch,version}',
   '[privileges] a producer can enqueue, publish and notify, and nothing else');
 SELECT is(
   pg_temp.calls('worker'),
   '{ack,ack_batch,acquire_lock,check_in,check_out,claim,fail,get_job,heartbeat,last_offset,mute,next_due,outbox_claim,outbox_get_job,
     outbox_sweep_expired,read_stream,release,release_lock,renew_lock,retry,save_offset,subscribe,sweep_expired,trim_stream,version,wake_channel}',
   '[privileges] a worker can claim, settle, look at a job, sweep, lock, check in, and read and trim streams, and nothing else');
-SELECT is(pg_temp.calls('scheduler'), '{_now,fire_schedules,lead_schedules,resign_schedules,schedule,unschedule,version}',
+SELECT is(pg_temp.calls('scheduler'), '{_now,fire_schedules,lead_schedules,payload_limit,resign_schedules,schedule,unschedule,version}',
   '[privileges] a scheduler can schedule, fire, lead and resign, and nothing else; the clock is for the views');
 SELECT is(
   pg_temp.calls('viewer'), '{_now,_rights,version}',
@@ -72,7 +72,7 @@ SELECT is(
   ARRAY(
     SELECT unnest(pg_temp.calls('producer')) UNION SELECT unnest(pg_temp.calls('worker'))
     UNION SELECT unnest(pg_temp.calls('scheduler')) UNION SELECT unnest(pg_temp.calls('viewer'))
-    UNION SELECT unnest('{cancel,outbox_cancel,revive,discard,pause,resume,unsubscribe}'::text[])
+    UNION SELECT unnest('{cancel,outbox_cancel,revive,discard,pause,resume,unsubscribe,set_payload_limit}'::text[])
     ORDER BY 1),
   '[privileges] an operator can do all of that, cancel, revive, discard, pause, resume and unsubscribe');
 SELECT is(
@@ -205,7 +205,7 @@ BEGIN
 END $$;
 SELECT alkstore.grant_producer(name) FROM names;
 SELECT is(
-  ARRAY(SELECT name FROM names WHERE pg_temp.calls(name) = '{enqueue,enqueue_batch,notify,outbox_enqueue,publish,publish_batch,version}'),
+  ARRAY(SELECT name FROM names WHERE pg_temp.calls(name) = '{enqueue,enqueue_batch,notify,outbox_enqueue,payload_limit,publish,publish_batch,version}'),
   ARRAY(SELECT name FROM names), '[privileges] a role''s name may need quotes');
 SELECT alkstore.grant_operator(name) FROM names;
 SELECT alkstore.revoke_all(name) FROM names;
@@ -243,7 +243,7 @@ SET LOCAL client_min_messages = error;
 SELECT pg_temp.tried('stranger', s) FROM unnest(ARRAY[
   'SELECT alkstore.grant_operator(''producer'')', 'SELECT alkstore.revoke_all(''producer'')']) s;
 SELECT is(
-  pg_temp.calls('producer'), '{enqueue,enqueue_batch,notify,outbox_enqueue,publish,publish_batch,version}',
+  pg_temp.calls('producer'), '{enqueue,enqueue_batch,notify,outbox_enqueue,payload_limit,publish,publish_batch,version}',
   '[privileges] a caller who does not own the schema changes nothing by granting and revoking');
 
 SELECT * FROM finish();

@@ -1,0 +1,57 @@
+"""Bulk work as a series of short calls, each in a transaction of its own.
+
+One call for a million rows would exceed a statement_timeout and be rolled back every time. On
+SQLite it would also keep all other writers waiting until it ends.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator
+from typing import TypeVar
+
+from ..errors import Busy
+from . import Calls, Make
+
+T = TypeVar("T")
+
+BATCH_SIZE = 1000
+_CANCELLED = "57014"  # PostgreSQL's code for a statement that has run out of time
+_LONGEST_RETRY_S = 0.1  # a writer that waits for SQLite's lock tries at least this often
+
+
+def in_batches(calls: Calls, batch: Callable[[int], T], size: Callable[[T], int]) -> Iterator[T]:
+    """Call `batch(n)` and yield its result, until `size` says that a batch was smaller than n."""
+    n = BATCH_SIZE
+    while True:
+        began = time.monotonic()
+        try:
+            result = batch(n)
+        except Busy as error:
+            if n == 1 or getattr(error.__cause__, "sqlstate", None) != _CANCELLED:
+                raise
+            n = max(1, n // 10)  # the rows may be large, or the timeout short
+            continue
+        took_s = time.monotonic() - began
+        yield result
+        if size(result) < n:
+            return
+        time.sleep(pause_after(calls, took_s))
+
+
+def pause_after(calls: Calls, took_s: float) -> float:
+    """Seconds to wait after a batch that took `took_s`, so that other writers get a turn.
+
+    SQLite does not queue its writers. They poll, at intervals no longer than they have waited.
+    """
+    return min(took_s, _LONGEST_RETRY_S) + 0.002 if calls.SINGLE_WRITER else 0.0
+
+
+def sweep(calls: Calls, make: Make, queue: str) -> Iterator[tuple[int, int]]:
+    """Sweep a queue. Yields how many jobs each batch expired and pruned."""
+    return in_batches(calls, lambda n: make(calls.sweep_expired(queue, n)), max)
+
+
+def trim(calls: Calls, make: Make, stream: str, event_offset: int | None) -> Iterator[int]:
+    """Trim a stream. Yields how many events each batch deleted."""
+    return in_batches(calls, lambda n: make(calls.trim_stream(stream, event_offset, n)), int)

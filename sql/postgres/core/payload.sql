@@ -1,0 +1,83 @@
+-- payload_limit, set_payload_limit, and the checks that every new payload passes.
+
+-- Settings of the whole installation. A setting at its default has no row.
+CREATE TABLE IF NOT EXISTS alkstore._setting (
+  name  text COLLATE "C" PRIMARY KEY,
+  value bigint NOT NULL
+);
+
+CREATE OR REPLACE FUNCTION alkstore.payload_limit() RETURNS bigint
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+AS $$ SELECT coalesce((SELECT s.value FROM alkstore._setting s WHERE s.name = 'payload_limit'), 67108864) $$;
+COMMENT ON FUNCTION alkstore.payload_limit() IS
+'The largest payload that a new job, schedule or event may have, in bytes: 67108864 (64 MiB) unless set_payload_limit has raised it.';
+
+-- The limit cannot go below the default, so that a payload of up to 64 MiB never costs a look at the table. It cannot go above
+-- 256 MiB, because SQLite returns a claim as one JSON text of at most 1 GB, in which escaping can double the payload.
+CREATE OR REPLACE FUNCTION alkstore.set_payload_limit(max_bytes bigint) RETURNS void
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+AS $$
+BEGIN
+  IF max_bytes NOT BETWEEN 67108864 AND 268435456 THEN
+    RAISE EXCEPTION 'invalid_option: max_bytes must be a whole number from 67108864 to 268435456'
+      USING ERRCODE = 'AK003', HINT = format('It is %s.', max_bytes);
+  END IF;
+  IF coalesce(max_bytes, 67108864) = 67108864 THEN
+    DELETE FROM alkstore._setting s WHERE s.name = 'payload_limit';
+  ELSIF max_bytes <> alkstore.payload_limit() THEN
+    INSERT INTO alkstore._setting (name, value) VALUES ('payload_limit', max_bytes)
+    ON CONFLICT ON CONSTRAINT _setting_pkey DO UPDATE SET value = excluded.value;
+  END IF;
+END $$;
+COMMENT ON FUNCTION alkstore.set_payload_limit(bigint) IS
+'Sets the payload limit of this installation, from 67108864 (64 MiB) to 268435456 (256 MiB) bytes. NULL restores the default of
+64 MiB. Stored payloads are not affected. Errors: AK003 invalid_option.';
+
+-- Returns the value as JSON, or raises AK002. For a batch the limit applies to each element of the array.
+-- The exception block costs only a subtransaction without an id, since it writes nothing.
+-- format() prints a value of any type; a cast could be the caller's own function, run with the rights of our owner.
+CREATE OR REPLACE FUNCTION alkstore._check_payload(payload anycompatible, is_batch boolean DEFAULT false) RETURNS json
+LANGUAGE plpgsql STABLE SET bytea_output = hex  -- in which no blob is JSON
+AS $$
+DECLARE
+  json_text text := format('%s', payload);
+  bytes int;
+  detail text;
+BEGIN
+  IF payload IS NULL OR octet_length(json_text) > 67108864 THEN
+    IF payload IS NULL THEN
+      RAISE EXCEPTION 'invalid_payload: the payload is NULL'
+        USING ERRCODE = 'AK002', HINT = 'The JSON value null is written ''null''.';
+    END IF;
+    bytes := octet_length(json_text);
+    IF is_batch AND json_typeof(json_text::json) = 'array' THEN
+      bytes := (SELECT max(octet_length(item::text)) FROM json_array_elements(json_text::json) item);
+    END IF;
+    IF bytes > alkstore.payload_limit() THEN
+      RAISE EXCEPTION 'invalid_payload: the payload has % bytes, and the limit is % bytes', bytes, alkstore.payload_limit()
+        USING ERRCODE = 'AK002', HINT = 'Store the data elsewhere and pass a reference, or raise the limit with set_payload_limit.';
+    END IF;
+  END IF;
+  RETURN json_text::json;
+EXCEPTION
+  WHEN invalid_text_representation THEN
+    GET STACKED DIAGNOSTICS detail = PG_EXCEPTION_DETAIL;
+    RAISE EXCEPTION 'invalid_payload: the payload is not JSON' USING ERRCODE = 'AK002', HINT = detail;
+  WHEN statement_too_complex THEN
+    RAISE EXCEPTION 'invalid_payload: the payload is nested too deeply'
+      USING ERRCODE = 'AK002', HINT = 'Use at most 500 levels of arrays and objects.';
+END $$;
+
+-- The argument of enqueue_batch and publish_batch.
+CREATE OR REPLACE FUNCTION alkstore._check_batch(payloads anycompatible) RETURNS json
+LANGUAGE plpgsql STABLE
+AS $$
+DECLARE
+  batch json := alkstore._check_payload(payloads, is_batch => true);
+BEGIN
+  IF json_typeof(batch) <> 'array' THEN
+    RAISE EXCEPTION 'invalid_payload: payloads must be one JSON array'
+      USING ERRCODE = 'AK002', HINT = format('It is a JSON %s.', json_typeof(batch));
+  END IF;
+  RETURN batch;
+END $$;

@@ -1,0 +1,57 @@
+-- alkstore_payload_limit, alkstore_set_payload_limit, and the check that every new payload passes.
+--
+--   SELECT max_bytes FROM alkstore_payload_limit;
+--   INSERT INTO alkstore_set_payload_limit(max_bytes) VALUES (134217728);
+--
+-- max_bytes is from 67108864 (64 MiB) to 268435456 (256 MiB); NULL restores the default of 64 MiB. Stored payloads are not
+-- affected. Errors: AK003 invalid_option.
+
+-- Settings of the whole installation. A setting at its default has no row.
+CREATE TABLE IF NOT EXISTS __alkstore_setting (
+  name  TEXT PRIMARY KEY,
+  value INTEGER NOT NULL
+) WITHOUT ROWID;
+
+CREATE VIEW IF NOT EXISTS alkstore_payload_limit(max_bytes) AS
+SELECT coalesce((SELECT value FROM __alkstore_setting WHERE name = 'payload_limit'), 67108864);
+
+CREATE VIEW IF NOT EXISTS alkstore_set_payload_limit(max_bytes) AS SELECT NULL WHERE 0;
+
+-- The limit cannot go below the default, so that a payload of up to 64 MiB never costs a look at the table. It cannot go above
+-- 256 MiB, because a claim is returned as one JSON text of at most 1 GB, in which escaping can double the payload.
+CREATE TRIGGER IF NOT EXISTS __alkstore_set_payload_limit_call INSTEAD OF INSERT ON alkstore_set_payload_limit
+BEGIN
+  SELECT RAISE(ABORT, 'AK003 invalid_option: max_bytes must be a whole number from 67108864 to 268435456')
+  WHERE CAST(NEW.max_bytes AS INTEGER) IS NOT NEW.max_bytes OR CAST(NEW.max_bytes AS INTEGER) NOT BETWEEN 67108864 AND 268435456;
+  DELETE FROM __alkstore_setting WHERE name = 'payload_limit' AND value IS NOT CAST(NEW.max_bytes AS INTEGER);
+  INSERT INTO __alkstore_setting(name, value)
+  SELECT 'payload_limit', NEW.max_bytes FROM alkstore_payload_limit WHERE CAST(NEW.max_bytes AS INTEGER) <> max_bytes;
+END;
+
+CREATE VIEW IF NOT EXISTS __alkstore_check_payload(payload) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_payload_call INSTEAD OF INSERT ON __alkstore_check_payload
+WHEN typeof(NEW.payload) IN ('null', 'blob') OR length(CAST(NEW.payload AS BLOB)) > 67108864
+  OR instr(CAST(NEW.payload AS BLOB), x'00') > 0 OR NOT json_valid(CAST(NEW.payload AS TEXT))
+BEGIN
+  INSERT INTO __alkstore_refuse_payload(payload) VALUES (NEW.payload);
+END;
+
+-- Says what is wrong with a payload, unless it is large JSON within a raised limit. This is a trigger of its own because a trigger
+-- costs by the size of its body even when its WHEN is false. Before SQLite 3.47 a message cannot contain a value.
+CREATE VIEW IF NOT EXISTS __alkstore_refuse_payload(payload) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_refuse_payload_call INSTEAD OF INSERT ON __alkstore_refuse_payload
+BEGIN
+  SELECT CASE
+    WHEN length(CAST(NEW.payload AS BLOB)) > (SELECT max_bytes FROM alkstore_payload_limit) THEN
+      RAISE(ABORT, 'AK002 invalid_payload: the payload is larger than the limit, which is 67108864 bytes unless alkstore_set_payload_limit has raised it')
+    WHEN typeof(NEW.payload) IN ('null', 'blob') OR instr(CAST(NEW.payload AS BLOB), x'00') > 0 THEN
+      RAISE(ABORT, 'AK002 invalid_payload: the payload is not JSON text')
+    WHEN json_valid(CAST(NEW.payload AS TEXT)) THEN NULL
+    -- json_valid does not say why it fails. It accepts at least 1000 levels, so with fewer brackets the depth is not the cause.
+    WHEN length(NEW.payload) - length(replace(replace(NEW.payload, '[', ''), '{', '')) > 1000 THEN
+      RAISE(ABORT, 'AK002 invalid_payload: the payload is nested too deeply (use at most 500 levels), or is not JSON text')
+    ELSE RAISE(ABORT, 'AK002 invalid_payload: the payload is not JSON text')
+  END;
+END;
