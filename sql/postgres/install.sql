@@ -56,6 +56,7 @@ SET LOCAL client_min_messages = warning;
 \ir core/options.sql
 \ir core/payload.sql
 \ir core/wake.sql
+\ir core/sequences.sql
 \ir core/version.sql
 \ir core/rights.sql
 
@@ -115,6 +116,7 @@ SET LOCAL client_min_messages = warning;
 \ir ops/activity.sql
 \ir ops/doctor/server.sql
 \ir ops/doctor/rights.sql
+\ir ops/doctor/sequences.sql
 \ir ops/doctor.sql
 \ir queue/get_job.sql
 

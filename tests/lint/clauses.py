@@ -26,6 +26,7 @@ WITHOUT_SQL_TESTS = {
 POSTGRES_CLAUSES = {
     "privileges": "SQLite has no roles",
     "viewer": "likewise",
+    "sequences": "SQLite's counters are rows, and are copied with the others",
     "wake": "SQLite consumers watch PRAGMA data_version",
     "stream-complete": "SQLite has one writer at a time",
     "snapshot": "on SQLite no event becomes visible before one that was published earlier",

@@ -26,6 +26,8 @@ POSTGRES_ALONE = {
     "upgrades/0.5.0.sql": "on SQLite no table changes, and views are always replaced",
     "ops/doctor/rights.sql": "likewise",
     "ops/doctor/server.sql": "SQLite has no server",
+    "core/sequences.sql": "SQLite's counters are rows, and are copied with the others",
+    "ops/doctor/sequences.sql": "likewise",
     "queue/get_job.sql": "in SQLite a SELECT from alkstore_jobs",
 }
 SQLITE_ALONE: dict[str, str] = {}

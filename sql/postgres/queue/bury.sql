@@ -6,9 +6,18 @@ AS $$
 DECLARE
   buried bigint;
   keyed bigint[];
+  taken bigint[];
+  replacements bigint[];
 BEGIN
   IF cardinality(ids) = 0 THEN
     RETURN 0::bigint;
+  END IF;
+  -- A sequence that was behind may have given a job the id of a dead one. Such a job gets a new id here, since an error would fail
+  -- every claim of its queue.
+  taken := ARRAY(SELECT d.id FROM alkstore._dead_job d WHERE d.id = ANY (ids));
+  IF cardinality(taken) > 0 THEN
+    PERFORM alkstore._advance_job_ids();
+    replacements := ARRAY(SELECT nextval('alkstore._job_id_seq'::regclass) FROM unnest(taken));
   END IF;
   WITH gone AS (
     DELETE FROM alkstore._job j WHERE j.id = ANY (ids) RETURNING j.*
@@ -18,7 +27,8 @@ BEGIN
       dead_letter_retention_s, created_at, run_at, expires_at, worker_id, claimed_at, claim_expires_at,
       retry_error, last_error, died_at, prune_at, unique_key, serial_key)
     SELECT
-      g.id, g.queue, g.payload, g.priority, g.attempts, g.released, g.max_attempts, g.visibility_timeout_s,
+      coalesce(replacements[array_position(taken, g.id)], g.id),
+      g.queue, g.payload, g.priority, g.attempts, g.released, g.max_attempts, g.visibility_timeout_s,
       g.backoff_base_s, g.dead_letter_retention_s, g.created_at, g.run_at, g.expires_at, g.worker_id, g.claimed_at,
       g.claim_expires_at, coalesce(_bury.error, g.retry_error), _bury.last_error, moment,
       to_timestamp(date_part('epoch', moment) + g.dead_letter_retention_s), g.unique_key, g.serial_key

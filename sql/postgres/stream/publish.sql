@@ -14,6 +14,9 @@ BEGIN
   ELSIF coalesce(marks, '') = '' THEN
     marks := set_config('alkstore._marks', ',', true);  -- from here on the trigger gives places
   END IF;
+  IF alkstore._is_unchecked('alkstore._place_event_offset_seq'::regclass) THEN
+    PERFORM alkstore._advance_stream_sequences();
+  END IF;
   batch_id := nextval('alkstore._event_batch_id_seq'::regclass);
   INSERT INTO alkstore._event (batch_id, position, published_at, stream, payload)
   SELECT batch_id, e.position, moment, _publish.stream, e.payload FROM unnest(payloads) WITH ORDINALITY e (payload, position);

@@ -24,6 +24,7 @@ CREATE OR REPLACE FUNCTION alkstore._settled_offset(stream text, after bigint) R
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
+  newest bigint;
   drawn bigint;
 BEGIN
   IF current_setting('transaction_isolation') IN ('repeatable read', 'serializable') OR pg_is_in_recovery() THEN
@@ -32,10 +33,16 @@ BEGIN
             HINT = 'Elsewhere events could be passed over for good. Read before the transaction, and save the offset in it.';
   END IF;
   -- The marks are among all locks of the server, so they are looked at only if there is something to read.
-  IF NOT EXISTS (SELECT FROM alkstore._place p WHERE p.stream = _settled_offset.stream AND p.event_offset > after) THEN
+  SELECT p.event_offset INTO newest FROM alkstore._place p
+  WHERE p.stream = _settled_offset.stream AND p.event_offset > after ORDER BY p.event_offset DESC LIMIT 1;
+  IF NOT FOUND THEN
     RETURN after;
   END IF;
   drawn := pg_sequence_last_value('alkstore._place_event_offset_seq'::regclass);
+  -- The sequence is behind the events (core/sequences.sql). The next publisher advances it first, so the stored events are settled.
+  IF coalesce(drawn, 0) < newest THEN
+    RETURN newest;
+  END IF;
   RETURN (
     SELECT drawn - coalesce(max(mark.distance), 0)
     FROM (

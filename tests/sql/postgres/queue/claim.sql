@@ -528,7 +528,7 @@ SELECT is(
   pg_temp.lines('SELECT scanned, count(*) FROM claim_plans GROUP BY 1'), ARRAY['_job_due _job_pkey _job_ready|4'],
   '[plans] a claim reads the partial indexes, the statistics being those of empty tables or fresh');
 SELECT is(
-  pg_temp.lines('SELECT scanned, count(*) FROM by_id_plans GROUP BY 1'), ARRAY['_job_pkey|16'],
+  pg_temp.lines('SELECT scanned, count(*) FROM by_id_plans GROUP BY 1 ORDER BY 2'), ARRAY['_dead_job_pkey _job_pkey|2', '_job_pkey|14'],
   '[plans] a call on a job reads the primary key');
 SELECT is(
   pg_temp.scanned($$ alkstore.get_job('q', 21) $$), '_dead_job_pkey _job_pkey',

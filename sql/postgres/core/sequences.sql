@@ -1,0 +1,56 @@
+-- Sequences that are behind the stored rows. Logical replication copies rows but not sequences, so after such a move new ids and
+-- offsets would repeat old ones. Keyed enqueues and publishes check for that once per session, and advance the sequence.
+
+-- True if this session has not compared the sequence with the rows yet, or if the sequence has gone back since.
+CREATE OR REPLACE FUNCTION alkstore._is_unchecked(sequence regclass) RETURNS boolean
+LANGUAGE sql VOLATILE
+AS $$
+  SELECT coalesce(
+    pg_sequence_last_value(sequence) < nullif(current_setting('alkstore._checked_' || sequence::oid::text, true), '')::bigint, true)
+$$;
+
+-- Moves the sequence past highest, if it is behind, and records the check for _is_unchecked.
+CREATE OR REPLACE FUNCTION alkstore._advance_sequence(sequence regclass, highest bigint) RETURNS void
+LANGUAGE plpgsql VOLATILE
+AS $$
+BEGIN
+  IF coalesce(pg_sequence_last_value(sequence), 0) < highest THEN
+    BEGIN
+      -- One session at a time: a second setval would put the sequence back behind numbers drawn after the first.
+      PERFORM pg_advisory_xact_lock(hashtextextended('alkstore._advance_sequence', 0));
+      -- The margin covers numbers that others draw meanwhile, and recent ones whose rows are already deleted.
+      PERFORM setval(sequence, highest + 1000000) WHERE coalesce(pg_sequence_last_value(sequence), 0) < highest;
+      RAISE EXCEPTION 'release the lock';
+    EXCEPTION WHEN raise_exception THEN  -- rolling back the block releases the lock, and does not undo setval
+    END;
+  END IF;
+  PERFORM set_config('alkstore._checked_' || sequence::oid::text, pg_sequence_last_value(sequence)::text, false);
+END $$;
+
+CREATE OR REPLACE FUNCTION alkstore._advance_job_ids() RETURNS void
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  highest bigint := greatest((SELECT max(j.id) FROM alkstore._job j), (SELECT max(d.id) FROM alkstore._dead_job d));
+BEGIN
+  PERFORM alkstore._advance_sequence('alkstore._job_id_seq'::regclass, highest);
+END $$;
+
+CREATE OR REPLACE FUNCTION alkstore._advance_stream_sequences() RETURNS void
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  newest record;
+  highest bigint;
+BEGIN
+  SELECT e.batch_id, e.stream INTO newest FROM alkstore._event e ORDER BY e.batch_id DESC LIMIT 1;
+  PERFORM alkstore._advance_sequence('alkstore._event_batch_id_seq'::regclass, newest.batch_id);
+  -- No index finds the highest offset of all streams. The stream of the newest batch shows whether that search is needed.
+  highest := greatest(
+    (SELECT max(c.event_offset) FROM alkstore._consumer c),
+    (SELECT max(p.event_offset) FROM alkstore._place p WHERE p.stream = newest.stream));
+  IF coalesce(pg_sequence_last_value('alkstore._place_event_offset_seq'::regclass), 0) < highest THEN
+    highest := greatest(highest, (SELECT max(s.last_offset) FROM alkstore.streams s));
+  END IF;
+  PERFORM alkstore._advance_sequence('alkstore._place_event_offset_seq'::regclass, highest);
+END $$;
