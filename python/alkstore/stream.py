@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Iterable, Iterator
+from functools import partial
 from typing import Any, Generic, overload
 
 from .calls import Call, Steps, batches
@@ -21,7 +22,7 @@ from .calls.transaction import Awaited, Blocking, Tx
 from .engines.engine import Opened
 from .job import Event
 from .stop import StopToken, UntilStopped, token
-from .worker.reader import Reader, lock_name
+from .worker.reader import Reader, report_save
 
 
 class Stream(Generic[Tx]):
@@ -105,7 +106,7 @@ class Stream(Generic[Tx]):
         """
         offset, after = integer("offset", offset), integer_or_none("after", after)
         saved = self._of_consumer("save_offset", consumer, event_offset=offset, after=after)
-        return saved.within(tx)
+        return saved.then(partial(report_save, self.name, consumer, offset)).within(tx)
 
     @called
     def last_offset(self, *, tx: Tx | None = None) -> Call[int]:
@@ -157,20 +158,21 @@ class Stream(Generic[Tx]):
 
         The consumer is made if there is none, and begins at the first event then. An event counts
         as done when the next one is asked for. The offset is saved once a second, before a wait and
-        at the end: after a crash, also the database's, the events of the last second come again. To
-        have each take effect once, read() and save_offset() in your transaction instead.
+        at the end: after a crash, also the database's, the events of the last second come again.
 
-        Of all who consume by one name one reads, and the others stand by: it holds a lock, named
-        `stream:`, the stream, `:` and the consumer. `batch` events are read at once. The wait ends
-        when an event is committed, and every `poll_s` seconds, in case that a wake was lost. A
-        database that is away or locked is logged and waited for.
+        For exactly-once effects, call `save_offset(consumer, event.offset, after=event.after)` in
+        the transaction of your work, do the work only if it returns True, and end the transaction
+        before the next iteration. The loop may skip events and catch exceptions.
+
+        One reader per consumer holds a lock and reads; the others stand by. `batch` events are read
+        at once. The wait ends when an event is committed, and every `poll_s` seconds in case a
+        wake-up notification was lost. A database that is away or locked is logged and waited for.
 
         SQL: subscribe, read_stream, save_offset, and the calls on locks. Raises InvalidName, also
         for names too long for the lock, InvalidOption, StoreClosed, and TypeError for a stop that
         is no StopToken.
         """
         sized_name("consumer", consumer)
-        sized_name("the name of its lock", lock_name(self.name, consumer))
         at_least(1, "batch", batch)
         poll_s = seconds("poll_s", poll_s)
         reader = Reader(self._store, self.name, consumer, batch, poll_s)

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import hashlib
+import logging
 import os
 import time
 from collections.abc import Generator
 from typing import Any, TypeVar
 
 from ..calls import Call
-from ..calls.arguments import stream_channel
+from ..calls.arguments import sized_name, stream_channel
+from ..delivery import Delivery
 from ..engines.complaints import Pauses, lasts
 from ..engines.engine import Opened
 from ..engines.wakes import Subscription
@@ -24,9 +27,28 @@ _LOOK_AGAIN_S = (0.05, 0.2, 1.0)
 
 T = TypeVar("T")
 
+log = logging.getLogger("alkstore")
+
+# The readers of this process that hold their lock. A loop may save through any store.
+_active: set[Reader] = set()
+
 
 def lock_name(stream: str, consumer: str) -> str:
-    return f"stream:{stream}:{consumer}"
+    """The name of a consumer's lock, which no other consumer shares. Raises InvalidName."""
+    name = sized_name("the name of its lock", f"stream:{stream}:{consumer}")
+    # ("a:b", "c") and ("a", "b:c") give the same name. The pair with the longest stream keeps it.
+    if ":" not in consumer[:-1]:
+        return name
+    digest = hashlib.sha256(f"{stream}\0{consumer}".encode()).hexdigest()[:32]
+    return f"stream#{digest}:{stream}:{consumer}".encode()[:255].decode(errors="ignore")
+
+
+def report_save(stream: str, consumer: str, offset: int, saved: bool) -> bool:
+    """Pass the result of Stream.save_offset to the consumer's reader, and return it."""
+    for reader in _active.copy():
+        if (reader._stream, reader._consumer) == (stream, consumer):
+            reader._note_save(offset, saved)
+    return saved
 
 
 class Reader:
@@ -39,6 +61,7 @@ class Reader:
         self._complain = store._engine.complain
         self._stream = stream
         self._consumer = consumer
+        self._lock_name = lock_name(stream, consumer)
         self._batch = batch
         self._poll_s = poll_s
         self._bell = Bell()
@@ -49,6 +72,8 @@ class Reader:
         self._done: int | None = None
         self._saved: int | None = None
         self._save_at = 0.0
+        self._delivery: Delivery | None = None
+        self._redelivered: int | None = None  # the offset of the last event that was repeated
 
     def run(self, stop: StopToken) -> Generator[Event, None, None]:
         engine = self._store._engine
@@ -83,14 +108,16 @@ class Reader:
         self, subscription: Subscription, stop: StopToken
     ) -> Generator[Event, None, None]:
         """Up to the stop, or to the loss of the lock. Raises LockHeld, LockLost."""
-        name = lock_name(self._stream, self._consumer)
-        lock = Lock(self._store, name, _LOCK_S, self._owner, self._session)
+        lock = Lock(self._store, self._lock_name, _LOCK_S, self._owner, self._session)
         with lock._hold(self._make):
             try:
+                _active.add(self)
                 yield from self._events(lock, subscription, stop)
             except (GeneratorExit, KeyboardInterrupt, SystemExit):  # as of a signal handler
                 self._leave()
                 raise
+            finally:
+                _active.discard(self)
 
     def _events(
         self, lock: Lock, subscription: Subscription, stop: StopToken
@@ -111,13 +138,73 @@ class Reader:
                 if pause_s < self._poll_s or not self._subscribe():
                     self._bell.wait(pause_s)
             for event in events:
-                yield event
-                self._check_process()
-                self._done = event.offset
-                in_order = time.monotonic() < self._save_at or self._save()
+                in_order = yield from self._deliver(event)
                 if not in_order or stop.is_set() or not lock.held:
                     break
         self._save()
+
+    def _deliver(self, event: Event) -> Generator[Event, None, bool]:
+        """Yield one event. False if the rest of its batch is not what comes next."""
+        self._delivery = delivery = Delivery(event.offset, self._saved or 0)
+        event._track(delivery)
+        try:
+            yield event
+        finally:
+            self._delivery = None
+            if not delivery.after_was_read:
+                event._track(None)
+        self._check_process()
+        if delivery.after_was_read or delivery.saved is not None:
+            return self._reconcile(delivery)
+        self._done = event.offset
+        return time.monotonic() < self._save_at or self._save()
+
+    def _reconcile(self, delivery: Delivery) -> bool:
+        """Find out what became of an event whose offset the loop may have saved itself.
+
+        The event only counts as done once that is known, so an error here delivers it again.
+        """
+        following = self._make(
+            self._store._calls.read_stream(self._stream, 1, consumer=self._consumer)
+        )
+        stored = Event(*following[0]).after if following else None
+        if delivery.saved is False and stored == self._saved:
+            self._prepare_redelivery(delivery.offset)
+            return False
+        # If the consumer has not moved, the loop skipped the event or rolled back.
+        skip = self._call("save_offset", event_offset=delivery.offset, after=self._saved)
+        if stored == delivery.offset or (delivery.saved is not False and self._make(skip)):
+            self._done = self._saved = delivery.offset
+            return True
+        if delivery.saved:
+            self._done = delivery.offset
+        self._subscribe()
+        self._done = self._saved = None
+        return False
+
+    def _prepare_redelivery(self, offset: int) -> None:
+        """Repeat an event whose save_offset was false although no other reader has handled it."""
+        problem = (
+            f"stream {self._stream!r}: save_offset returned False for event {offset}, "
+            f"but consumer {self._consumer!r} has not moved"
+        )
+        if self._redelivered == offset:
+            raise AlkstoreError(f"{problem}: call save_offset with after=event.after")
+        self._redelivered = offset
+        log.warning("%s; delivering the event again", problem)
+        self._save()
+
+    def _note_save(self, offset: int, saved: bool) -> None:
+        """Called by the thread that called Stream.save_offset."""
+        delivery = self._delivery
+        if delivery is not None and delivery.offset == offset:
+            delivery.saved = delivery.saved or saved
+        elif not saved and offset <= (self._done or 0):
+            text = (
+                "stream %r: save_offset returned False for event %d, which consume() has already "
+                "passed for consumer %r; save each offset before the next iteration, or use read()"
+            )
+            log.warning(text, self._stream, offset, self._consumer)
 
     def _read(self) -> list[Event]:
         """The next events. When all is saved: from where the consumer is, whoever put it there."""

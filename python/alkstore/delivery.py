@@ -1,0 +1,52 @@
+"""Tracks whether the body of a Stream.consume loop saves the offset of an event itself.
+
+The reader saves offsets lazily, so after a skipped event the consumer's stored offset is behind
+the previous event. A conditional save_offset only succeeds with the stored offset, so that is what
+`event.after` returns inside the loop. Reading the attribute also shows the reader that the loop may
+have moved the consumer, on any connection. Other loops need no database call per event.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any
+
+
+@dataclass(slots=True)
+class Delivery:
+    """One event, from when consume() yields it until the loop asks for the next one."""
+
+    offset: int
+    stored_offset: int  # the consumer's offset in the database, as far as the reader knows
+    after_was_read: bool = False
+    saved: bool | None = None  # the result of Stream.save_offset for the event, if it was called
+
+
+class _After:
+    """The `after` attribute of an event."""
+
+    def __get__(self, event: Deliverable | None, owner: type) -> Any:
+        if event is None:
+            raise AttributeError("after")  # so that the dataclass field has no default
+        delivery: Delivery | None = getattr(event, "_delivery", None)
+        if delivery is None:
+            return vars(event)["after"]
+        delivery.after_was_read = True
+        return delivery.stored_offset
+
+    def __set__(self, event: Deliverable, after: int) -> None:
+        vars(event)["after"] = after
+
+
+class Deliverable:
+    """Base class of Event. The delivery is kept in a slot, out of vars(), copies and pickles."""
+
+    __slots__ = ("_delivery",)
+
+    after: Any = _After()
+
+    def _track(self, delivery: Delivery | None) -> None:
+        object.__setattr__(self, "_delivery", delivery)
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {**vars(self), "after": self.after}
