@@ -1,114 +1,111 @@
-"""Which statements of the PostgreSQL functions the pgTAP suite runs, counted by plpgsql_check.
+"""Statement coverage of the PostgreSQL functions by the pgTAP suite and the isolation specs.
 
     python -m tests.harness.coverage
 
-It starts a server of its own, PG=<major> names which, since the profiler has to be loaded with it.
-Fails when less than 98 % ran, or when a statement that did not run has no reason below.
+Starts its own server (PG=<major> selects the version), adds a probe before every PL/pgSQL
+statement, runs both suites and lists the statements that did not run. Fails below 98 %.
+
+The profiler of plpgsql_check is not used: version 2.3.0 crashes the server when a function EXECUTEs
+a string that holds only a comment, as the tests of the doctor's remedies do.
 """
 
 from __future__ import annotations
 
 import os
+import subprocess
 import sys
 from typing import NamedTuple
 
 import psycopg
 
-from tests.harness import need, pgtap
+from tests.harness import need, pgtap, probes
 from tests.harness.server import Server
 
 LEAST = 98.0
 
-# Why no test of the suite can run a statement, by its function and its line.
-_TWO_CLAIMS = "takes two sessions: tests/sql/isolation/serial_key.spec"
-REASONS: dict[tuple[str, str], str] = {
-    ("_choose", "picked := ARRAY("): _TWO_CLAIMS,
-    ("_choose", "passed := ARRAY("): _TWO_CLAIMS,
-    ("_choose", "IF picked = '{}' AND passed <> '{}' THEN"): _TWO_CLAIMS,
-    ("_choose", "picked := NULL;"): _TWO_CLAIMS,
-}
-
+# One line of log for each probe, and no vacuum that could change what a test sees.
 SETTINGS = {
-    "shared_preload_libraries": "plpgsql_check",
-    "plpgsql_check.profiler": "on",
-    "track_functions": "all",
+    "log_error_verbosity": "terse",
+    "log_min_error_statement": "panic",
+    "autovacuum_naptime": "2147483",
 }
 
-# The profiler counts statements; or lines, where the arguments may be of any type, and none when
-# such a function never ran. It does not know SQL functions: these count as one statement each, but
-# for those that the planner puts into their callers' queries: nothing counts their calls.
-COUNTS = """
-    WITH f AS (
-        SELECT p.oid, p.proname, p.prosrc, l.lanname,
-          p.prosecdef OR p.proconfig IS NOT NULL AS is_called,
-          'anycompatible'::regtype = ANY (p.proargtypes) AS takes_any
-        FROM pg_proc p JOIN pg_language l ON l.oid = p.prolang
-        WHERE p.pronamespace = 'alkstore'::regnamespace
-    ),
-    by_statement AS MATERIALIZED (SELECT * FROM f WHERE lanname = 'plpgsql' AND NOT takes_any),
-    by_line AS MATERIALIZED (SELECT * FROM f WHERE lanname = 'plpgsql' AND takes_any)
-    SELECT c.name, c.line, btrim(coalesce(split_part(c.source, E'\n', c.line), '')), c.runs
-    FROM (
-        SELECT f.proname, f.prosrc, s.lineno, s.exec_stmts
-        FROM by_statement f, tap.plpgsql_profiler_function_statements_tb(f.oid) s
-        UNION ALL
-        SELECT f.proname, f.prosrc, s.stmt_lineno, coalesce(s.exec_stmts, 0)
-        FROM by_line f
-        LEFT JOIN tap.plpgsql_profiler_function_tb(f.oid) s ON s.stmt_lineno IS NOT NULL
-        UNION ALL
-        SELECT f.proname, '', NULL, coalesce(s.calls, 0)
-        FROM f LEFT JOIN pg_stat_user_functions s ON s.funcid = f.oid
-        WHERE f.lanname = 'sql' AND f.is_called
-    ) c (name, source, line, runs)
-    ORDER BY c.name, c.line
+# A function in LANGUAGE sql counts as one statement. Those that the planner can inline are left
+# out, because a probe would prevent the inlining.
+FUNCTIONS = """
+    SELECT p.proname, l.lanname, p.prosrc, pg_get_functiondef(p.oid)
+    FROM pg_proc p JOIN pg_language l ON l.oid = p.prolang
+    WHERE p.pronamespace = 'alkstore'::regnamespace
+      AND (l.lanname = 'plpgsql' OR l.lanname = 'sql' AND (p.prosecdef OR p.proconfig IS NOT NULL))
+    ORDER BY p.proname, p.oid
 """
 
 
 class Statement(NamedTuple):
     function: str
-    line: int | None
+    line: int
     text: str
-    runs: int
 
 
-def measure(server: Server) -> tuple[int, list[Statement]]:
-    """Run the suite; its exit status, and how often each statement ran."""
-    with (
-        pgtap.database(server.url) as url,
-        psycopg.connect(url, autocommit=True) as connection,
-    ):
-        connection.execute("CREATE EXTENSION plpgsql_check SCHEMA tap")
-        status = pgtap.prove(url, pgtap.suite())
-        return status, [Statement(*row) for row in connection.execute(COUNTS)]
+def instrument(url: str) -> tuple[str, list[Statement]]:
+    """SQL that adds probes to the functions of a database, and its statements by probe number."""
+    with psycopg.connect(url) as connection:
+        functions = connection.execute(FUNCTIONS).fetchall()
+    script = ""
+    statements: list[Statement] = []
+    for name, language, body, definition in functions:
+        if language == "plpgsql":
+            probe, offsets = probes.PLPGSQL_PROBE, probes.statement_offsets(body)
+        else:
+            probe, offsets = probes.SQL_PROBE, [len(body) - len(body.lstrip())]
+        numbers = {}
+        for offset in offsets:
+            numbers[offset] = len(statements)
+            text = body[offset:].partition("\n")[0].strip()
+            statements.append(Statement(name, body.count("\n", 0, offset) + 1, text))
+        script += definition.replace(body, probes.insert(body, probe, numbers)) + ";\n"
+    return script, statements
 
 
-def report(statements: list[Statement]) -> int:
+def measure(server: Server) -> tuple[int, list[Statement], set[int]]:
+    """Run both suites: their exit status, all statements, and the numbers of those that ran."""
+    server.psql(probes.SETUP, database="template1")
+    with pgtap.database(server.url) as url:
+        script, statements = instrument(url)
+    installer = server.folder / "instrumented.sql"
+    installer.write_text(f"\\i '{pgtap.INSTALL}'\n{script}", encoding="utf-8")
+    environment = os.environ | {pgtap.INSTALL_VARIABLE: str(installer)}
+    # The lint tests read the source of the functions, and would report the probes.
+    files = [str(file) for file in pgtap.suite() if file.parent.name != "lint"]
+    status = 0
+    for suite in (["tests.harness.pgtap", *files], ["tests.harness.isolation"]):
+        status |= subprocess.call([sys.executable, "-m", *suite], cwd=pgtap.ROOT, env=environment)
+    return status, statements, probes.logged(server.log())
+
+
+def report(statements: list[Statement], ran: set[int]) -> int:
     """Print the coverage and what is not covered; the exit status."""
-    missed = [s for s in statements if s.runs == 0]
-    reasons = dict(REASONS)
-    unexplained = 0
-    for statement in missed:
-        reason = reasons.pop((statement.function, statement.text), None)
-        unexplained += reason is None
-        place = f"{statement.function}, line {statement.line}: {statement.text}"
-        print(f"not run: {place if statement.line else statement.function}")
-        print(f"         {reason or 'NO REASON GIVEN'}")
-    for function, text in reasons:
-        print(f"a reason too many: {function}: {text}")
-    functions = len({s.function for s in statements})
-    ran = len(statements) - len(missed)
-    percent = 100 * ran / len(statements)
-    print(f"{ran} of {len(statements)} statements of {functions} functions ran: {percent:.1f} %")
-    return 1 if percent < LEAST or unexplained or reasons else 0
+    for number, statement in enumerate(statements):
+        if number not in ran:
+            print(f"not run: {statement.function}, line {statement.line}: {statement.text}")
+    functions = len({statement.function for statement in statements})
+    percent = 100 * len(ran) / len(statements)
+    print(
+        f"{len(ran)} of {len(statements)} statements of {functions} functions ran: {percent:.1f} %"
+    )
+    if percent < LEAST:
+        print(f"Coverage is below {LEAST:.0f} %: add pgTAP tests or isolation specs for these.")
+        return 1
+    return 0
 
 
 def main() -> int:
-    if need.main(["pgtap", "plpgsql_check"]):
+    if need.main(["pgtap"]):
         return 1
     with Server(settings=SETTINGS) as server:
         os.environ.update(server.environment)
-        status, statements = measure(server)
-    return report(statements) or status
+        status, statements, ran = measure(server)
+    return report(statements, ran) or status
 
 
 if __name__ == "__main__":

@@ -17,7 +17,9 @@ from tests.harness.server import server_url
 
 ROOT = Path(__file__).resolve().parents[2]
 SUITE = ROOT / "tests/sql/postgres"
-INSTALL = ROOT / "sql/postgres/install.sql"
+# tests.harness.coverage sets this variable to an installer whose functions have probes.
+INSTALL_VARIABLE = "ALKSTORE_TEST_INSTALLER"
+INSTALL = Path(os.environ.get(INSTALL_VARIABLE, ROOT / "sql/postgres/install.sql"))
 DATABASE = "alkstore_pgtap"
 
 
