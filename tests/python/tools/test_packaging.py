@@ -6,6 +6,7 @@ import os
 import shutil
 import subprocess
 import sys
+import tomllib
 import zipfile
 from pathlib import Path
 
@@ -49,6 +50,19 @@ def test_the_wheel_holds_the_sql_and_the_types(built: Path) -> None:
         assert {f"alkstore/web/{file.relative_to(web)}" for file in parts} <= {*names}
     tops = {name.split("/")[0] for name in names}
     assert tops == {"alkstore", f"alkstore-{alkstore.__version__}.dist-info"}
+
+
+def test_the_oldest_allowed_hatchling_builds_the_same_package(built, tmp_path):
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
+    (requirement,) = project["build-system"]["requires"]
+    assert requirement.startswith("hatchling>=")
+    subprocess.run([sys.executable, "-m", "venv", "--without-pip", tmp_path / "venv"], check=True)
+    program = tmp_path / "venv" / "bin" / "python"
+    pip = [sys.executable, "-m", "pip", "--python", program]
+    subprocess.run([*pip, "install", "--quiet", requirement.replace(">=", "==")], check=True)
+    subprocess.run([program, "-m", "hatchling", "build", "-d", tmp_path], check=True, cwd=ROOT)
+    with zipfile.ZipFile(tmp_path / built.name) as oldest, zipfile.ZipFile(built) as newest:
+        assert sorted(oldest.namelist()) == sorted(newest.namelist())
 
 
 @pytest.mark.parametrize("version", ["3.11", "3.12", "3.13"])
