@@ -16,11 +16,11 @@ export PIP_DISABLE_PIP_VERSION_CHECK := 1
 # Where it is set, each of the hundreds of processes that tests start would compile everything anew.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help demo test lint build install uninstall clean venv test-sql-sqlite test-sql-postgres \
-	test-python test-postgres test-front matrix test-docker docs torture compare instructions
+.PHONY: help demo test test-quick lint build install uninstall clean venv test-sql-sqlite test-sql-postgres \
+	test-python test-postgres test-front coverage matrix test-docker docs torture compare instructions
 
 help:
-	@awk -F ':.*## ' '/^[a-z]+:.*##/ { printf "make %-10s%s\n", $$1, $$2 }' Makefile
+	@awk -F ':.*## ' '/^[a-z-]+:.*##/ { printf "make %-12s%s\n", $$1, $$2 }' Makefile
 	@echo 'More is in docs/development.md.'
 
 # An environment of its own, so that the demo shows that it needs the package and nothing else.
@@ -43,6 +43,18 @@ test: venv ## all tests, on SQLite and on a PostgreSQL of its own; PG=14 ... 18 
 	$(MAKE) --no-print-directory test-sql-sqlite test-sql-postgres test-python
 	$(MAKE) --no-print-directory torture ENGINE=sqlite
 	$(MAKE) --no-print-directory torture ENGINE=postgres
+
+# Whole directories, so that new tests are included, without their slowest files.
+SLOW_TESTS := calls/test_releases.py cli/test_targets.py worker/test_process.py worker/test_runner.py
+QUICK_TESTS := $(addprefix tests/python/,calls worker ops cli) $(addprefix --ignore=tests/python/,$(SLOW_TESTS))
+
+test-quick: venv ## the SQL suites and the core Python tests, on both engines, in about three minutes
+	$(PY) $(NEED) sqlite3
+	$(PY) -m tests.harness.sqlite_tap
+	$(PY) -m tests.harness.sqlite_tap --pragma reverse_unordered_selects=ON
+	$(PY) -m tests.harness.sqlite_coverage
+	$(MAKE) --no-print-directory test-sql-postgres
+	$(PYTEST) $(QUICK_TESTS)
 
 lint: venv ## the linters
 	$(PY) -m ruff check .
@@ -105,6 +117,10 @@ test-postgres: test-sql-postgres
 test-front: venv
 	$(PY) $(NEED) plproxy
 	$(PYTEST) --front $(addprefix tests/python/,front calls worker ops cli web) --ignore tests/python/web/test_browser.py
+
+# Statement coverage of the PostgreSQL functions. That of the SQLite triggers is part of test-sql-sqlite.
+coverage: venv
+	$(PY) -m tests.harness.coverage
 
 # The SQL suites on every version. Those that the system does not have come from PyPI.
 matrix: venv
