@@ -30,7 +30,7 @@ from .job import JobHandle
 from .outbox import Outbox
 from .queue import Queue
 from .stop import UntilStopped
-from .store import Store, StoreCalls, open
+from .store import DEFAULT_BUSY_TIMEOUT_S, Store, StoreCalls, open
 from .stream import Stream
 from .target import Target
 
@@ -46,7 +46,7 @@ AsyncStream: TypeAlias = Stream[Awaited]
 def open_async(
     target: Target,
     *,
-    busy_timeout_s: float = 5.0,
+    busy_timeout_s: float = DEFAULT_BUSY_TIMEOUT_S,
     synchronous: str = "full",
     schema: str = "alkstore",
     pool_size: int = 10,
@@ -115,7 +115,7 @@ class AsyncStore(StoreCalls[Awaited]):
         statements of your own by `await tx.execute(sql, values)`. On SQLite it holds the write lock
         from the start, and a call without `tx` waits for its end.
 
-        Raises Busy, Unavailable, StoreClosed.
+        Raises TransactionAborted (see Store.transaction), Busy, Unavailable, StoreClosed.
         """
         with _Thread() as thread:
             async with _entered(thread, self._beneath.transaction()) as tx:

@@ -46,6 +46,10 @@ class StoreClosed(AlkstoreError):
     """The store was closed."""
 
 
+class TransactionAborted(AlkstoreError):
+    """The transaction of Store.transaction() failed or ended before the end of its block."""
+
+
 class NotInstalled(AlkstoreError):
     """The database lacks the alkstore schema."""
 
@@ -65,7 +69,11 @@ class Busy(AlkstoreError):
 
 
 class Unavailable(AlkstoreError):
-    """The database cannot be reached, opened or, as on a full disk, written."""
+    """The database cannot be reached, opened or, as on a full disk, written.
+
+    If a connection passed as `tx` is lost or closed, the error is also an instance of the class
+    that its driver, SQLAlchemy or Django raised, and has that error's attributes.
+    """
 
 
 BY_CODE: dict[str, type[AlkstoreError]] = {

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 from pathlib import Path
-from urllib.parse import urlsplit
 from uuid import uuid4
 
 import pytest
@@ -28,11 +27,11 @@ def alkstore_url(tmp_path: Path) -> Iterator[str]:
         return
     import psycopg
 
+    from .target import url, with_database
+
     name = f"alkstore_test_{uuid4().hex}"
-    parts = urlsplit(server)  # whose geturl() would drop the // where there is no host
-    query = "&".join(part for part in parts.query.split("&") if not part.startswith("dbname="))
-    target = f"{parts.scheme}://{parts.netloc}/{name}?{query}".removesuffix("?")
-    with psycopg.connect(server, autocommit=True) as connection:
+    target = with_database(server, name)
+    with psycopg.connect(url(server), autocommit=True) as connection:
         connection.execute(f"CREATE DATABASE {name}")
         try:
             alkstore.install(target)

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import argparse
+import sqlite3
+import sys
 from collections.abc import Iterator
 from shutil import get_terminal_size
 from textwrap import fill, indent
 
+from ..engines.sqlite.connections import has_wal_reset_bug
 from ..errors import AlkstoreError
 from ..ops.text import json_line, printable
 from ..ops.views import Row
-from .common import Commands, add_command, add_json, add_url, views
+from ..target import is_postgres
+from .common import Commands, add_command, add_json, add_url, target, views
 
 _INDENT = "  "
 
@@ -36,8 +40,22 @@ def _doctor(options: argparse.Namespace) -> Iterator[str]:
         yield from map(json_line, findings)
     else:
         yield "\n\n".join(map(_told, findings)) or "all is well"
+        # Only on a terminal: monitoring scripts take any further output for a problem.
+        if sys.stderr.isatty() and not is_postgres(target(options)):
+            _note_wal_reset_bug()
     if critical := sum(finding["severity"] == "critical" for finding in findings):
         raise AlkstoreError(f"critical: {critical} of {len(findings)}")
+
+
+def _note_wal_reset_bug() -> None:
+    if has_wal_reset_bug(sqlite3.sqlite_version_info):
+        note = (
+            f"notice: this Python uses SQLite {sqlite3.sqlite_version}, which has the WAL-reset "
+            "bug unless your distribution has patched it. In rare cases, a write during a "
+            "checkpoint can corrupt the database. Upgrade every program that writes to the file "
+            "to SQLite 3.51.3 or later, or to 3.50.7 or 3.44.6."
+        )
+        print(fill(note, get_terminal_size().columns), file=sys.stderr)
 
 
 def _told(finding: Row) -> str:

@@ -2,22 +2,24 @@
 
 from __future__ import annotations
 
+import os
+import sqlite3
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from functools import cached_property
 from typing import Any, TypeVar
-from urllib.parse import quote, urlencode
 
 from django.core.exceptions import ImproperlyConfigured
-from django.db import connection
+from django.db import connection, transaction
 
 from ..calls import Call, Calls, Steps
 from ..engines.callers import POSTGRES, SQLITE, ask
 from ..engines.engine import Engine
-from ..engines.installers import installer
+from ..engines.installers import SCHEMA_VERSION, installer, numbers
 from ..engines.sqlite import connections as sqlite
 from ..engines.sqlite.engine import SqliteEngine
 from ..store import Store, _postgres, open
+from ..target import postgres_url
 
 T = TypeVar("T")
 
@@ -44,8 +46,9 @@ class DjangoStore(Store):
         return describe()(self._ask)
 
     def _ask(self, call: Call[T]) -> T:
-        with _errors_by_code():
-            return call.read(ask(call.tx or connection, call, _dialect()))
+        tx = call.tx or connection
+        with _errors_by_code(tx):
+            return call.read(ask(tx, call, _dialect()))
 
 
 def install() -> None:
@@ -53,9 +56,26 @@ def install() -> None:
     if _dialect() == POSTGRES:
         with connection.cursor() as cursor:
             cursor.execute(installer("postgres"))
+        return
+    connection.ensure_connection()
+    if connection.connection.in_transaction:
+        _install_in_transaction()
     else:
-        connection.ensure_connection()
         sqlite.install(connection.connection)
+
+
+def _install_in_transaction() -> None:
+    """Run the SQLite installer statement by statement: a script would commit the transaction."""
+    found = sqlite.version(connection.connection)
+    if found is not None and numbers(found) >= numbers(SCHEMA_VERSION):
+        return
+    statement = ""
+    with transaction.atomic():
+        for part in installer("sqlite", transaction=False).split(";"):
+            statement += f"{part};"
+            if sqlite3.complete_statement(statement):
+                connection.connection.execute(statement).fetchall()
+                statement = ""
 
 
 def target() -> str:
@@ -69,9 +89,9 @@ def target() -> str:
     given = {key: value for key, value in params.items() if key in known and value is not None}
     if role := connection.settings_dict["OPTIONS"].get("assume_role"):
         escaped = role.replace("\\", "\\\\").replace(" ", "\\ ")
-        given["options"] = f"{given.get('options', '')} -c role={escaped}"
-    name = quote(given.pop("dbname", ""), safe="")  # in its place, where the page shows it
-    return f"postgresql:///{name}?{urlencode(given, quote_via=quote)}"  # to libpq + is no space
+        options = given.get("options", os.environ.get("PGOPTIONS", ""))
+        given["options"] = f"{options} -c role={escaped}"
+    return postgres_url(given)
 
 
 def _dialect() -> str:
@@ -80,9 +100,9 @@ def _dialect() -> str:
     return connection.vendor
 
 
-def _errors_by_code() -> AbstractContextManager[None]:
+def _errors_by_code(tx: object) -> AbstractContextManager[None]:
     if _dialect() == SQLITE:
-        return sqlite.errors_by_code()
+        return sqlite.errors_by_code(tx)
     from ..engines.postgres import connections as postgres
 
-    return postgres.errors_by_code()
+    return postgres.errors_by_code(tx)

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import re
 import sqlite3
 from functools import partial
-from pathlib import Path, PurePath
+from pathlib import Path
 
 from starlette.applications import Starlette
 from starlette.exceptions import HTTPException
@@ -16,7 +15,7 @@ from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
 from ..errors import AlkstoreError, InvalidName, InvalidOption
-from ..target import Target, is_postgres, path, url
+from ..target import Target, display_name, is_postgres
 from .acts import ACTS, act
 from .drawing import drawer, to
 from .guard import Guard
@@ -34,7 +33,7 @@ def app(
     carry. target and schema are those of alkstore.open; the database is asked when somebody looks.
     """
     readings = Readings(target, schema)
-    draw = drawer(place=_place(target), write=write, payloads=payloads, at_most=JOBS)
+    draw = drawer(place=display_name(target), write=write, payloads=payloads, at_most=JOBS)
 
     def shown(name: str, page: Page) -> Route:
         def answer(request: Request) -> Response:
@@ -71,11 +70,3 @@ def app(
         exception_handlers=dict.fromkeys(failures, trouble),
         middleware=[Middleware(Guard)],
     )
-
-
-def _place(target: Target) -> str:
-    """Which database it is, without what may be secret."""
-    if not is_postgres(target):
-        return PurePath(path(target)).name
-    # Not by urlsplit, which refuses some lists of hosts, and ends a password at a ? or #.
-    return re.sub(r"^\w+://([^/]*@)?", "", url(target)).partition("?")[0]

@@ -181,7 +181,7 @@ def test_a_postgresql_database_without_the_schema(empty_pg_url: str, pg_url: str
 def test_postgresql_without_its_driver(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delitem(sys.modules, "alkstore.engines.postgres.engine", raising=False)
     monkeypatch.setitem(sys.modules, "psycopg", None)
-    with pytest.raises(Unavailable, match=r"pip install 'alkstore\[postgres\]'"):
+    with pytest.raises(Unavailable, match=r"pip install '\.\[postgres\]' in the alkstore"):
         alkstore.open("postgresql://localhost/app")
 
 

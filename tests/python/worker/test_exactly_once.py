@@ -11,6 +11,9 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import aclosing, closing, suppress
 
 import pytest
+from sqlalchemy import create_engine
+from sqlalchemy.orm import Session
+from sqlalchemy.pool import NullPool
 
 import alkstore
 from alkstore import AlkstoreError, StopToken
@@ -88,6 +91,20 @@ def test_skipped_and_failed_events_do_not_affect_the_others(
     assert delivered == list(EVENTS)
     assert orders.read("c") == []
     assert "save_offset" not in caplog.text
+
+
+def test_loop_on_a_sqlalchemy_session(store, engine, target, orders):
+    url = f"sqlite:///{target}" if engine == "sqlite" else target.replace("://", "+psycopg2://")
+    with Session(create_engine(url, poolclass=NullPool)) as session:
+        for event in to_the_end(orders, batch=3):
+            if event.payload in SKIPPED:
+                continue
+            with suppress(ZeroDivisionError), session.begin():
+                if save(store, event, session):
+                    store.queue("letters").enqueue(event.payload, tx=session)
+                if event.payload in FAILING:
+                    raise ZeroDivisionError
+    assert effects(store) == EXPECTED
 
 
 def test_async_loop(store, target, orders):

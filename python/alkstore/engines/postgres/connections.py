@@ -6,13 +6,16 @@ from collections.abc import Generator, Iterator
 from contextlib import contextmanager
 from selectors import EVENT_READ, DefaultSelector
 from time import monotonic
-from typing import Any, TypeVar
+from typing import Any, Self, TypeVar
 
 import psycopg
-from psycopg.conninfo import conninfo_to_dict
+from psycopg import pq
+from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from psycopg.rows import TupleRow
 
-from ...errors import BY_CODE, Busy, Unavailable, of_driver
+from ...errors import BY_CODE, AlkstoreError, Busy, TransactionAborted, Unavailable, of_driver
+from ...target import check_credentials
+from ..lost_connections import is_lost, sqlstate, unavailable
 
 # serialization failure, deadlock, lock not available, statement cancelled or out of its time
 _BUSY = {"40001", "40P01", "55P03", "57014"}
@@ -22,8 +25,8 @@ _UNUSABLE = ("53", "58", "25006")
 _ANSWER_WITHIN_S = 30.0  # longer than any call of a thread of ours should take
 ALIVE_WITHIN_S = 1.0  # or a connection is taken for dead; to make another one costs little
 
-# What a URL may say otherwise. A peer that has vanished is noticed after 20 s, while we wait for an
-# answer (by the probes of keepalives) as while we send (by the timeout).
+# Used unless the URL, a service file or the environment sets them. A peer that has vanished is
+# noticed after 20 s, while we wait for an answer (by keepalives) or send (by tcp_user_timeout).
 _DEFAULTS = {
     "connect_timeout": 10,
     "keepalives_idle": 5,
@@ -42,12 +45,62 @@ class Connection(psycopg.Connection[TupleRow]):
     answer_within_s: float | None = None  # of each wait for the server
     behind_a_pooler = False
     used_at = 0.0
-    _pool = None  # for psycopg: it may end with the program, without a warning
+    in_block = False  # of Store.transaction()
+    committed = False  # the caller has executed COMMIT, and has not begun another transaction
 
+    def __del__(self, *_: object) -> None:
+        """No ResourceWarning: a pooled connection may stay open until the program ends."""
+
+    def check_transaction(self) -> None:
+        """Raise if the transaction of the block has been rolled back."""
+        if self.pgconn.transaction_status != pq.TransactionStatus.IDLE:
+            self.committed = False
+        elif not self.committed:
+            raise TransactionAborted(
+                "the transaction was rolled back inside its block, by a ROLLBACK or a failed "
+                "COMMIT: raise an exception to roll back, and run the whole transaction again"
+            )
+
+    # psycopg runs every operation through this undocumented method. It has no documented way to
+    # limit the wait for an answer, and tcp_user_timeout does not cover a proxy that stops relaying.
     def wait(self, gen: Generator[Any, Any, T], *more: Any, **options: Any) -> T:
+        if self.in_block:
+            self.check_transaction()  # or the statement would commit by itself
         if self.answer_within_s is None:
             return super().wait(gen, *more, **options)
         return super().wait(_in_time(gen, self.answer_within_s), *more, **options)
+
+
+class _Cursor(psycopg.Cursor[Any]):
+    def execute(self, *values: Any, **options: Any) -> Self:
+        super().execute(*values, **options)
+        if self.statusmessage == "COMMIT" and isinstance(self.connection, Connection):
+            self.connection.committed = True
+        return self
+
+
+@contextmanager
+def guarded(connection: Connection) -> Iterator[None]:
+    """Raise at the end of a transaction's block unless the transaction can commit.
+
+    PostgreSQL answers the COMMIT of a failed transaction with a rollback and no error, and psycopg
+    does not try to commit on a connection that it knows to be lost.
+    """
+    try:
+        connection.in_block, connection.committed = True, False
+        yield
+        if connection.closed:
+            raise Unavailable("the connection to PostgreSQL was lost before the commit")
+        if connection.info.transaction_status == pq.TransactionStatus.INERROR:
+            raise TransactionAborted(
+                "the transaction was rolled back because a statement failed and the block caught "
+                "the error: let the error propagate, or run that statement in a savepoint"
+            )
+        connection.check_transaction()
+    finally:
+        connection.in_block = False
+        if connection.info.transaction_status == pq.TransactionStatus.IDLE:
+            connection.close()  # psycopg may still count savepoints that have ended
 
 
 def _in_time(gen: Generator[Any, Any, T], seconds: float) -> Generator[Any, Any, T]:
@@ -86,12 +139,25 @@ def parameters(url: str) -> dict[str, Any]:
         # Up to what it quotes, which may be a password.
         reason = _one_line(error).partition('"')[0].rstrip(": ")
         raise Unavailable(f"not a PostgreSQL URL: {reason}") from None
-    # What is taken for a host, port or database would be told when that fails.
-    place = url.partition("://")[2].partition("?")[0]
-    if place.count("@") > 1 or "@" in place.partition("/")[2]:
-        reason = "in a password, write @ as %40 and / as %2F"
-        raise Unavailable(f"not a PostgreSQL URL: {reason}")
-    return {**_DEFAULTS, **found, "client_encoding": "UTF8", "autocommit": True}
+    check_credentials(url)
+    configured = _configured(found.get("service"))
+    defaults = {key: configured.get(key) or value for key, value in _DEFAULTS.items()}
+    return {**defaults, **found, "client_encoding": "UTF8", "autocommit": True}
+
+
+def _configured(service: str | int | None) -> dict[str, str]:
+    """The parameters that libpq takes from a service file and the environment."""
+    if service is None:
+        options = pq.Conninfo.get_defaults()
+    else:
+        # libpq only reads a named service when it connects. The invalid sslmode makes it stop
+        # after it has read the parameters, and before it uses the network.
+        attempt = pq.PGconn.connect_start(make_conninfo(service=service, sslmode="-").encode())
+        options = attempt.info
+        attempt.finish()
+    return {
+        each.keyword.decode(): each.val.decode(errors="replace") for each in options if each.val
+    }
 
 
 def of_worker(parameters: dict[str, Any], worker_id: str) -> dict[str, Any]:
@@ -107,7 +173,7 @@ def connect(parameters: dict[str, Any]) -> Connection:
     PgBouncer in transaction mode gives each transaction any of its sessions. A pooler shows by the
     process id: the one that it named when we connected is no server's.
     """
-    connection = Connection.connect(**parameters)
+    connection = Connection.connect(**parameters, cursor_factory=_Cursor)
     try:
         connection.answer_within_s = _ANSWER_WITHIN_S
         if backend(connection) != connection.info.backend_pid:
@@ -176,20 +242,26 @@ def quoted(identifier: str) -> str:
 
 
 @contextmanager
-def errors_by_code() -> Iterator[None]:
-    """For any driver: all of them have an error's code and text, if by different names."""
+def errors_by_code(tx: object = None) -> Iterator[None]:
+    """For any driver: all of them have an error's code and text, if by different names.
+
+    tx: the caller's connection, if the block uses one.
+    """
     try:
         yield
+    except AlkstoreError:
+        raise
     except Exception as raised:
-        cause = of_driver(raised)
-        code = getattr(cause, "sqlstate", None) or getattr(cause, "pgcode", None) or ""
+        cause = of_driver(raised) or raised
+        code = sqlstate(cause)
         if code in BY_CODE:
             raise BY_CODE[code](_refusal(cause)) from cause
         if code in _BUSY:
             raise Busy(_one_line(cause)) from cause
         gone = isinstance(cause, psycopg.OperationalError) and not code
-        if gone or code.startswith(_SERVER_GONE):
-            raise Unavailable(f"PostgreSQL cannot be reached: {_one_line(cause)}") from cause
+        if gone or code.startswith(_SERVER_GONE) or (tx is not None and is_lost(raised, tx)):
+            message = f"PostgreSQL cannot be reached: {_one_line(cause)}"
+            raise (Unavailable(message) if tx is None else unavailable(message, raised)) from cause
         if code.startswith(_UNUSABLE):
             raise Unavailable(f"PostgreSQL cannot be used: {_refusal(cause)}") from cause
         raise

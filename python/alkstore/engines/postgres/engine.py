@@ -36,7 +36,7 @@ class _Postgres(Session):
 
     def make(self, call: Call[T]) -> T:
         call = self._addressed(call)
-        with pg.errors_by_code():
+        with pg.errors_by_code(call.tx):
             if call.tx is None:
                 with self._pool.connection() as connection:
                     rows = postgres_rows(connection, call)
@@ -87,7 +87,7 @@ class PostgresEngine(_Postgres, Engine):
 
     async def make_awaited(self, call: Call[T]) -> T:
         call = self._addressed(call)
-        with pg.errors_by_code():
+        with pg.errors_by_code(call.tx):
             rows = await ask_awaited(call.tx, call, POSTGRES)
         return call.read(rows)
 
@@ -97,7 +97,12 @@ class PostgresEngine(_Postgres, Engine):
             with pg.errors_by_code():
                 connection = stack.enter_context(self._pool.connection())
                 stack.enter_context(connection.transaction())
-            yield connection
+            try:
+                with pg.guarded(connection):
+                    yield connection
+            except psycopg.Rollback as error:
+                stack.__exit__(type(error), error, error.__traceback__)
+                raise  # psycopg suppresses it, and the block would seem to have committed
             with pg.errors_by_code():
                 stack.close()  # the commit
 

@@ -9,8 +9,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from urllib.parse import quote
 
-from ...errors import BY_CODE, Busy, Unavailable, of_driver
+from ...errors import BY_CODE, AlkstoreError, Busy, Unavailable, of_driver
 from ..installers import SCHEMA_VERSION, installer, numbers
+from ..lost_connections import is_lost, unavailable
+from .guarded import Connection
 
 _FILE_FAILS = {
     sqlite3.SQLITE_READONLY,
@@ -28,10 +30,14 @@ WHERE schema_version <> {};
 """
 
 
+def has_wal_reset_bug(version: tuple[int, ...]) -> bool:
+    """True for the SQLite releases in which a checkpoint can race with a write and lose data."""
+    backported = (3, 44, 6) <= version < (3, 45) or (3, 50, 7) <= version < (3, 51)
+    return version < (3, 51, 3) and not backported
+
+
 @contextmanager
-def connected(
-    path: str, busy_timeout_s: float, *, make: bool = True
-) -> Iterator[sqlite3.Connection]:
+def connected(path: str, busy_timeout_s: float, *, make: bool = True) -> Iterator[Connection]:
     """A new connection, closed again if anything in the block fails, with that told as one line.
 
     make: make the file where it is not there.
@@ -40,7 +46,7 @@ def connected(
         raise Unavailable(f"SQLite 3.38 or later is needed, this is {sqlite3.sqlite_version}")
     # Never mode=ro, which would leave the files of the WAL behind.
     file = path if make else f"file:{quote(os.fsencode(path))}?mode=rw"
-    connection: sqlite3.Connection | None = None
+    connection: Connection | None = None
     try:
         with errors_by_code():
             connection = sqlite3.connect(
@@ -49,9 +55,12 @@ def connected(
                 timeout=busy_timeout_s,
                 isolation_level=None,
                 check_same_thread=False,
+                factory=Connection,
             )
             # Text that is not UTF-8, as any client can store it, must not stop a claim.
             connection.text_factory = lambda text: text.decode("utf-8", "surrogateescape")
+            # On macOS a plain fsync leaves the data in the drive's cache. No effect elsewhere.
+            connection.execute("PRAGMA fullfsync = ON")
             yield connection
     except BaseException as error:
         if connection is not None:
@@ -126,17 +135,21 @@ def version(connection: sqlite3.Connection) -> str | None:
 
 
 @contextmanager
-def errors_by_code() -> Iterator[None]:
+def errors_by_code(tx: object = None) -> Iterator[None]:
     try:
         yield
     except Exception as error:
-        raise_by_code(error)
+        raise_by_code(error, tx)
         raise
 
 
-def raise_by_code(raised: Exception) -> None:
+def raise_by_code(raised: Exception, tx: object = None) -> None:
     """Raise the package's error for one of SQLite's; return where there is none."""
+    if isinstance(raised, AlkstoreError):
+        return
     error = of_driver(raised)
+    if tx is not None and is_lost(raised, tx):
+        raise unavailable(f"the SQLite connection is closed: {error}", raised) from error
     if not isinstance(error, sqlite3.Error):
         return
     code, _, text = str(error).partition(" ")

@@ -22,6 +22,7 @@ from ..engine import Engine, Session, check_version
 from ..installers import SCHEMA_VERSION
 from . import forks
 from .connections import connected, errors_by_code, install, raise_by_code, switch_to_wal
+from .guarded import Connection
 from .wakes import SqliteWakes
 
 T = TypeVar("T")
@@ -29,6 +30,9 @@ T = TypeVar("T")
 # SQLite looks at a locked file after longer and longer pauses: who has waited for long would hardly
 # get a turn beside those who have just come. So after this time the pauses begin anew.
 _WAIT_MS = 20
+# Without a limit the WAL keeps the largest size it ever had. This is twice the size at which it is
+# checkpointed, so that it is not truncated and extended again in normal operation.
+_WAL_LIMIT_BYTES = 32 * 2**20
 
 
 class SqliteSession(Session):
@@ -42,12 +46,12 @@ class SqliteSession(Session):
         self._synchronous = synchronous
         self._lock = threading.RLock()
         self._closed = False
-        self._connection: sqlite3.Connection | None = None
+        self._connection: Connection | None = None
         self._opened = 0
         if path != ":memory:":  # which no other process has, and which closing would lose
             forks.register(self)
 
-    def _open(self) -> sqlite3.Connection:
+    def _open(self) -> Connection:
         if forks.is_inherited(self.path):
             raise Unavailable(
                 f"{self.path} cannot be opened in this process: it was forked while a transaction "
@@ -57,6 +61,7 @@ class SqliteSession(Session):
             switch_to_wal(connection, self._busy_timeout_s)
             connection.execute(f"PRAGMA synchronous = {self._synchronous}")
             connection.execute("PRAGMA wal_autocheckpoint = 4000")  # each waits for the disk
+            connection.execute(f"PRAGMA journal_size_limit = {_WAL_LIMIT_BYTES}")
             check_version(install(connection) or SCHEMA_VERSION)
             wait_ms = min(int(self._busy_timeout_s * 1000), _WAIT_MS)
             connection.execute(f"PRAGMA busy_timeout = {wait_ms}")
@@ -71,11 +76,21 @@ class SqliteSession(Session):
         return call.read(rows)
 
     def together(self, steps: Steps[T]) -> T:
-        with self.transaction() as tx:
+        with self._transaction() as tx:
             return steps(lambda call: self.make(call.within(tx)))
 
     @contextmanager
     def transaction(self) -> Iterator[sqlite3.Connection]:
+        with self._transaction() as connection:
+            try:
+                connection.in_block = True
+                yield connection
+                connection.check("COMMIT")
+            finally:
+                connection.in_block = connection.committed = False
+
+    @contextmanager
+    def _transaction(self) -> Iterator[Connection]:
         with self as connection:
             try:
                 # In here: a ctrl-C during the wait for the lock is raised once it is taken.
@@ -135,7 +150,7 @@ class SqliteSession(Session):
             self._connection = None
 
     # Not by contextmanager(), which would cost a watcher, and each call, as much as the question.
-    def __enter__(self) -> sqlite3.Connection:
+    def __enter__(self) -> Connection:
         """The connection, for this thread alone."""
         if not self._lock.acquire(timeout=self._busy_timeout_s):
             raise Busy("another thread has had a transaction of this store open for too long")
@@ -163,7 +178,7 @@ def _rows(tx: object, call: Call[Any]) -> Rows:
     try:  # errors_by_code() would cost each call more
         return ask(tx, call, SQLITE)
     except Exception as error:
-        raise_by_code(error)
+        raise_by_code(error, tx)
         raise
 
 
@@ -188,7 +203,7 @@ class SqliteEngine(SqliteSession, Engine):
         self.wakes.close()
 
     async def make_awaited(self, call: Call[T]) -> T:
-        with errors_by_code():
+        with errors_by_code(call.tx):
             rows = await ask_awaited(call.tx, call, SQLITE)
         return call.read(rows)
 
