@@ -46,6 +46,8 @@ class Cursor(sqlite3.Cursor):
 
 
 class Connection(sqlite3.Connection):
+    __module__ = "sqlite3"  # programs recognize the engine by the module of tx.connection
+
     in_block = False  # of Store.transaction()
     committed = False  # the caller has committed, and has not begun another transaction
 
