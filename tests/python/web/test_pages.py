@@ -10,7 +10,7 @@ import pytest
 
 import alkstore
 from alkstore import web
-from alkstore.web.application import _place
+from alkstore.target import display_name
 from alkstore.web.hour import quantile
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import trouble
@@ -251,4 +251,4 @@ def test_who_may_look_needs_no_more(store: alkstore.Store, roles: Roles) -> None
 
 
 def test_several_hosts_are_named_and_no_password() -> None:
-    assert _place("postgresql://me:a#b@one,[::1]:2/app?password=c@d") == "one,[::1]:2/app"
+    assert display_name("postgresql://me:a#b@one,[::1]:2/app?password=c@d") == "one,[::1]:2/app"
