@@ -102,7 +102,7 @@ def run(server: Server, choice: str, seconds: int, backlog: int) -> Outcome:
             session.execute(WORK.encode())
             [(done,)] = session.execute("SELECT current_setting('bench.jobs')::int").fetchall()
             jobs += done
-            session.execute("SET alkstore._mark = ''")
+            session.execute("SET alkstore._claim_mark = ''")
             [(((plan,)),)] = session.execute(CLAIM.encode()).fetchall()
             costs.append(plan["Plan"]["Shared Hit Blocks"] + plan["Plan"]["Shared Read Blocks"])
         [(size,)] = session.execute(SIZE.encode()).fetchall()

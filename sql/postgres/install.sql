@@ -66,6 +66,10 @@ SET LOCAL client_min_messages = warning;
 \ir queue/bury.sql
 \ir queue/keys.sql
 \ir queue/enqueue.sql
+\ir queue/walk.sql
+\ir queue/promote.sql
+\ir queue/choose.sql
+\ir queue/pick.sql
 \ir queue/claim.sql
 \ir queue/ack.sql
 \ir queue/retry.sql

@@ -55,6 +55,7 @@ BEGIN IMMEDIATE;
 .read sql/sqlite/queue/bury.sql
 .read sql/sqlite/queue/pause.sql
 .read sql/sqlite/queue/enqueue.sql
+.read sql/sqlite/queue/promote.sql
 .read sql/sqlite/queue/claim.sql
 .read sql/sqlite/queue/ack.sql
 .read sql/sqlite/queue/retry.sql

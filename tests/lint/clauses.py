@@ -18,6 +18,7 @@ WITHOUT_SQL_TESTS = {
     "poll-net": "what a consumer does: tests/python",
     "runner": "what the Python package does: tests/python/worker/test_runner.py",
     "dump": "what other programs do: tests/python: postgres/test_dump, sqlite/test_coexistence",
+    "waits": "several sessions: tests/sql/isolation, tests/python/postgres/test_open_transactions",
     "one-reader": "what the Python package does",
     "stream-wake": "what another session hears: tests/sql/isolation/stream_wake.spec",
     "stream-dump": "what other programs do, as under dump",
@@ -63,7 +64,7 @@ POSTGRES_TITLES = {
         "[read-stream] PostgreSQL: n is 100 when it is NULL or left out, and 0 or less is none",
     },
     "SQLite's clock is unixepoch()": {
-        "[clock] a call reads the clock once",
+        "[clock] a call reads the clock once, and again where it may have waited",
         "[clock] late in a long statement it tells the time of the call",
         "[clock] the clock tells the time of day",
         "[clock] the clock tells whole seconds",

@@ -28,6 +28,9 @@ POSTGRES_ALONE = {
     "ops/doctor/server.sql": "SQLite has no server",
     "core/sequences.sql": "SQLite's counters are rows, and are copied with the others",
     "ops/doctor/sequences.sql": "likewise",
+    "queue/choose.sql": "SQLite decides whose turn it is when a job is added or ends",
+    "queue/pick.sql": "with one writer, a SQLite claim picks once",
+    "queue/walk.sql": "SQLite has no dead rows",
     "queue/get_job.sql": "in SQLite a SELECT from alkstore_jobs",
 }
 SQLITE_ALONE: dict[str, str] = {}

@@ -85,7 +85,7 @@ class Postgres(Face, streams.Postgres):
         self.run("DELETE FROM alkstore._event")
         self.run("DELETE FROM alkstore._place")
         self.run("DELETE FROM alkstore._consumer")
-        self.run("SELECT set_config('alkstore._mark', '', false)")
+        self.run("SELECT set_config('alkstore._claim_mark', '', false)")
 
     def set_now(self, now: int) -> None:
         self.run("UPDATE test_clock SET now = to_timestamp(%s)", now)

@@ -13,6 +13,7 @@ BEGIN
     SELECT j.id FROM alkstore._job j
     WHERE j.id = fail.job_id AND j.queue = fail.queue AND j.attempts = fail.attempt AND j.claim_expires_at >= moment
     FOR UPDATE);
+  moment := alkstore._now();  -- the retention counts from the end of any wait for the row
   RETURN 1 = alkstore._bury(ids, coalesce(alkstore._cut(fail.error), 'failed'), moment);
 END $$;
 COMMENT ON FUNCTION alkstore.fail(text, bigint, bigint, text) IS

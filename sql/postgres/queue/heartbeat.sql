@@ -6,6 +6,7 @@ SET enable_seqscan = off
 AS $$
 DECLARE
   moment timestamptz := alkstore._now();
+  waited_s float8;
 BEGIN
   queue := alkstore._check_name('queue', queue);
   IF extend_s IS NOT NULL THEN
@@ -17,6 +18,14 @@ BEGIN
     due_at = to_timestamp(date_part('epoch', moment) + coalesce(heartbeat.extend_s, j.visibility_timeout_s) + 1)
   WHERE j.id = heartbeat.job_id AND j.queue = heartbeat.queue AND j.attempts = heartbeat.attempt
     AND j.claim_expires_at >= moment;
+  -- The update may have waited for the row, and a deadline from before that could be past already.
+  waited_s := date_part('epoch', alkstore._now() - moment);
+  IF FOUND AND waited_s > 0 THEN
+    UPDATE alkstore._job j SET
+      claim_expires_at = to_timestamp(date_part('epoch', j.claim_expires_at) + waited_s),
+      due_at = to_timestamp(date_part('epoch', j.due_at) + waited_s)
+    WHERE j.id = heartbeat.job_id;
+  END IF;
   RETURN FOUND;
 END $$;
 COMMENT ON FUNCTION alkstore.heartbeat(text, bigint, bigint, bigint) IS

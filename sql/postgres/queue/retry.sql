@@ -33,6 +33,7 @@ BEGIN
   IF NOT FOUND THEN
     RETURN false;
   END IF;
+  moment := alkstore._now();  -- the delay counts from the end of any wait for the row
   IF job.used >= job.max_attempts THEN
     PERFORM alkstore._bury(ARRAY[job.id], coalesce(cut_error, 'max attempts exceeded'), moment, cut_error);
     RETURN true;

@@ -47,50 +47,6 @@ BEGIN
     (SELECT now FROM __alkstore_clock));
 END;
 
--- What has become due, delayed or lapsed, moves into the ready index, and what has expired out of it, once. A view of its own:
--- a trigger costs by all that stands in it, and mostly there is nothing to move.
-CREATE VIEW IF NOT EXISTS __alkstore_promote(queue, now) AS SELECT NULL, NULL WHERE 0;
-
-CREATE TRIGGER IF NOT EXISTS __alkstore_promote_call INSTEAD OF INSERT ON __alkstore_promote
-WHEN EXISTS (
-    SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
-    WHERE queue = NEW.queue AND ready = 0 AND due_at <= NEW.now)
-  OR EXISTS (
-    SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
-    WHERE queue = NEW.queue AND ready = 1 AND expires_at < NEW.now)
-  OR EXISTS (
-    SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
-    WHERE queue = NEW.queue AND ready = -1 AND expires_at >= NEW.now)
-BEGIN
-  -- Lapsed and no attempts left: never to run again.
-  INSERT INTO __alkstore_bury(id, last_error, died_at)
-  SELECT id, 'max attempts exceeded', NEW.now
-  FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
-  WHERE queue = NEW.queue AND ready = 0 AND due_at <= NEW.now
-    AND claim_expires_at < NEW.now AND attempts - released >= max_attempts;
-
-  INSERT INTO __alkstore_move(id, ready)
-  SELECT id, iif(expires_at < NEW.now, -1, 1)
-  FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
-  WHERE queue = NEW.queue AND ready = 0 AND due_at <= NEW.now
-  UNION ALL
-  SELECT id, -1
-  FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
-  WHERE queue = NEW.queue AND ready = 1 AND expires_at < NEW.now
-  UNION ALL
-  SELECT id, 1
-  FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
-  WHERE queue = NEW.queue AND ready = -1 AND expires_at >= NEW.now;
-END;
-
--- Rows are changed one by one, by id: in `UPDATE … WHERE id IN (…)` SQLite may read all jobs, if ANALYZE once saw few.
-CREATE VIEW IF NOT EXISTS __alkstore_move(id, ready) AS SELECT NULL, NULL WHERE 0;
-
-CREATE TRIGGER IF NOT EXISTS __alkstore_move_call INSTEAD OF INSERT ON __alkstore_move
-BEGIN
-  UPDATE __alkstore_job_2 SET ready = NEW.ready WHERE id = NEW.id;
-END;
-
 -- One job for one worker.
 CREATE VIEW IF NOT EXISTS __alkstore_take(id, worker_id, now) AS SELECT NULL, NULL, NULL WHERE 0;
 
@@ -116,11 +72,12 @@ WHEN NEW.n > 0 AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue
 BEGIN
   INSERT INTO __alkstore_promote(queue, now) VALUES (NEW.queue, NEW.now);
 
-  -- due_at again: the clock may have stepped back since a row became ready.
+  -- due_at again: the clock may have stepped back since a row became ready. expires_at: there may be more expired jobs than one claim
+  -- moves.
   INSERT INTO __alkstore_take(id, worker_id, now)
   SELECT id, NEW.worker_id, NEW.now
   FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
-  WHERE queue = NEW.queue AND ready = 1 AND due_at <= NEW.now
+  WHERE queue = NEW.queue AND ready = 1 AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
   ORDER BY priority DESC, run_at, id
   LIMIT iif(
     NEW.n > 1 AND EXISTS (
@@ -133,7 +90,7 @@ BEGIN
          row_number() OVER (ORDER BY priority DESC, run_at, id) AS position,
          (lapsed = 1 OR claim_expires_at IS NOT NULL) AND attempts - released = max_attempts - 1 AS alone
        FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
-       WHERE queue = NEW.queue AND ready = 1 AND due_at <= NEW.now
+       WHERE queue = NEW.queue AND ready = 1 AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
        ORDER BY priority DESC, run_at, id
        LIMIT NEW.n)
      WHERE alone),

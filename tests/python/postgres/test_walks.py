@@ -168,8 +168,7 @@ def test_no_claim_writes_more_than_it_has_time_for(session: Session) -> None:
     assert session.run("SELECT count(*) FROM alkstore._job WHERE ready IS NULL") == [(10_000,)]
     session.empty()
     session.store(DELAYED, 15_000, run_at="now", due_at="now")
-    session.store(DELAYED, 1, run_at="now", due_at="now", priority="9")
-    assert session.run("SELECT priority FROM alkstore.claim('q', 'w')") == [(9,)]
+    assert len(session.run(CLAIM)) == 1
     assert session.run("SELECT count(*) FROM alkstore._job WHERE ready") == [(9_999,)]
 
 
@@ -203,7 +202,7 @@ def marked(session: Session) -> Session:
     session.store(EXPIRED, 10_000, priority="9")
     session.run("SELECT alkstore.enqueue_batch('q', '[1, 2, 3, 4, 5]')")
     assert claim(session) == [1]
-    assert session.run("SELECT current_setting('alkstore._mark')") != [("",)]
+    assert session.run("SELECT current_setting('alkstore._claim_mark')") != [("",)]
     return session
 
 

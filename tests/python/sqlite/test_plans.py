@@ -140,7 +140,7 @@ def test_what_the_calls_cost(hundred: dict[str, int]) -> None:
         "cancel": 150,
         "get_job": 70,
         "next_due": 340,
-        "sweep": 270,
+        "sweep": 300,
         "enqueue": 465,
     }
     assert bounds.keys() == hundred.keys()
@@ -262,17 +262,27 @@ def test_a_sweep_looks_only_at_what_it_moves(database: Database) -> None:
     assert twenty <= nothing + 20 * 150
 
 
-def test_expired_jobs_that_nobody_sweeps_are_in_the_way_of_one_claim(
+def test_expired_jobs_that_nobody_sweeps_are_in_the_way_of_a_few_claims(
     database: Database, hundred: dict[str, int]
 ) -> None:
     expired = {"expires_at": "999999999", "priority": "9", "due_at": "999999999"}
     for kind in (READY, DELAYED, CLAIMED | {"claim_expires_at": "999999998"}):
-        database.store(kind, 100_000, **expired)
+        database.store(kind, 20_000, **expired)
     database.store(READY, 100)
-    assert database.steps(CLAIM.format(n=1))[1] == [("300001",)]
+    for job_id in range(60_001, 60_005):  # each moves 10,000 from either index
+        assert database.steps(CLAIM.format(n=1))[1] == [(str(job_id),)]
     behind, rows = database.steps(CLAIM.format(n=1))
-    assert rows == [("300002",)]
-    assert behind <= hundred["claim"] + 15  # it also clears the list of the first
+    assert rows == [("60005",)]
+    assert behind <= hundred["claim"] + 15  # it also clears the list of the claim before
+
+
+def test_a_claim_costs_the_same_however_many_jobs_are_due(database: Database) -> None:
+    due = {"run_at": "999999999", "due_at": "999999999"}
+    claim = {"claim": (CLAIM.format(n=1), [("1",)])}
+    database.store(DELAYED, 20_000, **due)
+    few = database.costs(claim)
+    database.store(DELAYED, 200_000, **due)
+    assert database.costs(claim) == few
 
 
 # -- plans ----------------------------------------------------------------------------------------

@@ -27,6 +27,8 @@ SELECT is(
   ARRAY(
     SELECT concat_ws(': ', c.name, c.complaint) FROM checked c
     WHERE c.complaint IS NOT NULL AND c.complaint !~ '^(Detail|Hint|Context):'
+      -- It does not see FOR UPDATE in a subquery, which PostgreSQL refuses in a STABLE function.
+      AND NOT (c.name = '_pick_merged' AND c.complaint ~ 'should be STABLE')
     ORDER BY 1),
   '{}', '[lint] plpgsql_check: no complaint about any function');
 

@@ -215,7 +215,7 @@ SELECT alkstore.enqueue('q', '1'); SELECT alkstore.enqueue('q', '2', delay_s => 
 SELECT alkstore.claim('q', 'w'); SELECT alkstore._set_mark('q', alkstore._now(), 1);
 SELECT is(pg_temp.lines($$ SELECT payload FROM alkstore.claim('q', 'w') $$), '{2}',
   '[claim-order] where nothing is left a claim looks again at what has become due');
-SELECT set_config('alkstore._mark', '', false);
+SELECT set_config('alkstore._claim_mark', '', false);
 
 -- What finished jobs leave in the index costs every claim a walk, until a vacuum may take it away.
 SELECT pg_temp.fresh();
