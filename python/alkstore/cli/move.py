@@ -111,6 +111,7 @@ def _copy(source: Any, target: Any, schema: str) -> dict[str, int]:
     tables = ", ".join(within + table for table in _TABLES)
     target.execute(f"LOCK TABLE {tables} IN SHARE ROW EXCLUSIVE MODE")
     moved = {table: _copy_table(source, target, table, within) for table in _TABLES}
+    _copy_settings(source, target, within)
     for sequence, name in _SEQUENCES.items():
         for last in source.execute("SELECT seq FROM sqlite_sequence WHERE name = ?", [name]):
             target.execute(
@@ -118,6 +119,16 @@ def _copy(source: Any, target: Any, schema: str) -> dict[str, int]:
                 [*last, within + sequence],
             )
     return moved
+
+
+def _copy_settings(source: Any, target: Any, within: str) -> None:
+    """Settings are limits, and the target may already have its own. The higher one is kept."""
+    for setting in source.execute("SELECT name, value FROM __alkstore_setting"):
+        target.execute(
+            f"""INSERT INTO {within.replace("%", "%%")}_setting AS s (name, value) VALUES (%s, %s)
+            ON CONFLICT (name) DO UPDATE SET value = greatest(s.value, excluded.value)""",
+            setting,
+        )
 
 
 def _copy_table(source: Any, target: Any, table: str, within: str) -> int:

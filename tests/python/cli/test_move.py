@@ -126,7 +126,19 @@ def test_all_is_there_and_goes_on(
 def test_every_table_is_thought_of(pg_url: str) -> None:
     sql = "SELECT tablename FROM pg_tables WHERE schemaname = 'alkstore'"
     with psycopg.connect(pg_url) as connection:
-        assert {name for (name,) in connection.execute(sql)} == {*move._TABLES, "_lock"}
+        assert {name for (name,) in connection.execute(sql)} == {
+            *move._TABLES,
+            *("_lock", "_setting"),
+        }
+
+
+@pytest.mark.parametrize(("in_file", "on_server"), [(100, 64), (64, 100), (100, 80), (80, 100)])
+def test_the_higher_payload_limit_is_kept(capsys, sqlite_path, pg_url, in_file, on_server):
+    with alkstore.open(sqlite_path) as file, alkstore.open(pg_url) as server:
+        file.set_payload_limit(in_file << 20)
+        server.set_payload_limit(on_server << 20)
+        assert run(capsys, "move", str(sqlite_path), pg_url)[0] == 0
+        assert server.payload_limit() == 100 << 20
 
 
 def test_the_file_is_closed(
