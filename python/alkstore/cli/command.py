@@ -9,6 +9,7 @@ import sys
 import tempfile
 import threading
 from contextlib import suppress
+from pathlib import Path
 from typing import IO
 
 from ..calls.arguments import seconds
@@ -17,6 +18,8 @@ from ..worker.outcomes import Retry
 
 _ERROR_BYTES = 60_000  # fewer than what an error may have characters
 _LATE_S = 1.0  # how long a process left behind may hold up what the command itself wrote
+# Windows ignores start_new_session and needs this flag instead.
+_NEW_PROCESS_GROUP = getattr(subprocess, "CREATE_NEW_PROCESS_GROUP", 0)
 
 
 class Command:
@@ -71,6 +74,7 @@ class Command:
                 stderr=subprocess.PIPE,
                 env=os.environ | environment,
                 start_new_session=True,
+                creationflags=_NEW_PROCESS_GROUP,
             )
             self._running.add(process)
             return process
@@ -87,8 +91,16 @@ class Command:
 
 def _kill(process: subprocess.Popen[bytes]) -> None:
     """With all that it has started."""
-    with suppress(ProcessLookupError):
-        os.killpg(process.pid, signal.SIGKILL)
+    if hasattr(os, "killpg"):
+        # macOS raises PermissionError for a group that has only zombies left.
+        with suppress(ProcessLookupError, PermissionError):
+            os.killpg(process.pid, signal.SIGKILL)
+        return
+    # On Windows, taskkill /T ends a process tree. If that fails, at least the shell is killed.
+    taskkill = Path(os.environ.get("SYSTEMROOT", "C:/Windows"), "System32", "taskkill.exe")
+    with suppress(OSError):
+        subprocess.run([taskkill, "/F", "/T", "/PID", str(process.pid)], capture_output=True)
+    process.kill()
 
 
 class _Tail:

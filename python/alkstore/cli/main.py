@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import io
 import os
 import re
 import signal
@@ -27,6 +26,7 @@ from . import (
     work,
 )
 from .common import DEFAULT_SCHEMA, Misused, NotThere, add_url, complaint, failures
+from .output import escape_unencodable
 
 _STATUSES = """\
 alkstore COMMAND --help shows what a command takes, with examples.
@@ -45,9 +45,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     0: done. 1: it failed. 2: wrong usage. 3: it is not there. 130: ctrl-C.
     """
     _replace_closed_streams()
+    escape_unencodable()
     options = parser().parse_args(arguments)
-    if isinstance(sys.stdout, io.TextIOWrapper):
-        sys.stdout.reconfigure(errors="backslashreplace")  # no name may stop a list of them
     try:
         try:
             for text in options.run(options):

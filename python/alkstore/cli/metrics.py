@@ -17,6 +17,7 @@ from ..ops.shared import Shared
 from ..ops.text import printable
 from ..stop import StopToken
 from .common import Commands, add_command, add_url, complaint, failures, target
+from .output import use_utf8
 
 if TYPE_CHECKING:
     from prometheus_client.core import Metric
@@ -56,23 +57,41 @@ def _metrics(options: argparse.Namespace) -> Iterable[str]:
     try:
         from prometheus_client import CollectorRegistry, generate_latest, make_wsgi_app
 
-        from ..ops.metrics import Metrics, metrics
+        from ..ops.metrics import Metrics, metrics, without_counts
     except ImportError as error:
-        hint = "metrics need an extra: pip install 'alkstore[metrics]'"
+        hint = "metrics need the Prometheus client: pip install prometheus-client"
         raise Unavailable(f"{hint} ({error})") from error
 
     def read() -> list[Metric]:
         with reading(where, options.schema) as views:
             return metrics(views)
 
-    registry = CollectorRegistry()
-    registry.register(Metrics(Shared(read)))
+    shared = Shared(read)
+    text_format, open_metrics = CollectorRegistry(), CollectorRegistry()
+    text_format.register(Metrics(shared))
+    open_metrics.register(Metrics(lambda: without_counts(shared())))
     if options.listen is None:
-        lines = generate_latest(registry).decode().rstrip("\n").split("\n")
+        use_utf8()
+        lines = generate_latest(text_format).decode().rstrip("\n").split("\n")
         # The format has no escape for control characters, so a program gets them as they are.
         return map(printable, lines) if sys.stdout.isatty() else lines
-    _serve(options, make_wsgi_app(registry))
+    _serve(options, _negotiating(make_wsgi_app(text_format), make_wsgi_app(open_metrics)))
     return []
+
+
+def _negotiating(
+    text_format: Callable[..., Any], open_metrics: Callable[..., Any]
+) -> Callable[..., Any]:
+    """Prefer the Prometheus text format, in which a histogram can have _count without _sum."""
+
+    def app(environ: Any, start_response: Callable[..., Any]) -> Any:
+        accepted = environ.get("HTTP_ACCEPT", "").split(",")
+        others = [kind for kind in accepted if "application/openmetrics-text" not in kind]
+        if not others:
+            return open_metrics(environ, start_response)
+        return text_format({**environ, "HTTP_ACCEPT": ",".join(others)}, start_response)
+
+    return app
 
 
 def _serve(options: argparse.Namespace, app: Callable[..., Any]) -> None:

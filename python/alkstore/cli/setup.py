@@ -13,6 +13,7 @@ from ..stop import StopToken
 from ..store import installed_before
 from ..target import is_postgres, path
 from .common import Commands, add_command, add_target, opened, target
+from .output import use_utf8
 
 
 def add(commands: Commands) -> None:
@@ -53,6 +54,7 @@ def add(commands: Commands) -> None:
 
 
 def _sql(options: argparse.Namespace) -> Iterable[str]:
+    use_utf8()
     return [installer(options.engine).rstrip("\n")]
 
 

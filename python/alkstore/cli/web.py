@@ -58,7 +58,8 @@ def _web(options: argparse.Namespace) -> Iterable[str]:
     try:
         from ..web.server import serve
     except ImportError as error:
-        raise Unavailable("the page needs an extra: pip install 'alkstore[web]'") from error
+        hint = "the dashboard needs more packages: pip install jinja2 starlette uvicorn"
+        raise Unavailable(hint) from error
     with views(options):  # or it would be said to who looks, and not here
         pass
     serve(

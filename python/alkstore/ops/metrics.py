@@ -1,9 +1,10 @@
-"""The views as metrics of Prometheus. This needs the extra alkstore[metrics]."""
+"""The views as metrics of Prometheus. This needs the package prometheus-client."""
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from copy import copy
 from itertools import accumulate, zip_longest
 from typing import Any
 
@@ -61,6 +62,14 @@ def metrics(views: Views) -> list[Metric]:
     ]
 
 
+def without_counts(found: Iterable[Metric]) -> Iterator[Metric]:
+    """The metrics for OpenMetrics 1.0, which forbids a histogram's _count without its _sum."""
+    for metric in map(copy, found):
+        if metric.type == "histogram":
+            metric.samples = [s for s in metric.samples if s.name != f"{metric.name}_count"]
+        yield metric
+
+
 def _present(now: int, stats: dict[str, Row], workers: Sequence[Row]) -> Iterator[Metric]:
     yield _gauge(
         "alkstore_jobs",
@@ -110,6 +119,9 @@ def _ended(activity: Sequence[Row]) -> Iterator[Metric]:
         for queue, rows in queues.items():
             buckets = _buckets([row[column] for row in rows], bounds)
             histogram.add_metric(_texts(queue), buckets, sum_value=None)
+            # The database stores no sum, and without one the client library omits the count.
+            [label] = _texts(queue)
+            histogram.add_sample(f"{name}_count", {"queue": label}, buckets[-1][1])
         yield histogram
 
 

@@ -6,6 +6,6 @@ It reads the views, and acts by the calls that anybody can make.
 try:
     from .application import app
 except ImportError as error:
-    raise ImportError("alkstore.web needs an extra: pip install 'alkstore[web]'") from error
+    raise ImportError("alkstore.web needs more packages: pip install jinja2 starlette") from error
 
 __all__ = ["app"]

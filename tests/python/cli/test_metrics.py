@@ -12,6 +12,7 @@ from urllib.error import HTTPError, URLError
 from urllib.request import Request, urlopen
 
 import pytest
+from prometheus_client.openmetrics import parser as open_metrics
 from prometheus_client.parser import text_string_to_metric_families
 
 import alkstore
@@ -87,6 +88,8 @@ def test_histograms(command: Command, store: alkstore.Store, clock: Clock) -> No
         **waited_below,
         ("q", "+Inf"): 6,
     }
+    assert found["alkstore_handler_seconds_count"] == {("q",): 7}
+    assert found["alkstore_wait_seconds_count"] == {("q",): 6}
     assert found["alkstore_attempts_total"][("q", "done")] == 7
 
 
@@ -130,7 +133,7 @@ def test_without_its_extra(command: Command, monkeypatch: pytest.MonkeyPatch) ->
     status, output, error = command("metrics")
     assert (status, output) == (1, "")
     assert error.startswith(
-        "alkstore: metrics need an extra: pip install 'alkstore[metrics]' (import of "
+        "alkstore: metrics need the Prometheus client: pip install prometheus-client (import of "
     )
 
 
@@ -182,6 +185,19 @@ def test_served(target: str, store: alkstore.Store) -> None:
         process.send_signal(signal.SIGTERM)
         _, error = process.communicate(timeout=60)
         assert (process.returncode, error) == (0, "")
+
+
+@pytest.mark.parametrize("engine", ["sqlite"])
+def test_served_histograms_have_a_count_where_the_format_allows_it(target, store):
+    check_in(store, "a", "q", 1, done=2, waited=[2], took=[2])
+    only = "application/openmetrics-text;version=1.0.0"
+    with serving(target) as (_, url):
+        until(lambda: get(url)[0])
+        families = open_metrics.text_string_to_metric_families(get(url, Accept=only)[1])
+        assert "alkstore_wait_seconds_bucket" in {s.name for f in families for s in f.samples}
+        _, text = get(url, Accept=f"{only};q=0.5,text/plain;version=0.0.4;q=0.2,*/*;q=0.1")
+        assert samples(text)["alkstore_wait_seconds_count"] == {("q",): 2}
+        assert "# EOF" not in text
 
 
 @pytest.mark.parametrize("engine", ["sqlite"])

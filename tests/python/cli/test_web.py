@@ -79,4 +79,4 @@ def test_without_the_extra(
         monkeypatch.delitem(sys.modules, name)
     monkeypatch.setitem(sys.modules, "uvicorn", None)
     says = failure(capsys, "web", "--url", str(sqlite_path))
-    assert "the page needs an extra: pip install 'alkstore[web]'" in says
+    assert "needs more packages: pip install jinja2 starlette uvicorn" in says
