@@ -7,7 +7,8 @@ SQLite it would also keep all other writers waiting until it ends.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from itertools import islice
 from typing import TypeVar
 
 from ..errors import Busy
@@ -55,3 +56,18 @@ def sweep(calls: Calls, make: Make, queue: str) -> Iterator[tuple[int, int]]:
 def trim(calls: Calls, make: Make, stream: str, event_offset: int | None) -> Iterator[int]:
     """Trim a stream. Yields how many events each batch deleted."""
     return in_batches(calls, lambda n: make(calls.trim_stream(stream, event_offset, n)), int)
+
+
+def each(calls: Calls, make: Make, name: str, queue: str, job_ids: Iterable[int]) -> Iterator[int]:
+    """Revive or discard dead jobs. Yields how many jobs of each batch were still dead."""
+    remaining = iter(job_ids)
+    pending: list[int] = []  # kept until their batch succeeds, because it may be repeated
+
+    def batch(n: int) -> tuple[int, int]:
+        pending.extend(islice(remaining, max(0, n - len(pending))))
+        sent = pending[:n]
+        accepted = make(calls.each(name, queue, sent))
+        del pending[:n]
+        return len(sent), len(accepted)
+
+    return (accepted for _, accepted in in_batches(calls, batch, lambda counts: counts[0]))

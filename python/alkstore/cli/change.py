@@ -4,15 +4,10 @@ from __future__ import annotations
 
 import argparse
 import sys
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
+from collections.abc import Iterable, Iterator
 
-from ..calls.arguments import RawJson
-from ..errors import InvalidPayload
+from ..ops import bulk
 from ..ops.text import json_line, printable
-from ..outbox import Outbox
-from ..queue import Queue
-from ..store import Store
 from .common import (
     Commands,
     Misused,
@@ -24,12 +19,14 @@ from .common import (
     add_queue,
     add_url,
     given_options,
-    given_payload,
     jobs_of,
     opened,
     queue_name,
     what,
 )
+from .enqueue_lines import enqueue_lines
+from .payloads import given_payload
+from .progress import Progress
 
 
 def add(commands: Commands) -> None:
@@ -93,37 +90,25 @@ def add(commands: Commands) -> None:
         add_url(command)
 
 
-def _enqueue(options: argparse.Namespace) -> Iterable[str]:
-    text, stamps = given_payload(options), given_options(options)
+def _enqueue(options: argparse.Namespace) -> Iterator[str]:
+    stamps = given_options(options)
     if options.lines and options.unique_key is not None:
         raise Misused("--unique-key is for one job: of --lines only the first would be added")
     with opened(options) as store:
-        jobs = jobs_of(store, options)
+        jobs, queue = jobs_of(store, options), queue_name(options)
+        ids: Iterable[int | None]
         if options.lines:
-            ids = _enqueue_lines(store, jobs, text.split("\n"), stamps)
+            del stamps["unique_key"]
+            ids = enqueue_lines(store, jobs, options.payload, stamps)
         else:
-            ids = [jobs.enqueue(RawJson(text), **stamps)]
-    if options.json:
-        return [json_line({"queue": queue_name(options), "job_id": job_id}) for job_id in ids]
-    if None in ids:
-        print("alkstore: none added: a job of that unique_key is waiting", file=sys.stderr)
-        return []
-    return map(str, ids)
-
-
-def _enqueue_lines(
-    store: Store, jobs: Queue | Outbox, lines: Sequence[str], stamps: Mapping[str, Any]
-) -> list[int]:
-    """One by one, so that the line which is refused can be named."""
-    ids = []
-    with store.transaction() as tx:
-        for number, line in enumerate(lines, 1):
-            if line.strip():
-                try:
-                    ids.append(jobs.enqueue(RawJson(line), **stamps, tx=tx))
-                except InvalidPayload as error:
-                    raise InvalidPayload(f"line {number}: {error}") from error
-    return ids
+            ids = [jobs.enqueue(given_payload(options, store), **stamps)]
+        for job_id in ids:
+            if options.json:
+                yield json_line({"queue": queue, "job_id": job_id})
+            elif job_id is None:
+                print("alkstore: none added: a job of that unique_key is waiting", file=sys.stderr)
+            else:
+                yield str(job_id)
 
 
 def _cancel(options: argparse.Namespace) -> Iterable[str]:
@@ -137,8 +122,12 @@ def _cancel(options: argparse.Namespace) -> Iterable[str]:
 
 
 def _sweep(options: argparse.Namespace) -> Iterable[str]:
-    with opened(options) as store:
-        expired, pruned = jobs_of(store, options).sweep_expired()
+    expired = pruned = 0
+    with opened(options) as store, Progress("jobs swept") as progress:
+        for batch_expired, batch_pruned in bulk.sweep(store, queue_name(options)):
+            expired += batch_expired
+            pruned += batch_pruned
+            progress.add(batch_expired + batch_pruned)
     if options.json:
         swept = {"queue": queue_name(options), "expired": expired, "pruned": pruned}
         return [json_line(swept)]

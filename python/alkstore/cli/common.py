@@ -14,7 +14,7 @@ from textwrap import fill
 from typing import Any, TypeAlias
 
 from ..calls.arguments import addressed, name_text, queue_behind
-from ..errors import AlkstoreError, InvalidName, InvalidPayload
+from ..errors import AlkstoreError, InvalidName
 from ..ops.reading import installed, reading
 from ..ops.text import Column, json_line, printable, table
 from ..ops.views import Row, Views
@@ -140,10 +140,6 @@ def given_options(options: argparse.Namespace) -> dict[str, Any]:
     return {name: getattr(options, name) for name in options.given}
 
 
-def given_payload(options: argparse.Namespace) -> str:
-    return stdin() if options.payload == "-" else options.payload
-
-
 def target(options: argparse.Namespace) -> str:
     """The database that the command line names, or the environment."""
     positional: str | None = getattr(options, "target", None)
@@ -223,13 +219,3 @@ def complaint(error: Exception, options: argparse.Namespace) -> str:
     if options.grant and getattr(error.__cause__ or error, "sqlstate", None) == _DENIED:
         says += f"; alkstore.grant_{options.grant} allows it"
     return printable(f"alkstore: {says}")
-
-
-def stdin() -> str:
-    """What comes in, without the newline that ends a text file."""
-    read = sys.stdin.buffer.read()
-    try:
-        return read.decode().removesuffix("\n")
-    except UnicodeDecodeError as error:
-        number = read.count(b"\n", 0, error.start) + 1
-        raise InvalidPayload(f"line {number}: invalid_payload: not UTF-8 text") from error

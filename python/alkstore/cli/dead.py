@@ -6,9 +6,13 @@ import argparse
 import sys
 from collections.abc import Iterable
 
+from ..calls import batches
 from ..calls.arguments import name_text, unix_seconds
 from ..errors import AlkstoreError
+from ..ops import bulk
+from ..ops.id_spool import id_spool
 from ..ops.text import json_line, printable
+from ..store import Store
 from .common import (
     Commands,
     Misused,
@@ -24,6 +28,7 @@ from .common import (
     views,
     what,
 )
+from .progress import Progress
 
 
 def add(commands: Commands) -> None:
@@ -68,24 +73,43 @@ def _act(options: argparse.Namespace) -> Iterable[str]:
     if bool(options.job_ids) + by_what_they_are + options.all != 1:
         raise Misused("name the jobs by ID, choose by --error and --before, or say --all")
     with opened(options) as store:
-        jobs = jobs_of(store, options)
-        job_ids = options.job_ids or _found(options)
-        if job_ids and not options.yes:
-            _ask(f"delete {len(job_ids)} of the dead jobs in {what(options)} for good?")
-        with store.transaction() as tx:
-            found = getattr(jobs, options.call)(job_ids, tx=tx)
-            if missing := sorted(set(options.job_ids).difference(found)):
-                named = ", ".join(map(str, missing))
-                raise NotThere(f"no dead job {named} in {what(options)}: none is {options.done}")
+        count = _act_on_named(store, options) if options.job_ids else _act_on_found(store, options)
     if options.json:
-        return [json_line({"queue": queue_name(options), options.done: len(found)})]
-    return [f"dead jobs {options.done}: {len(found)}"]
+        return [json_line({"queue": queue_name(options), options.done: count})]
+    return [f"dead jobs {options.done}: {count}"]
 
 
-def _found(options: argparse.Namespace) -> list[int]:
-    error = name_text("--error", options.error or "")
-    with views(options) as view:
-        return view.dead_ids(queue_name(options), error, unix_seconds("--before", options.before))
+def _act_on_named(store: Store, options: argparse.Namespace) -> int:
+    """All or none: one transaction, with a statement for each batch."""
+    act = getattr(jobs_of(store, options), options.call)
+    _confirm(options, len(options.job_ids))
+    job_ids, n = sorted(options.job_ids), batches.BATCH_SIZE
+    with store.transaction() as tx:
+        found = [i for at in range(0, len(job_ids), n) for i in act(job_ids[at : at + n], tx=tx)]
+        if missing := sorted(set(job_ids).difference(found)):
+            named = ", ".join(map(str, missing))
+            raise NotThere(f"no dead job {named} in {what(options)}: none is {options.done}")
+    return len(found)
+
+
+def _act_on_found(store: Store, options: argparse.Namespace) -> int:
+    """The ids are collected first, so that jobs which die later are left alone."""
+    jobs_of(store, options)  # checks the name before the search
+    queue, error = queue_name(options), name_text("--error", options.error or "")
+    before = unix_seconds("--before", options.before)
+    with id_spool() as job_ids:
+        with views(options) as view, Progress("dead jobs found", commits=False) as progress:
+            job_ids.extend(progress.counted(view.dead_ids(queue, error, before)))
+        _confirm(options, len(job_ids))
+        with Progress(f"dead jobs {options.done}", len(job_ids)) as progress:
+            for count in bulk.each(store, options.call, queue, job_ids):
+                progress.add(count)
+    return progress.done
+
+
+def _confirm(options: argparse.Namespace, count: int) -> None:
+    if count and not options.yes:
+        _ask(f"delete {count} of the dead jobs in {what(options)} for good?")
 
 
 def _ask(question: str) -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import argparse
 from collections.abc import Iterable
 
-from ..calls.arguments import RawJson
 from ..ops.text import Column, cut, distance, json_line, legible, printable, utc
 from .common import (
     Commands,
@@ -15,11 +14,11 @@ from .common import (
     add_options,
     add_url,
     given_options,
-    given_payload,
     listed,
     opened,
     views,
 )
+from .payloads import given_payload
 
 _SCHEDULES = (
     *map(Column, ("NAME", "SPEC", "QUEUE", "NEXT")),
@@ -73,8 +72,8 @@ def add(commands: Commands) -> None:
 
 
 def _schedule(options: argparse.Namespace) -> Iterable[str]:
-    payload = RawJson(given_payload(options))
     with opened(options) as store:
+        payload = given_payload(options, store)
         next_run_at = store.schedule(
             options.name, options.spec, options.queue, payload, **given_options(options)
         )

@@ -6,9 +6,10 @@ import argparse
 import sys
 from collections.abc import Iterable, Iterator
 
-from ..calls.arguments import RawJson, stream_channel
+from ..calls.arguments import integer_or_none, stream_channel
 from ..errors import Busy, Unavailable
 from ..job import Event
+from ..ops import bulk
 from ..ops.text import Column, distance, json_line, legible, printable, utc
 from ..ops.views import Row
 from ..stop import Bell
@@ -18,11 +19,12 @@ from .common import (
     add_json,
     add_options,
     add_url,
-    given_payload,
     listed,
     opened,
     views,
 )
+from .payloads import given_payload
+from .progress import Progress
 
 _LOOK_S = 1.0  # even if no wake has come
 
@@ -165,15 +167,16 @@ def _event(event: Event, *, as_json: bool) -> str:
 
 
 def _publish(options: argparse.Namespace) -> Iterable[str]:
-    payload = RawJson(given_payload(options))
     with opened(options) as store:
-        store.stream(options.stream).publish(payload)
+        store.stream(options.stream).publish(given_payload(options, store))
     return []
 
 
 def _trim(options: argparse.Namespace) -> Iterable[str]:
-    with opened(options) as store:
-        trimmed = store.stream(options.stream).trim_to(options.to)
+    with opened(options) as store, Progress("events deleted") as progress:
+        for count in bulk.trim(store, options.stream, integer_or_none("offset", options.to)):
+            progress.add(count)
+    trimmed = progress.done
     if options.json:
         return [json_line({"stream": options.stream, "trimmed": trimmed})]
     return [f"events deleted: {trimmed}"]

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import json
+import sqlite3
 from abc import ABC, abstractmethod
 from collections.abc import Generator, Iterator, Sequence
 from contextlib import AbstractContextManager
 from typing import Any, TypeAlias
 
 from ..engines.installers import SCHEMA_VERSION, numbers
+from .dead_scan import id_ranges, largest_groups
 
 Row: TypeAlias = dict[str, Any]
 
@@ -42,6 +44,7 @@ CUT = 1000  # characters: more than a table shows of a text
 DIFFERS = "[0-9]+(:[0-9]+)+|(?=[a-fA-F-]*[0-9])[0-9a-fA-F-]{4,}"
 
 _ALL = 2**63 - 1
+_IN_RANGE = "job_id > %s AND job_id <= %s"
 
 _STREAM_COLUMNS = (
     *("stream", "first_offset", "last_offset", "first_published_at", "last_published_at"),
@@ -152,6 +155,12 @@ class Views(ABC):
         """Now, and the schedules, by name. SQL: schedules."""
         return self._all_of(_SCHEDULE_COLUMNS, "alkstore.schedules ORDER BY name")
 
+    def schedules_due(self, at: int) -> int:
+        """How many schedules have their next boundary at or before that time. SQL: schedules."""
+        sql = f"SELECT count(*) FROM alkstore.schedules WHERE next_run_at <= {self.moment}"
+        [(count,)] = self.rows(sql, (at,))
+        return int(count)
+
     def locks(self) -> tuple[int, list[Row]]:
         """Now, and the locks that are held, by name. SQL: locks."""
         columns = ("name", "owner", "acquired_at", "expires_at")
@@ -183,34 +192,44 @@ class Views(ABC):
         First what most died of. `error` is what is alike; last_error and payload are those of
         job_id, the newest one, and cut. SQL: dead_jobs.
         """
-        columns = (
-            *("queue", "error", "jobs", "first_at", "last_at"),
-            *("job_id", "last_error", "payload"),
-        )
-        source = f"""(
-            SELECT queue, {self.alike} AS error, count(*) AS jobs,
-              min(died_at) AS first_at, max(died_at) AS last_at, max(job_id) AS job_id
-            FROM alkstore.dead_jobs WHERE queue = %s OR %s GROUP BY 1, 2
-            ORDER BY jobs DESC, job_id DESC LIMIT %s
-          ) errors JOIN (
-            SELECT queue, job_id, substr(last_error, 1, {CUT}) AS last_error,
-              substr(CAST(payload AS text), 1, {CUT}) AS payload
-            FROM alkstore.dead_jobs
-          ) newest USING (queue, job_id) ORDER BY jobs DESC, job_id DESC"""
-        return self._all_of(columns, source, (queue, queue is None, limit))
+        sql = f"""
+            SELECT queue, {self.alike}, count(*), {self.instant.format("min(died_at)")},
+              {self.instant.format("max(died_at)")}, max(job_id)
+            FROM alkstore.dead_jobs WHERE {_IN_RANGE} AND (queue = %s OR %s) GROUP BY 1, 2"""
+        with self.snapshot():
+            groups = largest_groups(self._scan_dead(sql, queue, queue is None), limit)
+            sql = f"""
+                SELECT queue, job_id, substr(last_error, 1, {CUT}),
+                  substr(CAST(payload AS text), 1, {CUT})
+                FROM alkstore.dead_jobs
+                WHERE job_id IN ({", ".join(str(group.job_id) for group in groups) or "NULL"})"""
+            newest = {
+                (name, job_id): {"last_error": last_error, "payload": payload}
+                for name, job_id, last_error, payload in self.rows(sql, ())
+            }
+            return self.now(), [g._asdict() | newest[g.queue, g.job_id] for g in groups]
 
     def dead_ids(
         self, queue: str, error: str, before: int | None, *, alike: bool = False
-    ) -> list[int]:
+    ) -> Iterator[int]:
         """The dead jobs with that text in their last_error, died before then. SQL: dead_jobs.
 
-        alike: with an error that dead_errors gave.
+        alike: with an error that dead_errors gave. The ids ascend, and none is repeated.
         """
         which = f"{self.alike} = %s" if alike else f"{self.position}(last_error, %s) > 0"
         sql = f"""
             SELECT job_id FROM alkstore.dead_jobs
-            WHERE queue = %s AND {which} AND {self.instant.format("died_at")} < %s"""
-        return [i for (i,) in self.rows(sql, (queue, error, _ALL if before is None else before))]
+            WHERE {_IN_RANGE} AND queue = %s AND {which} AND {self.instant.format("died_at")} < %s
+            ORDER BY job_id"""
+        found = self._scan_dead(sql, queue, error, _ALL if before is None else before)
+        return (job_id for (job_id,) in found)
+
+    def _scan_dead(self, sql: str, *values: Any) -> Iterator[tuple[Any, ...]]:
+        """Run a query for each range of dead jobs. Its first two parameters are the range."""
+        is_postgres = not isinstance(self.connection, sqlite3.Connection)
+        for id_range in id_ranges(self.rows, is_postgres=is_postgres):
+            # Fetched whole, so that no statement stays open if the caller stops early.
+            yield from [*self.rows(sql, (*id_range, *values))]
 
     def live(self, queue: str, limit: int | None, *, whole: bool) -> Generator[Row, None, None]:
         """Live jobs in the order of claims. whole: texts uncut. SQL: jobs."""
@@ -263,7 +282,7 @@ def _drift(schema: str, install: str) -> Iterator[Row]:
             "finding": "old schema" if older else "old package",
             "subject": schema if older else SCHEMA_VERSION,
             "detail": f"the database holds alkstore {schema}, this package is {SCHEMA_VERSION}",
-            "remedy": f"-- {install if older else 'pip install --upgrade alkstore'}",
+            "remedy": f"-- {install if older else 'in a newer checkout: pip install .'}",
         }
 
 

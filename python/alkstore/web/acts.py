@@ -1,22 +1,16 @@
-"""What can be done here: each by one public call, answered by how many it took."""
+"""The dashboard's actions. Each returns how many jobs, queues or boundaries it affected."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from typing import Any
+from collections.abc import Iterator, Mapping
+from itertools import islice
 
-from ..calls.arguments import addressed, integer
+from ..calls.arguments import addressed, at_least, integer
+from ..errors import AlkstoreError
+from ..ops import bulk
 from ..ops.reading import installed, reading
+from ..store import Store
 from ..target import Target
-
-_ON_QUEUES: dict[str, Callable[[Any, list[int]], int]] = {
-    "revive": lambda jobs, ids: len(jobs.revive(ids)),
-    "discard": lambda jobs, ids: len(jobs.discard(ids)),
-    "cancel": lambda jobs, ids: sum(map(jobs.cancel, ids)),
-    "sweep": lambda jobs, _: sum(jobs.sweep_expired()),
-    "pause": lambda jobs, _: jobs.pause(),
-    "resume": lambda jobs, _: jobs.resume(),
-}
 
 # Where one then is.
 ACTS = {
@@ -32,15 +26,44 @@ ACTS = {
 
 def act(target: Target, schema: str, what: str, asked: Mapping[str, str]) -> int:
     """How many jobs, queues or boundaries it took: those that were as the page had shown them."""
+    done = 0
     with installed(target, schema) as store:
-        if what == "fire":
-            return len(store.fire_schedules())
-        queue = asked["queue"]
-        [(kind, name)] = addressed(queue).items()
-        if "error" in asked:  # all that died of it, up to the last one that was shown
-            before = integer("until", int(asked["until"]) + 1)
-            with reading(target, schema) as views:
-                ids = views.dead_ids(queue, asked["error"], before, alike=True)
-        else:
-            ids = [int(asked["id"])] if "id" in asked else []
-        return int(_ON_QUEUES[what](getattr(store, kind)(name), ids))
+        try:
+            for count in _batches(store, target, schema, what, asked):
+                done += count
+        except AlkstoreError as error:
+            if not done:
+                raise
+            raise AlkstoreError(
+                f"The action '{what}' stopped after at least {done} jobs: {error}. "
+                "Repeat it to continue."
+            ) from error
+    return done
+
+
+def _batches(
+    store: Store, target: Target, schema: str, what: str, asked: Mapping[str, str]
+) -> Iterator[int]:
+    """Perform the action, and yield a count after each commit."""
+    if what == "fire":
+        with reading(target, schema) as views:
+            yield from bulk.fire(store, views)
+        return
+    queue = asked["queue"]
+    [(kind, name)] = addressed(queue).items()
+    jobs = getattr(store, kind)(name)
+    if what == "sweep":
+        yield from map(sum, bulk.sweep(store, queue))
+    elif what in ("pause", "resume"):
+        yield getattr(jobs, what)()
+    elif "error" in asked and what != "cancel":
+        # All jobs that died of the error, up to the last one that was shown. More may have died in
+        # that same second, so `limit` caps a discard at the number that the user confirmed.
+        before = integer("until", int(asked["until"]) + 1)
+        limit = at_least(0, "limit", int(asked["limit"])) if "limit" in asked else None
+        with reading(target, schema) as views:
+            job_ids = views.dead_ids(queue, asked["error"], before, alike=True)
+            yield from bulk.each(store, what, queue, islice(job_ids, limit))
+    elif "id" in asked:
+        job_id = int(asked["id"])
+        yield jobs.cancel(job_id) if what == "cancel" else len(getattr(jobs, what)([job_id]))

@@ -111,7 +111,7 @@ def test_nothing_printed_moves_the_cursor(
     ("package", "finding", "remedy"),
     [
         ("0.9.9", "old schema", "-- alkstore install"),
-        ("0.0.1", "old package", "-- pip install --upgrade alkstore"),
+        ("0.0.1", "old package", "-- in a newer checkout: pip install ."),
     ],
 )
 def test_other_versions_that_work_together(

@@ -55,7 +55,7 @@ def test_all_that_died_of_an_error(store: alkstore.Store, clock: Clock, target: 
     clock.advance(1)
     die(queue, "no order 3000")  # later than what the page shows
     forms = [f"{act}?queue=q&error=no+order+...&until=1000000000" for act in ("revive", "discard")]
-    assert [form for form in page.forms if "..." in form] == forms
+    assert [form for form in page.forms if "..." in form] == [forms[0], f"{forms[1]}&limit=2"]
     assert app.post(f"/{forms[0]}", headers=FROM_THE_PAGE).headers["location"] == (
         "dead?queue=q&did=revive&took=2"
     )
@@ -127,6 +127,7 @@ def test_a_page_for_reading_offers_nothing_and_takes_nothing(
         ("discard", 400),
         ("discard?queue=q&id=x", 400),
         (f"discard?queue=q&error=x&until={2**63}", 400),
+        ("discard?queue=q&error=x&until=1&limit=-1", 400),
         ("discard?queue=", 400),
         ("drop", 404),
     ],

@@ -1,0 +1,68 @@
+"""Progress of long commands, on standard error."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterable, Iterator
+from shutil import get_terminal_size
+from time import monotonic
+from types import TracebackType
+from typing import TypeVar
+
+T = TypeVar("T")
+
+_FIRST_S = 0.5  # a command that ends sooner shows nothing
+_EVERY_S = 0.1
+
+
+class Progress:
+    """Counts work within a block. On a terminal it shows the count, and erases it at the end.
+
+    commits: each counted step is already committed. If the block is then interrupted or fails, the
+    count is reported, also without a terminal.
+    """
+
+    def __init__(self, label: str, total: int | None = None, *, commits: bool = True) -> None:
+        self.done = 0
+        self._label = label
+        self._total = total
+        self._commits = commits
+        self._is_terminal = sys.stderr.isatty()
+        self._show_at = monotonic() + _FIRST_S
+        self._width = 0
+
+    def __enter__(self) -> Progress:
+        return self
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        if self._width:
+            print(f"\r{' ' * self._width}\r", end="", file=sys.stderr, flush=True)
+        if error is not None and self._commits and self.done:
+            # "At least": the last batch may have been committed before its result arrived.
+            print(
+                f"alkstore: stopped early; {self._label}: at least {self._count()}; "
+                "run the command again to continue",
+                file=sys.stderr,
+            )
+
+    def add(self, count: int) -> None:
+        self.done += count
+        if self._is_terminal and monotonic() >= self._show_at:
+            self._show_at = monotonic() + _EVERY_S
+            line = f"{self._label}: {self._count()}"[: get_terminal_size().columns - 1]
+            self._width = len(line)
+            print(f"\r{line}", end="", file=sys.stderr, flush=True)
+
+    def counted(self, items: Iterable[T]) -> Iterator[T]:
+        """Yield the items, and count each."""
+        for item in items:
+            self.add(1)
+            yield item
+
+    def _count(self) -> str:
+        return str(self.done) if self._total is None else f"{self.done} of {self._total}"

@@ -1,0 +1,52 @@
+"""Bulk operations of the command line and the dashboard. Each yields after every commit."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from ..calls import batches
+from ..calls.arguments import addressed
+from ..store import Store
+from .views import Views
+
+
+def each(store: Store, call: str, queue: str, job_ids: Iterable[int]) -> Iterator[int]:
+    """Revive or discard dead jobs. Yields how many jobs of each batch were still dead."""
+    _check_name(store, queue)
+    return batches.each(store._calls, store._engine.make, call, queue, job_ids)
+
+
+def sweep(store: Store, queue: str) -> Iterator[tuple[int, int]]:
+    """Sweep a queue. Yields how many jobs each batch expired and pruned."""
+    _check_name(store, queue)
+    return batches.sweep(store._calls, store._engine.make, queue)
+
+
+def trim(store: Store, stream: str, event_offset: int | None) -> Iterator[int]:
+    """Trim a stream. Yields how many events each batch deleted."""
+    return batches.trim(store._calls, store._engine.make, store.stream(stream).name, event_offset)
+
+
+def fire(store: Store, views: Views) -> Iterator[int]:
+    """Fire the schedules that are due now. Yields how many jobs each batch enqueued.
+
+    Schedules that fail, or that become due again in the meantime, do not keep the loop running.
+    """
+    began, overdue = views.now(), None
+
+    def batch(n: int) -> tuple[int, int]:
+        """Returns the number of jobs, and n if there may be more to fire, else 0."""
+        nonlocal overdue
+        fired = store.fire_schedules(n=n)
+        if any(job.boundary.timestamp() <= began for job in fired):
+            return len(fired), n
+        # A schedule with a unique_key can advance without a job, which only the view shows.
+        before, overdue = overdue, views.schedules_due(began)
+        return len(fired), 0 if overdue in (0, before) else n
+
+    return (jobs for jobs, _ in batches.in_batches(store._calls, batch, lambda result: result[1]))
+
+
+def _check_name(store: Store, queue: str) -> None:
+    [(kind, name)] = addressed(queue).items()
+    getattr(store, kind)(name)

@@ -1,0 +1,70 @@
+"""Reading all dead jobs in short statements, so that none exceeds a statement_timeout.
+
+Dead jobs are indexed by id, not by queue or error. A filter with a LIMIT could therefore read the
+whole table to find one match. Instead, each statement filters one range of ids.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import closing
+from typing import Any, NamedTuple, TypeAlias
+
+from ..calls import batches
+
+Query: TypeAlias = Callable[[str, Sequence[Any]], Iterator[tuple[Any, ...]]]
+
+_LAST_ID = 2**63 - 1
+_NEXT_RANGE = """
+    SELECT count(*), max(job_id)
+    FROM (SELECT job_id FROM alkstore.dead_jobs WHERE job_id > %s ORDER BY job_id LIMIT %s) page"""
+_IS_ROUTER = "SELECT to_regnamespace('alkstore_front') IS NOT NULL"
+
+
+class ErrorGroup(NamedTuple):
+    """The dead jobs of a queue that have a similar error."""
+
+    queue: str
+    error: str
+    jobs: int
+    first_at: int
+    last_at: int
+    job_id: int  # the highest
+
+
+def id_ranges(query: Query, *, is_postgres: bool) -> Iterator[tuple[int, int]]:
+    """Ascending ranges `after < job_id <= last` that each contain one batch of dead jobs."""
+    # A router's views fetch all rows of all shards for every statement, so it gets a single range.
+    if is_postgres and [*query(_IS_ROUTER, ())] == [(True,)]:
+        yield 0, _LAST_ID
+        return
+    after, count = 0, batches.BATCH_SIZE
+    while count == batches.BATCH_SIZE:
+        [(count, last)] = query(_NEXT_RANGE, (after, batches.BATCH_SIZE))
+        if count:
+            yield after, last
+        after = last
+
+
+def largest_groups(parts: Iterable[Sequence[Any]], limit: int) -> list[ErrorGroup]:
+    """Add up the error groups of several ranges, and return the `limit` largest."""
+    # Every job can have a different error, so the parts go into a temporary database on disk.
+    with closing(sqlite3.connect("")) as scratch:
+        scratch.execute(f"CREATE TABLE part ({', '.join(ErrorGroup._fields)})")
+        scratch.executemany(
+            "INSERT INTO part VALUES (?, ?, ?, ?, ?, ?)",
+            ((_encoded(queue), error, *rest) for queue, error, *rest in parts),
+        )
+        sql = """
+            SELECT queue, error, sum(jobs), min(first_at), max(last_at), max(job_id)
+            FROM part GROUP BY queue, error ORDER BY 3 DESC, 6 DESC LIMIT ?"""
+        return [
+            ErrorGroup(queue.decode("utf-8", "surrogatepass"), *rest)
+            for queue, *rest in scratch.execute(sql, (limit,))
+        ]
+
+
+def _encoded(queue: str) -> bytes:
+    """On SQLite a queue name may be invalid UTF-8, which the driver cannot bind as text."""
+    return queue.encode("utf-8", "surrogatepass")

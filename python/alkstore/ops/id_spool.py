@@ -1,0 +1,44 @@
+"""A list of job ids that can be longer than memory allows."""
+
+from __future__ import annotations
+
+from array import array
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from itertools import islice
+from tempfile import SpooledTemporaryFile
+from typing import IO
+
+_CHUNK = 1000  # ids
+_ID_BYTES = array("q").itemsize
+_IN_MEMORY = 1 << 20  # bytes
+
+
+class IdSpool:
+    """Job ids in the order in which they were added. Add all ids before iterating."""
+
+    def __init__(self, file: IO[bytes]) -> None:
+        self._file = file
+        self._length = 0
+
+    def extend(self, job_ids: Iterable[int]) -> None:
+        remaining = iter(job_ids)
+        while chunk := array("q", islice(remaining, _CHUNK)):
+            self._file.write(chunk)
+            self._length += len(chunk)
+        self._file.flush()  # a full disk must fail here, before the caller commits
+
+    def __len__(self) -> int:
+        return self._length
+
+    def __iter__(self) -> Iterator[int]:
+        self._file.seek(0)
+        while chunk := self._file.read(_CHUNK * _ID_BYTES):
+            yield from array("q", chunk)
+
+
+@contextmanager
+def id_spool() -> Iterator[IdSpool]:
+    """An empty spool for the block. It moves to a temporary file when it exceeds 1 MiB."""
+    with SpooledTemporaryFile(_IN_MEMORY) as file:
+        yield IdSpool(file)

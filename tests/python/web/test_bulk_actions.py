@@ -1,0 +1,117 @@
+"""The dashboard reads and changes a large backlog in batches."""
+
+import pytest
+
+import alkstore
+from alkstore import web
+from alkstore.ops.reading import reading
+from tests.python.helpers.batching import (
+    bury,
+    dead_ids,
+    raise_after,
+    record_results,
+    set_batch_size,
+)
+from tests.python.helpers.pages import FROM_THE_PAGE, Page, client
+from tests.python.helpers.scheduling import FORBID
+from tests.python.helpers.working import execute
+
+
+@pytest.fixture
+def app(target, store, clock, monkeypatch):
+    set_batch_size(monkeypatch, 3)
+    return client(web.app(target, write=True))
+
+
+def press(app, form):
+    """Submit a form, and return the count that the next page would show."""
+    answer = app.post(f"/{form}", headers=FROM_THE_PAGE)
+    return int(answer.headers["location"].rpartition("took=")[2])
+
+
+@pytest.mark.usefixtures("app")
+def test_error_groups_add_up_across_ranges(store, clock, target):
+    queue = store.queue("q")
+    bury(queue, 4, "no order 1000")
+    bury(store.queue("other"), 5, "no order 1000")
+    bury(queue, 1, "rare")
+    clock.advance(9)
+    newest = bury(queue, 3, "no order 2000")[-1]
+    with reading(target, "alkstore") as views:
+        now, groups = views.dead_errors(None, 2)
+    assert [(group["queue"], group["jobs"]) for group in groups] == [("q", 7), ("other", 5)]
+    assert groups[0] == {
+        "queue": "q",
+        "error": "no order ...",
+        "jobs": 7,
+        "first_at": now - 9,
+        "last_at": now,
+        "job_id": newest,
+        "last_error": "no order 2000",
+        "payload": "2",
+    }
+
+
+def test_discard_deletes_no_more_than_the_page_showed(app, store, monkeypatch):
+    queue = store.queue("q")
+    shown = bury(queue, 7)
+    [form] = [form for form in Page(app.get("/dead").text).forms if form.startswith("discard")]
+    in_the_same_second = bury(queue, 2)
+    results = record_results(monkeypatch, "each")
+    assert press(app, form) == 7
+    assert results == [shown[:3], shown[3:6], shown[6:]]
+    assert dead_ids(queue) == in_the_same_second
+
+
+def test_a_revive_ends_although_its_jobs_die_again(app, store, monkeypatch):
+    queue = store.queue("q")
+    bury(queue, 7)
+
+    def fail_again(results):
+        for job in queue.claim_batch("w", 9):
+            job.fail("boom")
+
+    record_results(monkeypatch, "each", fail_again)
+    assert press(app, "revive?queue=q&error=boom&until=1000000000") == 7
+
+
+def test_a_failed_action_reports_its_count(app, store, clock):
+    store.queue("q").enqueue_batch(range(7), expires_s=1)
+    clock.advance(2)
+    with pytest.MonkeyPatch.context() as patch:
+        record_results(patch, "sweep_expired", raise_after(2, alkstore.Unavailable("gone")))
+        answer = app.post("/sweep?queue=q", headers=FROM_THE_PAGE)
+    assert answer.status_code == 503
+    assert "stopped after at least 6 jobs: gone." in answer.text
+    assert press(app, "sweep?queue=q") == 1
+
+
+def test_fire_continues_past_batches_that_add_no_job(app, store, clock):
+    store.queue("q").enqueue(0, unique_key="waiting")
+    for number in range(7):
+        store.schedule(f"a{number}", "@every 1h", "q", 1, unique_key="waiting")
+        store.schedule(f"b{number}", "@every 1h", "q", 1)
+    clock.advance(3600)
+    assert press(app, "fire") == 7
+    assert press(app, "fire") == 0
+
+
+def test_fire_ends_although_schedules_stay_due(app, store, engine, clock, monkeypatch):
+    for number in range(7):
+        store.schedule(f"s{number}", "@every 1h", "q", 1)
+    store.schedule("failing", "@every 1h", "q", "bad")
+    execute(store, FORBID[engine])
+    clock.advance(3600)
+    sizes = []
+    original = store.fire_schedules
+
+    def fire_slowly(self, n):
+        fired = original(n=n)
+        sizes.append(n)
+        clock.advance(3600)
+        return fired
+
+    monkeypatch.setattr(alkstore.Store, "fire_schedules", fire_slowly)
+    assert press(app, "fire") >= 7
+    assert set(sizes) == {3}
+    assert len(sizes) <= 8  # at most one batch for each schedule
