@@ -1,0 +1,19 @@
+"""alkstore is in no package index, so no message may advise installing it by name."""
+
+import re
+from pathlib import Path
+
+import alkstore
+
+BY_NAME = re.compile(r"""(pip|pipx) install (-\S+ )*['"]?alkstore|alkstore\[\w+(,\w+)*\]""")
+
+
+def test_no_message_installs_alkstore_from_an_index():
+    found = [
+        f"{file.name}: {line.strip()}"
+        for file in Path(alkstore.__file__).parent.rglob("*")
+        if file.suffix in (".py", ".html", ".sql")
+        for line in file.read_text(encoding="utf-8").splitlines()
+        if BY_NAME.search(line)
+    ]
+    assert found == []
