@@ -15,7 +15,7 @@ from ..delivery import Delivery
 from ..engines.complaints import Pauses, lasts
 from ..engines.engine import Opened
 from ..engines.wakes import Subscription
-from ..errors import AlkstoreError, InvalidOption, LockHeld, LockLost, Unavailable
+from ..errors import AlkstoreError, Busy, InvalidOption, LockHeld, LockLost, Unavailable
 from ..job import Event
 from ..locks import Lock, unique_owner
 from ..stop import Bell, StopToken
@@ -72,6 +72,9 @@ class Reader:
         self._done: int | None = None
         self._saved: int | None = None
         self._save_at = 0.0
+        # _saved is an offset that the loop saved in a transaction that may still be open. If that
+        # rolls back, every save fails, and reading restarts at the consumer's stored offset.
+        self._uncommitted = False
         self._delivery: Delivery | None = None
         self._redelivered: int | None = None  # the offset of the last event that was repeated
 
@@ -97,6 +100,7 @@ class Reader:
                         self._done = self._saved
                     elif isinstance(error, InvalidOption) and self._done is not None:
                         self._done = self._saved = None  # it knows of no such offset
+                        self._uncommitted = False
                     elif lasts(error):
                         raise
                     pause_s = self._pauses.next_s()
@@ -171,16 +175,33 @@ class Reader:
         if delivery.saved is False and stored == self._saved:
             self._prepare_redelivery(delivery.offset)
             return False
-        # If the consumer has not moved, the loop skipped the event or rolled back.
-        skip = self._call("save_offset", event_offset=delivery.offset, after=self._saved)
-        if stored == delivery.offset or (delivery.saved is not False and self._make(skip)):
-            self._done = self._saved = delivery.offset
+        if stored == delivery.offset:
+            self._uncommitted = False
+        elif not self._pass_unsaved(delivery):
+            if delivery.saved:
+                self._done = delivery.offset
+            self._subscribe()
+            self._done = self._saved = None
+            self._uncommitted = False
+            return False
+        self._done = self._saved = delivery.offset
+        self._redelivered = None
+        return True
+
+    def _pass_unsaved(self, delivery: Delivery) -> bool:
+        """Go past an event without a committed save. False if the consumer has moved elsewhere."""
+        if delivery.saved is False:
+            return False
+        if delivery.saved and self._uncommitted:
             return True
-        if delivery.saved:
-            self._done = delivery.offset
-        self._subscribe()
-        self._done = self._saved = None
-        return False
+        try:  # succeeds if the loop skipped the event or rolled back
+            call = self._call("save_offset", event_offset=delivery.offset, after=self._saved)
+            return self._make(call)
+        except Busy:
+            if not delivery.saved:
+                raise
+        self._uncommitted = True
+        return True
 
     def _prepare_redelivery(self, offset: int) -> None:
         """Repeat an event whose save_offset was false although no other reader has handled it."""
@@ -208,7 +229,7 @@ class Reader:
 
     def _read(self) -> list[Event]:
         """The next events. When all is saved: from where the consumer is, whoever put it there."""
-        all_saved = self._done == self._saved
+        all_saved = self._done == self._saved and not self._uncommitted
         begin: dict[str, Any] = {"consumer": self._consumer} if all_saved else {"after": self._done}
         read = self._store._calls.read_stream(self._stream, self._batch, **begin)
         events = [Event(*row) for row in self._make(read)]
@@ -222,6 +243,9 @@ class Reader:
             return True
         saved = self._make(self._call("save_offset", event_offset=self._done, after=self._saved))
         self._save_at = time.monotonic() + _SAVE_S
+        if not saved and self._uncommitted:
+            return True
+        self._uncommitted = False
         if not saved:
             self._subscribe()
             self._done = None

@@ -10,6 +10,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import aclosing, closing, suppress
 
+import psycopg
 import pytest
 from sqlalchemy import create_engine
 from sqlalchemy.orm import Session
@@ -105,6 +106,22 @@ def test_loop_on_a_sqlalchemy_session(store, engine, target, orders):
                 if event.payload in FAILING:
                     raise ZeroDivisionError
     assert effects(store) == EXPECTED
+
+
+@pytest.mark.parametrize("first_end", ["commit", "rollback"])
+def test_a_transaction_that_spans_several_iterations(pg_url, first_end):
+    with alkstore.open(pg_url) as store, psycopg.connect(pg_url) as own:
+        orders, ends = store.stream("orders"), [getattr(own, first_end)]
+        orders.publish_batch(EVENTS)
+        for event in to_the_end(orders, batch=3):
+            if event.payload in SKIPPED:
+                continue
+            if save(store, event, own):
+                store.queue("letters").enqueue(event.payload, tx=own)
+            if event.payload in (12, EVENTS[-1]):
+                (ends.pop() if ends else own.commit)()
+        assert effects(store) == [number for number in EVENTS if number not in SKIPPED]
+        assert orders.read("c") == []
 
 
 def test_async_loop(store, target, orders):
