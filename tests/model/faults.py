@@ -68,8 +68,8 @@ POSTGRES = {
         "next_run_at = moment + make_interval(secs => due.interval_s)",
     ),
     "another spec of the same interval keeps its time": (
-        "WHEN s.spec = excluded.spec AND alkstore._in_step(s",
-        "WHEN s.interval_s = excluded.interval_s AND alkstore._in_step(s",
+        "WHEN s.spec = schedule.spec AND alkstore._in_step(s",
+        "WHEN s.interval_s = seconds AND alkstore._in_step(s",
     ),
     "a revived job has its old attempts only": (
         "r.priority, r.attempts, r.attempts, r.max_attempts",
@@ -105,8 +105,8 @@ POSTGRES = {
     ),
     "a schedule skips its start": ("WHEN start_at >= moment THEN", "WHEN start_at > moment THEN"),
     "a schedule keeps its time whatever its start": (
-        "WHEN s.spec = excluded.spec AND alkstore._in_step(s.next_run_at, start_at, seconds) THEN",
-        "WHEN s.spec = excluded.spec THEN",
+        "WHEN s.spec = schedule.spec AND alkstore._in_step(s.next_run_at, start_at, seconds) THEN",
+        "WHEN s.spec = schedule.spec THEN",
     ),
     "an offset is saved wherever the consumer is": (
         "AND c.event_offset = coalesce(save_offset.after, c.event_offset);",

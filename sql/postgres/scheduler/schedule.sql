@@ -32,6 +32,7 @@ DECLARE
   seconds bigint;
   content json;
   boundary timestamptz;
+  is_new boolean;
 BEGIN
   name := alkstore._check_public_name('name', name);
   queue := alkstore._check_public_name('queue', queue);
@@ -49,6 +50,8 @@ BEGIN
     RAISE EXCEPTION 'invalid_option: start_at must lie in the years 1 to 9999'
       USING ERRCODE = 'AK003', HINT = format('It is %s.', start_at);
   END IF;
+  priority := coalesce(priority, 0);
+  max_attempts := coalesce(max_attempts, 3);
   start_at := date_trunc('second', start_at);
   boundary := CASE
     WHEN start_at >= moment THEN start_at
@@ -59,27 +62,38 @@ BEGIN
     unique_key, serial_key)
   VALUES (
     schedule.name, schedule.spec, seconds, schedule.queue, content,
-    coalesce(schedule.priority, 0), coalesce(schedule.max_attempts, 3), schedule.expires_s,
+    schedule.priority, schedule.max_attempts, schedule.expires_s,
     boundary, moment, schedule.unique_key, schedule.serial_key)
+  ON CONFLICT ON CONSTRAINT _schedule_pkey DO UPDATE SET spec = excluded.spec WHERE false;  -- only locks an existing row
+  is_new := FOUND;
+  -- That may have waited for another transaction, and an interval counts from after the wait.
+  IF start_at IS NULL THEN
+    boundary := alkstore._now() + make_interval(secs => seconds);
+  END IF;
+  IF is_new THEN
+    UPDATE alkstore._schedule s SET next_run_at = boundary WHERE s.name = schedule.name AND s.next_run_at <> boundary;
+    RETURN boundary;
+  END IF;
   -- The same spec keeps its next boundary: an application that registers at every start must still fire.
-  ON CONFLICT ON CONSTRAINT _schedule_pkey DO UPDATE SET
-    spec = excluded.spec,
-    interval_s = excluded.interval_s,
-    queue = excluded.queue,
-    payload = excluded.payload,
-    priority = excluded.priority,
-    max_attempts = excluded.max_attempts,
-    expires_s = excluded.expires_s,
+  UPDATE alkstore._schedule s SET
+    spec = schedule.spec,
+    interval_s = seconds,
+    queue = schedule.queue,
+    payload = content,
+    priority = schedule.priority,
+    max_attempts = schedule.max_attempts,
+    expires_s = schedule.expires_s,
     next_run_at = CASE
-      WHEN s.spec = excluded.spec AND alkstore._in_step(s.next_run_at, start_at, seconds) THEN s.next_run_at
-      ELSE excluded.next_run_at
+      WHEN s.spec = schedule.spec AND alkstore._in_step(s.next_run_at, start_at, seconds) THEN s.next_run_at
+      ELSE boundary
     END,
-    unique_key = excluded.unique_key,
-    serial_key = excluded.serial_key
-  WHERE NOT alkstore._in_step(s.next_run_at, start_at, seconds)
+    unique_key = schedule.unique_key,
+    serial_key = schedule.serial_key
+  WHERE s.name = schedule.name AND (
+    NOT alkstore._in_step(s.next_run_at, start_at, seconds)
     OR (s.spec, s.queue, s.payload::text, s.priority, s.max_attempts, s.expires_s, s.unique_key, s.serial_key) IS DISTINCT FROM (
-      excluded.spec, excluded.queue, excluded.payload::text, excluded.priority, excluded.max_attempts, excluded.expires_s,
-      excluded.unique_key, excluded.serial_key)
+      schedule.spec, schedule.queue, content::text, schedule.priority, schedule.max_attempts, schedule.expires_s,
+      schedule.unique_key, schedule.serial_key))
   RETURNING s.next_run_at INTO boundary;
   IF NOT FOUND THEN
     boundary := (SELECT s.next_run_at FROM alkstore._schedule s WHERE s.name = schedule.name);

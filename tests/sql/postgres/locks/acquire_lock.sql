@@ -1,6 +1,6 @@
 -- acquire_lock
 BEGIN;
-SELECT plan(11);
+SELECT plan(13);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_answers.sql
@@ -88,6 +88,28 @@ SELECT is(
   pg_temp.answers('alkstore.acquire_lock(''l'', %L, 60)', 'b'),
   '{true}',
   '[lock] acquire: it belongs to the caller''s transaction');
+
+SELECT pg_temp.fresh();
+SELECT count(alkstore.acquire_lock('once ' || n, 'a', 1)) FROM generate_series(1, 250) n;
+SELECT alkstore.acquire_lock('l', 'a', 60);
+SELECT pg_temp.advance(2);
+CREATE FUNCTION pg_temp.rows_after(call text) RETURNS text
+LANGUAGE sql
+AS $$ SELECT pg_temp.effect(call); SELECT count(*)::text FROM alkstore._lock $$;
+SELECT is(
+  ARRAY(SELECT pg_temp.rows_after('alkstore.' || call) FROM unnest(ARRAY[
+    $$acquire_lock('l', 'b', 60)$$, $$renew_lock('once 1', 'a', 60)$$, $$acquire_lock('l', 'a', 60)$$, $$renew_lock('l', 'a', 60)$$,
+    $$lead_schedules('a', 60)$$]) call),
+  '{251,251,151,51,2}',
+  '[lock] a call that takes or renews a lock deletes up to 100 lapsed ones, and a false one none');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.lead_schedules('a', 1), alkstore.acquire_lock('lapsed', 'a', 1), alkstore.acquire_lock('held', 'a', 2);
+SELECT pg_temp.advance(2);
+SELECT alkstore.acquire_lock('l', 'a', 60);
+SELECT is(
+  pg_temp.lines('SELECT name FROM alkstore._lock ORDER BY name'), '{__alkstore_scheduler,held,l}',
+  '[lock] the row of the last leader is kept, and that of a lock at its deadline');
 
 SELECT * FROM finish();
 ROLLBACK;

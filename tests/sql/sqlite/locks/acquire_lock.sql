@@ -125,3 +125,32 @@ INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'a', 60);
 ROLLBACK;
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'b', 60) RETURNING name;
 --> l
+
+-- [lock] a call that takes or renews a lock deletes up to 100 lapsed ones, and a false one none
+WITH RECURSIVE number(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM number WHERE n < 250)
+INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) SELECT 'once ' || n, 'a', 1 FROM number;
+INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'a', 60);
+UPDATE test_clock SET now = now + 2;
+INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'b', 60);
+INSERT INTO alkstore_renew_lock(name, owner, ttl_s) VALUES ('once 1', 'a', 60);
+SELECT count(*) FROM __alkstore_lock;
+--> 251
+INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'a', 60);
+SELECT count(*) FROM __alkstore_lock;
+--> 151
+INSERT INTO alkstore_renew_lock(name, owner, ttl_s) VALUES ('l', 'a', 60);
+SELECT count(*) FROM __alkstore_lock;
+--> 51
+INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('a', 60);
+SELECT count(*) FROM __alkstore_lock;
+--> 2
+
+-- [lock] the row of the last leader is kept, and that of a lock at its deadline
+INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('a', 1);
+INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('lapsed', 'a', 1), ('held', 'a', 2);
+UPDATE test_clock SET now = now + 2;
+INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'a', 60);
+SELECT name FROM __alkstore_lock ORDER BY name;
+--> __alkstore_scheduler
+--> held
+--> l
