@@ -81,6 +81,27 @@ BEGIN
         USING ERRCODE = 'object_not_in_prerequisite_state', HINT = 'Begin with empty shards, or with this one alone.';
     END LOOP;
   END IF;
+  -- PL/Proxy would take any number modulo the number of shards, and the name would lose its jobs when that shard is added. A shard
+  -- counts only once this script has given it its ids.
+  EXECUTE format(
+    $f$CREATE OR REPLACE FUNCTION alkstore_front.checked_shard(name text) RETURNS bigint LANGUAGE plpgsql AS $body$
+    DECLARE
+      shard bigint := alkstore_front.shard(name);
+    BEGIN
+      IF shard BETWEEN 0 AND %1$s THEN
+        RETURN shard;
+      END IF;
+      RAISE EXCEPTION USING ERRCODE = 'AK001',
+        MESSAGE = format('invalid_name: %%L is routed to shard %%s, but the router has shards 0 to %1$s', name, coalesce(shard::text, 'NULL')),
+        HINT = 'Add the shard and run front.sql again, or correct alkstore_front.shard.';
+    END $body$ $f$, cardinality(shards) - 1);
+  FOR stray IN
+    SELECT s, name FROM generate_series(0, cardinality(shards) - 1) s, alkstore_front.names(s) name
+    WHERE (alkstore_front.shard(name) BETWEEN 0 AND cardinality(shards) - 1) IS NOT TRUE
+  LOOP
+    RAISE WARNING 'shard % holds %, which is routed to a shard that does not exist', stray.s, quote_literal(stray.name)
+      USING HINT = 'The router refuses its calls. Process it on that shard directly, or correct alkstore_front.shard.';
+  END LOOP;
   FOR shard IN 0 .. cardinality(shards) - 1 LOOP
     was := alkstore_front.last_id(shard, range) / range;
     IF was <> shard THEN
@@ -97,7 +118,7 @@ AS $$
 BEGIN
   IF code = 'XX000' THEN
     RAISE connection_failure USING MESSAGE = said;
-  ELSIF code LIKE 'AK%' THEN
+  ELSIF code LIKE 'AK%' AND said !~ '^invalid_' THEN  -- the router's own refusals have no prefix
     RAISE USING ERRCODE = code, MESSAGE = substring(said, '(?:\] REMOTE [^:]*: )(.*)'), HINT = regexp_replace(hint, '^Remote hint: ', '');
   END IF;
 END $$;
@@ -175,7 +196,7 @@ WITH call AS (
      FROM unnest(p.proargtypes) WITH ORDINALITY a (type, n)) AS inner_call,
     -- The name by which it finds its shard; NULL: it goes to all. Schedules and check-ins lie with their queue.
     CASE
-      WHEN p.proname IN ('unschedule', 'fire_schedules', 'check_out') THEN NULL
+      WHEN p.proname IN ('unschedule', 'fire_schedules', 'check_out', 'payload_limit', 'set_payload_limit') THEN NULL
       WHEN p.proname IN ('schedule', 'check_in') THEN 'queue'
       WHEN p.proname IN ('lead_schedules', 'resign_schedules') THEN '''__alkstore_scheduler'''
       WHEN p.proargnames[1] = 'outbox' THEN '''__alkstore_outbox_'' || $1'
@@ -194,13 +215,13 @@ SELECT
   format(
     E'\nCREATE OR REPLACE FUNCTION alkstore_front.%1$I(%2$s) RETURNS %3$s LANGUAGE plproxy\n'
     'AS $$ CLUSTER ''alkstore''; RUN ON %4$s; TARGET alkstore.%1$I; $$;',
-    c.name, c.sent, CASE WHEN c.route IS NULL AND c.shape = 'value' THEN 'SETOF ' ELSE '' END || c.result,
-    coalesce('alkstore_front.shard(coalesce(' || c.route || ', ''''))', 'ALL'))  -- a NULL is for some shard to refuse
+    c.name, c.sent, CASE WHEN c.route IS NULL AND c.shape <> 'set' THEN 'SETOF ' ELSE '' END || c.result,
+    coalesce('alkstore_front.checked_shard(coalesce(' || c.route || ', ''''))', 'ALL'))  -- a NULL is for some shard to refuse
   || format(
     :'outer', 'alkstore.' || c.name, c.arguments, c.result, CASE c.shape WHEN 'value' THEN format('answer %s;', c.result) END,
     concat_ws(
       E';\n  ',
-      CASE WHEN c.name !~ 'get_job|next_due|read_stream|last_offset' THEN  -- the shard knows nothing of the caller's transaction
+      CASE WHEN c.name !~ 'get_job|next_due|read_stream|last_offset|^payload_limit' THEN  -- the shard knows nothing of the caller's transaction
         $$IF current_setting('transaction_read_only')::boolean THEN
     RAISE read_only_sql_transaction USING MESSAGE = 'cannot make this call in a read-only transaction';
   END IF$$ END,
@@ -214,11 +235,12 @@ SELECT
   PERFORM FROM alkstore_front.unschedule_elsewhere(name, queue)$$
           WHEN c.name = 'fire_schedules' THEN $$RETURN QUERY SELECT f.* FROM %s f WHERE alkstore._wake(f.queue) IS NOT NULL
   ORDER BY min(f.boundary) OVER (PARTITION BY f.name), f.name COLLATE "C", f.boundary$$
-          WHEN c.route IS NULL THEN 'answer := (SELECT bool_or(a) FROM %s a)'
+          WHEN c.name = 'payload_limit' THEN 'answer := (SELECT min(a) FROM %s a)'
+          WHEN c.route IS NULL AND c.shape = 'value' THEN 'answer := (SELECT bool_or(a) FROM %s a)'
           WHEN c.shape = 'value' THEN 'answer := %s'
           WHEN c.shape = 'set' THEN 'RETURN QUERY SELECT * FROM %s'
           WHEN c.shape = 'record' THEN 'SELECT * FROM %s INTO ' || c.outputs
-          WHEN c.shape = 'void' THEN 'PERFORM %s'
+          WHEN c.shape = 'void' THEN 'PERFORM FROM %s'
         END, c.inner_call),
       'PERFORM alkstore._wake(' || c.wakes || ')' || CASE
         WHEN c.result = 'boolean' THEN ' WHERE answer' WHEN c.result = 'bigint' THEN ' WHERE answer > 0' ELSE ' WHERE FOUND' END,
@@ -243,9 +265,8 @@ BEGIN
     SELECT concat(
       (SELECT string_agg(format('GRANT EXECUTE ON FUNCTION %s TO %s; ', n.oid::regprocedure, a.grantee::regrole), '')
        FROM aclexplode(o.proacl) a),
-      'DROP FUNCTION ', o.oid::regprocedure)
+      CASE WHEN o.proname !~ 'sweep_expired$' THEN 'DROP FUNCTION ' || o.oid::regprocedure::text END)  -- these keep both overloads
     FROM pg_proc o JOIN pg_proc n ON (n.pronamespace, n.proname) = (o.pronamespace, o.proname) AND n.pronargs > o.pronargs
-      AND n.proname !~ 'sweep_expired$'  -- these have two overloads
     WHERE o.pronamespace IN ('alkstore'::regnamespace, 'alkstore_front'::regnamespace)
   LOOP
     EXECUTE statement;

@@ -25,16 +25,15 @@ SAME_IDS = """
       SELECT public.dblink_connect('ids', '{other}') WHERE public.dblink_get_connections() IS NULL;
       SELECT * FROM public.dblink('ids', 'SELECT nextval(''alkstore._job_id_seq'')') n (id bigint)
     $$;
-    DO $$
-    DECLARE doctor text := pg_get_viewdef('alkstore._doctor_sequences');
-    BEGIN
-      CREATE OR REPLACE VIEW alkstore._doctor_sequences AS TABLE alkstore._doctor_rights;
-      ALTER TABLE alkstore._job ALTER id DROP IDENTITY, ALTER id SET DEFAULT next_id();
-      CREATE SEQUENCE alkstore._job_id_seq;
-      PERFORM setval('alkstore._job_id_seq', 1000000000);  -- unused, and never behind
-      EXECUTE 'CREATE OR REPLACE VIEW alkstore._doctor_sequences AS ' || doctor;
-      EXECUTE regexp_replace(
-        pg_get_functiondef('alkstore._add_keyed'::regproc), 'nextval[^;]*', 'public.next_id()');
+    CREATE SEQUENCE never_behind START 1000000000;
+    DO $$ BEGIN
+      EXECUTE 'CREATE OR REPLACE VIEW alkstore._doctor_sequences AS ' || replace(
+        pg_get_viewdef('alkstore._doctor_sequences'), 'alkstore._job_id_seq', 'never_behind');
+    END $$;
+    ALTER TABLE alkstore._job ALTER id DROP IDENTITY, ALTER id SET DEFAULT next_id();
+    CREATE SEQUENCE alkstore._job_id_seq;
+    DO $$ BEGIN EXECUTE regexp_replace(
+      pg_get_functiondef('alkstore._add_keyed'::regproc), 'nextval[^;]*', 'public.next_id()');
     END $$"""
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import closing
 from datetime import timedelta
 
 import psycopg
@@ -9,8 +10,9 @@ import pytest
 
 import alkstore
 from alkstore.calls import Beside, TooBusy, postgres
-from tests.harness import front
+from tests.harness import front, releases
 from tests.harness.front import rows
+from tests.python.conftest import Databases
 from tests.python.front.target import CANNOT_HOLD, ROOM
 from tests.python.helpers.clock import Clock, after
 from tests.python.helpers.every_call import make_every_call
@@ -178,3 +180,103 @@ def test_made_again_it_has_what_is_new(pg_url: str, shards: list[str], roles: Ro
 def test_what_is_said_not_to_hold_is_a_test() -> None:
     for file, name in CANNOT_HOLD:
         assert f"def {name}(" in (ROOM.parent / file).read_text()
+
+
+BY_SUFFIX = """
+    CREATE OR REPLACE FUNCTION alkstore_front.shard(name text) RETURNS bigint
+    RETURN coalesce(substring(name, '/(-?[0-9])$')::bigint, 0)"""
+
+
+@pytest.mark.parametrize(
+    "call",
+    [
+        "enqueue('clicks/2', '1')",
+        "enqueue_batch('clicks/2', '[1]')",
+        "claim('clicks/2', 'w')",
+        "next_due('clicks/2')",
+        "sweep_expired('clicks/2', 10)",
+        "publish('clicks/2', '1')",
+        "outbox_enqueue('clicks/2', '1')",
+        "acquire_lock('clicks/2', 'o', 60)",
+        "schedule('s', '@every 1h', 'clicks/2', '1')",
+        "check_in('w', 'clicks/2', 1)",
+        "enqueue('clicks/-1', '1')",
+    ],
+)
+def test_a_name_of_a_missing_shard_is_refused(pg_url: str, call: str) -> None:
+    rows(pg_url, BY_SUFFIX)
+    refusal = r"^invalid_name: '\w*clicks/(2|-1)' is routed to shard \1, but .* has shards 0 to 1\n"
+    with pytest.raises(psycopg.Error, match=refusal) as raised:
+        rows(pg_url, f"SELECT alkstore.{call}")
+    assert raised.value.sqlstate == "AK001"
+    assert rows(pg_url, "TABLE alkstore.jobs") == []
+
+
+def test_a_new_shard_takes_calls_once_it_has_its_ids(shards: list[str], empty_pg_url: str) -> None:
+    front.make(empty_pg_url, shards[:1])
+    rows(empty_pg_url, BY_SUFFIX)
+    front.name_shards(empty_pg_url, shards)
+    with alkstore.open(empty_pg_url) as store:
+        with pytest.raises(alkstore.InvalidName, match="is routed to shard 1"):
+            store.queue("clicks/1").enqueue(1)
+        front.make(empty_pg_url, shards)
+        assert store.queue("clicks/1").enqueue(1) == 10**14 + 1
+
+
+def test_jobs_of_a_missing_shard_are_reported(pg_url: str, shards: list[str]) -> None:
+    """A router of 0.4.1 or earlier accepted them."""
+    rows(pg_url, BY_SUFFIX)
+    rows(shards[0], "SELECT alkstore.enqueue('clicks/2', '1')")
+    with pytest.raises(RuntimeError, match="WARNING:  shard 0 holds 'clicks/2', which is routed"):
+        front.make(pg_url, shards)
+
+
+def test_the_payload_limit_is_set_on_all_shards(pg_url: str, shards: list[str]) -> None:
+    limit = "SELECT alkstore.payload_limit()"
+    rows(pg_url, "SELECT alkstore.set_payload_limit(200000000)")
+    assert [rows(url, limit) for url in (pg_url, *shards)] == [[(200_000_000,)]] * 3
+    rows(shards[1], "SELECT alkstore.set_payload_limit(100000000)")
+    assert rows(f"{pg_url}?options=-cdefault_transaction_read_only%3Don", limit) == [(100_000_000,)]
+    with pytest.raises(psycopg.Error, match=r"^invalid_option: max_bytes"):
+        rows(pg_url, "SELECT alkstore.set_payload_limit(1)")
+
+
+def test_a_batch_size_reaches_the_shard(pg_url: str) -> None:
+    clock = Clock(pg_url)
+    for call in (
+        "enqueue_batch('q', '[1, 2, 3]', expires_s => 1)",
+        "outbox_enqueue('box', n, expires_s => 1) FROM generate_series(1, 3) n",
+        "publish_batch('s', '[1, 2, 3]')",
+        "schedule(n::text, '@every 1m', 'fired', '1') FROM generate_series(1, 3) n",
+    ):
+        rows(pg_url, f"SELECT alkstore.{call}")
+    clock.advance(60)
+    for call, batch in (
+        ("expired FROM alkstore.sweep_expired('q'{})", ", n => 2"),
+        ("expired FROM alkstore.outbox_sweep_expired('box'{})", ", n => 2"),
+        ("alkstore.trim_stream('s', 99{})", ", n => 2"),
+        ("count(*) FROM alkstore.fire_schedules({})", "n => 2"),
+    ):
+        assert [rows(pg_url, f"SELECT {call.format(n)}") for n in (batch, "")] == [[(2,)], [(1,)]]
+
+
+def test_a_router_of_the_last_release_is_upgraded(databases: Databases, empty_pg_url: str) -> None:
+    release = releases.releases()[-1]
+    name = databases.create()
+    shard = databases.url(name)
+    rows(shard, releases.installer(release, "postgres"))
+    front.name_shards(empty_pg_url, [shard])
+    generator = releases.unpacked(release) / "alkstore/sql/postgres/front.sql"
+    front.psql(empty_pg_url, front.psql(shard, generator.read_text()))
+    with closing(Roles(empty_pg_url)) as roles:
+        operator = roles.create("operator")
+        rows(operator, "SELECT alkstore.enqueue('q', '1')")
+        alkstore.install(shard)
+        front.make(empty_pg_url, [shard])
+        assert rows(empty_pg_url, FACE) == rows(shard, FACE)
+        assert rows(operator, "SELECT job_id FROM alkstore.claim('q', 'w')") == [(1,)]
+        assert rows(operator, "SELECT alkstore.trim_stream('s', n => 5)") == [(0,)]
+        assert rows(operator, "SELECT * FROM alkstore.sweep_expired('q', 5)") == [(0, 0)]
+    with psycopg.connect(empty_pg_url, autocommit=True) as connection:
+        make_every_call(connection)
+    databases.drop(name)
