@@ -6,7 +6,12 @@ DECLARE
   schema_id regnamespace := to_regnamespace('alkstore');
   callers_timeout text := current_setting('lock_timeout');
   give_up_at timestamptz := clock_timestamp() + interval '30 s';
-  old record;
+  attempt_ends_at timestamptz;
+  earlier int[] := nullif(current_setting('alkstore.upgrade_from'), '');
+  relations regclass[];
+  modes jsonb;
+  tables regclass[];
+  wanted regclass;
   holder text;
 BEGIN
   IF current_setting('alkstore.upgrade_from') = '' THEN
@@ -16,34 +21,63 @@ BEGIN
     RAISE EXCEPTION 'alkstore cannot be upgraded in a transaction of isolation level %', current_setting('transaction_isolation')
       USING ERRCODE = 'active_sql_transaction', HINT = 'It would lose jobs that it cannot see. Use READ COMMITTED.';
   END IF;
+
+  -- Every lock that the rest of the upgrade needs and that a call can conflict with. A step that alters or indexes another table must
+  -- add it here. Views come first, since their readers lock them before the tables.
+  SELECT array_agg(c.oid::regclass ORDER BY n.position, c.relname), jsonb_object_agg(c.oid::text, n.mode) INTO relations, modes
+  FROM pg_catalog.pg_class c
+  JOIN (VALUES
+    (1, NULL, 'ACCESS EXCLUSIVE'),
+    (2, '_lock', CASE WHEN earlier < '{0,5,0}' THEN 'SHARE ROW EXCLUSIVE' END),  -- gets an index and a trigger
+    (3, '_schedule', CASE WHEN earlier < '{0,3,0}' THEN 'ACCESS EXCLUSIVE' END),
+    (4, '_job', 'ACCESS EXCLUSIVE'),
+    (5, '_job_id_seq', CASE WHEN earlier < '{0,2,0}' THEN 'ACCESS EXCLUSIVE' END),
+    -- CREATE INDEX IF NOT EXISTS takes SHARE even if the index exists.
+    (6, '_dead_job', CASE WHEN earlier < '{0,3,0}' THEN 'ACCESS EXCLUSIVE' ELSE 'SHARE' END),
+    (7, '_keyed_job', 'SHARE')
+  ) n (position, name, mode) ON coalesce(c.relname = n.name, c.relkind = 'v')
+  WHERE c.relnamespace = schema_id AND n.mode IS NOT NULL;
+  tables := ARRAY(SELECT c.oid::regclass FROM pg_catalog.pg_class c WHERE c.oid = ANY (relations) AND c.relkind = 'r');
+
   LOOP
     BEGIN
       -- No call waits for this lock; it ends an autovacuum, if after the second that the server gives it, and lets none begin.
       SET LOCAL lock_timeout = '3s';
-      LOCK TABLE alkstore._job, alkstore._dead_job IN SHARE UPDATE EXCLUSIVE MODE;
-      -- All calls wait behind who waits for these: so only briefly, and again later. The views first, as those do who read them;
-      -- LOCK would lock all that they read, too.
-      SET LOCAL lock_timeout = '200ms';
-      FOR old IN SELECT v.oid::regclass AS view FROM pg_catalog.pg_class v WHERE v.relnamespace = schema_id AND v.relkind = 'v' LOOP
-        EXECUTE format('ALTER VIEW %s OWNER TO CURRENT_USER', old.view);
+      FOREACH wanted IN ARRAY tables LOOP
+        EXECUTE format('LOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE', wanted);
       END LOOP;
-      LOCK TABLE alkstore._job IN ACCESS EXCLUSIVE MODE;
+      -- Calls queue behind the next locks, so all of them together get 200 ms. That is well below deadlock_timeout: if a call holds
+      -- one table and waits for another, the upgrade gives way and the call does not fail.
+      attempt_ends_at := clock_timestamp() + interval '200 ms';
+      FOREACH wanted IN ARRAY relations LOOP
+        PERFORM set_config('lock_timeout', greatest(ceil(1000 * extract(epoch FROM attempt_ends_at - clock_timestamp())), 1)::text, true);
+        IF wanted = ANY (tables) THEN
+          EXECUTE format('LOCK TABLE %s IN %s MODE', wanted, modes ->> wanted::oid::text);
+        ELSE
+          -- LOCK does not take sequences, and with a view it would lock every table that the view reads.
+          EXECUTE format('ALTER TABLE %s OWNER TO CURRENT_USER', wanted);
+        END IF;
+      END LOOP;
       EXIT;
     EXCEPTION WHEN lock_not_available THEN
       IF clock_timestamp() > give_up_at THEN
         SELECT format('process %s of %s', a.pid, a.usename) INTO holder
         FROM pg_catalog.pg_locks l
-        JOIN pg_catalog.pg_class c ON c.oid = l.relation AND c.relnamespace = schema_id
         JOIN pg_catalog.pg_stat_activity a ON a.pid = l.pid AND a.datname = current_database()
-        WHERE l.granted AND l.pid <> pg_backend_pid()
+        WHERE l.relation = wanted AND l.granted AND l.pid <> pg_backend_pid()
+          AND (modes ->> wanted::oid::text = 'ACCESS EXCLUSIVE' OR l.mode NOT IN ('AccessShareLock', 'RowShareLock'))
         ORDER BY a.xact_start LIMIT 1;
         RAISE EXCEPTION 'waited 30 s for the transaction of %, which uses alkstore', coalesce(holder, 'another session')
           USING ERRCODE = 'lock_not_available', HINT = 'Nothing has changed. Upgrade again when it has ended.';
       END IF;
+      -- The next attempt begins with the lock that was not granted, and blocks no other table while it waits for that one.
+      relations := wanted || array_remove(relations, wanted);
     END;
     PERFORM pg_sleep(0.5);
   END LOOP;
-  PERFORM set_config('lock_timeout', callers_timeout, true);
+  -- Calls wait from here on. Any lock that was not foreseen fails the upgrade instead of blocking them without limit.
+  PERFORM set_config('alkstore.callers_lock_timeout', callers_timeout, true);
+  SET LOCAL lock_timeout = '3s';
 
   -- Who may what, the owner too: so every name is in it.
   PERFORM set_config('alkstore.grants', (

@@ -101,6 +101,7 @@ BEGIN
   LOOP
     EXECUTE format('DROP %s %s', old.kind, old.names);
   END LOOP;
+  PERFORM set_config('lock_timeout', current_setting('alkstore.callers_lock_timeout'), true);
 EXCEPTION WHEN dependent_objects_still_exist THEN
   GET STACKED DIAGNOSTICS obstacles = PG_EXCEPTION_DETAIL;
   RAISE EXCEPTION 'others have built on private parts of alkstore: %', replace(replace(obstacles, '_old_', ''), E'\n', '; ')
