@@ -121,6 +121,7 @@ SET LOCAL client_min_messages = warning;
 \ir ops/doctor/server.sql
 \ir ops/doctor/rights.sql
 \ir ops/doctor/sequences.sql
+\ir ops/doctor/waits.sql
 \ir ops/doctor.sql
 \ir queue/get_job.sql
 

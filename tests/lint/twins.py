@@ -26,6 +26,7 @@ POSTGRES_ALONE = {
     "upgrades/0.5.0.sql": "on SQLite no table changes, and views are always replaced",
     "ops/doctor/rights.sql": "likewise",
     "ops/doctor/server.sql": "SQLite has no server",
+    "ops/doctor/waits.sql": "SQLite does not show who holds its lock",
     "core/sequences.sql": "SQLite's counters are rows, and are copied with the others",
     "ops/doctor/sequences.sql": "likewise",
     "queue/choose.sql": "SQLite decides whose turn it is when a job is added or ends",

@@ -46,7 +46,10 @@ CREATE OR REPLACE FUNCTION alkstore._notify(queue text) RETURNS text
 LANGUAGE plpgsql VOLATILE
 AS $$
 BEGIN
-  IF lower(coalesce(current_setting('alkstore.notify', true), '')) NOT IN ('off', 'false', 'no', '0') THEN
+  -- A full notification queue fails the commit. A wake-up is only a hint, so it is skipped before that can happen.
+  IF lower(coalesce(current_setting('alkstore.notify', true), '')) NOT IN ('off', 'false', 'no', '0')
+    AND pg_notification_queue_usage() < 0.9
+  THEN
     PERFORM pg_notify(alkstore._channel(queue), '');
   END IF;
   RETURN queue;

@@ -12,7 +12,7 @@ BEGIN
   IF cardinality(payloads) = 0 THEN
     RETURN stream;
   ELSIF coalesce(marks, '') = '' THEN
-    marks := set_config('alkstore._marks', ',', true);  -- from here on the trigger gives places
+    marks := set_config('alkstore._marks', alkstore._initial_marks(moment), true);  -- from here on the trigger gives places
   END IF;
   IF alkstore._is_unchecked('alkstore._place_event_offset_seq'::regclass) THEN
     PERFORM alkstore._advance_stream_sequences();

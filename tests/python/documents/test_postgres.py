@@ -26,6 +26,7 @@ def test_every_statement_runs(empty_pg_url: str) -> None:
     number = f"{os.getpid()}_{next(_numbers)}"
     with psycopg.connect(empty_pg_url, autocommit=True) as connection:
         database = sql.Identifier(connection.info.dbname).as_string()
+        connection.execute("CREATE TABLE orders (id bigint)")
         try:
             for block in blocks:
                 text = block.replace("DATABASE app", f"DATABASE {database}")

@@ -246,3 +246,9 @@ def test_sentry_sees_request_and_attempts_as_one_trace(page: ModuleType) -> None
         *(("request", "ok"), ("process welcome", "error"), ("process welcome", "ok"))
     ]
     assert len({span["trace_id"] for span in spans}) == 1
+
+
+def test_several_unique_keys_in_one_transaction(page: Any) -> None:
+    keys = list("abcdefgh")
+    at_once(page.reindex, [(keys[n:] + keys[:n],) for n in range(AT_ONCE)])
+    assert [job.payload for job in page.store.queue("reindex").claim_batch("w", 99)] == keys

@@ -333,7 +333,8 @@ def test_a_listener_that_fills_the_notify_queue() -> None:
                 "warning",
                 "notify queue",
                 "the server",
-                "14 % full: a listener is in a long transaction; when full, enqueues fail",
+                "14 % full: a listener is in a long transaction;"
+                " wake-ups are skipped from 90 %, and notify() fails when full",
                 "SELECT * FROM pg_stat_activity WHERE xact_start IS NOT NULL ORDER BY xact_start;"
                 "  -- to end one: SELECT pg_terminate_backend(PID);",
             )

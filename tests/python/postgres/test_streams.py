@@ -25,6 +25,12 @@ IGNORE_MARKS = """
     LANGUAGE sql AS 'SELECT 9223372036854775807'"""
 
 
+# With such a constraint in the database, a commit queues alkstore's trigger a second time.
+DEFERRED = """
+    CREATE TABLE account (id int PRIMARY KEY);
+    INSERT INTO account VALUES (1);
+    CREATE TABLE purchase (account int REFERENCES account DEFERRABLE INITIALLY DEFERRED)"""
+
 # A reader that looks at the marks stops there while another session holds the lock 1.
 STOP_AT_MARKS = """
     CREATE OR REPLACE FUNCTION alkstore._mark_key(stream text) RETURNS int LANGUAGE plpgsql AS $$
@@ -63,8 +69,13 @@ def publish(connection: psycopg.Connection, payload: int, *after: str) -> None:
         connection.execute(statement.encode())
 
 
-def test_readers_get_every_event_once_whatever_becomes_of_the_transactions(url: str) -> None:
+@pytest.mark.parametrize("tables", ["", DEFERRED], ids=["plain", "deferred constraints"])
+def test_readers_get_every_event_once_whatever_becomes_of_the_transactions(
+    url: str, tables: str
+) -> None:
     """[stream-complete] [stream-order] Slow, prepared, rolled back and killed ones among them."""
+    with psycopg.connect(url) as connection:
+        connection.execute(tables.encode())
     traffic = Traffic(url, transactions=40)
     traffic.run()
     for stream in STREAMS:
@@ -130,6 +141,31 @@ def test_a_prepared_transaction_is_committing_until_it_ends_also_after_a_crash(
         assert read(connection) == []
         connection.execute(f"{end} PREPARED 'x'".encode())
         assert read(connection) == ([1, 2, 3] if end == "COMMIT" else [2, 3])
+
+
+@pytest.mark.parametrize("end", [["COMMIT"], ["PREPARE TRANSACTION 'x'", "COMMIT PREPARED 'x'"]])
+def test_a_commit_that_waits_for_a_foreign_key_holds_nothing_back(url: str, end: list[str]) -> None:
+    """[stream-complete] [stream-order]"""
+    with (
+        ThreadPoolExecutor(1) as pool,
+        psycopg.connect(url, autocommit=True) as shop,
+        psycopg.connect(url, autocommit=True) as other,
+        psycopg.connect(url) as report,
+    ):
+        other.execute(DEFERRED)
+        report.execute("SELECT FROM account FOR UPDATE")
+        shop.execute("BEGIN")
+        publish(shop, 2, "INSERT INTO purchase VALUES (1)")
+        publish(shop, 3)
+        commit = pool.submit(lambda: [shop.execute(statement.encode()) for statement in end])
+        waits = "SELECT 1 FROM pg_locks WHERE pid = %s AND NOT granted"
+        until(lambda: other.execute(waits, [shop.info.backend_pid]).fetchall())
+        publish(other, 1)
+        assert read(other) == [1]
+        report.rollback()
+        commit.result()
+        assert read(other) == [1, 2, 3]
+        assert other.execute("SELECT count(*) FROM alkstore._event").fetchall() == [(3,)]
 
 
 @pytest.mark.parametrize("drawn", [2**31 - 2, 2**31 - 1, 2**32 - 2, 2**62])

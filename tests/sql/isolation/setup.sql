@@ -32,13 +32,21 @@ CREATE FUNCTION public.stop() RETURNS trigger
 LANGUAGE plpgsql
 AS $$
 BEGIN
-  PERFORM pg_advisory_lock_shared(1), pg_advisory_unlock_shared(1);
+  IF NEW.a > 1 THEN
+    INSERT INTO public.stop VALUES (NEW.a - 1);
+  ELSE
+    PERFORM pg_advisory_lock_shared(1), pg_advisory_unlock_shared(1);
+  END IF;
   RETURN NULL;
 END $$;
 CREATE CONSTRAINT TRIGGER stop AFTER INSERT ON public.stop DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION public.stop();
 CREATE PROCEDURE public.stop_in_commit()
 LANGUAGE sql
 AS $$ INSERT INTO public.stop VALUES (1) $$;
+-- Likewise, but in a trigger that is queued during the commit, and so after the events have their offsets.
+CREATE PROCEDURE public.stop_late_in_commit()
+LANGUAGE sql
+AS $$ INSERT INTO public.stop VALUES (2) $$;
 
 -- A call of a session with test.pause = n stops at the nth job that it reads from then on, before it locks it, while
 -- another session holds the advisory lock 1. The means is a row security policy, so alkstore itself stays as it is.

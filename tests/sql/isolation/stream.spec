@@ -12,7 +12,8 @@ step everywhere { SELECT count(alkstore.publish('t' || i, '"slow"')) FROM genera
 step save      { SAVEPOINT s; }
 step back      { ROLLBACK TO s; }
 step immediate { SET CONSTRAINTS ALL IMMEDIATE; }
-step stop      { CALL stop_in_commit(); }
+step check     { CALL stop_in_commit(); }
+step stop      { CALL stop_late_in_commit(); }
 step commit    { COMMIT; }
 step rollback  { ROLLBACK; }
 
@@ -34,7 +35,11 @@ permutation begin publish quick read again quick2 read commit read
 permutation begin publish quick read rollback quick2 read
 permutation begin save publish back again quick read commit read
 
-# In its commit it holds back what comes after it, and not what came before.
+# A commit that waits in a deferred constraint holds nothing back, and its events keep their order.
+permutation close begin publish check again commit quick read open read
+permutation close begin check publish save again back commit quick read open read
+
+# Later in its commit it holds back what comes after it, and not what came before.
 permutation close begin publish quick stop commit quick2 read last open read last
 # But for other streams, unless there are many of them.
 permutation close begin elsewhere stop commit quick read open

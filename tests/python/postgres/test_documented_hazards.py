@@ -1,0 +1,86 @@
+"""Hazards that the documents warn of: joins to a claim or a read, and the order of unique keys."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import psycopg
+import pytest
+
+from tests.python.documents.test_postgres import PAGE
+from tests.python.helpers.waiting import until
+
+Connection = psycopg.Connection[Any]
+
+# gate() returns its argument once the advisory lock 1 is free.
+SHOP = """
+    CREATE TABLE orders (id bigint);
+    CREATE FUNCTION gate(name text) RETURNS text LANGUAGE sql
+    AS 'SELECT pg_advisory_lock_shared(1); SELECT name'"""
+ORDER = """
+    INSERT INTO orders VALUES (7);
+    SELECT alkstore.enqueue('orders', '{"order_id": 7}');
+    SELECT alkstore.publish('orders', '{"order_id": 7}')"""
+CLAIM = "alkstore.claim('orders', 'worker-1', 10)"
+SOURCES = [CLAIM, "alkstore.read_stream('orders', after => 0)"]
+
+
+@pytest.fixture
+def sessions(pg_url: str) -> Iterator[tuple[Connection, Connection]]:
+    with (
+        psycopg.connect(pg_url, autocommit=True) as one,
+        psycopg.connect(pg_url, autocommit=True) as other,
+    ):
+        one.execute(SHOP)
+        yield one, other
+
+
+def until_blocked(session: Connection, observer: Connection) -> None:
+    waits = "SELECT 1 FROM pg_locks WHERE pid = %s AND NOT granted"
+    until(lambda: observer.execute(waits, [session.info.backend_pid]).fetchall())
+
+
+def during_an_order(worker: Connection, shop: Connection, query: str) -> list[Any]:
+    """The rows of a query. An order commits after its statement has begun, and before its call."""
+    shop.execute("SELECT pg_advisory_lock(1)")
+    with ThreadPoolExecutor(1) as pool:
+        rows = pool.submit(worker.execute, query.replace("'orders'", "gate('orders')").encode())
+        until_blocked(worker, shop)
+        shop.execute(ORDER)
+        shop.execute("SELECT pg_advisory_unlock(1)")
+        return rows.result().fetchall()
+
+
+@pytest.mark.parametrize("source", SOURCES)
+def test_a_join_misses_the_row(sessions: tuple[Connection, Connection], source: str) -> None:
+    """[tx-enqueue]"""
+    join = f"SELECT o.id FROM {source} LEFT JOIN orders o ON o.id = (payload ->> 'order_id')::int"
+    assert during_an_order(*sessions, join) == [(None,)]
+
+
+@pytest.mark.parametrize("source", SOURCES)
+def test_two_statements_find_it(sessions: tuple[Connection, Connection], source: str) -> None:
+    """[tx-enqueue]"""
+    [block] = re.findall(r"```sql\n([^`]*FROM orders[^`]*)```", PAGE)
+    first, second = block.splitlines()
+    if source != CLAIM:
+        first = first.replace("job_id, attempt", "event_offset").replace(CLAIM, source)
+    worker, shop = sessions
+    with worker.transaction():
+        assert [row[-1] for row in during_an_order(worker, shop, first)] == ["7"]
+        assert worker.execute(second).fetchall() == [(7,)]
+
+
+def test_unique_keys_in_opposite_orders_deadlock(sessions: tuple[Connection, Connection]) -> None:
+    """[unique-key] The sorted form is tested with the recipes."""
+    enqueue = "SELECT alkstore.enqueue('q', '1', unique_key => %s)"
+    for session, key in zip(sessions, "ab", strict=True):
+        session.execute("BEGIN")
+        session.execute(enqueue, [key])
+    with ThreadPoolExecutor(2) as pool:
+        calls = [pool.submit(s.execute, enqueue, [k]) for s, k in zip(sessions, "ba", strict=True)]
+    errors = {type(call.exception()) for call in calls}
+    assert errors == {type(None), psycopg.errors.DeadlockDetected}
