@@ -13,8 +13,8 @@ BEGIN
     RETURN 0::bigint;
   END IF;
   -- A sequence that was behind may have given a job the id of a dead one. Such a job gets a new id here, since an error would fail
-  -- every claim of its queue.
-  taken := ARRAY(SELECT d.id FROM alkstore._dead_job d WHERE d.id = ANY (ids));
+  -- every claim of its queue. The subquery hides the array's size, so that one cached plan serves all calls.
+  taken := ARRAY(SELECT d.id FROM alkstore._dead_job d WHERE d.id = ANY ((SELECT ids)::bigint[]));
   IF cardinality(taken) > 0 THEN
     PERFORM alkstore._advance_job_ids();
     replacements := ARRAY(SELECT nextval('alkstore._job_id_seq'::regclass) FROM unnest(taken));

@@ -1,5 +1,21 @@
 -- publish, publish_batch: append events to a stream.
 
+-- Checks that are too costly for every publish; a session makes them once a second. Returns a batch id drawn after them.
+CREATE OR REPLACE FUNCTION alkstore._prepare_publishing(moment timestamptz) RETURNS bigint
+LANGUAGE plpgsql VOLATILE
+AS $$
+BEGIN
+  IF alkstore._is_unchecked('alkstore._place_event_offset_seq'::regclass) THEN
+    PERFORM alkstore._advance_stream_sequences();
+  END IF;
+  -- A commit that waited in a deferred constraint while it held a mark would hold its stream back, so our trigger must run last.
+  -- That costs an extra row per batch, which a database without deferrable constraints does not pay.
+  PERFORM FROM pg_catalog.pg_trigger t WHERE t.tgdeferrable AND t.tgname NOT IN ('_place_batch', '_prune_locks') LIMIT 1;
+  PERFORM set_config('alkstore._initial_marks', CASE WHEN FOUND THEN 'last,' ELSE ',' END, false),
+    set_config('alkstore._prepared_at', moment::text, false);
+  RETURN nextval('alkstore._event_batch_id_seq'::regclass);
+END $$;
+
 -- Gives the name back, to be assigned, as the checks of names do.
 CREATE OR REPLACE FUNCTION alkstore._publish(stream text, payloads json[]) RETURNS text
 LANGUAGE plpgsql VOLATILE
@@ -11,13 +27,15 @@ DECLARE
 BEGIN
   IF cardinality(payloads) = 0 THEN
     RETURN stream;
-  ELSIF coalesce(marks, '') = '' THEN
-    marks := set_config('alkstore._marks', alkstore._initial_marks(moment), true);  -- from here on the trigger gives places
-  END IF;
-  IF alkstore._is_unchecked('alkstore._place_event_offset_seq'::regclass) THEN
-    PERFORM alkstore._advance_stream_sequences();
   END IF;
   batch_id := nextval('alkstore._event_batch_id_seq'::regclass);
+  -- The id 1 may mean that the sequences have been reset.
+  IF batch_id = 1 OR current_setting('alkstore._prepared_at', true) IS DISTINCT FROM moment::text THEN
+    batch_id := alkstore._prepare_publishing(moment);
+  END IF;
+  IF coalesce(marks, '') = '' THEN
+    marks := set_config('alkstore._marks', current_setting('alkstore._initial_marks'), true);  -- from here on the trigger gives places
+  END IF;
   INSERT INTO alkstore._event (batch_id, position, published_at, stream, payload)
   SELECT batch_id, e.position, moment, _publish.stream, e.payload FROM unnest(payloads) WITH ORDINALITY e (payload, position);
   RETURN alkstore._wake('__alkstore_stream_' || stream);

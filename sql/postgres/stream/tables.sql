@@ -38,26 +38,8 @@ CREATE OR REPLACE FUNCTION alkstore._mark_key(stream text) RETURNS int
 LANGUAGE sql STABLE
 AS $$ SELECT hashtext('alkstore._place'::regclass::oid || ' ' || stream) $$;
 
--- The value of alkstore._marks at a transaction's first publish. It starts with 'last' if the database has deferrable constraints
--- besides ours, for which a commit could wait while it holds a mark. Other databases do not pay for queueing the trigger twice.
-CREATE OR REPLACE FUNCTION alkstore._find_initial_marks(moment timestamptz) RETURNS text
-LANGUAGE plpgsql VOLATILE
-AS $$
-BEGIN
-  PERFORM set_config('alkstore._initial_marks_at', date_part('epoch', moment)::text, false);
-  PERFORM FROM pg_catalog.pg_trigger t WHERE t.tgdeferrable AND t.tgname NOT IN ('_place_batch', '_prune_locks') LIMIT 1;
-  RETURN set_config('alkstore._initial_marks', CASE WHEN FOUND THEN 'last,' ELSE ',' END, false);
-END $$;
-
--- The same, cached: a session searches the catalog at most once a second.
-CREATE OR REPLACE FUNCTION alkstore._initial_marks(moment timestamptz) RETURNS text
-LANGUAGE sql VOLATILE
-AS $$
-  SELECT CASE WHEN current_setting('alkstore._initial_marks_at', true) = date_part('epoch', moment)::text
-    THEN current_setting('alkstore._initial_marks') ELSE alkstore._find_initial_marks(moment) END
-$$;
-
--- The setting alkstore._marks holds the keys that the transaction has taken, after a comma as soon as it publishes.
+-- The setting alkstore._marks holds the keys that the transaction has taken, after a comma as soon as it publishes. It starts
+-- with 'last' if this trigger must run after the caller's deferred constraints (publish.sql).
 CREATE OR REPLACE FUNCTION alkstore._place_batch() RETURNS trigger
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
@@ -70,21 +52,24 @@ DECLARE
 BEGIN
   -- Deferred triggers fire in the order in which they were queued. A row with the negated batch id queues this one again, behind the
   -- caller's constraints, and fires it even though the row is deleted at once. All batches of the transaction do so, and stay in order.
-  IF starts_with(marks, 'last') AND NEW.batch_id > 0 THEN
-    INSERT INTO alkstore._event AS e (batch_id, position, published_at, stream, payload)
-    VALUES (-NEW.batch_id, 1, NEW.published_at, NEW.stream, 'null') RETURNING e.ctid INTO reminder;
-    DELETE FROM alkstore._event e WHERE e.ctid = reminder;
-    RETURN NULL;
+  IF starts_with(marks, 'last') THEN
+    IF NEW.batch_id > 0 THEN
+      INSERT INTO alkstore._event AS e (batch_id, position, published_at, stream, payload)
+      VALUES (-NEW.batch_id, 1, NEW.published_at, NEW.stream, 'null') RETURNING e.ctid INTO reminder;
+      DELETE FROM alkstore._event e WHERE e.ctid = reminder;
+      RETURN NULL;
+    END IF;
+    NEW.batch_id := -NEW.batch_id;
   END IF;
   IF strpos(marks, ',' || key || ',') = 0 THEN
     -- It is free, unless a stranger holds it, for whom no commit should wait: then the next one.
     WHILE NOT pg_try_advisory_xact_lock_shared(key, (nextval('alkstore._place_event_offset_seq'::regclass) & 2147483647)::int) LOOP
     END LOOP;
-    PERFORM set_config('alkstore._marks', marks || key || ',', true);
+    marks := set_config('alkstore._marks', marks || key || ',', true);
   END IF;
   -- Only now are the offsets drawn, so they are greater than the mark.
   INSERT INTO alkstore._place (stream, batch_id, position)
-  SELECT NEW.stream, e.batch_id, e.position FROM alkstore._event e WHERE e.batch_id = abs(NEW.batch_id) ORDER BY e.position;
+  SELECT NEW.stream, e.batch_id, e.position FROM alkstore._event e WHERE e.batch_id = NEW.batch_id ORDER BY e.position;
   RETURN NULL;
 END $$;
 
