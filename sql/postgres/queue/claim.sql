@@ -4,8 +4,8 @@
 -- never waits for a row. Everything else is a slow path:
 --   promote.sql  delayed jobs have become due, or claims have lapsed
 --   choose.sql   a picked job has a key, or must run alone
---   pick.sql     combines those two, and picks again until it has jobs to hand out
---   walk.sql     the index is full of dead entries or expired jobs
+--   walk.sql     the index is full of dead entries or expired jobs, so the session marks where to start next time
+--   pick.sql     picks the jobs in these cases
 
 DO $$
 BEGIN
@@ -47,7 +47,6 @@ AS $$
 DECLARE
   moment timestamptz := alkstore._now();
   wanted bigint := coalesce(_claim.n, 1);
-  mark bigint[] := nullif(current_setting('alkstore._claim_mark', true), '')::bigint[];
   pages bigint := alkstore._pages_read();
   rows_read bigint := alkstore._rows_read();
   picked bigint[];
@@ -60,49 +59,40 @@ BEGIN
       RETURN;
     END IF;
   END IF;
-  IF mark IS NOT NULL THEN
-    mark := CASE WHEN mark[1] = alkstore._mark_scope(queue, moment) THEN mark END;
+  IF current_setting('alkstore._claim_mark', true) <> '' THEN
+    picked := alkstore._pick_from_mark(queue, moment, wanted, pages);
   END IF;
 
-  -- The ids go into an array first: a semi-join could run the locking subquery again and hand out more than n.
-  -- An id is negated if its job has a key, or must run alone because a claim of it has lapsed and its next attempt is its last.
-  -- The result is NULL if jobs outside the ready index are due. The claim that set the mark has seen to those of this second.
-  picked := CASE
-    WHEN mark IS NOT NULL OR NOT EXISTS (
-      SELECT FROM alkstore._job j WHERE j.queue = _claim.queue AND NOT j.ready AND j.due_at <= moment)
-    THEN ARRAY(
-      SELECT CASE
-        WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
-          OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL THEN -j.id
-        ELSE j.id
-      END
-      FROM alkstore._job j
-      WHERE j.queue = _claim.queue AND j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
-        AND (-j.priority, j.run_at, j.id) > (
-          coalesce(mark[2], -2147483648), coalesce(to_timestamp(mark[3]), '-infinity'), coalesce(mark[4], 0))
-      ORDER BY -j.priority, j.run_at, j.id
-      LIMIT wanted
-      FOR NO KEY UPDATE SKIP LOCKED)
-  END;
-
-  IF alkstore._now() > moment THEN
-    -- The query may have waited for a lock on the table, as during an upgrade. A deadline from before that could be past already.
-    moment := alkstore._now();
-    picked := alkstore._pick_slowly(queue, moment, wanted, NULL, NULL, alkstore._pages_read(), alkstore._rows_read());
-  ELSIF picked IS NULL OR 0 > ANY (picked) OR (picked = '{}' AND mark IS NOT NULL) THEN
-    picked := alkstore._pick_slowly(queue, moment, wanted, mark, picked, pages, rows_read);
-  ELSIF mark IS NOT NULL THEN
-    -- Moving the mark costs about as much as walking over a few pages.
-    IF alkstore._pages_read() - pages > 8 + 2 * cardinality(picked) THEN
-      PERFORM alkstore._set_mark(queue, moment, picked[cardinality(picked)]);
+  IF picked IS NULL THEN
+    -- The ids go into an array first: a semi-join could run the locking subquery again and hand out more than n.
+    -- An id is negated if its job has a key, or must run alone because a claim of it has lapsed and its next attempt is its last.
+    -- The result is NULL if jobs outside the ready index are due.
+    picked := CASE
+      WHEN NOT EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _claim.queue AND NOT j.ready AND j.due_at <= moment)
+      THEN ARRAY(
+        SELECT CASE
+          WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
+            OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL THEN -j.id
+          ELSE j.id
+        END
+        FROM alkstore._job j
+        WHERE j.queue = _claim.queue AND j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
+        ORDER BY -j.priority, j.run_at, j.id
+        LIMIT wanted
+        FOR NO KEY UPDATE SKIP LOCKED)
+    END;
+    IF picked IS NULL OR 0 > ANY (picked) THEN
+      picked := alkstore._pick_slowly(queue, moment, wanted, picked, NULL, pages, rows_read);
+    ELSIF alkstore._pages_read() - pages > 25 + 3 * cardinality(picked) THEN
+      PERFORM alkstore._shorten_walk(queue, moment, picked, '{}', alkstore._pages_read() - pages, alkstore._rows_read() - rows_read);
     END IF;
-  ELSIF alkstore._is_long_walk(alkstore._pages_read() - pages, alkstore._rows_read() - rows_read, cardinality(picked)) THEN
-    PERFORM alkstore._shorten_walk(queue, moment, picked, NULL);
-  END IF;
-  IF picked = '{}' THEN
-    RETURN;
+    IF picked = '{}' THEN
+      RETURN;
+    END IF;
   END IF;
 
+  -- Picking may have waited for a lock on the table, as during an upgrade, and a deadline from before that could be past already.
+  moment := alkstore._now();
   epoch_s := date_part('epoch', moment);  -- Citus takes no sum of an interval and a column in an UPDATE
   RETURN QUERY
   UPDATE alkstore._job j SET
@@ -113,10 +103,13 @@ BEGIN
     ready = false,
     due_at = to_timestamp(epoch_s + j.visibility_timeout_s + 1),
     lapsed = j.lapsed OR j.claim_expires_at IS NOT NULL
-  WHERE j.id = ANY (picked)
+  WHERE j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment)
   RETURNING
     j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
     j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key;
+  IF NOT FOUND THEN  -- all of them have expired since they were picked
+    RETURN QUERY SELECT * FROM alkstore._claim(queue, worker_id, n);
+  END IF;
 END $$;
 
 CREATE OR REPLACE FUNCTION alkstore.claim(queue text, worker_id text, n bigint DEFAULT 1) RETURNS SETOF alkstore.claimed_job

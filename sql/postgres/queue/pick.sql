@@ -17,7 +17,7 @@ BEGIN
       (SELECT j.id, -j.priority AS rank, j.run_at, j.serial_key, j.expires_at FROM alkstore._job j
        WHERE j.queue = _pick_merged.queue AND j.ready
          AND (-j.priority, j.run_at, j.id) > (
-           coalesce(mark[2], -2147483648), coalesce(to_timestamp(mark[3]), '-infinity'), coalesce(mark[4], 0))
+           coalesce(mark[3], -2147483648), coalesce(to_timestamp(mark[4]), '-infinity'), coalesce(mark[5], 0))
        ORDER BY -j.priority, j.run_at, j.id
        LIMIT max_rows)
       UNION ALL
@@ -44,7 +44,7 @@ END $$;
 -- Returns the locked ids of the jobs to hand out. `picked` is what the main path has found, or NULL if it could not tell.
 -- pages and rows_read are the counters of walk.sql as they stood when the claim began.
 CREATE OR REPLACE FUNCTION alkstore._pick_slowly(
-  queue text, moment timestamptz, wanted bigint, mark bigint[], picked bigint[], pages bigint, rows_read bigint)
+  queue text, moment timestamptz, wanted bigint, picked bigint[], mark bigint[], pages bigint, rows_read bigint)
 RETURNS bigint[]
 LANGUAGE plpgsql VOLATILE
 AS $$
@@ -72,23 +72,52 @@ BEGIN
       passed := passed || chosen.passed;
       budget := chosen.budget;
       pages := pages + alkstore._pages_read();
-      CONTINUE WHEN picked IS NULL AND NOT is_last_round;
-      picked := coalesce(picked, '{}');
     END IF;
-    EXIT WHEN picked <> '{}' OR mark IS NULL OR is_last_round;
-    -- Nothing behind the mark. An empty answer has to come from the whole index.
-    mark := NULL;
-    picked := NULL;
+    EXIT WHEN picked IS NOT NULL OR is_last_round;
   END LOOP;
 
-  IF is_last_round AND picked = '{}' THEN
+  pages := alkstore._pages_read() - pages;
+  IF is_last_round AND coalesce(picked, '{}') = '{}' THEN
     queue := alkstore._wake(queue);  -- jobs may be ready beyond what this claim has read, and consumers must not go to sleep
-  ELSIF mark IS NOT NULL THEN
-    PERFORM alkstore._set_mark(queue, moment, picked[cardinality(picked)]);
-  ELSIF alkstore._is_long_walk(
-    alkstore._pages_read() - pages, pages_per_row * (alkstore._rows_read() - rows_read), cardinality(due || picked))
-  THEN
-    PERFORM alkstore._shorten_walk(queue, moment, picked, due);
+  ELSIF mark IS NULL AND pages > 25 + 3 * cardinality(due || picked) THEN
+    PERFORM alkstore._shorten_walk(queue, moment, picked, due, pages, pages_per_row * (alkstore._rows_read() - rows_read));
   END IF;
-  RETURN picked;
+  RETURN coalesce(picked, '{}');
+END $$;
+
+-- Like the main path, but starting at the session's mark (walk.sql). The claim that set the mark has promoted the jobs that are due
+-- in this second. Returns NULL if the mark does not apply or leads to nothing: an empty answer has to come from the whole index.
+CREATE OR REPLACE FUNCTION alkstore._pick_from_mark(queue text, moment timestamptz, wanted bigint, pages bigint) RETURNS bigint[]
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  mark bigint[] := current_setting('alkstore._claim_mark')::bigint[];
+  picked bigint[];
+BEGIN
+  IF mark[1] <> date_part('epoch', moment) THEN
+    PERFORM set_config('alkstore._claim_mark', '', false);
+    RETURN NULL;
+  ELSIF mark[2] <> alkstore._mark_scope(queue) THEN
+    RETURN NULL;
+  END IF;
+  picked := ARRAY(
+    SELECT CASE
+      WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
+        OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL THEN -j.id
+      ELSE j.id
+    END
+    FROM alkstore._job j
+    WHERE j.queue = _pick_from_mark.queue AND j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
+      AND (-j.priority, j.run_at, j.id) > (mark[3], to_timestamp(mark[4]), mark[5])
+    ORDER BY -j.priority, j.run_at, j.id
+    LIMIT wanted
+    FOR NO KEY UPDATE SKIP LOCKED);
+  IF 0 > ANY (picked) THEN
+    picked := alkstore._pick_slowly(queue, moment, wanted, picked, mark, pages, NULL);
+  END IF;
+  -- Moving the mark costs about as much as walking over a few pages.
+  IF picked <> '{}' AND alkstore._pages_read() - pages > 8 + 2 * cardinality(picked) THEN
+    PERFORM alkstore._set_mark(queue, moment, picked[cardinality(picked)]);
+  END IF;
+  RETURN nullif(picked, '{}');
 END $$;

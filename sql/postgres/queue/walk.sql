@@ -22,26 +22,20 @@ CREATE OR REPLACE FUNCTION alkstore._rows_read() RETURNS bigint
 LANGUAGE sql VOLATILE
 AS $$ SELECT pg_stat_get_xact_tuples_fetched('alkstore._job_ready'::regclass) $$;
 
--- Whether a walk for n jobs has read too much. Trying to lock a row reads one page, so rows that others have locked cancel out of
--- the difference, and only their number is limited. Dead entries add pages without rows; expired jobs add rows with few pages.
-CREATE OR REPLACE FUNCTION alkstore._is_long_walk(pages bigint, rows_read bigint, n bigint) RETURNS boolean
-LANGUAGE sql IMMUTABLE
-AS $$ SELECT pages > 25 + 3 * n AND (abs(pages - rows_read) > 25 + 2 * n OR rows_read > 1000 + 100 * n) $$;
-
--- A mark is the array {scope, -priority, run_at in unix seconds, id} in the setting alkstore._claim_mark. The scope ties it to one
--- second, one queue and one job table, since two schemas may have queues of the same name.
-CREATE OR REPLACE FUNCTION alkstore._mark_scope(queue text, moment timestamptz) RETURNS bigint
+-- A mark is the array {second, scope, -priority, run_at, id}, times in unix seconds, in the setting alkstore._claim_mark. The scope
+-- ties it to one queue of one job table, since two schemas may have queues of the same name.
+CREATE OR REPLACE FUNCTION alkstore._mark_scope(queue text) RETURNS bigint
 LANGUAGE sql STABLE
-AS $$ SELECT hashtextextended(queue, ('alkstore._job'::regclass::oid::bigint << 32) # date_part('epoch', moment)::bigint) $$;
+AS $$ SELECT hashtextextended(queue, 'alkstore._job'::regclass::oid::bigint) $$;
 
 CREATE OR REPLACE FUNCTION alkstore._set_mark(queue text, moment timestamptz, last_picked bigint) RETURNS void
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
-  scope bigint := alkstore._mark_scope(queue, moment);
+  scope bigint := alkstore._mark_scope(queue);
   mark text;
 BEGIN
-  SELECT ARRAY[scope, -j.priority, date_part('epoch', j.run_at)::bigint, j.id]::text INTO mark
+  SELECT ARRAY[date_part('epoch', moment)::bigint, scope, -j.priority, date_part('epoch', j.run_at)::bigint, j.id]::text INTO mark
   FROM alkstore._job j WHERE j.id = last_picked;
   mark := set_config('alkstore._claim_mark', mark, false);
 END $$;
@@ -79,11 +73,21 @@ BEGIN
     FOR UPDATE SKIP LOCKED));
 END $$;
 
--- After a long walk from the head of the index. `due` are the jobs that _promote has left where they were.
-CREATE OR REPLACE FUNCTION alkstore._shorten_walk(queue text, moment timestamptz, picked bigint[], due bigint[]) RETURNS void
+-- Called when a walk from the head of the index has read more pages than its jobs account for: 3 for each, and 25 to spare.
+-- `due` are the jobs that _promote has left where they were.
+CREATE OR REPLACE FUNCTION alkstore._shorten_walk(
+  queue text, moment timestamptz, picked bigint[], due bigint[], pages bigint, rows_read bigint)
+RETURNS void
 LANGUAGE plpgsql VOLATILE
 AS $$
+DECLARE
+  n int := cardinality(due || picked);
 BEGIN
+  -- Trying to lock a row reads one page. So if pages and rows agree, the walk has only met rows that other claims have locked, and
+  -- that is normal up to about 100 clients. Dead entries add pages without rows, and expired jobs add rows with few pages.
+  IF abs(pages - rows_read) <= 25 + 2 * n AND rows_read <= 1000 + 100 * n THEN
+    RETURN;
+  END IF;
   PERFORM alkstore._put_aside(queue, moment, picked[cardinality(picked)]);
   IF picked <> '{}' THEN
     IF due <> '{}' THEN  -- a claim that starts at a mark reads only the ready index

@@ -129,8 +129,9 @@ def test_a_mark_left_in_a_session_misleads_nobody(
 ) -> None:
     # Who comes next into a claimer's session has its mark; an empty answer is true all the same.
     mark = """
-        SELECT set_config('alkstore._claim_mark',
-            ARRAY[alkstore._mark_scope('q', alkstore._now()), 9, 0, 9]::text, false)"""
+        SELECT set_config('alkstore._claim_mark', ARRAY[
+            extract(epoch FROM alkstore._now()), alkstore._mark_scope('q'), 9, 0, 9
+        ]::bigint[]::text, false)"""
     with psycopg.connect(
         pooled(poolers, "transaction", pg_url), autocommit=True, prepare_threshold=None
     ) as connection:

@@ -22,7 +22,7 @@ session caller
 step heartbeat  { SELECT alkstore.heartbeat('held', 1, 1); }
 step retry      { SELECT alkstore.retry('held', 1, 1, delay_s => 10); }
 step fail       { SELECT alkstore.fail('held', 1, 1); }
-step claim      { SELECT payload, date_part('epoch', claim_expires_at) - 1e9 AS deadline FROM alkstore.claim('q', 'w', 2); }
+step claim      { SELECT payload, date_part('epoch', claim_expires_at) - 1e9 AS deadline FROM alkstore.claim('q', 'w'); }
 step new        { SELECT alkstore.enqueue('q', '"request"', delay_s => 5, expires_s => 10, unique_key => 'new') IS NOT NULL AS added; }
 step old        { SELECT alkstore.enqueue('q', '"request"', unique_key => 'old') IS NOT NULL AS added; }
 step held       {

@@ -82,7 +82,7 @@ SELECT is(
     $$claim('q', 'w', 5)$$, $$heartbeat('q', 1, 1)$$, $$ack('q', 1, 1)$$, $$ack_batch('q', '{2}', '{1}')$$, $$release('q', 3, 1)$$,
     $$fail('q', 4, 1)$$, $$retry('q', 5, 1, 'e', 0)$$, $$claim('q', 'w')$$, $$cancel('q', 5)$$, $$sweep_expired('q')$$,
     $$claim('empty', 'w')$$, $$get_job('q', 3)$$, $$wake_channel('q')$$, $$mute('q')$$]) call),
-  ARRAY[1, 1, 1, 3, 2, 1, 1, 1, 2, 2, 3, 0, 1, 3, 1, 0, 0],
+  ARRAY[1, 1, 1, 2, 2, 1, 1, 1, 2, 2, 2, 0, 1, 1, 1, 0, 0],
   '[clock] a call reads the clock once, and again where it may have waited');
 
 SELECT * FROM finish();
