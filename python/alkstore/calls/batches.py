@@ -29,7 +29,7 @@ def in_batches(calls: Calls, batch: Callable[[int], T], size: Callable[[T], int]
         try:
             result = batch(n)
         except Busy as error:
-            if n == 1 or getattr(error.__cause__, "sqlstate", None) != _CANCELLED:
+            if n == 1 or not timed_out(error):
                 raise
             n = max(1, n // 10)  # the rows may be large, or the timeout short
             continue
@@ -38,6 +38,11 @@ def in_batches(calls: Calls, batch: Callable[[int], T], size: Callable[[T], int]
         if size(result) < n:
             return
         time.sleep(pause_after(calls, took_s))
+
+
+def timed_out(error: Busy) -> bool:
+    """True if PostgreSQL cancelled the statement, as it does at the statement_timeout."""
+    return getattr(error.__cause__, "sqlstate", None) == _CANCELLED
 
 
 def pause_after(calls: Calls, took_s: float) -> float:

@@ -8,6 +8,8 @@ from typing import Any, NamedTuple, TypeAlias
 
 from starlette.exceptions import HTTPException
 
+from ..calls.batches import timed_out
+from ..errors import Busy
 from ..ops.views import COUNTS, NOTHING, Row, Views
 from .hour import MINUTES, Hour
 from .readings import Readings
@@ -84,7 +86,13 @@ def _live(views: Views, queue: str) -> tuple[int, list[Row]]:
 
 def _queue(see: Readings, asked: Asked) -> Shown:
     name = asked.get("queue", "")
-    seen, (now, jobs) = see(overview), see(_live, name)
+    try:
+        seen, (now, jobs) = see(overview), see(_live, name)
+    except Busy as error:
+        if not timed_out(error):
+            raise
+        # The actions must stay available, because a sweep may be what shrinks the backlog.
+        return {"queue": {"queue": name, "paused": None}, "jobs": None}
     nothing = {"queue": name, **NOTHING, "hour": Hour()}
     return {
         "now": now,

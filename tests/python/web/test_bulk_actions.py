@@ -1,5 +1,6 @@
 """The dashboard reads and changes a large backlog in batches."""
 
+import psycopg
 import pytest
 
 import alkstore
@@ -84,6 +85,22 @@ def test_a_failed_action_reports_its_count(app, store, clock):
     assert answer.status_code == 503
     assert "stopped after at least 6 jobs: gone." in answer.text
     assert press(app, "sweep?queue=q") == 1
+
+
+@pytest.mark.parametrize("engine", ["postgres"])
+def test_a_queue_that_cannot_be_counted_in_time_can_be_swept(app, store, clock, target):
+    store.queue("q").enqueue_batch(range(7), expires_s=1)
+    clock.advance(2)
+    with psycopg.connect(target) as connection:
+        connection.execute("""
+            CREATE FUNCTION time_out() RETURNS boolean LANGUAGE plpgsql
+            AS 'BEGIN RAISE query_canceled; END';
+            ALTER VIEW alkstore.queue_stats RENAME TO counted;
+            CREATE VIEW alkstore.queue_stats AS SELECT * FROM alkstore.counted WHERE time_out()""")
+    text = app.get("/queue?queue=q").text
+    assert "took longer than the database's statement_timeout" in text
+    assert Page(text).forms == ["pause?queue=q", "resume?queue=q", "sweep?queue=q"]
+    assert press(app, "sweep?queue=q") == 7
 
 
 def test_fire_continues_past_batches_that_add_no_job(app, store, clock):
