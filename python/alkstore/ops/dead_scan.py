@@ -12,10 +12,12 @@ from contextlib import closing
 from typing import Any, NamedTuple, TypeAlias
 
 from ..calls import batches
+from ..errors import Busy
 
-Query: TypeAlias = Callable[[str, Sequence[Any]], Iterator[tuple[Any, ...]]]
+Query: TypeAlias = Callable[[str, Sequence[Any]], Iterable[tuple[Any, ...]]]
 
 _LAST_ID = 2**63 - 1
+_RETRIES = 3
 _NEXT_RANGE = """
     SELECT count(*), max(job_id)
     FROM (SELECT job_id FROM alkstore.dead_jobs WHERE job_id > %s ORDER BY job_id LIMIT %s) page"""
@@ -31,6 +33,25 @@ class ErrorGroup(NamedTuple):
     first_at: int
     last_at: int
     job_id: int  # the highest
+
+
+def retrying(query: Query) -> Query:
+    """Repeat a statement that times out. Not for use inside a transaction.
+
+    After a large deletion, PostgreSQL must skip the index entries of the deleted rows. It marks
+    them as it goes, so the next attempt gets further.
+    """
+
+    def retried(sql: str, values: Sequence[Any]) -> Iterable[tuple[Any, ...]]:
+        for _ in range(_RETRIES):
+            try:
+                return [*query(sql, values)]
+            except Busy as error:
+                if not batches.timed_out(error):
+                    raise
+        return query(sql, values)
+
+    return retried
 
 
 def id_ranges(query: Query, *, is_postgres: bool) -> Iterator[tuple[int, int]]:

@@ -10,7 +10,7 @@ from contextlib import AbstractContextManager
 from typing import Any, TypeAlias
 
 from ..engines.installers import SCHEMA_VERSION, numbers
-from .dead_scan import id_ranges, largest_groups
+from .dead_scan import Query, id_ranges, largest_groups, retrying
 
 Row: TypeAlias = dict[str, Any]
 
@@ -197,7 +197,7 @@ class Views(ABC):
               {self.instant.format("max(died_at)")}, max(job_id)
             FROM alkstore.dead_jobs WHERE {_IN_RANGE} AND (queue = %s OR %s) GROUP BY 1, 2"""
         with self.snapshot():
-            groups = largest_groups(self._scan_dead(sql, queue, queue is None), limit)
+            groups = largest_groups(self._scan_dead(self.rows, sql, queue, queue is None), limit)
             sql = f"""
                 SELECT queue, job_id, substr(last_error, 1, {CUT}),
                   substr(CAST(payload AS text), 1, {CUT})
@@ -221,15 +221,16 @@ class Views(ABC):
             SELECT job_id FROM alkstore.dead_jobs
             WHERE {_IN_RANGE} AND queue = %s AND {which} AND {self.instant.format("died_at")} < %s
             ORDER BY job_id"""
-        found = self._scan_dead(sql, queue, error, _ALL if before is None else before)
+        before = _ALL if before is None else before
+        found = self._scan_dead(retrying(self.rows), sql, queue, error, before)
         return (job_id for (job_id,) in found)
 
-    def _scan_dead(self, sql: str, *values: Any) -> Iterator[tuple[Any, ...]]:
+    def _scan_dead(self, query: Query, sql: str, *values: Any) -> Iterator[tuple[Any, ...]]:
         """Run a query for each range of dead jobs. Its first two parameters are the range."""
         is_postgres = not isinstance(self.connection, sqlite3.Connection)
-        for id_range in id_ranges(self.rows, is_postgres=is_postgres):
+        for id_range in id_ranges(query, is_postgres=is_postgres):
             # Fetched whole, so that no statement stays open if the caller stops early.
-            yield from [*self.rows(sql, (*id_range, *values))]
+            yield from [*query(sql, (*id_range, *values))]
 
     def live(self, queue: str, limit: int | None, *, whole: bool) -> Generator[Row, None, None]:
         """Live jobs in the order of claims. whole: texts uncut. SQL: jobs."""

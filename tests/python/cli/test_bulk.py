@@ -8,6 +8,7 @@ import pytest
 
 import alkstore
 from alkstore.cli import progress
+from alkstore.ops import reading
 from tests.python.helpers.batching import (
     bury,
     dead_ids,
@@ -139,6 +140,22 @@ def test_a_cancelled_statement_is_repeated_as_smaller_batches(command, store, ta
     results = record_results(monkeypatch, "each")
     assert command("revive", "q", "--all") == (0, "dead jobs revived: 5\n", "")
     assert results == [[1, 2], [3, 4], [5]]
+
+
+@pytest.mark.parametrize("engine", ["postgres"])
+def test_a_search_that_times_out_is_repeated_a_few_times(command, store, monkeypatch):
+    bury(store.queue("q"), 5)
+    rows, failures = reading._PostgresViews.rows, [1] * 7
+    time_out = "DO 'BEGIN RAISE query_canceled; END'"
+
+    def slow_at_first(views, sql, values):
+        if "dead_jobs" in sql and failures and failures.pop():
+            return rows(views, time_out, ())
+        return rows(views, sql, values)
+
+    monkeypatch.setattr(reading._PostgresViews, "rows", slow_at_first)
+    assert (command("revive", "q", "--all")[0], len(failures)) == (1, 3)
+    assert command("revive", "q", "--all") == (0, "dead jobs revived: 5\n", "")
 
 
 @pytest.mark.usefixtures("command", "store")
