@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack
@@ -120,9 +121,18 @@ def _raise_for_refused_line(
     if not batch:
         return
     with store.transaction() as tx:
-        for number, payload in batch.items():
+        # Malformed lines go first: a router cannot roll back, so it would add valid lines twice.
+        for number, payload in sorted(batch.items(), key=lambda line: _is_json(line[1].text)):
             try:
                 jobs.enqueue(payload, **options, tx=tx)
             except InvalidPayload as error:
                 raise InvalidPayload(f"line {number}: {error}") from error
         raise InvalidPayload(f"lines {min(batch)} to {max(batch)}: invalid_payload: batch refused")
+
+
+def _is_json(text: str) -> bool:
+    try:
+        json.loads(text, parse_int=str, parse_constant=int)  # int() refuses NaN and Infinity
+    except (ValueError, RecursionError):
+        return False
+    return True

@@ -100,6 +100,15 @@ def test_lines_are_all_or_nothing_across_batches(command, store, engine, monkeyp
     assert {(job.priority, job.serial_key) for job in added} == {(4, "k" if "k" in flags else None)}
 
 
+@pytest.mark.usefixtures("store")
+@pytest.mark.parametrize("bad", ["1, 2", "NaN", "[" * 200_000], ids=["two", "nan", "deep"])
+def test_naming_a_refused_line_sends_no_valid_line_again(command, monkeypatch, bad):
+    results = record_results(monkeypatch, "enqueue")
+    status, _, error = command("enqueue", "q", f"1\n2\n{bad}\n4", "--lines")
+    assert (status, results) == (1, [])
+    assert error.startswith("alkstore: line 3: invalid_payload: ")
+
+
 def test_lines_with_a_serial_key_run_one_at_a_time(command, store, monkeypatch):
     set_batch_size(monkeypatch, 2)
     assert command("enqueue", "q", "1\n2\n3", "--lines", "--serial-key", "k")[0] == 0
