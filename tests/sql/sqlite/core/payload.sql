@@ -44,8 +44,8 @@ SELECT max_bytes, typeof(max_bytes) FROM alkstore_payload_limit;
 
 -- [idle] setting the payload limit to its value writes nothing
 INSERT INTO alkstore_set_payload_limit(max_bytes) VALUES (268435456);
-CREATE TRIGGER no_delete BEFORE DELETE ON __alkstore_setting BEGIN SELECT RAISE(ABORT, 'written'); END;
-CREATE TRIGGER no_insert BEFORE INSERT ON __alkstore_setting BEGIN SELECT RAISE(ABORT, 'written'); END;
+CREATE TEMP TRIGGER no_delete BEFORE DELETE ON __alkstore_setting BEGIN SELECT RAISE(ABORT, 'written'); END;
+CREATE TEMP TRIGGER no_insert BEFORE INSERT ON __alkstore_setting BEGIN SELECT RAISE(ABORT, 'written'); END;
 INSERT INTO alkstore_set_payload_limit(max_bytes) VALUES (268435456.0);
 SELECT max_bytes FROM alkstore_payload_limit;
 --> 268435456
