@@ -10,6 +10,7 @@ from typing import Any, overload
 from .calls import Call
 from .calls.arguments import payload_text, public_name
 from .calls.called import called
+from .calls.payloads import MESSAGE_LIMIT, byte_size
 from .calls.rows import decoded
 from .calls.transaction import Awaited, Blocking, Tx
 from .engines.engine import Opened
@@ -29,7 +30,13 @@ class MessageCalls(Opened[Tx]):
         Raises InvalidName, InvalidPayload.
         """
         channel = public_name("channel", channel)
-        return self._calls.notify(channel, payload_text(payload)).within(tx)
+        text = payload_text(payload)
+        if (size := byte_size(text)) > MESSAGE_LIMIT:
+            raise InvalidPayload(
+                f"invalid_payload: a message has at most {MESSAGE_LIMIT} bytes, and this one has "
+                f"{size}. Send a reference to the data, or publish it in a stream."
+            )
+        return self._calls.notify(channel, text).within(tx)
 
     @overload
     def listen(

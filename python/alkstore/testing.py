@@ -15,6 +15,7 @@ from typing import Any, overload
 
 from .calls.rows import decoded
 from .calls.transaction import Awaited, Blocking
+from .claims import claim_jobs
 from .engines.engine import Opened
 from .job import JobHandle
 from .jobs import Jobs
@@ -75,9 +76,9 @@ async def _drain(store: Opened[Any], handlers: Mapping[str, Any]) -> int:
 
 
 def _claim(store: Opened[Any], queue: str, handler: Handler) -> JobHandle[Any] | None:
-    rows = store._blocking._make(lambda: store._calls.claim(queue, "drain", 1))
     theirs = awaiting(store) if is_awaited(handler) else store._blocking
-    return JobHandle._of(rows[0], theirs) if rows else None
+    jobs = store._blocking._make(lambda: claim_jobs(theirs, queue, "drain", 1))
+    return jobs[0] if jobs else None
 
 
 async def _run(store: Opened[Any], job: JobHandle[Any], handler: Any) -> None:

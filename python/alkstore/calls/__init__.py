@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Generator, Sequence
 from typing import Any, Generic, NamedTuple, Protocol, TypeAlias, TypeVar
 
 Rows: TypeAlias = Sequence[Sequence[Any]]
@@ -14,6 +14,11 @@ Claim: TypeAlias = tuple[int, int]  # by (job_id, attempt)
 T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
 U = TypeVar("U")
+
+# Yields calls and is sent their answers or errors, so that sync and async callers can both run it.
+Script: TypeAlias = Generator["Call[Any]", Any, T]
+
+FETCH_BYTES = 8_000_000  # of payloads in one claim of a worker; larger ones are fetched separately
 
 
 class TakenBack(Exception):
@@ -66,16 +71,41 @@ class Call(NamedTuple, Generic[T]):
     values: Sequence[Any]
     read: Callable[[Rows], T]
     tx: Any = None  # the caller's transaction to make it in; None: one of its own
+    # For large payloads: makes the statement together with the calls that precede or follow it.
+    script: Callable[[], Script[T]] | None = None
 
     def __call__(self, make: Make, /) -> T:
-        return make(self)
+        if self.script is None:
+            return make(self)
+        return run_script(self.script(), make, self.tx)
 
     def within(self, tx: object) -> Call[T]:
         return self if tx is None else self._replace(tx=tx)
 
     def then(self, convert: Callable[[T], U]) -> Call[U]:
-        read = self.read
-        return Call(self.sql, self.values, lambda rows: convert(read(rows)), self.tx)
+        read, script = self.read, self.script
+        converted = None if script is None else lambda: _converted(script(), convert)
+        return Call(self.sql, self.values, lambda rows: convert(read(rows)), self.tx, converted)
+
+
+def _converted(script: Script[T], convert: Callable[[T], U]) -> Script[U]:
+    return convert((yield from script))
+
+
+def run_script(script: Script[T], make: Make, tx: object = None) -> T:
+    """Make the calls of a script and return its result."""
+    try:
+        call = next(script)
+        while True:
+            try:
+                answer = make(call.within(tx))
+            except BaseException as error:
+                call = script.throw(error)
+            else:
+                call = script.send(answer)
+    except StopIteration as end:
+        result: T = end.value
+        return result
 
 
 class Calls(Protocol):
@@ -90,6 +120,10 @@ class Calls(Protocol):
         self, queue: str, payloads: Sequence[Any], **options: int | str
     ) -> Call[list[int]]: ...
     def claim(self, queue: str, worker_id: str, n: int | None) -> Call[Rows]: ...
+    def payload(self, queue: str, job_id: int) -> Call[str | None]: ...
+    def medium_payloads(
+        self, job_ids: list[int], max_bytes: int
+    ) -> Call[dict[int, str]] | None: ...
     def ack_batch(
         self, queue: str, job_ids: list[int], attempts: list[int | None]
     ) -> Call[int]: ...

@@ -7,16 +7,18 @@ Refused here, they give the same class on both engines.
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Any
 
 from ..errors import InvalidName, InvalidOption, InvalidPayload, InvalidSpec
+from .payloads import TOO_DEEP, on_empty_stack
 from .rows import EPOCH
 
 _OUTBOX = "__alkstore_outbox_"
 STREAM = "__alkstore_stream_"
+_ERROR_CHARACTERS = 65536  # the databases keep no more of an error text
 _json_text = json.JSONEncoder(allow_nan=False).encode  # json.dumps would make an encoder each time
 
 
@@ -123,6 +125,9 @@ class RawJson:
     text: str
 
 
+_NOT_A_BATCH = (Mapping, str, bytes, bytearray, RawJson)
+
+
 def payload_text(payload: Any) -> str:
     """The JSON text of a payload: RawJson as it is, anything else encoded in plain ASCII.
 
@@ -133,19 +138,46 @@ def payload_text(payload: Any) -> str:
             raise InvalidPayload("invalid_payload: RawJson needs text without NUL or surrogates")
         return payload.text
     try:
-        return _json_text(payload)
-    except (TypeError, ValueError, RecursionError) as error:
+        try:
+            return _json_text(payload)
+        except RecursionError:
+            return on_empty_stack(_json_text, payload)
+    except RecursionError:
+        raise InvalidPayload(f"invalid_payload: {TOO_DEEP}") from None
+    except (TypeError, ValueError) as error:
         raise InvalidPayload(f"invalid_payload: {error}") from error
+
+
+def batch_of(payloads: Iterable[Any]) -> list[Any]:
+    """The payloads of a batch. A single payload is refused, even if it is iterable."""
+    if isinstance(payloads, _NOT_A_BATCH):
+        raise InvalidPayload(
+            f"invalid_payload: payloads must be a list or another iterable of payloads, not a "
+            f"{type(payloads).__name__}. To add it as one payload, put it in a list."
+        )
+    return list(payloads)
+
+
+def check_ids(option: str, job_ids: object) -> None:
+    """Refuse an iterable whose items would be mistaken for job ids."""
+    if isinstance(job_ids, _NOT_A_BATCH):
+        advice = " To use its keys, pass .keys()." if isinstance(job_ids, Mapping) else ""
+        raise InvalidOption(
+            f"invalid_option: {option} must be a list or another iterable of job ids, not a "
+            f"{type(job_ids).__name__}.{advice}"
+        )
 
 
 def error_text(error: str | BaseException | None) -> str | None:
     """An error as text that both databases can store: a failing job must always be told."""
     if error is None:
         return None
-    return str(error).split("\0", 1)[0].encode("utf-8", "replace").decode()
+    return str(error)[:_ERROR_CHARACTERS].split("\0", 1)[0].encode("utf-8", "replace").decode()
 
 
 def _is_storable(text: str) -> bool:
+    if text.isascii():  # known without reading the text, and saves a copy of it
+        return "\0" not in text
     try:
         return b"\0" not in text.encode()
     except UnicodeEncodeError:

@@ -9,6 +9,7 @@ from functools import lru_cache
 from typing import Any
 
 from ..errors import InvalidPayload
+from .payloads import TOO_DEEP, on_empty_stack
 
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
@@ -74,6 +75,11 @@ def values(columns: tuple[str, ...], row: Sequence[Any]) -> list[Any]:
 def decoded(payload_text: str, whose: str) -> Any:
     """The payload. Raises InvalidPayload where Python cannot read what the database can."""
     try:
-        return json.loads(payload_text)
-    except (ValueError, RecursionError) as error:
+        try:
+            return json.loads(payload_text)
+        except RecursionError:
+            return on_empty_stack(json.loads, payload_text)
+    except RecursionError:
+        raise InvalidPayload(f"{whose}: payload not decodable: {TOO_DEEP}") from None
+    except ValueError as error:
         raise InvalidPayload(f"{whose}: payload not decodable: {error}") from error

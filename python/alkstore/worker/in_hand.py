@@ -9,7 +9,7 @@ from collections import deque
 from collections.abc import Iterable
 from math import inf
 
-from ..calls import Beside
+from ..calls import FETCH_BYTES, Beside
 from .claimer import Claimed
 from .outcomes import Outcome, Outcomes
 
@@ -29,6 +29,8 @@ class InHand:
         self._outcomes = outcomes
         self._lock = threading.Lock()  # of what follows
         self._waiting: deque[Claimed] = deque()
+        self.unfetched: deque[Claimed] = deque()  # of those, the ones without their payload
+        self._bytes = 0  # of the payloads of waiting and running jobs
         self._running: dict[Claimed, float] = {}  # since when, the longest first
         self._given_up: set[Claimed] = set()  # of those, whose handlers run for nothing
         self._claimed_at = -inf
@@ -41,6 +43,10 @@ class InHand:
     def add(self, claims: list[Claimed]) -> None:
         with self._lock:
             self._waiting.extend(claims)
+            sizes = [claimed.size for claimed in claims]
+            self._bytes += sum(sizes)
+            if 0 in sizes:
+                self.unfetched.extend(claimed for claimed in claims if not claimed.size)
             if claims:
                 self._claimed_at = time.monotonic()
                 self._clear_by = None
@@ -48,6 +54,28 @@ class InHand:
             if any(job.max_attempts == 1 or job.serial_key is not None for job in jobs):
                 # More are to be expected.
                 self._not_ahead_until = time.monotonic() + _HOARD_S
+
+    def is_full(self) -> bool:
+        """True if so many payload bytes are in memory that nothing is to be prefetched."""
+        return self._bytes >= FETCH_BYTES
+
+    def next_to_fetch(self) -> Claimed | None:
+        """The first job without its payload, if there is memory for it or a handler is waiting."""
+        with self._lock:
+            if not self.unfetched:
+                return None
+            first = self.unfetched[0]
+            is_needed = first is self._waiting[0] and len(self._running) < self._concurrency
+            return first if is_needed or not self.is_full() else None
+
+    def fetched(self, claimed: Claimed) -> None:
+        """The fetch has ended. A job that still has no payload is dropped."""
+        with self._lock:
+            self.unfetched.remove(claimed)
+            claimed.size = len(claimed.job.payload_text)
+            self._bytes += claimed.size
+            if not claimed.size:
+                self._waiting.remove(claimed)
 
     def beside(self, acked: Iterable[Claimed] = ()) -> Beside:
         """What there is, for the next claim; without what is acked by it."""
@@ -75,8 +103,11 @@ class InHand:
         begun: list[Claimed] = []
         with self._lock:
             while self._waiting and len(self._running) < self._concurrency:
+                if not self._waiting[0].size:  # the jobs behind it wait too, to keep the order
+                    break
                 claimed = self._waiting.popleft()
                 if claimed.lapsed:
+                    self._bytes -= claimed.size
                     log.warning("%s was not begun: its claim has lapsed", claimed)
                 else:
                     begun.append(claimed)
@@ -89,6 +120,8 @@ class InHand:
         with self._lock:
             took_s = time.monotonic() - self._running.pop(claimed)
             claimed.tally.busy -= 1
+            self._bytes -= claimed.size
+            claimed.drop_payload()
             average_s = took_s if self._average_s is None else self._average_s
             self._average_s = average_s + (took_s - average_s) / 10
             if claimed in self._given_up:
@@ -102,6 +135,10 @@ class InHand:
         with self._lock:
             waiting = list(self._waiting)
             self._waiting.clear()
+            self.unfetched.clear()
+            for claimed in waiting:
+                self._bytes -= claimed.size
+                claimed.drop_payload()
             return waiting
 
     def give_up(self, after_s: float = 0.0) -> list[Claimed]:
@@ -144,7 +181,7 @@ class InHand:
                 return 0
             if claims - self._long and time.monotonic() < (self._clear_by or 0.0):
                 return 0
-            ahead = self._ahead()
+            ahead = 0 if self.is_full() else self._ahead()
             self._few = ahead // 2
             taken = len(self._waiting) + len(self._running)
             if not self.few() and taken >= self._concurrency:

@@ -9,6 +9,7 @@ from contextlib import AbstractAsyncContextManager, contextmanager
 from typing import Any, TypeVar
 
 import alkstore
+from alkstore.calls.called import make_awaited
 from alkstore.store import StoreCalls
 
 T = TypeVar("T")
@@ -40,7 +41,7 @@ class AwaitedStore(StoreCalls):
         return self._awaited._engine
 
     def _make(self, describe: Any) -> Any:
-        return self._wait_for(self._awaited._make(describe))
+        return self._wait_for(make_awaited(self._awaited, describe))
 
     def _iterate(self, until_stopped: Any) -> Iterator[Any]:
         iterator = self._awaited._iterate(until_stopped)

@@ -8,9 +8,6 @@ from typing import Any
 import pytest
 
 from alkstore import JobHandle, RawJson, StopToken, Store, Worker
-from alkstore.stop import Bell
-from alkstore.worker import claimer as _claimer
-from alkstore.worker.claimer import Claimer
 
 
 def test_where_there_is_room_for_one_job_queues_take_turns(store: Store) -> None:
@@ -53,16 +50,3 @@ def test_what_is_too_much_for_one_claim_is_claimed_in_parts(
             stop.set()
     assert jobs == sorted(set(jobs))
     assert asked == [10, 1, 2, 4, 8, 1, 2, 4, 8, 1, 2, 4]
-
-
-def test_after_large_payloads_fewer_are_claimed(
-    store: Store, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(_claimer, "_MOST_CHARACTERS", 400)
-    store.queue("q").enqueue_batch([RawJson("1" * 100)] * 24)
-    with (
-        store._engine.claiming_session("w") as session,
-        store._engine.wakes.subscribe("q", Bell()) as subscription,
-    ):
-        claimer = Claimer(store, subscription, "w", 5.0)
-        assert [len(claimer.claim(session, 10)) for _ in range(4)] == [10, 4, 8, 2]

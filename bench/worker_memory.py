@@ -1,0 +1,63 @@
+"""Peak memory of a worker with one handler and jobs of 1 MB, on both engines.
+
+    build/venv/bin/python bench/worker_memory.py
+
+The worker runs in a process of its own. Small jobs come first, so that it is prefetching as much as
+it can when it reaches the large ones.
+"""
+
+from __future__ import annotations
+
+import resource
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[1]
+sys.path[:0] = [str(ROOT), str(ROOT / "python")]
+
+import alkstore  # noqa: E402
+from tests.harness.server import Server  # noqa: E402
+
+LARGE_JOBS = 200
+PAYLOADS = {"letters": "x" * 1_000_000, "quotes": '"' * 500_000}
+
+
+def work(target: str) -> None:
+    """Run the queue's jobs, then print the peak resident memory in MB."""
+    stop = alkstore.StopToken()
+
+    def handle(job: alkstore.JobHandle) -> None:
+        if job.payload == "last":
+            stop.set()
+
+    with alkstore.open(target, synchronous="normal") as store:
+        alkstore.Worker(store, {"q": handle}, stop=stop).run()
+    peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+    print(peak // (2**20 if sys.platform == "darwin" else 2**10))
+
+
+def measure(engine: str, target: str) -> None:
+    alkstore.install(target)
+    for name, payload in PAYLOADS.items():
+        for small_jobs in (1, 2000):
+            with alkstore.open(target, synchronous="normal") as store:
+                queue = store.queue("q")
+                queue.enqueue_batch(range(small_jobs))
+                for _ in range(LARGE_JOBS):
+                    queue.enqueue(payload)
+                queue.enqueue("last")
+            peak = int(subprocess.check_output([sys.executable, __file__, target]))
+            print(f"{engine}: {LARGE_JOBS} jobs of {name} behind {small_jobs} small: {peak} MB")
+
+
+def main() -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        measure("SQLite", f"{folder}/app.db")
+    with Server() as server:
+        measure("PostgreSQL", server.url)
+
+
+if __name__ == "__main__":
+    work(sys.argv[1]) if sys.argv[1:] else main()

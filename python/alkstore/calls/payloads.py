@@ -1,0 +1,125 @@
+"""The limits on the size and the depth of new payloads."""
+
+from __future__ import annotations
+
+import json
+import threading
+from collections.abc import Callable, Sequence
+from typing import Any, TypeVar
+
+from ..errors import InvalidPayload
+from . import Call, Script
+
+T = TypeVar("T")
+
+DEFAULT_LIMIT = 64 * 2**20  # set_payload_limit cannot go below it
+MESSAGE_LIMIT = 7999
+STATEMENT_LIMIT = 999_000_000  # SQLite takes a value of 10**9 bytes, PostgreSQL one below 2**30
+_ENGINE_DEPTH = 1000  # both engines accept at least this many levels
+TOO_DEEP = "the payload is nested too deeply: use at most 500 levels of arrays and objects"
+
+
+def on_empty_stack(convert: Callable[[Any], T], value: Any) -> T:
+    """Call `convert(value)` in a new thread.
+
+    In Python 3.11 each level of JSON counts toward the recursion limit, as do the caller's frames.
+    """
+    results: list[T] = []
+    errors: list[BaseException] = []
+
+    def run() -> None:
+        try:
+            results.append(convert(value))
+        except BaseException as error:
+            errors.append(error)
+
+    thread = threading.Thread(target=run, name="alkstore json", daemon=True)
+    thread.start()
+    thread.join()
+    if errors:
+        raise errors[0]
+    return results[0]
+
+
+def byte_size(text: str) -> int:
+    return len(text) if text.isascii() else len(text.encode())
+
+
+def checked(call: Call[T], texts: Sequence[str], limit: Callable[[], Call[int]]) -> Call[T]:
+    """The call that stores these payloads, refused before it is sent if one is above the limit.
+
+    The database is asked for its limit only when a payload is above the default.
+    """
+    if max(map(len, texts), default=0) <= _ENGINE_DEPTH:  # too short to be too large or too deep
+        return call
+
+    def script() -> Script[T]:
+        if (size := max(map(byte_size, texts))) > DEFAULT_LIMIT:
+            _check_size(size, (yield limit()))
+        try:
+            answer: T = yield call
+        except InvalidPayload as error:
+            if "or is not JSON text" not in str(error):  # SQLite cannot tell which of the two
+                raise
+            raise InvalidPayload(f"invalid_payload: {_fault(texts)}") from error.__cause__
+        return answer
+
+    return call._replace(script=script)
+
+
+def checked_batch(
+    describe: Callable[[], Call[T]],
+    texts: Sequence[str],
+    limit: Callable[[], Call[int]],
+    escaped: bool,
+) -> Call[T]:
+    """The same for a batch, which must also fit into one statement.
+
+    escaped: whether the statement carries each text as a quoted string.
+    """
+    # Escaping at most doubles a text, and a character has at most four bytes.
+    if 4 * (sum(map(len, texts)) + len(texts)) <= STATEMENT_LIMIT:
+        return checked(describe(), texts, limit)
+    total = sum(_escaped_size(text) if escaped else byte_size(text) + 2 for text in texts)
+    if total <= STATEMENT_LIMIT:
+        return checked(describe(), texts, limit)
+
+    def refuse(max_bytes: int) -> T:
+        _check_size(max(map(byte_size, texts)), max_bytes)
+        raise InvalidPayload(
+            f"invalid_payload: the batch has {total} bytes as it is sent, and the limit for one "
+            f"statement is {STATEMENT_LIMIT} bytes. Send smaller batches, in one transaction if "
+            "they must be added together."
+        )
+
+    return limit().then(refuse)
+
+
+def _escaped_size(text: str) -> int:
+    return byte_size(text) + sum(map(text.count, '"\\\n\r\t')) + 4
+
+
+def _check_size(size: int, limit: int) -> None:
+    if size > limit:
+        raise InvalidPayload(
+            f"invalid_payload: the payload has {size} bytes, and the limit is {limit} bytes. "
+            "Store the data elsewhere and pass a reference, or raise the limit with "
+            "set_payload_limit."
+        )
+
+
+def _fault(texts: Sequence[str]) -> str:
+    """Why SQLite has refused one of these texts."""
+
+    def refuse(constant: str) -> None:
+        raise ValueError(constant)
+
+    decode = json.JSONDecoder(parse_int=len, parse_constant=refuse).decode
+    for text in texts:
+        try:
+            decode(text)
+        except RecursionError:
+            break
+        except ValueError:
+            return "the payload is not JSON text"
+    return TOO_DEEP
