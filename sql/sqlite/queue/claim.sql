@@ -37,7 +37,7 @@ SELECT json_group_array(json_object(
 FROM (SELECT * FROM alkstore_claimed LIMIT -1)
 WHERE small_payload IS NOT NULL OR length(CAST(payload AS BLOB)) <= 499000000
   OR 2 * length(CAST(payload AS BLOB)) - length(CAST(
-    replace(replace(replace(replace(replace(payload, '"', ''), '\', ''), char(9), ''), char(10), ''), char(13), '')
+    replace(replace(replace(replace(replace(payload, char(34), ''), char(92), ''), char(9), ''), char(10), ''), char(13), '')
     AS BLOB)) <= 999000000;
 
 CREATE VIEW IF NOT EXISTS alkstore_claim(queue, worker_id, n, outbox) AS SELECT NULL, NULL, NULL, NULL WHERE 0;

@@ -47,6 +47,7 @@ def test_who_stops_the_worker_is_more_patient_than_its_drain() -> None:
 
 def test_every_line_that_it_logs_is_told() -> None:
     modules = (
+        "claims.py",
         "worker/run.py",
         "worker/in_hand.py",
         "worker/outcomes.py",
