@@ -15,10 +15,9 @@ POSTGRES = {
         "claim.n) c ORDER BY c.job_id;",
     ),
     "attempts not counted": ("attempts = j.attempts + 1", "attempts = greatest(j.attempts, 1)"),
-    "expiry ignored": (
-        "AND j.ready AND j.due_at <= moment\n"
-        "          AND (j.expires_at IS NULL OR j.expires_at >= moment)",
-        "AND j.ready AND j.due_at <= moment",
+    "a job expires a second early": (
+        "j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment)",
+        "j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at > moment)",
     ),
     "heartbeat adds": (
         "claim_expires_at = to_timestamp(date_part('epoch', moment)",
@@ -32,7 +31,10 @@ POSTGRES = {
         "retry_error = coalesce(cut_error, j.retry_error)",
         "retry_error = cut_error",
     ),
-    "lapsed and spent not buried": ("WHERE j.id = ANY (spent) AND", "WHERE false AND"),
+    "lapsed and spent not buried": (
+        "    locked := locked || job.id;\n",
+        "",
+    ),
     "messages kept under the outbox's own name": (
         "RETURN '__alkstore_outbox_' || outbox;",
         "RETURN outbox;",
@@ -54,8 +56,8 @@ POSTGRES = {
         "_cancel(outbox, job_id)",
     ),
     "sweep of messages reaches into the queue of that name": (
-        "_sweep_expired(alkstore._outbox_queue(outbox_sweep_expired.outbox))",
-        "_sweep_expired(outbox_sweep_expired.outbox)",
+        "_sweep_expired(alkstore._outbox_queue(outbox_sweep_expired.outbox),",
+        "_sweep_expired(outbox_sweep_expired.outbox,",
     ),
     "messages open to the calls of queues": (
         "AND NOT starts_with(name, '__alkstore_') THEN",
@@ -88,12 +90,12 @@ POSTGRES = {
         "WHERE p.queue = next_due.queue AND false) THEN",
     ),
     "an expired job takes in requests": (
-        "j.attempts = 0 AND j.expires_at < moment FOR UPDATE",
-        "j.attempts = 0 AND false FOR UPDATE",
+        "PERFORM alkstore._bury(ARRAY[twin], 'expired', judged_at);",
+        "RETURN NULL;",
     ),
     "the last of a serial_key is the next": (
-        "ORDER BY n.job_id\n        LIMIT 1);",
-        "ORDER BY n.job_id DESC\n        LIMIT 1);",
+        "n.turn = 2\n    ORDER BY n.job_id\n",
+        "n.turn = 2\n    ORDER BY n.job_id DESC\n",
     ),
     "the end of a job lets none of its serial_key in": (
         "CONTINUE WHEN ended.serial_key IS NULL OR ended.turn = 2;",
@@ -113,8 +115,8 @@ POSTGRES = {
         ";",
     ),
     "a trim takes what is still to be read": (
-        "least(trim_stream.event_offset, last_read)",
-        "coalesce(trim_stream.event_offset, last_read)",
+        "least(trim_stream.event_offset, min(",
+        "coalesce(trim_stream.event_offset, min(",
     ),
     "the last event is read again": (
         "p.event_offset > read_stream.after AND",
@@ -140,9 +142,9 @@ SQLITE = {
         "ORDER BY id\n  LIMIT iif(",
     ),
     "attempts not counted": ("attempts = attempts + 1", "attempts = max(attempts, 1)"),
-    "expiry ignored": (
-        "SELECT id, -1\n",
-        "SELECT id, 1\n",
+    "a job expires a second early": (
+        "expires_at >= NEW.now)\n  ORDER BY priority",
+        "expires_at > NEW.now)\n  ORDER BY priority",
     ),
     "heartbeat adds": (
         "claim_expires_at = (SELECT now FROM __alkstore_clock) + coalesce(NEW.extend_s",
@@ -150,8 +152,8 @@ SQLITE = {
     ),
     "not alone": ("min(max(position - 1, 1))", "NEW.n"),
     "retention a second short": (
-        "WHERE queue = NEW.queue AND prune_at < NEW.now;",
-        "WHERE queue = NEW.queue AND prune_at <= NEW.now;",
+        "prune_at < NEW.now\n  LIMIT",
+        "prune_at <= NEW.now\n  LIMIT",
     ),
     "release costs an attempt": ("released = released + 1", "released = released"),
     "backoff from zero": ("(cap + 1) / 2 + (random()", "(random()"),
@@ -160,8 +162,8 @@ SQLITE = {
         "retry_error = NEW.error",
     ),
     "lapsed and spent not buried": (
-        "AND claim_expires_at < NEW.now AND attempts - released >= max_attempts",
-        "AND claim_expires_at < NEW.now AND attempts < 0",
+        "AND attempts - released >= max_attempts THEN NULL",
+        "AND false THEN NULL",
     ),
     "messages kept under the outbox's own name": (
         "coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue) AS queue, c.now",
@@ -184,8 +186,8 @@ SQLITE = {
         "AND (NEW.outbox IS NOT NULL OR queue = NEW.queue));",
     ),
     "sweep of messages reaches into the queue of that name": (
-        "coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue), now FROM",
-        "coalesce(NEW.outbox, NEW.queue), now FROM",
+        "SELECT coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue), coalesce(CAST(NEW.n",
+        "SELECT coalesce(NEW.outbox, NEW.queue), coalesce(CAST(NEW.n",
     ),
     "messages open to the calls of queues": (
         "WHERE substr(NEW.name, 1, 11) = '__alkstore_';",
@@ -195,10 +197,13 @@ SQLITE = {
         "ON s.next_run_at <= c.now",
         "ON s.next_run_at < c.now",
     ),
-    "of missed boundaries only one fires": ("FROM step WHERE n < 63)", "FROM step WHERE n < 0)"),
+    "of missed boundaries only one fires": (
+        "WHERE step + 1 < min(NEW.missed, 64))",
+        "WHERE false)",
+    ),
     "boundaries drift": (
-        "next_run_at + ((c.now - next_run_at) / interval_s + 1) * interval_s",
-        "c.now + interval_s",
+        "NEW.next_run_at + NEW.missed * NEW.interval_s",
+        "(SELECT now FROM __alkstore_clock) + NEW.interval_s",
     ),
     "another spec of the same interval keeps its time": (
         "spec = excluded.spec AND coalesce((next",
@@ -248,8 +253,8 @@ SQLITE = {
         "AND name = NEW.consumer);",
     ),
     "a trim takes what is still to be read": (
-        "SELECT NEW.stream, min(last) FROM (",
-        "SELECT NEW.stream, coalesce(NEW.event_offset, min(last)) FROM (",
+        "SELECT NEW.stream, min(last),",
+        "SELECT NEW.stream, coalesce(NEW.event_offset, min(last)),",
     ),
     "the last event is read again": (
         "AND e.event_offset > c.event_offset\nORDER BY",

@@ -48,16 +48,16 @@ def test_each_role_can_call_its_own_functions_and_no_other(roles: Roles) -> None
         with psycopg.connect(roles.create(kind), autocommit=True) as connection:
             can[kind] = {name for name, call in calls.items() if not refused(connection, call)}
     adds = {"enqueue", "enqueue_batch", "outbox_enqueue", "publish", "publish_batch", "notify"}
-    assert can["producer"] == adds | {"version"}
+    assert can["producer"] == adds | {"payload_limit", "version"}
     assert can["worker"] >= {"claim", "ack", "sweep_expired", "acquire_lock", "version"}
     assert can["worker"] & can["producer"] == {"version"}
-    assert can["scheduler"] & (can["worker"] | can["producer"]) == {"version"}
+    assert can["scheduler"] & (can["worker"] | can["producer"]) == {"payload_limit", "version"}
     assert can["viewer"] == {"version", "_now", "_rights"}
     assert can["operator"] == (public - OWNER_ONLY) | {"_now", "_rights"}
     others = can["producer"] | can["worker"] | can["scheduler"] | can["viewer"]
     dead_or_paused = {"revive", "discard", "pause", "resume"}
     assert can["operator"] - others == {
-        *("cancel", "outbox_cancel", "unsubscribe"),
+        *("cancel", "outbox_cancel", "unsubscribe", "set_payload_limit"),
         *dead_or_paused,
     }
     assert can["stranger"] == set()
@@ -98,7 +98,7 @@ def test_producer_and_worker_and_scheduler_do_their_work(roles: Roles) -> None:
 WORK = """
     SELECT alkstore.enqueue('q', '{"a": 1}', delay_s => 0, priority => 5, expires_s => 100);
     SELECT alkstore.enqueue_batch('q', '[1, 2, 3, 4, 5, 6]', run_at => '2001-01-01');
-    SELECT alkstore.enqueue(repeat('n', 70), '1'), alkstore.wake_channel(repeat('n', 70));
+    SELECT alkstore.enqueue(pg_catalog.repeat('n', 70), '1'), alkstore.wake_channel(pg_catalog.repeat('n', 70));
     SELECT alkstore.next_due('q');
     SELECT * FROM alkstore.claim('q', 'w', 5);
     SELECT alkstore.heartbeat('q', 1, 1, 60), alkstore.release('q', 2, 1), alkstore.retry('q', 3, 1, 'e'),
@@ -275,7 +275,7 @@ def test_nothing_of_another_schema_can_be_read(roles: Roles) -> None:
                 values = [
                     name if t == "text" else ["1"] if t.endswith("[]") else None for t in types
                 ]
-                if "payload" in function or function.startswith(("enqueue", "outbox_enqueue")):
+                if function.startswith(("enqueue", "outbox_enqueue")):
                     values[1] = "[1]"
                 try:
                     answer = connection.execute(call.encode(), values).fetchall()

@@ -61,7 +61,8 @@ def run(faces: list[Any], steps: int, weights: dict[str, int] = WEIGHTS, **more:
 
 
 def changed(sql: str, old: str, new: str) -> str:
-    assert sql.count(old) == 1, "the text to be changed is no longer there"
+    places = 2 if old == COSTLY[0] else 1  # the claim's fast path and its slow one
+    assert sql.count(old) == places, "the text to be changed is no longer there"
     return sql.replace(old, new)
 
 
@@ -129,7 +130,9 @@ def test_both_engines_do_what_the_model_does_through_the_package(
 def test_postgres_does_what_the_model_does_when_many_jobs_are_due(
     empty_pg_url: str, opened: Any
 ) -> None:
-    install(empty_pg_url, NEVER_COSTLY, ("_claim.queue, moment, 100)", "_claim.queue, moment, 0)"))
+    install(
+        empty_pg_url, NEVER_COSTLY, ("_promote(queue, moment, 100)", "_promote(queue, moment, 0)")
+    )
     run([opened(postgres(empty_pg_url))], STEPS // 3)
 
 
