@@ -10,15 +10,18 @@ from __future__ import annotations
 import logging
 from collections.abc import Sequence
 from contextlib import suppress
+from operator import attrgetter
 from typing import Any
 
-from .calls import FETCH_BYTES, Call, Calls, Script
+from .calls import FETCH_BYTES, Call, Calls, Rows, Script
 from .calls.called import Maker
 from .calls.transaction import Tx
 from .engines.complaints import lasts
 from .job import JobHandle
 
 log = logging.getLogger("alkstore")
+
+_payload_text = attrgetter("payload_text")
 
 
 class UnreadablePayload(Exception):
@@ -29,14 +32,16 @@ def claim_jobs(
     store: Maker[Tx], queue: str, worker_id: str, n: int | None, tx: object = None
 ) -> Call[list[JobHandle[Tx]]]:
     """Claim jobs with their payloads. A job whose payload cannot be read is retried later."""
-    rows = store._calls.claim(queue, worker_id, n)
-    call = rows.then(lambda rows: [JobHandle._of(row, store) for row in rows])
+    sql, values, read, *_ = store._calls.claim(queue, worker_id, n)
+
+    def handles(rows: Rows) -> list[JobHandle[Tx]]:
+        return [JobHandle._of(row, store) for row in read(rows)]
 
     def script() -> Script[list[JobHandle[Tx]]]:
         seen: set[int] = set()
         while True:
-            jobs: list[JobHandle[Tx]] = yield call
-            if all(job.payload_text for job in jobs):
+            jobs: list[JobHandle[Tx]] = yield Call(sql, values, handles)
+            if all(map(_payload_text, jobs)):
                 return jobs
             readable = yield from _with_payloads(store._calls, jobs, in_tx=tx is not None)
             # An empty result would mean that no job is ready. Without a backoff the same job
@@ -45,7 +50,7 @@ def claim_jobs(
                 return readable
             seen.update(job.id for job in jobs)
 
-    return call._replace(script=script, tx=tx)
+    return Call(sql, values, handles, tx, script)
 
 
 def _with_payloads(

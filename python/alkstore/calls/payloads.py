@@ -45,14 +45,17 @@ def byte_size(text: str) -> int:
     return len(text) if text.isascii() else len(text.encode())
 
 
-def checked(call: Call[T], texts: Sequence[str], limit: Callable[[], Call[int]]) -> Call[T]:
-    """The call that stores these payloads, refused before it is sent if one is above the limit.
+def checked(call: Call[T], text: str, limit: Callable[[], Call[int]]) -> Call[T]:
+    """The call that stores this payload, refused before it is sent if that is above the limit.
 
     The database is asked for its limit only when a payload is above the default.
     """
-    if max(map(len, texts), default=0) <= _ENGINE_DEPTH:  # too short to be too large or too deep
+    if len(text) <= _ENGINE_DEPTH:  # too short to be too large or too deep
         return call
+    return _with_checks(call, [text], limit)
 
+
+def _with_checks(call: Call[T], texts: Sequence[str], limit: Callable[[], Call[int]]) -> Call[T]:
     def script() -> Script[T]:
         if (size := max(map(byte_size, texts))) > DEFAULT_LIMIT:
             _check_size(size, (yield limit()))
@@ -77,12 +80,14 @@ def checked_batch(
 
     escaped: whether the statement carries each text as a quoted string.
     """
+    longest = max(texts, key=len, default="")
     # Escaping at most doubles a text, and a character has at most four bytes.
-    if 4 * (sum(map(len, texts)) + len(texts)) <= STATEMENT_LIMIT:
-        return checked(describe(), texts, limit)
+    if 4 * (len(longest) + 1) * len(texts) <= STATEMENT_LIMIT:
+        call = describe()
+        return call if len(longest) <= _ENGINE_DEPTH else _with_checks(call, texts, limit)
     total = sum(_escaped_size(text) if escaped else byte_size(text) + 2 for text in texts)
     if total <= STATEMENT_LIMIT:
-        return checked(describe(), texts, limit)
+        return _with_checks(describe(), texts, limit)
 
     def refuse(max_bytes: int) -> T:
         _check_size(max(map(byte_size, texts)), max_bytes)

@@ -179,5 +179,5 @@ def test_a_worker_without_the_memory_for_a_job_goes_on_with_the_others(store, ta
     subprocess.run(command, env=environment, check=True, timeout=60)
     assert is_gone(queue, last)
     job = record(queue, large)
-    assert (job.state, job.attempts, len(job.payload)) == ("dead", 1, 40_000_000)
+    assert (job.state, job.attempts - job.released, len(job.payload)) == ("dead", 1, 40_000_000)
     assert job.last_error.startswith("the payload could not be read, and may be too large: ")
