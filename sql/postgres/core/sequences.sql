@@ -31,8 +31,12 @@ CREATE OR REPLACE FUNCTION alkstore._advance_job_ids() RETURNS void
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
-  highest bigint := greatest((SELECT max(j.id) FROM alkstore._job j), (SELECT max(d.id) FROM alkstore._dead_job d));
+  drawn bigint := coalesce(pg_sequence_last_value('alkstore._job_id_seq'::regclass), 0);
+  highest bigint;
 BEGIN
+  -- Without the lower bound, the search would walk back over the index entries of all jobs deleted since the last vacuum.
+  highest := greatest(
+    (SELECT max(j.id) FROM alkstore._job j WHERE j.id > drawn), (SELECT max(d.id) FROM alkstore._dead_job d WHERE d.id > drawn));
   PERFORM alkstore._advance_sequence('alkstore._job_id_seq'::regclass, highest);
 END $$;
 
@@ -40,10 +44,12 @@ CREATE OR REPLACE FUNCTION alkstore._advance_stream_sequences() RETURNS void
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
+  drawn bigint := coalesce(pg_sequence_last_value('alkstore._event_batch_id_seq'::regclass), 0);
   newest record;
   highest bigint;
 BEGIN
-  SELECT e.batch_id, e.stream INTO newest FROM alkstore._event e ORDER BY e.batch_id DESC LIMIT 1;
+  -- The lower bound keeps the search from walking back over a large trim.
+  SELECT e.batch_id, e.stream INTO newest FROM alkstore._event e WHERE e.batch_id > drawn - 1000 ORDER BY e.batch_id DESC LIMIT 1;
   PERFORM alkstore._advance_sequence('alkstore._event_batch_id_seq'::regclass, newest.batch_id);
   -- No index finds the highest offset of all streams. The stream of the newest batch shows whether that search is needed.
   highest := greatest(

@@ -96,3 +96,14 @@ def test_rows_that_other_claims_have_locked_set_no_mark(session: Session, n, due
         assert session.run(MARK) == [("",)]
         session.run("SELECT alkstore.enqueue('q', '1', priority => 9)")
         assert session.run(claim)[0] == (9,)
+
+
+def test_the_sequence_check_does_not_walk_over_deleted_jobs(session: Session) -> None:
+    keyed = "SELECT alkstore.enqueue('q', '1', serial_key => 'k')"
+    session.store(READY, 50_000)
+    session.run("DELETE FROM alkstore._job")
+    with Session(session.url) as first_of_its_session:
+        with first_of_its_session.connection.transaction():
+            first_of_its_session.run(keyed)
+            [(pages,)] = first_of_its_session.run("SELECT alkstore._pages_read()")
+        assert pages < 50
