@@ -9,6 +9,7 @@ from typing import Any, Generic, overload
 from .calls import Call, Steps, batches
 from .calls.arguments import (
     at_least,
+    batch_of,
     integer,
     integer_or_none,
     name_text,
@@ -51,9 +52,9 @@ class Stream(Generic[Tx]):
     def publish_batch(self, payloads: Iterable[Any], *, tx: Tx | None = None) -> Call[None]:
         """Append an event for each payload, in their order, all or none. SQL: publish_batch.
 
-        Raises InvalidPayload.
+        payloads: any iterable except a mapping, str or bytes. Raises InvalidPayload.
         """
-        return self._store._calls.publish_batch(self.name, list(payloads)).within(tx)
+        return self._store._calls.publish_batch(self.name, batch_of(payloads)).within(tx)
 
     @called
     def subscribe(

@@ -63,6 +63,7 @@ class Reader:
         self._consumer = consumer
         self._lock_name = lock_name(stream, consumer)
         self._batch = batch
+        self._read_size = batch  # smaller after a failed read
         self._poll_s = poll_s
         self._bell = Bell()
         self._pauses = Pauses()
@@ -231,8 +232,13 @@ class Reader:
         """The next events. When all is saved: from where the consumer is, whoever put it there."""
         all_saved = self._done == self._saved and not self._uncommitted
         begin: dict[str, Any] = {"consumer": self._consumer} if all_saved else {"after": self._done}
-        read = self._store._calls.read_stream(self._stream, self._batch, **begin)
-        events = [Event(*row) for row in self._make(read)]
+        read = self._store._calls.read_stream(self._stream, self._read_size, **begin)
+        try:
+            events = [Event(*row) for row in self._make(read)]
+        except Exception:
+            self._read_size = 1  # the same batch of large events would fail every time
+            raise
+        self._read_size = min(2 * self._read_size, self._batch)
         if events and all_saved:
             self._done = self._saved = events[0].after
         return events

@@ -146,8 +146,9 @@ def test_a_stored_payload_too_deep_for_python_says_so():
 def test_one_payload_is_not_a_batch(store):
     queue = store.queue("q")
     for payload in ({"to": 7}, {}, "abc", b"abc", bytearray(b"abc"), RawJson("[1, 2]")):
-        with pytest.raises(InvalidPayload, match=f"not a {type(payload).__name__}. To add it"):
-            queue.enqueue_batch(payload)
+        for write in (queue.enqueue_batch, store.stream("s").publish_batch):
+            with pytest.raises(InvalidPayload, match=f"not a {type(payload).__name__}. To add it"):
+                write(payload)
     for batch in ({1: 0}.keys(), {0: 2}.values(), (n for n in [3]), {4}, (5,)):
         queue.enqueue_batch(batch)
     assert [job.payload for job in queue.claim_batch("w", 9)] == [1, 2, 3, 4, 5]
