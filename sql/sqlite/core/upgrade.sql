@@ -71,6 +71,7 @@ DROP VIEW IF EXISTS main.alkstore_check_in;
 DROP VIEW IF EXISTS main.alkstore_check_out;
 DROP VIEW IF EXISTS main.alkstore_claim;
 DROP VIEW IF EXISTS main.alkstore_claimed;
+DROP VIEW IF EXISTS main.alkstore_claimed_brief;
 DROP VIEW IF EXISTS main.alkstore_claimed_json;
 DROP VIEW IF EXISTS main.alkstore_consumers;
 DROP VIEW IF EXISTS main.alkstore_dead_jobs;

@@ -15,18 +15,27 @@ CREATE TABLE IF NOT EXISTS __alkstore_claimed (
 );
 
 -- alkstore_claimed: the jobs of the last claim of this database. Read it in the claim's own transaction.
--- small_payload: the payload, or NULL if it has more than 2000 bytes. Select it instead of payload, and read larger ones from
--- alkstore_jobs after the commit: a payload that the client cannot read then costs the job an attempt, and does not undo the claim.
 CREATE VIEW IF NOT EXISTS alkstore_claimed AS
 SELECT
   j.id AS job_id, j.queue, coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS payload,
   j.attempts AS attempt, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at, j.run_at, j.expires_at,
   j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts AS alone,
-  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, j.payload AS small_payload
+  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key
 FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id
 ORDER BY c.position;
 
--- alkstore_claimed_json: the same as one JSON array of objects, for RETURNING; payload is the text as a string.
+-- alkstore_claimed_brief: the same, but a payload of more than 2000 bytes is NULL and is not read. Read it from alkstore_jobs after
+-- the commit: a payload that the client cannot read then costs the job an attempt, and does not undo the claim.
+CREATE VIEW IF NOT EXISTS alkstore_claimed_brief AS
+SELECT
+  j.id AS job_id, j.queue, j.payload,
+  j.attempts AS attempt, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at, j.run_at, j.expires_at,
+  j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts AS alone,
+  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key
+FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id
+ORDER BY c.position;
+
+-- alkstore_claimed_json: alkstore_claimed as one JSON array of objects, for RETURNING; payload is the text as a string.
 -- A job is left out if its payload alone, once escaped, exceeds SQLite's longest text. That would undo every claim and block the
 -- queue; this way its claims expire until it is dead. Only payloads from before the payload limit can be that large.
 CREATE VIEW IF NOT EXISTS alkstore_claimed_json(jobs) AS
@@ -35,7 +44,7 @@ SELECT json_group_array(json_object(
   'priority', priority, 'max_attempts', max_attempts, 'worker_id', worker_id, 'claimed_at', claimed_at, 'run_at', run_at,
   'expires_at', expires_at, 'created_at', created_at, 'alone', alone, 'serial_key', serial_key))
 FROM (SELECT * FROM alkstore_claimed LIMIT -1)
-WHERE small_payload IS NOT NULL OR length(CAST(payload AS BLOB)) <= 499000000
+WHERE length(CAST(payload AS BLOB)) <= 499000000
   OR 2 * length(CAST(payload AS BLOB)) - length(CAST(
     replace(replace(replace(replace(replace(payload, char(34), ''), char(92), ''), char(9), ''), char(10), ''), char(13), '')
     AS BLOB)) <= 999000000;

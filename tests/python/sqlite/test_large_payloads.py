@@ -120,3 +120,11 @@ def test_the_json_of_a_claim_leaves_out_a_job_that_cannot_fit(store, sqlite_path
         assert [job["job_id"] for job in json.loads(jobs)] == [fits, small]
         attempts = connection.execute("SELECT attempts FROM alkstore_jobs").fetchall()
     assert attempts == [(1,)] * 3
+
+
+def test_the_brief_view_leaves_out_a_payload_of_more_than_2000_bytes(store):
+    store.queue("q").enqueue_batch(["x" * 1998, "x" * 1999])
+    with store.transaction() as tx:
+        store.queue("q").claim_batch("w", 2, tx=tx)
+        rows = tx.connection.execute("SELECT job_id, length(payload) FROM alkstore_claimed_brief")
+        assert sorted(rows) == [(1, 2000), (2, None)]
