@@ -12,7 +12,6 @@ from typing import IO, Any, TypeAlias
 
 from ..calls import batches
 from ..calls.arguments import RawJson
-from ..calls.outbox_batch import outbox_enqueue_batch
 from ..calls.transaction import Transaction
 from ..errors import AlkstoreError, InvalidPayload
 from ..ops.id_spool import id_spool
@@ -106,12 +105,8 @@ def _batches(lines: IO[bytes]) -> Iterator[Batch]:
 def _enqueue(
     store: Store, jobs: Queue | Outbox, batch: Batch, options: Mapping[str, Any], tx: Transaction
 ) -> list[int]:
-    if isinstance(jobs, Queue):
-        return jobs.enqueue_batch(batch.values(), **options, tx=tx)
-    call = outbox_enqueue_batch(
-        store._calls, jobs.name, [*batch.values()], jobs._options(**options)
-    )
-    return store._engine.make(call.within(tx))
+    call = store._calls.enqueue_batch(jobs._queue, [*batch.values()], **jobs._options(**options))
+    return call.within(tx)(store._engine.make)
 
 
 def _raise_for_refused_line(

@@ -238,7 +238,7 @@ def test_a_lock_that_cannot_be_released_lapses(
     path = str(sqlite_path)
     with alkstore.open(path, busy_timeout_s=0) as store, alkstore.open(path) as other:
         with other.transaction() as tx:
-            tx.connection.execute("ROLLBACK")
+            tx.connection.execute("COMMIT")
             with store.lock("l", 60):
                 tx.connection.execute("BEGIN IMMEDIATE")
         assert [record.levelno for record in caplog.records] == [logging.WARNING]

@@ -163,6 +163,17 @@ def test_one_bad_schedule_does_not_stop_the_others(store: Store, clock: Clock, e
     assert last_errors(store, engine) == {"a": None, "b": None, "c": None}
 
 
+def test_the_batch_size_holds_beside_a_bad_schedule(
+    store: Store, clock: Clock, engine: str
+) -> None:
+    for name, payload in (("a", "bad"), ("b", "good"), ("c", "good")):
+        store.schedule(name, "@every 10s", "q", payload)
+    execute(store, FORBID[engine])
+    clock.advance(10)
+    batches = [[fired.name for fired in store.fire_schedules(n=1)] for _ in range(3)]
+    assert batches == [["b"], ["c"], []]
+
+
 # -- many at once ---------------------------------------------------------------------------------
 
 
