@@ -48,16 +48,18 @@ CREATE FUNCTION alkstore._acquire_lock(name text, owner text, ttl_s bigint) RETU
     AS $$
 DECLARE
   moment timestamptz := alkstore._now();
+  after_wait timestamptz;
+  holder text;
+  taken boolean;
 BEGIN
   owner := alkstore._check_name('owner', owner);
   ttl_s := alkstore._check_ttl(ttl_s);
   -- Looked at first: the upsert locks even a row that it then leaves alone, and would make the holder's renewal wait.
-  IF EXISTS (
-    SELECT 1 FROM alkstore._lock l
-    WHERE l.name = _acquire_lock.name AND l.owner <> _acquire_lock.owner AND l.expires_at >= moment)
-  THEN
+  SELECT l.owner INTO holder FROM alkstore._lock l WHERE l.name = _acquire_lock.name AND l.expires_at >= alkstore._now();
+  IF holder <> owner THEN
     RETURN false;
   END IF;
+  PERFORM alkstore._request_lock_pruning(moment);
   INSERT INTO alkstore._lock AS l (name, owner, acquired_at, expires_at)
   VALUES (_acquire_lock.name, _acquire_lock.owner, moment, moment + make_interval(secs => _acquire_lock.ttl_s))
   ON CONFLICT ON CONSTRAINT _lock_pkey DO UPDATE SET
@@ -65,6 +67,17 @@ BEGIN
     acquired_at = CASE WHEN l.expires_at < moment THEN moment ELSE l.acquired_at END,
     expires_at = excluded.expires_at
   WHERE l.owner = excluded.owner OR l.expires_at < moment;
+  taken := FOUND;
+  after_wait := alkstore._now();
+  IF after_wait = moment THEN
+    RETURN taken;
+  END IF;
+  -- The upsert may have waited for another transaction. The row is locked now, so decide again by the current time.
+  UPDATE alkstore._lock l SET
+    owner = _acquire_lock.owner,
+    acquired_at = CASE WHEN taken AND holder IS NOT NULL THEN l.acquired_at ELSE after_wait END,
+    expires_at = after_wait + make_interval(secs => _acquire_lock.ttl_s)
+  WHERE l.name = _acquire_lock.name AND (taken OR l.expires_at < after_wait);
   RETURN FOUND;
 END $$;
 
@@ -77,38 +90,101 @@ CREATE FUNCTION alkstore._add_keyed(queue text, payload json, moment timestamp w
     SET enable_seqscan TO 'off'
     AS $$
 DECLARE
-  job_id bigint := nextval('alkstore._job_id_seq'::regclass);
+  new_id bigint;
   twin bigint;
+  twin_expires_at timestamptz;
+  judged_at timestamptz;
 BEGIN
+  IF alkstore._is_unchecked('alkstore._job_id_seq'::regclass) THEN
+    PERFORM alkstore._advance_job_ids();
+  END IF;
+  new_id := nextval('alkstore._job_id_seq'::regclass);
   LOOP
     -- Waits for a transaction that is adding, claiming or deleting one of the unique_key.
     INSERT INTO alkstore._keyed_job
-    VALUES (job_id, queue, unique_key, serial_key, CASE WHEN waits THEN 2 ELSE 1 END)
+    VALUES (new_id, queue, unique_key, serial_key, CASE WHEN waits THEN 2 ELSE 1 END)
     ON CONFLICT DO NOTHING;
     EXIT WHEN FOUND;
     twin := (
       SELECT k.job_id FROM alkstore._keyed_job k
       WHERE k.queue = _add_keyed.queue AND k.unique_key = _add_keyed.unique_key
       LIMIT 1);  -- an old picture of the database may show more: then locking one fails
-    PERFORM FROM alkstore._job j WHERE j.id = twin AND j.attempts = 0 AND j.expires_at < moment FOR UPDATE;
+    judged_at := alkstore._now();  -- the twin may have expired during the wait
+    PERFORM FROM alkstore._job j WHERE j.id = twin AND j.attempts = 0 AND j.expires_at < judged_at FOR UPDATE;
     IF FOUND THEN
-      PERFORM alkstore._bury(ARRAY[twin], 'expired', moment);
+      PERFORM alkstore._bury(ARRAY[twin], 'expired', judged_at);
       CONTINUE;
     END IF;
-    -- Not to be claimed before our transaction has ended: who runs it is to see what we have written.
-    PERFORM FROM alkstore._job j WHERE j.id = twin AND j.attempts = 0 FOR KEY SHARE;
-    IF FOUND THEN
+    -- Not to be claimed before our transaction has ended: who runs it is to see what we have written. This can wait too.
+    SELECT j.expires_at INTO twin_expires_at FROM alkstore._job j WHERE j.id = twin AND j.attempts = 0 FOR KEY SHARE;
+    IF FOUND AND (twin_expires_at IS NULL OR twin_expires_at >= alkstore._now()) THEN
       RETURN NULL;
+    END IF;
+    -- The conflict may have been on the id, if the sequence is behind. Trying the same id again would never end.
+    IF EXISTS (SELECT FROM alkstore._keyed_job k WHERE k.job_id = new_id) THEN
+      PERFORM alkstore._advance_job_ids();
+      new_id := nextval('alkstore._job_id_seq'::regclass);
     END IF;
   END LOOP;
   INSERT INTO alkstore._job (
     id, queue, payload, priority, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s,
     created_at, run_at, expires_at, ready, due_at, unique_key, serial_key)
   VALUES (
-    job_id, queue, payload, coalesce(priority, 0), coalesce(max_attempts, 3), coalesce(visibility_timeout_s, 300),
+    new_id, queue, payload, coalesce(priority, 0), coalesce(max_attempts, 3), coalesce(visibility_timeout_s, 300),
     coalesce(backoff_base_s, 5), dead_letter_retention_s, moment, run_at, expires_at,
     CASE WHEN NOT waits THEN due_at <= moment END, due_at, unique_key, serial_key);
-  RETURN job_id;
+  RETURN new_id;
+END $$;
+
+CREATE FUNCTION alkstore._advance_job_ids() RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  drawn bigint := coalesce(pg_sequence_last_value('alkstore._job_id_seq'::regclass), 0);
+  highest bigint;
+BEGIN
+  -- Without the lower bound, the search would walk back over the index entries of all jobs deleted since the last vacuum.
+  highest := greatest(
+    (SELECT max(j.id) FROM alkstore._job j WHERE j.id > drawn), (SELECT max(d.id) FROM alkstore._dead_job d WHERE d.id > drawn));
+  PERFORM alkstore._advance_sequence('alkstore._job_id_seq'::regclass, highest);
+END $$;
+
+CREATE FUNCTION alkstore._advance_sequence(sequence regclass, highest bigint) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+  IF coalesce(pg_sequence_last_value(sequence), 0) < highest THEN
+    BEGIN
+      -- One session at a time: a second setval would put the sequence back behind numbers drawn after the first.
+      PERFORM pg_advisory_xact_lock(hashtextextended('alkstore._advance_sequence', 0));
+      -- The margin covers numbers that others draw meanwhile, and recent ones whose rows are already deleted.
+      PERFORM setval(sequence, highest + 1000000) WHERE coalesce(pg_sequence_last_value(sequence), 0) < highest;
+      RAISE EXCEPTION 'release the lock';
+    EXCEPTION WHEN raise_exception THEN  -- rolling back the block releases the lock, and does not undo setval
+    END;
+  END IF;
+  PERFORM set_config('alkstore._checked_' || sequence::oid::text, pg_sequence_last_value(sequence)::text, false);
+END $$;
+
+CREATE FUNCTION alkstore._advance_stream_sequences() RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  drawn bigint := coalesce(pg_sequence_last_value('alkstore._event_batch_id_seq'::regclass), 0);
+  newest record;
+  highest bigint;
+BEGIN
+  -- The lower bound keeps the search from walking back over a large trim.
+  SELECT e.batch_id, e.stream INTO newest FROM alkstore._event e WHERE e.batch_id > drawn - 1000 ORDER BY e.batch_id DESC LIMIT 1;
+  PERFORM alkstore._advance_sequence('alkstore._event_batch_id_seq'::regclass, newest.batch_id);
+  -- No index finds the highest offset of all streams. The stream of the newest batch shows whether that search is needed.
+  highest := greatest(
+    (SELECT max(c.event_offset) FROM alkstore._consumer c),
+    (SELECT max(p.event_offset) FROM alkstore._place p WHERE p.stream = newest.stream));
+  IF coalesce(pg_sequence_last_value('alkstore._place_event_offset_seq'::regclass), 0) < highest THEN
+    highest := greatest(highest, (SELECT max(s.last_offset) FROM alkstore.streams s));
+  END IF;
+  PERFORM alkstore._advance_sequence('alkstore._place_event_offset_seq'::regclass, highest);
 END $$;
 
 CREATE TABLE alkstore._job (
@@ -171,9 +247,18 @@ CREATE FUNCTION alkstore._bury(ids bigint[], last_error text, moment timestamp w
 DECLARE
   buried bigint;
   keyed bigint[];
+  taken bigint[];
+  replacements bigint[];
 BEGIN
   IF cardinality(ids) = 0 THEN
     RETURN 0::bigint;
+  END IF;
+  -- A sequence that was behind may have given a job the id of a dead one. Such a job gets a new id here, since an error would fail
+  -- every claim of its queue. The subquery hides the array's size, so that one cached plan serves all calls.
+  taken := ARRAY(SELECT d.id FROM alkstore._dead_job d WHERE d.id = ANY ((SELECT ids)::bigint[]));
+  IF cardinality(taken) > 0 THEN
+    PERFORM alkstore._advance_job_ids();
+    replacements := ARRAY(SELECT nextval('alkstore._job_id_seq'::regclass) FROM unnest(taken));
   END IF;
   WITH gone AS (
     DELETE FROM alkstore._job j WHERE j.id = ANY (ids) RETURNING j.*
@@ -183,7 +268,8 @@ BEGIN
       dead_letter_retention_s, created_at, run_at, expires_at, worker_id, claimed_at, claim_expires_at,
       retry_error, last_error, died_at, prune_at, unique_key, serial_key)
     SELECT
-      g.id, g.queue, g.payload, g.priority, g.attempts, g.released, g.max_attempts, g.visibility_timeout_s,
+      coalesce(replacements[array_position(taken, g.id)], g.id),
+      g.queue, g.payload, g.priority, g.attempts, g.released, g.max_attempts, g.visibility_timeout_s,
       g.backoff_base_s, g.dead_letter_retention_s, g.created_at, g.run_at, g.expires_at, g.worker_id, g.claimed_at,
       g.claim_expires_at, coalesce(_bury.error, g.retry_error), _bury.last_error, moment,
       to_timestamp(date_part('epoch', moment) + g.dead_letter_retention_s), g.unique_key, g.serial_key
@@ -195,6 +281,33 @@ BEGIN
     PERFORM alkstore._leave(keyed);
   END IF;
   RETURN buried;
+END $$;
+
+CREATE FUNCTION alkstore._bury_exhausted(job_ids bigint[], moment timestamp with time zone) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  job record;
+  successor bigint;
+  locked bigint[] := '{}'::bigint[];
+BEGIN
+  FOR job IN
+    SELECT j.id, j.queue, j.serial_key FROM alkstore._job j
+    WHERE j.id = ANY (job_ids) AND j.claim_expires_at < moment AND j.attempts - j.released >= j.max_attempts
+    ORDER BY j.id
+    LIMIT 1000
+    FOR UPDATE SKIP LOCKED
+  LOOP
+    -- The end of a job updates the next one of its serial_key, which an open cancel may have locked. A claim must not wait for
+    -- that, so it leaves the job to a later claim.
+    IF job.serial_key IS NOT NULL THEN
+      successor := alkstore._successor(job.queue, job.serial_key);
+      PERFORM FROM alkstore._job j WHERE j.id = successor FOR NO KEY UPDATE SKIP LOCKED;
+      CONTINUE WHEN successor IS NOT NULL AND NOT FOUND;
+    END IF;
+    locked := locked || job.id;
+  END LOOP;
+  PERFORM alkstore._bury(locked, 'max attempts exceeded', moment);
 END $$;
 
 CREATE FUNCTION alkstore._cancel(queue text, job_id bigint) RETURNS boolean
@@ -223,7 +336,7 @@ CREATE FUNCTION alkstore._check_batch(payloads anycompatible) RETURNS json
     LANGUAGE plpgsql STABLE
     AS $$
 DECLARE
-  batch json := alkstore._check_payload(payloads);
+  batch json := alkstore._check_payload(payloads, is_batch => true);
 BEGIN
   IF json_typeof(batch) <> 'array' THEN
     RAISE EXCEPTION 'invalid_payload: payloads must be one JSON array'
@@ -254,8 +367,11 @@ CREATE FUNCTION alkstore._check_offset(name text, event_offset bigint) RETURNS b
     AS $$
 BEGIN
   IF event_offset < 0 OR event_offset > coalesce(pg_sequence_last_value('alkstore._place_event_offset_seq'::regclass), 0) THEN
-    RAISE EXCEPTION 'invalid_option: % must be the offset of an event, or 0', name
-      USING ERRCODE = 'AK003', HINT = format('It is %s.', event_offset);
+    PERFORM alkstore._advance_stream_sequences();  -- the offset may be right, and the sequence behind
+    IF event_offset NOT BETWEEN 0 AND coalesce(pg_sequence_last_value('alkstore._place_event_offset_seq'::regclass), 0) THEN
+      RAISE EXCEPTION 'invalid_option: % must be the offset of an event, or 0', name
+        USING ERRCODE = 'AK003', HINT = format('It is %s.', event_offset);
+    END IF;
   END IF;
   RETURN event_offset;
 END $$;
@@ -301,22 +417,37 @@ BEGIN
   expires_at := moment + make_interval(secs => expires_s);
 END $$;
 
-CREATE FUNCTION alkstore._check_payload(payload anycompatible) RETURNS json
+CREATE FUNCTION alkstore._check_payload(payload anycompatible, is_batch boolean DEFAULT false) RETURNS json
     LANGUAGE plpgsql STABLE
     SET bytea_output TO 'hex'
     AS $$
 DECLARE
+  json_text text := format('%s', payload);
+  bytes int;
   detail text;
 BEGIN
-  IF payload IS NULL THEN
-    RAISE EXCEPTION 'invalid_payload: the payload is NULL'
-      USING ERRCODE = 'AK002', HINT = 'The JSON value null is written ''null''.';
+  IF payload IS NULL OR octet_length(json_text) > 67108864 THEN
+    IF payload IS NULL THEN
+      RAISE EXCEPTION 'invalid_payload: the payload is NULL'
+        USING ERRCODE = 'AK002', HINT = 'The JSON value null is written ''null''.';
+    END IF;
+    bytes := octet_length(json_text);
+    IF is_batch AND json_typeof(json_text::json) = 'array' THEN
+      bytes := (SELECT max(octet_length(item::text)) FROM json_array_elements(json_text::json) item);
+    END IF;
+    IF bytes > alkstore.payload_limit() THEN
+      RAISE EXCEPTION 'invalid_payload: the payload has % bytes, and the limit is % bytes', bytes, alkstore.payload_limit()
+        USING ERRCODE = 'AK002', HINT = 'Store the data elsewhere and pass a reference, or raise the limit with set_payload_limit.';
+    END IF;
   END IF;
-  RETURN format('%s', payload)::json;
+  RETURN json_text::json;
 EXCEPTION
-  WHEN invalid_text_representation OR statement_too_complex THEN
+  WHEN invalid_text_representation THEN
     GET STACKED DIAGNOSTICS detail = PG_EXCEPTION_DETAIL;
     RAISE EXCEPTION 'invalid_payload: the payload is not JSON' USING ERRCODE = 'AK002', HINT = detail;
+  WHEN statement_too_complex THEN
+    RAISE EXCEPTION 'invalid_payload: the payload is nested too deeply'
+      USING ERRCODE = 'AK002', HINT = 'Use at most 500 levels of arrays and objects.';
 END $$;
 
 CREATE FUNCTION alkstore._check_public_name(what text, name text) RETURNS text
@@ -350,7 +481,7 @@ BEGIN
   RETURN alkstore._check_option('ttl_s', ttl_s, 1);
 END $$;
 
-CREATE FUNCTION alkstore._choose(queue text, moment timestamp with time zone, wanted bigint, INOUT picked bigint[], OUT passed text[]) RETURNS record
+CREATE FUNCTION alkstore._choose(queue text, moment timestamp with time zone, wanted bigint, INOUT picked bigint[], INOUT budget bigint DEFAULT 10000, OUT passed text[]) RETURNS record
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -384,8 +515,8 @@ BEGIN
       WHERE k.job_id = ANY (picked) AND k.serial_key IS NOT NULL
       GROUP BY k.serial_key) l
   LOOP
-    picked := ARRAY(SELECT p.id FROM unnest(picked) p (id) WHERE p.id = line.head OR p.id <> ALL (line.job_ids));
     CONTINUE WHEN line.job_ids = ARRAY[line.head];
+    picked := ARRAY(SELECT p.id FROM unnest(picked) p (id) WHERE p.id = line.head OR p.id <> ALL (line.job_ids));
     passed := passed || ARRAY[line.serial_key];
     -- The others are to wait, if the first can't end without seeing them. Where it is just being claimed or ending, they stay.
     PERFORM FROM alkstore._job j WHERE j.id = line.head FOR KEY SHARE SKIP LOCKED;
@@ -394,9 +525,6 @@ BEGIN
     UPDATE alkstore._keyed_job k SET turn = k.turn
     WHERE k.job_id = (SELECT h.job_id FROM alkstore._keyed_job h WHERE h.job_id = line.head FOR UPDATE SKIP LOCKED);
     CONTINUE WHEN NOT FOUND;
-    IF EXISTS (SELECT FROM alkstore._job j WHERE j.id = line.head AND j.due_at <= moment) THEN
-      passed := trim_array(passed, 1);  -- it may be picked yet
-    END IF;
     -- Not only those that were picked, or each claim would meet the next ones; nor all, which may be very many. coalesce keeps the
     -- look at them to the primary key.
     WITH waiting AS (
@@ -409,18 +537,19 @@ BEGIN
             SELECT n.job_id FROM alkstore._keyed_job n
             WHERE n.queue = _choose.queue AND n.serial_key = line.serial_key AND n.turn = 1
             ORDER BY n.job_id
-            LIMIT 10000)))
+            LIMIT greatest(budget, 0))))
         ORDER BY o.id
         FOR UPDATE SKIP LOCKED))
       RETURNING j.id
     )
     UPDATE alkstore._keyed_job k SET turn = 2 FROM waiting w WHERE k.job_id = w.id;
     GET DIAGNOSTICS moved = ROW_COUNT;
-    IF moved > 5000 AND line.head = ANY (picked) THEN
-      wanted := 1;  -- to pick again would move the next ones, and so on to the last
+    budget := budget - moved - 20;  -- the queries for one key take as long as moving 20 jobs
+    IF budget > 0 AND EXISTS (SELECT FROM alkstore._job j WHERE j.id = line.head AND j.due_at <= moment) THEN
+      passed := trim_array(passed, 1);  -- it may be picked yet
     END IF;
   END LOOP;
-  IF cardinality(picked) < wanted AND passed IS NOT NULL THEN
+  IF cardinality(picked) < wanted AND passed IS NOT NULL AND (budget > 0 OR picked = '{}') THEN
     picked := NULL;
     RETURN;
   END IF;
@@ -452,36 +581,28 @@ CREATE FUNCTION alkstore._claim(queue text, worker_id text, n bigint) RETURNS SE
 DECLARE
   moment timestamptz := alkstore._now();
   wanted bigint := coalesce(_claim.n, 1);
-  mark text[];
-  due bigint[];
-  picked bigint[];
   pages bigint := alkstore._pages_read();
-  costly boolean;
-  keys text[];  -- serial_keys whose turn it is not
+  rows_read bigint := alkstore._rows_read();
+  picked bigint[];
   epoch_s float8;
 BEGIN
   worker_id := alkstore._check_name('worker_id', worker_id);
+  -- Nested, so that the common case evaluates no subquery.
   IF wanted <= 0 OR pg_relation_size('alkstore._paused_queue'::regclass, 'main') > 0 THEN
-    -- By itself: a condition costs by all that stands in it.
     IF wanted <= 0 OR EXISTS (SELECT FROM alkstore._paused_queue p WHERE p.queue = _claim.queue) THEN
       RETURN;
     END IF;
   END IF;
-  IF current_setting('alkstore._mark', true) <> '' THEN
-    mark := current_setting('alkstore._mark')::text[];
-    IF mark[1:3] <> ARRAY['alkstore._job'::regclass::oid::text, _claim.queue, extract(epoch FROM moment)::text] THEN
-      mark := NULL;
-    END IF;
+  IF current_setting('alkstore._claim_mark', true) <> '' THEN
+    picked := alkstore._pick_from_mark(queue, moment, wanted, pages);
   END IF;
 
-  LOOP
-    -- Ids first, into an array: a semi-join could run the locking sub-select again and hand out more than n.
-    -- Negative where the job may have to stay: it is to be handed out alone, since a claim of it has lapsed and its next
-    -- attempt is its last, or it has a key.
-    -- NULL: more than the head of the ready index is to be looked at.
+  IF picked IS NULL THEN
+    -- The ids go into an array first: a semi-join could run the locking subquery again and hand out more than n.
+    -- An id is negated if its job has a key, or must run alone because a claim of it has lapsed and its next attempt is its last.
+    -- The result is NULL if jobs outside the ready index are due.
     picked := CASE
-      WHEN mark IS NULL AND keys IS NULL AND NOT EXISTS (
-        SELECT FROM alkstore._job j WHERE j.queue = _claim.queue AND NOT j.ready AND j.due_at <= moment)
+      WHEN NOT EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _claim.queue AND NOT j.ready AND j.due_at <= moment)
       THEN ARRAY(
         SELECT CASE
           WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
@@ -489,73 +610,23 @@ BEGIN
           ELSE j.id
         END
         FROM alkstore._job j
-        WHERE j.queue = _claim.queue AND j.ready AND j.due_at <= moment
-          AND (j.expires_at IS NULL OR j.expires_at >= moment)
+        WHERE j.queue = _claim.queue AND j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
         ORDER BY -j.priority, j.run_at, j.id
         LIMIT wanted
         FOR NO KEY UPDATE SKIP LOCKED)
     END;
-    IF picked IS NULL THEN
-      IF mark IS NULL THEN
-        SELECT p.due, pages + p.written INTO due, pages FROM alkstore._promote(_claim.queue, moment, 100) p;
-      END IF;
-      -- Sorted arms are merged lazily: the ready index is read, and rows are locked, only as far as needed.
-      -- IS NOT TRUE keeps the second arm to the primary key; NOT would do for the index of all that is not ready.
-      picked := ARRAY(
-        SELECT l.id
-        FROM (
-          (SELECT j.id, -j.priority AS rank, j.run_at, j.serial_key FROM alkstore._job j
-           WHERE j.queue = _claim.queue AND j.ready
-             AND (-j.priority, j.run_at, j.id) > (
-               coalesce(mark[4]::bigint, -2147483648), coalesce(to_timestamp(mark[5]::float8), '-infinity'),
-               coalesce(mark[6]::bigint, 0))
-           ORDER BY -j.priority, j.run_at, j.id OFFSET 0)
-          UNION ALL
-          (SELECT j.id, -j.priority, j.run_at, j.serial_key FROM alkstore._job j
-           WHERE j.id = ANY (due) AND j.ready IS NOT TRUE
-           ORDER BY -j.priority, j.run_at, j.id OFFSET 0)
-          ORDER BY rank, run_at, id) m
-        CROSS JOIN LATERAL (
-          SELECT CASE
-            WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
-              OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL THEN -j.id
-            ELSE j.id
-          END AS id
-          FROM alkstore._job j
-          WHERE j.id = m.id AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
-            AND (j.claim_expires_at IS NULL OR j.attempts - j.released < j.max_attempts)
-          FOR UPDATE SKIP LOCKED) l
-        WHERE keys IS NULL OR m.serial_key IS NULL OR m.serial_key <> ALL (keys)
-        LIMIT wanted);
+    IF picked IS NULL OR 0 > ANY (picked) THEN
+      picked := alkstore._pick_slowly(queue, moment, wanted, picked, NULL, pages, rows_read);
+    ELSIF alkstore._pages_read() - pages > 25 + 3 * cardinality(picked) THEN
+      PERFORM alkstore._shorten_walk(queue, moment, picked, '{}', alkstore._pages_read() - pages, alkstore._rows_read() - rows_read);
     END IF;
-    IF 0 > ANY (picked) THEN
-      pages := pages - alkstore._pages_read();
-      SELECT c.picked, keys || c.passed INTO picked, keys FROM alkstore._choose(_claim.queue, moment, wanted, picked) c;
-      pages := pages + alkstore._pages_read();
-      CONTINUE WHEN picked IS NULL;
-    END IF;
-    EXIT WHEN mark IS NULL;
-    EXIT WHEN picked <> '{}';
-    mark := NULL;
-  END LOOP;
-
-  -- More pages than the jobs themselves take: the walk met what is finished, held by others or expired.
-  costly := alkstore._pages_read() - pages > 25 + 3 * cardinality(due || picked);
-  IF costly OR mark IS NOT NULL THEN
-    IF mark IS NULL THEN
-      PERFORM alkstore._put_aside(_claim.queue, moment, picked[cardinality(picked)]);
-    END IF;
-    IF picked <> '{}' THEN
-      IF due <> '{}' THEN  -- the mark leads past them
-        PERFORM alkstore._promote(_claim.queue, moment, 0);
-      END IF;
-      PERFORM alkstore._set_mark(_claim.queue, moment, picked[cardinality(picked)]);
+    IF picked = '{}' THEN
+      RETURN;
     END IF;
   END IF;
-  IF picked = '{}' THEN
-    RETURN;
-  END IF;
 
+  -- Picking may have waited for a lock on the table, as during an upgrade, and a deadline from before that could be past already.
+  moment := alkstore._now();
   epoch_s := date_part('epoch', moment);  -- Citus takes no sum of an interval and a column in an UPDATE
   RETURN QUERY
   UPDATE alkstore._job j SET
@@ -566,10 +637,13 @@ BEGIN
     ready = false,
     due_at = to_timestamp(epoch_s + j.visibility_timeout_s + 1),
     lapsed = j.lapsed OR j.claim_expires_at IS NOT NULL
-  WHERE j.id = ANY (picked)
+  WHERE j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment)
   RETURNING
     j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
     j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key;
+  IF NOT FOUND THEN  -- all of them have expired since they were picked
+    RETURN QUERY SELECT * FROM alkstore._claim(queue, worker_id, n);
+  END IF;
 END $$;
 
 CREATE FUNCTION alkstore._cut(error text) RETURNS text
@@ -623,16 +697,23 @@ CREATE FUNCTION alkstore._enqueue_keyed(queue text, payload json, delay_s bigint
     AS $$
 DECLARE
   moment timestamptz := alkstore._now();
-  due_at timestamptz;
-  expires_at timestamptz;
+  times record;
   job_id bigint;
 BEGIN
-  SELECT * INTO run_at, due_at, expires_at
+  SELECT * INTO times
   FROM alkstore._check_options(
     moment, delay_s, run_at, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s);
   job_id := alkstore._add_keyed(
-    queue, payload, moment, run_at, due_at, expires_at, priority, max_attempts, visibility_timeout_s, backoff_base_s,
-    dead_letter_retention_s, unique_key, serial_key, false);
+    queue, payload, moment, times.run_at, times.due_at, times.expires_at, priority, max_attempts, visibility_timeout_s,
+    backoff_base_s, dead_letter_retention_s, unique_key, serial_key, false);
+  -- After a wait for its unique_key the job could be expired already, so its times count from the end of the wait.
+  IF job_id IS NOT NULL AND unique_key IS NOT NULL AND alkstore._now() > moment THEN
+    moment := alkstore._now();
+    SELECT * INTO times FROM alkstore._check_options(moment, delay_s, run_at, NULL, expires_s, NULL, NULL, NULL, NULL);
+    UPDATE alkstore._job j SET
+      created_at = moment, run_at = times.run_at, due_at = times.due_at, ready = times.due_at <= moment, expires_at = times.expires_at
+    WHERE j.id = job_id;
+  END IF;
   queue := alkstore._wake(queue);  -- also for one that waits: until we have committed, claims pass it over
   RETURN job_id;
 END $$;
@@ -708,6 +789,13 @@ BEGIN
     USING ERRCODE = 'AK004', HINT = 'Write @every, one space, a number from 1, and s, m, h or d: @every 90m. At most 2147483647 seconds.';
 END $_$;
 
+CREATE FUNCTION alkstore._is_unchecked(sequence regclass) RETURNS boolean
+    LANGUAGE sql
+    AS $$
+  SELECT coalesce(
+    pg_sequence_last_value(sequence) < nullif(current_setting('alkstore._checked_' || sequence::oid::text, true), '')::bigint, true)
+$$;
+
 CREATE FUNCTION alkstore._leave(job_ids bigint[]) RETURNS void
     LANGUAGE plpgsql
     AS $$
@@ -718,11 +806,7 @@ BEGIN
   FOR ended IN DELETE FROM alkstore._keyed_job k WHERE k.job_id = ANY (job_ids) RETURNING k.* LOOP
     CONTINUE WHEN ended.serial_key IS NULL OR ended.turn = 2;
     LOOP
-      next_id := (
-        SELECT n.job_id FROM alkstore._keyed_job n
-        WHERE n.queue = ended.queue AND n.serial_key = ended.serial_key AND n.turn = 2
-        ORDER BY n.job_id
-        LIMIT 1);
+      next_id := alkstore._successor(ended.queue, ended.serial_key);
       EXIT WHEN next_id IS NULL;
       -- Not found if it was cancelled, or let in by the end of another, while we waited.
       UPDATE alkstore._job j SET ready = true WHERE j.id = next_id AND j.ready IS NULL;
@@ -738,11 +822,18 @@ CREATE FUNCTION alkstore._mark_key(stream text) RETURNS integer
     LANGUAGE sql STABLE
     AS $$ SELECT hashtext('alkstore._place'::regclass::oid || ' ' || stream) $$;
 
+CREATE FUNCTION alkstore._mark_scope(queue text) RETURNS bigint
+    LANGUAGE sql STABLE
+    AS $$ SELECT hashtextextended(queue, 'alkstore._job'::regclass::oid::bigint) $$;
+
 CREATE FUNCTION alkstore._notify(queue text) RETURNS text
     LANGUAGE plpgsql
     AS $$
 BEGIN
-  IF lower(coalesce(current_setting('alkstore.notify', true), '')) NOT IN ('off', 'false', 'no', '0') THEN
+  -- A full notification queue fails the commit. A wake-up is only a hint, so it is skipped before that can happen.
+  IF lower(coalesce(current_setting('alkstore.notify', true), '')) NOT IN ('off', 'false', 'no', '0')
+    AND pg_notification_queue_usage() < 0.9
+  THEN
     PERFORM pg_notify(alkstore._channel(queue), '');
   END IF;
   RETURN queue;
@@ -778,6 +869,116 @@ CREATE FUNCTION alkstore._pick(j alkstore._job) RETURNS bigint
   SELECT CASE WHEN alkstore._alone(j) OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL THEN -j.id ELSE j.id END
 $$;
 
+CREATE FUNCTION alkstore._pick_from_mark(queue text, moment timestamp with time zone, wanted bigint, pages bigint) RETURNS bigint[]
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  mark bigint[] := current_setting('alkstore._claim_mark')::bigint[];
+  picked bigint[];
+BEGIN
+  IF mark[1] <> date_part('epoch', moment) THEN
+    PERFORM set_config('alkstore._claim_mark', '', false);
+    RETURN NULL;
+  ELSIF mark[2] <> alkstore._mark_scope(queue) THEN
+    RETURN NULL;
+  END IF;
+  picked := ARRAY(
+    SELECT CASE
+      WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
+        OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL THEN -j.id
+      ELSE j.id
+    END
+    FROM alkstore._job j
+    WHERE j.queue = _pick_from_mark.queue AND j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
+      AND (-j.priority, j.run_at, j.id) > (mark[3], to_timestamp(mark[4]), mark[5])
+    ORDER BY -j.priority, j.run_at, j.id
+    LIMIT wanted
+    FOR NO KEY UPDATE SKIP LOCKED);
+  IF 0 > ANY (picked) THEN
+    picked := alkstore._pick_slowly(queue, moment, wanted, picked, mark, pages, NULL);
+  END IF;
+  -- Moving the mark costs about as much as walking over a few pages.
+  IF picked <> '{}' AND alkstore._pages_read() - pages > 8 + 2 * cardinality(picked) THEN
+    PERFORM alkstore._set_mark(queue, moment, picked[cardinality(picked)]);
+  END IF;
+  RETURN nullif(picked, '{}');
+END $$;
+
+CREATE FUNCTION alkstore._pick_merged(queue text, moment timestamp with time zone, wanted bigint, mark bigint[], due bigint[], passed text[], max_rows bigint) RETURNS bigint[]
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+  -- The sorted arms are merged lazily, so the index is read and rows are locked only as far as needed.
+  RETURN ARRAY(
+    SELECT l.id
+    FROM (
+      (SELECT j.id, -j.priority AS rank, j.run_at, j.serial_key, j.expires_at FROM alkstore._job j
+       WHERE j.queue = _pick_merged.queue AND j.ready
+         AND (-j.priority, j.run_at, j.id) > (
+           coalesce(mark[3], -2147483648), coalesce(to_timestamp(mark[4]), '-infinity'), coalesce(mark[5], 0))
+       ORDER BY -j.priority, j.run_at, j.id
+       LIMIT max_rows)
+      UNION ALL
+      -- IS NOT TRUE keeps this arm to the primary key; NOT would allow the index of all jobs that are not ready.
+      (SELECT j.id, -j.priority, j.run_at, j.serial_key, j.expires_at FROM alkstore._job j
+       WHERE j.id = ANY (due) AND j.ready IS NOT TRUE
+       ORDER BY -j.priority, j.run_at, j.id OFFSET 0)
+      ORDER BY rank, run_at, id) m
+    CROSS JOIN LATERAL (
+      SELECT CASE
+        WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
+          OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL THEN -j.id
+        ELSE j.id
+      END AS id
+      FROM alkstore._job j
+      WHERE j.id = m.id AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
+        AND (j.claim_expires_at IS NULL OR j.attempts - j.released < j.max_attempts)
+      FOR UPDATE SKIP LOCKED) l
+    WHERE (m.expires_at IS NULL OR m.expires_at >= moment)
+      AND (passed IS NULL OR m.serial_key IS NULL OR m.serial_key NOT IN (SELECT unnest(passed)))
+    LIMIT wanted);
+END $$;
+
+CREATE FUNCTION alkstore._pick_slowly(queue text, moment timestamp with time zone, wanted bigint, picked bigint[], mark bigint[], pages bigint, rows_read bigint) RETURNS bigint[]
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  due bigint[];
+  passed text[];  -- serial keys that have nothing to hand out
+  budget bigint := 10000::bigint;  -- how many jobs this claim may still make wait for their serial_key
+  chosen record;
+  is_last_round boolean;
+  pages_per_row int := 1;
+BEGIN
+  LOOP
+    is_last_round := budget <= 0;
+    IF picked IS NULL THEN
+      IF mark IS NULL AND due IS NULL THEN
+        SELECT p.due, pages + p.written INTO due, pages FROM alkstore._promote(queue, moment, 100) p;
+      END IF;
+      picked := alkstore._pick_merged(queue, moment, wanted, mark, due, passed, CASE WHEN is_last_round THEN 100000 END);
+      pages_per_row := 2;  -- it looks each row up again before it locks it
+    END IF;
+    IF 0 > ANY (picked) THEN
+      pages := pages - alkstore._pages_read();
+      SELECT * INTO chosen FROM alkstore._choose(queue, moment, wanted, picked, budget);
+      picked := chosen.picked;
+      passed := passed || chosen.passed;
+      budget := chosen.budget;
+      pages := pages + alkstore._pages_read();
+    END IF;
+    EXIT WHEN picked IS NOT NULL OR is_last_round;
+  END LOOP;
+
+  pages := alkstore._pages_read() - pages;
+  IF is_last_round AND coalesce(picked, '{}') = '{}' THEN
+    queue := alkstore._wake(queue);  -- jobs may be ready beyond what this claim has read, and consumers must not go to sleep
+  ELSIF mark IS NULL AND pages > 25 + 3 * cardinality(due || picked) THEN
+    PERFORM alkstore._shorten_walk(queue, moment, picked, due, pages, pages_per_row * (alkstore._rows_read() - rows_read));
+  END IF;
+  RETURN coalesce(picked, '{}');
+END $$;
+
 CREATE FUNCTION alkstore._place_batch() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -787,12 +988,24 @@ DECLARE
   marks text := current_setting('alkstore._marks');
   -- Some 80 streams have marks of their own, then one does for all: no transaction fills the server's table of locks.
   key int := alkstore._mark_key(CASE WHEN length(marks) < 1000 THEN NEW.stream ELSE '' END);
+  reminder tid;
 BEGIN
+  -- Deferred triggers fire in the order in which they were queued. A row with the negated batch id queues this one again, behind the
+  -- caller's constraints, and fires it even though the row is deleted at once. All batches of the transaction do so, and stay in order.
+  IF starts_with(marks, 'last') THEN
+    IF NEW.batch_id > 0 THEN
+      INSERT INTO alkstore._event AS e (batch_id, position, published_at, stream, payload)
+      VALUES (-NEW.batch_id, 1, NEW.published_at, NEW.stream, 'null') RETURNING e.ctid INTO reminder;
+      DELETE FROM alkstore._event e WHERE e.ctid = reminder;
+      RETURN NULL;
+    END IF;
+    NEW.batch_id := -NEW.batch_id;
+  END IF;
   IF strpos(marks, ',' || key || ',') = 0 THEN
     -- It is free, unless a stranger holds it, for whom no commit should wait: then the next one.
     WHILE NOT pg_try_advisory_xact_lock_shared(key, (nextval('alkstore._place_event_offset_seq'::regclass) & 2147483647)::int) LOOP
     END LOOP;
-    PERFORM set_config('alkstore._marks', marks || key || ',', true);
+    marks := set_config('alkstore._marks', marks || key || ',', true);
   END IF;
   -- Only now are the offsets drawn, so they are greater than the mark.
   INSERT INTO alkstore._place (stream, batch_id, position)
@@ -800,42 +1013,83 @@ BEGIN
   RETURN NULL;
 END $$;
 
-CREATE FUNCTION alkstore._promote(queue text, moment timestamp with time zone, few bigint, OUT due bigint[], OUT written bigint) RETURNS record
+CREATE FUNCTION alkstore._prepare_publishing(moment timestamp with time zone) RETURNS bigint
     LANGUAGE plpgsql
     AS $$
+BEGIN
+  IF alkstore._is_unchecked('alkstore._place_event_offset_seq'::regclass) THEN
+    PERFORM alkstore._advance_stream_sequences();
+  END IF;
+  -- A commit that waited in a deferred constraint while it held a mark would hold its stream back, so our trigger must run last.
+  -- That costs an extra row per batch, which a database without deferrable constraints does not pay.
+  PERFORM FROM pg_catalog.pg_trigger t WHERE t.tgdeferrable AND t.tgname NOT IN ('_place_batch', '_prune_locks') LIMIT 1;
+  PERFORM set_config('alkstore._initial_marks', CASE WHEN FOUND THEN 'last,' ELSE ',' END, false),
+    set_config('alkstore._prepared_at', moment::text, false);
+  RETURN nextval('alkstore._event_batch_id_seq'::regclass);
+END $$;
+
+CREATE FUNCTION alkstore._promote(queue text, moment timestamp with time zone, few bigint, OUT due bigint[], OUT written bigint) RETURNS record
+    LANGUAGE plpgsql
+    SET enable_sort TO 'off'
+    AS $$
 DECLARE
-  spent bigint[];
+  exhausted bigint[];
+  is_backlog boolean;
+  pages_before bigint := alkstore._pages_read();
 BEGIN
   SELECT
-    coalesce(array_agg(j.id) FILTER (
-      WHERE (j.expires_at IS NULL OR j.expires_at >= moment)
-        AND (j.claim_expires_at IS NULL OR j.attempts - j.released < j.max_attempts)), '{}'),
-    coalesce(array_agg(j.id) FILTER (
-      WHERE j.claim_expires_at < moment AND j.attempts - j.released >= j.max_attempts), '{}')
-  INTO due, spent
-  FROM alkstore._job j
-  WHERE j.queue = _promote.queue AND NOT j.ready AND j.due_at <= moment;
-  written := -alkstore._pages_read();
-  IF spent <> '{}' THEN
-    spent := ARRAY(
-      SELECT j.id FROM alkstore._job j
-      WHERE j.id = ANY (spent) AND j.claim_expires_at < moment AND j.attempts - j.released >= j.max_attempts
-      ORDER BY j.id
-      FOR UPDATE SKIP LOCKED);
-    PERFORM alkstore._bury(spent, 'max attempts exceeded', moment);
+    coalesce(array_agg(d.id) FILTER (WHERE NOT d.is_exhausted AND (d.expires_at IS NULL OR d.expires_at >= moment)), '{}'),
+    array_agg(d.id) FILTER (WHERE d.is_exhausted),
+    count(*) = 10000
+  INTO due, exhausted, is_backlog
+  FROM (
+    SELECT j.id, j.expires_at, j.claim_expires_at IS NOT NULL AND j.attempts - j.released >= j.max_attempts AS is_exhausted
+    FROM alkstore._job j
+    WHERE j.queue = _promote.queue AND NOT j.ready AND j.due_at <= moment
+    ORDER BY j.due_at
+    LIMIT 10000) d;
+  IF exhausted IS NULL AND cardinality(due) <= few AND NOT is_backlog THEN
+    written := 0::bigint;
+    RETURN;
   END IF;
-  IF cardinality(due) > few THEN
-    UPDATE alkstore._job j SET ready = true
+  IF exhausted IS NOT NULL THEN
+    PERFORM alkstore._bury_exhausted(exhausted, moment);
+  END IF;
+  IF cardinality(due) > few OR is_backlog THEN
+    -- Read from the index again: if an open transaction is moving the first 10,000, this takes the next ones.
+    UPDATE alkstore._job j SET ready = CASE WHEN j.expires_at IS NULL OR j.expires_at >= moment THEN true END
     WHERE j.id = ANY (ARRAY(
-      SELECT d.id FROM alkstore._job d
-      WHERE d.id = ANY (due) AND NOT d.ready AND d.due_at <= moment
-        AND (d.claim_expires_at IS NULL OR d.attempts - d.released < d.max_attempts)
-      ORDER BY -d.priority, d.run_at, d.id
-      LIMIT 10000
-      FOR UPDATE SKIP LOCKED));
+        SELECT d.id FROM alkstore._job d
+        WHERE d.queue = _promote.queue AND NOT d.ready AND d.due_at <= moment
+        ORDER BY d.due_at
+        LIMIT 10000
+        FOR UPDATE SKIP LOCKED))
+      AND (j.claim_expires_at IS NULL OR j.attempts - j.released < j.max_attempts);
     due := '{}';
+    IF is_backlog AND (FOUND OR exhausted IS NOT NULL) THEN
+      queue := alkstore._wake(queue);  -- this claim may find nothing although jobs are due, and consumers must not go to sleep
+    END IF;
   END IF;
-  written := written + alkstore._pages_read();
+  written := alkstore._pages_read() - pages_before;
+END $$;
+
+CREATE FUNCTION alkstore._prune_locks() RETURNS trigger
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+BEGIN
+  DELETE FROM alkstore._lock l
+  WHERE l.name = ANY (ARRAY(
+    SELECT e.name FROM alkstore._lock e
+    WHERE e.expires_at < moment AND e.name <> '__alkstore_scheduler'
+    ORDER BY e.expires_at
+    LIMIT 100
+    FOR UPDATE SKIP LOCKED));
+  RETURN NULL;
 END $$;
 
 CREATE FUNCTION alkstore._publish(stream text, payloads json[]) RETURNS text
@@ -848,10 +1102,15 @@ DECLARE
 BEGIN
   IF cardinality(payloads) = 0 THEN
     RETURN stream;
-  ELSIF coalesce(marks, '') = '' THEN
-    marks := set_config('alkstore._marks', ',', true);  -- from here on the trigger gives places
   END IF;
   batch_id := nextval('alkstore._event_batch_id_seq'::regclass);
+  -- The id 1 may mean that the sequences have been reset.
+  IF batch_id = 1 OR current_setting('alkstore._prepared_at', true) IS DISTINCT FROM moment::text THEN
+    batch_id := alkstore._prepare_publishing(moment);
+  END IF;
+  IF coalesce(marks, '') = '' THEN
+    marks := set_config('alkstore._marks', current_setting('alkstore._initial_marks'), true);  -- from here on the trigger gives places
+  END IF;
   INSERT INTO alkstore._event (batch_id, position, published_at, stream, payload)
   SELECT batch_id, e.position, moment, _publish.stream, e.payload FROM unnest(payloads) WITH ORDINALITY e (payload, position);
   RETURN alkstore._wake('__alkstore_stream_' || stream);
@@ -861,21 +1120,27 @@ CREATE FUNCTION alkstore._put_aside(queue text, moment timestamp with time zone,
     LANGUAGE plpgsql
     AS $$
 DECLARE
-  last alkstore._job%ROWTYPE;  -- all NULL when nothing was picked: then the claim met every ready one
+  last alkstore._job%ROWTYPE;  -- all NULL when nothing was picked
 BEGIN
   SELECT * INTO last FROM alkstore._job j WHERE j.id = last_picked;
   UPDATE alkstore._job j SET ready = NULL
   WHERE j.id = ANY (ARRAY(
     SELECT e.id FROM alkstore._job e
-    -- IS TRUE keeps the arms to these indexes; that of the expiries still has what was put aside.
     WHERE e.id = ANY (ARRAY(
-        SELECT d.id FROM alkstore._job d
-        WHERE d.queue = _put_aside.queue AND NOT d.ready AND d.due_at <= moment AND (d.expires_at < moment) IS TRUE
-        UNION ALL
-        SELECT r.id FROM alkstore._job r
-        WHERE r.queue = _put_aside.queue AND r.ready AND (r.expires_at < moment) IS TRUE
-          AND (-r.priority, r.run_at, r.id) < (
-            coalesce(-last.priority, 2147483649), coalesce(last.run_at, 'infinity'), coalesce(last.id, 0))
+        SELECT met.id FROM (
+          (SELECT d.id, d.expires_at FROM alkstore._job d
+           WHERE d.queue = _put_aside.queue AND NOT d.ready AND d.due_at <= moment
+           ORDER BY d.due_at
+           LIMIT 20000)
+          UNION ALL
+          (SELECT r.id, r.expires_at FROM alkstore._job r
+           WHERE r.queue = _put_aside.queue AND r.ready
+             -- 2147483649 is greater than any negated priority.
+             AND (-r.priority, r.run_at, r.id) < (
+               coalesce(-last.priority, 2147483649), coalesce(last.run_at, 'infinity'), coalesce(last.id, 0))
+           ORDER BY -r.priority, r.run_at, r.id
+           LIMIT 20000)) met
+        WHERE met.expires_at < moment
         LIMIT 10000))
       AND e.expires_at < moment AND e.due_at <= moment
     ORDER BY e.id
@@ -920,9 +1185,26 @@ DECLARE
   moment timestamptz := alkstore._now();
 BEGIN
   owner := alkstore._check_name('owner', owner);
+  -- Locking the row may wait for another transaction, and the deadline may pass meanwhile.
+  PERFORM FROM alkstore._lock l
+  WHERE l.name = _release_lock.name AND l.owner = _release_lock.owner AND l.expires_at >= moment FOR UPDATE;
+  IF NOT FOUND THEN
+    RETURN false;
+  END IF;
+  moment := alkstore._now();
   DELETE FROM alkstore._lock l
   WHERE l.name = _release_lock.name AND l.owner = _release_lock.owner AND l.expires_at >= moment;
   RETURN FOUND;
+END $$;
+
+CREATE FUNCTION alkstore._request_lock_pruning(moment timestamp with time zone) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+  IF current_setting('transaction_isolation') NOT IN ('repeatable read', 'serializable') THEN
+    PERFORM set_config('alkstore._prune_locks', 'on', true)
+    FROM alkstore._lock l WHERE l.expires_at < moment AND l.name <> '__alkstore_scheduler' ORDER BY l.expires_at LIMIT 1;
+  END IF;
 END $$;
 
 CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
@@ -931,37 +1213,40 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
     AS $$
   SELECT array_agg(name)
   FROM (VALUES
-    ('producer', '{enqueue,enqueue_batch,outbox_enqueue,publish,publish_batch,notify}'::text[]),
+    ('producer', '{enqueue,enqueue_batch,outbox_enqueue,publish,publish_batch,notify,payload_limit}'::text[]),
     ('worker', '{claim,ack,ack_batch,retry,release,fail,heartbeat,get_job,next_due,wake_channel,mute,sweep_expired,
       outbox_claim,outbox_get_job,outbox_sweep_expired,acquire_lock,renew_lock,release_lock,
       subscribe,read_stream,last_offset,save_offset,trim_stream,check_in,check_out}'),
     -- A runner sleeps until the next boundary, or until the leader's lock lapses. Views call functions, as the clock, with the
     -- rights of the role that looks.
-    ('scheduler', '{schedule,unschedule,fire_schedules,lead_schedules,resign_schedules,schedules,locks,_now}'),
+    ('scheduler', '{schedule,unschedule,fire_schedules,lead_schedules,resign_schedules,payload_limit,schedules,locks,_now}'),
     ('viewer', '{jobs,dead_jobs,queue_stats,schedules,locks,streams,consumers,workers,activity,doctor,_now,_rights}'),
-    ('operator', '{cancel,outbox_cancel,revive,discard,pause,resume,unsubscribe}'),
+    ('operator', '{cancel,outbox_cancel,revive,discard,pause,resume,unsubscribe,set_payload_limit}'),
     (_rights.kind, '{version}')) r (kind, names), unnest(r.names) name
   WHERE _rights.kind IN (r.kind, 'operator')
 $$;
 
+CREATE FUNCTION alkstore._rows_read() RETURNS bigint
+    LANGUAGE sql
+    AS $$ SELECT pg_stat_get_xact_tuples_fetched('alkstore._job_ready'::regclass) $$;
+
 CREATE FUNCTION alkstore._set_mark(queue text, moment timestamp with time zone, last_picked bigint) RETURNS void
     LANGUAGE plpgsql
     AS $$
+DECLARE
+  scope bigint := alkstore._mark_scope(queue);
+  mark text;
 BEGIN
-  PERFORM set_config(
-    'alkstore._mark',
-    ARRAY[
-      'alkstore._job'::regclass::oid::text, _set_mark.queue, extract(epoch FROM moment)::text,
-      (-j.priority)::text, extract(epoch FROM j.run_at)::text, j.id::text]::text,
-    false)
-  FROM alkstore._job j
-  WHERE j.id = last_picked;
+  SELECT ARRAY[date_part('epoch', moment)::bigint, scope, -j.priority, date_part('epoch', j.run_at)::bigint, j.id]::text INTO mark
+  FROM alkstore._job j WHERE j.id = last_picked;
+  mark := set_config('alkstore._claim_mark', mark, false);
 END $$;
 
 CREATE FUNCTION alkstore._settled_offset(stream text, after bigint) RETURNS bigint
     LANGUAGE plpgsql
     AS $$
 DECLARE
+  newest bigint;
   drawn bigint;
 BEGIN
   IF current_setting('transaction_isolation') IN ('repeatable read', 'serializable') OR pg_is_in_recovery() THEN
@@ -970,10 +1255,16 @@ BEGIN
             HINT = 'Elsewhere events could be passed over for good. Read before the transaction, and save the offset in it.';
   END IF;
   -- The marks are among all locks of the server, so they are looked at only if there is something to read.
-  IF NOT EXISTS (SELECT FROM alkstore._place p WHERE p.stream = _settled_offset.stream AND p.event_offset > after) THEN
+  SELECT p.event_offset INTO newest FROM alkstore._place p
+  WHERE p.stream = _settled_offset.stream AND p.event_offset > after ORDER BY p.event_offset DESC LIMIT 1;
+  IF NOT FOUND THEN
     RETURN after;
   END IF;
   drawn := pg_sequence_last_value('alkstore._place_event_offset_seq'::regclass);
+  -- The sequence is behind the events (core/sequences.sql). The next publisher advances it first, so the stored events are settled.
+  IF coalesce(drawn, 0) < newest THEN
+    RETURN newest;
+  END IF;
   RETURN (
     SELECT drawn - coalesce(max(mark.distance), 0)
     FROM (
@@ -986,6 +1277,37 @@ BEGIN
     ) mark
     -- A mark has 31 bits. One that seems to be this far behind was set after step 1, and is ahead.
     WHERE mark.distance < 2000000000);
+END $$;
+
+CREATE FUNCTION alkstore._shorten_walk(queue text, moment timestamp with time zone, picked bigint[], due bigint[], pages bigint, rows_read bigint) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  n int := cardinality(due || picked);
+BEGIN
+  -- Trying to lock a row reads one page. So if pages and rows agree, the walk has only met rows that other claims have locked, and
+  -- that is normal up to about 100 clients. Dead entries add pages without rows, and expired jobs add rows with few pages.
+  IF abs(pages - rows_read) <= 25 + 2 * n AND rows_read <= 1000 + 100 * n THEN
+    RETURN;
+  END IF;
+  PERFORM alkstore._put_aside(queue, moment, picked[cardinality(picked)]);
+  IF picked <> '{}' THEN
+    IF due <> '{}' THEN  -- a claim that starts at a mark reads only the ready index
+      PERFORM alkstore._promote(queue, moment, 0);
+    END IF;
+    PERFORM alkstore._set_mark(queue, moment, picked[cardinality(picked)]);
+  END IF;
+END $$;
+
+CREATE FUNCTION alkstore._successor(queue text, serial_key text) RETURNS bigint
+    LANGUAGE plpgsql STABLE
+    AS $$
+BEGIN
+  RETURN (
+    SELECT n.job_id FROM alkstore._keyed_job n
+    WHERE n.queue = _successor.queue AND n.serial_key = _successor.serial_key AND n.turn = 2
+    ORDER BY n.job_id
+    LIMIT 1);
 END $$;
 
 CREATE FUNCTION alkstore._sum_up_activity(moment timestamp with time zone) RETURNS void
@@ -1025,23 +1347,34 @@ BEGIN
 END $$;
 
 CREATE FUNCTION alkstore._sweep_expired(queue text, OUT expired bigint, OUT pruned bigint) RETURNS record
+    LANGUAGE sql
+    AS $$ SELECT s.expired, s.pruned FROM alkstore._sweep_expired(queue, NULL) s $$;
+
+CREATE FUNCTION alkstore._sweep_expired(queue text, n bigint, OUT expired bigint, OUT pruned bigint) RETURNS record
     LANGUAGE plpgsql
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET enable_sort TO 'off'
+    SET jit TO 'off'
     AS $$
 DECLARE
   moment timestamptz := alkstore._now();
   ids bigint[];
 BEGIN
+  n := alkstore._check_option('n', n, 1);
   ids := ARRAY(
     SELECT j.id FROM alkstore._job j
     WHERE j.queue = _sweep_expired.queue AND j.expires_at < moment
-    ORDER BY j.id
+    ORDER BY j.expires_at
+    LIMIT n
     FOR UPDATE SKIP LOCKED);
   expired := alkstore._bury(ids, 'expired', moment);
   DELETE FROM alkstore._dead_job d
   WHERE d.id = ANY (ARRAY(
     SELECT p.id FROM alkstore._dead_job p
     WHERE p.queue = _sweep_expired.queue AND p.prune_at < moment
-    ORDER BY p.id
+    ORDER BY p.prune_at
+    LIMIT n
     FOR UPDATE SKIP LOCKED));
   GET DIAGNOSTICS pruned = ROW_COUNT;
 END $$;
@@ -1368,6 +1701,7 @@ BEGIN
     SELECT j.id FROM alkstore._job j
     WHERE j.id = fail.job_id AND j.queue = fail.queue AND j.attempts = fail.attempt AND j.claim_expires_at >= moment
     FOR UPDATE);
+  moment := alkstore._now();  -- the retention counts from the end of any wait for the row
   RETURN 1 = alkstore._bury(ids, coalesce(alkstore._cut(fail.error), 'failed'), moment);
 END $$;
 
@@ -1375,7 +1709,7 @@ COMMENT ON FUNCTION alkstore.fail(queue text, job_id bigint, attempt bigint, err
 False, and nothing changed, unless the job is processing under that very attempt and its claim has not expired.
 Errors: AK001 invalid_name.';
 
-CREATE FUNCTION alkstore.fire_schedules(name text DEFAULT NULL::text) RETURNS SETOF alkstore.fired_schedule
+CREATE FUNCTION alkstore.fire_schedules(name text DEFAULT NULL::text, n bigint DEFAULT NULL::bigint) RETURNS SETOF alkstore.fired_schedule
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
@@ -1384,7 +1718,11 @@ DECLARE
   due alkstore._schedule%ROWTYPE;
   missed bigint;
   job_ids bigint[];
+  boundaries bigint := 0::bigint;
+  -- A cancelled firing is rolled back and the next one would have even more to do, so stop while there is time to commit.
+  stop_at timestamptz := statement_timestamp() + nullif(current_setting('statement_timeout')::interval, '0') / 2;
 BEGIN
+  n := alkstore._check_option('n', n, 1);
   -- Rows that another caller is firing are passed over: the lock is what keeps a boundary from firing twice.
   FOR due IN
     SELECT * FROM alkstore._schedule s
@@ -1413,6 +1751,9 @@ BEGIN
       SELECT due.name, due.queue, f.job_id, due.next_run_at + make_interval(secs => due.interval_s * (f.position - 1))
       FROM unnest(job_ids) WITH ORDINALITY f (job_id, position)
       WHERE f.job_id IS NOT NULL;
+      -- Only schedules that have advanced count, so that those which keep failing cannot fill every batch.
+      boundaries := boundaries + least(missed, 64);
+      EXIT WHEN boundaries >= n OR clock_timestamp() > stop_at;
     EXCEPTION
       WHEN serialization_failure OR deadlock_detected THEN
         RAISE;
@@ -1426,10 +1767,11 @@ BEGIN
   END LOOP;
 END $$;
 
-COMMENT ON FUNCTION alkstore.fire_schedules(name text) IS 'Fires each due schedule, or only the one of that name: one job per missed boundary with run_at = the boundary, oldest first, at
+COMMENT ON FUNCTION alkstore.fire_schedules(name text, n bigint) IS 'Fires each due schedule, or only the one of that name: one job per missed boundary with run_at = the boundary, oldest first, at
 most 64 (the rest is skipped), and advances it past now. Returns what it enqueued. Any number may call it at once, as often as they
 like: no boundary fires twice. A boundary at which a job of its unique_key waits adds none. A schedule whose enqueue fails is left as
-it was, with the error in schedules.last_error.';
+it was, with the error in schedules.last_error. With a batch size n it stops after the schedule that brings it to n boundaries. It
+also stops when half of the statement_timeout has passed. The remaining schedules stay due. Errors: AK003 invalid_option.';
 
 CREATE TABLE alkstore._dead_job (
     id bigint NOT NULL,
@@ -1566,24 +1908,24 @@ CREATE FUNCTION alkstore.grant_operator(role text) RETURNS void
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$ SELECT alkstore._grant(grant_operator.role, 'operator') $$;
 
-COMMENT ON FUNCTION alkstore.grant_operator(role text) IS 'Lets a role do everything that producers, workers and schedulers do, cancel, revive, discard, pause, resume, unsubscribe, and read the
-views. Only the owner of the schema can grant.';
+COMMENT ON FUNCTION alkstore.grant_operator(role text) IS 'Lets a role do everything that producers, workers and schedulers do, cancel, revive, discard, pause, resume, unsubscribe,
+set_payload_limit, and read the views. Only the owner of the schema can grant.';
 
 CREATE FUNCTION alkstore.grant_producer(role text) RETURNS void
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$ SELECT alkstore._grant(grant_producer.role, 'producer') $$;
 
-COMMENT ON FUNCTION alkstore.grant_producer(role text) IS 'Lets a role add and send: enqueue, enqueue_batch, outbox_enqueue, publish, publish_batch, notify, version. Only the owner of the schema
-can grant.';
+COMMENT ON FUNCTION alkstore.grant_producer(role text) IS 'Lets a role add and send: enqueue, enqueue_batch, outbox_enqueue, publish, publish_batch, notify, payload_limit, version. Only the
+owner of the schema can grant.';
 
 CREATE FUNCTION alkstore.grant_scheduler(role text) RETURNS void
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$ SELECT alkstore._grant(grant_scheduler.role, 'scheduler') $$;
 
-COMMENT ON FUNCTION alkstore.grant_scheduler(role text) IS 'Lets a role schedule and fire: schedule, unschedule, fire_schedules, lead_schedules, resign_schedules, version, and the views
-schedules and locks. Only the owner of the schema can grant.';
+COMMENT ON FUNCTION alkstore.grant_scheduler(role text) IS 'Lets a role schedule and fire: schedule, unschedule, fire_schedules, lead_schedules, resign_schedules, payload_limit, version,
+and the views schedules and locks. Only the owner of the schema can grant.';
 
 CREATE FUNCTION alkstore.grant_viewer(role text) RETURNS void
     LANGUAGE sql
@@ -1608,6 +1950,7 @@ CREATE FUNCTION alkstore.heartbeat(queue text, job_id bigint, attempt bigint, ex
     AS $$
 DECLARE
   moment timestamptz := alkstore._now();
+  waited_s float8;
 BEGIN
   queue := alkstore._check_name('queue', queue);
   IF extend_s IS NOT NULL THEN
@@ -1619,6 +1962,14 @@ BEGIN
     due_at = to_timestamp(date_part('epoch', moment) + coalesce(heartbeat.extend_s, j.visibility_timeout_s) + 1)
   WHERE j.id = heartbeat.job_id AND j.queue = heartbeat.queue AND j.attempts = heartbeat.attempt
     AND j.claim_expires_at >= moment;
+  -- The update may have waited for the row, and a deadline from before that could be past already.
+  waited_s := date_part('epoch', alkstore._now() - moment);
+  IF FOUND AND waited_s > 0 THEN
+    UPDATE alkstore._job j SET
+      claim_expires_at = to_timestamp(date_part('epoch', j.claim_expires_at) + waited_s),
+      due_at = to_timestamp(date_part('epoch', j.due_at) + waited_s)
+    WHERE j.id = heartbeat.job_id;
+  END IF;
   RETURN FOUND;
 END $$;
 
@@ -1780,17 +2131,23 @@ $$;
 COMMENT ON FUNCTION alkstore.outbox_get_job(outbox text, job_id bigint) IS 'One message, with the columns of the view jobs. No row: it never was, was delivered or cancelled, or is another outbox''s.';
 
 CREATE FUNCTION alkstore.outbox_sweep_expired(outbox text, OUT expired bigint, OUT pruned bigint) RETURNS record
-    LANGUAGE plpgsql SECURITY DEFINER
+    LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
-    SET enable_seqscan TO 'off'
-    AS $$
-BEGIN
-  SELECT s.expired, s.pruned INTO expired, pruned
-  FROM alkstore._sweep_expired(alkstore._outbox_queue(outbox_sweep_expired.outbox)) s;
-END $$;
+    AS $$ SELECT s.expired, s.pruned FROM alkstore.outbox_sweep_expired(outbox, NULL) s $$;
 
 COMMENT ON FUNCTION alkstore.outbox_sweep_expired(outbox text, OUT expired bigint, OUT pruned bigint) IS 'Moves the messages of an outbox that are past their expires_at to the dead ones. Returns counts as sweep_expired does.
 Errors: AK001 invalid_name.';
+
+CREATE FUNCTION alkstore.outbox_sweep_expired(outbox text, n bigint, OUT expired bigint, OUT pruned bigint) RETURNS record
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+  SELECT s.expired, s.pruned INTO expired, pruned
+  FROM alkstore._sweep_expired(alkstore._outbox_queue(outbox_sweep_expired.outbox), outbox_sweep_expired.n) s;
+END $$;
+
+COMMENT ON FUNCTION alkstore.outbox_sweep_expired(outbox text, n bigint, OUT expired bigint, OUT pruned bigint) IS 'One batch of the sweep of an outbox, with n as for sweep_expired. Errors: AK001 invalid_name, AK003 invalid_option.';
 
 CREATE FUNCTION alkstore.pause(queue text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1804,6 +2161,13 @@ END $$;
 
 COMMENT ON FUNCTION alkstore.pause(queue text) IS 'Claims of the queue hand out nothing, until resume; claims that are held go on, and so does all else. False when it was paused already.
 Errors: AK001 invalid_name.';
+
+CREATE FUNCTION alkstore.payload_limit() RETURNS bigint
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$ SELECT coalesce((SELECT s.value FROM alkstore._setting s WHERE s.name = 'payload_limit'), 67108864) $$;
+
+COMMENT ON FUNCTION alkstore.payload_limit() IS 'The largest payload that a new job, schedule or event may have, in bytes: 67108864 (64 MiB) unless set_payload_limit has raised it.';
 
 CREATE FUNCTION alkstore.publish(stream text, payload anycompatible) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1916,6 +2280,13 @@ BEGIN
   name := alkstore._check_public_name('name', name);
   owner := alkstore._check_name('owner', owner);
   ttl_s := alkstore._check_ttl(ttl_s);
+  -- Locking the row may wait for another transaction, and the deadline may pass meanwhile.
+  PERFORM FROM alkstore._lock l WHERE l.name = renew_lock.name AND l.owner = renew_lock.owner AND l.expires_at >= moment FOR UPDATE;
+  IF NOT FOUND THEN
+    RETURN false;
+  END IF;
+  moment := alkstore._now();
+  PERFORM alkstore._request_lock_pruning(moment);
   UPDATE alkstore._lock l SET expires_at = moment + make_interval(secs => renew_lock.ttl_s)
   WHERE l.name = renew_lock.name AND l.owner = renew_lock.owner AND l.expires_at >= moment;
   RETURN FOUND;
@@ -1968,6 +2339,7 @@ BEGIN
   IF NOT FOUND THEN
     RETURN false;
   END IF;
+  moment := alkstore._now();  -- the delay counts from the end of any wait for the row
   IF job.used >= job.max_attempts THEN
     PERFORM alkstore._bury(ARRAY[job.id], coalesce(cut_error, 'max attempts exceeded'), moment, cut_error);
     RETURN true;
@@ -2085,6 +2457,7 @@ DECLARE
   seconds bigint;
   content json;
   boundary timestamptz;
+  is_new boolean;
 BEGIN
   name := alkstore._check_public_name('name', name);
   queue := alkstore._check_public_name('queue', queue);
@@ -2102,6 +2475,8 @@ BEGIN
     RAISE EXCEPTION 'invalid_option: start_at must lie in the years 1 to 9999'
       USING ERRCODE = 'AK003', HINT = format('It is %s.', start_at);
   END IF;
+  priority := coalesce(priority, 0);
+  max_attempts := coalesce(max_attempts, 3);
   start_at := date_trunc('second', start_at);
   boundary := CASE
     WHEN start_at >= moment THEN start_at
@@ -2112,27 +2487,38 @@ BEGIN
     unique_key, serial_key)
   VALUES (
     schedule.name, schedule.spec, seconds, schedule.queue, content,
-    coalesce(schedule.priority, 0), coalesce(schedule.max_attempts, 3), schedule.expires_s,
+    schedule.priority, schedule.max_attempts, schedule.expires_s,
     boundary, moment, schedule.unique_key, schedule.serial_key)
+  ON CONFLICT ON CONSTRAINT _schedule_pkey DO UPDATE SET spec = excluded.spec WHERE false;  -- only locks an existing row
+  is_new := FOUND;
+  -- That may have waited for another transaction, and an interval counts from after the wait.
+  IF start_at IS NULL THEN
+    boundary := alkstore._now() + make_interval(secs => seconds);
+  END IF;
+  IF is_new THEN
+    UPDATE alkstore._schedule s SET next_run_at = boundary WHERE s.name = schedule.name AND s.next_run_at <> boundary;
+    RETURN boundary;
+  END IF;
   -- The same spec keeps its next boundary: an application that registers at every start must still fire.
-  ON CONFLICT ON CONSTRAINT _schedule_pkey DO UPDATE SET
-    spec = excluded.spec,
-    interval_s = excluded.interval_s,
-    queue = excluded.queue,
-    payload = excluded.payload,
-    priority = excluded.priority,
-    max_attempts = excluded.max_attempts,
-    expires_s = excluded.expires_s,
+  UPDATE alkstore._schedule s SET
+    spec = schedule.spec,
+    interval_s = seconds,
+    queue = schedule.queue,
+    payload = content,
+    priority = schedule.priority,
+    max_attempts = schedule.max_attempts,
+    expires_s = schedule.expires_s,
     next_run_at = CASE
-      WHEN s.spec = excluded.spec AND alkstore._in_step(s.next_run_at, start_at, seconds) THEN s.next_run_at
-      ELSE excluded.next_run_at
+      WHEN s.spec = schedule.spec AND alkstore._in_step(s.next_run_at, start_at, seconds) THEN s.next_run_at
+      ELSE boundary
     END,
-    unique_key = excluded.unique_key,
-    serial_key = excluded.serial_key
-  WHERE NOT alkstore._in_step(s.next_run_at, start_at, seconds)
+    unique_key = schedule.unique_key,
+    serial_key = schedule.serial_key
+  WHERE s.name = schedule.name AND (
+    NOT alkstore._in_step(s.next_run_at, start_at, seconds)
     OR (s.spec, s.queue, s.payload::text, s.priority, s.max_attempts, s.expires_s, s.unique_key, s.serial_key) IS DISTINCT FROM (
-      excluded.spec, excluded.queue, excluded.payload::text, excluded.priority, excluded.max_attempts, excluded.expires_s,
-      excluded.unique_key, excluded.serial_key)
+      schedule.spec, schedule.queue, content::text, schedule.priority, schedule.max_attempts, schedule.expires_s,
+      schedule.unique_key, schedule.serial_key))
   RETURNING s.next_run_at INTO boundary;
   IF NOT FOUND THEN
     boundary := (SELECT s.next_run_at FROM alkstore._schedule s WHERE s.name = schedule.name);
@@ -2145,6 +2531,26 @@ from now, or start_at itself, or the first after now in step with it. Registerin
 changed spec starts anew; queue, payload, options and keys are replaced. unique_key and serial_key are those of its jobs, see enqueue.
 Nothing fires by itself: call fire_schedules.
 Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option, AK004 invalid_spec.';
+
+CREATE FUNCTION alkstore.set_payload_limit(max_bytes bigint) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+  IF max_bytes NOT BETWEEN 67108864 AND 268435456 THEN
+    RAISE EXCEPTION 'invalid_option: max_bytes must be a whole number from 67108864 to 268435456'
+      USING ERRCODE = 'AK003', HINT = format('It is %s.', max_bytes);
+  END IF;
+  IF coalesce(max_bytes, 67108864) = 67108864 THEN
+    DELETE FROM alkstore._setting s WHERE s.name = 'payload_limit';
+  ELSIF max_bytes <> alkstore.payload_limit() THEN
+    INSERT INTO alkstore._setting (name, value) VALUES ('payload_limit', max_bytes)
+    ON CONFLICT ON CONSTRAINT _setting_pkey DO UPDATE SET value = excluded.value;
+  END IF;
+END $$;
+
+COMMENT ON FUNCTION alkstore.set_payload_limit(max_bytes bigint) IS 'Sets the payload limit of this installation, from 67108864 (64 MiB) to 268435456 (256 MiB) bytes. NULL restores the default of
+64 MiB. Stored payloads are not affected. Errors: AK003 invalid_option.';
 
 CREATE FUNCTION alkstore.subscribe(stream text, consumer text, after bigint DEFAULT NULL::bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2168,37 +2574,51 @@ COMMENT ON FUNCTION alkstore.subscribe(stream text, consumer text, after bigint)
 one of that name, which stays where it is. Errors: AK001 invalid_name, AK003 invalid_option.';
 
 CREATE FUNCTION alkstore.sweep_expired(queue text, OUT expired bigint, OUT pruned bigint) RETURNS record
-    LANGUAGE plpgsql SECURITY DEFINER
+    LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
-    SET enable_seqscan TO 'off'
-    AS $$
-BEGIN
-  queue := alkstore._check_public_name('queue', queue);
-  SELECT s.expired, s.pruned INTO expired, pruned FROM alkstore._sweep_expired(sweep_expired.queue) s;
-END $$;
+    AS $$ SELECT s.expired, s.pruned FROM alkstore.sweep_expired(queue, NULL) s $$;
 
 COMMENT ON FUNCTION alkstore.sweep_expired(queue text, OUT expired bigint, OUT pruned bigint) IS 'Moves every job of the queue that is past its expires_at, pending or processing, to the dead jobs with last_error ''expired'', and
 deletes dead jobs older than their dead_letter_retention_s. Returns both counts. Any number may run at once; rows that an
 open transaction holds are left to the next call. Errors: AK001 invalid_name.';
 
-CREATE FUNCTION alkstore.trim_stream(stream text, event_offset bigint DEFAULT NULL::bigint) RETURNS bigint
+CREATE FUNCTION alkstore.sweep_expired(queue text, n bigint, OUT expired bigint, OUT pruned bigint) RETURNS record
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+  queue := alkstore._check_public_name('queue', queue);
+  SELECT s.expired, s.pruned INTO expired, pruned FROM alkstore._sweep_expired(sweep_expired.queue, sweep_expired.n) s;
+END $$;
+
+COMMENT ON FUNCTION alkstore.sweep_expired(queue text, n bigint, OUT expired bigint, OUT pruned bigint) IS 'One batch of a sweep: moves at most n expired jobs to the dead jobs and deletes at most n dead jobs. Repeat the call until both
+counts are below n. NULL is no limit. Errors: AK001 invalid_name, AK003 invalid_option.';
+
+CREATE FUNCTION alkstore.trim_stream(stream text, event_offset bigint DEFAULT NULL::bigint, n bigint DEFAULT NULL::bigint) RETURNS bigint
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
     SET enable_bitmapscan TO 'off'
     SET enable_hashjoin TO 'off'
     SET enable_mergejoin TO 'off'
+    SET jit TO 'off'
     AS $$
 DECLARE
-  last_read bigint;
+  up_to bigint;
   trimmed bigint;
 BEGIN
   stream := alkstore._check_public_name('stream', stream);
-  SELECT min(c.event_offset) INTO last_read FROM alkstore._consumer c WHERE c.stream = trim_stream.stream;
+  n := alkstore._check_option('n', n, 1);
+  -- least ignores NULL: no consumer, or no offset.
+  SELECT least(trim_stream.event_offset, min(c.event_offset)) INTO up_to FROM alkstore._consumer c WHERE c.stream = trim_stream.stream;
+  IF n IS NOT NULL THEN
+    up_to := coalesce((
+      SELECT p.event_offset FROM alkstore._place p WHERE p.stream = trim_stream.stream AND p.event_offset <= up_to
+      ORDER BY p.event_offset OFFSET n - 1 LIMIT 1), up_to);
+  END IF;
   WITH place AS (
-    -- least passes over NULL: no consumer, or no offset.
     DELETE FROM alkstore._place p
-    WHERE p.stream = trim_stream.stream AND p.event_offset <= least(trim_stream.event_offset, last_read)
+    WHERE p.stream = trim_stream.stream AND p.event_offset <= up_to
     RETURNING p.batch_id, p.position
   )
   DELETE FROM alkstore._event e USING place p WHERE e.batch_id = p.batch_id AND e.position = p.position;
@@ -2206,8 +2626,9 @@ BEGIN
   RETURN trimmed;
 END $$;
 
-COMMENT ON FUNCTION alkstore.trim_stream(stream text, event_offset bigint) IS 'Deletes the events of a stream up to that offset, but none that a consumer has still to read; without an offset, all that every
-consumer has read. Returns how many. Errors: AK001 invalid_name.';
+COMMENT ON FUNCTION alkstore.trim_stream(stream text, event_offset bigint, n bigint) IS 'Deletes the events of a stream up to that offset, but none that a consumer has still to read; without an offset, all that every
+consumer has read. Returns how many. With a batch size n it deletes only the n oldest of them: repeat the call until it returns less
+than n. Errors: AK001 invalid_name, AK003 invalid_option.';
 
 CREATE FUNCTION alkstore.unschedule(name text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2687,6 +3108,104 @@ UNION ALL
   WHERE (grantee = (0)::oid)
   GROUP BY kind;
 
+ALTER TABLE alkstore._event ALTER COLUMN batch_id ADD GENERATED BY DEFAULT AS IDENTITY (
+    SEQUENCE NAME alkstore._event_batch_id_seq
+    START WITH 1
+    INCREMENT BY 1
+    NO MINVALUE
+    NO MAXVALUE
+    CACHE 1
+);
+
+ALTER TABLE alkstore._job ALTER COLUMN id ADD GENERATED BY DEFAULT AS IDENTITY (
+    SEQUENCE NAME alkstore._job_id_seq
+    START WITH 1
+    INCREMENT BY 1
+    NO MINVALUE
+    NO MAXVALUE
+    CACHE 1
+);
+
+ALTER TABLE alkstore._place ALTER COLUMN event_offset ADD GENERATED BY DEFAULT AS IDENTITY (
+    SEQUENCE NAME alkstore._place_event_offset_seq
+    START WITH 1
+    INCREMENT BY 1
+    NO MINVALUE
+    NO MAXVALUE
+    CACHE 1
+);
+
+CREATE VIEW alkstore.streams AS
+ WITH RECURSIVE name(stream) AS (
+        ( SELECT stream
+           FROM alkstore._place p
+          ORDER BY stream
+         LIMIT 1)
+        UNION ALL
+         SELECT ( SELECT stream
+                   FROM alkstore._place p
+                  WHERE (stream > n_1.stream)
+                  ORDER BY stream
+                 LIMIT 1) AS stream
+           FROM name n_1
+          WHERE (n_1.stream IS NOT NULL)
+        )
+ SELECT stream,
+    event_offset AS first_offset,
+    event_offset AS last_offset,
+    ( SELECT published_at
+           FROM alkstore._event e
+          WHERE ((batch_id = batch_id) AND (e."position" = f."position"))) AS first_published_at,
+    ( SELECT published_at
+           FROM alkstore._event e
+          WHERE ((batch_id = batch_id) AND (e."position" = l."position"))) AS last_published_at
+   FROM ((name n
+     CROSS JOIN LATERAL ( SELECT event_offset,
+            batch_id,
+            p."position"
+           FROM alkstore._place p
+          WHERE (stream = stream)
+          ORDER BY event_offset
+         LIMIT 1) f)
+     CROSS JOIN LATERAL ( SELECT event_offset,
+            batch_id,
+            p."position"
+           FROM alkstore._place p
+          WHERE (stream = stream)
+          ORDER BY event_offset DESC
+         LIMIT 1) l);
+
+COMMENT ON VIEW alkstore.streams IS 'Streams that hold events, with the offsets and instants of the first and the last one. Readers begin at alkstore.last_offset(stream)
+and not at last_offset here, before which an event may be about to appear.';
+
+CREATE VIEW alkstore._doctor_sequences AS
+ SELECT 'critical'::text AS severity,
+    'sequence behind'::text AS finding,
+    name AS subject,
+    NULL::timestamp with time zone AS since,
+    format('it is at %s, but %s is already in use; logical replication does not copy sequences'::text, drawn, highest) AS detail,
+    (('SELECT setval(tableoid, greatest(last_value, '::text || highest) || ') + 1000000) FROM %1$s.%4$I;'::text) AS remedy
+   FROM ( SELECT '_job_id_seq'::text AS "?column?",
+            (last_value - ((NOT is_called))::integer) AS "?column?",
+            GREATEST(( SELECT max(id) AS max
+                   FROM alkstore._job j), ( SELECT max(id) AS max
+                   FROM alkstore._dead_job d)) AS "greatest"
+           FROM alkstore._job_id_seq q
+        UNION ALL
+         SELECT '_event_batch_id_seq'::text,
+            (last_value - ((NOT is_called))::integer),
+            ( SELECT max(batch_id) AS max
+                   FROM alkstore._event e) AS max
+           FROM alkstore._event_batch_id_seq q
+        UNION ALL
+         SELECT '_place_event_offset_seq'::text,
+            (last_value - ((NOT is_called))::integer),
+            GREATEST(( SELECT max(last_offset) AS max
+                   FROM alkstore.streams t), ( SELECT max(event_offset) AS max
+                   FROM alkstore._consumer c)) AS "greatest"
+           FROM alkstore._place_event_offset_seq q) s(name, drawn, highest)
+  WHERE (drawn < highest);
+
 CREATE VIEW alkstore._doctor_server AS
  WITH clock AS (
          SELECT alkstore._now() AS now
@@ -2744,7 +3263,7 @@ UNION ALL
     'notify queue'::text AS finding,
     'the server'::text AS subject,
     NULL::timestamp with time zone AS since,
-    format('%s %% full: a listener is in a long transaction; when full, enqueues fail'::text, round(((100)::numeric * usage))) AS detail,
+    format('%s %% full: a listener is in a long transaction; wake-ups are skipped from 90 %%, and notify() fails when full'::text, round(((100)::numeric * usage))) AS detail,
     'SELECT * FROM pg_stat_activity WHERE xact_start IS NOT NULL ORDER BY xact_start;  -- to end one: SELECT pg_terminate_backend(PID);'::text AS remedy
    FROM ( SELECT (pg_notification_queue_usage())::numeric AS usage) u
   WHERE (usage > 0.1)
@@ -2825,23 +3344,137 @@ UNION ALL
     'GRANT pg_monitor TO %4$I;'::text AS remedy
   WHERE (NOT pg_has_role('pg_read_all_stats'::name, 'USAGE'::text));
 
-ALTER TABLE alkstore._event ALTER COLUMN batch_id ADD GENERATED BY DEFAULT AS IDENTITY (
-    SEQUENCE NAME alkstore._event_batch_id_seq
-    START WITH 1
-    INCREMENT BY 1
-    NO MINVALUE
-    NO MAXVALUE
-    CACHE 1
-);
-
-ALTER TABLE alkstore._job ALTER COLUMN id ADD GENERATED BY DEFAULT AS IDENTITY (
-    SEQUENCE NAME alkstore._job_id_seq
-    START WITH 1
-    INCREMENT BY 1
-    NO MINVALUE
-    NO MAXVALUE
-    CACHE 1
-);
+CREATE VIEW alkstore._doctor_waits AS
+ WITH RECURSIVE clock AS (
+         SELECT alkstore._now() AS now
+        ), lock AS MATERIALIZED (
+         SELECT locktype,
+            database,
+            relation,
+            page,
+            tuple,
+            virtualxid,
+            transactionid,
+            classid,
+            objid,
+            objsubid,
+            virtualtransaction,
+            pid,
+            mode,
+            granted,
+            fastpath,
+            waitstart,
+            (database = oid) AS is_here,
+            COALESCE(((database = oid) AND (relnamespace = relnamespace)), false) AS is_ours
+           FROM (((pg_locks l
+             JOIN pg_database d ON ((datname = current_database())))
+             JOIN pg_class j ON ((oid = ('alkstore._job'::regclass)::oid)))
+             LEFT JOIN pg_class c ON ((oid = relation)))
+        ), holder AS (
+         SELECT virtualtransaction,
+            pid,
+            COALESCE(gid, (pid)::text) AS name,
+            COALESCE(prepared, xact_start) AS began,
+                CASE
+                    WHEN (gid IS NOT NULL) THEN format('prepared transaction %s of %s'::text, transaction, owner)
+                    ELSE concat_ws(', '::text, format('process %s of %s'::text, pid, COALESCE(usename, 'the server'::name)), NULLIF(application_name, ''::text), state)
+                END AS who,
+                CASE
+                    WHEN (gid IS NOT NULL) THEN (('SELECT * FROM pg_prepared_xacts WHERE transaction::text = '''::text || (transaction)::text) || ''';  -- to undo it, or by COMMIT to do it: ROLLBACK PREPARED ''GID'';'::text)
+                    ELSE (((('SELECT pg_blocking_pids(pid) AS waits_for, * FROM pg_stat_activity WHERE pid = '::text || pid) || ';  -- to end it: SELECT pg_terminate_backend('::text) || pid) || ');'::text)
+                END AS remedy
+           FROM ((lock t
+             LEFT JOIN pg_stat_activity a ON ((pid = pid)))
+             LEFT JOIN pg_prepared_xacts p ON (((pid IS NULL) AND (transaction = transactionid))))
+          WHERE (granted AND (mode = 'ExclusiveLock'::text) AND (((locktype = 'virtualxid'::text) AND (pid IS NOT NULL)) OR (gid IS NOT NULL)))
+        ), waiter AS (
+         SELECT pid,
+            waitstart
+           FROM lock w,
+            clock clock_1
+          WHERE ((NOT granted) AND (waitstart < (clock_1.now - '00:00:02'::interval)) AND (is_ours OR ((locktype = 'transactionid'::text) AND COALESCE(( SELECT bool_or(is_ours) AS bool_or
+                   FROM lock t
+                  WHERE ((pid = pid) AND (locktype = 'tuple'::text))), (EXISTS ( SELECT
+                   FROM (((lock t
+                     JOIN pg_class c ON ((oid = relation)))
+                     JOIN pg_namespace n ON ((oid = relnamespace)))
+                     JOIN pg_stat_activity a ON ((pid = pid)))
+                  WHERE ((pid = pid) AND is_ours AND ((state IS NULL) OR (strpos(lower(query), lower((nspname)::text)) > 0)))))))))
+        ), chain(waiter, since, pid) AS (
+         SELECT pid,
+            waitstart,
+            pid
+           FROM waiter w
+        UNION
+         SELECT waiter,
+            since,
+            pid
+           FROM chain c,
+            LATERAL unnest(pg_blocking_pids(pid)) b(pid)
+        ), blocker AS (
+         SELECT waiter,
+            since,
+            virtualtransaction
+           FROM (chain c
+             JOIN holder h ON ((pid = pid)))
+          WHERE (NOT (pid IN ( SELECT pid
+                   FROM lock w
+                  WHERE (NOT granted))))
+        UNION
+         SELECT waiter,
+            since,
+            virtualtransaction
+           FROM ((chain c
+             JOIN lock w ON (((pid = pid) AND (NOT granted))))
+             JOIN lock p ON (((pid IS NULL) AND (locktype = locktype) AND ((transactionid = transactionid) OR ((database = database) AND (relation = relation))))))
+          WHERE (0 = ANY (pg_blocking_pids(pid)))
+        ), mark AS MATERIALIZED (
+         SELECT virtualtransaction,
+            classid AS key,
+            (last_value - ((last_value - (objid)::bigint) & (2147483647)::bigint)) AS event_offset
+           FROM lock m,
+            alkstore._place_event_offset_seq q
+          WHERE ((locktype = 'advisory'::text) AND (objsubid = 2) AND is_here AND granted AND (((last_value - (objid)::bigint) & (2147483647)::bigint) < 2000000000))
+        ), finding AS (
+         SELECT 'blocked calls'::text AS finding,
+            name AS subject,
+            min(since) AS since,
+            format('%s waiting for %s'::text, count(*), who) AS detail,
+            remedy
+           FROM (blocker b
+             JOIN holder h USING (virtualtransaction))
+          GROUP BY name, who, remedy
+        UNION ALL
+        ( SELECT DISTINCT ON (stream) 'blocked stream'::text,
+            stream,
+            GREATEST(began, held.published_at) AS "greatest",
+            ('committed events are held back by '::text || who),
+            remedy
+           FROM (((mark m
+             JOIN holder h USING (virtualtransaction))
+             JOIN alkstore.streams s ON (((key = (hashtext((((('alkstore._place'::regclass)::oid)::text || ' '::text) || stream)))::oid) OR (key = (hashtext(((('alkstore._place'::regclass)::oid)::text || ' '::text)))::oid))))
+             CROSS JOIN LATERAL ( SELECT ( SELECT published_at
+                           FROM alkstore._event e
+                          WHERE ((batch_id = batch_id) AND (e."position" = p."position"))) AS published_at
+                   FROM alkstore._place p
+                  WHERE ((stream = stream) AND (event_offset > event_offset))
+                  ORDER BY event_offset
+                 LIMIT 1) held)
+          ORDER BY stream, event_offset)
+        )
+ SELECT
+        CASE
+            WHEN (since < (clock.now - '00:01:00'::interval)) THEN 'critical'::text
+            ELSE 'warning'::text
+        END AS severity,
+    finding,
+    subject,
+    since,
+    detail,
+    remedy
+   FROM finding f,
+    clock
+  WHERE (since < (clock.now - '00:00:02'::interval));
 
 CREATE TABLE alkstore._keyed_job (
     job_id bigint NOT NULL,
@@ -2852,13 +3485,9 @@ CREATE TABLE alkstore._keyed_job (
 )
 WITH (autovacuum_vacuum_scale_factor='0.01');
 
-ALTER TABLE alkstore._place ALTER COLUMN event_offset ADD GENERATED BY DEFAULT AS IDENTITY (
-    SEQUENCE NAME alkstore._place_event_offset_seq
-    START WITH 1
-    INCREMENT BY 1
-    NO MINVALUE
-    NO MAXVALUE
-    CACHE 1
+CREATE TABLE alkstore._setting (
+    name text NOT NULL COLLATE pg_catalog."C",
+    value bigint NOT NULL
 );
 
 CREATE VIEW alkstore.activity AS
@@ -2957,11 +3586,27 @@ CREATE VIEW alkstore.doctor AS
             _doctor_rights.since,
             _doctor_rights.detail,
             _doctor_rights.remedy
-           FROM alkstore._doctor_rights) f
+           FROM alkstore._doctor_rights
+        UNION ALL
+         SELECT _doctor_sequences.severity,
+            _doctor_sequences.finding,
+            _doctor_sequences.subject,
+            _doctor_sequences.since,
+            _doctor_sequences.detail,
+            _doctor_sequences.remedy
+           FROM alkstore._doctor_sequences
+        UNION ALL
+         SELECT _doctor_waits.severity,
+            _doctor_waits.finding,
+            _doctor_waits.subject,
+            _doctor_waits.since,
+            _doctor_waits.detail,
+            _doctor_waits.remedy
+           FROM alkstore._doctor_waits) f
      CROSS JOIN ( SELECT alkstore._now() AS now) clock)
      CROSS JOIN LATERAL ( SELECT (EXTRACT(epoch FROM (clock.now - since)))::bigint AS ago,
             ((subject !~ '[^A-Za-z0-9_./:@=+-]'::text) AND (replace(subject, '__alkstore_outbox_'::text, ''::text) ~ '^[A-Za-z0-9_]'::text)) AS is_plain) s)
-  ORDER BY (finding <> ALL (ARRAY['wrong clock'::text, 'old snapshot'::text])), (array_position('{critical,warning,notice}'::text[], severity)), finding, subject;
+  ORDER BY (finding <> ALL (ARRAY['wrong clock'::text, 'old snapshot'::text, 'sequence behind'::text, 'blocked calls'::text, 'blocked stream'::text])), (array_position('{critical,warning,notice}'::text[], severity)), finding, subject;
 
 COMMENT ON VIEW alkstore.doctor IS 'What is wrong, causes first, then the worst, and the statement that mends it; no row: all is well. critical: work stands still or is
 refused; warning: it will, or something is lost to sight; notice: worth a look. What would do work twice, or lose it, stands behind the
@@ -3019,49 +3664,6 @@ CREATE VIEW alkstore.schedules AS
 
 COMMENT ON VIEW alkstore.schedules IS 'The schedules; next_run_at is the next boundary, last_error why the last firing failed (NULL after a good one).';
 
-CREATE VIEW alkstore.streams AS
- WITH RECURSIVE name(stream) AS (
-        ( SELECT stream
-           FROM alkstore._place p
-          ORDER BY stream
-         LIMIT 1)
-        UNION ALL
-         SELECT ( SELECT stream
-                   FROM alkstore._place p
-                  WHERE (stream > n_1.stream)
-                  ORDER BY stream
-                 LIMIT 1) AS stream
-           FROM name n_1
-          WHERE (n_1.stream IS NOT NULL)
-        )
- SELECT stream,
-    event_offset AS first_offset,
-    event_offset AS last_offset,
-    ( SELECT published_at
-           FROM alkstore._event e
-          WHERE ((batch_id = batch_id) AND (e."position" = f."position"))) AS first_published_at,
-    ( SELECT published_at
-           FROM alkstore._event e
-          WHERE ((batch_id = batch_id) AND (e."position" = l."position"))) AS last_published_at
-   FROM ((name n
-     CROSS JOIN LATERAL ( SELECT event_offset,
-            batch_id,
-            p."position"
-           FROM alkstore._place p
-          WHERE (stream = stream)
-          ORDER BY event_offset
-         LIMIT 1) f)
-     CROSS JOIN LATERAL ( SELECT event_offset,
-            batch_id,
-            p."position"
-           FROM alkstore._place p
-          WHERE (stream = stream)
-          ORDER BY event_offset DESC
-         LIMIT 1) l);
-
-COMMENT ON VIEW alkstore.streams IS 'Streams that hold events, with the offsets and instants of the first and the last one. Readers begin at alkstore.last_offset(stream)
-and not at last_offset here, before which an event may be about to appear.';
-
 ALTER TABLE ONLY alkstore._activity
     ADD CONSTRAINT _activity_pkey PRIMARY KEY (worker_id, minute, queue);
 
@@ -3092,6 +3694,9 @@ ALTER TABLE ONLY alkstore._place
 ALTER TABLE ONLY alkstore._schedule
     ADD CONSTRAINT _schedule_pkey PRIMARY KEY (name);
 
+ALTER TABLE ONLY alkstore._setting
+    ADD CONSTRAINT _setting_pkey PRIMARY KEY (name);
+
 CREATE INDEX _dead_job_prune ON alkstore._dead_job USING btree (queue, prune_at) WHERE (prune_at IS NOT NULL);
 
 CREATE INDEX _job_due ON alkstore._job USING btree (queue, due_at) WHERE (NOT ready);
@@ -3106,9 +3711,13 @@ CREATE INDEX _keyed_job_line ON alkstore._keyed_job USING btree (queue, serial_k
 
 CREATE UNIQUE INDEX _keyed_job_unique ON alkstore._keyed_job USING btree (queue, unique_key) WHERE (unique_key IS NOT NULL);
 
+CREATE INDEX _lock_expires ON alkstore._lock USING btree (expires_at);
+
 CREATE CONSTRAINT TRIGGER _place_batch AFTER INSERT ON alkstore._event DEFERRABLE INITIALLY DEFERRED FOR EACH ROW WHEN (((new."position" = 1) AND (current_setting('alkstore._marks'::text, true) <> ''::text))) EXECUTE FUNCTION alkstore._place_batch();
 
 ALTER TABLE alkstore._event ENABLE ALWAYS TRIGGER _place_batch;
+
+CREATE CONSTRAINT TRIGGER _prune_locks AFTER INSERT OR UPDATE ON alkstore._lock DEFERRABLE INITIALLY DEFERRED FOR EACH ROW WHEN ((current_setting('alkstore._prune_locks'::text, true) = 'on'::text)) EXECUTE FUNCTION alkstore._prune_locks();
 
 REVOKE ALL ON TYPE alkstore.claimed_job FROM PUBLIC;
 
@@ -3122,6 +3731,12 @@ REVOKE ALL ON FUNCTION alkstore._add_histograms(a bigint[], b bigint[]) FROM PUB
 
 REVOKE ALL ON FUNCTION alkstore._add_keyed(queue text, payload json, moment timestamp with time zone, run_at timestamp with time zone, due_at timestamp with time zone, expires_at timestamp with time zone, priority bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint, unique_key text, serial_key text, waits boolean) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._advance_job_ids() FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._advance_sequence(sequence regclass, highest bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._advance_stream_sequences() FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._alone(j alkstore._job) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._backoff_s(base bigint, attempt bigint) FROM PUBLIC;
@@ -3129,6 +3744,8 @@ REVOKE ALL ON FUNCTION alkstore._backoff_s(base bigint, attempt bigint) FROM PUB
 REVOKE ALL ON FUNCTION alkstore._begin(job_ids bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._bury(ids bigint[], last_error text, moment timestamp with time zone, error text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._bury_exhausted(job_ids bigint[], moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._cancel(queue text, job_id bigint) FROM PUBLIC;
 
@@ -3146,7 +3763,7 @@ REVOKE ALL ON FUNCTION alkstore._check_option(name text, value bigint, minimum b
 
 REVOKE ALL ON FUNCTION alkstore._check_options(moment timestamp with time zone, delay_s bigint, INOUT run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint, OUT due_at timestamp with time zone, OUT expires_at timestamp with time zone) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION alkstore._check_payload(payload anycompatible) FROM PUBLIC;
+REVOKE ALL ON FUNCTION alkstore._check_payload(payload anycompatible, is_batch boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._check_public_name(what text, name text) FROM PUBLIC;
 
@@ -3154,7 +3771,7 @@ REVOKE ALL ON FUNCTION alkstore._check_serial(serial_key text, delay_s bigint, r
 
 REVOKE ALL ON FUNCTION alkstore._check_ttl(ttl_s bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION alkstore._choose(queue text, moment timestamp with time zone, wanted bigint, INOUT picked bigint[], OUT passed text[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION alkstore._choose(queue text, moment timestamp with time zone, wanted bigint, INOUT picked bigint[], INOUT budget bigint, OUT passed text[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._claim(queue text, worker_id text, n bigint) FROM PUBLIC;
 
@@ -3174,9 +3791,13 @@ REVOKE ALL ON FUNCTION alkstore._in_step(boundary timestamp with time zone, star
 
 REVOKE ALL ON FUNCTION alkstore._interval_s(spec text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._is_unchecked(sequence regclass) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._leave(job_ids bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._mark_key(stream text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._mark_scope(queue text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._notify(queue text) FROM PUBLIC;
 
@@ -3188,9 +3809,19 @@ REVOKE ALL ON FUNCTION alkstore._pages_read() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._pick(j alkstore._job) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._pick_from_mark(queue text, moment timestamp with time zone, wanted bigint, pages bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._pick_merged(queue text, moment timestamp with time zone, wanted bigint, mark bigint[], due bigint[], passed text[], max_rows bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._pick_slowly(queue text, moment timestamp with time zone, wanted bigint, picked bigint[], mark bigint[], pages bigint, rows_read bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._place_batch() FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._prepare_publishing(moment timestamp with time zone) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._promote(queue text, moment timestamp with time zone, few bigint, OUT due bigint[], OUT written bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._prune_locks() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._publish(stream text, payloads json[]) FROM PUBLIC;
 
@@ -3202,15 +3833,25 @@ REVOKE ALL ON FUNCTION alkstore._rejoin(queue text, serial_key text, job_id bigi
 
 REVOKE ALL ON FUNCTION alkstore._release_lock(name text, owner text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._request_lock_pruning(moment timestamp with time zone) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._rights(kind text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._rows_read() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._set_mark(queue text, moment timestamp with time zone, last_picked bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._settled_offset(stream text, after bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._shorten_walk(queue text, moment timestamp with time zone, picked bigint[], due bigint[], pages bigint, rows_read bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._successor(queue text, serial_key text) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._sum_up_activity(moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._sweep_expired(queue text, OUT expired bigint, OUT pruned bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._sweep_expired(queue text, n bigint, OUT expired bigint, OUT pruned bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._wake(queue text) FROM PUBLIC;
 
@@ -3238,7 +3879,7 @@ REVOKE ALL ON FUNCTION alkstore.enqueue_batch(queue text, payloads anycompatible
 
 REVOKE ALL ON FUNCTION alkstore.fail(queue text, job_id bigint, attempt bigint, error text) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION alkstore.fire_schedules(name text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION alkstore.fire_schedules(name text, n bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.get_job(queue text, job_id bigint) FROM PUBLIC;
 
@@ -3274,7 +3915,11 @@ REVOKE ALL ON FUNCTION alkstore.outbox_get_job(outbox text, job_id bigint) FROM 
 
 REVOKE ALL ON FUNCTION alkstore.outbox_sweep_expired(outbox text, OUT expired bigint, OUT pruned bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore.outbox_sweep_expired(outbox text, n bigint, OUT expired bigint, OUT pruned bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore.pause(queue text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.payload_limit() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.publish(stream text, payload anycompatible) FROM PUBLIC;
 
@@ -3302,11 +3947,15 @@ REVOKE ALL ON FUNCTION alkstore.save_offset(stream text, consumer text, event_of
 
 REVOKE ALL ON FUNCTION alkstore.schedule(name text, spec text, queue text, payload anycompatible, priority bigint, max_attempts bigint, expires_s bigint, start_at timestamp with time zone, unique_key text, serial_key text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore.set_payload_limit(max_bytes bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore.subscribe(stream text, consumer text, after bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.sweep_expired(queue text, OUT expired bigint, OUT pruned bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION alkstore.trim_stream(stream text, event_offset bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION alkstore.sweep_expired(queue text, n bigint, OUT expired bigint, OUT pruned bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.trim_stream(stream text, event_offset bigint, n bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.unschedule(name text) FROM PUBLIC;
 

@@ -43,6 +43,7 @@ WHEN CAST(NEW.value AS INTEGER) IS NOT NEW.value OR CAST(NEW.value AS INTEGER) N
 BEGIN
   SELECT CASE NEW.name
     WHEN 'n' THEN RAISE(ABORT, 'AK003 invalid_option: n must be a whole number')
+    WHEN 'batch size' THEN RAISE(ABORT, 'AK003 invalid_option: n must be a whole number from 1 to 2147483647')
     WHEN 'delay_s' THEN RAISE(ABORT, 'AK003 invalid_option: delay_s must be a whole number from 0 to 2147483647')
     WHEN 'extend_s' THEN RAISE(ABORT, 'AK003 invalid_option: extend_s must be a whole number from 1 to 2147483647')
     WHEN 'ttl_s' THEN RAISE(ABORT, 'AK003 invalid_option: ttl_s must be a whole number from 1 to 2147483647')
@@ -83,6 +84,51 @@ BEGIN
       CAST(NEW.expires_s AS INTEGER) AS expires_s, CAST(NEW.max_attempts AS INTEGER) AS max_attempts,
       CAST(NEW.visibility_timeout_s AS INTEGER) AS visibility_timeout_s, CAST(NEW.backoff_base_s AS INTEGER) AS backoff_base_s,
       CAST(NEW.dead_letter_retention_s AS INTEGER) AS dead_letter_retention_s) w;
+END;
+
+CREATE TABLE __alkstore_setting (
+  name  TEXT PRIMARY KEY,
+  value INTEGER NOT NULL
+) WITHOUT ROWID;
+
+CREATE VIEW alkstore_payload_limit(max_bytes) AS
+SELECT coalesce((SELECT value FROM __alkstore_setting WHERE name = 'payload_limit'), 67108864);
+
+CREATE VIEW alkstore_set_payload_limit(max_bytes) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_set_payload_limit_call INSTEAD OF INSERT ON alkstore_set_payload_limit
+BEGIN
+  SELECT RAISE(ABORT, 'AK003 invalid_option: max_bytes must be a whole number from 67108864 to 268435456')
+  WHERE CAST(NEW.max_bytes AS INTEGER) IS NOT NEW.max_bytes OR CAST(NEW.max_bytes AS INTEGER) NOT BETWEEN 67108864 AND 268435456;
+  DELETE FROM __alkstore_setting WHERE name = 'payload_limit' AND value IS NOT CAST(NEW.max_bytes AS INTEGER);
+  INSERT INTO __alkstore_setting(name, value)
+  SELECT 'payload_limit', NEW.max_bytes FROM alkstore_payload_limit WHERE CAST(NEW.max_bytes AS INTEGER) <> max_bytes;
+END;
+
+CREATE VIEW __alkstore_check_payload(payload) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_check_payload_call INSTEAD OF INSERT ON __alkstore_check_payload
+WHEN typeof(NEW.payload) IN ('null', 'blob') OR length(CAST(NEW.payload AS BLOB)) > 67108864
+  OR instr(CAST(NEW.payload AS BLOB), x'00') > 0 OR NOT json_valid(CAST(NEW.payload AS TEXT))
+BEGIN
+  INSERT INTO __alkstore_refuse_payload(payload) VALUES (NEW.payload);
+END;
+
+CREATE VIEW __alkstore_refuse_payload(payload) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_refuse_payload_call INSTEAD OF INSERT ON __alkstore_refuse_payload
+BEGIN
+  SELECT CASE
+    WHEN length(CAST(NEW.payload AS BLOB)) > (SELECT max_bytes FROM alkstore_payload_limit) THEN
+      RAISE(ABORT, 'AK002 invalid_payload: the payload is larger than the limit, which is 67108864 bytes unless alkstore_set_payload_limit has raised it')
+    WHEN typeof(NEW.payload) IN ('null', 'blob') OR instr(CAST(NEW.payload AS BLOB), x'00') > 0 THEN
+      RAISE(ABORT, 'AK002 invalid_payload: the payload is not JSON text')
+    WHEN json_valid(CAST(NEW.payload AS TEXT)) THEN NULL
+    -- json_valid does not say why it fails. It accepts at least 1000 levels, so with fewer brackets the depth is not the cause.
+    WHEN length(NEW.payload) - length(replace(replace(NEW.payload, '[', ''), '{', '')) > 1000 THEN
+      RAISE(ABORT, 'AK002 invalid_payload: the payload is nested too deeply (use at most 500 levels), or is not JSON text')
+    ELSE RAISE(ABORT, 'AK002 invalid_payload: the payload is not JSON text')
+  END;
 END;
 
 CREATE VIEW __alkstore_check_target(queue, outbox) AS SELECT NULL, NULL WHERE 0;
@@ -279,15 +325,6 @@ CREATE TABLE alkstore_enqueue (
   serial_key
 );
 
-CREATE VIEW __alkstore_check_payload(payload) AS SELECT NULL WHERE 0;
-
-CREATE TRIGGER __alkstore_check_payload_call INSTEAD OF INSERT ON __alkstore_check_payload
-WHEN typeof(NEW.payload) IN ('null', 'blob') OR instr(CAST(NEW.payload AS BLOB), x'00') > 0
-  OR NOT json_valid(CAST(NEW.payload AS TEXT))
-BEGIN
-  SELECT RAISE(ABORT, 'AK002 invalid_payload: the payload is not JSON text');
-END;
-
 CREATE TRIGGER __alkstore_enqueue_check BEFORE INSERT ON alkstore_enqueue
 BEGIN
   INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
@@ -340,6 +377,51 @@ BEGIN
   INSERT INTO __alkstore_add_keys(id, unique_key, serial_key) VALUES (NEW.job_id, NEW.unique_key, NEW.serial_key);
 END;
 
+CREATE VIEW __alkstore_promote(queue, now) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_promote_call INSTEAD OF INSERT ON __alkstore_promote
+WHEN EXISTS (
+    SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
+    WHERE queue = NEW.queue AND ready = 0 AND due_at <= NEW.now)
+  OR EXISTS (
+    SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
+    WHERE queue = NEW.queue AND ready = 1 AND expires_at < NEW.now)
+  OR EXISTS (
+    SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
+    WHERE queue = NEW.queue AND ready = -1 AND expires_at >= NEW.now)
+BEGIN
+  -- The last arm finds jobs only after the clock was put back.
+  INSERT INTO __alkstore_move(id, ready, now)
+  SELECT id, ready, NEW.now FROM (
+    SELECT id, CASE
+        WHEN claim_expires_at < NEW.now AND attempts - released >= max_attempts THEN NULL
+        WHEN expires_at < NEW.now THEN -1
+        ELSE 1
+      END AS ready
+    FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
+    WHERE queue = NEW.queue AND __alkstore_job_2.ready = 0 AND due_at <= NEW.now
+    ORDER BY due_at, id
+    LIMIT 10000)
+  UNION ALL
+  SELECT id, -1, NEW.now FROM (
+    SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
+    WHERE queue = NEW.queue AND ready = 1 AND expires_at < NEW.now
+    LIMIT 10000)
+  UNION ALL
+  SELECT id, 1, NEW.now FROM (
+    SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
+    WHERE queue = NEW.queue AND ready = -1 AND expires_at >= NEW.now
+    LIMIT 10000);
+END;
+
+CREATE VIEW __alkstore_move(id, ready, now) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_move_call INSTEAD OF INSERT ON __alkstore_move
+BEGIN
+  INSERT INTO __alkstore_bury(id, last_error, died_at) VALUES (iif(NEW.ready IS NULL, NEW.id, NULL), 'max attempts exceeded', NEW.now);
+  UPDATE __alkstore_job_2 SET ready = NEW.ready WHERE id = NEW.id;
+END;
+
 CREATE TABLE __alkstore_claimed (
   position INTEGER PRIMARY KEY,
   job_id   INTEGER NOT NULL
@@ -354,12 +436,25 @@ SELECT
 FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id
 ORDER BY c.position;
 
+CREATE VIEW alkstore_claimed_brief AS
+SELECT
+  j.id AS job_id, j.queue, j.payload,
+  j.attempts AS attempt, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at, j.run_at, j.expires_at,
+  j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts AS alone,
+  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key
+FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id
+ORDER BY c.position;
+
 CREATE VIEW alkstore_claimed_json(jobs) AS
 SELECT json_group_array(json_object(
   'job_id', job_id, 'queue', queue, 'payload', payload, 'attempt', attempt, 'claim_expires_at', claim_expires_at,
   'priority', priority, 'max_attempts', max_attempts, 'worker_id', worker_id, 'claimed_at', claimed_at, 'run_at', run_at,
   'expires_at', expires_at, 'created_at', created_at, 'alone', alone, 'serial_key', serial_key))
-FROM (SELECT * FROM alkstore_claimed LIMIT -1);
+FROM (SELECT * FROM alkstore_claimed LIMIT -1)
+WHERE length(CAST(payload AS BLOB)) <= 499000000
+  OR 2 * length(CAST(payload AS BLOB)) - length(CAST(
+    replace(replace(replace(replace(replace(payload, char(34), ''), char(92), ''), char(9), ''), char(10), ''), char(13), '')
+    AS BLOB)) <= 999000000;
 
 CREATE VIEW alkstore_claim(queue, worker_id, n, outbox) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
@@ -374,47 +469,6 @@ BEGIN
   VALUES (
     coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue), NEW.worker_id, coalesce(CAST(NEW.n AS INTEGER), 1),
     (SELECT now FROM __alkstore_clock));
-END;
-
-CREATE VIEW __alkstore_promote(queue, now) AS SELECT NULL, NULL WHERE 0;
-
-CREATE TRIGGER __alkstore_promote_call INSTEAD OF INSERT ON __alkstore_promote
-WHEN EXISTS (
-    SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
-    WHERE queue = NEW.queue AND ready = 0 AND due_at <= NEW.now)
-  OR EXISTS (
-    SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
-    WHERE queue = NEW.queue AND ready = 1 AND expires_at < NEW.now)
-  OR EXISTS (
-    SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
-    WHERE queue = NEW.queue AND ready = -1 AND expires_at >= NEW.now)
-BEGIN
-  -- Lapsed and no attempts left: never to run again.
-  INSERT INTO __alkstore_bury(id, last_error, died_at)
-  SELECT id, 'max attempts exceeded', NEW.now
-  FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
-  WHERE queue = NEW.queue AND ready = 0 AND due_at <= NEW.now
-    AND claim_expires_at < NEW.now AND attempts - released >= max_attempts;
-
-  INSERT INTO __alkstore_move(id, ready)
-  SELECT id, iif(expires_at < NEW.now, -1, 1)
-  FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
-  WHERE queue = NEW.queue AND ready = 0 AND due_at <= NEW.now
-  UNION ALL
-  SELECT id, -1
-  FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
-  WHERE queue = NEW.queue AND ready = 1 AND expires_at < NEW.now
-  UNION ALL
-  SELECT id, 1
-  FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
-  WHERE queue = NEW.queue AND ready = -1 AND expires_at >= NEW.now;
-END;
-
-CREATE VIEW __alkstore_move(id, ready) AS SELECT NULL, NULL WHERE 0;
-
-CREATE TRIGGER __alkstore_move_call INSTEAD OF INSERT ON __alkstore_move
-BEGIN
-  UPDATE __alkstore_job_2 SET ready = NEW.ready WHERE id = NEW.id;
 END;
 
 CREATE VIEW __alkstore_take(id, worker_id, now) AS SELECT NULL, NULL, NULL WHERE 0;
@@ -440,11 +494,12 @@ WHEN NEW.n > 0 AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue
 BEGIN
   INSERT INTO __alkstore_promote(queue, now) VALUES (NEW.queue, NEW.now);
 
-  -- due_at again: the clock may have stepped back since a row became ready.
+  -- due_at again: the clock may have stepped back since a row became ready. expires_at: there may be more expired jobs than one claim
+  -- moves.
   INSERT INTO __alkstore_take(id, worker_id, now)
   SELECT id, NEW.worker_id, NEW.now
   FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
-  WHERE queue = NEW.queue AND ready = 1 AND due_at <= NEW.now
+  WHERE queue = NEW.queue AND ready = 1 AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
   ORDER BY priority DESC, run_at, id
   LIMIT iif(
     NEW.n > 1 AND EXISTS (
@@ -457,7 +512,7 @@ BEGIN
          row_number() OVER (ORDER BY priority DESC, run_at, id) AS position,
          (lapsed = 1 OR claim_expires_at IS NOT NULL) AND attempts - released = max_attempts - 1 AS alone
        FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
-       WHERE queue = NEW.queue AND ready = 1 AND due_at <= NEW.now
+       WHERE queue = NEW.queue AND ready = 1 AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
        ORDER BY priority DESC, run_at, id
        LIMIT NEW.n)
      WHERE alone),
@@ -644,16 +699,17 @@ CREATE TABLE __alkstore_swept (
 
 CREATE VIEW alkstore_swept(expired, pruned) AS SELECT expired, pruned FROM __alkstore_swept;
 
-CREATE VIEW alkstore_sweep_expired(queue, outbox) AS SELECT NULL, NULL WHERE 0;
+CREATE VIEW alkstore_sweep_expired(queue, outbox, n) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_sweep_expired_check INSTEAD OF INSERT ON alkstore_sweep_expired
 BEGIN
   INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
-  INSERT INTO __alkstore_sweep_expired(queue, now)
-  SELECT coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue), now FROM __alkstore_clock;
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('batch size', NEW.n, 1, 2147483647);
+  INSERT INTO __alkstore_sweep_expired(queue, n, now)
+  SELECT coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue), coalesce(CAST(NEW.n AS INTEGER), -1), now FROM __alkstore_clock;
 END;
 
-CREATE VIEW __alkstore_sweep_expired(queue, now) AS SELECT NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_sweep_expired(queue, n, now) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_sweep_expired_call INSTEAD OF INSERT ON __alkstore_sweep_expired
 BEGIN
@@ -662,21 +718,25 @@ BEGIN
   UPDATE __alkstore_swept SET expired = s.expired, pruned = s.pruned
   FROM (
     SELECT
-      (SELECT count(*) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
-       WHERE queue = NEW.queue AND ready IN (-1, 0, 1) AND expires_at < NEW.now) AS expired,
-      (SELECT count(*) FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune
-       WHERE queue = NEW.queue AND prune_at < NEW.now) AS pruned) s
+      (SELECT count(*) FROM (
+        SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
+        WHERE queue = NEW.queue AND ready IN (-1, 0, 1) AND expires_at < NEW.now LIMIT NEW.n)) AS expired,
+      (SELECT count(*) FROM (
+        SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune
+        WHERE queue = NEW.queue AND prune_at < NEW.now LIMIT NEW.n)) AS pruned) s
   WHERE (__alkstore_swept.expired, __alkstore_swept.pruned) <> (s.expired, s.pruned);
 
   INSERT INTO __alkstore_discard(id)
   SELECT id
   FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune
-  WHERE queue = NEW.queue AND prune_at < NEW.now;
+  WHERE queue = NEW.queue AND prune_at < NEW.now
+  LIMIT NEW.n;
 
   INSERT INTO __alkstore_bury(id, last_error, died_at)
   SELECT id, 'expired', NEW.now
   FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
-  WHERE queue = NEW.queue AND ready IN (-1, 0, 1) AND expires_at < NEW.now;
+  WHERE queue = NEW.queue AND ready IN (-1, 0, 1) AND expires_at < NEW.now
+  LIMIT NEW.n;
 END;
 
 CREATE VIEW alkstore_next_due(queue, next_due) AS
@@ -722,6 +782,16 @@ CREATE TABLE __alkstore_lock (
   expires_at  INTEGER NOT NULL
 ) WITHOUT ROWID;
 
+CREATE INDEX __alkstore_lock_expires ON __alkstore_lock (expires_at);
+
+CREATE VIEW __alkstore_prune_locks(now) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_prune_locks_call INSTEAD OF INSERT ON __alkstore_prune_locks
+BEGIN
+  DELETE FROM __alkstore_lock WHERE name IN (
+    SELECT name FROM __alkstore_lock WHERE expires_at < NEW.now AND name <> '__alkstore_scheduler' ORDER BY expires_at LIMIT 100);
+END;
+
 CREATE VIEW alkstore_acquire_lock(name, owner, ttl_s) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_acquire_lock_check INSTEAD OF INSERT ON alkstore_acquire_lock
@@ -743,6 +813,7 @@ BEGIN
   INSERT INTO __alkstore_lock(name, owner, acquired_at, expires_at)
   SELECT NEW.name, NEW.owner, now, now + NEW.ttl_s FROM __alkstore_clock
   WHERE NOT EXISTS (SELECT 1 FROM __alkstore_lock WHERE name = NEW.name);
+  INSERT INTO __alkstore_prune_locks(now) SELECT now FROM __alkstore_clock;
 END;
 
 CREATE VIEW alkstore_renew_lock(name, owner, ttl_s) AS SELECT NULL, NULL, NULL WHERE 0;
@@ -755,6 +826,7 @@ BEGIN
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM alkstore_locks WHERE name = NEW.name AND owner = NEW.owner);
   UPDATE __alkstore_lock SET expires_at = (SELECT now FROM __alkstore_clock) + NEW.ttl_s WHERE name = NEW.name;
+  INSERT INTO __alkstore_prune_locks(now) SELECT now FROM __alkstore_clock;
 END;
 
 CREATE VIEW alkstore_release_lock(name, owner) AS SELECT NULL, NULL WHERE 0;
@@ -868,27 +940,39 @@ CREATE TABLE __alkstore_fired (
 CREATE VIEW alkstore_fired AS
 SELECT name, queue, job_id, boundary FROM __alkstore_fired ORDER BY position;
 
-CREATE VIEW __alkstore_due_boundary(name, boundary, next_run_at) AS
-WITH RECURSIVE step(n) AS (VALUES (0) UNION ALL SELECT n + 1 FROM step WHERE n < 63)
-SELECT s.name, s.next_run_at + step.n * s.interval_s, s.next_run_at
-FROM __alkstore_clock c CROSS JOIN __alkstore_schedule_2 s ON s.next_run_at <= c.now
-CROSS JOIN step ON s.next_run_at + step.n * s.interval_s <= c.now;
-
-CREATE VIEW alkstore_fire_schedules(name) AS SELECT NULL WHERE 0;
+CREATE VIEW alkstore_fire_schedules(name, n) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_fire_schedules_call INSTEAD OF INSERT ON alkstore_fire_schedules
 BEGIN
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('batch size', NEW.n, 1, 2147483647);
   -- With a WHERE: clearing an empty table whole would write a page and wake every watcher of the file.
   DELETE FROM __alkstore_fired WHERE position > 0;
+  INSERT INTO __alkstore_fire_schedule(name, next_run_at, interval_s, missed)
+  SELECT name, next_run_at, interval_s, missed
+  FROM (
+    SELECT *, sum(min(missed, 64)) OVER (ORDER BY next_run_at, name) - min(missed, 64) AS boundaries_before
+    FROM (
+      SELECT s.name, s.next_run_at, s.interval_s, (c.now - s.next_run_at) / s.interval_s + 1 AS missed
+      FROM __alkstore_clock c CROSS JOIN __alkstore_schedule_2 s ON s.next_run_at <= c.now
+      WHERE NEW.name IS NULL OR s.name = NEW.name
+      ORDER BY s.next_run_at, s.name
+      LIMIT coalesce(CAST(NEW.n AS INTEGER), -1)))
+  WHERE NEW.n IS NULL OR boundaries_before < CAST(NEW.n AS INTEGER)
+  ORDER BY next_run_at, name;
+END;
+
+CREATE VIEW __alkstore_fire_schedule(name, next_run_at, interval_s, missed) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_fire_schedule_call INSTEAD OF INSERT ON __alkstore_fire_schedule
+BEGIN
   INSERT INTO __alkstore_fire(name, boundary)
-  SELECT name, boundary FROM __alkstore_due_boundary
-  WHERE NEW.name IS NULL OR name = NEW.name
-  ORDER BY next_run_at, name, boundary;
-  UPDATE __alkstore_schedule_2 SET
-    next_run_at = next_run_at + ((c.now - next_run_at) / interval_s + 1) * interval_s,
-    last_error = NULL
-  FROM __alkstore_clock c
-  WHERE next_run_at <= c.now AND (NEW.name IS NULL OR name = NEW.name);
+  SELECT NEW.name, NEW.next_run_at + step * NEW.interval_s
+  FROM (
+    WITH RECURSIVE steps(step) AS (VALUES (0) UNION ALL SELECT step + 1 FROM steps WHERE step + 1 < min(NEW.missed, 64))
+    SELECT step FROM steps)
+  ORDER BY step;
+  UPDATE __alkstore_schedule_2 SET next_run_at = NEW.next_run_at + NEW.missed * NEW.interval_s, last_error = NULL
+  WHERE name = NEW.name;
 END;
 
 CREATE VIEW __alkstore_fire(name, boundary) AS SELECT NULL, NULL WHERE 0;
@@ -1036,30 +1120,31 @@ CREATE TABLE __alkstore_trimmed (id INTEGER PRIMARY KEY CHECK (id = 1), trimmed 
 
 CREATE VIEW alkstore_trimmed(trimmed) AS SELECT trimmed FROM __alkstore_trimmed;
 
-CREATE VIEW alkstore_trim_stream(stream, event_offset) AS SELECT NULL, NULL WHERE 0;
+CREATE VIEW alkstore_trim_stream(stream, event_offset, n) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_trim_stream_check INSTEAD OF INSERT ON alkstore_trim_stream
 BEGIN
   INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('stream', NEW.stream);
   SELECT RAISE(ABORT, 'AK003 invalid_option: event_offset must be a whole number')
   WHERE CAST(NEW.event_offset AS INTEGER) IS NOT NEW.event_offset;
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('batch size', NEW.n, 1, 2147483647);
   -- The lesser of the two, NULL being none.
-  INSERT INTO __alkstore_trim_stream(stream, last)
-  SELECT NEW.stream, min(last) FROM (
+  INSERT INTO __alkstore_trim_stream(stream, last, n)
+  SELECT NEW.stream, min(last), coalesce(CAST(NEW.n AS INTEGER), -1) FROM (
     SELECT CAST(NEW.event_offset AS INTEGER) AS last UNION ALL
     SELECT event_offset FROM __alkstore_consumer WHERE stream = NEW.stream);
 END;
 
-CREATE VIEW __alkstore_trim_stream(stream, last) AS SELECT NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_trim_stream(stream, last, n) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_trim_stream_call INSTEAD OF INSERT ON __alkstore_trim_stream
 BEGIN
   -- Only when it differs: a trim with nothing to do must not write.
   UPDATE __alkstore_trimmed SET trimmed = t.n
-  FROM (SELECT count(*) AS n FROM alkstore_events WHERE stream = NEW.stream AND event_offset <= NEW.last) t
+  FROM (SELECT count(*) AS n FROM (SELECT 1 FROM alkstore_events WHERE stream = NEW.stream AND event_offset <= NEW.last LIMIT NEW.n)) t
   WHERE trimmed <> t.n;
   INSERT INTO __alkstore_forget_event(event_offset)
-  SELECT event_offset FROM alkstore_events WHERE stream = NEW.stream AND event_offset <= NEW.last;
+  SELECT event_offset FROM alkstore_events WHERE stream = NEW.stream AND event_offset <= NEW.last ORDER BY event_offset LIMIT NEW.n;
 END;
 
 CREATE VIEW __alkstore_forget_event(event_offset) AS SELECT NULL WHERE 0;
