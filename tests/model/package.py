@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 import alkstore
+from alkstore.claims import claim_jobs
 from tests.model.faces import CLAIM_COLUMNS, JOB_COLUMNS, OUTBOX, Face, Look, Postgres, Row, Sqlite
 
 STAMPS = ("visibility_timeout_s", "backoff_base_s", "dead_letter_retention_s")
@@ -80,9 +81,8 @@ class Package(Face):
     def claim(self, queue: str, worker_id: str, n: int | None) -> list[Row]:
         jobs = self._jobs(queue)
         if self.kind == "outbox":  # as Outbox.run does
-            call = self._store._calls.claim(jobs._queue, worker_id, n).within(self._tx)
-            rows = self._store._engine.make(call)
-            handles = [alkstore.JobHandle(*row, _store=self._store) for row in rows]
+            call = claim_jobs(self._store, jobs._queue, worker_id, n, self._tx)
+            handles = call(self._store._engine.make)
         else:
             handles = jobs.claim_batch(worker_id, n, tx=self._tx)
         self._handles.update({(handle.id, handle.attempt): handle for handle in handles})

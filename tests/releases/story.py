@@ -145,6 +145,14 @@ def keys(store: alkstore.Store) -> None:
     assert boundary == start.replace(microsecond=0)
 
 
+def limits(store: alkstore.Store) -> None:
+    store.set_payload_limit(100_000_000)
+    assert store.payload_limit() == 100_000_000
+    assert store.queue("emails").sweep_expired(n=10) == (0, 0)
+    assert store.stream("nothing").trim_to(n=10) == 0
+    assert store.fire_schedules(n=10) == []
+
+
 async def awaited(url: str) -> None:
     async with alkstore.open_async(url) as store:
         queue = store.queue("awaited")
@@ -160,8 +168,11 @@ if __name__ == "__main__":
         jobs(opened)
         other_calls(opened)
         worker(opened)
-        if [int(part) for part in alkstore.__version__.split(".")] >= [0, 3]:
+        version = [int(part) for part in alkstore.__version__.split(".")]
+        if version >= [0, 3]:
             keys(opened)
             streams(opened)
+        if version >= [0, 5]:
+            limits(opened)
     asyncio.run(awaited(sys.argv[1]))
     print(alkstore.__version__)

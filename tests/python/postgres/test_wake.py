@@ -132,6 +132,8 @@ CALLS = [
     ("notify('c', '1')", []),
     ("check_in('w', 'q', 1)", []),
     ("check_out('w')", []),
+    ("payload_limit()", []),
+    ("set_payload_limit(NULL)", []),
     ("version()", []),
 ]
 
