@@ -51,7 +51,7 @@ QUICK_TESTS := $(addprefix tests/python/,calls worker ops cli) $(addprefix --ign
 test-quick: venv ## the SQL suites and the core Python tests, on both engines, in about three minutes
 	$(PY) $(NEED) sqlite3
 	$(PY) -m tests.harness.sqlite_tap
-	$(PY) -m tests.harness.sqlite_tap --pragma reverse_unordered_selects=ON
+	$(PY) -m tests.harness.sqlite_tap --skip-large --pragma reverse_unordered_selects=ON
 	$(PY) -m tests.harness.sqlite_coverage
 	$(MAKE) --no-print-directory test-sql-postgres
 	$(PYTEST) $(QUICK_TESTS)

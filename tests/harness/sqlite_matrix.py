@@ -176,6 +176,8 @@ def run(
 def run_leg(library: Library, leg: str) -> tuple[bool, str]:
     """Whether all tests passed, and what to tell."""
     command = [sys.executable, "-m", "tests.harness.sqlite_tap", *library.options, *LEGS[leg]]
+    if leg != "memory":  # size limits depend on the library, not on the leg
+        command.append("--skip-large")
     done = run(command, library.environment)
     version, *lines = done.stdout.splitlines() or [""]
     told = [line for line in lines if not line.startswith("ok ")]

@@ -1,7 +1,8 @@
 """Runs the SQLite SQL suite, without the Python package at work: TAP out, exit status 1 on failure.
 
     python -m tests.harness.sqlite_tap
-        [--apsw] [--file | --attached | --shell] [--pragma NAME=VALUE]… [--from RELEASE] [FILE…]
+        [--apsw] [--file | --attached | --shell] [--pragma NAME=VALUE]… [--from RELEASE]
+        [--skip-large] [FILE…]
 
 A test file is a script for the sqlite3 shell, with what each statement must give in comments:
 
@@ -284,6 +285,7 @@ def main(arguments: list[str]) -> int:
     where.add_argument("--shell", action="store_true", help="run by the sqlite3 shell")
     parser.add_argument("--pragma", action="append", default=[], metavar="NAME=VALUE")
     parser.add_argument("--from", dest="former", metavar="RELEASE", help="upgrade from 0.1.0, say")
+    parser.add_argument("--skip-large", action="store_true", help="without large_payloads.sql")
     parser.add_argument("files", nargs="*", type=Path)
     options = parser.parse_args(arguments)
 
@@ -301,8 +303,11 @@ def main(arguments: list[str]) -> int:
 .read {CLOCK}"""
 
     failed = 0
+    files = options.files or suite()
+    if options.skip_large:
+        files = [file for file in files if file.name != "large_payloads.sql"]
     try:
-        tests = list(load(options.files or suite()))
+        tests = list(load(files))
     except BadTest as error:
         print(f"Bail out! {error}")
         return 1

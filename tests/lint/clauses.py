@@ -55,6 +55,7 @@ POSTGRES_TITLES = {
     "only PostgreSQL notes where a costly walk ended": {
         "[claim-order] a claim may go on from where a costly walk ended, and finds the rest all "
         "the same",
+        "[claim-order] a claim that goes on from a mark respects serial keys",
         "[claim-order] the next second begins at the head again",
         "[claim-order] where nothing is left a claim looks again at what has become due",
     },

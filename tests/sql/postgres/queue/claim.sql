@@ -1,6 +1,6 @@
 -- claim
 BEGIN;
-SELECT plan(55);
+SELECT plan(56);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_answers.sql
@@ -215,6 +215,12 @@ SELECT alkstore.enqueue('q', '1'); SELECT alkstore.enqueue('q', '2', delay_s => 
 SELECT alkstore.claim('q', 'w'); SELECT alkstore._set_mark('q', alkstore._now(), 1);
 SELECT is(pg_temp.lines($$ SELECT payload FROM alkstore.claim('q', 'w') $$), '{2}',
   '[claim-order] where nothing is left a claim looks again at what has become due');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', n, serial_key => 'k') FROM generate_series(1, 2) n; SELECT alkstore.enqueue('q', '3', serial_key => 'other');
+SELECT alkstore.claim('q', 'w'); SELECT alkstore._set_mark('q', alkstore._now(), 1);
+SELECT is(pg_temp.lines($$ SELECT payload FROM alkstore.claim('q', 'w', 9) $$), '{3}',
+  '[claim-order] a claim that goes on from a mark respects serial keys');
 SELECT set_config('alkstore._claim_mark', '', false);
 
 -- What finished jobs leave in the index costs every claim a walk, until a vacuum may take it away.

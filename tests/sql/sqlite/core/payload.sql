@@ -1,35 +1,4 @@
--- alkstore_payload_limit, alkstore_set_payload_limit, and the size and depth of payloads.
--- printf('%*s', n, '1') is valid JSON of exactly n bytes.
-
--- [payload-limit] a payload of 64 MiB is accepted, and one byte more is refused
-INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', printf('%*s', 67108865, '1'));
---! AK002 invalid_payload: the payload is larger than the limit
-INSERT INTO alkstore_publish(stream, payload) VALUES ('s', printf('%*s', 67108865, '1'));
---! AK002 invalid_payload: the payload is larger than the limit
-INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 1s', 'q', printf('%*s', 67108865, '1'));
---! AK002 invalid_payload: the payload is larger than the limit
-INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', printf('%*s', 67108864, '1')) RETURNING job_id;
---> 1
-
--- [payload-limit] in a batch the limit applies to each payload, not to their sum
-INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', printf('%*s', 67108865, '1'));
---! AK002 invalid_payload: the payload is larger than the limit
-INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', printf('%*s', 34000000, '1')), ('q', printf('%*s', 34000000, '1'));
-SELECT count(*) FROM alkstore_jobs;
---> 2
-
--- [payload-limit] the limit can be raised and restored, and a larger stored job is still delivered
-INSERT INTO alkstore_set_payload_limit(max_bytes) VALUES (67108865);
-SELECT max_bytes FROM alkstore_payload_limit;
---> 67108865
-INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', printf('%*s', 67108866, '1'));
---! AK002 invalid_payload: the payload is larger than the limit
-INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', printf('%*s', 67108865, '1'));
-INSERT INTO alkstore_set_payload_limit(max_bytes) VALUES (NULL);
-SELECT max_bytes FROM alkstore_payload_limit;
---> 67108864
-INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w') RETURNING (SELECT length(payload) FROM alkstore_claimed);
---> 67108865
+-- alkstore_payload_limit, alkstore_set_payload_limit, and the depth of payloads. Their size: large_payloads.sql.
 
 -- [payload-limit] the limit is from 64 MiB to 256 MiB
 INSERT INTO alkstore_set_payload_limit(max_bytes) VALUES (67108863);
