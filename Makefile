@@ -45,7 +45,10 @@ test: venv ## all tests, on SQLite and on a PostgreSQL of its own; PG=14 ... 18 
 	$(MAKE) --no-print-directory torture ENGINE=postgres
 
 # Whole directories, so that new tests are included, without their slowest files.
-SLOW_TESTS := calls/test_releases.py cli/test_targets.py worker/test_process.py worker/test_runner.py
+SLOW_TESTS := calls/test_locks.py calls/test_payload_limits.py calls/test_releases.py \
+	cli/test_dead.py cli/test_targets.py cli/test_work.py \
+	worker/test_coroutines.py worker/test_hardening.py worker/test_interrupts.py worker/test_poison.py \
+	worker/test_process.py worker/test_runner.py
 QUICK_TESTS := $(addprefix tests/python/,calls worker ops cli) $(addprefix --ignore=tests/python/,$(SLOW_TESTS))
 
 test-quick: venv ## the SQL suites and the core Python tests, on both engines, in about three minutes
