@@ -20,6 +20,7 @@ from . import (
     move,
     schedules,
     setup,
+    sql,
     stats,
     streams,
     web,
@@ -91,6 +92,7 @@ def parser() -> argparse.ArgumentParser:
     parser.set_defaults(url=None, schema=DEFAULT_SCHEMA)
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
     groups = (
+        sql,
         setup,
         work,
         doctor,

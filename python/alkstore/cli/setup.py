@@ -1,4 +1,4 @@
-"""The commands sql, install and run-schedules."""
+"""The commands install and run-schedules."""
 
 from __future__ import annotations
 
@@ -6,26 +6,16 @@ import argparse
 import logging
 from collections.abc import Iterable
 
-from ..engines.installers import ENGINES, SCHEMA_VERSION, installer
+from ..engines.installers import SCHEMA_VERSION
 from ..errors import InvalidOption, LeadershipLost
 from ..ops.text import printable
 from ..stop import StopToken
 from ..store import installed_before
 from ..target import is_postgres, path
 from .common import Commands, add_command, add_target, opened, target
-from .output import use_utf8
 
 
 def add(commands: Commands) -> None:
-    command = add_command(
-        commands,
-        "sql",
-        _sql,
-        "print the SQL that installs alkstore",
-        ["alkstore sql postgres | psql", "alkstore sql sqlite | sqlite3 app.db"],
-    )
-    command.add_argument("engine", choices=ENGINES)
-
     command = add_command(
         commands,
         "install",
@@ -51,11 +41,6 @@ def add(commands: Commands) -> None:
         metavar="SECONDS",
         help="how soon another runner takes over from one that crashed (default: 30)",
     )
-
-
-def _sql(options: argparse.Namespace) -> Iterable[str]:
-    use_utf8()
-    return [installer(options.engine).rstrip("\n")]
 
 
 def _install(options: argparse.Namespace) -> Iterable[str]:
