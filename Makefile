@@ -17,7 +17,7 @@ export PIP_DISABLE_PIP_VERSION_CHECK := 1
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help demo test test-quick lint build install uninstall clean venv test-sql-sqlite test-sql-postgres \
-	test-python test-postgres test-front coverage matrix test-docker docs torture compare instructions
+	test-python test-postgres test-front test-clients coverage matrix test-docker docs torture compare instructions
 
 help:
 	@awk -F ':.*## ' '/^[a-z-]+:.*##/ { printf "make %-12s%s\n", $$1, $$2 }' Makefile
@@ -120,6 +120,19 @@ test-postgres: test-sql-postgres
 test-front: venv
 	$(PY) $(NEED) plproxy
 	$(PYTEST) --front $(addprefix tests/python/,front calls worker ops cli web) --ignore tests/python/web/test_browser.py
+
+# Where npm has to compile better-sqlite3, -O0 makes that several times faster.
+CLIENTS_READY := build/clients/.ready
+$(CLIENTS_READY): tests/python/clients/package.json tests/harness/need.py | venv
+	$(PY) $(NEED) sqlite3 cc clients
+	mkdir -p $(@D)
+	cp $< $(@D)
+	cd $(@D) && CFLAGS=-O0 CXXFLAGS=-O0 JOBS=max npm install --no-audit --no-fund --no-package-lock
+	touch $@
+
+# Real migration tools, and workers in Node, Go, Ruby and Java. No other target needs these.
+test-clients: venv $(CLIENTS_READY)
+	$(PYTEST) tests/python/clients
 
 # Statement coverage of the PostgreSQL functions. That of the SQLite triggers is part of test-sql-sqlite.
 coverage: venv

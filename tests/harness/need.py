@@ -24,6 +24,26 @@ def pgtap_sql() -> Path | None:
     return max(found, key=lambda path: int(path.parts[-3]), default=None)
 
 
+# What `make test-clients` needs: other languages, their drivers and their migration tools.
+CLIENT_PACKAGES = [
+    "g++",  # npm compiles better-sqlite3 where it finds no binary
+    "golang-go",
+    "golang-github-jackc-pgx-v4-dev",
+    "libpostgresql-jdbc-java",
+    "libxerial-sqlite-jdbc-java",
+    "ruby-activerecord",
+    "ruby-pg",
+    "ruby-sqlite3",
+]
+
+
+def is_installed(package: str) -> bool:
+    if not shutil.which("dpkg-query"):
+        return False
+    query = ["dpkg-query", "--show", "--showformat=${db:Status-Status}", package]
+    return subprocess.run(query, capture_output=True, text=True).stdout == "installed"
+
+
 def missing(need: str) -> list[str]:
     """The Debian packages still missing for a need."""
     match need:
@@ -46,6 +66,11 @@ def missing(need: str) -> list[str]:
             return [] if pgbouncer.program() else ["pgbouncer"]
         case "chromium":
             return [] if shutil.which("chromium") else ["chromium"]
+        case "clients":
+            # These two are often installed from elsewhere.
+            programs = {"npm": "npm", "javac": "default-jdk-headless"}
+            packages = [package for name, package in programs.items() if not shutil.which(name)]
+            return packages + [package for package in CLIENT_PACKAGES if not is_installed(package)]
         case "plpgsql_check" | "plproxy":
             # For Debian's own servers alone: those of PyPI cannot load their libraries.
             major = int(os.environ.get("PG") or max(system_servers(), default=0))

@@ -25,6 +25,9 @@ from tests.python.helpers.roles import Roles
 from tests.python.helpers.waiting import until
 from tests.python.helpers.working import LONG_S, Gate
 
+# Only `make test-clients` installs what these need, and it names the directory.
+collect_ignore = ["clients"]
+
 _numbers = itertools.count(1)
 
 
