@@ -69,7 +69,8 @@ def passed_over(
     clock: Clock, call: Call, lying: list[Idle], figures: Counter[str]
 ) -> Iterator[str]:
     taken = rows(call)
-    now = taken[0]["claimed_at"] if taken else clock.least(call.start)
+    # Not claimed_at: PostgreSQL reads the clock again after it has picked the jobs.
+    now = clock.least(call.start)
     # No row: anything that was ready comes before that.
     last = max((rank(row) for row in taken), default=(math.inf, 0, 0))
     for spell in lying:
@@ -99,7 +100,12 @@ def alone(history: History, queue: str) -> Iterator[Call]:
     for (start, end, call), follows in zip(windows, starts[1:], strict=True):
         if call.name == "claim" and call.result is not None:
             # One without a row has looked everywhere, and leaves nothing to go on from.
-            seconds = {(call.actor, row["claimed_at"]) for row in rows(call)}
+            picked_from = int(history.clock.least(call.start))
+            seconds = {
+                (call.actor, second)
+                for row in rows(call)[:1]
+                for second in range(picked_from, int(row["claimed_at"]) + 1)
+            }
             if latest >= start or end >= follows:
                 doubtful |= seconds
             elif not seconds & doubtful:

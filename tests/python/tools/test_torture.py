@@ -383,6 +383,22 @@ def test_a_claim_that_passes_over_what_was_first(story: Story, empty: bool) -> N
     assert all("passed over job" in finding for finding in findings)
 
 
+@pytest.mark.parametrize(("starts_at", "findings"), [(10.9, 0), (11, 1)])
+def test_a_claim_is_judged_by_the_second_in_which_it_started(story, starts_at, findings):
+    """PostgreSQL reads the clock again after it has picked, so claimed_at may be a second later."""
+    first, second = story.enqueue(), story.enqueue()
+    began = story.now
+    story.claim(story.claimed(first))  # ready again 11 seconds later
+    story.now = began + 11
+    row = story.claimed(second)
+    story.now = began + starts_at
+    story.claim(row)
+    story.settle("ack", second, 1)
+    story.claim(story.claimed(first, 2))
+    story.settle("ack", first, 2)
+    assert ["passed over job 1" in finding for finding in story.findings()] == [True] * findings
+
+
 @pytest.mark.parametrize("alone", [True, False])
 def test_a_claim_may_go_on_from_one_of_its_second_that_was_not_alone(
     story: Story, alone: bool
