@@ -39,6 +39,8 @@
 .bail on
 .timeout 10000
 BEGIN IMMEDIATE;
+-- The savepoint makes the installer atomic even where no transaction is open. After an error, roll back.
+SAVEPOINT alkstore_install;
 
 -- the ground: version, clock, argument checks
 .read sql/sqlite/core/version.sql
@@ -110,8 +112,8 @@ BEGIN IMMEDIATE;
 .read sql/sqlite/upgrades/0.2.0.sql
 .read sql/sqlite/upgrades/0.3.0.sql
 
--- where it was refused, or its transaction was lost, and a shell went on: a second row of one number rolls everything back
-CREATE TABLE IF NOT EXISTS __alkstore_refusal AS SELECT 'lost' AS reason;
-INSERT OR ROLLBACK INTO __alkstore_refusal(rowid, reason) SELECT rowid, reason FROM __alkstore_refusal;
-DROP TABLE __alkstore_refusal;
+-- the version number, and the last check
+.read sql/sqlite/core/upgraded.sql
+
+RELEASE alkstore_install;
 COMMIT;

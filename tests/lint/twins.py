@@ -18,7 +18,6 @@ POSTGRES_ALONE = {
     "front.sql": "likewise",
     "uninstall.sql": "in SQLite the objects are dropped by their prefix",
     "core/installed.sql": "in a SQLite file nothing is anybody's",
-    "core/upgraded.sql": "SQLite has no rights to keep, and its steps move the rows",
     "core/schema.sql": "SQLite has no schemas; its objects are told by their prefix",
     "core/wake.sql": "SQLite consumers watch PRAGMA data_version",
     "core/rights.sql": "SQLite has no roles",

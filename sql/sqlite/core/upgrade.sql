@@ -2,7 +2,7 @@
 -- Every view of every release is named here. Triggers go with what they are on, but for those on a table that stays.
 
 -- What is not ours would go with it, or refer to nothing: triggers on it, and all that names a table which a step replaces.
-INSERT INTO __alkstore_refusal
+INSERT INTO __alkstore_install_error
 WITH replaced(name) AS (
   VALUES ('alkstore_enqueue')
   UNION ALL
@@ -15,7 +15,7 @@ WHERE name NOT GLOB '__alkstore_*' AND name NOT IN replaced AND (
   OR lower(sql) || ' ' GLOB '*__alkstore_schedule[^_a-z0-9]*')
 GROUP BY NULL;  -- no row for none
 
-SELECT json_extract('{}', reason) FROM __alkstore_refusal;
+SELECT json_extract('{}', reason) FROM __alkstore_install_error;
 
 -- Where a shell has gone on after an error that ended the transaction, this begins another one, which the end rolls back. So does
 -- each step before it drops what holds rows.

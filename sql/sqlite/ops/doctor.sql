@@ -60,7 +60,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
   UNION ALL
   SELECT
     'warning', finding, queue, since, detail,
-    'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- too few workers, or slow work?'
+    'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- too few workers, or slow work'
   FROM behind, __alkstore_clock WHERE finding = 'falls behind' AND since < now - 300
   UNION ALL
   SELECT 'notice', finding, queue, since, detail, 'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'

@@ -11,10 +11,11 @@ SELECT
   dead_letter_retention_s, created_at, run_at, expires_at, worker_id, claimed_at, claim_expires_at, retry_error, ready,
   -- What never had to wait is due since 0.
   iif(ready = 1 AND claim_expires_at IS NULL AND run_at <= created_at, 0, due_at)
-FROM main.__alkstore_job;
+FROM main.__alkstore_job
+WHERE id NOT IN (SELECT id FROM main.__alkstore_job_2);  -- a caller may have committed a failed upgrade
 
 -- As after a full disk, where a shell has gone on.
 SAVEPOINT alkstore;
-INSERT INTO __alkstore_refusal
-SELECT 'not all rows could be moved' WHERE (SELECT count(*) FROM main.__alkstore_job) > (SELECT count(*) FROM main.__alkstore_job_2);
+INSERT INTO __alkstore_install_error
+SELECT 'not all rows could be moved' WHERE EXISTS (SELECT 1 FROM main.__alkstore_job WHERE id NOT IN (SELECT id FROM main.__alkstore_job_2));
 DROP TABLE main.__alkstore_job;

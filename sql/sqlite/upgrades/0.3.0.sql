@@ -5,10 +5,12 @@ CREATE TABLE IF NOT EXISTS __alkstore_schedule (
 INSERT INTO __alkstore_schedule_2 (
   name, spec, interval_s, queue, payload, priority, max_attempts, expires_s, next_run_at, last_error, created_at)
 SELECT name, spec, interval_s, queue, payload, priority, max_attempts, expires_s, next_run_at, last_error, created_at
-FROM main.__alkstore_schedule;
+FROM main.__alkstore_schedule
+WHERE name NOT IN (SELECT name FROM main.__alkstore_schedule_2);  -- a caller may have committed a failed upgrade
 
 -- As after a full disk, where a shell has gone on.
 SAVEPOINT alkstore;
-INSERT INTO __alkstore_refusal
-SELECT 'not all rows could be moved' WHERE (SELECT count(*) FROM main.__alkstore_schedule) > (SELECT count(*) FROM main.__alkstore_schedule_2);
+INSERT INTO __alkstore_install_error
+SELECT 'not all rows could be moved'
+WHERE EXISTS (SELECT 1 FROM main.__alkstore_schedule WHERE name NOT IN (SELECT name FROM main.__alkstore_schedule_2));
 DROP TABLE main.__alkstore_schedule;

@@ -44,8 +44,8 @@ UPDATE test_clock SET now = now + 301;
 INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES ('w', 'q', 1);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('p', 'one that does not check in');
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> warning|falls behind|p|for 5m: 2 to be claimed|SELECT * FROM alkstore_activity WHERE queue = 'p' ORDER BY minute DESC LIMIT 60;  -- too few workers, or slow work?
---> warning|falls behind|q|for 5m: 2 to be claimed|SELECT * FROM alkstore_activity WHERE queue = 'q' ORDER BY minute DESC LIMIT 60;  -- too few workers, or slow work?
+--> warning|falls behind|p|for 5m: 2 to be claimed|SELECT * FROM alkstore_activity WHERE queue = 'p' ORDER BY minute DESC LIMIT 60;  -- too few workers, or slow work
+--> warning|falls behind|q|for 5m: 2 to be claimed|SELECT * FROM alkstore_activity WHERE queue = 'q' ORDER BY minute DESC LIMIT 60;  -- too few workers, or slow work
 
 -- [doctor] paused: with jobs that have been ready for over an hour
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2');

@@ -1,0 +1,14 @@
+-- The end of the installer. The version is written last, so that it never describes a schema that is not there.
+SAVEPOINT alkstore;
+
+-- A failed installer of 0.4.1 or earlier could leave this table behind.
+DROP TABLE IF EXISTS main.__alkstore_refusal;
+
+-- alkstore_version: the version of the schema that is installed.
+DROP VIEW main.alkstore_version;
+CREATE VIEW alkstore_version(version) AS SELECT '0.5.0';
+
+-- If a shell has continued after a refusal, or after an error that ended the transaction, a duplicate rowid rolls everything back.
+CREATE TABLE IF NOT EXISTS __alkstore_install_error AS SELECT 'lost' AS reason;
+INSERT OR ROLLBACK INTO __alkstore_install_error(rowid, reason) SELECT rowid, reason FROM __alkstore_install_error;
+DROP TABLE __alkstore_install_error;
