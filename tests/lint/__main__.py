@@ -16,6 +16,7 @@ def main() -> int:
     files = {
         str(file.relative_to(SQL.parent)): file.read_text(encoding="utf-8")
         for file in sorted((SQL / "postgres").rglob("*.sql"))
+        if file.name != "per_node.sql"  # it makes a schema of its own, beside no installation
     }
     complaints = [
         *(postgres.check(files) or citus.check(files)),

@@ -2,7 +2,8 @@
 
 Citus sends a query on tables there as a whole, as text, and refuses what might come out otherwise
 there. A function that is called in it must not use tables, nor take a row, whose type has another
-name there.
+name there. A view that reads the system catalogs must read no table there, and must name a table
+that stays on the coordinator.
 """
 
 from __future__ import annotations
@@ -30,10 +31,13 @@ def check(files: Mapping[str, str]) -> list[str]:
     """The complaints about files, given as name and text. They parse: postgres.py has looked."""
     found: list[tuple[Statement, Any]] = []
     functions: dict[str, Function] = {}
+    views: dict[str, Statement] = {}
     for file, text in files.items():
         for statement in parse(file, text):
             planned = list(trees(statement.node, statement.text))
             found += [(statement, tree) for tree in planned]
+            if isinstance(statement.node, ast.ViewStmt):
+                views[statement.node.view.relname] = statement
             if isinstance(statement.node, ast.CreateFunctionStmt):
                 volatility = options(statement.node).get("volatility")
                 functions[statement.node.funcname[-1].sval] = Function(
@@ -45,9 +49,14 @@ def check(files: Mapping[str, str]) -> list[str]:
         for function in functions.values():
             called = (functions[name] for name in function.calls & functions.keys())
             function.uses_tables |= any(other.uses_tables for other in called)
-    complaints = (
-        statement.complain(text) for statement, tree in found for text in refused(tree, functions)
-    )
+    complaints = [
+        statement.complain(text)
+        for statement, tree in found
+        for text in refused(tree, functions, views)
+    ]
+    complaints += [
+        view.complain(text) for view in views.values() for text in refused_view(view.node, views)
+    ]
     return list(dict.fromkeys(complaints))
 
 
@@ -65,10 +74,42 @@ def options(node: Any) -> dict[str, Any]:
     return {option.defname: option.arg for option in node.options}
 
 
-def refused(tree: Any, functions: Mapping[str, Function]) -> Iterator[str]:
+def expanded(tree: Any, views: Mapping[str, Statement]) -> Iterator[Any]:
+    """A query, and the queries of the views that it reads at any depth."""
+    yield tree
+    for node in within(tree, ast.RangeVar):
+        if node.schemaname == SCHEMA and node.relname in views:
+            yield from expanded(views[node.relname].node.query, views)
+
+
+def read(tree: Any, views: Mapping[str, Statement], schema: str = SCHEMA) -> set[str]:
+    """The relations of a schema that a query reads, directly or through views."""
+    nodes = (node for query in expanded(tree, views) for node in within(query, ast.RangeVar))
+    return {node.relname for node in nodes if node.schemaname == schema} - views.keys()
+
+
+def refused_view(view: Any, views: Mapping[str, Statement]) -> Iterator[str]:
+    if not read(view.query, views, "pg_catalog"):
+        return
+    ours = read(view.query, views)
+    if ours & MOVED:
+        yield "a view reads both jobs and the system catalogs"
+    named = {
+        cast.arg.val.sval.removeprefix(f"{SCHEMA}.")
+        for query in expanded(view.query, views)
+        for cast in within(query, ast.TypeCast)
+        if cast.typeName.names[-1].sval == "regclass" and isinstance(cast.arg, ast.A_Const)
+    }
+    if not {name for name in ours | named if name.startswith("_")} - MOVED - views.keys():
+        yield "a view reads the system catalogs and names no table of the coordinator"
+
+
+def refused(
+    tree: Any, functions: Mapping[str, Function], views: Mapping[str, Statement]
+) -> Iterator[str]:
     rows = tables(tree)
     for name, arguments in calls(tree):
-        if rows and name in functions and functions[name].uses_tables:
+        if name in functions and functions[name].uses_tables and read(tree, views) & MOVED:
             yield f"{name}, which uses tables, is called in a query on tables"
         if any(isinstance(a, ast.ColumnRef) and path(a) in rows for a in arguments):
             yield f"{name} is called with a row of a table"

@@ -16,6 +16,7 @@ POSTGRES_ALONE = {
     "extension.sql": "SQLite has no CREATE EXTENSION",
     "citus.sql": "a SQLite file is on one machine",
     "front.sql": "likewise",
+    "per_node.sql": "likewise",
     "uninstall.sql": "in SQLite the objects are dropped by their prefix",
     "core/installed.sql": "in a SQLite file nothing is anybody's",
     "core/schema.sql": "SQLite has no schemas; its objects are told by their prefix",

@@ -67,6 +67,14 @@ BEGIN
       CASE given.grantee WHEN 0 THEN 'PUBLIC' ELSE given.grantee::regrole::text END
       || CASE WHEN given.grantable THEN ' WITH GRANT OPTION' ELSE '' END);
   END LOOP;
+  -- The doctor view calls this function with the rights of its reader, who may have been granted the view by hand.
+  FOR given IN
+    SELECT DISTINCT g.grantee FROM json_to_recordset(current_setting('alkstore.grants')::json) g (name text, grantee oid, privilege text)
+    WHERE (g.name, g.privilege) = ('doctor', 'SELECT')
+  LOOP
+    EXECUTE format(
+      'GRANT EXECUTE ON FUNCTION %s._doctor_jobs TO %s', schema_id, CASE given.grantee WHEN 0 THEN 'PUBLIC' ELSE given.grantee::regrole::text END);
+  END LOOP;
   -- And who had all that a role of ours gave before gets what is new in it.
   FOR given IN
     WITH had AS (

@@ -10,8 +10,10 @@ AS $$
 DECLARE
   half int := cardinality(job_ids) / 2;
 BEGIN
+  SET LOCAL lock_timeout = '1ms';  -- Citus sends a SET statement to its node, but not the function's setting
   DELETE FROM alkstore._keyed_job k WHERE k.job_id = ANY (job_ids) AND k.serial_key IS NULL;
   UPDATE alkstore._keyed_job k SET turn = 0, unique_key = NULL WHERE k.job_id = ANY (job_ids);
+  SET LOCAL lock_timeout TO DEFAULT;  -- for the node; here the caller's value returns when the function ends
   RETURN '{}'::bigint[];
 EXCEPTION WHEN unique_violation OR lock_not_available THEN
   RETURN CASE WHEN half = 0 THEN job_ids ELSE alkstore._begin(job_ids[1:half]) || alkstore._begin(job_ids[half + 1:]) END;

@@ -27,8 +27,8 @@ SAME_IDS = """
     $$;
     CREATE SEQUENCE never_behind START 1000000000;
     DO $$ BEGIN
-      EXECUTE 'CREATE OR REPLACE VIEW alkstore._doctor_sequences AS ' || replace(
-        pg_get_viewdef('alkstore._doctor_sequences'), 'alkstore._job_id_seq', 'never_behind');
+      EXECUTE replace(pg_get_functiondef('alkstore._doctor_sequences'::regproc),
+        'alkstore._job_id_seq', 'public.never_behind');
     END $$;
     ALTER TABLE alkstore._job ALTER id DROP IDENTITY, ALTER id SET DEFAULT next_id();
     CREATE SEQUENCE alkstore._job_id_seq;

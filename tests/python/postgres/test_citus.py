@@ -1,31 +1,41 @@
-"""What citus.sql asks of Citus, which is not here: its calls only write down how they are made."""
+"""The Citus scripts, on plain PostgreSQL: stand-ins for Citus's functions record their calls."""
 
 from __future__ import annotations
 
 import psycopg
+import pytest
 
 import alkstore
+from tests.harness.server import Server
 from tests.lint.citus import MOVED
 from tests.python.documents.test_readme import ROOT, blocks, run
 from tests.python.helpers.every_call import make_every_call
 
+PAGE = (ROOT / "docs/scaling.md").read_text()
 CITUS = """
     SET allow_system_table_mods = on;
     CREATE TABLE pg_catalog.pg_dist_partition (logicalrelid regclass, key text, beside text);
     CREATE FUNCTION pg_catalog.create_distributed_table(regclass, text, colocate_with text)
     RETURNS void LANGUAGE sql AS 'INSERT INTO pg_dist_partition VALUES ($1, $2, $3)';
     CREATE FUNCTION pg_catalog.truncate_local_data_after_distributing_table(regclass)
-    RETURNS void LANGUAGE sql AS ''"""
+    RETURNS void LANGUAGE sql AS '';
+    CREATE TABLE delegated (function regprocedure, key text, beside text, forced boolean);
+    CREATE FUNCTION pg_catalog.create_distributed_function(
+      regprocedure, text, colocate_with text, force_delegation boolean)
+    RETURNS void LANGUAGE sql AS 'INSERT INTO public.delegated VALUES ($1, $2, $3, $4)'"""
+
+
+def example(language, containing):
+    (block,) = (block.strip() for block in blocks(PAGE, language) if containing in block)
+    return block
 
 
 def test_the_tables_of_jobs_move_to_one_node_once(empty_pg_url: str) -> None:
-    page = (ROOT / "docs/scaling.md").read_text()
-    (command,) = (block.strip() for block in blocks(page, "sh") if "citus.sql" in block)
     alkstore.install(empty_pg_url, schema="mail")
     with psycopg.connect(empty_pg_url, autocommit=True) as connection:
         connection.execute(CITUS)
         for _ in range(2):
-            run(f"cd {ROOT} && {command} {empty_pg_url}")
+            run(f"cd {ROOT} && {example('sh', 'citus.sql')} {empty_pg_url}")
         moved = connection.execute("TABLE pg_dist_partition").fetchall()
         assert moved == [
             ("mail._job", None, "none"),
@@ -33,6 +43,85 @@ def test_the_tables_of_jobs_move_to_one_node_once(empty_pg_url: str) -> None:
             ("mail._keyed_job", None, "mail._dead_job"),
         ]
         assert {name.removeprefix("mail.") for name, *_ in moved} == MOVED
-        generic = "SELECT proname FROM pg_proc WHERE proconfig::text ~ 'plan_cache_mode'"
-        assert connection.execute(generic).fetchall() == []
+
+        def functions_with(setting):
+            query = "SELECT proname FROM pg_proc WHERE proconfig::text ~ %s"
+            return {name for (name,) in connection.execute(query, [setting])}
+
+        assert functions_with("plan_cache_mode") == set()
+        assert functions_with("propagate_set_commands") == {"_begin", "_fire_keyed"}
+        assert functions_with("DateStyle") >= {"enqueue", "claim", "_doctor_jobs"}
         make_every_call(connection, "mail")
+
+
+def test_the_lock_timeouts_for_the_node_leave_the_callers_alone(pg_url):
+    with psycopg.connect(pg_url) as connection:
+        connection.execute("SET LOCAL lock_timeout = '7s'")
+        connection.execute(
+            "SELECT alkstore.schedule('s', '@every 1h', 'q', '1', serial_key => 'k')"
+        )
+        connection.execute("UPDATE alkstore._schedule SET next_run_at = now() - interval '1 s'")
+        for call in ("fire_schedules()", "claim('q', 'w')"):
+            assert connection.execute(f"SELECT alkstore.{call}").rowcount == 1
+            assert connection.execute("SHOW lock_timeout").fetchone() == ("7s",)
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    """One server that plays both the node and the coordinator."""
+    with Server(settings={"max_prepared_transactions": "1"}) as server:
+        with psycopg.connect(server.url, autocommit=True) as connection:
+            connection.execute(CITUS)
+        urls = f"NODE_URL={server.url}; COORDINATOR_URL={server.url}"
+        for script in ("install.sql", "per_node.sql", "per_node.sql"):
+            run(f"cd {ROOT}; {urls}; {example('sh', script)}")
+        yield server.url
+
+
+def test_the_routing_function_is_delegated_and_private(cluster):
+    with psycopg.connect(cluster) as connection:
+        assert connection.execute("TABLE pg_dist_partition").fetchall() == [
+            ("alkstore_nodes.route", "route", "none")
+        ]
+        assert connection.execute(
+            "SELECT DISTINCT key, beside, forced,"
+            " has_function_privilege('public', function, 'EXECUTE') FROM delegated"
+        ).fetchall() == [("route", "alkstore_nodes.route", True, False)]
+
+
+def test_a_routed_enqueue_commits_in_two_phases_while_a_worker_listens(cluster):
+    with (
+        psycopg.connect(cluster, autocommit=True) as worker,
+        psycopg.connect(cluster, autocommit=True) as producer,
+    ):
+        worker.execute("SELECT alkstore.wake_channel('emails')")
+        for end in ("ROLLBACK", "COMMIT"):
+            producer.execute("BEGIN")
+            producer.execute(example("sql", "alkstore_nodes.enqueue"))
+            producer.execute("PREPARE TRANSACTION 'job'")
+            producer.execute(f"{end} PREPARED 'job'")
+        claimed = worker.execute(
+            "SELECT job_id, payload, serial_key FROM alkstore.claim('emails', 'w')"
+        )
+        assert claimed.fetchall() == [(2, {"to": 7}, "account 7")]
+
+
+@pytest.mark.parametrize("when", ["delay_s => 50", "run_at => '2030-01-01'"])
+def test_a_routed_enqueue_passes_on_every_option(cluster, when):
+    options = (
+        f"{when}, priority => 2, expires_s => 900000000, max_attempts => 4, unique_key => 'u',"
+        " visibility_timeout_s => 5, backoff_base_s => 6, dead_letter_retention_s => 7"
+    )
+    with psycopg.connect(cluster) as connection:
+        connection.execute(
+            "CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz"
+            " RETURN timestamptz '2029-01-01'"
+        )
+        connection.execute(f"SELECT alkstore.enqueue('plain', '1', {options})")
+        connection.execute(f"SELECT alkstore_nodes.enqueue('r', 'routed', '1', {options})")
+        plain, routed = connection.execute(
+            "SELECT to_jsonb(j) - '{job_id,queue}'::text[] FROM alkstore.jobs j"
+            " WHERE queue IN ('plain', 'routed')"
+        )
+        connection.rollback()
+    assert routed == plain

@@ -111,8 +111,8 @@ def test_rights_that_were_granted_by_hand(patient: Patient, clerk: psycopg.Conne
         clerk.execute("SELECT * FROM alkstore.queue_stats")
     remedy = "SELECT alkstore.grant_viewer('clerk');"
     lacks = (
-        "_now, _rights, activity, consumers, dead_jobs, doctor, jobs, locks, schedules, streams, "
-        "version, workers"
+        "_doctor_jobs, _now, _rights, activity, consumers, dead_jobs, doctor, jobs, locks, "
+        "schedules, streams, version, workers"
     )
     assert patient.ill() == [
         ("warning", "missing grants", "clerk", f"viewer without {lacks}", remedy)

@@ -52,8 +52,8 @@ def test_each_role_can_call_its_own_functions_and_no_other(roles: Roles) -> None
     assert can["worker"] >= {"claim", "ack", "sweep_expired", "acquire_lock", "version"}
     assert can["worker"] & can["producer"] == {"version"}
     assert can["scheduler"] & (can["worker"] | can["producer"]) == {"payload_limit", "version"}
-    assert can["viewer"] == {"version", "_now", "_rights"}
-    assert can["operator"] == (public - OWNER_ONLY) | {"_now", "_rights"}
+    assert can["viewer"] == {"version", "_now", "_rights", "_doctor_jobs"}
+    assert can["operator"] == (public - OWNER_ONLY) | {"_now", "_rights", "_doctor_jobs"}
     others = can["producer"] | can["worker"] | can["scheduler"] | can["viewer"]
     dead_or_paused = {"revive", "discard", "pause", "resume"}
     assert can["operator"] - others == {

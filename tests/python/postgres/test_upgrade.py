@@ -5,6 +5,7 @@ from __future__ import annotations
 import subprocess
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 
 import psycopg
 import pytest
@@ -453,3 +454,18 @@ def test_steps_chain(empty_pg_url: str, pg_url: str, version: str) -> None:
         assert connection.execute("SELECT alkstore.version()").fetchall() == [(later,)]
         assert connection.execute("SELECT job_id FROM alkstore.jobs").fetchall() == [(1,)]
     assert dump(empty_pg_url).replace(later, SCHEMA_VERSION) == dump(pg_url)
+
+
+def test_a_reader_of_doctor_who_was_granted_it_by_hand_keeps_it(empty_pg_url):
+    install_release("0.4.1", empty_pg_url)
+    with closing(Roles(empty_pg_url)) as roles:
+        reader = roles.create()
+        name = sql.Identifier(str(psycopg.conninfo.conninfo_to_dict(reader)["user"]))
+        grants = """
+            GRANT USAGE ON SCHEMA alkstore TO {0}; GRANT SELECT ON alkstore.doctor TO {0};
+            GRANT EXECUTE ON FUNCTION alkstore._now, alkstore._rights TO {0}"""
+        roles.owner.execute(sql.SQL(grants).format(name))
+        roles.owner.execute(installer("postgres").encode())
+        with psycopg.connect(reader) as connection:
+            findings = connection.execute("SELECT finding FROM alkstore.doctor").fetchall()
+        assert ("short sight",) in findings

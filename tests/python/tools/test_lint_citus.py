@@ -72,6 +72,26 @@ def test_a_view_that_citus_refuses() -> None:
     assert citus.check({"schema.sql": SCHEMA, "v.sql": view}) == [f"v.sql:1: {CALL}"]
 
 
+@pytest.mark.parametrize(
+    ("rest", "expected"),
+    [
+        (", alkstore._lock", []),
+        (" WHERE 'alkstore._lock'::regclass IS NOT NULL", []),
+        (", alkstore._lock, alkstore.jobs", ["reads both jobs and the system catalogs"]),
+        (
+            " WHERE 'alkstore._job'::regclass IS NOT NULL",
+            ["reads the system catalogs and names no table of the coordinator"],
+        ),
+    ],
+)
+def test_views_of_the_system_catalogs(rest, expected):
+    files = {
+        "schema.sql": SCHEMA + "CREATE VIEW alkstore.jobs AS TABLE alkstore._job;",
+        "v.sql": f"CREATE VIEW alkstore.v AS SELECT 1 FROM pg_catalog.pg_locks{rest};",
+    }
+    assert citus.check(files) == [f"v.sql:1: a view {text}" for text in expected]
+
+
 def test_what_citus_takes() -> None:
     body = """
     ids := ARRAY(SELECT j.id FROM alkstore._job j FOR UPDATE);

@@ -65,7 +65,7 @@ SELECT is(
 SELECT is(pg_temp.calls('scheduler'), '{_now,fire_schedules,lead_schedules,payload_limit,resign_schedules,schedule,unschedule,version}',
   '[privileges] a scheduler can schedule, fire, lead and resign, and nothing else; the clock is for the views');
 SELECT is(
-  pg_temp.calls('viewer'), '{_now,_rights,version}',
+  pg_temp.calls('viewer'), '{_doctor_jobs,_now,_rights,version}',
   '[viewer] a viewer can call version, and nothing else; what is private is for the views');
 SELECT is(
   pg_temp.calls('operator'),

@@ -20,7 +20,7 @@ SELECT is(
   '{}', '[lint] what makes SQL at run time pins its search_path and is no definer');
 SELECT is(
   ARRAY(SELECT name FROM functions WHERE private AND definer <> trigger ORDER BY 1),
-  '{}', '[lint] no private function is a definer but a trigger''s, which runs as whoever commits');
+  '{_doctor_jobs}', '[lint] the only private definers are the one that doctor calls and the trigger functions');
 SELECT is(
   ARRAY(SELECT name FROM functions WHERE language NOT IN ('sql', 'plpgsql') ORDER BY 1),
   '{}', '[lint] SQL and PL/pgSQL only');
