@@ -43,6 +43,9 @@ CREATE SCHEMA IF NOT EXISTS alkstore;
 CREATE SCHEMA IF NOT EXISTS alkstore_front;
 COMMENT ON SCHEMA alkstore IS 'alkstore, as the front of several shards: each call is committed on its shard at once.';
 
+-- For set_notify_default: the router sends the wake-ups, so it keeps that setting itself.
+CREATE TABLE IF NOT EXISTS alkstore._setting (name text COLLATE "C" PRIMARY KEY, value bigint NOT NULL);
+
 CREATE OR REPLACE FUNCTION alkstore_front.names(shard integer) RETURNS SETOF text LANGUAGE plproxy
 AS $$
   CLUSTER 'alkstore'; RUN ON $1;
@@ -132,7 +135,7 @@ SELECT pg_get_functiondef(p.oid) || ';'
 FROM pg_catalog.pg_proc p
 WHERE p.pronamespace = 'alkstore'::regnamespace AND (p.proname ~ '^grant_' OR p.proname = ANY ('{
   version, _now, wake_channel, mute, _wake, _wake_key, _notify, _channel, notify, _check_public_name, _refuse_name, _check_payload,
-  revoke_all, _grant, _rights}'))
+  _notify_if_always, notify_default, set_notify_default, revoke_all, _grant, _rights}'))
 ORDER BY p.proname;
 
 -- The types, and one for the rows of each view. Column by column, since an earlier front has some of them.
@@ -209,7 +212,7 @@ WITH call AS (
       WHEN p.proname IN ('publish', 'publish_batch') THEN '''__alkstore_stream_'' || $1'
     END AS wakes
   FROM pg_catalog.pg_proc p
-  WHERE p.pronamespace = 'alkstore'::regnamespace AND p.proname !~ '^(_|grant_|(revoke_all|version|wake_channel|mute|notify)$)'
+  WHERE p.pronamespace = 'alkstore'::regnamespace AND p.proname !~ '^(_|grant_|(revoke_all|version|wake_channel|mute|notify|(set_)?notify_default)$)'
 )
 SELECT
   format(

@@ -60,7 +60,7 @@ LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT alkstore._grant(grant_operator.role, 'operator') $$;
 COMMENT ON FUNCTION alkstore.grant_operator(text) IS
 'Lets a role do everything that producers, workers and schedulers do, cancel, revive, discard, pause, resume, unsubscribe,
-set_payload_limit, and read the views. Only the owner of the schema can grant.';
+set_payload_limit, notify_default, set_notify_default, and read the views. Only the owner of the schema can grant.';
 
 CREATE OR REPLACE FUNCTION alkstore.revoke_all(role text) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, pg_temp

@@ -48,6 +48,9 @@ BEGIN
     END IF;
   END LOOP;
 
+  -- Listeners written for 0.1.0 do not call wake_channel.
+  PERFORM alkstore.set_notify_default('always') WHERE current_setting('alkstore.upgrade_from')::int[] < '{0,2,0}';
+
   FOR given IN
     SELECT g.privilege, g.kind, o.item, g.grantee, g.grantable
     FROM json_to_recordset(current_setting('alkstore.grants')::json)

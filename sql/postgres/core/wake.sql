@@ -1,7 +1,8 @@
 -- Waking consumers: NOTIFY at commit, with an empty payload, where somebody asked for it.
 --
 -- PostgreSQL lets commits that notify through one at a time, in the whole server. So whoever listens holds an advisory lock,
--- shared, and a call that finds it free sends nothing.
+-- shared, and a call that finds it free sends nothing. With alkstore.notify = always it notifies regardless, for clients that
+-- only run LISTEN.
 
 -- The lock's key. There are 1024 for all queues, so that no session fills the server's table of locks; queues that share one
 -- share the cost of wakes and nothing else.
@@ -42,6 +43,31 @@ END $$;
 COMMENT ON FUNCTION alkstore.mute(text) IS
 'Takes back one call of wake_channel that this session made for the queue. False when there is none left.';
 
+-- The default is a row, because ALTER DATABASE … SET needs a superuser, does not reach open sessions and is not in a pg_dump.
+CREATE OR REPLACE FUNCTION alkstore.notify_default() RETURNS text
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+AS $$ SELECT coalesce((SELECT 'always' FROM alkstore._setting s WHERE s.name = 'notify_always'), 'on') $$;
+COMMENT ON FUNCTION alkstore.notify_default() IS
+'The value of alkstore.notify for sessions that do not set it: on, or always. See set_notify_default.';
+
+CREATE OR REPLACE FUNCTION alkstore.set_notify_default(mode text) RETURNS void
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+AS $$
+BEGIN
+  IF lower(mode) = 'always' THEN
+    INSERT INTO alkstore._setting (name, value) VALUES ('notify_always', 1) ON CONFLICT DO NOTHING;
+  ELSIF mode IS NULL OR lower(mode) = 'on' THEN
+    DELETE FROM alkstore._setting s WHERE s.name = 'notify_always';
+  ELSE
+    RAISE EXCEPTION 'invalid_option: mode must be ''on'' or ''always'''
+      USING ERRCODE = 'AK003', HINT = format('It is %L. To send no wake-ups, use SET alkstore.notify = off.', mode);
+  END IF;
+END $$;
+COMMENT ON FUNCTION alkstore.set_notify_default(text) IS
+'Sets the value of alkstore.notify for all sessions that do not set it, including open ones. on (or NULL): a queue''s channel is
+notified while a session has called wake_channel for it. always: it is notified regardless, so LISTEN alone is enough. A new
+installation has on; one upgraded from 0.1.0 has always. Errors: AK003 invalid_option.';
+
 CREATE OR REPLACE FUNCTION alkstore._notify(queue text) RETURNS text
 LANGUAGE plpgsql VOLATILE
 AS $$
@@ -55,9 +81,24 @@ BEGIN
   RETURN queue;
 END $$;
 
+-- Not part of _wake, because every transaction pays to initialize all of that expression, including branches that it does not take.
+CREATE OR REPLACE FUNCTION alkstore._notify_if_always(queue text) RETURNS text
+LANGUAGE plpgsql VOLATILE
+AS $$
+BEGIN
+  IF current_setting('alkstore.notify', true) <> '' THEN
+    RETURN CASE lower(current_setting('alkstore.notify')) WHEN 'always' THEN alkstore._notify(queue) ELSE queue END;
+  END IF;
+  PERFORM FROM alkstore._setting s WHERE s.name = 'notify_always';  -- calling notify_default would cost more
+  IF FOUND THEN
+    RETURN alkstore._notify(queue);
+  END IF;
+  RETURN queue;
+END $$;
+
 -- To be called after the row is written, when the transaction has its id: who begins to listen looks out for those under way.
 -- Gives the name back, to be assigned, as the checks of names do. The lock is taken and given back in one expression, which
--- nothing can interrupt.
+-- nothing can interrupt. The table of settings is usually empty, and checking its size is much cheaper than a query.
 CREATE OR REPLACE FUNCTION alkstore._wake(queue text) RETURNS text
 LANGUAGE sql VOLATILE
 AS $$
@@ -65,6 +106,8 @@ AS $$
     WHEN current_setting('alkstore._listens', true) = 'on'
       OR NOT (pg_try_advisory_lock(alkstore._wake_key(queue)) AND pg_advisory_unlock(alkstore._wake_key(queue)))
     THEN alkstore._notify(queue)
+    WHEN current_setting('alkstore.notify', true) IS NOT NULL OR pg_relation_size('alkstore._setting'::regclass, 'main') > 0
+    THEN alkstore._notify_if_always(queue)
     ELSE queue
   END
 $$;

@@ -18,6 +18,7 @@ from tests.python.helpers.clock import Clock, after
 from tests.python.helpers.every_call import make_every_call
 from tests.python.helpers.outage import outage
 from tests.python.helpers.roles import KINDS, Roles
+from tests.python.postgres.test_notify_always import is_heard
 
 QUEUES = ("b", "a")  # on shard 0, and on shard 1
 FACE = """
@@ -239,6 +240,15 @@ def test_the_payload_limit_is_set_on_all_shards(pg_url: str, shards: list[str]) 
     assert rows(f"{pg_url}?options=-cdefault_transaction_read_only%3Don", limit) == [(100_000_000,)]
     with pytest.raises(psycopg.Error, match=r"^invalid_option: max_bytes"):
         rows(pg_url, "SELECT alkstore.set_payload_limit(1)")
+
+
+def test_the_router_keeps_its_own_notify_default(pg_url: str, shards: list[str]) -> None:
+    rows(pg_url, "SELECT alkstore.set_notify_default('always')")
+    front.make(pg_url, shards)
+    with psycopg.connect(pg_url, autocommit=True) as caller:
+        assert is_heard(pg_url, caller)
+        caller.execute("SELECT alkstore.set_notify_default('on')")
+        assert not is_heard(pg_url, caller)
 
 
 def test_a_batch_size_reaches_the_shard(pg_url: str) -> None:

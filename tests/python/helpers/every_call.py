@@ -51,6 +51,8 @@ def make_every_call(connection: psycopg.Connection, schema: str = "alkstore") ->
     assert call("version") == alkstore.__version__
     call("set_payload_limit", None)
     assert call("payload_limit") == 64 * 2**20
+    call("set_notify_default", "on")
+    assert call("notify_default") == "on"
     first = call("enqueue", queue, payload)
     assert call.claim(queue) == (first, 1)
     assert call("claim", queue, "worker") == []

@@ -219,6 +219,8 @@ def test_an_update_makes_the_same(
     assert without_schema(snapshot(connection, schema)) == without_schema(plain)
     assert connection.execute(carried).fetchall() == expected
     assert connection.execute(f"SELECT job_id FROM {schema}.jobs".encode()).fetchall() == [(1,)]
+    [(notify,)] = connection.execute(f"SELECT {schema}.notify_default()".encode())
+    assert notify == ("always" if version == "0.1.0" else "on")
     connection.execute("DROP EXTENSION alkstore")
 
 

@@ -62,10 +62,11 @@ CALLS = [
     "check_in('w', 'q', 1)",
     "check_out('w')",
     "set_payload_limit(100000000)",
+    "set_notify_default('always')",
 ]
 WRITE_NO_ROW = {
     *("get_job", "outbox_get_job", "next_due", "read_stream", "last_offset", "payload_limit"),
-    *("version", "wake_channel", "mute"),
+    *("version", "wake_channel", "mute", "notify_default"),
 }
 
 

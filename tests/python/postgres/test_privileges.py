@@ -58,6 +58,7 @@ def test_each_role_can_call_its_own_functions_and_no_other(roles: Roles) -> None
     dead_or_paused = {"revive", "discard", "pause", "resume"}
     assert can["operator"] - others == {
         *("cancel", "outbox_cancel", "unsubscribe", "set_payload_limit"),
+        *("notify_default", "set_notify_default"),
         *dead_or_paused,
     }
     assert can["stranger"] == set()

@@ -134,6 +134,8 @@ CALLS = [
     ("check_out('w')", []),
     ("payload_limit()", []),
     ("set_payload_limit(NULL)", []),
+    ("notify_default()", []),
+    ("set_notify_default(alkstore.notify_default())", []),
     ("version()", []),
 ]
 

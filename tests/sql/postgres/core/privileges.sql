@@ -72,7 +72,7 @@ SELECT is(
   ARRAY(
     SELECT unnest(pg_temp.calls('producer')) UNION SELECT unnest(pg_temp.calls('worker'))
     UNION SELECT unnest(pg_temp.calls('scheduler')) UNION SELECT unnest(pg_temp.calls('viewer'))
-    UNION SELECT unnest('{cancel,outbox_cancel,revive,discard,pause,resume,unsubscribe,set_payload_limit}'::text[])
+    UNION SELECT unnest('{cancel,outbox_cancel,revive,discard,pause,resume,unsubscribe,set_payload_limit,notify_default,set_notify_default}'::text[])
     ORDER BY 1),
   '[privileges] an operator can do all of that, cancel, revive, discard, pause, resume and unsubscribe');
 SELECT is(

@@ -1,6 +1,6 @@
 -- wake_channel and mute. What is delivered, and when, needs two sessions: tests/python/postgres/test_wake.py
 BEGIN;
-SELECT plan(9);
+SELECT plan(13);
 
 SELECT is(alkstore.wake_channel(queue => 'emails'), 'emails', '[wake] the channel is the name of the queue');
 SELECT is(alkstore.wake_channel('A/b "c"; --%'), 'A/b "c"; --%', '[wake] whatever characters the name has');
@@ -28,6 +28,16 @@ SELECT is(
   (SELECT payload::text FROM alkstore.get_job('q', alkstore.enqueue('q', '7'))), '7',
   '[wake] who has asked can enqueue as well');
 SELECT is(ARRAY[alkstore.mute('q'), alkstore.mute('q')], '{t,t}', '[wake] each call is one request, to be taken back');
+
+SELECT set_config('alkstore._listens', '', true);  -- as in a session that never called wake_channel
+SELECT is(alkstore.notify_default(), 'on', '[wake] a new installation notifies on request');
+SELECT alkstore.set_notify_default('always'), alkstore.set_notify_default('always'), alkstore.enqueue('q', '8');
+SELECT is(alkstore.notify_default(), 'always', '[wake] the default can be always');
+SELECT throws_ok($$SELECT alkstore.set_notify_default('off')$$, 'AK003', NULL, '[wake] the default is on or always');
+SELECT alkstore.set_notify_default(NULL), alkstore.enqueue('q', '9');
+SET LOCAL alkstore.notify = always;
+SELECT alkstore.enqueue('q', '10');
+SELECT is(alkstore.notify_default(), 'on', '[wake] NULL restores the default');
 
 SELECT * FROM finish();
 ROLLBACK;
