@@ -66,10 +66,10 @@ lint: venv ## the linters
 	$(PY) -m tests.lint
 	$(VENV)/bin/hadolint tests/sql/docker/Dockerfile
 
-build: ## the one-file installers, build/alkstore-{postgres,sqlite}.sql
+build: ## the one-file installers and migrations, build/alkstore-{postgres,sqlite}{,-migration}.sql
 	@$(CHECK_PYTHON)
 	rm -rf build/extension  # it may hold another version's
-	$(PYTHON) python/alkstore/engines/installers.py build
+	PYTHONPATH=python $(PYTHON) -B -m alkstore.engines.build build
 
 install: ## the files of CREATE EXTENSION, for the PostgreSQL of PG_CONFIG=..., under DESTDIR=...
 install uninstall: build

@@ -6,7 +6,8 @@ import argparse
 from collections.abc import Iterable
 
 from ..engines.installers import ENGINES, installer
-from .common import Commands, add_command
+from ..engines.migrations import migration_script
+from .common import DEFAULT_SCHEMA, Commands, Misused, add_command
 from .output import use_utf8
 
 
@@ -16,11 +17,40 @@ def add(commands: Commands) -> None:
         "sql",
         _sql,
         "print the SQL that installs alkstore",
-        ["alkstore sql postgres | psql", "alkstore sql sqlite | sqlite3 app.db"],
+        [
+            "alkstore sql postgres | psql",
+            "alkstore sql sqlite | sqlite3 app.db",
+            "alkstore sql postgres --migration > migrations/0002_alkstore.sql",
+        ],
     )
     command.add_argument("engine", choices=ENGINES)
+    command.add_argument(
+        "--migration",
+        action="store_true",
+        help="print the form for migration tools: no BEGIN, COMMIT or placeholders",
+    )
+    # Not stored as `schema`: before the command, --schema is also accepted without --migration.
+    command.add_argument(
+        "--schema",
+        dest="migration_schema",
+        metavar="SCHEMA",
+        help="with --migration, the PostgreSQL schema to install into (default: alkstore)",
+    )
 
 
 def _sql(options: argparse.Namespace) -> Iterable[str]:
     use_utf8()
-    return [installer(options.engine).rstrip("\n")]
+    schema = options.migration_schema
+    if not options.migration:
+        if schema is not None:
+            raise Misused(
+                f"--schema {schema!r} needs --migration; "
+                "for the plain installer, run SET alkstore.schema before it"
+            )
+        return [installer(options.engine).rstrip("\n")]
+    if schema is None and options.schema != DEFAULT_SCHEMA:
+        schema = options.schema
+    try:
+        return [migration_script(options.engine, schema=schema).rstrip("\n")]
+    except ValueError as error:
+        raise Misused(str(error)) from None

@@ -1,12 +1,8 @@
-"""Find the SQL, and make of its parts the one-file installers.
-
-Run as a script with a folder as its argument, it writes them there.
-"""
+"""Find the SQL files and compose the one-file installers from them."""
 
 from __future__ import annotations
 
 import re
-import sys
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -40,8 +36,9 @@ def numbers(version: str) -> tuple[int, ...]:
 def installer(engine: str, *, transaction: bool = True) -> str:
     """The SQL that installs alkstore, for "postgres" or "sqlite": one text, for any client.
 
-    SQLite's begins a transaction and commits it; `transaction=False` leaves that to you, as for a
-    migration. PostgreSQL's is one statement, and part of your transaction if there is one.
+    SQLite's begins a transaction and commits it; `transaction=False` leaves that to you.
+    PostgreSQL's is one statement, and part of your transaction if there is one.
+    For a migration tool, use `migration_statements`.
     Raises ValueError for another engine.
     """
     if engine not in ENGINES:
@@ -79,6 +76,15 @@ def compose_extension(sql: Path) -> str:
     )
 
 
+def extension_files() -> dict[str, str]:
+    """The files of the PostgreSQL extension, by name."""
+    control = _read(_SQL / "postgres/alkstore.control").replace("{version}", SCHEMA_VERSION)
+    files = {"alkstore.control": control, "Makefile": _read(_SQL / "postgres/extension.mk")}
+    for earlier in ["", *(f"{version}--" for version in _EARLIER)]:
+        files[f"alkstore--{earlier}{SCHEMA_VERSION}.sql"] = compose_extension(_SQL)
+    return files
+
+
 def installed() -> str:
     """The query for the version in a schema, and for a stranger to whom any of it belongs."""
     text = _read(_SQL / "postgres/core/installed.sql")
@@ -109,23 +115,3 @@ def _mark_schema(sql: str) -> str:
 
 def _read(file: Path) -> str:
     return file.read_text(encoding="utf-8")
-
-
-def write_installers(folder: Path) -> None:
-    """The one-file installers, and a folder with the files of the PostgreSQL extension."""
-    control = _read(_SQL / "postgres/alkstore.control").replace("{version}", SCHEMA_VERSION)
-    files = {f"alkstore-{engine}.sql": installer(engine) for engine in ENGINES}
-    files |= {
-        "extension/alkstore.control": control,
-        "extension/Makefile": _read(_SQL / "postgres/extension.mk"),
-    }
-    for earlier in ["", *(f"{version}--" for version in _EARLIER)]:
-        files[f"extension/alkstore--{earlier}{SCHEMA_VERSION}.sql"] = compose_extension(_SQL)
-    for name, text in files.items():
-        file = folder / name
-        file.parent.mkdir(parents=True, exist_ok=True)
-        file.write_text(text, encoding="utf-8")
-
-
-if __name__ == "__main__":
-    write_installers(Path(sys.argv[1]))

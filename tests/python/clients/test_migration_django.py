@@ -1,0 +1,8 @@
+"""The Django recipe of docs/migrations.md, without the alkstore.django app."""
+
+from tests.python.helpers.migration_checks import MigrationToolTests
+from tests.python.helpers.migration_tools import Django
+
+
+class TestDjango(MigrationToolTests):
+    tool = Django
