@@ -13,7 +13,7 @@ import psycopg
 import pytest
 
 import alkstore
-from alkstore.cli import setup as _cli_setup
+from alkstore.cli import sql as _cli_sql
 from alkstore.engines.installers import installer
 from tests.harness.server import free_port
 from tests.python.helpers.commands import already_installed, failure, installed, run
@@ -170,7 +170,7 @@ def test_ctrl_c(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPa
     def interrupted(engine: str) -> str:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(_cli_setup, "installer", interrupted)
+    monkeypatch.setattr(_cli_sql, "installer", interrupted)
     assert run(capsys, "sql", "sqlite") == (130, "", "")
 
 
