@@ -45,5 +45,6 @@ BEGIN
   INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('stream', NEW.stream), ('consumer', NEW.name);
   SELECT RAISE(ABORT, 'AK003 invalid_option: an offset to go to is one that an event has had, or 0')
   WHERE CAST(NEW.event_offset AS INTEGER) IS NOT NEW.event_offset OR CAST(NEW.event_offset AS INTEGER) NOT BETWEEN 0 AND
-    (SELECT coalesce(max(seq), 0) FROM sqlite_sequence WHERE name = '__alkstore_event');
+    coalesce(
+      (SELECT max(seq) FROM sqlite_sequence WHERE name = '__alkstore_event'), (SELECT max(event_offset) FROM __alkstore_event), 0);
 END;

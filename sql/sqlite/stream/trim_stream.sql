@@ -5,10 +5,10 @@
 -- Up to that offset; without one, all that every consumer has read. With a batch size n only the n oldest of them: repeat the
 -- call until it deletes fewer than n. Errors: AK001 invalid_name, AK003 invalid_option.
 CREATE TABLE IF NOT EXISTS __alkstore_trimmed (id INTEGER PRIMARY KEY CHECK (id = 1), trimmed INTEGER NOT NULL);
-INSERT OR IGNORE INTO __alkstore_trimmed (id, trimmed) VALUES (1, 0);
 
 -- alkstore_trimmed: how many events the last trim of this database deleted. Read it in the trim's own transaction.
-CREATE VIEW IF NOT EXISTS alkstore_trimmed(trimmed) AS SELECT trimmed FROM __alkstore_trimmed;
+-- An empty table counts as zero, because a schema-only dump or a test framework's cleanup leaves no row.
+CREATE VIEW IF NOT EXISTS alkstore_trimmed(trimmed) AS SELECT coalesce(max(trimmed), 0) FROM __alkstore_trimmed;
 
 CREATE VIEW IF NOT EXISTS alkstore_trim_stream(stream, event_offset, n) AS SELECT NULL, NULL, NULL WHERE 0;
 
@@ -31,9 +31,11 @@ CREATE VIEW IF NOT EXISTS __alkstore_trim_stream(stream, last, n) AS SELECT NULL
 CREATE TRIGGER IF NOT EXISTS __alkstore_trim_stream_call INSTEAD OF INSERT ON __alkstore_trim_stream
 BEGIN
   -- Only when it differs: a trim with nothing to do must not write.
-  UPDATE __alkstore_trimmed SET trimmed = t.n
+  INSERT INTO __alkstore_trimmed(id, trimmed)
+  SELECT 1, t.n
   FROM (SELECT count(*) AS n FROM (SELECT 1 FROM alkstore_events WHERE stream = NEW.stream AND event_offset <= NEW.last LIMIT NEW.n)) t
-  WHERE trimmed <> t.n;
+  WHERE t.n <> (SELECT trimmed FROM alkstore_trimmed)
+  ON CONFLICT (id) DO UPDATE SET trimmed = excluded.trimmed;
   INSERT INTO __alkstore_forget_event(event_offset)
   SELECT event_offset FROM alkstore_events WHERE stream = NEW.stream AND event_offset <= NEW.last ORDER BY event_offset LIMIT NEW.n;
 END;

@@ -27,7 +27,7 @@ def installed() -> Iterator[sqlite3.Connection]:
         connection.executescript("""
             INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2'), ('q', '3');
             INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
-            UPDATE __alkstore_swept SET expired = 7""")
+            INSERT INTO __alkstore_swept VALUES (1, 7, 0)""")
         yield connection
 
 

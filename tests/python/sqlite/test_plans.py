@@ -140,7 +140,7 @@ def test_what_the_calls_cost(hundred: dict[str, int]) -> None:
         "cancel": 150,
         "get_job": 70,
         "next_due": 340,
-        "sweep": 300,
+        "sweep": 320,
         "enqueue": 465,
     }
     assert bounds.keys() == hundred.keys()

@@ -108,7 +108,7 @@ def test_what_the_calls_cost(thousand: dict[str, int]) -> None:
         "streams": 150,
         "consumers": 120,
         "save_offset": 220,
-        "trim": 420,
+        "trim": 470,
         "publish": 140,
         "notify": 180,
     }
