@@ -135,7 +135,7 @@ SELECT pg_get_functiondef(p.oid) || ';'
 FROM pg_catalog.pg_proc p
 WHERE p.pronamespace = 'alkstore'::regnamespace AND (p.proname ~ '^grant_' OR p.proname = ANY ('{
   version, _now, wake_channel, mute, _wake, _wake_key, _notify, _channel, notify, _check_public_name, _refuse_name, _check_payload,
-  _notify_if_always, notify_default, set_notify_default, revoke_all, _grant, _rights}'))
+  _notify_if_always, notify_default, set_notify_default, revoke_all, _grant, _revoke_defaults, _rights}'))
 ORDER BY p.proname;
 
 -- The types, and one for the rows of each view. Column by column, since an earlier front has some of them.

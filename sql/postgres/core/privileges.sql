@@ -27,16 +27,89 @@ BEGIN
   END LOOP;
 END $$;
 
+-- A restore without privileges leaves PostgreSQL's defaults: PUBLIC may execute every function, and ALTER DEFAULT PRIVILEGES applies.
+-- Only the missing USAGE on the schema keeps roles out, so the defaults are revoked before a grant gives a role that USAGE.
+--
+-- Two privileges that are of no use to anybody but the owner serve as markers:
+--   PUBLIC may execute revoke_all          the defaults are in force. Single functions granted to PUBLIC are deliberate, and stay.
+--   a role may execute this function,      the role depended on PUBLIC, and keeps every call until it gets a grant of its own.
+--   but not revoke_all
+CREATE OR REPLACE FUNCTION alkstore._revoke_defaults(role text) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, pg_temp
+AS $$
+DECLARE
+  target regrole := format('%I', role)::regrole;
+  restored boolean := has_function_privilege('public', 'alkstore.revoke_all'::regproc, 'EXECUTE');
+  schema_id regnamespace;
+  owner regrole;
+  other record;
+BEGIN
+  SELECT c.relnamespace::regnamespace, c.relowner::regrole INTO schema_id, owner
+  FROM pg_catalog.pg_class c WHERE c.oid = 'alkstore.jobs'::regclass;
+
+  IF restored AND NOT pg_has_role(owner, 'USAGE') THEN
+    RAISE EXCEPTION 'role % cannot grant access to schema %, which belongs to %', quote_ident(current_user), schema_id, owner
+      USING ERRCODE = 'insufficient_privilege', HINT = format('Run SET ROLE %s first.', owner);
+  ELSIF restored AND has_schema_privilege('public', schema_id, 'USAGE') THEN
+    -- The grant opens nothing, and there is no list of the roles that a REVOKE would lock out.
+    RAISE WARNING 'every role, including %, can call every function in schema %', target, schema_id
+      USING HINT = format('To restrict roles to their grants, run REVOKE ALL ON SCHEMA %s FROM PUBLIC and grant again.', schema_id);
+    RETURN;
+  ELSIF restored THEN
+    FOR other IN
+      SELECT u.grantee::regrole AS id, EXISTS (
+        SELECT FROM pg_catalog.pg_proc p, aclexplode(p.proacl) a WHERE p.pronamespace = schema_id AND a.grantee = u.grantee) AS has_grants
+      FROM pg_catalog.pg_namespace n, aclexplode(n.nspacl) u
+      WHERE n.oid = schema_id AND u.privilege_type = 'USAGE' AND u.grantee <> owner
+      GROUP BY u.grantee ORDER BY u.grantee
+    LOOP
+      IF other.has_grants OR other.id = target THEN
+        RAISE WARNING 'role % could call every function in schema % through PUBLIC, and now has only its own grants', other.id, schema_id;
+      ELSE
+        EXECUTE format('GRANT EXECUTE ON FUNCTION %s TO %s', (
+          SELECT string_agg(p.oid::regprocedure::text, ', ') FROM pg_catalog.pg_proc p
+          WHERE p.pronamespace = schema_id AND p.proname = ANY (alkstore._rights('operator') || '{_revoke_defaults}')), other.id);
+        RAISE WARNING 'role % could make every call in schema % through PUBLIC, and keeps that access', other.id, schema_id
+          USING HINT = 'To restrict the role, call the grant functions that it needs, such as grant_producer.';
+      END IF;
+    END LOOP;
+    EXECUTE format('REVOKE ALL ON ALL FUNCTIONS IN SCHEMA %s FROM PUBLIC', schema_id);
+  END IF;
+
+  -- Default privileges that reach the role, directly or through a group. A grantee that has USAGE already may depend on them.
+  FOR other IN
+    SELECT DISTINCT k.objects, CASE a.grantee WHEN 0 THEN 'public' ELSE pg_get_userbyid(a.grantee) END AS grantee
+    FROM pg_catalog.pg_default_acl d
+    JOIN (VALUES ('f'::"char", 'functions'), ('r', 'tables'), ('S', 'sequences')) k (type, objects) ON k.type = d.defaclobjtype
+    CROSS JOIN aclexplode(d.defaclacl) a
+    WHERE d.defaclnamespace IN (0, schema_id) AND a.grantee NOT IN (owner, d.defaclrole) AND CASE
+      WHEN a.grantee = 0 THEN k.type <> 'f' AND NOT has_schema_privilege('public', schema_id, 'USAGE')
+      WHEN a.grantee = target AND restored THEN true
+      ELSE pg_has_role(target, a.grantee, 'USAGE') AND NOT has_schema_privilege(a.grantee, schema_id, 'USAGE')
+    END
+  LOOP
+    EXECUTE format('REVOKE ALL ON ALL %I IN SCHEMA %s FROM %I CASCADE', other.objects, schema_id, other.grantee);
+  END LOOP;
+
+  IF ARRAY['_revoke_defaults'::name] = ARRAY(
+    SELECT p.proname FROM pg_catalog.pg_proc p, aclexplode(p.proacl) a
+    WHERE p.pronamespace = schema_id AND p.proname IN ('_revoke_defaults', 'revoke_all') AND a.grantee = target)
+  THEN
+    EXECUTE format('REVOKE ALL ON ALL FUNCTIONS IN SCHEMA %s FROM %s', schema_id, target);
+    RAISE WARNING 'role % could make every call in schema %, and now has only its own grants', target, schema_id;
+  END IF;
+END $$;
+
 CREATE OR REPLACE FUNCTION alkstore.grant_producer(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
-AS $$ SELECT alkstore._grant(grant_producer.role, 'producer') $$;
+AS $$ SELECT alkstore._revoke_defaults(grant_producer.role); SELECT alkstore._grant(grant_producer.role, 'producer') $$;
 COMMENT ON FUNCTION alkstore.grant_producer(text) IS
 'Lets a role add and send: enqueue, enqueue_batch, outbox_enqueue, publish, publish_batch, notify, payload_limit, version. Only the
 owner of the schema can grant.';
 
 CREATE OR REPLACE FUNCTION alkstore.grant_worker(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
-AS $$ SELECT alkstore._grant(grant_worker.role, 'worker') $$;
+AS $$ SELECT alkstore._revoke_defaults(grant_worker.role); SELECT alkstore._grant(grant_worker.role, 'worker') $$;
 COMMENT ON FUNCTION alkstore.grant_worker(text) IS
 'Lets a role work on jobs: claim and what settles a claim, get_job, next_due, wake_channel, mute, the sweeps, outbox_claim and
 outbox_get_job, the locks, check_in, check_out, version; and read streams: subscribe, read_stream, last_offset, save_offset, trim_stream.
@@ -44,20 +117,20 @@ Only the owner of the schema can grant.';
 
 CREATE OR REPLACE FUNCTION alkstore.grant_scheduler(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
-AS $$ SELECT alkstore._grant(grant_scheduler.role, 'scheduler') $$;
+AS $$ SELECT alkstore._revoke_defaults(grant_scheduler.role); SELECT alkstore._grant(grant_scheduler.role, 'scheduler') $$;
 COMMENT ON FUNCTION alkstore.grant_scheduler(text) IS
 'Lets a role schedule and fire: schedule, unschedule, fire_schedules, lead_schedules, resign_schedules, payload_limit, version,
 and the views schedules and locks. Only the owner of the schema can grant.';
 
 CREATE OR REPLACE FUNCTION alkstore.grant_viewer(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
-AS $$ SELECT alkstore._grant(grant_viewer.role, 'viewer') $$;
+AS $$ SELECT alkstore._revoke_defaults(grant_viewer.role); SELECT alkstore._grant(grant_viewer.role, 'viewer') $$;
 COMMENT ON FUNCTION alkstore.grant_viewer(text) IS
 'Lets a role read all views, payloads too, and change nothing: of the calls it has version alone. Only the owner of the schema can grant.';
 
 CREATE OR REPLACE FUNCTION alkstore.grant_operator(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
-AS $$ SELECT alkstore._grant(grant_operator.role, 'operator') $$;
+AS $$ SELECT alkstore._revoke_defaults(grant_operator.role); SELECT alkstore._grant(grant_operator.role, 'operator') $$;
 COMMENT ON FUNCTION alkstore.grant_operator(text) IS
 'Lets a role do everything that producers, workers and schedulers do, cancel, revive, discard, pause, resume, unsubscribe,
 set_payload_limit, notify_default, set_notify_default, and read the views. Only the owner of the schema can grant.';

@@ -87,6 +87,7 @@ BEGIN
     SELECT r.rolname AS role, k.kind
     FROM had JOIN pg_catalog.pg_roles r ON r.oid = had.id, had owner, unnest('{producer,worker,scheduler,viewer,operator}'::text[]) k (kind)
     WHERE owner.id = quote_ident(current_user)::regrole AND had.id <> owner.id
+      AND has_schema_privilege(had.id, schema_id, 'USAGE')  -- _grant would let in a role that only has default privileges
       AND had.names @> ARRAY(SELECT unnest(alkstore._rights(k.kind)) INTERSECT SELECT unnest(owner.names))
   LOOP
     PERFORM alkstore._grant(given.role, given.kind);

@@ -295,6 +295,17 @@ def test_a_dump_keeps_everything(
         connection.execute("DROP EXTENSION alkstore")
 
 
+def test_a_dump_without_privileges_opens_nothing(
+    server: Server, url: str, connection: psycopg.Connection
+) -> None:
+    connection.execute("CREATE EXTENSION alkstore")
+    before = snapshot(connection)
+    dump = subprocess.check_output([server.bin_dir / "pg_dump", "-x", "--no-owner", url], text=True)
+    connection.execute("DROP EXTENSION alkstore")
+    server.psql(dump, database=connection.info.dbname)
+    assert snapshot(connection) == before
+
+
 # -- make install ---------------------------------------------------------------------------------
 
 

@@ -163,7 +163,7 @@ SELECT is(
     SELECT p.proname::text FROM pg_proc p
     WHERE p.pronamespace = 'alkstore'::regnamespace AND (p.prosrc ~* '\mexecute\M' OR p.prosrc ~* '\m(dblink|query_to_xml|xpath_table)')
     ORDER BY 1),
-  '{_grant,revoke_all}',
+  '{_grant,_revoke_defaults,revoke_all}',
   '[privileges] only granting and revoking makes SQL at run time');
 
 -- Twice, and back.
