@@ -1,7 +1,8 @@
-"""For sqlite-utils: the schema as a migration set."""
+"""For sqlite-utils: the commands `sqlite-utils alkstore …`, and the schema as a migration set."""
 
 from __future__ import annotations
 
+import click
 import sqlite_utils
 from sqlite_utils.migrations import Migrations
 
@@ -17,3 +18,11 @@ migrations = Migrations("alkstore")
 @migrations(name=SCHEMA_VERSION, transactional=False)
 def install_in(db: sqlite_utils.Database) -> None:
     install(db.conn)
+
+
+@sqlite_utils.hookimpl
+def register_commands(cli: click.Group) -> None:
+    # Imported late: the commands import sqlite_utils.cli, which is what loads this plugin.
+    from .sqlite_utils_commands import alkstore
+
+    cli.add_command(alkstore)

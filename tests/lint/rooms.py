@@ -14,7 +14,12 @@ from pathlib import Path
 PACKAGE = Path(__file__).resolve().parents[2] / "python/alkstore"
 
 # Doors into other houses, which nothing else opens but who is named.
-EXTRAS = {".sqlite_utils_plugin": (), ".django": (), ".web": (".cli.web", ".django.urls")}
+EXTRAS = {
+    ".sqlite_utils_plugin": (),
+    ".sqlite_utils_commands": (".sqlite_utils_plugin",),
+    ".django": (),
+    ".web": (".cli.web", ".django.urls"),
+}
 
 # What describes calls may import: no driver, not even Python's own.
 PLAIN = (sys.stdlib_module_names | {"typing_extensions"}) - {"sqlite3"}

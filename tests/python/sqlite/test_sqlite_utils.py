@@ -1,15 +1,76 @@
-"""The migration set of sqlite-utils, and calls on its connections."""
+"""The commands and the migration set for sqlite-utils, and calls on its connections."""
 
 from __future__ import annotations
 
+import json
+import os
+import subprocess
+import sys
+import tomllib
 from contextlib import closing, suppress
 from pathlib import Path
 
+import pytest
 import sqlite_utils
+from click.testing import CliRunner
+from sqlite_utils.cli import cli
 
 import alkstore
 from alkstore.engines.installers import SCHEMA_VERSION
-from alkstore.sqlite_utils_plugin import migrations
+from alkstore.sqlite_utils_plugin import migrations, register_commands
+
+PYPROJECT = Path(__file__).parents[3] / "pyproject.toml"
+
+
+def run(*arguments, stdin=None):
+    """Runs `sqlite-utils alkstore …` in this process."""
+    register_commands(cli)
+    words = ["alkstore", *map(str, arguments)]
+    result = CliRunner().invoke(cli, words, stdin, catch_exceptions=False)
+    return result.exit_code, result.output
+
+
+def column(name, *arguments):
+    return [row[name] for row in json.loads(run(*arguments)[1])]
+
+
+def test_sqlite_utils_finds_the_commands_by_the_entry_point(tmp_path, sqlite_path):
+    # An editable installation keeps the entry points that it was installed with, so the test
+    # supplies the current ones. The first distribution of a name on the path wins.
+    target = tomllib.loads(PYPROJECT.read_text())["project"]["entry-points"]["sqlite_utils"]
+    metadata = tmp_path / "alkstore-0.dist-info"
+    metadata.mkdir()
+    (metadata / "METADATA").write_text("Name: alkstore\nVersion: 0\n")
+    (metadata / "entry_points.txt").write_text(f"[sqlite_utils]\nalkstore = {target['alkstore']}")
+    command = [sys.executable, "-m", "sqlite_utils", "alkstore", "install", sqlite_path]
+    output = subprocess.check_output(command, env={**os.environ, "PYTHONPATH": str(tmp_path)})
+    assert output.decode() == f"installed alkstore {SCHEMA_VERSION}\n"
+
+
+def test_the_commands_install_enqueue_and_list(sqlite_path):
+    assert run("install", sqlite_path) == (0, f"installed alkstore {SCHEMA_VERSION}\n")
+    assert run("install", sqlite_path) == (0, f"already installed: alkstore {SCHEMA_VERSION}\n")
+    assert run("enqueue", sqlite_path, "q", "[1, 2]", "--priority", "3") == (0, "1\n")
+    assert run("enqueue", sqlite_path, "it's", "-", stdin='{"a":1}\n') == (0, "2\n")
+    with alkstore.open(sqlite_path) as store:
+        store.queue("it's").claim_one("w").fail("broken")
+    assert column("ready", "stats", sqlite_path) == [0, 1]
+    assert column("payload", "jobs", sqlite_path) == ["[1, 2]", '{"a":1}']
+    assert column("priority", "jobs", sqlite_path, "q") == [3]
+    assert column("last_error", "dead", sqlite_path, "it's") == ["broken"]
+    assert column("last_error", "dead", sqlite_path, "q") == []
+    assert run("stats", sqlite_path, "--csv")[1].splitlines()[2].startswith("q,1,0,")
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [(["jobs"], "Error: no alkstore in "), (["enqueue", "q", "{"], "Error: invalid_payload: ")],
+)
+def test_an_error_is_one_line(sqlite_path, arguments, message):
+    sqlite_path.touch()
+    status, output = run(arguments[0], sqlite_path, *arguments[1:])
+    assert (status, output.count("\n")) == (1, 1)
+    assert output.startswith(message)
 
 
 def test_the_schema_is_a_migration_set_too(sqlite_path: Path) -> None:
