@@ -1,0 +1,179 @@
+"""Nothing that was public in a kept release is removed. tests/releases/surface defines public."""
+
+from __future__ import annotations
+
+import re
+import shutil
+import sqlite3
+from contextlib import closing
+
+import psycopg
+import pytest
+
+import alkstore
+from tests.harness import releases
+from tests.harness.releases import ROOT
+from tests.releases.surface import package, python, removals, sql
+
+# Findings that break no program, by release.
+EXCEPTIONS = {
+    # 0.2.0 renamed this parameter to `store`. Both keywords work, and so does the position.
+    "0.1.0": ["python alkstore:Lock: calls is no longer at position 1"],
+}
+
+
+def sql_surface(url, installer, postgres_change="", sqlite_change=""):
+    with psycopg.connect(url) as server, closing(sqlite3.connect(":memory:")) as file:
+        server.execute(installer("postgres") + postgres_change)
+        file.executescript(installer("sqlite") + sqlite_change)
+        surface = sql.of_postgres(server) | sql.of_sqlite(file)
+        server.rollback()
+    return surface
+
+
+@pytest.fixture(scope="module")
+def url(databases):
+    name = databases.create()
+    yield databases.url(name)
+    databases.drop(name)
+
+
+@pytest.fixture(scope="module")
+def released():
+    return {version: package.of_release(version) for version in releases.releases()}
+
+
+@pytest.fixture(scope="module")
+def current(released):
+    return package.of_checkout(ROOT, {path for each in released.values() for path in each.paths})
+
+
+@pytest.fixture(scope="module")
+def current_sql(url):
+    return sql_surface(url, alkstore.installer)
+
+
+@pytest.mark.parametrize("version", releases.releases())
+def test_nothing_public_is_removed(version, url, released, current, current_sql):
+    old_sql = sql_surface(url, lambda engine: releases.installer(version, engine))
+    found = removals(released[version].surface | old_sql, current.surface | current_sql)
+    assert found == EXCEPTIONS.get(version, [])
+
+
+def test_every_import_in_the_documentation_is_checked(current):
+    pages = [ROOT / "README.md", *ROOT.glob("docs/*.md"), *ROOT.glob("examples/**/*.py")]
+    text = "\n".join(page.read_text(encoding="utf-8") for page in pages)
+    imports = re.findall(r"from (alkstore[.\w]*) import (\w+(?:, \w+)*)", text)
+    paths = {f"{module}:{name}" for module, names in imports for name in names.split(", ")}
+    assert "alkstore.testing:drain" in paths
+    assert {path for path in paths if f"python {path}" not in current.surface} == set()
+    assert {path for path in python.DOCUMENTED if f"python {path}" not in current.surface} == set()
+
+
+# -- The check itself -----------------------------------------------------------------------------
+
+# Text to replace throughout a copy of the checkout, its replacement, and the expected finding.
+REPLACEMENTS = [
+    ('"Handler", "Worker"]', '"Worker"]\ndel Handler', "python alkstore.worker:Handler: removed"),
+    ("def claim_one(", "def claim_first(", "python alkstore:Queue.claim_one: removed"),
+    ("self.prefetch =", "self.ahead =", "python alkstore:Worker.prefetch: removed"),
+    ("    pruned: int", "    deleted: int", "python alkstore:Swept.pruned: removed"),
+    ("    priority: int | None  #", "    #", "python alkstore:Queue.enqueue: priority removed"),
+    ("prefetch: int = 100", "prefetch: int", "python alkstore:Worker: prefetch is now required"),
+    ("sweep_s: float | None = None", "sweep_every=None", "python alkstore:Worker: sweep_s removed"),
+    (
+        "def pause(self, *,",
+        "def pause(self, *, reason,",
+        "python alkstore:Queue.pause: reason is new and required",
+    ),
+    (
+        "def cancel(self, job_id: int, *,",
+        "def cancel(self, *, job_id: int,",
+        "python alkstore:Queue.cancel: job_id is no longer at position 2",
+    ),
+    (
+        "def get_job(self, job_id: int, *,",
+        "def get_job(self, job_id: int, /, *,",
+        "python alkstore:Queue.get_job: job_id removed",
+    ),
+    (
+        "def acquire_lock(self, name: str, owner: str,",
+        "def acquire_lock(self, owner: str, name: str,",
+        "python alkstore:Store.acquire_lock: name is no longer at position 2",
+    ),
+    (
+        "class LockHeld(AlkstoreError",
+        "class LockHeld(Exception",
+        "python alkstore:LockHeld as a subclass of AlkstoreError: removed",
+    ),
+    ('"move",', '"migrate",', "command alkstore move: removed"),
+    ('"--listen"', '"--serve", dest="listen"', "command alkstore metrics: --listen removed"),
+    ('"--concurrency"', '"--threads"', "command manage.py alkstore_worker: --concurrency removed"),
+    ('"queue", nargs="*"', '"--queue"', "command manage.py alkstore_worker: argument 1 removed"),
+    ('"--delay-s"', '"--in"', "command sqlite-utils alkstore enqueue: --delay-s removed"),
+    ("entry-points.pytest11", "entry-points.other", "entry point alkstore in pytest11: removed"),
+    ("\nmetrics = [", "\nprometheus = [", "extra metrics: removed"),
+    ('"alkstore_findings"', '"alkstore_problems"', "metric alkstore_findings (gauge): removed"),
+    ('Mount("/static"', 'Mount("/assets"', "route GET /static: removed"),
+]
+
+
+def copy_checkout(folder, replacements):
+    for name in ("python", "sql"):
+        shutil.copytree(ROOT / name, folder / name)
+    shutil.copy(ROOT / "pyproject.toml", folder)
+    for file in [folder / "pyproject.toml", *folder.rglob("*.py")]:
+        before = text = file.read_text(encoding="utf-8")
+        for old, new, *_ in replacements:
+            text = text.replace(old, new)
+        if text != before:
+            file.write_text(text, encoding="utf-8")
+
+
+def test_each_kind_of_removal_from_the_package_is_found(current, tmp_path):
+    copy_checkout(tmp_path, [*REPLACEMENTS, ('    "RawJson",\n', "")])
+    (tmp_path / "python/alkstore/types.py").unlink()
+    with (tmp_path / "python/alkstore/__init__.py").open("a") as file:
+        file.write("del RawJson\n")
+    expected = {finding for *_, finding in REPLACEMENTS}
+    expected |= {"python alkstore:RawJson: removed", "python alkstore.types:Job: removed"}
+    found = removals(current.surface, package.of_checkout(tmp_path, current.paths).surface)
+    assert expected - set(found) == set()
+
+
+def test_an_internal_module_may_be_renamed(current, tmp_path):
+    *folders, name = alkstore.RawJson.__module__.split(".")  # internal, but defines a public class
+    copy_checkout(tmp_path, [(f".{name} import", ".renamed import")])
+    folder = tmp_path.joinpath("python", *folders)
+    (folder / f"{name}.py").rename(folder / "renamed.py")
+    assert removals(current.surface, package.of_checkout(tmp_path, current.paths).surface) == []
+
+
+def test_each_kind_of_removal_from_the_schemas_is_found(url, current_sql):
+    postgres = """
+        DROP FUNCTION alkstore.mute, alkstore.pause, alkstore.resume, alkstore.next_due;
+        CREATE FUNCTION alkstore.pause(name text) RETURNS boolean RETURN true;
+        CREATE FUNCTION alkstore.resume(queue text, force int = 0) RETURNS boolean RETURN true;
+        CREATE FUNCTION alkstore.next_due(queue text) RETURNS text RETURN '';
+        ALTER TYPE alkstore.fired_schedule RENAME ATTRIBUTE boundary TO due;
+        ALTER VIEW alkstore.locks RENAME COLUMN owner TO holder;
+        ALTER VIEW alkstore.streams RENAME TO _streams;"""
+    sqlite = """
+        DROP VIEW alkstore_streams;
+        DROP VIEW alkstore_pause;
+        CREATE VIEW alkstore_pause(name) AS SELECT 1;"""
+    assert removals(current_sql, sql_surface(url, alkstore.installer, postgres, sqlite)) == [
+        "postgres function fire_schedules returning SETOF record: "
+        "boundary timestamp with time zone removed",
+        "postgres function mute returning boolean: removed",
+        "postgres function mute: removed",
+        "postgres function next_due returning timestamp with time zone: removed",
+        "postgres function pause: name text is new and required",
+        "postgres function pause: queue text removed",
+        "postgres type fired_schedule: boundary timestamp with time zone removed",
+        "postgres view locks: owner text removed",
+        "postgres view streams: removed",
+        "sqlite INSERT on alkstore_pause: removed",
+        "sqlite alkstore_pause: queue removed",
+        "sqlite alkstore_streams: removed",
+    ]
