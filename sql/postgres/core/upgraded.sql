@@ -72,8 +72,8 @@ BEGIN
   END LOOP;
   -- The doctor view calls this function with the rights of its reader, who may have been granted the view by hand.
   FOR given IN
-    SELECT DISTINCT g.grantee FROM json_to_recordset(current_setting('alkstore.grants')::json) g (name text, grantee oid, privilege text)
-    WHERE (g.name, g.privilege) = ('doctor', 'SELECT')
+    SELECT g.grantee FROM json_to_recordset(current_setting('alkstore.grants')::json) g (name text, grantee oid)
+    GROUP BY g.grantee HAVING array_agg(g.name) @> '{doctor,_now}'
   LOOP
     EXECUTE format(
       'GRANT EXECUTE ON FUNCTION %s._doctor_jobs TO %s', schema_id, CASE given.grantee WHEN 0 THEN 'PUBLIC' ELSE given.grantee::regrole::text END);
