@@ -28,22 +28,35 @@ BEGIN
   SELECT 'payload_limit', NEW.max_bytes FROM alkstore_payload_limit WHERE CAST(NEW.max_bytes AS INTEGER) <> max_bytes;
 END;
 
+-- JavaScript drivers bind every number as REAL, and SQLite's own conversion to text appends '.0' and may keep only 15 digits. SQL has
+-- no functions to share, so enqueue, schedule, publish and notify each print a REAL with the same expression:
+--   a whole number       as an integer;
+--   a short decimal      with 15 digits. Scaling by a power of ten, rounding and dividing proves that these are enough, because IEEE
+--                        division is correctly rounded. Reading the text back would not: SQLite's parser can be off by one bit;
+--   any other fraction   with 17 digits, which identify every double.
+-- This check refuses the rest. From 2^53 on, the client may already have rounded an id, and some versions print tiny numbers wrongly.
 CREATE VIEW IF NOT EXISTS __alkstore_check_payload(payload) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_check_payload_call INSTEAD OF INSERT ON __alkstore_check_payload
-WHEN typeof(NEW.payload) IN ('null', 'blob') OR length(CAST(NEW.payload AS BLOB)) > 67108864
+WHEN typeof(NEW.payload) NOT IN ('text', 'integer') OR length(CAST(NEW.payload AS BLOB)) > 67108864
   OR instr(CAST(NEW.payload AS BLOB), x'00') > 0 OR NOT json_valid(CAST(NEW.payload AS TEXT))
 BEGIN
   INSERT INTO __alkstore_refuse_payload(payload) VALUES (NEW.payload);
 END;
 
--- Says what is wrong with a payload, unless it is large JSON within a raised limit. This is a trigger of its own because a trigger
--- costs by the size of its body even when its WHEN is false. Before SQLite 3.47 a message cannot contain a value.
+-- Says what is wrong with a payload, unless it is large JSON within a raised limit or a REAL that can be printed exactly. This is a
+-- trigger of its own because a trigger costs by the size of its body even when its WHEN is false.
+-- Before SQLite 3.47 a message cannot contain a value.
 CREATE VIEW IF NOT EXISTS __alkstore_refuse_payload(payload) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_refuse_payload_call INSTEAD OF INSERT ON __alkstore_refuse_payload
 BEGIN
   SELECT CASE
+    -- Reading the digits back catches builds that print with too little precision.
+    WHEN typeof(NEW.payload) = 'real' AND NEW.payload <> 0 AND (
+      abs(NEW.payload) NOT BETWEEN 1e-20 AND 9007199254740991
+      OR NEW.payload NOT IN (round(NEW.payload), CAST(printf('%.15g', NEW.payload) AS REAL), CAST(printf('%!.17g', NEW.payload) AS REAL))) THEN
+      RAISE(ABORT, 'AK002 invalid_payload: the payload is a floating-point number that cannot be stored exactly (its magnitude must be from 1e-20 to 2^53 - 1); pass it as JSON text')
     WHEN length(CAST(NEW.payload AS BLOB)) > (SELECT max_bytes FROM alkstore_payload_limit) THEN
       RAISE(ABORT, 'AK002 invalid_payload: the payload is larger than the limit, which is 67108864 bytes unless alkstore_set_payload_limit has raised it')
     WHEN typeof(NEW.payload) IN ('null', 'blob') OR instr(CAST(NEW.payload AS BLOB), x'00') > 0 THEN

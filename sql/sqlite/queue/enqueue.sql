@@ -67,7 +67,15 @@ BEGIN
     created_at, run_at, expires_at, ready, due_at)
   SELECT
     NEW.job_id, t.queue,
-    CASE WHEN length(CAST(NEW.payload AS BLOB)) <= 2000 THEN NEW.payload END,
+    CASE
+      -- A REAL is printed exactly: see core/payload.sql.
+      WHEN typeof(NEW.payload) = 'real' THEN (
+        SELECT printf(
+          CASE NEW.payload WHEN round(NEW.payload) THEN '%d' WHEN round(NEW.payload * s) / s THEN '%.15g' ELSE '%!.17g' END,
+          NEW.payload)
+        FROM (SELECT CAST('1e' || max(0, 15 - length(CAST(abs(NEW.payload) AS INTEGER))) AS REAL) AS s))
+      WHEN length(CAST(NEW.payload AS BLOB)) <= 2000 THEN NEW.payload
+    END,
     coalesce(NEW.priority, 0), coalesce(NEW.max_attempts, 3), coalesce(NEW.visibility_timeout_s, 300),
     coalesce(NEW.backoff_base_s, 5), NEW.dead_letter_retention_s,
     t.now, t.due, t.now + NEW.expires_s,

@@ -49,8 +49,17 @@ BEGIN
   INSERT INTO __alkstore_schedule_2(
     name, spec, interval_s, queue, payload, priority, max_attempts, expires_s, created_at, unique_key, serial_key, next_run_at)
   VALUES (
-    NEW.name, NEW.spec, NEW.interval_s, NEW.queue, NEW.payload, NEW.priority, NEW.max_attempts, NEW.expires_s, NEW.now,
-    NEW.unique_key, NEW.serial_key,
+    NEW.name, NEW.spec, NEW.interval_s, NEW.queue,
+    CASE
+      -- A REAL is printed exactly: see core/payload.sql.
+      WHEN typeof(NEW.payload) = 'real' THEN (
+        SELECT printf(
+          CASE NEW.payload WHEN round(NEW.payload) THEN '%d' WHEN round(NEW.payload * s) / s THEN '%.15g' ELSE '%!.17g' END,
+          NEW.payload)
+        FROM (SELECT CAST('1e' || max(0, 15 - length(CAST(abs(NEW.payload) AS INTEGER))) AS REAL) AS s))
+      ELSE NEW.payload
+    END,
+    NEW.priority, NEW.max_attempts, NEW.expires_s, NEW.now, NEW.unique_key, NEW.serial_key,
     iif(
       NEW.start_at - NEW.now >= 0, NEW.start_at,
       NEW.now + NEW.interval_s - coalesce((NEW.now - NEW.start_at) % NEW.interval_s, 0)))

@@ -24,7 +24,20 @@ BEGIN
   INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('channel', NEW.channel);
   INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
   SELECT RAISE(ABORT, 'AK002 invalid_payload: a message has at most 7999 bytes') WHERE length(CAST(NEW.payload AS BLOB)) > 7999;
-  INSERT INTO __alkstore_message(channel, payload, sent_at) SELECT NEW.channel, NEW.payload, now FROM __alkstore_clock;
+  INSERT INTO __alkstore_message(channel, payload, sent_at)
+  SELECT
+    NEW.channel,
+    CASE
+      -- A REAL is printed exactly: see core/payload.sql.
+      WHEN typeof(NEW.payload) = 'real' THEN (
+        SELECT printf(
+          CASE NEW.payload WHEN round(NEW.payload) THEN '%d' WHEN round(NEW.payload * s) / s THEN '%.15g' ELSE '%!.17g' END,
+          NEW.payload)
+        FROM (SELECT CAST('1e' || max(0, 15 - length(CAST(abs(NEW.payload) AS INTEGER))) AS REAL) AS s))
+      ELSE NEW.payload
+    END,
+    now
+  FROM __alkstore_clock;
   -- Two of the oldest for each that comes in, so they can't pile up, and no call has much to do.
   DELETE FROM __alkstore_message WHERE id IN (
     SELECT id FROM (SELECT id, sent_at FROM __alkstore_message ORDER BY id LIMIT 2)

@@ -10,5 +10,18 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_publish_call INSTEAD OF INSERT ON alksto
 BEGIN
   INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('stream', NEW.stream);
   INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
-  INSERT INTO __alkstore_event(stream, payload, published_at) SELECT NEW.stream, NEW.payload, now FROM __alkstore_clock;
+  INSERT INTO __alkstore_event(stream, payload, published_at)
+  SELECT
+    NEW.stream,
+    CASE
+      -- A REAL is printed exactly: see core/payload.sql.
+      WHEN typeof(NEW.payload) = 'real' THEN (
+        SELECT printf(
+          CASE NEW.payload WHEN round(NEW.payload) THEN '%d' WHEN round(NEW.payload * s) / s THEN '%.15g' ELSE '%!.17g' END,
+          NEW.payload)
+        FROM (SELECT CAST('1e' || max(0, 15 - length(CAST(abs(NEW.payload) AS INTEGER))) AS REAL) AS s))
+      ELSE NEW.payload
+    END,
+    now
+  FROM __alkstore_clock;
 END;

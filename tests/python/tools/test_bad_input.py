@@ -69,8 +69,8 @@ def test_a_missing_check_on_postgres_is_found(empty_pg_url: str) -> None:
     [
         (
             "fail",
-            "CAST(NEW.error AS TEXT), 1, 65536), 'failed')",
-            "NEW.error, 1, 9), '')",
+            "AS TEXT), 1, 65536), 'failed')",
+            "AS BLOB), 1, 9), '')",
             "has last_error b'",
         ),
         (
