@@ -57,9 +57,10 @@ stopping = false
 %w[TERM INT].each { |name| trap(name) { stopping = true } }
 target = ARGV.fetch(0)
 db = (target.match?(/\Apostgres(ql)?:/) ? Postgres : Sqlite).new(target)
+worker_id = "#{Socket.gethostname}:#{Process.pid}".force_encoding("UTF-8") # sqlite3 binds a binary string as a blob.
 
 until stopping
-  job_id, attempt, payload, timeout_s = db.claim(QUEUE, "#{Socket.gethostname}:#{Process.pid}")
+  job_id, attempt, payload, timeout_s = db.claim(QUEUE, worker_id)
   next sleep(0.5) unless job_id
 
   call = lambda do |name, **more|

@@ -6,7 +6,8 @@ from random import Random
 
 import pytest
 
-from tests.python.helpers.languages import output, snippet
+from tests.python.helpers.languages import GUIDE, output, snippet
+from tests.python.helpers.working import execute
 
 on_postgres = pytest.mark.parametrize("engine", ["postgres"])
 on_sqlite = pytest.mark.parametrize("engine", ["sqlite"])
@@ -91,8 +92,9 @@ def test_postgres_js_loses_wakes_that_a_pooled_connection_requested(node):
         const [{{ channel }}] = await sql`SELECT alkstore.wake_channel('webhooks') AS channel`;
         await sql.listen(channel, wake);
         await poolIsReplaced();
-        await until(async () => !(await sql`SELECT 1 FROM pg_locks JOIN pg_database d
-          ON d.oid = database WHERE locktype = 'advisory' AND datname = current_database()`).length);
+        const locks = () => sql`SELECT 1 FROM pg_locks JOIN pg_database d ON d.oid = database
+          WHERE locktype = 'advisory' AND datname = current_database()`;
+        await until(async () => !(await locks()).length);
         print([await enqueueWakes()]);
     """) == [False]
 
@@ -111,6 +113,15 @@ def test_postgres_js_keeps_wakes_on_a_separate_client(node):
         await until(() => heard.length);
         print([before, await enqueueWakes()]);
     """) == [True, True]
+
+
+@on_postgres
+def test_postgres_js_needs_only_listen_when_every_enqueue_notifies(node, store):
+    setting, listen = "SELECT alkstore.set_notify_default('always')", 'sql.listen("webhooks", wake)'
+    assert f"`{setting}`" in GUIDE
+    assert f"`{listen}`" in GUIDE
+    execute(store, setting)
+    assert node(f"{WAKES} await {listen}; await poolIsReplaced(); print(await enqueueWakes());")
 
 
 @on_postgres
@@ -146,7 +157,7 @@ def test_a_javascript_number_is_stored_exactly_or_refused(node):
           for (const number of [2n ** 62n, ...{spelled + doubles}]) enqueue.run(number, null);
         }})();
         const errors = [[2 ** 53, null], [1e-21, null], [NaN, null], [Infinity, null], [1, 42]].map(
-          (values) => {{ try {{ enqueue.run(values); }} catch (error) {{ return error.message; }} }});
+          (row) => {{ try {{ enqueue.run(row); }} catch (error) {{ return error.message; }} }});
         const payloads = db.prepare("SELECT payload FROM alkstore_jobs ORDER BY job_id").pluck();
         print([payloads.all(), errors]);
     """)

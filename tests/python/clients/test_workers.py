@@ -92,7 +92,7 @@ def go_programs(tmp_path_factory):
     folder = tmp_path_factory.mktemp("go")
     (folder / "enqueue.go").write_text(GO_ENQUEUE % snippet("pgx"))
     for source in (EXAMPLES / "clients/go/worker.go", "enqueue.go"):
-        output("go", "build", source, cwd=folder, **GO)
+        output("go", "build", "-ldflags=-s -w", source, cwd=folder, **GO)
     return folder
 
 
@@ -216,7 +216,7 @@ def test_one_worker_from_start_to_shutdown(language, engine, store, clock, recei
     running, waiting = webhooks.enqueue("running"), webhooks.enqueue("waiting")
     request = receiver.next()
     worker.terminate()
-    for _ in range(2):  # This is longer than the visibility timeout.
+    for _ in range(3):  # This is longer than the visibility timeout.
         wait_for_heartbeat(webhooks, running, clock)
     request.answer(200)
     log = wait_for_exit(worker, language).splitlines()
