@@ -54,6 +54,16 @@ class NotInstalled(AlkstoreError):
     """The database lacks the alkstore schema."""
 
 
+class MissingObjects(NotInstalled):
+    """Some of alkstore's tables, indexes, views, triggers or functions have been dropped.
+
+    `missing` lists them as (kind, name). `lost` names the missing tables that held user data.
+    """
+
+    missing: tuple[tuple[str, str], ...] = ()
+    lost: tuple[str, ...] = ()
+
+
 class VersionMismatch(AlkstoreError):
     """The database holds an alkstore schema that is too old for this package, or too new."""
 

@@ -14,8 +14,8 @@ from sqlite_utils.cli import output_options, query
 from .cli.payloads import given_payload
 from .engines.installers import SCHEMA_VERSION
 from .errors import AlkstoreError
-from .store import installed_before
 from .store import open as open_store
+from .store import run_installer
 
 
 class _Group(click.Group):
@@ -47,10 +47,11 @@ _existing = click.argument("path", type=click.Path(exists=True, dir_okay=False))
 @_database
 def install(path: str) -> None:
     """Install or upgrade the schema; safe to run again"""
-    if found := installed_before(path, "alkstore"):
-        click.echo(f"already installed: alkstore {found}")
+    found = run_installer(path, "alkstore", accept_data_loss=False)
+    if found.needs_install:
+        click.echo(f"{'repaired' if found.missing else 'installed'} alkstore {SCHEMA_VERSION}")
     else:
-        click.echo(f"installed alkstore {SCHEMA_VERSION}")
+        click.echo(f"already installed: alkstore {found.version}")
 
 
 @alkstore.command()

@@ -31,7 +31,7 @@
 -- The engine does nothing by itself: no daemon, no timer. To look: the views jobs, dead_jobs, queue_stats,
 -- schedules, locks, streams, consumers, workers, activity; what is wrong: TABLE alkstore.doctor.
 --
--- It upgrades what an earlier release has installed, while workers run. Installing twice is a no-op; any
+-- It upgrades what an earlier release has installed, while workers run. Installing again recreates missing objects; any
 -- number may install at once. For another schema name use the one-file installer that `make build` writes.
 
 \set ON_ERROR_STOP on
@@ -108,6 +108,9 @@ SET LOCAL client_min_messages = warning;
 \ir ops/check_in.sql
 \ir ops/check_out.sql
 
+-- repairs of the tables above
+\ir core/repair.sql
+
 -- to look
 \ir ops/dead_jobs.sql
 \ir ops/jobs.sql
@@ -122,6 +125,7 @@ SET LOCAL client_min_messages = warning;
 \ir ops/doctor/rights.sql
 \ir ops/doctor/sequences.sql
 \ir ops/doctor/waits.sql
+\ir ops/doctor/objects.sql
 \ir ops/doctor.sql
 \ir queue/get_job.sql
 

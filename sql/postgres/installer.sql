@@ -1,7 +1,7 @@
 -- alkstore {version} for PostgreSQL (14 or later), in one file. Run it with any client.
 -- It installs into the schema alkstore, or into another:  SET alkstore.schema = 'jobs';
--- It upgrades what an earlier release has installed, while workers run. All or nothing; a second time is a no-op; any number
--- may run at once.
+-- It upgrades what an earlier release has installed, while workers run. All or nothing; a second run only recreates missing
+-- objects; any number may run at once.
 DO $alkstore_installer$
 DECLARE
   parts text[] := ARRAY[$alkstore_body$

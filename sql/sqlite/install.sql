@@ -33,8 +33,8 @@
 -- alkstore_schedules, alkstore_locks, alkstore_streams, alkstore_consumers, alkstore_workers, alkstore_activity; what is wrong:
 -- alkstore_doctor.
 --
--- It upgrades what an earlier release has installed, while workers run. Installing again is harmless; any number may install
--- at once. The journal mode is left alone.
+-- It upgrades what an earlier release has installed, while workers run. Installing again recreates missing objects; any number
+-- may install at once. The journal mode is left alone.
 
 .bail on
 .timeout 10000
@@ -44,6 +44,7 @@ SAVEPOINT alkstore_install;
 
 -- the ground: version, clock, argument checks
 .read sql/sqlite/core/version.sql
+.read sql/sqlite/core/lost.sql
 .read sql/sqlite/core/upgrade.sql
 .read sql/sqlite/core/clock.sql
 .read sql/sqlite/core/names.sql
@@ -106,13 +107,15 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/ops/consumers.sql
 .read sql/sqlite/ops/workers.sql
 .read sql/sqlite/ops/activity.sql
+.read sql/sqlite/ops/doctor/objects.sql
 .read sql/sqlite/ops/doctor.sql
 
 -- what is stored by earlier releases
 .read sql/sqlite/upgrades/0.2.0.sql
 .read sql/sqlite/upgrades/0.3.0.sql
 
--- the version number, and the last check
+-- repairs, the version number, and the last check
+.read sql/sqlite/core/repair.sql
 .read sql/sqlite/core/upgraded.sql
 
 RELEASE alkstore_install;

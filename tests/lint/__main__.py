@@ -7,7 +7,7 @@ from pathlib import Path
 
 from alkstore.engines.installers import compose
 from tests.harness.releases import installer, releases
-from tests.lint import citus, clauses, pgspot, postgres, rooms, sqlite, steps, twins
+from tests.lint import citus, clauses, objects, pgspot, postgres, rooms, sqlite, steps, twins
 
 SQL = Path(__file__).resolve().parents[2] / "sql"
 
@@ -25,6 +25,7 @@ def main() -> int:
         *(f"sql/sqlite: {text}" for text in sqlite.check(compose("sqlite", SQL))),
         *(f"sql/sqlite: {text}" for text in upgrades()),
         *(f"sql/{text}" for text in twins.check(SQL)),
+        *(f"sql/{text}" for text in objects.check(SQL)),
         *(f"tests/sql: {text}" for text in clauses.complaints()),
         *(f"python/alkstore: {text}" for text in rooms.check(rooms.imports(rooms.PACKAGE))),
     ]

@@ -34,7 +34,7 @@ POSTGRES_ALONE = {
     "queue/walk.sql": "SQLite has no dead rows",
     "queue/get_job.sql": "in SQLite a SELECT from alkstore_jobs",
 }
-SQLITE_ALONE: dict[str, str] = {}
+SQLITE_ALONE = {"core/lost.sql": "on PostgreSQL core/installed.sql looks for lost tables"}
 
 
 def check(

@@ -6,11 +6,14 @@ import argparse
 import sqlite3
 import sys
 from collections.abc import Iterator
+from itertools import groupby
+from operator import itemgetter
 from shutil import get_terminal_size
 from textwrap import fill, indent
 
+from ..engines.inspection import install_command
 from ..engines.sqlite.connections import has_wal_reset_bug
-from ..errors import AlkstoreError
+from ..errors import AlkstoreError, MissingObjects
 from ..ops.text import json_line, printable
 from ..ops.views import Row
 from ..target import is_postgres
@@ -34,8 +37,11 @@ def add(commands: Commands) -> None:
 
 
 def _doctor(options: argparse.Namespace) -> Iterator[str]:
-    with views(options) as view:
-        _, findings = view.findings()
+    try:
+        with views(options) as view:
+            _, findings = view.findings()
+    except MissingObjects as error:  # the doctor view may be broken or gone
+        findings = _missing_objects(error, options.schema)
     if options.json:
         yield from map(json_line, findings)
     else:
@@ -45,6 +51,24 @@ def _doctor(options: argparse.Namespace) -> Iterator[str]:
             _note_wal_reset_bug()
     if critical := sum(finding["severity"] == "critical" for finding in findings):
         raise AlkstoreError(f"critical: {critical} of {len(findings)}")
+
+
+def _missing_objects(error: MissingObjects, schema: str) -> list[Row]:
+    """The rows that the doctor view would have: one for each kind of object."""
+    install = install_command(schema)
+    remedy = f"-- run the installer again:  {install}"
+    if error.lost:
+        remedy = (
+            f"-- restore a backup, or continue with empty tables:  {install} --accept-data-loss"
+        )
+    findings = []
+    for kind, objects in groupby(error.missing, itemgetter(0)):
+        detail = ", ".join(name for _, name in objects)
+        if kind == "table" and error.lost:
+            detail += f"; the rows of {', '.join(error.lost)} are lost unless you restore a backup"
+        finding = {"severity": "critical", "finding": "missing objects", "subject": kind}
+        findings.append({**finding, "detail": detail, "remedy": remedy})
+    return sorted(findings, key=lambda finding: finding["subject"] != "table")
 
 
 def _note_wal_reset_bug() -> None:

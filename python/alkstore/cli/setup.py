@@ -6,11 +6,12 @@ import argparse
 import logging
 from collections.abc import Iterable
 
+from ..engines.inspection import lost_tables, missing_objects
 from ..engines.installers import SCHEMA_VERSION
 from ..errors import InvalidOption, LeadershipLost
 from ..ops.text import printable
 from ..stop import StopToken
-from ..store import installed_before
+from ..store import run_installer
 from ..target import is_postgres, path
 from .common import Commands, add_command, add_target, opened, target
 
@@ -20,10 +21,15 @@ def add(commands: Commands) -> None:
         commands,
         "install",
         _install,
-        "install alkstore into a database, or upgrade it; harmless when it is there",
+        "install alkstore into a database, upgrade it, or recreate missing objects",
         ["alkstore install app.db", "alkstore install postgresql://localhost/app --schema jobs"],
     )
     add_target(command)
+    command.add_argument(
+        "--accept-data-loss",
+        action="store_true",
+        help="recreate dropped tables that held jobs or other data, as empty tables",
+    )
 
     command = add_command(
         commands,
@@ -48,10 +54,21 @@ def _install(options: argparse.Namespace) -> Iterable[str]:
     where = f"schema {options.schema}" if is_postgres(into) else path(into)
     if where == ":memory:":
         raise InvalidOption("name a file: a database in memory would be gone at once")
-    found = installed_before(into, options.schema)
-    if found is None:
-        return [f"installed alkstore {SCHEMA_VERSION} into {printable(where)}"]
-    return [f"alkstore {printable(found)} is already installed in {printable(where)}"]
+    found = run_installer(into, options.schema, options.accept_data_loss)
+    where = printable(where)
+    if found.missing:
+        recreated = missing_objects(found.missing)
+        done = f"repaired alkstore {SCHEMA_VERSION} in {where}: recreated {recreated}"
+    elif found.version is None:
+        done = f"installed alkstore {SCHEMA_VERSION} into {where}"
+    elif found.needs_install:
+        earlier = printable(found.version)
+        done = f"installed alkstore {SCHEMA_VERSION} into {where} (upgraded from {earlier})"
+    else:
+        done = f"alkstore {printable(found.version)} is already installed in {where}"
+    if not found.lost:
+        return [done]
+    return [done, f"WARNING: the rows of these tables are lost: {lost_tables(found.lost)}"]
 
 
 def _run_schedules(options: argparse.Namespace) -> Iterable[str]:

@@ -15,9 +15,10 @@ from django.db import connection, transaction
 from ..calls import Call, Calls, Steps
 from ..engines.callers import POSTGRES, SQLITE, ask
 from ..engines.engine import Engine
-from ..engines.installers import SCHEMA_VERSION, installer, numbers
+from ..engines.installers import installer
 from ..engines.sqlite import connections as sqlite
 from ..engines.sqlite.engine import SqliteEngine
+from ..engines.sqlite.objects import inspect, preparation
 from ..store import Store, _postgres, open
 from ..target import postgres_url
 
@@ -52,7 +53,7 @@ class DjangoStore(Store):
 
 
 def install() -> None:
-    """Install the schema, or upgrade an older one."""
+    """Install the schema, upgrade an older one, or recreate missing objects."""
     if _dialect() == POSTGRES:
         with connection.cursor() as cursor:
             cursor.execute(installer("postgres"))
@@ -66,12 +67,14 @@ def install() -> None:
 
 def _install_in_transaction() -> None:
     """Run the SQLite installer statement by statement: a script would commit the transaction."""
-    found = sqlite.version(connection.connection)
-    if found is not None and numbers(found) >= numbers(SCHEMA_VERSION):
+    found = inspect(connection.connection)
+    if not found.needs_install:
         return
+    script = preparation(connection.connection, found, accept_data_loss=False)
+    script += installer("sqlite", transaction=False)
     statement = ""
     with transaction.atomic():
-        for part in installer("sqlite", transaction=False).split(";"):
+        for part in script.split(";"):
             statement += f"{part};"
             if sqlite3.complete_statement(statement):
                 connection.connection.execute(statement).fetchall()

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import os
 import re
-import shlex
 import sqlite3
 from collections.abc import Generator, Iterator, Sequence
 from contextlib import closing, contextmanager
 from typing import Any
 
 from ..engines.engine import check_version
-from ..engines.sqlite.connections import connected, errors_by_code, version
+from ..engines.inspection import Inspection, install_command
+from ..engines.sqlite.connections import connected, errors_by_code
+from ..engines.sqlite.objects import inspect
 from ..errors import NotInstalled
-from ..store import Store, open
+from ..store import Store, _checked, _postgres, open
 from ..target import Target, is_postgres, path, url
 from .views import CUT, DIFFERS, Row, Views
 
@@ -25,10 +26,11 @@ _LINE = 200  # characters of an error by which it is told from others
 def reading(target: Target, schema: str) -> Iterator[Views]:
     """The views of a database, which must be there and have alkstore.
 
-    Raises NotInstalled, VersionMismatch, Unavailable, Busy.
+    Raises NotInstalled, MissingObjects, VersionMismatch, Unavailable, Busy.
     """
     if is_postgres(target):
-        open(target, schema=schema).close()  # which checks what is installed
+        found = _postgres().inspect(url(target), _checked(schema))
+        _check_readable(found, schema, ["trigger", "index"])
         views: Views = _PostgresViews(url(target), schema)
     else:
         views = _SqliteViews(path(target))
@@ -48,11 +50,18 @@ def _existing(path: str) -> sqlite3.Connection:
         raise NotInstalled(f"there is no file {path}: only `alkstore install` makes one")
     with connected(path, busy_timeout_s=5.0, make=False) as connection:
         connection.execute("PRAGMA query_only = ON")
-        found = version(connection)
-        if found is None:
+        found = inspect(connection)
+        _check_readable(found, "alkstore", ["trigger"])  # views name indexes in INDEXED BY
+        if found.version is None:
             raise NotInstalled(f"there is no alkstore in {path}: run `alkstore install`")
-        check_version(found)
+        check_version(found.version)
         return connection
+
+
+def _check_readable(found: Inspection, schema: str, unneeded: Sequence[str]) -> None:
+    """Raise MissingObjects, unless only objects of kinds that no view needs are missing."""
+    if found.lost or any(kind not in unneeded for kind, _ in found.missing):
+        raise found.error(schema)
 
 
 def _alike(error: bytes | None) -> str | None:
@@ -124,8 +133,7 @@ class _PostgresViews(Views):
 
         self._errors_by_code = pg.errors_by_code
         self._prefix = pg.prefix(schema)
-        if schema != "alkstore":
-            self.install += f" --schema {shlex.quote(schema)}"
+        self.install = install_command(schema)
         with pg.errors_by_code():
             # Behind a pooler, what one server session has prepared another does not know.
             self.connection = psycopg.connect(**pg.parameters(url), prepare_threshold=None)

@@ -1,6 +1,7 @@
 -- Whether there is anything to do: alkstore.installed is true when this version is there, or a later one. An earlier one is
--- upgraded: alkstore.upgrade_from is its number. What is found is read and not called: it could be anybody's, and would run
--- with the installer's rights. The Python package asks the same query when it opens a database.
+-- upgraded: alkstore.upgrade_from is its number. If objects of this version are missing, it is repaired by an upgrade from itself.
+-- What is found is read and not called: it could be anybody's, and would run with the installer's rights. The Python package asks the
+-- same query when it opens a database.
 DO $$
 DECLARE
   brought text := '0.5.0';
@@ -10,10 +11,15 @@ DECLARE
   give_up_at timestamptz := clock_timestamp() + interval '60 s';
   holder text;
   of_extension boolean;
+  expected json;
+  missing json;
+  lost json;
+  is_complete boolean;
+  listed text;
 BEGIN
   PERFORM set_config('alkstore.installed', 'false', true), set_config('alkstore.upgrade_from', '', true);
   LOOP
-    SELECT f.version, f.stranger INTO version, stranger FROM (
+    SELECT f.version, f.stranger, f.expected, f.missing, f.lost INTO version, stranger, expected, missing, lost FROM (
       -- A stranger is an owner other than the schema's, or one whom the current role need not trust: neither itself, nor a
       -- role granted to it, the database's owner or a superuser. Who may grant a role could grant it to a superuser, or on
       -- PostgreSQL 14 itself to anybody, as a trap; pg_has_role says yes to every superuser.
@@ -24,10 +30,53 @@ BEGIN
         SELECT m.roleid FROM trusted t JOIN pg_catalog.pg_auth_members m ON m.member = t.id, me
         WHERE m.grantor <> m.roleid
           AND (NOT me.rolsuper OR m.grantor IN (SELECT r.oid FROM pg_catalog.pg_roles r WHERE r.rolsuper))
-      )
+      ),
+      -- Every object of this version; a function once for each overload. `make lint` and a test compare it with the sources.
+      object (kind, names) AS (VALUES
+        ('table', '{_activity, _consumer, _dead_job, _event, _job, _keyed_job, _lock, _paused_queue, _place, _schedule,
+          _setting}'::pg_catalog.name[]),
+        ('sequence', '{_event_batch_id_seq, _job_id_seq, _place_event_offset_seq}'),
+        ('index', '{_activity_pkey, _consumer_pkey, _dead_job_pkey, _dead_job_prune, _event_pkey, _job_due, _job_expires, _job_pkey,
+          _job_ready, _keyed_job_begun, _keyed_job_line, _keyed_job_pkey, _keyed_job_unique, _lock_expires, _lock_pkey,
+          _paused_queue_pkey, _place_pkey, _schedule_pkey, _setting_pkey}'),
+        ('type', '{claimed_job, fired_schedule, stream_event}'),
+        ('view', '{_doctor_claims, _doctor_objects, _doctor_others, _doctor_past, _doctor_queues, _doctor_rights, _doctor_server,
+          _doctor_waits, _expected_objects, activity, consumers, dead_jobs, doctor, jobs, locks, queue_stats, schedules, streams,
+          workers}'),
+        ('trigger', '{_place_batch, _prune_locks}'),
+        ('function', '{_acquire_lock, _add_histograms, _add_keyed, _advance_job_ids, _advance_sequence, _advance_stream_sequences,
+          _alone, _backoff_s, _begin, _bury, _bury_exhausted, _cancel, _channel, _check_batch, _check_histogram, _check_name,
+          _check_offset, _check_option, _check_options, _check_payload, _check_public_name, _check_serial, _check_ttl, _choose,
+          _claim, _cut, _doctor_jobs, _doctor_sequences, _end_keyed, _enqueue, _enqueue_keyed, _fire_keyed, _grant, _in_step,
+          _interval_s, _is_unchecked, _leave, _mark_key, _mark_scope, _notify, _notify_if_always, _now, _outbox_queue, _pages_read,
+          _pick, _pick_from_mark, _pick_merged, _pick_slowly, _place_batch, _prepare_publishing, _promote, _prune_locks, _publish,
+          _put_aside, _refuse_name, _rejoin, _release_lock, _request_lock_pruning, _revoke_defaults, _rights, _rows_read, _set_mark,
+          _settled_offset, _shorten_walk, _successor, _sum_up_activity, _sweep_expired, _sweep_expired, _wake, _wake_key, ack,
+          ack_batch, acquire_lock, cancel, check_in, check_out, claim, discard, enqueue, enqueue_batch, fail, fire_schedules, get_job,
+          grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker, heartbeat, last_offset, lead_schedules, mute,
+          next_due, notify, notify_default, outbox_cancel, outbox_claim, outbox_enqueue, outbox_get_job, outbox_sweep_expired,
+          outbox_sweep_expired, pause, payload_limit, publish, publish_batch, read_stream, release, release_lock, renew_lock,
+          resign_schedules, resume, retry, revive, revoke_all, save_offset, schedule, set_notify_default, set_payload_limit,
+          subscribe, sweep_expired, sweep_expired, trim_stream, unschedule, unsubscribe, version, wake_channel}')),
+      -- The tables with user data, and the version that added each.
+      data (name, holds, since) AS (VALUES
+        ('_job', 'jobs', '{0,1}'::int[]), ('_dead_job', 'dead jobs', '{0,1}'), ('_schedule', 'schedules', '{0,1}'),
+        ('_keyed_job', 'job keys', '{0,3}'), ('_paused_queue', 'paused queues', '{0,3}'), ('_event', 'events', '{0,3}'),
+        ('_place', 'event offsets', '{0,3}'), ('_consumer', 'consumer offsets', '{0,3}'), ('_setting', 'settings', '{0,5}'))
       SELECT
-        (SELECT pg_catalog.substring(p.prosrc, '^ SELECT ''([0-9.]+)'' $') FROM pg_catalog.pg_proc p
-         WHERE p.pronamespace = n.oid AND p.proname = 'version' AND p.pronargs = 0) AS version,
+        v.version,
+        (SELECT pg_catalog.json_object_agg(o.kind, o.names) FROM object o) AS expected,
+        (SELECT pg_catalog.json_agg(ARRAY[e.kind, e.name::text] ORDER BY e.kind, e.name)
+         FROM (SELECT o.kind, name, pg_catalog.count(*) AS times FROM object o, pg_catalog.unnest(o.names) name GROUP BY 1, 2) e
+         WHERE NOT v.is_router AND e.times > CASE e.kind
+           WHEN 'function' THEN (SELECT pg_catalog.count(*) FROM pg_catalog.pg_proc p WHERE p.proname = e.name AND p.pronamespace = n.oid)
+           WHEN 'trigger' THEN (
+             SELECT pg_catalog.count(*) FROM pg_catalog.pg_trigger t JOIN pg_catalog.pg_class c ON c.oid = t.tgrelid
+             WHERE t.tgname = e.name AND c.relnamespace = n.oid)
+           ELSE (SELECT pg_catalog.count(*) FROM pg_catalog.pg_class c WHERE c.relname = e.name AND c.relnamespace = n.oid) END) AS missing,
+        (SELECT pg_catalog.json_agg(ARRAY[d.name, d.holds] ORDER BY d.name COLLATE "C") FROM data d
+         WHERE NOT v.is_router AND d.since <= pg_catalog.string_to_array(v.version, '.')::int[]
+           AND NOT EXISTS (SELECT FROM pg_catalog.pg_class c WHERE c.relname = d.name::pg_catalog.name AND c.relnamespace = n.oid)) AS lost,
         (SELECT o.id::pg_catalog.regrole
          FROM (
            SELECT n.nspowner
@@ -37,9 +86,21 @@ BEGIN
          JOIN pg_catalog.pg_database d ON d.datname = pg_catalog.current_database()
          WHERE o.id <> n.nspowner OR NOT (r.rolsuper OR o.id = d.datdba OR o.id IN (SELECT t.id FROM trusted t))
          ORDER BY r.rolsuper, o.id = n.nspowner LIMIT 1) AS stranger
-      FROM pg_catalog.pg_namespace n WHERE pg_catalog.quote_ident(n.nspname) = 'alkstore'
+      FROM (SELECT) always LEFT JOIN pg_catalog.pg_namespace n ON pg_catalog.quote_ident(n.nspname) = 'alkstore', LATERAL (
+        SELECT
+          -- The comment on a view has the version too, in case the function has been dropped.
+          nullif(coalesce(
+            (SELECT coalesce(pg_catalog.substring(p.prosrc, '^ SELECT ''([0-9.]+)'' $'), '') FROM pg_catalog.pg_proc p
+             WHERE p.pronamespace = n.oid AND p.proname = 'version' AND p.pronargs = 0),
+            (SELECT pg_catalog.substring(pg_catalog.obj_description(c.oid, 'pg_class'), '^[0-9.]+$') FROM pg_catalog.pg_class c
+             WHERE c.relnamespace = n.oid AND c.relname = '_doctor_objects')), '') AS version,
+          -- A router (front.sql) has no tables. Its doctor view checks the shards.
+          EXISTS (
+            SELECT FROM pg_catalog.pg_namespace r WHERE r.nspname = n.nspname::text || '_front' AND r.nspowner = n.nspowner) AS is_router
+        OFFSET 0) v
     ) f;
-    EXIT WHEN alone OR string_to_array(version, '.')::int[] >= string_to_array(brought, '.')::int[];
+    is_complete := string_to_array(version, '.')::int[] > string_to_array(brought, '.')::int[] OR version = brought AND missing IS NULL;
+    EXIT WHEN alone OR is_complete;
     -- One installs at a time. Anybody can take this lock, so nobody waits for it for ever, or without need.
     alone := pg_try_advisory_xact_lock(7021796452613521);
     CONTINUE WHEN alone;
@@ -53,6 +114,7 @@ BEGIN
     END IF;
     PERFORM pg_sleep(0.1);
   END LOOP;
+  PERFORM set_config('alkstore.objects', expected::text, true);
   IF version IS NULL THEN
     RETURN;  -- what is there instead is judged by the next part
   ELSIF stranger IS NOT NULL THEN
@@ -63,20 +125,43 @@ BEGIN
               'database''s owner or a superuser.', current_user);
   END IF;
   of_extension := EXISTS (
-    SELECT FROM pg_catalog.pg_depend d
-    WHERE d.classid = 'pg_proc'::regclass AND d.objid = 'alkstore.version'::regproc AND d.deptype = 'e');
+    SELECT FROM pg_catalog.pg_depend d JOIN pg_catalog.pg_proc p ON d.classid = 'pg_proc'::regclass AND d.objid = p.oid
+    WHERE p.pronamespace = to_regnamespace('alkstore') AND p.proname IN ('version', 'enqueue') AND d.deptype = 'e');
+  SELECT string_agg(format('%s %s', m ->> 0, m ->> 1), ', ') INTO listed FROM json_array_elements(missing) m;
   IF current_setting('alkstore.as_extension', true) = 'on' AND NOT of_extension THEN
     RAISE EXCEPTION 'alkstore is installed in schema % already, not as an extension', 'alkstore'
       USING ERRCODE = 'object_not_in_prerequisite_state';
-  ELSIF string_to_array(version, '.')::int[] >= string_to_array(brought, '.')::int[] THEN
+  ELSIF is_complete THEN
     PERFORM set_config('alkstore.installed', 'true', true);
     RAISE NOTICE 'alkstore % is installed already%', version,
       CASE WHEN version <> brought THEN format(', and stays: this installer brings %s', brought) ELSE '' END;
-  ELSIF of_extension AND current_setting('alkstore.as_extension', true) IS DISTINCT FROM 'on' THEN
+  ELSIF lost IS NOT NULL AND lower(coalesce(current_setting('alkstore.accept_data_loss', true), '')) NOT IN ('on', 'true') THEN
+    RAISE EXCEPTION 'alkstore tables are missing from schema %: %. Their rows are lost unless you restore them from a backup', 'alkstore',
+      (SELECT string_agg(format('%s (%s)', l ->> 0, l ->> 1), ', ') FROM json_array_elements(lost) l)
+      USING ERRCODE = 'object_not_in_prerequisite_state',
+            HINT = 'To continue with empty tables, run SET alkstore.accept_data_loss = on in this session and install again.';
+  ELSIF of_extension AND version = brought
+    AND EXISTS (SELECT FROM json_array_elements(missing) m WHERE m ->> 0 NOT IN ('index', 'trigger'))
+  THEN
+    -- What this installer created would not belong to the extension, and a dump could not be restored.
+    RAISE EXCEPTION 'the extension alkstore in schema % lacks %', 'alkstore', listed
+      USING ERRCODE = 'object_not_in_prerequisite_state',
+            HINT = 'Dump the database and restore it into a new one, where CREATE EXTENSION creates all objects.';
+  ELSIF of_extension AND version <> brought AND current_setting('alkstore.as_extension', true) IS DISTINCT FROM 'on' THEN
     RAISE EXCEPTION 'alkstore % in schema % is an extension', version, 'alkstore'
       USING ERRCODE = 'object_not_in_prerequisite_state', HINT = 'To upgrade it: ALTER EXTENSION alkstore UPDATE;';
   ELSE
-    RAISE NOTICE 'alkstore % is installed, and is upgraded to %', version, brought;
+    IF version = brought THEN
+      RAISE NOTICE 'alkstore % is installed, and is repaired: it lacks %', version, listed;
+    ELSE
+      RAISE NOTICE 'alkstore % is installed, and is upgraded to %', version, brought;
+    END IF;
+    IF lost IS NOT NULL THEN
+      RAISE WARNING 'these alkstore tables were missing and are recreated empty: %',
+        (SELECT string_agg(l ->> 0, ', ') FROM json_array_elements(lost) l);
+    END IF;
+    PERFORM set_config('alkstore.lost', coalesce(lost::text, '[]'), true),
+      set_config('alkstore.new_sequences', (lost IS NOT NULL OR version = brought AND strpos(listed, 'sequence ') > 0)::text, true);
     PERFORM set_config('alkstore.upgrade_from', string_to_array(version, '.')::text, true);
     -- All that is new belongs to who owns the rest.
     PERFORM set_config('role', r.rolname, true)

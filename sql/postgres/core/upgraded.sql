@@ -51,6 +51,12 @@ BEGIN
   -- Listeners written for 0.1.0 do not call wake_channel.
   PERFORM alkstore.set_notify_default('always') WHERE current_setting('alkstore.upgrade_from')::int[] < '{0,2,0}';
 
+  -- A sequence that a repair has recreated starts at 1.
+  IF current_setting('alkstore.new_sequences')::boolean THEN
+    PERFORM alkstore._advance_job_ids();
+    PERFORM alkstore._advance_stream_sequences();
+  END IF;
+
   FOR given IN
     SELECT g.privilege, g.kind, o.item, g.grantee, g.grantable
     FROM json_to_recordset(current_setting('alkstore.grants')::json)
@@ -89,6 +95,10 @@ BEGIN
     WHERE owner.id = quote_ident(current_user)::regrole AND had.id <> owner.id
       AND has_schema_privilege(had.id, schema_id, 'USAGE')  -- _grant would let in a role that only has default privileges
       AND had.names @> ARRAY(SELECT unnest(alkstore._rights(k.kind)) INTERSECT SELECT unnest(owner.names))
+      -- If many objects were dropped, having all that remains proves nothing. One of them must belong to this role alone.
+      AND had.names && ARRAY(
+        SELECT unnest(alkstore._rights(k.kind))
+        EXCEPT SELECT unnest(alkstore._rights(other)) FROM unnest('{producer,worker,scheduler,viewer}'::text[]) other WHERE other <> k.kind)
   LOOP
     PERFORM alkstore._grant(given.role, given.kind);
   END LOOP;

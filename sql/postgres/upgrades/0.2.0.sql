@@ -9,15 +9,17 @@ BEGIN
 
     -- Claims that wait for this table will go on in their old function, whose helpers for what is due are gone. So nothing is
     -- due for them: what can be claimed is ready, and what has no attempts left is buried a little later.
-    UPDATE alkstore._job j SET
-      ready = (j.claim_expires_at IS NULL OR j.attempts - j.released < j.max_attempts),
-      due_at = CASE WHEN j.claim_expires_at IS NULL OR j.attempts - j.released < j.max_attempts THEN j.due_at ELSE soon END
-    WHERE NOT j.ready AND j.due_at <= soon;
+    IF to_regclass('alkstore' || '._job') IS NOT NULL THEN  -- else its loss has been accepted
+      UPDATE alkstore._job j SET
+        ready = (j.claim_expires_at IS NULL OR j.attempts - j.released < j.max_attempts),
+        due_at = CASE WHEN j.claim_expires_at IS NULL OR j.attempts - j.released < j.max_attempts THEN j.due_at ELSE soon END
+      WHERE NOT j.ready AND j.due_at <= soon;
+    END IF;
 
     FOR old IN
       -- These are named for the table since PostgreSQL 18, and the new ones are to get the same names.
       SELECT format('TABLE %s RENAME CONSTRAINT %I', c.conrelid::regclass, c.conname) AS renaming, c.conname AS name
-      FROM pg_catalog.pg_constraint c WHERE c.conrelid = 'alkstore._job'::regclass AND c.contype = 'n'
+      FROM pg_catalog.pg_constraint c WHERE c.conrelid = to_regclass('alkstore' || '._job') AND c.contype = 'n'
       UNION ALL
       SELECT format('TABLE %s RENAME', r.oid::regclass), r.relname FROM pg_catalog.pg_class r
       WHERE r.relnamespace = to_regnamespace('alkstore') AND r.relname ~ '^_job(_|$)'

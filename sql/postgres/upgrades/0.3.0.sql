@@ -7,8 +7,8 @@ BEGIN
     ALTER TYPE alkstore.claimed_job ADD ATTRIBUTE serial_key text;
     ALTER TABLE IF EXISTS alkstore._job  -- set aside where it comes from 0.1.0
       ADD COLUMN IF NOT EXISTS unique_key text COLLATE "C", ADD COLUMN IF NOT EXISTS serial_key text COLLATE "C";
-    ALTER TABLE alkstore._dead_job ADD COLUMN unique_key text COLLATE "C", ADD COLUMN serial_key text COLLATE "C";
-    ALTER TABLE alkstore._schedule ADD COLUMN unique_key text COLLATE "C", ADD COLUMN serial_key text COLLATE "C";
+    ALTER TABLE IF EXISTS alkstore._dead_job ADD COLUMN unique_key text COLLATE "C", ADD COLUMN serial_key text COLLATE "C";
+    ALTER TABLE IF EXISTS alkstore._schedule ADD COLUMN unique_key text COLLATE "C", ADD COLUMN serial_key text COLLATE "C";
     FOR old IN
       SELECT p.oid FROM pg_catalog.pg_proc p
       WHERE p.pronamespace = to_regnamespace('alkstore') AND p.proname = ANY ('{enqueue,enqueue_batch,outbox_enqueue,schedule}')

@@ -51,6 +51,7 @@ DROP VIEW IF EXISTS main.__alkstore_fire;
 DROP VIEW IF EXISTS main.__alkstore_fire_schedule;
 DROP VIEW IF EXISTS main.__alkstore_forget_event;
 DROP VIEW IF EXISTS main.__alkstore_held;
+DROP VIEW IF EXISTS main.__alkstore_missing;
 DROP VIEW IF EXISTS main.__alkstore_move;
 DROP VIEW IF EXISTS main.__alkstore_past_activity;
 DROP VIEW IF EXISTS main.__alkstore_postpone;

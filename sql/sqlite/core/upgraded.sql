@@ -8,7 +8,10 @@ DROP TABLE IF EXISTS main.__alkstore_refusal;
 DROP VIEW main.alkstore_version;
 CREATE VIEW alkstore_version(version) AS SELECT '0.5.0';
 
--- If a shell has continued after a refusal, or after an error that ended the transaction, a duplicate rowid rolls everything back.
+-- If a shell has continued after an error, a duplicate rowid rolls everything back. The error was a refusal, or it ended the
+-- transaction, or it left an object missing.
 CREATE TABLE IF NOT EXISTS __alkstore_install_error AS SELECT 'lost' AS reason;
+INSERT INTO __alkstore_install_error SELECT 'the installer has not created ' || kind || ' ' || name FROM main.__alkstore_missing;
+SELECT json_extract('{}', reason) FROM __alkstore_install_error;
 INSERT OR ROLLBACK INTO __alkstore_install_error(rowid, reason) SELECT rowid, reason FROM __alkstore_install_error;
 DROP TABLE __alkstore_install_error;

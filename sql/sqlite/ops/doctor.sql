@@ -52,6 +52,9 @@ found(severity, finding, subject, since, detail, remedy) AS (
     'BEGIN IMMEDIATE; DROP VIEW __alkstore_clock; CREATE VIEW __alkstore_clock(now) AS SELECT unixepoch(); COMMIT;'
   FROM __alkstore_clock WHERE now <> unixepoch()
   UNION ALL
+  SELECT 'critical', 'missing objects', kind, NULL, group_concat(name, ', '), '-- run the installer again:  alkstore install'
+  FROM (SELECT kind, name FROM __alkstore_missing ORDER BY kind, name) GROUP BY kind
+  UNION ALL
   -- Workers need not check in. Where none ever has, there may be one all the same.
   SELECT
     iif(queue IN (SELECT queue FROM alkstore_activity), 'critical', 'warning'), finding, queue, since, detail,
@@ -162,4 +165,4 @@ FROM (
     -- Nor an option of the command line.
     f.subject NOT GLOB '*[^A-Za-z0-9_./:@=+-]*' AND replace(f.subject, '__alkstore_outbox_', '') GLOB '[A-Za-z0-9_]*' AS is_plain
   FROM found f, __alkstore_clock c)
-ORDER BY finding <> 'wrong clock', instr('critical warning notice', severity), finding, subject;
+ORDER BY finding NOT IN ('missing objects', 'wrong clock'), instr('critical warning notice', severity), finding, subject;

@@ -290,3 +290,14 @@ def test_a_router_of_the_last_release_is_upgraded(databases: Databases, empty_pg
     with psycopg.connect(empty_pg_url, autocommit=True) as connection:
         make_every_call(connection)
     databases.drop(name)
+
+
+def test_a_router_is_complete_and_reports_what_a_shard_lacks(
+    pg_url: str, shards: list[str]
+) -> None:
+    with psycopg.connect(shards[1], autocommit=True) as connection:
+        connection.execute("DROP INDEX alkstore._job_due")
+    assert not alkstore.install(pg_url)
+    alkstore.open(pg_url).close()
+    missing = "SELECT subject, detail FROM alkstore.doctor WHERE finding = 'missing objects'"
+    assert rows(pg_url, missing) == [("index", "_job_due")]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
 from functools import partial
@@ -17,7 +16,8 @@ from ...errors import NotInstalled, StoreClosed, Unavailable
 from ..callers import POSTGRES, ask, ask_awaited, postgres_rows
 from ..complaints import Complaints
 from ..engine import Engine, Session, check_version
-from ..installers import installed, installer
+from ..inspection import Inspection, install_command
+from ..installers import SCHEMA_VERSION, installed, installer, numbers
 from . import connections as pg
 from .pool import Pool
 from .wakes import PostgresWakes
@@ -54,15 +54,9 @@ class PostgresEngine(_Postgres, Engine):
     def __init__(self, url: str, schema: str, pool_size: int) -> None:
         self._schema = pg.quoted(schema)
         parameters = pg.parameters(url)
-        with pg.connected(parameters) as connection:
-            found = _version(connection, schema, granted=True)
-        if found is None:
-            option = "" if schema == "alkstore" else f" --schema {shlex.quote(schema)}"
-            raise NotInstalled(
-                f"the database has no alkstore in schema {schema}; "
-                f"run: alkstore install{option} URL"
-            )
-        check_version(found)
+        found = self.inspect(url, schema)
+        if found.missing:
+            raise found.error(schema)
         self._parameters = parameters
         self._sessions: WeakSet[PostgresSession] = WeakSet()  # which end with the store
         self._pool = Pool(partial(pg.connect, parameters), pool_size)
@@ -70,14 +64,50 @@ class PostgresEngine(_Postgres, Engine):
         self.wakes = PostgresWakes(self._connect, pg.prefix(schema), self.complain)
 
     @staticmethod
-    def install(url: str, schema: str) -> str | None:
+    def inspect(url: str, schema: str) -> Inspection:
+        """The state of a schema of a version that this package works with.
+
+        Raises NotInstalled, VersionMismatch, Unavailable.
+        """
+        with pg.connected(pg.parameters(url)) as connection:
+            found, stranger = _inspect(connection, schema)
+            if found.version is None:
+                raise NotInstalled(
+                    f"the database has no alkstore in schema {schema}; "
+                    f"run: {install_command(schema)} URL"
+                )
+            if ("function", "version") not in found.missing:
+                # An error for who was granted nothing at all.
+                connection.execute("SELECT %s::regprocedure", (f"{pg.quoted(schema)}.version()",))
+            # Who was granted its calls, and is no superuser, may use a stranger's, if each runs
+            # with the rights of the one who owns them all.
+            if stranger is not None and not _runs_as_its_owner(connection, schema):
+                raise Unavailable(
+                    f"alkstore in schema {schema} belongs to {stranger}, "
+                    f"whose code must not run with the rights of {connection.info.user}"
+                )
+        if found.lost and not found.missing:  # in an earlier version
+            raise found.error(schema)
+        check_version(found.version)
+        return found
+
+    @staticmethod
+    def install(url: str, schema: str, accept_data_loss: bool) -> Inspection:
+        """Install, upgrade or repair, and return what was there before."""
         with pg.connected(pg.parameters(url)) as connection, connection.transaction():
             connection.execute("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
-            connection.execute("SELECT set_config('alkstore.schema', %s, true)", (schema,))
+            found, stranger = _inspect(connection, schema)
+            if found.lost and not accept_data_loss and stranger is None:
+                raise found.error(schema)
+            connection.execute(
+                "SELECT set_config('alkstore.schema', %s, true), "
+                "set_config('alkstore.accept_data_loss', %s, true)",
+                (schema, "on" if accept_data_loss else "off"),
+            )
             connection.execute(installer("postgres").encode())
             rows = connection.execute("SELECT current_setting('alkstore.installed')::boolean")
-            stays = rows.fetchall() == [(True,)]
-            return _version(connection, schema, granted=False) if stays else None
+            # Another installer may have been first.
+            return _inspect(connection, schema)[0] if rows.fetchall() == [(True,)] else found
 
     def close(self) -> None:
         self._pool.close()
@@ -138,24 +168,20 @@ class PostgresSession(_Postgres):
         self._pool.close()
 
 
-def _version(connection: psycopg.Connection[TupleRow], schema: str, *, granted: bool) -> str | None:
-    """The installed version, or None. Read and not called: the function could be anybody's.
+def _inspect(
+    connection: psycopg.Connection[TupleRow], schema: str
+) -> tuple[Inspection, str | None]:
+    """What the schema has, and a stranger who owns any of it.
 
-    Raises Unavailable when it is a stranger's. Who was `granted` its calls, and is no superuser,
-    may use a stranger's, if each runs with the rights of the one who owns them all.
+    Only the catalog is read: the functions could be anybody's.
     """
-    row = connection.execute(installed().encode(), (schema,)).fetchone()
-    version, stranger = row or (None, None)
-    if version is None:
-        return None
-    if granted:  # an error for who was granted nothing at all
-        connection.execute("SELECT %s::regprocedure", (f"{pg.quoted(schema)}.version()",))
-    if stranger is not None and not (granted and _runs_as_its_owner(connection, schema)):
-        raise Unavailable(
-            f"alkstore in schema {schema} belongs to {stranger}, "
-            f"whose code must not run with the rights of {connection.info.user}"
-        )
-    return str(version)
+    sql = f"SELECT f.version, f.stranger, f.missing, f.lost FROM ({installed()}) f"
+    [(version, stranger, missing, lost)] = connection.execute(sql.encode(), (schema,))
+    if version is None or numbers(version) > numbers(SCHEMA_VERSION):
+        return Inspection(version), stranger
+    missing = missing if version == SCHEMA_VERSION else None
+    pairs = (tuple((first, second) for first, second in rows or ()) for rows in (missing, lost))
+    return Inspection(version, *pairs), stranger
 
 
 def _runs_as_its_owner(connection: psycopg.Connection[TupleRow], schema: str) -> bool:

@@ -10,9 +10,11 @@ from contextlib import contextmanager
 from urllib.parse import quote
 
 from ...errors import BY_CODE, AlkstoreError, Busy, Unavailable, of_driver
-from ..installers import SCHEMA_VERSION, installer, numbers
+from ..inspection import Inspection
+from ..installers import installer
 from ..lost_connections import is_lost, unavailable
 from .guarded import Connection
+from .objects import inspect, preparation
 
 _FILE_FAILS = {
     sqlite3.SQLITE_READONLY,
@@ -97,24 +99,25 @@ def switch_to_wal(connection: sqlite3.Connection, busy_timeout_s: float) -> None
             return
 
 
-def install(connection: sqlite3.Connection) -> str | None:
-    """Install, or upgrade; the version that was there already and stays, or None."""
+def install(connection: sqlite3.Connection, *, accept_data_loss: bool = False) -> Inspection:
+    """Install, upgrade or repair, and return what was there before. Raises MissingObjects."""
     while True:
         seen = _schema_version(connection)
-        found = version(connection)
-        if found is not None and numbers(found) >= numbers(SCHEMA_VERSION):
+        found = inspect(connection)
+        if not found.needs_install:
             return found
         # Who has waited for the lock may find that somebody else was first. All in one script:
         # a connection keeps in memory what it executes by itself.
         begin = "BEGIN IMMEDIATE;\n"
+        first = _UNCHANGED.format(seen) + preparation(connection, found, accept_data_loss)
         try:
-            connection.executescript(
-                installer("sqlite").replace(begin, begin + _UNCHANGED.format(seen), 1)
-            )
-            return None
-        except sqlite3.Error:
+            connection.executescript(installer("sqlite").replace(begin, begin + first, 1))
+            return found
+        except sqlite3.Error as error:
             if connection.in_transaction:
                 connection.execute("ROLLBACK")
+            if found.missing and primary_code(error) == sqlite3.SQLITE_READONLY:
+                raise found.error() from error
             if _schema_version(connection) == seen:
                 raise
 
@@ -123,15 +126,6 @@ def _schema_version(connection: sqlite3.Connection) -> int:
     """Something that differs once anything was created or dropped."""
     [(number,)] = connection.execute("PRAGMA schema_version").fetchall()
     return int(number)
-
-
-def version(connection: sqlite3.Connection) -> str | None:
-    """The installed version, or None."""
-    known = "SELECT 1 FROM sqlite_schema WHERE name = 'alkstore_version'"
-    if not connection.execute(known).fetchall():
-        return None
-    [(version,)] = connection.execute("SELECT version FROM alkstore_version").fetchall()
-    return str(version)
 
 
 @contextmanager

@@ -6,6 +6,7 @@ fairly, and `:memory:` works like a file.
 
 from __future__ import annotations
 
+import logging
 import sqlite3
 import threading
 import time
@@ -19,13 +20,15 @@ from ...errors import AlkstoreError, Busy, StoreClosed, Unavailable
 from ..callers import SQLITE, ask, ask_awaited
 from ..complaints import Complaints
 from ..engine import Engine, Session, check_version
-from ..installers import SCHEMA_VERSION
+from ..inspection import Inspection, missing_objects
 from . import forks
 from .connections import connected, errors_by_code, install, raise_by_code, switch_to_wal
 from .guarded import Connection
 from .wakes import SqliteWakes
 
 T = TypeVar("T")
+
+log = logging.getLogger("alkstore")
 
 # SQLite looks at a locked file after longer and longer pauses: who has waited for long would hardly
 # get a turn beside those who have just come. So after this time the pauses begin anew.
@@ -62,7 +65,11 @@ class SqliteSession(Session):
             connection.execute(f"PRAGMA synchronous = {self._synchronous}")
             connection.execute("PRAGMA wal_autocheckpoint = 4000")  # each waits for the disk
             connection.execute(f"PRAGMA journal_size_limit = {_WAL_LIMIT_BYTES}")
-            check_version(install(connection) or SCHEMA_VERSION)
+            found = install(connection)
+            if found.missing:
+                log.warning("%s: recreated %s", self.path, missing_objects(found.missing))
+            elif found.version is not None and not found.needs_install:
+                check_version(found.version)
             wait_ms = min(int(self._busy_timeout_s * 1000), _WAIT_MS)
             connection.execute(f"PRAGMA busy_timeout = {wait_ms}")
             self._opened += 1
@@ -192,9 +199,9 @@ class SqliteEngine(SqliteSession, Engine):
             self._connection = self._open()
 
     @staticmethod
-    def install(path: str) -> str | None:
+    def install(path: str, accept_data_loss: bool) -> Inspection:
         with connected(path, busy_timeout_s=5.0) as connection, closing(connection):
-            return install(connection)
+            return install(connection, accept_data_loss=accept_data_loss)
 
     def close(self) -> None:
         super().close()

@@ -1,0 +1,61 @@
+"""What a database has of alkstore: its version, and the objects that are missing."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from ..errors import MissingObjects
+from .installers import SCHEMA_VERSION, numbers
+
+_MOST_NAMED = 10
+
+
+class Inspection(NamedTuple):
+    """The state of a database, as the installer would find it."""
+
+    version: str | None
+    #: (kind, name). Always empty for another version, whose objects this package does not know.
+    missing: tuple[tuple[str, str], ...] = ()
+    #: (table, what it holds), for missing tables with user data. Also for an earlier version.
+    lost: tuple[tuple[str, str], ...] = ()
+
+    @property
+    def needs_install(self) -> bool:
+        """True if the installer would install, upgrade or repair."""
+        if self.version is None or self.missing:
+            return True
+        return numbers(self.version) < numbers(SCHEMA_VERSION)
+
+    def error(self, schema: str = "alkstore") -> MissingObjects:
+        """The error that says what is missing and what to do."""
+        if self.lost:
+            error = MissingObjects(
+                f"alkstore tables are missing: {lost_tables(self.lost)}. Their rows are lost "
+                "unless you restore them from a backup. To continue with empty tables, run: "
+                f"{install_command(schema)} --accept-data-loss"
+            )
+        else:
+            error = MissingObjects(
+                f"alkstore objects are missing: {missing_objects(self.missing)}. "
+                f"To recreate them, run: {install_command(schema)}"
+            )
+        error.lost = tuple(table for table, _ in self.lost)
+        error.missing = self.missing or tuple(("table", table) for table in error.lost)
+        return error
+
+
+def install_command(schema: str) -> str:
+    return "alkstore install" + ("" if schema == "alkstore" else f" --schema {shlex.quote(schema)}")
+
+
+def lost_tables(lost: Iterable[tuple[str, str]]) -> str:
+    return ", ".join(f"{table} ({holds})" for table, holds in lost)
+
+
+def missing_objects(missing: Iterable[tuple[str, str]]) -> str:
+    """The first few objects by name, tables first, and the number of the others."""
+    names = [" ".join(item) for item in sorted(missing, key=lambda item: item[0] != "table")]
+    more = len(names) - _MOST_NAMED
+    return ", ".join(names[:_MOST_NAMED]) + (f" and {more} more" if more > 0 else "")

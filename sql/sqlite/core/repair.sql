@@ -1,0 +1,38 @@
+-- Makes the remaining rows consistent with tables that the installer has had to recreate.
+
+-- The id counter goes with alkstore_enqueue. The margin covers recent jobs that are already finished.
+INSERT INTO main.sqlite_sequence (name, seq)
+SELECT 'alkstore_enqueue', max(id) + 1000000
+FROM (SELECT max(id) AS id FROM main.__alkstore_job_2 UNION ALL SELECT max(id) FROM main.__alkstore_dead_job)
+WHERE id IS NOT NULL AND NOT EXISTS (SELECT 1 FROM main.sqlite_sequence WHERE name = 'alkstore_enqueue')
+GROUP BY NULL;
+
+-- Consumers would skip new events whose offsets are below their own.
+INSERT INTO main.sqlite_sequence (name, seq)
+SELECT '__alkstore_event', max(event_offset) + 1000000 FROM main.__alkstore_consumer
+WHERE event_offset > 0 AND NOT EXISTS (SELECT 1 FROM main.sqlite_sequence WHERE name = '__alkstore_event')
+  AND NOT EXISTS (SELECT 1 FROM main.__alkstore_event)
+GROUP BY NULL;
+
+-- The rest reads all jobs, so it runs only after data loss.
+
+-- The key of a lost job would block its serial_key forever.
+DELETE FROM main.__alkstore_key
+WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+  AND id NOT IN (SELECT id FROM main.__alkstore_job_2) AND id NOT IN (SELECT id FROM main.__alkstore_dead_job);
+
+-- A job whose key is lost would wait forever.
+UPDATE main.__alkstore_job_2 SET ready = 1
+WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+  AND ready = 2 AND id NOT IN (SELECT id FROM main.__alkstore_key);
+
+DELETE FROM main.__alkstore_payload
+WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+  AND id NOT IN (SELECT id FROM main.__alkstore_job_2) AND id NOT IN (SELECT id FROM main.__alkstore_dead_job);
+
+-- Every job must have a payload. A lost one becomes the JSON value null.
+INSERT OR IGNORE INTO main.__alkstore_payload (id, payload)
+SELECT id, 'null' FROM (SELECT id, payload FROM main.__alkstore_job_2 UNION ALL SELECT id, payload FROM main.__alkstore_dead_job)
+WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss') AND payload IS NULL;
+
+DROP TABLE IF EXISTS temp.alkstore_accept_data_loss;

@@ -1,0 +1,55 @@
+-- The objects of this version that the file lacks. The doctor view and the end of the installer read this view. The Python package
+-- runs its query from this file, since the view itself may be gone. `make lint` compares the list with a new installation.
+CREATE VIEW IF NOT EXISTS __alkstore_missing(kind, name) AS
+SELECT kind.key, name.value
+FROM json_each('{
+  "table": [
+    "__alkstore_activity", "__alkstore_claimed", "__alkstore_consumer", "__alkstore_dead_job", "__alkstore_event",
+    "__alkstore_fired", "__alkstore_job_2", "__alkstore_key", "__alkstore_lock", "__alkstore_message", "__alkstore_paused_queue",
+    "__alkstore_payload", "__alkstore_schedule_2", "__alkstore_setting", "__alkstore_swept", "__alkstore_trimmed",
+    "__alkstore_worker", "alkstore_enqueue"],
+  "index": [
+    "__alkstore_dead_job_prune", "__alkstore_event_stream", "__alkstore_job_2_alone", "__alkstore_job_2_due",
+    "__alkstore_job_2_expires", "__alkstore_job_2_ready", "__alkstore_key_serial", "__alkstore_key_unique",
+    "__alkstore_lock_expires"],
+  "view": [
+    "__alkstore_acquire_lock", "__alkstore_add_activity", "__alkstore_add_keys", "__alkstore_bury", "__alkstore_check_consumer",
+    "__alkstore_check_count", "__alkstore_check_histogram", "__alkstore_check_keys", "__alkstore_check_name",
+    "__alkstore_check_option", "__alkstore_check_options", "__alkstore_check_payload", "__alkstore_check_public_name",
+    "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_claim", "__alkstore_clock", "__alkstore_discard",
+    "__alkstore_fire", "__alkstore_fire_schedule", "__alkstore_forget_event", "__alkstore_held", "__alkstore_missing",
+    "__alkstore_move", "__alkstore_past_activity", "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_locks",
+    "__alkstore_refuse_payload", "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_sweep_expired",
+    "__alkstore_take", "__alkstore_trim_stream", "alkstore_ack", "alkstore_ack_batch", "alkstore_acquire_lock", "alkstore_activity",
+    "alkstore_cancel", "alkstore_check_in", "alkstore_check_out", "alkstore_claim", "alkstore_claimed", "alkstore_claimed_brief",
+    "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_jobs", "alkstore_discard", "alkstore_doctor", "alkstore_events",
+    "alkstore_fail", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_jobs", "alkstore_lead_schedules",
+    "alkstore_locks", "alkstore_messages", "alkstore_next_due", "alkstore_notify", "alkstore_pause", "alkstore_payload_limit",
+    "alkstore_publish", "alkstore_queue_stats", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock",
+    "alkstore_resign_schedules", "alkstore_resume", "alkstore_retry", "alkstore_revive", "alkstore_save_offset",
+    "alkstore_schedule", "alkstore_schedules", "alkstore_set_payload_limit", "alkstore_streams", "alkstore_subscribe",
+    "alkstore_sweep_expired", "alkstore_swept", "alkstore_trim_stream", "alkstore_trimmed", "alkstore_unread",
+    "alkstore_unschedule", "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
+  "trigger": [
+    "__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check",
+    "__alkstore_add_activity_call", "__alkstore_add_keys_call", "__alkstore_bury_call", "__alkstore_cancel_call",
+    "__alkstore_check_consumer_call", "__alkstore_check_count_call", "__alkstore_check_histogram_call", "__alkstore_check_in_call",
+    "__alkstore_check_keys_call", "__alkstore_check_name_call", "__alkstore_check_option_call", "__alkstore_check_options_call",
+    "__alkstore_check_out_call", "__alkstore_check_payload_call", "__alkstore_check_public_name_call",
+    "__alkstore_check_stream_name_call", "__alkstore_check_target_call", "__alkstore_claim_call", "__alkstore_claim_check",
+    "__alkstore_discard_call", "__alkstore_discard_check", "__alkstore_enqueue_call", "__alkstore_enqueue_check",
+    "__alkstore_fail_call", "__alkstore_fire_call", "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call",
+    "__alkstore_forget_event_call", "__alkstore_heartbeat_call", "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new",
+    "__alkstore_lead_schedules_call", "__alkstore_move_call", "__alkstore_notify_call", "__alkstore_pause_call",
+    "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_locks_call", "__alkstore_publish_call",
+    "__alkstore_refuse_payload_call", "__alkstore_release_call", "__alkstore_release_lock_call", "__alkstore_renew_lock_call",
+    "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_retry_call", "__alkstore_revive_call",
+    "__alkstore_save_offset_call", "__alkstore_schedule_check", "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call",
+    "__alkstore_set_payload_limit_call", "__alkstore_subscribe_call", "__alkstore_sweep_expired_call",
+    "__alkstore_sweep_expired_check", "__alkstore_take_call", "__alkstore_trim_stream_call", "__alkstore_trim_stream_check",
+    "__alkstore_unschedule_call", "__alkstore_unsubscribe_call"]
+}') kind, json_each(kind.value) name
+WHERE (kind.key, name.value) NOT IN (
+  SELECT s.type, s.name FROM sqlite_schema s
+  -- Rails' schema.rb can recreate this index without its DESC. Every claim would then sort the whole queue.
+  WHERE s.name <> '__alkstore_job_2_ready' OR instr(upper(s.sql), ' DESC'));

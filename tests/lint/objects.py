@@ -1,0 +1,45 @@
+"""The lists of expected objects, which install and doctor use, match what the sources create."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from pathlib import Path
+
+from alkstore.engines.installers import compose
+from tests.lint.sqlite import after
+from tests.lint.steps import without_comments
+
+_CREATE = re.compile(
+    r"^ *'?CREATE (?:OR REPLACE |UNIQUE |CONSTRAINT )?(TABLE|INDEX|TYPE|VIEW|TRIGGER|FUNCTION) "
+    r"(?!%1)(?:IF NOT EXISTS )?(?:\S+\.)?(\w+)",  # %1 starts a name in a remedy of the doctor
+    re.MULTILINE,
+)
+
+
+def check(sql: Path) -> list[str]:
+    return [*_sqlite(sql), *_postgres(sql)]
+
+
+def _sqlite(sql: Path) -> list[str]:
+    file = "sqlite/ops/doctor/objects.sql"
+    lists = re.findall(r'"(\w+)": \[(.*?)\]', (sql / file).read_text(encoding="utf-8"), re.S)
+    made = [row[:2] for row in after(compose("sqlite", sql)) if not row[1].startswith("sqlite_")]
+    return _compare(file, lists, made)
+
+
+def _postgres(sql: Path) -> list[str]:
+    """Primary keys and sequences have no CREATE: calls/test_missing_objects.py checks those."""
+    file = "postgres/core/installed.sql"
+    lists = re.findall(r"\('([a-z]+)', '\{(.*?)\}'", (sql / file).read_text(encoding="utf-8"), re.S)
+    lists = [(kind, re.sub(r"\w+_(pkey|seq)\b", "", names)) for kind, names in lists]
+    made = _CREATE.findall(without_comments(compose("postgres", sql)))
+    return _compare(file, lists, [(kind.lower(), name) for kind, name in made])
+
+
+def _compare(file: str, lists: list[tuple[str, str]], made: list[tuple[str, str]]) -> list[str]:
+    listed = Counter((kind, name) for kind, names in lists for name in re.findall(r"\w+", names))
+    return [
+        *(f"{file}: add {kind} {name} to the list" for kind, name in Counter(made) - listed),
+        *(f"{file}: remove {kind} {name} from the list" for kind, name in listed - Counter(made)),
+    ]
