@@ -2,6 +2,7 @@
 
 import re
 import sqlite3
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from urllib.parse import unquote, urlsplit
 
@@ -10,6 +11,7 @@ import pytest
 
 import alkstore
 from alkstore.engines.installers import SCHEMA_VERSION
+from alkstore.engines.sqlite import connections
 from tests.harness import releases
 from tests.lint.sqlite import schema
 from tests.python.helpers.commands import objects
@@ -293,3 +295,19 @@ def test_a_refusal_that_is_committed_still_refuses(sqlite_path):
         for _ in range(2):
             with pytest.raises(sqlite3.Error, match=r"__alkstore_dead_job \(dead jobs\)"):
                 database.run(alkstore.installer("sqlite"))
+
+
+def test_a_read_only_file_says_what_is_missing(sqlite_path):
+    alkstore.install(sqlite_path)
+    with closing(sqlite3.connect(f"file:{sqlite_path}?mode=ro", uri=True)) as read_only:
+        assert not connections.install(read_only).needs_install
+        with closing(Database("sqlite", sqlite_path)) as database:
+            database.drop("view", "alkstore_locks")
+        with pytest.raises(alkstore.MissingObjects, match="missing: view alkstore_locks"):
+            connections.install(read_only)
+
+
+def test_of_several_installers_one_repairs(database, engine, target):
+    database.drop("view", "alkstore_locks" if engine == "sqlite" else "locks")
+    with ThreadPoolExecutor(4) as pool:
+        assert sorted(pool.map(alkstore.install, [target] * 4)) == [False, False, False, True]
