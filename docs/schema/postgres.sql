@@ -234,8 +234,10 @@ CREATE FUNCTION alkstore._begin(job_ids bigint[]) RETURNS bigint[]
 DECLARE
   half int := cardinality(job_ids) / 2;
 BEGIN
+  SET LOCAL lock_timeout = '1ms';  -- Citus sends a SET statement to its node, but not the function's setting
   DELETE FROM alkstore._keyed_job k WHERE k.job_id = ANY (job_ids) AND k.serial_key IS NULL;
   UPDATE alkstore._keyed_job k SET turn = 0, unique_key = NULL WHERE k.job_id = ANY (job_ids);
+  SET LOCAL lock_timeout TO DEFAULT;  -- for the node; here the caller's value returns when the function ends
   RETURN '{}'::bigint[];
 EXCEPTION WHEN unique_violation OR lock_not_available THEN
   RETURN CASE WHEN half = 0 THEN job_ids ELSE alkstore._begin(job_ids[1:half]) || alkstore._begin(job_ids[half + 1:]) END;
@@ -650,6 +652,38 @@ CREATE FUNCTION alkstore._cut(error text) RETURNS text
     LANGUAGE sql IMMUTABLE
     AS $$ SELECT left(error, 65536) $$;
 
+CREATE FUNCTION alkstore._doctor_jobs() RETURNS TABLE(severity text, finding text, subject text, since timestamp with time zone, detail text, remedy text)
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+  highest_job_id bigint := greatest((SELECT max(j.id) FROM alkstore._job j), (SELECT max(d.id) FROM alkstore._dead_job d));
+BEGIN
+  RETURN QUERY TABLE alkstore._doctor_queues;
+  RETURN QUERY TABLE alkstore._doctor_claims;
+  RETURN QUERY SELECT * FROM alkstore._doctor_sequences(highest_job_id);
+END $$;
+
+CREATE FUNCTION alkstore._doctor_sequences(highest_job_id bigint) RETURNS TABLE(severity text, finding text, subject text, since timestamp with time zone, detail text, remedy text)
+    LANGUAGE sql
+    AS $_$
+SELECT
+  'critical' AS severity, 'sequence behind' AS finding, s.name AS subject, NULL::timestamptz AS since,
+  format('it is at %s, but %s is already in use; logical replication does not copy sequences', s.drawn, s.highest) AS detail,
+  'SELECT setval(tableoid, greatest(last_value, ' || s.highest || ') + 1000000) FROM %1$s.%4$I;' AS remedy
+FROM (
+  SELECT '_job_id_seq', q.last_value - (NOT q.is_called)::int, highest_job_id FROM alkstore._job_id_seq q
+  UNION ALL
+  SELECT '_event_batch_id_seq', q.last_value - (NOT q.is_called)::int, (SELECT max(e.batch_id) FROM alkstore._event e)
+  FROM alkstore._event_batch_id_seq q
+  UNION ALL
+  SELECT '_place_event_offset_seq', q.last_value - (NOT q.is_called)::int,
+    greatest((SELECT max(t.last_offset) FROM alkstore.streams t), (SELECT max(c.event_offset) FROM alkstore._consumer c))
+  FROM alkstore._place_event_offset_seq q
+) s (name, drawn, highest)
+WHERE s.drawn < s.highest
+$_$;
+
 CREATE FUNCTION alkstore._end_keyed(queue text, job_id bigint, attempt bigint, moment timestamp with time zone) RETURNS boolean
     LANGUAGE plpgsql
     AS $$
@@ -738,10 +772,15 @@ CREATE FUNCTION alkstore._fire_keyed(due alkstore._schedule, boundary timestamp 
     LANGUAGE plpgsql
     SET lock_timeout TO '10ms'
     AS $$
+DECLARE
+  job_id bigint;
 BEGIN
-  RETURN alkstore._enqueue_keyed(
+  SET LOCAL lock_timeout = '10ms';  -- Citus sends a SET statement to its node, but not the function's setting
+  job_id := alkstore._enqueue_keyed(
     due.queue, due.payload, NULL, boundary, due.priority, due.expires_s, due.max_attempts, NULL, NULL, NULL,
     due.unique_key, due.serial_key);
+  SET LOCAL lock_timeout TO DEFAULT;  -- for the node; here the caller's value returns when the function ends
+  RETURN job_id;
 END $$;
 
 CREATE FUNCTION alkstore._grant(role text, kind text) RETURNS void
@@ -835,6 +874,20 @@ BEGIN
     AND pg_notification_queue_usage() < 0.9
   THEN
     PERFORM pg_notify(alkstore._channel(queue), '');
+  END IF;
+  RETURN queue;
+END $$;
+
+CREATE FUNCTION alkstore._notify_if_always(queue text) RETURNS text
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+  IF current_setting('alkstore.notify', true) <> '' THEN
+    RETURN CASE lower(current_setting('alkstore.notify')) WHEN 'always' THEN alkstore._notify(queue) ELSE queue END;
+  END IF;
+  PERFORM FROM alkstore._setting s WHERE s.name = 'notify_always';  -- calling notify_default would cost more
+  IF FOUND THEN
+    RETURN alkstore._notify(queue);
   END IF;
   RETURN queue;
 END $$;
@@ -1207,6 +1260,73 @@ BEGIN
   END IF;
 END $$;
 
+CREATE FUNCTION alkstore._revoke_defaults(role text) RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+  target regrole := format('%I', role)::regrole;
+  restored boolean := has_function_privilege('public', 'alkstore.revoke_all'::regproc, 'EXECUTE');
+  schema_id regnamespace;
+  owner regrole;
+  other record;
+BEGIN
+  SELECT c.relnamespace::regnamespace, c.relowner::regrole INTO schema_id, owner
+  FROM pg_catalog.pg_class c WHERE c.oid = 'alkstore.jobs'::regclass;
+
+  IF restored AND NOT pg_has_role(owner, 'USAGE') THEN
+    RAISE EXCEPTION 'role % cannot grant access to schema %, which belongs to %', quote_ident(current_user), schema_id, owner
+      USING ERRCODE = 'insufficient_privilege', HINT = format('Run SET ROLE %s first.', owner);
+  ELSIF restored AND has_schema_privilege('public', schema_id, 'USAGE') THEN
+    -- The grant opens nothing, and there is no list of the roles that a REVOKE would lock out.
+    RAISE WARNING 'every role, including %, can call every function in schema %', target, schema_id
+      USING HINT = format('To restrict roles to their grants, run REVOKE ALL ON SCHEMA %s FROM PUBLIC and grant again.', schema_id);
+    RETURN;
+  ELSIF restored THEN
+    FOR other IN
+      SELECT u.grantee::regrole AS id, EXISTS (
+        SELECT FROM pg_catalog.pg_proc p, aclexplode(p.proacl) a WHERE p.pronamespace = schema_id AND a.grantee = u.grantee) AS has_grants
+      FROM pg_catalog.pg_namespace n, aclexplode(n.nspacl) u
+      WHERE n.oid = schema_id AND u.privilege_type = 'USAGE' AND u.grantee <> owner
+      GROUP BY u.grantee ORDER BY u.grantee
+    LOOP
+      IF other.has_grants OR other.id = target THEN
+        RAISE WARNING 'role % could call every function in schema % through PUBLIC, and now has only its own grants', other.id, schema_id;
+      ELSE
+        EXECUTE format('GRANT EXECUTE ON FUNCTION %s TO %s', (
+          SELECT string_agg(p.oid::regprocedure::text, ', ') FROM pg_catalog.pg_proc p
+          WHERE p.pronamespace = schema_id AND p.proname = ANY (alkstore._rights('operator') || '{_revoke_defaults}')), other.id);
+        RAISE WARNING 'role % could make every call in schema % through PUBLIC, and keeps that access', other.id, schema_id
+          USING HINT = 'To restrict the role, call the grant functions that it needs, such as grant_producer.';
+      END IF;
+    END LOOP;
+    EXECUTE format('REVOKE ALL ON ALL FUNCTIONS IN SCHEMA %s FROM PUBLIC', schema_id);
+  END IF;
+
+  -- Default privileges that reach the role, directly or through a group. A grantee that has USAGE already may depend on them.
+  FOR other IN
+    SELECT DISTINCT k.objects, CASE a.grantee WHEN 0 THEN 'public' ELSE pg_get_userbyid(a.grantee) END AS grantee
+    FROM pg_catalog.pg_default_acl d
+    JOIN (VALUES ('f'::"char", 'functions'), ('r', 'tables'), ('S', 'sequences')) k (type, objects) ON k.type = d.defaclobjtype
+    CROSS JOIN aclexplode(d.defaclacl) a
+    WHERE d.defaclnamespace IN (0, schema_id) AND a.grantee NOT IN (owner, d.defaclrole) AND CASE
+      WHEN a.grantee = 0 THEN k.type <> 'f' AND NOT has_schema_privilege('public', schema_id, 'USAGE')
+      WHEN a.grantee = target AND restored THEN true
+      ELSE pg_has_role(target, a.grantee, 'USAGE') AND NOT has_schema_privilege(a.grantee, schema_id, 'USAGE')
+    END
+  LOOP
+    EXECUTE format('REVOKE ALL ON ALL %I IN SCHEMA %s FROM %I CASCADE', other.objects, schema_id, other.grantee);
+  END LOOP;
+
+  IF ARRAY['_revoke_defaults'::name] = ARRAY(
+    SELECT p.proname FROM pg_catalog.pg_proc p, aclexplode(p.proacl) a
+    WHERE p.pronamespace = schema_id AND p.proname IN ('_revoke_defaults', 'revoke_all') AND a.grantee = target)
+  THEN
+    EXECUTE format('REVOKE ALL ON ALL FUNCTIONS IN SCHEMA %s FROM %s', schema_id, target);
+    RAISE WARNING 'role % could make every call in schema %, and now has only its own grants', target, schema_id;
+  END IF;
+END $$;
+
 CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
     LANGUAGE sql IMMUTABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1220,8 +1340,8 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
     -- A runner sleeps until the next boundary, or until the leader's lock lapses. Views call functions, as the clock, with the
     -- rights of the role that looks.
     ('scheduler', '{schedule,unschedule,fire_schedules,lead_schedules,resign_schedules,payload_limit,schedules,locks,_now}'),
-    ('viewer', '{jobs,dead_jobs,queue_stats,schedules,locks,streams,consumers,workers,activity,doctor,_now,_rights}'),
-    ('operator', '{cancel,outbox_cancel,revive,discard,pause,resume,unsubscribe,set_payload_limit}'),
+    ('viewer', '{jobs,dead_jobs,queue_stats,schedules,locks,streams,consumers,workers,activity,doctor,_now,_rights,_doctor_jobs}'),
+    ('operator', '{cancel,outbox_cancel,revive,discard,pause,resume,unsubscribe,set_payload_limit,notify_default,set_notify_default}'),
     (_rights.kind, '{version}')) r (kind, names), unnest(r.names) name
   WHERE _rights.kind IN (r.kind, 'operator')
 $$;
@@ -1386,6 +1506,8 @@ CREATE FUNCTION alkstore._wake(queue text) RETURNS text
     WHEN current_setting('alkstore._listens', true) = 'on'
       OR NOT (pg_try_advisory_lock(alkstore._wake_key(queue)) AND pg_advisory_unlock(alkstore._wake_key(queue)))
     THEN alkstore._notify(queue)
+    WHEN current_setting('alkstore.notify', true) IS NOT NULL OR pg_relation_size('alkstore._setting'::regclass, 'main') > 0
+    THEN alkstore._notify_if_always(queue)
     ELSE queue
   END
 $$;
@@ -1906,15 +2028,15 @@ COMMENT ON FUNCTION alkstore.get_job(queue text, job_id bigint) IS 'One job, liv
 CREATE FUNCTION alkstore.grant_operator(role text) RETURNS void
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp'
-    AS $$ SELECT alkstore._grant(grant_operator.role, 'operator') $$;
+    AS $$ SELECT alkstore._revoke_defaults(grant_operator.role); SELECT alkstore._grant(grant_operator.role, 'operator') $$;
 
 COMMENT ON FUNCTION alkstore.grant_operator(role text) IS 'Lets a role do everything that producers, workers and schedulers do, cancel, revive, discard, pause, resume, unsubscribe,
-set_payload_limit, and read the views. Only the owner of the schema can grant.';
+set_payload_limit, notify_default, set_notify_default, and read the views. Only the owner of the schema can grant.';
 
 CREATE FUNCTION alkstore.grant_producer(role text) RETURNS void
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp'
-    AS $$ SELECT alkstore._grant(grant_producer.role, 'producer') $$;
+    AS $$ SELECT alkstore._revoke_defaults(grant_producer.role); SELECT alkstore._grant(grant_producer.role, 'producer') $$;
 
 COMMENT ON FUNCTION alkstore.grant_producer(role text) IS 'Lets a role add and send: enqueue, enqueue_batch, outbox_enqueue, publish, publish_batch, notify, payload_limit, version. Only the
 owner of the schema can grant.';
@@ -1922,7 +2044,7 @@ owner of the schema can grant.';
 CREATE FUNCTION alkstore.grant_scheduler(role text) RETURNS void
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp'
-    AS $$ SELECT alkstore._grant(grant_scheduler.role, 'scheduler') $$;
+    AS $$ SELECT alkstore._revoke_defaults(grant_scheduler.role); SELECT alkstore._grant(grant_scheduler.role, 'scheduler') $$;
 
 COMMENT ON FUNCTION alkstore.grant_scheduler(role text) IS 'Lets a role schedule and fire: schedule, unschedule, fire_schedules, lead_schedules, resign_schedules, payload_limit, version,
 and the views schedules and locks. Only the owner of the schema can grant.';
@@ -1930,14 +2052,14 @@ and the views schedules and locks. Only the owner of the schema can grant.';
 CREATE FUNCTION alkstore.grant_viewer(role text) RETURNS void
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp'
-    AS $$ SELECT alkstore._grant(grant_viewer.role, 'viewer') $$;
+    AS $$ SELECT alkstore._revoke_defaults(grant_viewer.role); SELECT alkstore._grant(grant_viewer.role, 'viewer') $$;
 
 COMMENT ON FUNCTION alkstore.grant_viewer(role text) IS 'Lets a role read all views, payloads too, and change nothing: of the calls it has version alone. Only the owner of the schema can grant.';
 
 CREATE FUNCTION alkstore.grant_worker(role text) RETURNS void
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp'
-    AS $$ SELECT alkstore._grant(grant_worker.role, 'worker') $$;
+    AS $$ SELECT alkstore._revoke_defaults(grant_worker.role); SELECT alkstore._grant(grant_worker.role, 'worker') $$;
 
 COMMENT ON FUNCTION alkstore.grant_worker(role text) IS 'Lets a role work on jobs: claim and what settles a claim, get_job, next_due, wake_channel, mute, the sweeps, outbox_claim and
 outbox_get_job, the locks, check_in, check_out, version; and read streams: subscribe, read_stream, last_offset, save_offset, trim_stream.
@@ -2070,6 +2192,13 @@ END $$;
 
 COMMENT ON FUNCTION alkstore.notify(channel text, payload anycompatible) IS 'Sends a message, when the transaction commits, to all who listen on the channel that wake_channel gives. Nobody else ever gets it.
 payload: JSON text, json or jsonb. Errors: AK001 invalid_name, AK002 invalid_payload (not JSON, or more than 7999 bytes).';
+
+CREATE FUNCTION alkstore.notify_default() RETURNS text
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$ SELECT coalesce((SELECT 'always' FROM alkstore._setting s WHERE s.name = 'notify_always'), 'on') $$;
+
+COMMENT ON FUNCTION alkstore.notify_default() IS 'The value of alkstore.notify for sessions that do not set it: on, or always. See set_notify_default.';
 
 CREATE FUNCTION alkstore.outbox_cancel(outbox text, job_id bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2532,6 +2661,25 @@ changed spec starts anew; queue, payload, options and keys are replaced. unique_
 Nothing fires by itself: call fire_schedules.
 Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option, AK004 invalid_spec.';
 
+CREATE FUNCTION alkstore.set_notify_default(mode text) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+  IF lower(mode) = 'always' THEN
+    INSERT INTO alkstore._setting (name, value) VALUES ('notify_always', 1) ON CONFLICT DO NOTHING;
+  ELSIF mode IS NULL OR lower(mode) = 'on' THEN
+    DELETE FROM alkstore._setting s WHERE s.name = 'notify_always';
+  ELSE
+    RAISE EXCEPTION 'invalid_option: mode must be ''on'' or ''always'''
+      USING ERRCODE = 'AK003', HINT = format('It is %L. To send no wake-ups, use SET alkstore.notify = off.', mode);
+  END IF;
+END $$;
+
+COMMENT ON FUNCTION alkstore.set_notify_default(mode text) IS 'Sets the value of alkstore.notify for all sessions that do not set it, including open ones. on (or NULL): a queue''s channel is
+notified while a session has called wake_channel for it. always: it is notified regardless, so LISTEN alone is enough. A new
+installation has on; one upgraded from 0.1.0 has always. Errors: AK003 invalid_option.';
+
 CREATE FUNCTION alkstore.set_payload_limit(max_bytes bigint) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -2767,6 +2915,43 @@ UNION ALL
           WHERE ((condition = 'processing'::text) AND (claimed_at < (clock.now - '01:00:00'::interval)))
           ORDER BY queue, claimed_at, job_id)) w;
 
+CREATE VIEW alkstore._expected_objects AS
+ SELECT key AS kind,
+    (name)::name AS name
+   FROM json_each('{ "table" : ["_activity","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_schedule","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_consumer_pkey","_dead_job_pkey","_dead_job_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claimed_job","fired_schedule","stream_event"], "view" : ["_doctor_claims","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","activity","consumers","dead_jobs","doctor","jobs","locks","queue_stats","schedules","streams","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_serial","_check_ttl","_choose","_claim","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_enqueue","_enqueue_keyed","_fire_keyed","_grant","_in_step","_interval_s","_is_unchecked","_leave","_mark_key","_mark_scope","_notify","_notify_if_always","_now","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_merged","_pick_slowly","_place_batch","_prepare_publishing","_promote","_prune_locks","_publish","_put_aside","_refuse_name","_rejoin","_release_lock","_request_lock_pruning","_revoke_defaults","_rights","_rows_read","_set_mark","_settled_offset","_shorten_walk","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_wake","_wake_key","ack","ack_batch","acquire_lock","cancel","check_in","check_out","claim","discard","enqueue","enqueue_batch","fail","fire_schedules","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release_lock","renew_lock","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_notify_default","set_payload_limit","subscribe","sweep_expired","sweep_expired","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+    LATERAL json_array_elements_text(value) n(name);
+
+CREATE VIEW alkstore._doctor_objects AS
+ SELECT 'critical'::text AS severity,
+    'missing objects'::text AS finding,
+    kind AS subject,
+    NULL::timestamp with time zone AS since,
+    string_agg((name)::text, ', '::text ORDER BY name) AS detail,
+    '-- run the installer again:  alkstore install'::text AS remedy
+   FROM ( SELECT kind,
+            name,
+            count(*) AS times
+           FROM alkstore._expected_objects o
+          GROUP BY kind, name) e,
+    (pg_class own
+     JOIN pg_namespace n ON ((oid = own.relnamespace)))
+  WHERE ((own.oid = ('alkstore._expected_objects'::regclass)::oid) AND (times >
+        CASE kind
+            WHEN 'function'::text THEN ( SELECT count(*) AS count
+               FROM pg_proc p
+              WHERE ((proname = name) AND (pronamespace = oid)))
+            WHEN 'trigger'::text THEN ( SELECT count(*) AS count
+               FROM (pg_trigger t
+                 JOIN pg_class c ON ((oid = tgrelid)))
+              WHERE ((tgname = name) AND (relnamespace = oid)))
+            ELSE ( SELECT count(*) AS count
+               FROM pg_class c
+              WHERE ((relname = name) AND (relnamespace = oid)))
+        END))
+  GROUP BY kind;
+
+COMMENT ON VIEW alkstore._doctor_objects IS '0.5.0';
+
 CREATE TABLE alkstore._event (
     batch_id bigint NOT NULL,
     "position" bigint NOT NULL,
@@ -2870,7 +3055,8 @@ UNION ALL
 
 CREATE VIEW alkstore._doctor_past AS
  WITH clock AS (
-         SELECT alkstore._now() AS now
+         SELECT alkstore._now() AS now,
+            'alkstore._lock'::regclass AS home
         )
  SELECT
         CASE
@@ -3003,7 +3189,7 @@ UNION ALL
     queue AS subject,
     since,
     detail,
-    'SELECT * FROM %1$activity WHERE queue = %2$s ORDER BY minute DESC LIMIT 60;  -- too few workers, or slow work?'::text AS remedy
+    'SELECT * FROM %1$activity WHERE queue = %2$s ORDER BY minute DESC LIMIT 60;  -- too few workers, or slow work'::text AS remedy
    FROM behind b
   WHERE ((finding = 'falls behind'::text) AND (waits > '00:05:00'::interval))
 UNION ALL
@@ -3046,7 +3232,7 @@ UNION ALL
     queue AS subject,
     NULL::timestamp with time zone AS since,
     format('%s of %s: %s'::text, max(jobs), sum(jobs), (array_agg(error ORDER BY jobs DESC, error))[1]) AS detail,
-    'SELECT job_id, last_error FROM %1$dead_jobs WHERE queue = %2$s;  -- to run them again, or by discard to delete them: SELECT %1$revive(queue, job_id) FROM %1$dead_jobs WHERE queue = %3$s;'::text AS remedy
+    'SELECT job_id, last_error FROM %1$dead_jobs WHERE queue = %2$s;  -- to run them again, or by discard to delete them: DO $revive$ DECLARE d record; BEGIN FOR d IN SELECT queue, job_id FROM %1$dead_jobs WHERE queue = %3$s LOOP PERFORM %1$revive(queue, job_id); END LOOP; END $revive$;'::text AS remedy
    FROM dead d
   WHERE (is_over IS NOT TRUE)
   GROUP BY queue;
@@ -3073,7 +3259,22 @@ CREATE VIEW alkstore._doctor_rights AS
            FROM (item i
              JOIN pg_class j ON ((relnamespace = schema_id))),
             LATERAL aclexplode(acl) a(grantor, grantee, privilege_type, is_grantable)
-          WHERE ((oid = ('alkstore._job'::regclass)::oid) AND (grantee <> owner))
+          WHERE ((oid = ('alkstore._lock'::regclass)::oid) AND (grantee <> owner))
+        ), unrestricted AS (
+         SELECT grantee
+           FROM (pg_class j
+             JOIN pg_namespace n ON ((oid = relnamespace))),
+            LATERAL aclexplode(nspacl) u(grantor, grantee, privilege_type, is_grantable)
+          WHERE ((oid = ('alkstore._lock'::regclass)::oid) AND (privilege_type = 'USAGE'::text) AND (grantee <> nspowner) AND (EXISTS ( SELECT
+                   FROM held h
+                  WHERE ((grantee = (0)::oid) AND (name = 'revoke_all'::text)))) AND (NOT (EXISTS ( SELECT
+                   FROM held h
+                  WHERE ((grantee = grantee) AND (kind = 'FUNCTIONS'::text))))))
+        UNION
+         SELECT grantee
+           FROM held h
+          GROUP BY grantee
+         HAVING (bool_or((name = '_revoke_defaults'::text)) AND (NOT bool_or((name = 'revoke_all'::text))))
         )
 ( SELECT DISTINCT ON (rolname)
         CASE kind
@@ -3088,6 +3289,8 @@ CREATE VIEW alkstore._doctor_rights AS
    FROM (((( SELECT h_1.grantee,
             array_agg(h_1.name) AS names
            FROM held h_1
+          WHERE (NOT (h_1.grantee IN ( SELECT unrestricted.grantee
+                   FROM unrestricted)))
           GROUP BY h_1.grantee) h
      JOIN pg_roles r ON ((oid = grantee)))
      JOIN ( VALUES (1,'operator'::text,'cancel'::text), (2,'worker'::text,'claim'::text), (3,'producer'::text,'enqueue'::text), (4,'scheduler'::text,'schedule'::text), (5,'viewer'::text,'queue_stats'::text)) k(n, kind, mark) ON ((mark = ANY (names))))
@@ -3099,112 +3302,27 @@ CREATE VIEW alkstore._doctor_rights AS
   ORDER BY rolname, n)
 UNION ALL
  SELECT 'warning'::text AS severity,
+    'missing grants'::text AS finding,
+    (rolname)::text AS subject,
+    NULL::timestamp with time zone AS since,
+    'can make every call, but was never granted any'::text AS detail,
+    'SELECT %1$grant_viewer(%2$s);  -- read-only; if the role makes calls, use grant_producer, grant_worker, grant_scheduler or grant_operator'::text AS remedy
+   FROM (unrestricted u
+     JOIN pg_roles r ON ((oid = grantee)))
+UNION ALL
+ SELECT 'warning'::text AS severity,
     'open to everybody'::text AS finding,
     lower(kind) AS subject,
     NULL::timestamp with time zone AS since,
-    ('every role that may enter the schema has '::text || string_agg(DISTINCT name, ', '::text)) AS detail,
+    ('every role that may enter the schema has '::text ||
+        CASE
+            WHEN bool_or((name = 'revoke_all'::text)) THEN 'all functions, as after a restore without privileges'::text
+            ELSE string_agg(DISTINCT name, ', '::text)
+        END) AS detail,
     (('REVOKE ALL ON ALL '::text || kind) || ' IN SCHEMA %1$s FROM PUBLIC;'::text) AS remedy
    FROM held h
   WHERE (grantee = (0)::oid)
   GROUP BY kind;
-
-ALTER TABLE alkstore._event ALTER COLUMN batch_id ADD GENERATED BY DEFAULT AS IDENTITY (
-    SEQUENCE NAME alkstore._event_batch_id_seq
-    START WITH 1
-    INCREMENT BY 1
-    NO MINVALUE
-    NO MAXVALUE
-    CACHE 1
-);
-
-ALTER TABLE alkstore._job ALTER COLUMN id ADD GENERATED BY DEFAULT AS IDENTITY (
-    SEQUENCE NAME alkstore._job_id_seq
-    START WITH 1
-    INCREMENT BY 1
-    NO MINVALUE
-    NO MAXVALUE
-    CACHE 1
-);
-
-ALTER TABLE alkstore._place ALTER COLUMN event_offset ADD GENERATED BY DEFAULT AS IDENTITY (
-    SEQUENCE NAME alkstore._place_event_offset_seq
-    START WITH 1
-    INCREMENT BY 1
-    NO MINVALUE
-    NO MAXVALUE
-    CACHE 1
-);
-
-CREATE VIEW alkstore.streams AS
- WITH RECURSIVE name(stream) AS (
-        ( SELECT stream
-           FROM alkstore._place p
-          ORDER BY stream
-         LIMIT 1)
-        UNION ALL
-         SELECT ( SELECT stream
-                   FROM alkstore._place p
-                  WHERE (stream > n_1.stream)
-                  ORDER BY stream
-                 LIMIT 1) AS stream
-           FROM name n_1
-          WHERE (n_1.stream IS NOT NULL)
-        )
- SELECT stream,
-    event_offset AS first_offset,
-    event_offset AS last_offset,
-    ( SELECT published_at
-           FROM alkstore._event e
-          WHERE ((batch_id = batch_id) AND (e."position" = f."position"))) AS first_published_at,
-    ( SELECT published_at
-           FROM alkstore._event e
-          WHERE ((batch_id = batch_id) AND (e."position" = l."position"))) AS last_published_at
-   FROM ((name n
-     CROSS JOIN LATERAL ( SELECT event_offset,
-            batch_id,
-            p."position"
-           FROM alkstore._place p
-          WHERE (stream = stream)
-          ORDER BY event_offset
-         LIMIT 1) f)
-     CROSS JOIN LATERAL ( SELECT event_offset,
-            batch_id,
-            p."position"
-           FROM alkstore._place p
-          WHERE (stream = stream)
-          ORDER BY event_offset DESC
-         LIMIT 1) l);
-
-COMMENT ON VIEW alkstore.streams IS 'Streams that hold events, with the offsets and instants of the first and the last one. Readers begin at alkstore.last_offset(stream)
-and not at last_offset here, before which an event may be about to appear.';
-
-CREATE VIEW alkstore._doctor_sequences AS
- SELECT 'critical'::text AS severity,
-    'sequence behind'::text AS finding,
-    name AS subject,
-    NULL::timestamp with time zone AS since,
-    format('it is at %s, but %s is already in use; logical replication does not copy sequences'::text, drawn, highest) AS detail,
-    (('SELECT setval(tableoid, greatest(last_value, '::text || highest) || ') + 1000000) FROM %1$s.%4$I;'::text) AS remedy
-   FROM ( SELECT '_job_id_seq'::text AS "?column?",
-            (last_value - ((NOT is_called))::integer) AS "?column?",
-            GREATEST(( SELECT max(id) AS max
-                   FROM alkstore._job j), ( SELECT max(id) AS max
-                   FROM alkstore._dead_job d)) AS "greatest"
-           FROM alkstore._job_id_seq q
-        UNION ALL
-         SELECT '_event_batch_id_seq'::text,
-            (last_value - ((NOT is_called))::integer),
-            ( SELECT max(batch_id) AS max
-                   FROM alkstore._event e) AS max
-           FROM alkstore._event_batch_id_seq q
-        UNION ALL
-         SELECT '_place_event_offset_seq'::text,
-            (last_value - ((NOT is_called))::integer),
-            GREATEST(( SELECT max(last_offset) AS max
-                   FROM alkstore.streams t), ( SELECT max(event_offset) AS max
-                   FROM alkstore._consumer c)) AS "greatest"
-           FROM alkstore._place_event_offset_seq q) s(name, drawn, highest)
-  WHERE (drawn < highest);
 
 CREATE VIEW alkstore._doctor_server AS
  WITH clock AS (
@@ -3344,6 +3462,58 @@ UNION ALL
     'GRANT pg_monitor TO %4$I;'::text AS remedy
   WHERE (NOT pg_has_role('pg_read_all_stats'::name, 'USAGE'::text));
 
+ALTER TABLE alkstore._place ALTER COLUMN event_offset ADD GENERATED BY DEFAULT AS IDENTITY (
+    SEQUENCE NAME alkstore._place_event_offset_seq
+    START WITH 1
+    INCREMENT BY 1
+    NO MINVALUE
+    NO MAXVALUE
+    CACHE 1
+);
+
+CREATE VIEW alkstore.streams AS
+ WITH RECURSIVE name(stream) AS (
+        ( SELECT stream
+           FROM alkstore._place p
+          ORDER BY stream
+         LIMIT 1)
+        UNION ALL
+         SELECT ( SELECT stream
+                   FROM alkstore._place p
+                  WHERE (stream > n_1.stream)
+                  ORDER BY stream
+                 LIMIT 1) AS stream
+           FROM name n_1
+          WHERE (n_1.stream IS NOT NULL)
+        )
+ SELECT stream,
+    event_offset AS first_offset,
+    event_offset AS last_offset,
+    ( SELECT published_at
+           FROM alkstore._event e
+          WHERE ((batch_id = batch_id) AND (e."position" = f."position"))) AS first_published_at,
+    ( SELECT published_at
+           FROM alkstore._event e
+          WHERE ((batch_id = batch_id) AND (e."position" = l."position"))) AS last_published_at
+   FROM ((name n
+     CROSS JOIN LATERAL ( SELECT event_offset,
+            batch_id,
+            p."position"
+           FROM alkstore._place p
+          WHERE (stream = stream)
+          ORDER BY event_offset
+         LIMIT 1) f)
+     CROSS JOIN LATERAL ( SELECT event_offset,
+            batch_id,
+            p."position"
+           FROM alkstore._place p
+          WHERE (stream = stream)
+          ORDER BY event_offset DESC
+         LIMIT 1) l);
+
+COMMENT ON VIEW alkstore.streams IS 'Streams that hold events, with the offsets and instants of the first and the last one. Readers begin at alkstore.last_offset(stream)
+and not at last_offset here, before which an event may be about to appear.';
+
 CREATE VIEW alkstore._doctor_waits AS
  WITH RECURSIVE clock AS (
          SELECT alkstore._now() AS now
@@ -3476,6 +3646,24 @@ CREATE VIEW alkstore._doctor_waits AS
     clock
   WHERE (since < (clock.now - '00:00:02'::interval));
 
+ALTER TABLE alkstore._event ALTER COLUMN batch_id ADD GENERATED BY DEFAULT AS IDENTITY (
+    SEQUENCE NAME alkstore._event_batch_id_seq
+    START WITH 1
+    INCREMENT BY 1
+    NO MINVALUE
+    NO MAXVALUE
+    CACHE 1
+);
+
+ALTER TABLE alkstore._job ALTER COLUMN id ADD GENERATED BY DEFAULT AS IDENTITY (
+    SEQUENCE NAME alkstore._job_id_seq
+    START WITH 1
+    INCREMENT BY 1
+    NO MINVALUE
+    NO MAXVALUE
+    CACHE 1
+);
+
 CREATE TABLE alkstore._keyed_job (
     job_id bigint NOT NULL,
     queue text NOT NULL COLLATE pg_catalog."C",
@@ -3548,21 +3736,13 @@ CREATE VIEW alkstore.doctor AS
             WHEN starts_with(subject, '__alkstore_outbox_'::text) THEN (substr(subject, 19) || ' --outbox'::text)
             ELSE subject
         END) AS remedy
-   FROM ((( SELECT _doctor_queues.severity,
-            _doctor_queues.finding,
-            _doctor_queues.subject,
-            _doctor_queues.since,
-            _doctor_queues.detail,
-            _doctor_queues.remedy
-           FROM alkstore._doctor_queues
-        UNION ALL
-         SELECT _doctor_claims.severity,
-            _doctor_claims.finding,
-            _doctor_claims.subject,
-            _doctor_claims.since,
-            _doctor_claims.detail,
-            _doctor_claims.remedy
-           FROM alkstore._doctor_claims
+   FROM ((( SELECT _doctor_jobs.severity,
+            _doctor_jobs.finding,
+            _doctor_jobs.subject,
+            _doctor_jobs.since,
+            _doctor_jobs.detail,
+            _doctor_jobs.remedy
+           FROM alkstore._doctor_jobs() _doctor_jobs(severity, finding, subject, since, detail, remedy)
         UNION ALL
          SELECT _doctor_others.severity,
             _doctor_others.finding,
@@ -3588,25 +3768,25 @@ CREATE VIEW alkstore.doctor AS
             _doctor_rights.remedy
            FROM alkstore._doctor_rights
         UNION ALL
-         SELECT _doctor_sequences.severity,
-            _doctor_sequences.finding,
-            _doctor_sequences.subject,
-            _doctor_sequences.since,
-            _doctor_sequences.detail,
-            _doctor_sequences.remedy
-           FROM alkstore._doctor_sequences
-        UNION ALL
          SELECT _doctor_waits.severity,
             _doctor_waits.finding,
             _doctor_waits.subject,
             _doctor_waits.since,
             _doctor_waits.detail,
             _doctor_waits.remedy
-           FROM alkstore._doctor_waits) f
+           FROM alkstore._doctor_waits
+        UNION ALL
+         SELECT _doctor_objects.severity,
+            _doctor_objects.finding,
+            _doctor_objects.subject,
+            _doctor_objects.since,
+            _doctor_objects.detail,
+            _doctor_objects.remedy
+           FROM alkstore._doctor_objects) f
      CROSS JOIN ( SELECT alkstore._now() AS now) clock)
      CROSS JOIN LATERAL ( SELECT (EXTRACT(epoch FROM (clock.now - since)))::bigint AS ago,
             ((subject !~ '[^A-Za-z0-9_./:@=+-]'::text) AND (replace(subject, '__alkstore_outbox_'::text, ''::text) ~ '^[A-Za-z0-9_]'::text)) AS is_plain) s)
-  ORDER BY (finding <> ALL (ARRAY['wrong clock'::text, 'old snapshot'::text, 'sequence behind'::text, 'blocked calls'::text, 'blocked stream'::text])), (array_position('{critical,warning,notice}'::text[], severity)), finding, subject;
+  ORDER BY (finding <> ALL (ARRAY['missing objects'::text, 'wrong clock'::text, 'old snapshot'::text, 'sequence behind'::text, 'blocked calls'::text, 'blocked stream'::text])), (array_position('{critical,warning,notice}'::text[], severity)), finding, subject;
 
 COMMENT ON VIEW alkstore.doctor IS 'What is wrong, causes first, then the worst, and the statement that mends it; no row: all is well. critical: work stands still or is
 refused; warning: it will, or something is lost to sight; notice: worth a look. What would do work twice, or lose it, stands behind the
@@ -3777,6 +3957,10 @@ REVOKE ALL ON FUNCTION alkstore._claim(queue text, worker_id text, n bigint) FRO
 
 REVOKE ALL ON FUNCTION alkstore._cut(error text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._doctor_jobs() FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._doctor_sequences(highest_job_id bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._end_keyed(queue text, job_id bigint, attempt bigint, moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._enqueue(queue text, payload json, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint) FROM PUBLIC;
@@ -3800,6 +3984,8 @@ REVOKE ALL ON FUNCTION alkstore._mark_key(stream text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore._mark_scope(queue text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._notify(queue text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._notify_if_always(queue text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._now() FROM PUBLIC;
 
@@ -3834,6 +4020,8 @@ REVOKE ALL ON FUNCTION alkstore._rejoin(queue text, serial_key text, job_id bigi
 REVOKE ALL ON FUNCTION alkstore._release_lock(name text, owner text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._request_lock_pruning(moment timestamp with time zone) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._revoke_defaults(role text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._rights(kind text) FROM PUBLIC;
 
@@ -3905,6 +4093,8 @@ REVOKE ALL ON FUNCTION alkstore.next_due(queue text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.notify(channel text, payload anycompatible) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore.notify_default() FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore.outbox_cancel(outbox text, job_id bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.outbox_claim(outbox text, worker_id text, n bigint) FROM PUBLIC;
@@ -3946,6 +4136,8 @@ REVOKE ALL ON FUNCTION alkstore.revoke_all(role text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore.save_offset(stream text, consumer text, event_offset bigint, after bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.schedule(name text, spec text, queue text, payload anycompatible, priority bigint, max_attempts bigint, expires_s bigint, start_at timestamp with time zone, unique_key text, serial_key text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.set_notify_default(mode text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.set_payload_limit(max_bytes bigint) FROM PUBLIC;
 

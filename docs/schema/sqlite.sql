@@ -1,7 +1,5 @@
 -- What sql/sqlite/install.sql makes, written by `python -m tests.harness.schema_dump`. Not for installing.
 
-CREATE VIEW alkstore_version(version) AS SELECT '0.5.0';
-
 CREATE TABLE sqlite_sequence(name,seq);
 
 CREATE VIEW __alkstore_clock(now) AS SELECT unixepoch();
@@ -108,7 +106,7 @@ END;
 CREATE VIEW __alkstore_check_payload(payload) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_check_payload_call INSTEAD OF INSERT ON __alkstore_check_payload
-WHEN typeof(NEW.payload) IN ('null', 'blob') OR length(CAST(NEW.payload AS BLOB)) > 67108864
+WHEN typeof(NEW.payload) NOT IN ('text', 'integer') OR length(CAST(NEW.payload AS BLOB)) > 67108864
   OR instr(CAST(NEW.payload AS BLOB), x'00') > 0 OR NOT json_valid(CAST(NEW.payload AS TEXT))
 BEGIN
   INSERT INTO __alkstore_refuse_payload(payload) VALUES (NEW.payload);
@@ -119,6 +117,11 @@ CREATE VIEW __alkstore_refuse_payload(payload) AS SELECT NULL WHERE 0;
 CREATE TRIGGER __alkstore_refuse_payload_call INSTEAD OF INSERT ON __alkstore_refuse_payload
 BEGIN
   SELECT CASE
+    -- Reading the digits back catches builds that print with too little precision.
+    WHEN typeof(NEW.payload) = 'real' AND NEW.payload <> 0 AND (
+      abs(NEW.payload) NOT BETWEEN 1e-20 AND 9007199254740991
+      OR NEW.payload NOT IN (round(NEW.payload), CAST(printf('%.15g', NEW.payload) AS REAL), CAST(printf('%!.17g', NEW.payload) AS REAL))) THEN
+      RAISE(ABORT, 'AK002 invalid_payload: the payload is a floating-point number that cannot be stored exactly (its magnitude must be from 1e-20 to 2^53 - 1); pass it as JSON text')
     WHEN length(CAST(NEW.payload AS BLOB)) > (SELECT max_bytes FROM alkstore_payload_limit) THEN
       RAISE(ABORT, 'AK002 invalid_payload: the payload is larger than the limit, which is 67108864 bytes unless alkstore_set_payload_limit has raised it')
     WHEN typeof(NEW.payload) IN ('null', 'blob') OR instr(CAST(NEW.payload AS BLOB), x'00') > 0 THEN
@@ -362,7 +365,15 @@ BEGIN
     created_at, run_at, expires_at, ready, due_at)
   SELECT
     NEW.job_id, t.queue,
-    CASE WHEN length(CAST(NEW.payload AS BLOB)) <= 2000 THEN NEW.payload END,
+    CASE
+      -- A REAL is printed exactly: see core/payload.sql.
+      WHEN typeof(NEW.payload) = 'real' THEN (
+        SELECT printf(
+          CASE NEW.payload WHEN round(NEW.payload) THEN '%d' WHEN round(NEW.payload * s) / s THEN '%.15g' ELSE '%!.17g' END,
+          NEW.payload)
+        FROM (SELECT CAST('1e' || max(0, 15 - length(CAST(abs(NEW.payload) AS INTEGER))) AS REAL) AS s))
+      WHEN length(CAST(NEW.payload AS BLOB)) <= 2000 THEN NEW.payload
+    END,
     coalesce(NEW.priority, 0), coalesce(NEW.max_attempts, 3), coalesce(NEW.visibility_timeout_s, 300),
     coalesce(NEW.backoff_base_s, 5), NEW.dead_letter_retention_s,
     t.now, t.due, t.now + NEW.expires_s,
@@ -554,11 +565,15 @@ BEGIN
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
 
+  -- The error is converted to text as in fail.sql.
   INSERT INTO __alkstore_bury(id, last_error, died_at, error)
   VALUES (
     (SELECT id FROM __alkstore_job_2 WHERE id = NEW.job_id AND attempts - released >= max_attempts),
-    coalesce(substr(CAST(NEW.error AS TEXT), 1, 65536), 'max attempts exceeded'), (SELECT now FROM __alkstore_clock),
-    substr(CAST(NEW.error AS TEXT), 1, 65536));
+    coalesce(
+      substr(CAST(iif(NEW.error = +CAST(NEW.error AS INTEGER), CAST(NEW.error AS INTEGER), NEW.error) AS TEXT), 1, 65536),
+      'max attempts exceeded'),
+    (SELECT now FROM __alkstore_clock),
+    substr(CAST(iif(NEW.error = +CAST(NEW.error AS INTEGER), CAST(NEW.error AS INTEGER), NEW.error) AS TEXT), 1, 65536));
 
   -- 2^12 exceeds the cap for any base, so the shift stops there and nothing overflows;
   -- the mask, since abs() fails on the smallest integer.
@@ -570,7 +585,8 @@ BEGIN
       FROM (
         SELECT min(3600, backoff_base_s << min(attempts - released - 1, 12)) AS cap
         FROM __alkstore_job_2 WHERE id = NEW.job_id))),
-    substr(CAST(NEW.error AS TEXT), 1, 65536), (SELECT now FROM __alkstore_clock));
+    substr(CAST(iif(NEW.error = +CAST(NEW.error AS INTEGER), CAST(NEW.error AS INTEGER), NEW.error) AS TEXT), 1, 65536),
+    (SELECT now FROM __alkstore_clock));
 END;
 
 CREATE VIEW __alkstore_postpone(id, delay_s, error, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
@@ -612,8 +628,12 @@ BEGIN
   INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
+  -- A whole REAL loses its '.0'. The unary plus removes the cast's affinity, so that text such as '007' is not compared as a number.
   INSERT INTO __alkstore_bury(id, last_error, died_at)
-  VALUES (NEW.job_id, coalesce(substr(CAST(NEW.error AS TEXT), 1, 65536), 'failed'), (SELECT now FROM __alkstore_clock));
+  VALUES (
+    NEW.job_id,
+    coalesce(substr(CAST(iif(NEW.error = +CAST(NEW.error AS INTEGER), CAST(NEW.error AS INTEGER), NEW.error) AS TEXT), 1, 65536), 'failed'),
+    (SELECT now FROM __alkstore_clock));
 END;
 
 CREATE VIEW alkstore_heartbeat(queue, job_id, attempt, extend_s) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
@@ -697,7 +717,8 @@ CREATE TABLE __alkstore_swept (
   pruned  INTEGER NOT NULL
 );
 
-CREATE VIEW alkstore_swept(expired, pruned) AS SELECT expired, pruned FROM __alkstore_swept;
+CREATE VIEW alkstore_swept(expired, pruned) AS
+SELECT coalesce(max(expired), 0), coalesce(max(pruned), 0) FROM __alkstore_swept;
 
 CREATE VIEW alkstore_sweep_expired(queue, outbox, n) AS SELECT NULL, NULL, NULL WHERE 0;
 
@@ -715,7 +736,8 @@ CREATE TRIGGER __alkstore_sweep_expired_call INSTEAD OF INSERT ON __alkstore_swe
 BEGIN
   -- Only when it differs: a sweep with nothing to do must not write. All that ready may be is named, as the index has it
   -- before expires_at.
-  UPDATE __alkstore_swept SET expired = s.expired, pruned = s.pruned
+  INSERT INTO __alkstore_swept(id, expired, pruned)
+  SELECT 1, s.expired, s.pruned
   FROM (
     SELECT
       (SELECT count(*) FROM (
@@ -723,8 +745,10 @@ BEGIN
         WHERE queue = NEW.queue AND ready IN (-1, 0, 1) AND expires_at < NEW.now LIMIT NEW.n)) AS expired,
       (SELECT count(*) FROM (
         SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune
-        WHERE queue = NEW.queue AND prune_at < NEW.now LIMIT NEW.n)) AS pruned) s
-  WHERE (__alkstore_swept.expired, __alkstore_swept.pruned) <> (s.expired, s.pruned);
+        WHERE queue = NEW.queue AND prune_at < NEW.now LIMIT NEW.n)) AS pruned
+    LIMIT 1) s  -- the LIMIT keeps SQLite from copying the counts into the WHERE
+  WHERE (s.expired, s.pruned) <> (SELECT expired, pruned FROM alkstore_swept)
+  ON CONFLICT (id) DO UPDATE SET expired = excluded.expired, pruned = excluded.pruned;
 
   INSERT INTO __alkstore_discard(id)
   SELECT id
@@ -897,8 +921,17 @@ BEGIN
   INSERT INTO __alkstore_schedule_2(
     name, spec, interval_s, queue, payload, priority, max_attempts, expires_s, created_at, unique_key, serial_key, next_run_at)
   VALUES (
-    NEW.name, NEW.spec, NEW.interval_s, NEW.queue, NEW.payload, NEW.priority, NEW.max_attempts, NEW.expires_s, NEW.now,
-    NEW.unique_key, NEW.serial_key,
+    NEW.name, NEW.spec, NEW.interval_s, NEW.queue,
+    CASE
+      -- A REAL is printed exactly: see core/payload.sql.
+      WHEN typeof(NEW.payload) = 'real' THEN (
+        SELECT printf(
+          CASE NEW.payload WHEN round(NEW.payload) THEN '%d' WHEN round(NEW.payload * s) / s THEN '%.15g' ELSE '%!.17g' END,
+          NEW.payload)
+        FROM (SELECT CAST('1e' || max(0, 15 - length(CAST(abs(NEW.payload) AS INTEGER))) AS REAL) AS s))
+      ELSE NEW.payload
+    END,
+    NEW.priority, NEW.max_attempts, NEW.expires_s, NEW.now, NEW.unique_key, NEW.serial_key,
     iif(
       NEW.start_at - NEW.now >= 0, NEW.start_at,
       NEW.now + NEW.interval_s - coalesce((NEW.now - NEW.start_at) % NEW.interval_s, 0)))
@@ -1058,7 +1091,8 @@ BEGIN
   INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('stream', NEW.stream), ('consumer', NEW.name);
   SELECT RAISE(ABORT, 'AK003 invalid_option: an offset to go to is one that an event has had, or 0')
   WHERE CAST(NEW.event_offset AS INTEGER) IS NOT NEW.event_offset OR CAST(NEW.event_offset AS INTEGER) NOT BETWEEN 0 AND
-    (SELECT coalesce(max(seq), 0) FROM sqlite_sequence WHERE name = '__alkstore_event');
+    coalesce(
+      (SELECT max(seq) FROM sqlite_sequence WHERE name = '__alkstore_event'), (SELECT max(event_offset) FROM __alkstore_event), 0);
 END;
 
 CREATE VIEW alkstore_publish(stream, payload) AS SELECT NULL, NULL WHERE 0;
@@ -1067,7 +1101,20 @@ CREATE TRIGGER __alkstore_publish_call INSTEAD OF INSERT ON alkstore_publish
 BEGIN
   INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('stream', NEW.stream);
   INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
-  INSERT INTO __alkstore_event(stream, payload, published_at) SELECT NEW.stream, NEW.payload, now FROM __alkstore_clock;
+  INSERT INTO __alkstore_event(stream, payload, published_at)
+  SELECT
+    NEW.stream,
+    CASE
+      -- A REAL is printed exactly: see core/payload.sql.
+      WHEN typeof(NEW.payload) = 'real' THEN (
+        SELECT printf(
+          CASE NEW.payload WHEN round(NEW.payload) THEN '%d' WHEN round(NEW.payload * s) / s THEN '%.15g' ELSE '%!.17g' END,
+          NEW.payload)
+        FROM (SELECT CAST('1e' || max(0, 15 - length(CAST(abs(NEW.payload) AS INTEGER))) AS REAL) AS s))
+      ELSE NEW.payload
+    END,
+    now
+  FROM __alkstore_clock;
 END;
 
 CREATE VIEW alkstore_subscribe(stream, consumer, after) AS SELECT NULL, NULL, NULL WHERE 0;
@@ -1118,7 +1165,7 @@ END;
 
 CREATE TABLE __alkstore_trimmed (id INTEGER PRIMARY KEY CHECK (id = 1), trimmed INTEGER NOT NULL);
 
-CREATE VIEW alkstore_trimmed(trimmed) AS SELECT trimmed FROM __alkstore_trimmed;
+CREATE VIEW alkstore_trimmed(trimmed) AS SELECT coalesce(max(trimmed), 0) FROM __alkstore_trimmed;
 
 CREATE VIEW alkstore_trim_stream(stream, event_offset, n) AS SELECT NULL, NULL, NULL WHERE 0;
 
@@ -1140,9 +1187,11 @@ CREATE VIEW __alkstore_trim_stream(stream, last, n) AS SELECT NULL, NULL, NULL W
 CREATE TRIGGER __alkstore_trim_stream_call INSTEAD OF INSERT ON __alkstore_trim_stream
 BEGIN
   -- Only when it differs: a trim with nothing to do must not write.
-  UPDATE __alkstore_trimmed SET trimmed = t.n
+  INSERT INTO __alkstore_trimmed(id, trimmed)
+  SELECT 1, t.n
   FROM (SELECT count(*) AS n FROM (SELECT 1 FROM alkstore_events WHERE stream = NEW.stream AND event_offset <= NEW.last LIMIT NEW.n)) t
-  WHERE trimmed <> t.n;
+  WHERE t.n <> (SELECT trimmed FROM alkstore_trimmed)
+  ON CONFLICT (id) DO UPDATE SET trimmed = excluded.trimmed;
   INSERT INTO __alkstore_forget_event(event_offset)
   SELECT event_offset FROM alkstore_events WHERE stream = NEW.stream AND event_offset <= NEW.last ORDER BY event_offset LIMIT NEW.n;
 END;
@@ -1171,7 +1220,20 @@ BEGIN
   INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('channel', NEW.channel);
   INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
   SELECT RAISE(ABORT, 'AK002 invalid_payload: a message has at most 7999 bytes') WHERE length(CAST(NEW.payload AS BLOB)) > 7999;
-  INSERT INTO __alkstore_message(channel, payload, sent_at) SELECT NEW.channel, NEW.payload, now FROM __alkstore_clock;
+  INSERT INTO __alkstore_message(channel, payload, sent_at)
+  SELECT
+    NEW.channel,
+    CASE
+      -- A REAL is printed exactly: see core/payload.sql.
+      WHEN typeof(NEW.payload) = 'real' THEN (
+        SELECT printf(
+          CASE NEW.payload WHEN round(NEW.payload) THEN '%d' WHEN round(NEW.payload * s) / s THEN '%.15g' ELSE '%!.17g' END,
+          NEW.payload)
+        FROM (SELECT CAST('1e' || max(0, 15 - length(CAST(abs(NEW.payload) AS INTEGER))) AS REAL) AS s))
+      ELSE NEW.payload
+    END,
+    now
+  FROM __alkstore_clock;
   -- Two of the oldest for each that comes in, so they can't pile up, and no call has much to do.
   DELETE FROM __alkstore_message WHERE id IN (
     SELECT id FROM (SELECT id, sent_at FROM __alkstore_message ORDER BY id LIMIT 2)
@@ -1380,6 +1442,60 @@ WHERE w.seen_at BETWEEN c.now - 30 AND c.now AND w.handlers IS NOT NULL;
 CREATE VIEW alkstore_activity AS
 SELECT minute, queue, workers, done, retried, failed, waited, took FROM __alkstore_activity;
 
+CREATE VIEW __alkstore_missing(kind, name) AS
+SELECT kind.key, name.value
+FROM json_each('{
+  "table": [
+    "__alkstore_activity", "__alkstore_claimed", "__alkstore_consumer", "__alkstore_dead_job", "__alkstore_event",
+    "__alkstore_fired", "__alkstore_job_2", "__alkstore_key", "__alkstore_lock", "__alkstore_message", "__alkstore_paused_queue",
+    "__alkstore_payload", "__alkstore_schedule_2", "__alkstore_setting", "__alkstore_swept", "__alkstore_trimmed",
+    "__alkstore_worker", "alkstore_enqueue"],
+  "index": [
+    "__alkstore_dead_job_prune", "__alkstore_event_stream", "__alkstore_job_2_alone", "__alkstore_job_2_due",
+    "__alkstore_job_2_expires", "__alkstore_job_2_ready", "__alkstore_key_serial", "__alkstore_key_unique",
+    "__alkstore_lock_expires"],
+  "view": [
+    "__alkstore_acquire_lock", "__alkstore_add_activity", "__alkstore_add_keys", "__alkstore_bury", "__alkstore_check_consumer",
+    "__alkstore_check_count", "__alkstore_check_histogram", "__alkstore_check_keys", "__alkstore_check_name",
+    "__alkstore_check_option", "__alkstore_check_options", "__alkstore_check_payload", "__alkstore_check_public_name",
+    "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_claim", "__alkstore_clock", "__alkstore_discard",
+    "__alkstore_fire", "__alkstore_fire_schedule", "__alkstore_forget_event", "__alkstore_held", "__alkstore_missing",
+    "__alkstore_move", "__alkstore_past_activity", "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_locks",
+    "__alkstore_refuse_payload", "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_sweep_expired",
+    "__alkstore_take", "__alkstore_trim_stream", "alkstore_ack", "alkstore_ack_batch", "alkstore_acquire_lock", "alkstore_activity",
+    "alkstore_cancel", "alkstore_check_in", "alkstore_check_out", "alkstore_claim", "alkstore_claimed", "alkstore_claimed_brief",
+    "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_jobs", "alkstore_discard", "alkstore_doctor", "alkstore_events",
+    "alkstore_fail", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_jobs", "alkstore_lead_schedules",
+    "alkstore_locks", "alkstore_messages", "alkstore_next_due", "alkstore_notify", "alkstore_pause", "alkstore_payload_limit",
+    "alkstore_publish", "alkstore_queue_stats", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock",
+    "alkstore_resign_schedules", "alkstore_resume", "alkstore_retry", "alkstore_revive", "alkstore_save_offset",
+    "alkstore_schedule", "alkstore_schedules", "alkstore_set_payload_limit", "alkstore_streams", "alkstore_subscribe",
+    "alkstore_sweep_expired", "alkstore_swept", "alkstore_trim_stream", "alkstore_trimmed", "alkstore_unread",
+    "alkstore_unschedule", "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
+  "trigger": [
+    "__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check",
+    "__alkstore_add_activity_call", "__alkstore_add_keys_call", "__alkstore_bury_call", "__alkstore_cancel_call",
+    "__alkstore_check_consumer_call", "__alkstore_check_count_call", "__alkstore_check_histogram_call", "__alkstore_check_in_call",
+    "__alkstore_check_keys_call", "__alkstore_check_name_call", "__alkstore_check_option_call", "__alkstore_check_options_call",
+    "__alkstore_check_out_call", "__alkstore_check_payload_call", "__alkstore_check_public_name_call",
+    "__alkstore_check_stream_name_call", "__alkstore_check_target_call", "__alkstore_claim_call", "__alkstore_claim_check",
+    "__alkstore_discard_call", "__alkstore_discard_check", "__alkstore_enqueue_call", "__alkstore_enqueue_check",
+    "__alkstore_fail_call", "__alkstore_fire_call", "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call",
+    "__alkstore_forget_event_call", "__alkstore_heartbeat_call", "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new",
+    "__alkstore_lead_schedules_call", "__alkstore_move_call", "__alkstore_notify_call", "__alkstore_pause_call",
+    "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_locks_call", "__alkstore_publish_call",
+    "__alkstore_refuse_payload_call", "__alkstore_release_call", "__alkstore_release_lock_call", "__alkstore_renew_lock_call",
+    "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_retry_call", "__alkstore_revive_call",
+    "__alkstore_save_offset_call", "__alkstore_schedule_check", "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call",
+    "__alkstore_set_payload_limit_call", "__alkstore_subscribe_call", "__alkstore_sweep_expired_call",
+    "__alkstore_sweep_expired_check", "__alkstore_take_call", "__alkstore_trim_stream_call", "__alkstore_trim_stream_check",
+    "__alkstore_unschedule_call", "__alkstore_unsubscribe_call"]
+}') kind, json_each(kind.value) name
+WHERE (kind.key, name.value) NOT IN (
+  SELECT s.type, s.name FROM sqlite_schema s
+  -- Rails' schema.rb can recreate this index without its DESC. Every claim would then sort the whole queue.
+  WHERE s.name <> '__alkstore_job_2_ready' OR instr(upper(s.sql), ' DESC'));
+
 CREATE VIEW alkstore_doctor(severity, finding, subject, detail, remedy) AS
 WITH
 -- All live jobs, read once: how many each worker has, or nobody, of each condition, and since when the first of them.
@@ -1425,6 +1541,9 @@ found(severity, finding, subject, since, detail, remedy) AS (
     'BEGIN IMMEDIATE; DROP VIEW __alkstore_clock; CREATE VIEW __alkstore_clock(now) AS SELECT unixepoch(); COMMIT;'
   FROM __alkstore_clock WHERE now <> unixepoch()
   UNION ALL
+  SELECT 'critical', 'missing objects', kind, NULL, group_concat(name, ', '), '-- run the installer again:  alkstore install'
+  FROM (SELECT kind, name FROM __alkstore_missing ORDER BY kind, name) GROUP BY kind
+  UNION ALL
   -- Workers need not check in. Where none ever has, there may be one all the same.
   SELECT
     iif(queue IN (SELECT queue FROM alkstore_activity), 'critical', 'warning'), finding, queue, since, detail,
@@ -1433,7 +1552,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
   UNION ALL
   SELECT
     'warning', finding, queue, since, detail,
-    'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- too few workers, or slow work?'
+    'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- too few workers, or slow work'
   FROM behind, __alkstore_clock WHERE finding = 'falls behind' AND since < now - 300
   UNION ALL
   SELECT 'notice', finding, queue, since, detail, 'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
@@ -1535,4 +1654,6 @@ FROM (
     -- Nor an option of the command line.
     f.subject NOT GLOB '*[^A-Za-z0-9_./:@=+-]*' AND replace(f.subject, '__alkstore_outbox_', '') GLOB '[A-Za-z0-9_]*' AS is_plain
   FROM found f, __alkstore_clock c)
-ORDER BY finding <> 'wrong clock', instr('critical warning notice', severity), finding, subject;
+ORDER BY finding NOT IN ('missing objects', 'wrong clock'), instr('critical warning notice', severity), finding, subject;
+
+CREATE VIEW alkstore_version(version) AS SELECT '0.5.0';

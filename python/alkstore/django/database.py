@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import sqlite3
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from functools import cached_property
@@ -16,6 +15,7 @@ from ..calls import Call, Calls, Steps
 from ..engines.callers import POSTGRES, SQLITE, ask
 from ..engines.engine import Engine
 from ..engines.installers import installer
+from ..engines.migrations import split_sqlite
 from ..engines.sqlite import connections as sqlite
 from ..engines.sqlite.engine import SqliteEngine
 from ..engines.sqlite.objects import inspect, preparation
@@ -72,13 +72,9 @@ def _install_in_transaction() -> None:
         return
     script = preparation(connection.connection, found, accept_data_loss=False)
     script += installer("sqlite", transaction=False)
-    statement = ""
     with transaction.atomic():
-        for part in script.split(";"):
-            statement += f"{part};"
-            if sqlite3.complete_statement(statement):
-                connection.connection.execute(statement).fetchall()
-                statement = ""
+        for statement in split_sqlite(script):
+            connection.connection.execute(statement).fetchall()
 
 
 def target() -> str:

@@ -40,7 +40,7 @@ def migration_statements(engine: str, *, schema: str | None = None) -> list[str]
     Raises ValueError for another engine or an invalid schema name.
     """
     text = installer("postgres" if engine == "postgresql" else engine, transaction=False)
-    return _split_sqlite(text) if engine == "sqlite" else [_postgres_statement(text, schema)]
+    return split_sqlite(text) if engine == "sqlite" else [_postgres_statement(text, schema)]
 
 
 def migration_script(engine: str, *, schema: str | None = None) -> str:
@@ -51,7 +51,7 @@ def migration_script(engine: str, *, schema: str | None = None) -> str:
     return header + f"{BREAKPOINT}\n".join(f"{statement};\n" for statement in statements)
 
 
-def _split_sqlite(script: str) -> list[str]:
+def split_sqlite(script: str) -> list[str]:
     """Split a script into statements, without the comments between them and the semicolons.
 
     SQLite stores the text of a statement, so nothing inside one is changed.

@@ -338,7 +338,7 @@ def test_each_help_has_examples_that_are_right(
         _, _, examples = output.partition("\nexamples:\n")
         assert examples
         for example in examples.splitlines():
-            command, *_ = re.split(r" [|<] ", example)
+            command, *_ = re.split(r" [|<>] ", example)
             program, first, *arguments = shlex.split(command)
             assert (program, first) == ("alkstore", name)
             parser.parse_args(arguments)
