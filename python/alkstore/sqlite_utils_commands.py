@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 from argparse import Namespace
-from collections.abc import Callable
 from contextlib import closing
-from typing import Any, TypeVar, cast
+from typing import Any
 
 import click
 import sqlite_utils
-from sqlite_utils.cli import output_options, query
 
 from .cli.payloads import given_payload
 from .engines.installers import SCHEMA_VERSION
@@ -31,12 +29,13 @@ def alkstore() -> None:
     """A durable job queue in the database"""
 
 
-Command = TypeVar("Command", bound=Callable[..., Any])
+def register(cli: click.Group) -> None:
+    # Not imported at the top: importing sqlite_utils.cli is what calls this function.
+    from sqlite_utils.cli import output_options
 
-
-def _output(command: Command) -> Command:
-    """Add the output options of sqlite-utils, such as --csv and --table."""
-    return cast(Command, output_options(command))
+    for listing in (stats, jobs, dead):
+        alkstore.command()(output_options(listing))
+    cli.add_command(alkstore)
 
 
 _database = click.argument("path", type=click.Path(dir_okay=False))
@@ -69,33 +68,29 @@ def enqueue(path: str, queue: str, payload: str, **options: Any) -> None:
         click.echo(store.queue(queue).enqueue(text, **options))
 
 
-@alkstore.command()
 @_existing
-@_output
 def stats(path: str, **output: Any) -> None:
     """Jobs per queue: ready, delayed, processing, lapsed, expired, dead"""
     _show(path, "alkstore_queue_stats", None, output)
 
 
-@alkstore.command()
 @_existing
 @click.argument("queue", required=False)
-@_output
 def jobs(path: str, queue: str | None, **output: Any) -> None:
     """List live and dead jobs, of one queue or of all"""
     _show(path, "alkstore_jobs", queue, output)
 
 
-@alkstore.command()
 @_existing
 @click.argument("queue", required=False)
-@_output
 def dead(path: str, queue: str | None, **output: Any) -> None:
     """List dead jobs with their last error, of one queue or of all"""
     _show(path, "alkstore_dead_jobs", queue, output)
 
 
 def _show(path: str, view: str, queue: str | None, output: dict[str, Any]) -> None:
+    from sqlite_utils.cli import query
+
     with closing(sqlite_utils.Database(path)) as database:
         views = database.view_names()
     if "alkstore_version" not in views:

@@ -22,7 +22,7 @@ def install_in(db: sqlite_utils.Database) -> None:
 
 @sqlite_utils.hookimpl
 def register_commands(cli: click.Group) -> None:
-    # Imported late: the commands import sqlite_utils.cli, which is what loads this plugin.
-    from .sqlite_utils_commands import alkstore
+    # Imported late, because the sqlite-utils library loads its plugins even without a command line.
+    from .sqlite_utils_commands import register
 
-    cli.add_command(alkstore)
+    register(cli)
