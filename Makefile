@@ -17,7 +17,8 @@ export PIP_DISABLE_PIP_VERSION_CHECK := 1
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help demo test test-quick lint build install uninstall clean venv test-sql-sqlite test-sql-postgres \
-	test-python test-postgres test-front test-clients coverage matrix test-docker docs torture compare instructions
+	test-python test-postgres test-front test-clients coverage matrix test-docker docs torture \
+	torture-sqlite torture-postgres compare instructions
 
 help:
 	@awk -F ':.*## ' '/^[a-z-]+:.*##/ { printf "make %-12s%s\n", $$1, $$2 }' Makefile
@@ -41,8 +42,7 @@ demo: $(DEMO_READY) ## a real job on real files, on SQLite; or DIR=folder, ALKST
 test: venv ## all tests, on SQLite and on a PostgreSQL of its own; PG=14 ... 18 chooses which
 	$(PY) $(NEED) sqlite3 cc pgtap
 	$(MAKE) --no-print-directory test-sql-sqlite test-sql-postgres test-python
-	$(MAKE) --no-print-directory torture ENGINE=sqlite
-	$(MAKE) --no-print-directory torture ENGINE=postgres
+	$(MAKE) --no-print-directory --jobs=2 torture-sqlite torture-postgres
 
 # Whole directories, so that new tests are included, without their slowest files.
 SLOW_TESTS := calls/test_locks.py calls/test_payload_limits.py calls/test_releases.py \
@@ -110,11 +110,12 @@ test-python: venv
 	$(PY) $(NEED) --optional pgbouncer chromium
 	$(PYTEST)
 
-# What depends on the server's version: the rooms where PostgreSQL is at work, and nothing of SQLite.
+# The tests that depend on the server's version. The slow worker tests are left out, because they are about processes and signals.
 test-postgres: test-sql-postgres
 	$(PY) $(NEED) sqlite3
 	$(PY) $(NEED) --optional pgbouncer
-	$(PYTEST) $(addprefix tests/python/,postgres calls worker) -k 'not sqlite'
+	$(PYTEST) $(addprefix tests/python/,postgres calls worker) -k 'not sqlite' \
+		$(addprefix --ignore=tests/python/,$(filter worker/%,$(SLOW_TESTS)))
 
 # What both engines share once more, through a front of PL/Proxy over two servers of the system's.
 test-front: venv
@@ -167,6 +168,10 @@ ENGINE ?= sqlite
 MINUTES ?= 1
 torture: venv
 	$(PY) -m tests.torture $(ENGINE) --minutes $(MINUTES)
+
+# So that `make test` can run both at once: each spends much of its minute waiting.
+torture-sqlite torture-postgres: torture-%:
+	$(MAKE) --no-print-directory torture ENGINE=$*
 
 # Committed, so that a change that costs or gains something shows it. Repeats within 2 % anywhere.
 instructions: venv
