@@ -653,7 +653,7 @@ CREATE FUNCTION alkstore._cut(error text) RETURNS text
     AS $$ SELECT left(error, 65536) $$;
 
 CREATE FUNCTION alkstore._doctor_jobs() RETURNS TABLE(severity text, finding text, subject text, since timestamp with time zone, detail text, remedy text)
-    LANGUAGE plpgsql SECURITY DEFINER
+    LANGUAGE plpgsql SECURITY DEFINER ROWS 10
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
 DECLARE
@@ -2922,32 +2922,50 @@ CREATE VIEW alkstore._expected_objects AS
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
+ WITH own AS (
+         SELECT relnamespace AS id
+           FROM pg_class c
+          WHERE (oid = ('alkstore._expected_objects'::regclass)::oid)
+        ), found(kind, name) AS (
+         SELECT 'function'::text AS "?column?",
+            proname
+           FROM pg_proc p
+          WHERE (pronamespace = ( SELECT own.id
+                   FROM own))
+        UNION ALL
+         SELECT 'trigger'::text,
+            tgname
+           FROM (pg_trigger t
+             JOIN pg_class c ON ((oid = tgrelid)))
+          WHERE (relnamespace = ( SELECT own.id
+                   FROM own))
+        UNION ALL
+         SELECT
+                CASE relkind
+                    WHEN 'S'::"char" THEN 'sequence'::text
+                    WHEN 'i'::"char" THEN 'index'::text
+                    WHEN 'c'::"char" THEN 'type'::text
+                    WHEN 'v'::"char" THEN 'view'::text
+                    ELSE 'table'::text
+                END AS "case",
+            relname
+           FROM pg_class c
+          WHERE (relnamespace = ( SELECT own.id
+                   FROM own))
+        )
  SELECT 'critical'::text AS severity,
     'missing objects'::text AS finding,
     kind AS subject,
     NULL::timestamp with time zone AS since,
-    string_agg((name)::text, ', '::text ORDER BY name) AS detail,
+    array_to_string(array_agg(DISTINCT name ORDER BY name), ', '::text) AS detail,
     '-- run the installer again:  alkstore install'::text AS remedy
-   FROM ( SELECT kind,
-            name,
-            count(*) AS times
-           FROM alkstore._expected_objects o
-          GROUP BY kind, name) e,
-    (pg_class own
-     JOIN pg_namespace n ON ((oid = own.relnamespace)))
-  WHERE ((own.oid = ('alkstore._expected_objects'::regclass)::oid) AND (times >
-        CASE kind
-            WHEN 'function'::text THEN ( SELECT count(*) AS count
-               FROM pg_proc p
-              WHERE ((proname = name) AND (pronamespace = oid)))
-            WHEN 'trigger'::text THEN ( SELECT count(*) AS count
-               FROM (pg_trigger t
-                 JOIN pg_class c ON ((oid = tgrelid)))
-              WHERE ((tgname = name) AND (relnamespace = oid)))
-            ELSE ( SELECT count(*) AS count
-               FROM pg_class c
-              WHERE ((relname = name) AND (relnamespace = oid)))
-        END))
+   FROM ( SELECT _expected_objects.kind,
+            _expected_objects.name
+           FROM alkstore._expected_objects
+        EXCEPT ALL
+         SELECT found.kind,
+            found.name
+           FROM found) e
   GROUP BY kind;
 
 COMMENT ON VIEW alkstore._doctor_objects IS '0.5.0';
@@ -3562,14 +3580,20 @@ CREATE VIEW alkstore._doctor_waits AS
             waitstart
            FROM lock w,
             clock clock_1
-          WHERE ((NOT granted) AND (waitstart < (clock_1.now - '00:00:02'::interval)) AND (is_ours OR ((locktype = 'transactionid'::text) AND COALESCE(( SELECT bool_or(is_ours) AS bool_or
-                   FROM lock t
-                  WHERE ((pid = pid) AND (locktype = 'tuple'::text))), (EXISTS ( SELECT
-                   FROM (((lock t
-                     JOIN pg_class c ON ((oid = relation)))
-                     JOIN pg_namespace n ON ((oid = relnamespace)))
-                     JOIN pg_stat_activity a ON ((pid = pid)))
-                  WHERE ((pid = pid) AND is_ours AND ((state IS NULL) OR (strpos(lower(query), lower((nspname)::text)) > 0)))))))))
+          WHERE ((NOT granted) AND (waitstart < (clock_1.now - '00:00:02'::interval)) AND (is_ours OR ((locktype = 'transactionid'::text) AND
+                CASE
+                    WHEN (pid IN ( SELECT pid
+                       FROM lock t
+                      WHERE (locktype = 'tuple'::text))) THEN (pid IN ( SELECT pid
+                       FROM lock t
+                      WHERE ((locktype = 'tuple'::text) AND is_ours)))
+                    ELSE (pid IN ( SELECT pid
+                       FROM (((lock t
+                         JOIN pg_class c ON ((oid = relation)))
+                         JOIN pg_namespace n ON ((oid = relnamespace)))
+                         JOIN pg_stat_activity a ON ((pid = pid)))
+                      WHERE (is_ours AND ((state IS NULL) OR (strpos(lower(query), lower((nspname)::text)) > 0)))))
+                END)))
         ), chain(waiter, since, pid) AS (
          SELECT pid,
             waitstart,

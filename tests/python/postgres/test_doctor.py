@@ -346,3 +346,11 @@ def test_a_listener_that_fills_the_notify_queue() -> None:
             patient.paste(behind(row[4]).replace("PID", pid))
             until(lambda: not patient.ill())
         patient.db.close()
+
+
+def test_doctor_is_estimated_too_cheap_for_jit_compilation(pg_url):
+    """Compiling this query takes about 50 times as long as running it."""
+    with psycopg.connect(pg_url) as connection:
+        [([explained],)] = connection.execute("EXPLAIN (FORMAT JSON) TABLE alkstore.doctor")
+        [(threshold,)] = connection.execute("SELECT current_setting('jit_above_cost')::float8")
+    assert explained["Plan"]["Total Cost"] < threshold / 2

@@ -7,19 +7,23 @@ BEGIN
     to_regnamespace('alkstore'), current_setting('alkstore.objects'));
 END $$;
 
+-- A set difference, because a subquery for each object is estimated so high that every query on doctor would be JIT-compiled.
 CREATE OR REPLACE VIEW alkstore._doctor_objects AS
+WITH own AS (SELECT c.relnamespace AS id FROM pg_catalog.pg_class c WHERE c.oid = 'alkstore._expected_objects'::regclass),
+found (kind, name) AS (
+  SELECT 'function', p.proname FROM pg_catalog.pg_proc p WHERE p.pronamespace = (TABLE own)
+  UNION ALL
+  SELECT 'trigger', t.tgname FROM pg_catalog.pg_trigger t JOIN pg_catalog.pg_class c ON c.oid = t.tgrelid
+  WHERE c.relnamespace = (TABLE own)
+  UNION ALL
+  SELECT CASE c.relkind WHEN 'S' THEN 'sequence' WHEN 'i' THEN 'index' WHEN 'c' THEN 'type' WHEN 'v' THEN 'view' ELSE 'table' END, c.relname
+  FROM pg_catalog.pg_class c WHERE c.relnamespace = (TABLE own)
+)
 SELECT
   'critical' AS severity, 'missing objects' AS finding, e.kind AS subject, NULL::timestamptz AS since,
-  string_agg(e.name::text, ', ' ORDER BY e.name) AS detail,
+  array_to_string(array_agg(DISTINCT e.name ORDER BY e.name), ', ') AS detail,
   '-- run the installer again:  alkstore install' AS remedy
-FROM (SELECT o.kind, o.name, count(*) AS times FROM alkstore._expected_objects o GROUP BY o.kind, o.name) e,
-  pg_catalog.pg_class own JOIN pg_catalog.pg_namespace n ON n.oid = own.relnamespace
-WHERE own.oid = 'alkstore._expected_objects'::regclass AND e.times > CASE e.kind
-  WHEN 'function' THEN (SELECT count(*) FROM pg_catalog.pg_proc p WHERE p.proname = e.name AND p.pronamespace = n.oid)
-  WHEN 'trigger' THEN (
-    SELECT count(*) FROM pg_catalog.pg_trigger t JOIN pg_catalog.pg_class c ON c.oid = t.tgrelid
-    WHERE t.tgname = e.name AND c.relnamespace = n.oid)
-  ELSE (SELECT count(*) FROM pg_catalog.pg_class c WHERE c.relname = e.name AND c.relnamespace = n.oid) END
+FROM (TABLE alkstore._expected_objects EXCEPT ALL TABLE found) e
 GROUP BY e.kind;
 -- Read by core/installed.sql if the function version has been dropped.
 COMMENT ON VIEW alkstore._doctor_objects IS '0.5.0';

@@ -34,14 +34,16 @@ holder AS (
 waiter AS (
   SELECT w.pid, w.waitstart FROM lock w, clock
   WHERE NOT w.granted AND w.waitstart < clock.now - interval '2 seconds' AND (
-    w.is_ours OR w.locktype = 'transactionid' AND coalesce(
-      (SELECT bool_or(t.is_ours) FROM lock t WHERE t.pid = w.pid AND t.locktype = 'tuple'),
-      EXISTS (
-        SELECT FROM lock t
+    w.is_ours OR w.locktype = 'transactionid' AND CASE
+      WHEN w.pid IN (SELECT t.pid FROM lock t WHERE t.locktype = 'tuple')
+      THEN w.pid IN (SELECT t.pid FROM lock t WHERE t.locktype = 'tuple' AND t.is_ours)
+      ELSE w.pid IN (
+        SELECT t.pid FROM lock t
         JOIN pg_catalog.pg_class c ON c.oid = t.relation
         JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
         JOIN pg_catalog.pg_stat_activity a ON a.pid = t.pid
-        WHERE t.pid = w.pid AND t.is_ours AND (a.state IS NULL OR strpos(lower(a.query), lower(n.nspname)) > 0))))
+        WHERE t.is_ours AND (a.state IS NULL OR strpos(lower(a.query), lower(n.nspname)) > 0))
+    END)
 ),
 -- A blocker may itself be waiting. Only ending the transaction at the end of the chain helps.
 chain (waiter, since, pid) AS (
