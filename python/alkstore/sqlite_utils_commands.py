@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from argparse import Namespace
 from contextlib import closing
+from functools import cache
 from typing import Any
 
 import click
@@ -29,13 +30,14 @@ def alkstore() -> None:
     """A durable job queue in the database"""
 
 
-def register(cli: click.Group) -> None:
+@cache  # click takes the arguments off a function when it makes a command of it
+def commands() -> click.Group:
     # Not imported at the top: importing sqlite_utils.cli is what calls this function.
     from sqlite_utils.cli import output_options
 
     for listing in (stats, jobs, dead):
         alkstore.command()(output_options(listing))
-    cli.add_command(alkstore)
+    return alkstore
 
 
 _database = click.argument("path", type=click.Path(dir_okay=False))

@@ -124,7 +124,8 @@ def test_not_beside_what_is_there(connection: psycopg.Connection) -> None:
     sentence = "alkstore is installed in schema alkstore already, not as an extension"
     with pytest.raises(NotInPrerequisiteState, match=sentence) as error:
         connection.execute("CREATE EXTENSION alkstore")
-    assert len(error.value.diag.context or "") < 10_000  # not all of the script
+    # The context quotes the short first statement, not the whole script.
+    assert len(error.value.diag.context or "") < len(installer("postgres")) / 8
     connection.execute("CREATE TABLE t (a int)")
     connection.execute("CREATE SCHEMA jobs CREATE TABLE t (a int)")
     with pytest.raises(NotInPrerequisiteState, match="schema jobs is not empty"):
