@@ -2806,7 +2806,7 @@ COMMENT ON FUNCTION alkstore.unsubscribe(stream text, consumer text) IS 'Removes
 CREATE FUNCTION alkstore.version() RETURNS text
     LANGUAGE sql IMMUTABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
-    AS $$ SELECT '0.5.0' $$;
+    AS $$ SELECT '0.6.0' $$;
 
 COMMENT ON FUNCTION alkstore.version() IS 'The version of the alkstore schema that is installed.';
 
@@ -2968,7 +2968,7 @@ CREATE VIEW alkstore._doctor_objects AS
            FROM found) e
   GROUP BY kind;
 
-COMMENT ON VIEW alkstore._doctor_objects IS '0.5.0';
+COMMENT ON VIEW alkstore._doctor_objects IS '0.6.0';
 
 CREATE TABLE alkstore._event (
     batch_id bigint NOT NULL,

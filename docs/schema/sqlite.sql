@@ -1656,4 +1656,4 @@ FROM (
   FROM found f, __alkstore_clock c)
 ORDER BY finding NOT IN ('missing objects', 'wrong clock'), instr('critical warning notice', severity), finding, subject;
 
-CREATE VIEW alkstore_version(version) AS SELECT '0.5.0';
+CREATE VIEW alkstore_version(version) AS SELECT '0.6.0';

@@ -19,7 +19,7 @@ SCHEMA_VERSION = (_SQL / "postgres/core/version.sql").read_text(encoding="utf-8"
 OLDEST_SCHEMA = "0.5.0"
 
 # The releases before it. An extension is upgraded from each by a script of that name.
-_EARLIER = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.4.1"]
+_EARLIER = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.4.1", "0.5.0"]
 
 # The schema's name: as an identifier, or as a literal that is a name. Other literals and comments
 # are passed over.

@@ -4,7 +4,7 @@
 -- same query when it opens a database.
 DO $$
 DECLARE
-  brought text := '0.5.0';
+  brought text := '0.6.0';
   version text;
   stranger regrole;
   alone boolean := false;

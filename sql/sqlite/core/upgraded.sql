@@ -6,7 +6,7 @@ DROP TABLE IF EXISTS main.__alkstore_refusal;
 
 -- alkstore_version: the version of the schema that is installed.
 DROP VIEW main.alkstore_version;
-CREATE VIEW alkstore_version(version) AS SELECT '0.5.0';
+CREATE VIEW alkstore_version(version) AS SELECT '0.6.0';
 
 -- If a shell has continued after an error, a duplicate rowid rolls everything back. The error was a refusal, or it ended the
 -- transaction, or it left an object missing.
