@@ -5,7 +5,7 @@
 One client, which waits for each call, on servers of its own with fsync: through a front of
 PL/Proxy over two, and straight on one of the two. With --citus also on that coordinator, where
 alkstore is installed and citus.sql has run. Each road has its turn in each round. It prints the
-tables of docs/scaling.md.
+tables of docs/operations/scaling.md.
 """
 
 from __future__ import annotations

@@ -32,7 +32,7 @@ HEADER = re.compile(r"^-- (alkstore_\w+): (.*\n(?:--.*\n)*)", re.MULTILINE)
 
 def main() -> None:
     shutil.rmtree(BUILD, ignore_errors=True)
-    for folder in (ROOT, ROOT / "docs", ROOT / "examples"):
+    for folder in (ROOT, ROOT / "examples", *ROOT.glob("docs/**/")):
         for page in folder.glob("*.md"):
             copy(page)
     write("docs/postgres-reference.md", postgres())

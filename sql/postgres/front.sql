@@ -1,5 +1,5 @@
 -- Prints the script of a front: a database without jobs, whose calls and views are those of alkstore, and are carried out on
--- several servers, its shards, by PL/Proxy. docs/scaling.md tells what that gives and takes.
+-- several servers, its shards, by PL/Proxy. docs/operations/scaling.md tells what that gives and takes.
 --
 --   psql -X -f sql/postgres/front.sql SHARD | psql -X FRONT
 --

@@ -1,5 +1,5 @@
 -- Scales throughput on a Citus cluster: every worker node has a plain alkstore, and one function on the coordinator enqueues there
--- in the caller's transaction. Workers and operators connect to the nodes. See docs/scaling.md.
+-- in the caller's transaction. Workers and operators connect to the nodes. See docs/operations/scaling.md.
 --
 -- Install alkstore on each node first, and not on the coordinator. Then run this on the coordinator, as the same role. Running it
 -- again is harmless.

@@ -1,4 +1,4 @@
-"""A front of PL/Proxy, made as docs/scaling.md says."""
+"""A front of PL/Proxy, made as docs/operations/scaling.md says."""
 
 from __future__ import annotations
 

@@ -167,7 +167,7 @@ def test_the_file_is_closed(
     with alkstore.open(empty_pg_url, schema='Jo"b %s') as store:
         assert store.queue("q").enqueue(2) == 2
     # The way back that the document shows.
-    page = (Path(__file__).parents[3] / "docs/scaling.md").read_text()
+    page = (Path(__file__).parents[3] / "docs/operations/scaling.md").read_text()
     [reopens] = re.findall(r"^sqlite3 app.db '(.*)'$", page, re.MULTILINE)
     with closing(sqlite3.connect(sqlite_path)) as connection:
         connection.executescript(reopens)

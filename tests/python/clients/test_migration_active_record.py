@@ -1,4 +1,4 @@
-"""The Rails recipes of docs/migrations.md: the migration, structure.sql and schema.rb."""
+"""The Rails recipes of docs/guides/migrations.md: the migration, structure.sql and schema.rb."""
 
 from tests.python.helpers.migration_checks import (
     MigrationToolTests,

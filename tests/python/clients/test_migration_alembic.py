@@ -1,4 +1,4 @@
-"""The Alembic recipe of docs/migrations.md, and the filter for autogenerate."""
+"""The Alembic recipe of docs/guides/migrations.md, and the filter for autogenerate."""
 
 import pytest
 import sqlalchemy as sa

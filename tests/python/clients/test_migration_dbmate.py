@@ -1,4 +1,4 @@
-"""The dbmate recipe of docs/migrations.md, and dbmate's schema dump."""
+"""The dbmate recipe of docs/guides/migrations.md, and dbmate's schema dump."""
 
 from tests.python.helpers.migration_checks import MigrationToolTests, assert_jobs_run, enqueue
 from tests.python.helpers.migration_tools import Dbmate

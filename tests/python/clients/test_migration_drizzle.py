@@ -1,4 +1,4 @@
-"""The Drizzle recipe of docs/migrations.md, and what the page says about `drizzle-kit push`."""
+"""The Drizzle recipe of docs/guides/migrations.md, and its note on `drizzle-kit push`."""
 
 import json
 

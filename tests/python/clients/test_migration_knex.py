@@ -1,4 +1,4 @@
-"""The knex recipe of docs/migrations.md."""
+"""The knex recipe of docs/guides/migrations.md."""
 
 from tests.python.helpers.migration_checks import MigrationToolTests
 from tests.python.helpers.migration_tools import Knex

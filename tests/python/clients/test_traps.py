@@ -1,4 +1,4 @@
-"""The driver pitfalls in docs/other-languages.md: each fault is real, and its remedy works."""
+"""The pitfalls in docs/guides/other-languages.md: each fault is real, and its remedy works."""
 
 import json
 import math

@@ -1,4 +1,4 @@
-"""docs/cli.md: its commands print what it shows, and it leaves out no command and no option."""
+"""docs/reference/cli.md lists every command and option, and its examples print what it shows."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tests.python.documents.test_readme import BLOCK, ROOT, lines, run, sessions
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import trouble
 
-PAGE = (ROOT / "docs" / "cli.md").read_text()
+PAGE = (ROOT / "docs/reference/cli.md").read_text()
 
 
 def section(title: str) -> str:

@@ -1,4 +1,4 @@
-"""docs/django.md: what it shows is run by tests/python/django."""
+"""docs/guides/django.md: what it shows is run by tests/python/django."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from textwrap import indent
 
 from tests.python.documents.test_readme import BLOCK, ROOT
 
-PAGE = (ROOT / "docs" / "django.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/guides/django.md").read_text(encoding="utf-8")
 
 
 def test_its_code_is_run() -> None:

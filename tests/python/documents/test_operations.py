@@ -1,4 +1,4 @@
-"""docs/operations.md: its commands print what it shows, and its configurations are right."""
+"""The commands and configurations in docs/operations/monitoring.md work as shown."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, trouble
 from tests.python.helpers.telling import check_in
 
-PAGE = (ROOT / "docs" / "operations.md").read_text()
+PAGE = (ROOT / "docs/operations/monitoring.md").read_text()
 
 
 def test_every_block_is_of_a_kind_that_is_tried() -> None:

@@ -1,4 +1,4 @@
-"""docs/outbox.md: its commands and its Python do what they show."""
+"""docs/guides/outbox.md: its commands and its Python do what they show."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from tests.python.documents.test_readme import (
 
 __all__ = ["checkout"]  # the fixture
 
-PAGE = (Path(__file__).parents[3] / "docs" / "outbox.md").read_text()
+PAGE = (Path(__file__).parents[3] / "docs/guides/outbox.md").read_text()
 RECEIVER = "http://localhost:8000"
 
 

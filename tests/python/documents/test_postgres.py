@@ -1,4 +1,4 @@
-"""What docs/postgres.md shows is run, in the order of the page, by an ordinary owner."""
+"""What docs/operations/postgres.md shows is run, in the order of the page, by an ordinary owner."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from psycopg import sql
 
 from alkstore.engines.installers import installer
 
-PAGE = (Path(__file__).parents[3] / "docs/postgres.md").read_text(encoding="utf-8")
+PAGE = (Path(__file__).parents[3] / "docs/operations/postgres.md").read_text(encoding="utf-8")
 ROLES = ("alkstore_owner", "shop", "mailer", "cron", "dba")
 INSTALL = "-- here one of the installers below\n"
 

@@ -1,4 +1,4 @@
-"""docs/scheduler.md: its commands and its Python do what they show."""
+"""docs/guides/periodic-jobs.md: its commands and its Python do what they show."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from tests.python.documents.test_readme import (
 
 __all__ = ["checkout"]  # the fixture
 
-PAGE = (Path(__file__).parents[3] / "docs" / "scheduler.md").read_text()
+PAGE = (Path(__file__).parents[3] / "docs/guides/periodic-jobs.md").read_text()
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""docs/sqlite.md: what it shows is run, in the order of the page."""
+"""docs/operations/sqlite.md: what it shows is run, in the order of the page."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from tests.python.documents.test_readme import (
     sessions,
 )
 
-PAGE = (ROOT / "docs/sqlite.md").read_text()
+PAGE = (ROOT / "docs/operations/sqlite.md").read_text()
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""docs/streams.md: its commands and its Python do what they show."""
+"""docs/guides/streams.md: its commands and its Python do what they show."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from tests.python.helpers.working import execute
 
 __all__ = ["checkout"]  # the fixture
 
-PAGE = (Path(__file__).parents[3] / "docs" / "streams.md").read_text()
+PAGE = (Path(__file__).parents[3] / "docs/guides/streams.md").read_text()
 
 
 def test_every_block_is_of_a_kind_that_is_run() -> None:

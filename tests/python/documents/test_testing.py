@@ -1,4 +1,4 @@
-"""docs/testing.md: its Python does what it shows."""
+"""docs/guides/testing.md: its Python does what it shows."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import pytest
 
 from tests.python.documents.test_readme import BLOCK, run_python
 
-EXAMPLE, TEST = BLOCK.findall((Path(__file__).parents[3] / "docs" / "testing.md").read_text())
+EXAMPLE, TEST = BLOCK.findall((Path(__file__).parents[3] / "docs/guides/testing.md").read_text())
 
 
 def test_python_prints_what_its_comments_say(target: str) -> None:

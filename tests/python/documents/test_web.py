@@ -1,4 +1,4 @@
-"""docs/web.md: the page inside of the applications that are shown there."""
+"""docs/operations/dashboard.md: the page inside of the applications that are shown there."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ import alkstore
 from tests.python.documents.test_readme import BLOCK, ROOT, URL
 from tests.python.helpers.pages import FROM_THE_PAGE, Page, client
 
-PAGE = (ROOT / "docs" / "web.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/operations/dashboard.md").read_text(encoding="utf-8")
 STARLETTE, DJANGO, FLASK = (text for kind, text in BLOCK.findall(PAGE) if kind == "python")
 
 # Django can be set up once in a process, and other tests do.

@@ -1,4 +1,4 @@
-"""docs/worker.md: its Python does what it shows, and what it names is what there is."""
+"""docs/guides/workers.md: its Python does what it shows, and what it names is what there is."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ import alkstore
 from tests.python.documents.test_readme import BLOCK, blocks, run_python
 
 ROOT = Path(__file__).parents[3]
-PAGE = (ROOT / "docs" / "worker.md").read_text()
+PAGE = (ROOT / "docs/guides/workers.md").read_text()
 
 
 def test_every_block_is_of_a_kind_that_is_looked_at() -> None:

@@ -9,7 +9,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 ROOT = Path(__file__).parents[3]
-GUIDE = (ROOT / "docs" / "other-languages.md").read_text()
+GUIDE = (ROOT / "docs/guides/other-languages.md").read_text()
 # Webhooks go to the local receiver directly, whatever proxy the machine uses.
 ENVIRONMENT = {name: value for name, value in os.environ.items() if "proxy" not in name.lower()}
 

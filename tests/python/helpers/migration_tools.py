@@ -1,4 +1,4 @@
-"""A small project for each migration tool, built from the recipes in docs/migrations.md.
+"""A small project for each migration tool, built from the recipes in docs/guides/migrations.md.
 
 Each project has up to three migrations: the first creates the table `account`, the second is the
 recipe, and the third changes a column of `account`, which rebuilds the table on SQLite.
@@ -14,7 +14,7 @@ from pathlib import Path
 
 from psycopg.conninfo import conninfo_to_dict
 
-PAGE = (Path(__file__).parents[3] / "docs" / "migrations.md").read_text()
+PAGE = (Path(__file__).parents[3] / "docs/guides/migrations.md").read_text()
 TYPO = "CREATE TABEL typo (id integer)"
 CREATE_ACCOUNT = "CREATE TABLE account (id integer PRIMARY KEY, name text)"
 REBUILD_ACCOUNT = [

@@ -1,4 +1,4 @@
-"""Firing without a runner, as docs/scheduler.md shows it: by psql's \\watch and by pg_cron."""
+"""Firing schedules with psql's \\watch and with pg_cron, as in docs/guides/periodic-jobs.md."""
 
 from __future__ import annotations
 

@@ -18,7 +18,7 @@ from tests.python.helpers.roles import Roles
 from tests.python.postgres.test_upgrade import install_release
 from tests.python.postgres.test_wake import CALLS, Listener, enqueue, told_by_calls
 
-UPGRADES = (Path(__file__).parents[3] / "docs/upgrades.md").read_text()
+UPGRADES = (Path(__file__).parents[3] / "docs/operations/upgrades.md").read_text()
 [OPT_OUT] = re.findall(r"```sql\n(SELECT alkstore.set_notify_default.*)\n```", UPGRADES)
 
 

@@ -1,4 +1,4 @@
-"""What docs/failover.md says, with standbys that stream and primaries that crash."""
+"""What docs/operations/failover.md says, with standbys that stream and primaries that crash."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from tests.python.helpers.pages import FROM_THE_PAGE, client
 from tests.python.helpers.waiting import until
 from tests.python.helpers.working import LONG_S, Gate, is_gone, running
 
-PAGE = (ROOT / "docs/failover.md").read_text()
+PAGE = (ROOT / "docs/operations/failover.md").read_text()
 LOOKS = [
     *(("doctor",), ("workers",), ("stats",), ("metrics",), ("jobs", "emails"), ("dead", "emails")),
     *(("get", "emails", "1"), ("schedules",), ("locks",), ("streams",)),

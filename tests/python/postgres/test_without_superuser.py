@@ -1,4 +1,4 @@
-"""The steps of docs/postgres.md, run by the roles that a managed service offers."""
+"""The steps of docs/operations/postgres.md, run by the roles that a managed service offers."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.harness.server import URL_VARIABLE
 from tests.python.helpers.every_call import make_every_call
 
 ROOT = Path(__file__).parents[3]
-PAGE = (ROOT / "docs/postgres.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/operations/postgres.md").read_text(encoding="utf-8")
 UNINSTALL = (ROOT / "sql/postgres/uninstall.sql").read_text(encoding="utf-8")
 INSTALL = "-- here one of the installers below\n"
 ROLES = ("shop", "mailer", "cron", "monitor", "dba", "alkstore_owner", "tenant", "admin")

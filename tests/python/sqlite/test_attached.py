@@ -1,4 +1,4 @@
-"""What docs/sqlite.md says of attached databases; the SQL suite runs on one as a whole."""
+"""Attached databases, as in docs/operations/sqlite.md. The whole SQL suite also runs on one."""
 
 from __future__ import annotations
 

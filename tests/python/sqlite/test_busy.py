@@ -222,7 +222,7 @@ def test_no_refusal_leaves_a_lock_behind(
 
 
 def test_rows_that_nobody_reads_keep_the_lock(path: Path, write: Callable[[Path], str]) -> None:
-    """Why each call of the package reads to the end, and why docs/sqlite.md says to."""
+    """Why each call of the package reads to the end, and why docs/operations/sqlite.md says to."""
     with closing(connect(path)) as own:
         unread = own.execute(
             "INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1') RETURNING job_id"

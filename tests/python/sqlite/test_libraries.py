@@ -92,7 +92,7 @@ def test_another_library_in_this_process_between_calls_without_wal(business: Pat
 
 @bundled
 def test_two_libraries_in_one_process_endanger_each_other(business: Path) -> None:
-    """Why docs/sqlite.md says no to it: nothing here could prevent it."""
+    """Why docs/operations/sqlite.md says no to it: nothing here could prevent it."""
     with closing(connect(business)) as stdlib:
         rows(stdlib, "PRAGMA journal_mode = wal")
         enqueue(stdlib, 1)

@@ -174,7 +174,7 @@ def test_a_power_cut_at_any_point_leaves_every_job_in_one_place(
         else:
             audit(copied, Told())
             lost = lost or not holds(copied, told)
-    assert lost is not keeps_what_was_told  # what docs/sqlite.md says of these settings
+    assert lost is not keeps_what_was_told  # what docs/operations/sqlite.md says of these settings
 
 
 def holds(path: Path, told: Told) -> bool:

@@ -61,7 +61,7 @@ def test_nothing_public_is_removed(version, url, released, current, current_sql)
 
 
 def test_every_import_in_the_documentation_is_checked(current):
-    pages = [ROOT / "README.md", *ROOT.glob("docs/*.md"), *ROOT.glob("examples/**/*.py")]
+    pages = [ROOT / "README.md", *ROOT.glob("docs/**/*.md"), *ROOT.glob("examples/**/*.py")]
     text = "\n".join(page.read_text(encoding="utf-8") for page in pages)
     imports = re.findall(r"from (alkstore[.\w]*) import (\w+(?:, \w+)*)", text)
     paths = {f"{module}:{name}" for module, names in imports for name in names.split(", ")}

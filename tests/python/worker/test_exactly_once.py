@@ -1,4 +1,4 @@
-"""The exactly-once loop of docs/streams.md, with the changes that users make to it."""
+"""The exactly-once loop of docs/guides/streams.md, with the changes that users make to it."""
 
 from __future__ import annotations
 
