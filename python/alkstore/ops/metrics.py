@@ -1,4 +1,4 @@
-"""The views as metrics of Prometheus. This needs the package prometheus-client."""
+"""Prometheus metrics, computed from the views. Requires the prometheus-client package."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _TOOK = range(23)  # 1 ms to 1.2 hours
 
 
 class Metrics(Collector):
-    """For a registry of Prometheus' client, which asks it at each scrape."""
+    """A collector for a prometheus-client registry. It calls `read` on every scrape."""
 
     def __init__(self, read: Callable[[], Iterable[Metric]]) -> None:
         self._read = read
@@ -34,7 +34,7 @@ class Metrics(Collector):
 
 
 def metrics(views: Views) -> list[Metric]:
-    """All there is to tell, of one instant."""
+    """Return all metrics, read from a single snapshot of the database."""
     with views.snapshot():
         now, queues = views.stats()
         _, workers = views.workers()
@@ -49,13 +49,13 @@ def metrics(views: Views) -> list[Metric]:
         *_ended(activity),
         _gauge(
             "alkstore_consumer_lag",
-            "Events that a consumer of a stream has still to read.",
+            "Number of stream events that the consumer has not read yet.",
             ("stream", "consumer"),
             ((r["stream"], r["consumer"], r["lag"]) for r in streams if r["consumer"] is not None),
         ),
         _gauge(
             "alkstore_findings",
-            "What is wrong, as alkstore doctor tells.",
+            "Number of problems reported by alkstore doctor.",
             ("severity", "finding"),
             ((*kind, count) for kind, count in kinds.items()),
         ),
@@ -63,7 +63,7 @@ def metrics(views: Views) -> list[Metric]:
 
 
 def without_counts(found: Iterable[Metric]) -> Iterator[Metric]:
-    """The metrics for OpenMetrics 1.0, which forbids a histogram's _count without its _sum."""
+    """Remove each histogram's _count, which OpenMetrics 1.0 does not allow without a _sum."""
     for metric in map(copy, found):
         if metric.type == "histogram":
             metric.samples = [s for s in metric.samples if s.name != f"{metric.name}_count"]
@@ -73,25 +73,25 @@ def without_counts(found: Iterable[Metric]) -> Iterator[Metric]:
 def _present(now: int, stats: dict[str, Row], workers: Sequence[Row]) -> Iterator[Metric]:
     yield _gauge(
         "alkstore_jobs",
-        "Jobs that are there.",
+        "Number of jobs in the queue, by condition.",
         ("queue", "condition"),
         ((queue, count, row[count]) for queue, row in stats.items() for count in COUNTS),
     )
     yield _gauge(
         "alkstore_oldest_ready_age_seconds",
-        "How long the oldest ready job has waited.",
+        "Time that the oldest ready job has been waiting.",
         ("queue",),
         ((queue, now - (row["oldest_ready_at"] or now)) for queue, row in stats.items()),
     )
     yield _gauge(
         "alkstore_workers",
-        "Workers that check in.",
+        "Number of workers that checked in recently.",
         ("queue",),
         ((queue, row["workers"]) for queue, row in stats.items()),
     )
     for column, name, says in (
-        ("handlers", "alkstore_handlers", "How many jobs these workers can do at once."),
-        ("busy", "alkstore_handlers_busy", "How many they are doing."),
+        ("handlers", "alkstore_handlers", "Number of jobs the workers can run concurrently."),
+        ("busy", "alkstore_handlers_busy", "Number of jobs the workers are running."),
     ):
         sums = dict.fromkeys(stats, 0)
         for worker in workers:
@@ -105,15 +105,15 @@ def _ended(activity: Sequence[Row]) -> Iterator[Metric]:
     for row in activity:
         queues[row["queue"]].append(row)
     attempts = CounterMetricFamily(
-        "alkstore_attempts", "Attempts, by how they ended.", labels=("queue", "outcome")
+        "alkstore_attempts", "Number of finished attempts, by outcome.", labels=("queue", "outcome")
     )
     for queue, rows in queues.items():
         for outcome in ("done", "retried", "failed"):
             attempts.add_metric(_texts(queue, outcome), sum(row[outcome] for row in rows))
     yield attempts
     for column, bounds, name, says in (
-        ("waited", _WAITED, "alkstore_wait_seconds", "From when a job was ready to its claim."),
-        ("took", _TOOK, "alkstore_handler_seconds", "How long an attempt was in its handler."),
+        ("waited", _WAITED, "alkstore_wait_seconds", "Time that jobs were ready before a claim."),
+        ("took", _TOOK, "alkstore_handler_seconds", "Handler run time per attempt."),
     ):
         histogram = HistogramMetricFamily(name, says, labels=("queue",))
         for queue, rows in queues.items():

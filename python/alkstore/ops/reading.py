@@ -1,4 +1,4 @@
-"""Connections that can neither install nor change anything, to read the views on."""
+"""Read-only connections to the views. They never install or change anything."""
 
 from __future__ import annotations
 
@@ -24,9 +24,9 @@ _LINE = 200  # characters of an error by which it is told from others
 
 @contextmanager
 def reading(target: Target, schema: str) -> Iterator[Views]:
-    """The views of a database, which must be there and have alkstore.
+    """Open the views of an existing database in which alkstore is installed.
 
-    Raises NotInstalled, MissingObjects, VersionMismatch, Unavailable, Busy.
+    Raises NotInstalled, MissingObjects, VersionMismatch, Unavailable or Busy.
     """
     if is_postgres(target):
         found = _postgres().inspect(url(target), _checked(schema))
@@ -39,7 +39,7 @@ def reading(target: Target, schema: str) -> Iterator[Views]:
 
 
 def installed(target: Target, schema: str) -> Store:
-    """The store of a database that has alkstore: a wrong path must not become a new file."""
+    """Open a store in an existing installation, so that a mistyped path creates no file."""
     if not is_postgres(target):
         _existing(path(target)).close()
     return open(target, schema=schema)
@@ -47,13 +47,15 @@ def installed(target: Target, schema: str) -> Store:
 
 def _existing(path: str) -> sqlite3.Connection:
     if not os.path.exists(path):
-        raise NotInstalled(f"there is no file {path}: only `alkstore install` makes one")
+        raise NotInstalled(
+            f"database file {path} does not exist: check the path, or run `alkstore install`"
+        )
     with connected(path, busy_timeout_s=5.0, make=False) as connection:
         connection.execute("PRAGMA query_only = ON")
         found = inspect(connection)
         _check_readable(found, "alkstore", ["trigger"])  # views name indexes in INDEXED BY
         if found.version is None:
-            raise NotInstalled(f"there is no alkstore in {path}: run `alkstore install`")
+            raise NotInstalled(f"alkstore is not installed in {path}: run `alkstore install`")
         check_version(found.version)
         return connection
 

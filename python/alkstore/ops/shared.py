@@ -1,4 +1,4 @@
-"""One reading for all who look at about the same time."""
+"""A cache that lets concurrent requests share one query result."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ _REST = 20  # times as long as a reading took, until the next one
 
 
 class Shared(Generic[T]):
-    """Gives what `read` gave, for 20 times as long as that took; then it reads anew.
+    """Caches the result of `read` for 20 times as long as the call took.
 
-    So the database spends a twentieth of its time on those who look, however many they are and
-    however often they ask. An error is told to all who waited for that reading, and not kept.
+    The query therefore runs about 5% of the time at most, however many requests there are. An
+    error is raised in every request that was waiting for the call, and is not cached.
     """
 
     def __init__(self, read: Callable[[], T]) -> None:

@@ -1,4 +1,4 @@
-"""Text for a terminal: tables that fit it, instants, and nothing that could move the cursor."""
+"""Terminal output: tables that fit the screen, timestamps, and escaping of control codes."""
 
 from __future__ import annotations
 
@@ -24,14 +24,14 @@ class Column(NamedTuple):
 
 
 def printable(text: str) -> str:
-    """The text with an escape for each control and format character, lone surrogate, odd space."""
+    """Escape control and format characters, lone surrogates and unusual spaces."""
     if text.isprintable():
         return text
     return "".join(c if c.isprintable() else c.encode("unicode_escape").decode() for c in text)
 
 
 def legible(payload: str) -> str:
-    r"""JSON text with the letters that Python writes as \u00fc, but not what needs its escape."""
+    r"""Decode escapes such as \u00fc in JSON text, unless the character needs escaping."""
     return _ESCAPES.sub(_letters, payload)
 
 
@@ -43,9 +43,9 @@ def _letters(escapes: re.Match[str]) -> str:
 
 
 def table(columns: Sequence[Column], rows: Sequence[Sequence[str]], width: int) -> str:
-    """Rows under titles, on lines of at most `width` cells, where the columns can be cut that far.
+    """Format rows as a table, truncating the columns that allow it to fit `width` cells.
 
-    The texts are made printable here.
+    Unprintable characters are escaped.
     """
     cells = [[column.title for column in columns], *([printable(t) for t in row] for row in rows)]
     widths = [max(map(_width, column)) for column in zip(*cells, strict=True)]
@@ -59,7 +59,7 @@ def table(columns: Sequence[Column], rows: Sequence[Sequence[str]], width: int) 
 
 
 def cut(text: str, width: int) -> str:
-    """The text, with an ellipsis for what does not fit into so many cells."""
+    """Truncate text to `width` terminal cells, ending with an ellipsis."""
     if _width(text) <= width:
         return text
     kept = 0
@@ -71,7 +71,7 @@ def cut(text: str, width: int) -> str:
 
 
 def cut_inside(text: str, width: int) -> str:
-    """The same for a name, of which the end tells as much as the beginning."""
+    """Truncate a name in the middle, because its end matters as much as its beginning."""
     if _width(text) <= width:
         return text
     end = cut(text[::-1], width - width // 2)[::-1]
@@ -98,7 +98,7 @@ def _width(text: str) -> int:
 
 
 def span(seconds: int) -> str:
-    """A length of time, in its two greatest units."""
+    """Format a duration in its two largest units, such as "1h 30m"."""
     units = (("d", 86400), ("h", 3600), ("m", 60), ("s", 1))
     for (unit, size), (next_unit, next_size) in pairwise(units):
         if seconds >= size:
@@ -108,7 +108,7 @@ def span(seconds: int) -> str:
 
 
 def distance(instant: int, now: int) -> str:
-    """An instant, as seen from now."""
+    """Format a timestamp relative to now, such as "5m ago" or "in 30s"."""
     if instant == now:
         return "now"
     return f"{span(now - instant)} ago" if instant < now else f"in {span(instant - now)}"
@@ -119,7 +119,7 @@ def utc(unix_seconds: int) -> str:
 
 
 def json_line(row: Mapping[str, Any]) -> str:
-    """One line of ASCII, with the instants, columns named `…_at`, in ISO 8601."""
+    """Format a row as one line of ASCII JSON, with the `*_at` columns in ISO 8601."""
     return json.dumps(
         {name: iso(value) if name.endswith("_at") else value for name, value in row.items()}
     )

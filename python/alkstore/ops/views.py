@@ -1,4 +1,4 @@
-"""The views, as they are to be read: by column name, instants as unix seconds."""
+"""Queries on the views. Rows are dicts, and timestamps are Unix seconds."""
 
 from __future__ import annotations
 
@@ -73,9 +73,10 @@ _CLAIM_ORDER = """
 
 
 class Views(ABC):
-    """Reads of one database. Rows are by column name, instants unix seconds.
+    """Queries on one database. Rows are dicts by column name, and timestamps are Unix seconds.
 
-    The connection may be kept open: between two reads it holds nothing.
+    Most methods return the database's current time along with the rows. The connection can stay
+    open, because it holds no snapshot or lock between queries.
     """
 
     connection: Any
@@ -91,20 +92,20 @@ class Views(ABC):
 
     @abstractmethod
     def rows(self, sql: str, values: Sequence[Any]) -> Iterator[tuple[Any, ...]]:
-        """The rows one by one, as the database gives them. `alkstore.` names the views."""
+        """Run a query and stream its rows. Write `alkstore.NAME` for a view on either engine."""
 
     @abstractmethod
     def snapshot(self) -> AbstractContextManager[None]:
-        """What is read in the block is of one instant. One within another is part of that."""
+        """Run the queries in the block in one snapshot. Nested blocks share the outer one."""
 
     def now(self) -> int:
         [(now,)] = self.rows(f"SELECT {self.instant.format('now')} FROM ({self.clock}) clock", ())
         return int(now)
 
     def findings(self) -> tuple[int, list[Row]]:
-        """Now, and what is wrong, causes first, then the worst. SQL: doctor.
+        """Return doctor's findings, root causes first and then by severity. SQL: doctor.
 
-        Last stands whether schema and package are of different versions.
+        If the schema and the package have different versions, that finding comes last.
         """
         columns = ("severity", "finding", "subject", "detail", "remedy")
         now, found = self._all_of(columns, "alkstore.doctor")  # which has an order
@@ -112,16 +113,16 @@ class Views(ABC):
         return now, [*found, *_drift(schema, self.install)]
 
     def workers(self) -> tuple[int, list[Row]]:
-        """Now, and a row for each worker and queue that it serves, by name. SQL: workers."""
+        """Return one row per worker and queue, sorted by name. SQL: workers."""
         columns = ("worker_id", "queue", "seen_at", "handlers", "busy")
         return self._all_of(columns, "alkstore.workers ORDER BY worker_id, queue")
 
     def activity(self, minutes: int | None = None) -> tuple[int, list[Row]]:
-        """Now, and what was done, by minute and queue. SQL: activity.
+        """Return the finished attempts per minute and queue. SQL: activity.
 
-        minutes: in the last so many, with the present one. None: ever; what is older than a day is
-        in the minute 0. `waited` and `took` are lists: element n, from 0, counts what lasted less
-        than 2^n ms and is in none before it.
+        `minutes` limits the result to that many recent minutes, including the current one. Without
+        it, activity older than a day is summed up under minute 0. `waited` and `took` are
+        histograms: element n counts the durations below 2^n ms that no earlier element counts.
         """
         columns = ("minute", "queue", "workers", "done", "retried", "failed", "waited", "took")
         which, values = "", []
@@ -134,9 +135,9 @@ class Views(ABC):
         return now, rows
 
     def stats(self) -> tuple[int, list[Row]]:
-        """Now, and a row for each queue that holds anything, is served or was, by name.
+        """Return one row per queue that has jobs, workers or recent activity, sorted by name.
 
-        done_per_minute: in the last full one. SQL: queue_stats, workers, activity.
+        `done_per_minute` refers to the last full minute. SQL: queue_stats, workers, activity.
         """
         columns = ("queue", *COUNTS, "oldest_ready_at", "paused")
         with self.snapshot():
@@ -152,24 +153,24 @@ class Views(ABC):
         return now, [{"queue": name, **queues[name]} for name in sorted(queues)]
 
     def schedules(self) -> tuple[int, list[Row]]:
-        """Now, and the schedules, by name. SQL: schedules."""
+        """Return the schedules, sorted by name. SQL: schedules."""
         return self._all_of(_SCHEDULE_COLUMNS, "alkstore.schedules ORDER BY name")
 
     def schedules_due(self, at: int) -> int:
-        """How many schedules have their next boundary at or before that time. SQL: schedules."""
+        """Count the schedules whose next run is at or before `at`. SQL: schedules."""
         sql = f"SELECT count(*) FROM alkstore.schedules WHERE next_run_at <= {self.moment}"
         [(count,)] = self.rows(sql, (at,))
         return int(count)
 
     def locks(self) -> tuple[int, list[Row]]:
-        """Now, and the locks that are held, by name. SQL: locks."""
+        """Return the locks that are currently held, sorted by name. SQL: locks."""
         columns = ("name", "owner", "acquired_at", "expires_at")
         return self._all_of(columns, "alkstore.locks ORDER BY name")
 
     def streams(self) -> tuple[int, list[Row]]:
-        """Now, and a row for each consumer, with its stream, and for each stream that has none.
+        """Return one row per consumer, and one per stream that has no consumer.
 
-        By name. SQL: streams, consumers.
+        The rows are sorted by name. SQL: streams, consumers.
         """
         return self._all_of(_STREAM_COLUMNS, _STREAMS)
 
@@ -187,10 +188,10 @@ class Views(ABC):
             return self.now(), rows  # in this order, or something would be of the future
 
     def dead_errors(self, queue: str | None, limit: int) -> tuple[int, list[Row]]:
-        """Now, and the dead jobs of a queue, or of all, by what is alike in their errors.
+        """Group the dead jobs of one queue, or of all queues, by similar error, largest first.
 
-        First what most died of. `error` is what is alike; last_error and payload are those of
-        job_id, the newest one, and cut. SQL: dead_jobs.
+        `error` is the text that a group has in common. `last_error` and `payload` are truncated,
+        and belong to `job_id`, the newest job of the group. SQL: dead_jobs.
         """
         sql = f"""
             SELECT queue, {self.alike}, count(*), {self.instant.format("min(died_at)")},
@@ -212,9 +213,10 @@ class Views(ABC):
     def dead_ids(
         self, queue: str, error: str, before: int | None, *, alike: bool = False
     ) -> Iterator[int]:
-        """The dead jobs with that text in their last_error, died before then. SQL: dead_jobs.
+        """Yield the IDs of jobs that died before `before` with `error` in their last_error.
 
-        alike: with an error that dead_errors gave. The ids ascend, and none is repeated.
+        With `alike`, `error` is the text of a group from dead_errors. The IDs are unique and
+        ascending. SQL: dead_jobs.
         """
         which = f"{self.alike} = %s" if alike else f"{self.position}(last_error, %s) > 0"
         sql = f"""
@@ -233,13 +235,13 @@ class Views(ABC):
             yield from [*query(sql, (*id_range, *values))]
 
     def live(self, queue: str, limit: int | None, *, whole: bool) -> Generator[Row, None, None]:
-        """Live jobs in the order of claims. whole: texts uncut. SQL: jobs."""
+        """Yield live jobs in claim order. Long texts are truncated unless `whole`. SQL: jobs."""
         return self._jobs("state <> 'dead'", _CLAIM_ORDER, whole, [queue], limit)
 
     def dead(
         self, queue: str, limit: int | None, *, whole: bool, alike: str | None = None
     ) -> Generator[Row, None, None]:
-        """Dead jobs, newest first. alike: those of an error that dead_errors gave. SQL: jobs."""
+        """Yield dead jobs, newest first. `alike` selects a group from dead_errors. SQL: jobs."""
         which, values = "state = 'dead'", [queue]
         if alike is not None:
             which += f" AND {self.alike} = %s"
@@ -247,7 +249,7 @@ class Views(ABC):
         return self._jobs(which, "died_at DESC, job_id DESC", whole, values, limit)
 
     def job(self, queue: str, job_id: int) -> Row | None:
-        """One job, live or dead. None: there is none of that id in the queue. SQL: jobs."""
+        """Return a live or dead job, or None if the queue has no job with that ID. SQL: jobs."""
         rows = list(self._jobs(f"job_id = {job_id:d}", "job_id", True, [queue], 1))
         return rows[0] if rows else None
 
@@ -282,8 +284,8 @@ def _drift(schema: str, install: str) -> Iterator[Row]:
             "severity": "notice",
             "finding": "old schema" if older else "old package",
             "subject": schema if older else SCHEMA_VERSION,
-            "detail": f"the database holds alkstore {schema}, this package is {SCHEMA_VERSION}",
-            "remedy": f"-- {install if older else 'in a newer checkout: pip install .'}",
+            "detail": f"the schema is version {schema}, but the package is {SCHEMA_VERSION}",
+            "remedy": f"-- {install if older else 'Upgrade the alkstore Python package.'}",
         }
 
 

@@ -1,11 +1,13 @@
-"""The page for those who look after queues: an ASGI application, to be mounted into yours.
+"""The dashboard, an ASGI application that you can mount in your own application.
 
-It reads the views, and acts by the calls that anybody can make.
+It uses only the public views and SQL calls.
 """
 
 try:
     from .application import app
 except ImportError as error:
-    raise ImportError("alkstore.web needs more packages: pip install jinja2 starlette") from error
+    raise ImportError(
+        "alkstore.web requires Jinja2 and Starlette: pip install jinja2 starlette"
+    ) from error
 
 __all__ = ["app"]

@@ -1,4 +1,4 @@
-"""The ASGI application: its pages, what can be done from them, and what goes wrong."""
+"""The dashboard's ASGI application: routes for pages and actions, and error pages."""
 
 from __future__ import annotations
 
@@ -26,11 +26,15 @@ from .readings import Readings
 def app(
     target: Target, *, write: bool = False, payloads: bool = True, schema: str = "alkstore"
 ) -> Starlette:
-    """The page of a database, for whoever your application lets come to it.
+    """Create the dashboard as an ASGI application.
 
-    write: it also offers to run jobs again, discard, cancel, sweep, pause, resume and fire, and
-    does it; else it reads on a connection that cannot write. payloads: whether it shows what jobs
-    carry. target and schema are those of alkstore.open; the database is asked when somebody looks.
+    The application has no authentication, so mount it behind your own. It has CSRF and
+    clickjacking protection.
+
+    By default the dashboard uses read-only connections. With `write=True` it has buttons to retry,
+    discard and cancel jobs, to sweep, pause and resume queues, and to run due schedules.
+    `payloads=False` hides job payloads. `target` and `schema` are the same as for `alkstore.open`.
+    The dashboard does not connect to the database until it receives a request.
     """
     readings = Readings(target, schema)
     draw = drawer(place=display_name(target), write=write, payloads=payloads, at_most=JOBS)
@@ -46,8 +50,10 @@ def app(
         asked = request.query_params
         try:
             took = act(target, schema, what, asked)
-        except (KeyError, ValueError, InvalidName, InvalidOption) as error:
-            raise HTTPException(400, f"It does not say what to {what}.") from error
+        except KeyError as error:
+            raise HTTPException(400, f"Cannot {what}: the parameter {error} is missing.") from error
+        except (ValueError, InvalidName, InvalidOption) as error:
+            raise HTTPException(400, f"Cannot {what}: a parameter is invalid ({error}).") from error
         readings.forget()
         return RedirectResponse(to(ACTS[what], asked.get("queue"), did=what, took=took), 303)
 

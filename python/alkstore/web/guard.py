@@ -1,4 +1,4 @@
-"""Who may ask, and what a browser may do with the answer."""
+"""Security middleware: CSRF protection, response headers and the login link."""
 
 from __future__ import annotations
 
@@ -19,12 +19,19 @@ _HEADERS = {
     "x-content-type-options": "nosniff",
 }
 
-
+_CROSS_SITE = (
+    "CSRF check failed: the request did not come from a dashboard page. "
+    "If the dashboard is behind a proxy, make the proxy forward the Host header."
+)
+_NOT_LOGGED_IN = (
+    "Open the login link that `alkstore web` printed in the terminal. "
+    "Each link works only once, so use the latest one."
+)
 _WELCOME = '<!doctype html><link rel="icon" href="static/icon.svg"><title>alkstore</title>'
 
 
 class Guard:
-    """Around every page: no other site acts through the browser of who is let in here."""
+    """Middleware that rejects cross-site POST requests and adds the security headers."""
 
     def __init__(self, app: ASGIApp) -> None:
         self._app = app
@@ -41,7 +48,7 @@ class Guard:
         app = self._app
         acts = scope["type"] == "http" and scope["method"] == "POST"
         if acts and not _is_ours(Headers(scope=scope)):
-            app = PlainTextResponse("Refused: this was not asked from the page itself.", 403)
+            app = PlainTextResponse(_CROSS_SITE, 403)
         await app(scope, receive, guarded)
 
 
@@ -55,9 +62,10 @@ def _is_ours(headers: Headers) -> bool:
 
 
 class Door:
-    """Around a page of its own: lets in who has opened the link, which is good for one browser.
+    """Middleware for the standalone server that logs in one browser per single-use link.
 
-    say: gets each link. The next one is made when somebody has come who needs it.
+    `say` is called with each link. Once a link has been used, the next request from a browser
+    that is not logged in creates a new one.
     """
 
     def __init__(self, app: ASGIApp, root: str, say: Callable[[str], None]) -> None:
@@ -89,7 +97,7 @@ class Door:
             return welcome
         if not self._token:
             self._invite()
-        return PlainTextResponse("Open the link that stands where `alkstore web` runs.", 401)
+        return PlainTextResponse(_NOT_LOGGED_IN, 401)
 
 
 def _same(given: str, secret: str) -> bool:

@@ -132,7 +132,9 @@ def _job(see: Readings, asked: Asked) -> Shown:
     is_one = job_id.isdecimal() and len(job_id) < 20
     job = see(_one, asked.get("queue", ""), int(job_id)) if is_one else None
     if job is None:
-        raise HTTPException(404, "No such job. It is done or cancelled, or was discarded.")
+        raise HTTPException(
+            404, "Job not found. Jobs are deleted when they are completed, cancelled or discarded."
+        )
     return {"now": job["now"], "job": job}
 
 

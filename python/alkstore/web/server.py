@@ -1,4 +1,4 @@
-"""The page on a server of its own: what `alkstore web` starts."""
+"""The standalone dashboard server that `alkstore web` starts."""
 
 from __future__ import annotations
 
@@ -26,12 +26,14 @@ def serve(
     port: int,
     behind_login: bool,
 ) -> None:
-    """Until ctrl-C. Lets in who opens the link that it prints; behind a login, everybody."""
+    """Serve until Ctrl-C. Visitors need the printed login link, unless `behind_login` is set."""
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     try:
         listener = socket.create_server((host, port), family=family)
     except OSError as error:
-        raise Unavailable(f"cannot listen on {host}, port {port}: {error.strerror}") from error
+        raise Unavailable(
+            f"cannot listen on {host}, port {port}: {error.strerror}. Use another --host or --port."
+        ) from error
     with suppress(KeyboardInterrupt), listener:
         name = f"[{host}]" if ":" in host else host
         root = f"http://{name}:{listener.getsockname()[1]}"
@@ -45,7 +47,7 @@ def serve(
 
 
 def with_link(page: ASGIApp, root: str, say: Callable[[str], None]) -> ASGIApp:
-    """For who opens the link, and by no other name: to a browser that would be another's site."""
+    """Require the login link, and accept only loopback host names to prevent DNS rebinding."""
     return TrustedHostMiddleware(Door(page, root, say), ["127.0.0.1", "localhost"])
 
 

@@ -39,10 +39,10 @@ def die(queue: alkstore.Queue, *errors: str) -> None:
 def test_one_dead_job(store: alkstore.Store, press: Press) -> None:
     queue = store.queue("q")
     die(queue, "a", "b")
-    assert press("/job?queue=q&id=1", "revive") == "To run again: 1"
-    assert press("/job?queue=q&id=2", "discard") == "Discarded: 1"
+    assert press("/job?queue=q&id=1", "revive") == "Jobs queued for retry: 1"
+    assert press("/job?queue=q&id=2", "discard") == "Jobs discarded: 1"
     assert queue.dead_jobs() == []
-    assert press("/job?queue=q&id=1", "cancel") == "Cancelled: 1"
+    assert press("/job?queue=q&id=1", "cancel") == "Jobs cancelled: 1"
     assert queue.get_job(1) is None
 
 
@@ -68,19 +68,19 @@ def test_queues_and_outboxes(store: alkstore.Store, clock: Clock, press: Press) 
         jobs.enqueue(1, expires_s=1)
         clock.advance(2)
         page = f"/queue?queue={name}"
-        assert press(page, "sweep") == "Swept: 1"
+        assert press(page, "sweep") == "Jobs swept: 1"
         assert [job.last_error for job in jobs.dead_jobs()] == ["expired"]
-        assert press(page, "pause") == "Paused: 1"
+        assert press(page, "pause") == "Queues paused: 1"
         assert jobs.resume()
         assert jobs.pause()
-        assert press(page, "resume") == "Resumed: 1"
+        assert press(page, "resume") == "Queues resumed: 1"
         assert not jobs.resume()
 
 
 def test_overdue_schedules(store: alkstore.Store, clock: Clock, press: Press) -> None:
     store.schedule("s", "@every 1h", "q", 1)
     clock.advance(7200)
-    assert press("/workers", "fire") == "Fired: 2"
+    assert press("/workers", "fire") == "Periodic jobs enqueued: 2"
     assert [job.id for job in store.queue("q").claim_batch("w", 9)] == [1, 2]
 
 
@@ -135,3 +135,13 @@ def test_a_page_for_reading_offers_nothing_and_takes_nothing(
 def test_nonsense(store: alkstore.Store, target: str, form: str, status: int) -> None:
     answer = client(web.app(target, write=True)).post(f"/{form}", headers=FROM_THE_PAGE)
     assert answer.status_code == status
+
+
+@pytest.mark.parametrize("engine", ["sqlite"], indirect=True)
+def test_a_bad_request_says_what_is_wrong(store: alkstore.Store, target: str) -> None:
+    app = client(web.app(target, write=True))
+    missing = Page(app.post("/discard", headers=FROM_THE_PAGE).text).text
+    assert missing.endswith("Cannot discard: the parameter 'queue' is missing.")
+    invalid = Page(app.post("/cancel?queue=q&id=<b>", headers=FROM_THE_PAGE).text).text
+    assert "Cannot cancel: a parameter is invalid" in invalid
+    assert "'<b>'" in invalid

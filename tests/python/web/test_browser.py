@@ -58,18 +58,18 @@ def test_a_group_of_dead_letters_is_run_again(
         )
         page.goto("http://chat.example/")
         page.get_by_role("link").click()
-        page.get_by_role("link", name="Dead letters").first.click()
+        page.get_by_role("link", name="Dead jobs").first.click()
         group = page.get_by_role("article").filter(has_text="TimeoutError")
-        group.get_by_role("button", name="Run again").click()
-        assert page.get_by_role("status").inner_text() == "To run again: 12"
+        group.get_by_role("button", name="Retry all").click()
+        assert page.get_by_role("status").inner_text() == "Jobs queued for retry: 12"
         assert len(webhooks.dead_jobs()) == 35
         group = page.get_by_role("article").filter(has_text="KeyError")
         group.get_by_text("Discard").click()
         page.evaluate("document.querySelector('main').id = 'before'")
         page.clock.run_for(5000)
         page.wait_for_selector("main:not(#before)")  # drawn anew, it still asks
-        group.get_by_role("button", name="Delete 4 for good").click()
-        assert page.get_by_role("status").inner_text() == "Discarded: 4"
+        group.get_by_role("button", name="Permanently delete 4 jobs").click()
+        assert page.get_by_role("status").inner_text() == "Jobs discarded: 4"
         assert len(webhooks.dead_jobs()) == 31
 
 
@@ -112,7 +112,8 @@ def test_it_says_when_the_database_is_away(
 
         with outage(target):
             says = until(trouble)
-            assert re.match(r"As it was at .*: (there is no file|cannot use the PostgreSQL)", says)
+            cause = "(database file .* does not exist|cannot .* PostgreSQL)"
+            assert re.match(f"Refresh failed, showing data from .*: {cause}", says)
             assert "emails" in queues.inner_text()  # as it was
         until(lambda: not trouble())
     assert {text for text in complaints if "503" not in text} == set()  # it tells of each answer

@@ -48,22 +48,22 @@ def doctor(store: alkstore.Store, target: str) -> None:
 def test_an_empty_database(target: str, store: alkstore.Store) -> None:
     page = seen(target, "/")
     assert page.rows == []
-    assert "done a minute 0 handlers busy 0 /0 longest wait - dead letters 0" in page.text
-    assert page.text.endswith(" UTC Nothing is wrong. No queue holds a job.")
-    assert seen(target, "/dead").text.endswith("No dead letters.")
-    assert seen(target, "/queue?queue=q").text.endswith("No job waits or is worked on.")
+    assert "Jobs/min 0 Busy handlers 0 /0 Longest wait - Dead jobs 0" in page.text
+    assert page.text.endswith(" UTC No problems found. There are no jobs in any queue.")
+    assert seen(target, "/dead").text.endswith("There are no dead jobs.")
+    assert seen(target, "/queue?queue=q").text.endswith("has no pending or running jobs.")
     assert seen(target, "/workers").rows == []
 
 
 def test_an_hour_of_work(target: str, store: alkstore.Store, clock: Clock) -> None:
     bad_morning(store, clock)
     page = seen(target, "/")
-    assert "a minute 205 handlers busy 5 /16 longest wait 12m 30s dead letters 48 " in page.text
-    assert " an hour ago at most 798 a minute 02:47:10 UTC " in page.text
+    assert "Jobs/min 205 Busy handlers 5 /16 Longest wait 12m 30s Dead jobs 48 " in page.text
+    assert " 1 hour ago Peak: 798 attempts/min 02:47:10 UTC " in page.text
     # fmt: off
     assert page.rows == [
-        ["Queue", "Last hour", "A minute", "Median", "95 %", "Workers",
-         "Ready", "Oldest", "Delayed", "Processing", "Lapsed", "Dead"],
+        ["Queue", "Last hour", "Jobs/min", "p50 run time", "p95 run time", "Workers",
+         "Ready", "Longest wait", "Delayed", "Processing", "Lapsed", "Dead"],
         ["crm outbox", "", "", "", "", "", "1", "", "", "", "", ""],
         ["emails", "", "100", "88 ms", "226 ms", "2", "", "", "", "", "", "1"],
         ["imports", "", "", "", "", "2", "", "", "", "", "1", ""],
@@ -74,16 +74,16 @@ def test_an_hour_of_work(target: str, store: alkstore.Store, clock: Clock) -> No
     ]
     # fmt: on
     assert seen(target, "/workers").rows == [
-        ["Worker", "Busy", "Seen", "Queues"],
+        ["Worker", "Busy handlers", "Last seen", "Queues"],
         ["shop-1:4011", "5 of 8", "now", "emails, imports, invoices, thumbnails, webhooks"],
         ["shop-2:88", "0 of 8", "now", "emails, imports, invoices, thumbnails, webhooks"],
-        ["Schedule", "Each", "Queue", "Next", "Error"],
+        ["Schedule", "Interval", "Queue", "Next run", "Last error"],
         ["daily-digest", "1d", "emails", "in 22h 59m", ""],
         ["exchange-rates", "5m", "imports", "7m 30s ago", ""],
-        ["Stream", "Consumer", "To read", "Since", "Saved"],
+        ["Stream", "Consumer", "Unread events", "Oldest unread", "Offset saved"],
         ["orders", "billing", "17", "30m 30s ago", "1h ago"],
-        ["Lock", "Owner", "Taken", "Lapses"],
-        ["leads the schedules", "shop-1:4011", "1h ago", "in 6m 10s"],
+        ["Lock", "Owner", "Acquired", "Expires"],
+        ["Scheduler leader", "shop-1:4011", "1h ago", "in 6m 10s"],
         ["reindex-search", "shop-1:4011", "1h ago", "in 6m 10s"],
     ]
 
@@ -91,20 +91,20 @@ def test_an_hour_of_work(target: str, store: alkstore.Store, clock: Clock) -> No
 @pytest.mark.usefixtures("doctor")
 def test_what_is_wrong_stands_with_its_remedy(target: str) -> None:
     page = seen(target, "/", write=True)
-    assert page.text.startswith("2 wrong · ")
+    assert page.text.startswith("2 problems · ")
     assert " no worker q for 2m: 3 start one unswept q o outbox q 2 past sweep q" in page.text
     assert page.forms == ["sweep?queue=q", "sweep?queue=__alkstore_outbox_o"]
     own = seen(target, "/queue?queue=__alkstore_outbox_o")
-    assert " unswept o outbox 1 past sweep o No job" in own.text
+    assert " unswept o outbox 1 past sweep o This queue has no" in own.text
 
 
 def test_the_jobs_of_a_queue(target: str, store: alkstore.Store, clock: Clock) -> None:
     trouble(store, clock)
     page = seen(target, "/queue?queue=emails")
-    counts = "workers 1 ready 2 delayed 2 processing 1 lapsed 1 expired 1 dead 1"
+    counts = "Workers 1 Ready 2 Delayed 2 Processing 1 Lapsed 1 Expired 1 Dead 1"
     assert f" emails {counts} " in page.text
     assert page.rows == [
-        ["Job", "State", "When", "Attempts", "Worker or error", "Payload"],
+        ["Job", "State", "Time", "Attempts", "Worker or error", "Payload"],
         ["6", "ready", "20s ago", "0/3", "", '{"to": 6}'],
         ["1", "lapsed", "1m ago", "1/3", "host-1:71", '{"to": 1}'],
         ["7", "ready", "20s ago", "0/3", "", '{"to": 7}'],
@@ -118,19 +118,27 @@ def test_the_jobs_of_a_queue(target: str, store: alkstore.Store, clock: Clock) -
 @pytest.mark.parametrize(
     ("job_id", "story"),
     [
-        (1, "lapsed 2m ago enqueued 2m ago claimed by host-1:71, attempt 1 of 3 1m ago the claim"),
-        (2, "dead 2m ago enqueued 2m ago claimed by host-1:71, attempt 1 of 3 2m ago died no such"),
-        (3, "delayed 2m ago enqueued 1 of 3 attempts ended in vain the last error until now no "),
-        (4, "expired 2m ago enqueued 1m 30s ago expired: the next sweep buries it expires 1m 30s"),
-        (5, "processing 20s ago enqueued 20s ago claimed by host-2:5, attempt 1 of 3 in 40s the "),
-        (6, 'ready 20s ago enqueued 20s ago ready to be claimed priority 5 { "to": 6 }'),
+        (1, "lapsed 2m ago Enqueued 2m ago Claimed by host-1:71, attempt 1 of 3 1m ago The lease"),
+        (
+            2,
+            "dead 2m ago Enqueued 2m ago Claimed by host-1:71, attempt 1 of 3 2m ago Moved to the "
+            "dead-letter queue no such",
+        ),
+        (3, "delayed 2m ago Enqueued 1 of 3 attempts failed Most recent error no "),
+        (
+            4,
+            "expired 2m ago Enqueued 1m 30s ago Expired. The next sweep moves the job to the "
+            "dead-letter queue. Expires 1m 30s",
+        ),
+        (5, "processing 20s ago Enqueued 20s ago Claimed by host-2:5, attempt 1 of 3 in 40s The "),
+        (6, 'ready 20s ago Enqueued 20s ago Ready to run Priority 5 { "to": 6 }'),
     ],
 )
 def test_the_story_of_a_job(
     target: str, store: alkstore.Store, clock: Clock, job_id: int, story: str
 ) -> None:
     trouble(store, clock)
-    assert f" emails {job_id} {story}" in seen(target, f"/job?queue=emails&id={job_id}").text
+    assert f" emails job {job_id} {story}" in seen(target, f"/job?queue=emails&id={job_id}").text
 
 
 def test_keys_and_a_payload_as_it_was_written(target: str, store: alkstore.Store) -> None:
@@ -141,7 +149,7 @@ def test_keys_and_a_payload_as_it_was_written(target: str, store: alkstore.Store
     queue.claim_one("w")
     queue.claim_one("w")
     answer = client(web.app(target)).get("/job?queue=q&id=2").text
-    assert "waits for the job before it of its serial key unique key u serial key s" in (
+    assert "Waiting for an earlier job with the same serial key Unique key u Serial key s" in (
         Page(answer).text
     )
     shown = '{\n  "a": [\n    1.50,\n    {},\n    []\n  ],\n  "a": "ü,{\\""\n}'
@@ -154,9 +162,9 @@ def test_a_payload_too_long_for_a_browser(target: str, store: alkstore.Store) ->
     store.queue("q").enqueue(alkstore.RawJson(text + "d" * 99_988 + '"}'))
     goes_on, fits = (client(web.app(target)).get(f"/job?queue=q&id={n}").text for n in (1, 2))
     assert f"&#34;b c{'d' * 99_990}</pre>" in goes_on
-    assert "It goes on: " in goes_on
+    assert "The payload is truncated." in goes_on
     assert f"&#34;b c{'d' * 99_988}&#34;\n}}</pre>" in fits
-    assert "It goes on: " not in fits
+    assert "The payload is truncated." not in fits
 
 
 def test_without_payloads(target: str, store: alkstore.Store) -> None:

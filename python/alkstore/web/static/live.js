@@ -1,4 +1,4 @@
-// Draws the page anew every five seconds, while somebody looks and is not in the middle of something.
+// Refreshes the page every five seconds, unless the tab is hidden or the user is interacting with it.
 const trouble = document.getElementById("trouble");
 let drawn = new Date();
 
@@ -7,7 +7,7 @@ async function draw() {
   const busy = main.querySelector(":active, :focus-visible") || !getSelection().isCollapsed;
   if (document.hidden || busy) return;
   const answer = await fetch(location.href, { signal: AbortSignal.timeout(30000) });
-  if (answer.redirected) return location.reload(); // to a login
+  if (answer.redirected) return location.reload(); // the session expired, so show the login page
   const page = new DOMParser().parseFromString(await answer.text(), "text/html");
   const fresh = page.querySelector("main");
   if (!answer.ok || !fresh) throw (fresh ?? page.body).textContent.trim();
@@ -23,10 +23,10 @@ async function live() {
   for (;;) {
     await new Promise((wake) => setTimeout(wake, 5000));
     await draw().catch((error) => {
-      trouble.textContent = `As it was at ${drawn.toLocaleTimeString()}: ${error}`;
+      trouble.textContent = `Refresh failed, showing data from ${drawn.toLocaleTimeString()}: ${error}`;
     });
   }
 }
 
-history.replaceState(null, "", location.href.replace(/[?&]did=.*/, "")); // what was done is told once
+history.replaceState(null, "", location.href.replace(/[?&]did=.*/, "")); // a reload must not repeat the message
 live();
