@@ -27,7 +27,7 @@ class _Group(click.Group):
 
 @click.group(cls=_Group)
 def alkstore() -> None:
-    """A durable job queue in the database"""
+    """Manage alkstore, a durable job queue in the database"""
 
 
 @cache  # click takes the arguments off a function when it makes a command of it
@@ -47,10 +47,14 @@ _existing = click.argument("path", type=click.Path(exists=True, dir_okay=False))
 @alkstore.command()
 @_database
 def install(path: str) -> None:
-    """Install or upgrade the schema; safe to run again"""
+    """Install or upgrade alkstore; safe to run again"""
     found = run_installer(path, "alkstore", accept_data_loss=False)
-    if found.needs_install:
-        click.echo(f"{'repaired' if found.missing else 'installed'} alkstore {SCHEMA_VERSION}")
+    if found.missing:
+        click.echo(f"repaired alkstore {SCHEMA_VERSION}")
+    elif found.version is None:
+        click.echo(f"installed alkstore {SCHEMA_VERSION}")
+    elif found.needs_install:
+        click.echo(f"upgraded alkstore from {found.version} to {SCHEMA_VERSION}")
     else:
         click.echo(f"already installed: alkstore {found.version}")
 
@@ -60,11 +64,16 @@ def install(path: str) -> None:
 @click.argument("queue")
 @click.argument("payload")
 @click.option("--delay-s", type=int, help="Seconds before the job may be claimed")
-@click.option("--priority", type=int, help="Higher is claimed first; default 0")
+@click.option("--priority", type=int, help="Higher priorities are claimed first (default: 0)")
 @click.option("--expires-s", type=int, help="Seconds until the job expires")
-@click.option("--max-attempts", type=int, help="Claims before the job is dead; default 3")
+@click.option("--max-attempts", type=int, help="Attempts before the job is dead (default: 3)")
 def enqueue(path: str, queue: str, payload: str, **options: Any) -> None:
-    """Add a job and print its id; PAYLOAD is JSON, or - for stdin"""
+    """Enqueue a job and print its ID
+
+    PAYLOAD is JSON, or - to read standard input. Queue options set in your code do not apply here.
+
+    Example: sqlite-utils alkstore enqueue app.db emails '{"to": 7}'
+    """
     with open_store(path) as store:
         text = given_payload(Namespace(payload=payload), store)
         click.echo(store.queue(queue).enqueue(text, **options))
@@ -72,21 +81,21 @@ def enqueue(path: str, queue: str, payload: str, **options: Any) -> None:
 
 @_existing
 def stats(path: str, **output: Any) -> None:
-    """Jobs per queue: ready, delayed, processing, lapsed, expired, dead"""
+    """Show the job counts of each queue"""
     _show(path, "alkstore_queue_stats", None, output)
 
 
 @_existing
 @click.argument("queue", required=False)
 def jobs(path: str, queue: str | None, **output: Any) -> None:
-    """List live and dead jobs, of one queue or of all"""
+    """List pending, running and dead jobs, optionally only those in QUEUE"""
     _show(path, "alkstore_jobs", queue, output)
 
 
 @_existing
 @click.argument("queue", required=False)
 def dead(path: str, queue: str | None, **output: Any) -> None:
-    """List dead jobs with their last error, of one queue or of all"""
+    """List dead jobs with their last error, optionally only those in QUEUE"""
     _show(path, "alkstore_dead_jobs", queue, output)
 
 
@@ -96,7 +105,9 @@ def _show(path: str, view: str, queue: str | None, output: dict[str, Any]) -> No
     with closing(sqlite_utils.Database(path)) as database:
         views = database.view_names()
     if "alkstore_version" not in views:
-        raise click.ClickException(f"no alkstore in {path}: sqlite-utils alkstore install {path}")
+        raise click.ClickException(
+            f"alkstore is not installed in {path}; run: sqlite-utils alkstore install {path}"
+        )
     sql = f"SELECT * FROM {view} WHERE :queue IS NULL OR queue = :queue"
     click.get_current_context().invoke(
         query, path=path, sql=sql, param=[("queue", queue)], **output

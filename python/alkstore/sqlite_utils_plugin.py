@@ -1,4 +1,4 @@
-"""For sqlite-utils: the commands `sqlite-utils alkstore …`, and the schema as a migration set."""
+"""The sqlite-utils plugin, which adds the `sqlite-utils alkstore` commands and a migration set."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from sqlite_utils.migrations import Migrations
 from .engines.installers import SCHEMA_VERSION
 from .engines.sqlite.connections import install
 
-#: `migrations.apply(db)` installs the schema or upgrades it, once for each release; also
-#: `sqlite-utils migrate app.db FILE` with a FILE that imports it.
+#: Call `migrations.apply(db)` to install or upgrade the schema. Alternatively, import this name in
+#: a file and run `sqlite-utils migrate app.db FILE`. Each release is applied once.
 migrations = Migrations("alkstore")
 
 

@@ -34,13 +34,15 @@ def add(commands: Commands) -> None:
         commands,
         "enqueue",
         _enqueue,
-        "add a job and print its id",
+        "enqueue a job and print its ID",
         [
             """alkstore enqueue emails '{"to": 7}' --delay-s 60""",
             "alkstore enqueue emails - < payload.json",
             "alkstore enqueue emails - --lines < payloads.jsonl",
         ],
         grant="producer",
+        details="Queue options set in your code do not apply here: the job gets the defaults, "
+        "unless you pass the options below.",
     )
     add_queue(command)
     add_options(
@@ -50,18 +52,20 @@ def add(commands: Commands) -> None:
     command.add_argument(
         "--lines",
         action="store_true",
-        help="a job for each line that is not empty; all are added, or none",
+        help="read JSON Lines and enqueue one job per line, in one transaction",
     )
-    add_json(command, "an object a line for each job")
+    add_json(command, "one line per job")
     add_url(command)
 
     command = add_command(
         commands,
         "cancel",
         _cancel,
-        "delete a live job, also one that is being processed",
+        "delete a pending or running job",
         ["alkstore cancel emails 7"],
         grant="operator",
+        details="A running handler is not interrupted, but its worker loses the claim. To delete "
+        "a dead job, use discard.",
     )
     add_job(command)
     add_json(command, "one object")
@@ -71,20 +75,23 @@ def add(commands: Commands) -> None:
         commands,
         "sweep",
         _sweep,
-        "bury the jobs of a queue that have expired, and delete dead ones past their retention",
+        "clean up a queue's expired jobs and old dead jobs",
         ["alkstore sweep emails"],
         grant="worker",
+        details="Expired jobs move to the dead-letter queue, and dead jobs are deleted once their "
+        "retention period has passed.",
     )
     add_queue(command)
     add_json(command, "one object")
     add_url(command)
 
-    for name, run, does in (
-        ("pause", _pause, "hand out no jobs of a queue until it is resumed; all else goes on"),
-        ("resume", _resume, "hand out the jobs of a paused queue again"),
+    pausing = "Jobs in flight finish and producers can still enqueue. Use resume to undo this."
+    for name, run, does, details in (
+        ("pause", _pause, "stop workers from claiming jobs from a queue", pausing),
+        ("resume", _resume, "let workers claim jobs from a paused queue again", ""),
     ):
         example = f"alkstore {name} emails"
-        command = add_command(commands, name, run, does, [example], grant="operator")
+        command = add_command(commands, name, run, does, [example], "operator", details)
         add_queue(command)
         add_json(command, "one object")
         add_url(command)
@@ -93,7 +100,9 @@ def add(commands: Commands) -> None:
 def _enqueue(options: argparse.Namespace) -> Iterator[str]:
     stamps = given_options(options)
     if options.lines and options.unique_key is not None:
-        raise Misused("--unique-key is for one job: of --lines only the first would be added")
+        raise Misused(
+            "--unique-key cannot be combined with --lines: only the first job would be enqueued"
+        )
     with opened(options) as store:
         jobs, queue = jobs_of(store, options), queue_name(options)
         ids: Iterable[int | None]
@@ -106,7 +115,8 @@ def _enqueue(options: argparse.Namespace) -> Iterator[str]:
             if options.json:
                 yield json_line({"queue": queue, "job_id": job_id})
             elif job_id is None:
-                print("alkstore: none added: a job of that unique_key is waiting", file=sys.stderr)
+                duplicate = f"a job with unique key {options.unique_key!r} is already waiting"
+                print(f"alkstore: not enqueued: {duplicate}", file=sys.stderr)
             else:
                 yield str(job_id)
 
@@ -115,10 +125,10 @@ def _cancel(options: argparse.Namespace) -> Iterable[str]:
     with opened(options) as store:
         done = jobs_of(store, options).cancel(options.job_id)
     if not done:
-        raise NotThere(f"no live job {options.job_id} in {what(options)}")
+        raise NotThere(f"no pending or running job {options.job_id} in {what(options)}")
     if options.json:
         return [json_line({"queue": queue_name(options), "job_id": options.job_id})]
-    return [f"cancelled job {options.job_id} of {printable(what(options))}"]
+    return [f"cancelled job {options.job_id} in {printable(what(options))}"]
 
 
 def _sweep(options: argparse.Namespace) -> Iterable[str]:
@@ -131,13 +141,15 @@ def _sweep(options: argparse.Namespace) -> Iterable[str]:
     if options.json:
         swept = {"queue": queue_name(options), "expired": expired, "pruned": pruned}
         return [json_line(swept)]
-    return [f"expired jobs buried: {expired}; dead jobs past their retention deleted: {pruned}"]
+    return [
+        f"expired jobs moved to the dead-letter queue: {expired}; old dead jobs deleted: {pruned}"
+    ]
 
 
 def _pause(options: argparse.Namespace) -> Iterable[str]:
     with opened(options) as store:
         done = jobs_of(store, options).pause()
-    return [_switched(options, True, "paused {}" if done else "{} was paused already")]
+    return [_switched(options, True, "paused {}" if done else "{} was already paused")]
 
 
 def _resume(options: argparse.Namespace) -> Iterable[str]:

@@ -65,7 +65,7 @@ class Command:
         }
         with self._lock:
             if self._killed:
-                raise InterruptedError("the worker has come to its end")
+                raise InterruptedError("the worker is shutting down")
             # A session of its own: a ctrl-C is for the worker, who lets its commands finish.
             process = subprocess.Popen(
                 self._command,

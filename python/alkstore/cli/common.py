@@ -46,20 +46,20 @@ def instant(text: str) -> datetime:
     try:
         found = datetime.fromisoformat(text.replace(" UTC", "Z"))
     except ValueError:
-        says = f"no time such as 2030-01-31 or 2030-01-31T23:59:00Z: {text!r}"
+        says = f"invalid time {text!r}: expected ISO 8601, such as 2030-01-31T03:00Z"
         raise argparse.ArgumentTypeError(says) from None
     return found if found.tzinfo else found.replace(tzinfo=UTC)
 
 
 # What can be said of a job that is to be added: its type, unit and meaning.
 _OPTIONS: dict[str, tuple[Callable[[str], Any], str, str]] = {
-    "delay_s": (int, "SECONDS", "time until the job may be claimed (default: 0)"),
-    "priority": (int, "N", "higher is claimed first, also negative (default: 0)"),
-    "expires_s": (int, "SECONDS", "time after which it is not handed out (default: never)"),
-    "max_attempts": (int, "N", "how many claims before the job is dead (default: 3)"),
-    "start_at": (instant, "TIME", "when it fires first, or a whole number of intervals from it"),
-    "unique_key": (str, "KEY", "add none while a job of that key waits for its first claim"),
-    "serial_key": (str, "KEY", "jobs of one key go one at a time, in the order of their ids"),
+    "delay_s": (int, "SECONDS", "delay before the job can be claimed (default: 0)"),
+    "priority": (int, "N", "higher priorities are claimed first; may be negative (default: 0)"),
+    "expires_s": (int, "SECONDS", "expire the job this long after it is enqueued (default: never)"),
+    "max_attempts": (int, "N", "attempts before the job is dead (default: 3)"),
+    "start_at": (instant, "TIME", "time of the first run; a past time aligns the runs to it"),
+    "unique_key": (str, "KEY", "skip the job if one with this key awaits its first claim"),
+    "serial_key": (str, "KEY", "run jobs with the same key one at a time, in ID order"),
 }
 
 
@@ -70,16 +70,22 @@ def add_command(
     does: str,
     examples: Sequence[str],
     grant: str | None = None,
+    details: str = "",
 ) -> argparse.ArgumentParser:
     """Declare a command. Its arguments, and how to name its database, are still to be added.
 
     grant: what lets a role of PostgreSQL do it, `operator` for alkstore.grant_operator.
+    details: sentences that follow the summary `does` in the command's own help.
     """
-    needs = "" if grant is None else f" A PostgreSQL role needs alkstore.grant_{grant}."
+    paragraphs = [f"{does[0].upper()}{does[1:]}. {details}"]
+    if grant is not None:
+        paragraphs.append(
+            f"On PostgreSQL, the role needs the privileges of alkstore.grant_{grant}."
+        )
     command = commands.add_parser(
         name,
         help=does,
-        description=fill(f"{does[0].upper()}{does[1:]}.{needs}", 79),
+        description="\n\n".join(fill(text, 79, break_on_hyphens=False) for text in paragraphs),
         epilog="\n  ".join(["examples:", *examples]),
         formatter_class=argparse.RawDescriptionHelpFormatter,
         allow_abbrev=False,
@@ -94,7 +100,8 @@ def add_url(command: argparse.ArgumentParser) -> None:
         "--url",
         default=argparse.SUPPRESS,
         metavar="TARGET",
-        help="a file path, sqlite:///PATH or postgresql://URL (default: $ALKSTORE_URL)",
+        help="the database: an SQLite file path, or an sqlite:/// or postgresql:// URL "
+        "(default: $ALKSTORE_URL)",
     )
     add_schema(command)
 
@@ -103,33 +110,37 @@ def add_schema(command: argparse.ArgumentParser) -> None:
     command.add_argument(
         "--schema",
         default=argparse.SUPPRESS,
-        help=f"the PostgreSQL schema of alkstore (default: {DEFAULT_SCHEMA})",
+        help=f"the PostgreSQL schema that holds alkstore (default: {DEFAULT_SCHEMA})",
     )
 
 
 def add_target(command: argparse.ArgumentParser) -> None:
     """For a command that takes nothing else: the target without --url as well."""
-    command.add_argument("target", nargs="?", metavar="TARGET", help="the same as --url TARGET")
+    command.add_argument("target", nargs="?", metavar="TARGET", help="the database, as with --url")
     add_url(command)
 
 
 def add_json(command: argparse.ArgumentParser, what: str) -> None:
-    command.add_argument("--json", action="store_true", help=f"for machines: {what}")
+    command.add_argument("--json", action="store_true", help=f"print JSON ({what})")
 
 
 def add_queue(command: argparse.ArgumentParser) -> None:
     command.add_argument("queue", metavar="QUEUE", help="the name of the queue")
-    command.add_argument("--outbox", action="store_true", help="QUEUE is the name of an outbox")
+    command.add_argument(
+        "--outbox", action="store_true", help="treat QUEUE as the name of an outbox"
+    )
 
 
 def add_job(command: argparse.ArgumentParser) -> None:
     add_queue(command)
-    command.add_argument("job_id", metavar="ID", type=int, help="the job_id of the job")
+    command.add_argument("job_id", metavar="ID", type=int, help="the ID of the job")
 
 
 def add_options(command: argparse.ArgumentParser, *names: str) -> None:
     """A payload, and options that go with it. `options.given` has their names."""
-    command.add_argument("payload", metavar="JSON", help="JSON text, or - to read it from stdin")
+    command.add_argument(
+        "payload", metavar="JSON", help="the payload as JSON, or - to read standard input"
+    )
     for name in names:
         type_, unit, means = _OPTIONS[name]
         command.add_argument(f"--{name.replace('_', '-')}", type=type_, metavar=unit, help=means)
@@ -144,13 +155,13 @@ def target(options: argparse.Namespace) -> str:
     """The database that the command line names, or the environment."""
     positional: str | None = getattr(options, "target", None)
     if positional is not None and options.url is not None:
-        raise Misused("name one database: TARGET, or --url TARGET")
+        raise Misused("the database is given twice: pass either TARGET or --url, not both")
     named = positional if options.url is None else options.url
     found: str | None = os.environ.get("ALKSTORE_URL") or None if named is None else named
     if found is None:
-        raise Misused("name a database by --url TARGET, or set ALKSTORE_URL")
+        raise Misused("no database given: pass --url TARGET or set ALKSTORE_URL")
     if not is_postgres(found) and options.schema != DEFAULT_SCHEMA:
-        raise Misused("--schema is for PostgreSQL: an SQLite file has no schemas")
+        raise Misused(f"--schema {options.schema!r} applies only to PostgreSQL: omit it for SQLite")
     return found
 
 
@@ -187,7 +198,9 @@ def queue_name(options: argparse.Namespace) -> str:
     if options.outbox:
         return queue_behind(given)
     if (own := addressed(given).get("outbox")) is not None:
-        raise InvalidName(f"invalid_name: of an outbox give its own name: {own} --outbox")
+        raise InvalidName(
+            f"invalid_name: {given!r} is the internal name of an outbox; use {own} --outbox"
+        )
     return given
 
 
@@ -217,5 +230,5 @@ def complaint(error: Exception, options: argparse.Namespace) -> str:
     ours = isinstance(error, AlkstoreError)  # and so a line, in which a name may hold a break
     says = str(error) if ours else " ".join(str(error).split())
     if options.grant and getattr(error.__cause__ or error, "sqlstate", None) == _DENIED:
-        says += f"; alkstore.grant_{options.grant} allows it"
+        says += f"; grant the role access with alkstore.grant_{options.grant}"
     return printable(f"alkstore: {says}")

@@ -30,15 +30,18 @@ from .common import (
 )
 from .progress import Progress
 
+_SELECTION = "Select the jobs by ID, with --error and/or --before, or with --all."
+
 
 def add(commands: Commands) -> None:
     command = add_command(
         commands,
         "revive",
         _act,
-        "run dead jobs again, as themselves and with all their attempts",
+        "retry dead jobs, keeping their IDs and resetting their attempts",
         ["alkstore revive emails 7 8", "alkstore revive emails --error 'no route to host'"],
         grant="operator",
+        details=_SELECTION,
     )
     command.set_defaults(call="revive", done="revived", yes=True)
     _add_choice(command)
@@ -47,23 +50,26 @@ def add(commands: Commands) -> None:
         commands,
         "discard",
         _act,
-        "delete dead jobs, when you have said yes",
+        "permanently delete dead jobs",
         ["alkstore discard emails 7", "alkstore discard emails --before 2030-01-31 --yes"],
         grant="operator",
+        details=f"{_SELECTION} The command asks for confirmation first.",
     )
     command.set_defaults(call="discard", done="discarded")
-    command.add_argument("--yes", action="store_true", help="do not ask")
+    command.add_argument("--yes", action="store_true", help="do not ask for confirmation")
     _add_choice(command)
 
 
 def _add_choice(command: argparse.ArgumentParser) -> None:
     add_queue(command)
-    command.add_argument("job_ids", metavar="ID", type=int, nargs="*", help="these jobs")
-    command.add_argument("--error", metavar="TEXT", help="those with TEXT in their last_error")
+    command.add_argument("job_ids", metavar="ID", type=int, nargs="*", help="the IDs of dead jobs")
     command.add_argument(
-        "--before", type=instant, metavar="TIME", help="those that died before TIME, in UTC"
+        "--error", metavar="TEXT", help="select jobs whose last_error contains TEXT"
     )
-    command.add_argument("--all", action="store_true", help="every one")
+    command.add_argument(
+        "--before", type=instant, metavar="TIME", help="select jobs that died before TIME"
+    )
+    command.add_argument("--all", action="store_true", help="select all dead jobs in the queue")
     add_json(command, "one object")
     add_url(command)
 
@@ -71,7 +77,9 @@ def _add_choice(command: argparse.ArgumentParser) -> None:
 def _act(options: argparse.Namespace) -> Iterable[str]:
     by_what_they_are = options.error is not None or options.before is not None
     if bool(options.job_ids) + by_what_they_are + options.all != 1:
-        raise Misused("name the jobs by ID, choose by --error and --before, or say --all")
+        raise Misused(
+            "select the jobs in exactly one way: by ID, with --error and/or --before, or with --all"
+        )
     with opened(options) as store:
         count = _act_on_named(store, options) if options.job_ids else _act_on_found(store, options)
     if options.json:
@@ -88,7 +96,7 @@ def _act_on_named(store: Store, options: argparse.Namespace) -> int:
         found = [i for at in range(0, len(job_ids), n) for i in act(job_ids[at : at + n], tx=tx)]
         if missing := sorted(set(job_ids).difference(found)):
             named = ", ".join(map(str, missing))
-            raise NotThere(f"no dead job {named} in {what(options)}: none is {options.done}")
+            raise NotThere(f"no dead job {named} in {what(options)}; no jobs were {options.done}")
     return len(found)
 
 
@@ -109,10 +117,14 @@ def _act_on_found(store: Store, options: argparse.Namespace) -> int:
 
 def _confirm(options: argparse.Namespace, count: int) -> None:
     if count and not options.yes:
-        _ask(f"delete {count} of the dead jobs in {what(options)} for good?")
+        _ask(
+            f"Permanently delete {count} dead job{'' if count == 1 else 's'} from {what(options)}?"
+        )
 
 
 def _ask(question: str) -> None:
     print(f"{printable(question)} [y/N] ", end="", file=sys.stderr, flush=True)
     if sys.stdin.readline().strip().lower() not in ("y", "yes"):
-        raise AlkstoreError("nothing is discarded; with --yes it is, unasked")
+        raise AlkstoreError(
+            "no jobs were discarded; answer y, or pass --yes to skip the confirmation"
+        )

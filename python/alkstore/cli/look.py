@@ -28,7 +28,7 @@ from .common import (
 
 _LIMIT = 20  # with a title above, and a note below, on a terminal of 24 lines
 _BLOCK = 1000  # rows of which the widths of a table are taken
-_MORE = "there are more: --limit N, or --all"
+_MORE = "more jobs are not shown; use --limit N or --all"
 
 _ID, _ATTEMPTS, _PRIORITY = (Column(title, right=True) for title in ("ID", "ATTEMPTS", "PRIORITY"))
 _HOLDER, _ERROR, _PAYLOAD = (Column(t, cut=cut) for t in ("WORKER/ERROR", "ERROR", "PAYLOAD"))
@@ -41,10 +41,11 @@ def add(commands: Commands) -> None:
         commands,
         "jobs",
         _jobs,
-        "list the live jobs of a queue in the order of claims: first those ready now, then those "
-        "that become due, by when",
+        "list the pending and running jobs in a queue",
         ["alkstore jobs emails", "alkstore jobs emails --all --json | jq 'select(.attempts > 1)'"],
         grant="viewer",
+        details="Jobs that can be claimed now come first, in claim order. The others follow in "
+        "the order in which they become due.",
     )
     _add_list(command)
 
@@ -52,7 +53,7 @@ def add(commands: Commands) -> None:
         commands,
         "dead",
         _dead,
-        "list the dead jobs of a queue, newest first, with the error that ended each",
+        "list the dead jobs in a queue with their errors, newest first",
         ["alkstore dead emails", "alkstore dead emails --limit 5 --json | jq -r .last_error"],
         grant="viewer",
     )
@@ -62,7 +63,7 @@ def add(commands: Commands) -> None:
         commands,
         "get",
         _get,
-        "show all of one job, live or dead",
+        "show the details, full payload and error of one job",
         ["alkstore get emails 7", "alkstore get emails 7 --json | jq -r .payload"],
         grant="viewer",
     )
@@ -79,21 +80,23 @@ def _add_list(command: argparse.ArgumentParser) -> None:
         type=_count,
         default=_LIMIT,
         metavar="N",
-        help=f"the first N at most (default: {_LIMIT})",
+        help=f"list at most N jobs (default: {_LIMIT})",
     )
-    count.add_argument("--all", action="store_true", help="every one")
-    add_json(command, "an object a line for each job")
+    count.add_argument("--all", action="store_true", help="list all jobs")
+    add_json(command, "one line per job")
     add_url(command)
 
 
 def _count(text: str) -> int:
     if text.isdecimal() and 0 < int(text) < 2**31:
         return int(text)
-    raise argparse.ArgumentTypeError(f"not a number of jobs: {text!r}")
+    raise argparse.ArgumentTypeError(
+        f"invalid limit {text!r}: expected a whole number from 1 to {2**31 - 1}"
+    )
 
 
 def _jobs(options: argparse.Namespace) -> Iterable[str]:
-    return _list(options, Views.live, _JOBS, _live_cells, "live")
+    return _list(options, Views.live, _JOBS, _live_cells, "pending or running")
 
 
 def _dead(options: argparse.Namespace) -> Iterable[str]:
@@ -195,7 +198,7 @@ def _page(job: Row) -> Iterator[str]:
     released = facts.pop("released")
     facts["attempts"] = f"{facts['attempts'] - released} of {facts.pop('max_attempts')}"
     if released:
-        facts["attempts"] += f", and {released} released"
+        facts["attempts"] += f" (plus {released} released)"
     shown = {name: value for name, value in facts.items() if value is not None}
     width = max(map(len, shown))
     for name, value in shown.items():

@@ -30,20 +30,22 @@ from .common import DEFAULT_SCHEMA, Misused, NotThere, add_url, complaint, failu
 from .output import escape_unencodable
 
 _STATUSES = """\
-alkstore COMMAND --help shows what a command takes, with examples.
+Run "alkstore COMMAND --help" for a command's options and examples.
 
 exit status:
-  0    done; also when there is nothing to list
-  1    failed: the database cannot be used, or refused what was asked; doctor: it is critical
-  2    wrong usage
-  3    no such job (get, cancel, revive, discard) or schedule (unschedule)
-  130  ctrl-C; work, run-schedules, metrics and web then end in order, and give 0"""
+  0    Success, including an empty list.
+  1    The command failed, or doctor found a critical problem.
+  2    The command line is invalid.
+  3    The job or schedule does not exist.
+  130  Interrupted by Ctrl-C. The commands work, run-schedules, metrics --listen
+       and web shut down gracefully instead and exit with 0."""
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run a command and return the exit status.
 
-    0: done. 1: it failed. 2: wrong usage. 3: it is not there. 130: ctrl-C.
+    The status is 0 for success, 1 for a failure, 2 for a usage error, 3 if the job or schedule
+    does not exist, and 130 after Ctrl-C.
     """
     _replace_closed_streams()
     escape_unencodable()
@@ -60,7 +62,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         # Python would flush once more at the end.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         if not isinstance(error, BrokenPipeError):  # the reader has seen enough, as `head` does
-            print(f"alkstore: cannot write: {error.strerror}", file=sys.stderr)
+            print(f"alkstore: cannot write the output: {error.strerror}", file=sys.stderr)
         return 1
     except Exception as error:
         if not isinstance(error, failures()):
@@ -82,7 +84,7 @@ def _replace_closed_streams() -> None:
 def parser() -> argparse.ArgumentParser:
     parser = _Parser(
         prog="alkstore",
-        description="A durable job queue in PostgreSQL or SQLite.",
+        description="Manage alkstore, a durable job queue in PostgreSQL or SQLite.",
         epilog=_STATUSES,
         formatter_class=argparse.RawDescriptionHelpFormatter,
         allow_abbrev=False,

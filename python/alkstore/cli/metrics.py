@@ -30,7 +30,7 @@ def add(commands: Commands) -> None:
         commands,
         "metrics",
         _metrics,
-        "print what is there and what was done as metrics of Prometheus, or serve them",
+        "print Prometheus metrics, or serve them over HTTP",
         ["alkstore metrics", "alkstore metrics --listen", "alkstore metrics --listen 0.0.0.0:9464"],
         grant="viewer",
     )
@@ -48,7 +48,9 @@ def add(commands: Commands) -> None:
 def _address(text: str) -> tuple[str, int]:
     host, colon, port = text.rpartition(":")
     if not colon or not port.isdecimal() or int(port) > 65535:
-        raise argparse.ArgumentTypeError(f"not of the form HOST:PORT: {text!r}")
+        raise argparse.ArgumentTypeError(
+            f"invalid address {text!r}: expected HOST:PORT, such as {_ADDRESS}"
+        )
     return host.removeprefix("[").removesuffix("]"), int(port)
 
 
@@ -59,7 +61,7 @@ def _metrics(options: argparse.Namespace) -> Iterable[str]:
 
         from ..ops.metrics import Metrics, metrics, without_counts
     except ImportError as error:
-        hint = "metrics need the Prometheus client: pip install prometheus-client"
+        hint = "the metrics command needs the Prometheus client: pip install prometheus-client"
         raise Unavailable(f"{hint} ({error})") from error
 
     def read() -> list[Metric]:

@@ -66,17 +66,23 @@ def add(commands: Commands) -> None:
         commands,
         "move",
         _move,
-        "move all that alkstore has in an SQLite file to PostgreSQL",
+        "move jobs, schedules and streams from SQLite to PostgreSQL",
         ["alkstore move app.db postgresql://localhost/app"],
+        details="Stop the workers and run install on the PostgreSQL database first. Afterwards, "
+        "the SQLite file keeps its data but rejects enqueues and claims.",
     )
-    command.add_argument("source", metavar="FILE", help="the SQLite file, without workers")
-    command.add_argument("target", metavar="URL", help="where a new alkstore is yours")
+    command.add_argument("source", metavar="FILE", help="the SQLite file to move from")
+    command.add_argument(
+        "target",
+        metavar="URL",
+        help="a PostgreSQL database with an empty installation that you own",
+    )
     add_schema(command)
 
 
 def _move(options: argparse.Namespace) -> Iterable[str]:
     if is_postgres(options.source) or not is_postgres(options.target):
-        raise Misused("it goes from an SQLite file to PostgreSQL: alkstore move FILE URL")
+        raise Misused("move copies from an SQLite file to a PostgreSQL URL: alkstore move FILE URL")
     with (
         installed(options.source, options.schema) as file,
         installed(options.target, options.schema) as server,
@@ -89,7 +95,7 @@ def _move(options: argparse.Namespace) -> Iterable[str]:
     return [
         f"moved live jobs: {moved['_job']}; dead jobs: {moved['_dead_job']}; "
         f"schedules: {moved['_schedule']}; events: {moved['_event']}",
-        f"{printable(options.source)} still has them, and takes no more",
+        f"{printable(options.source)} keeps a copy of the data but no longer accepts jobs",
     ]
 
 
@@ -104,10 +110,13 @@ def _copy(source: Any, target: Any, schema: str) -> dict[str, int]:
     ):
         [(found,)] = connection.execute(call).fetchall()
         if found != SCHEMA_VERSION:
-            raise VersionMismatch(f"{side} has alkstore {found}, this package is {SCHEMA_VERSION}")
+            raise VersionMismatch(
+                f"{side} has alkstore {found}, but this package is version {SCHEMA_VERSION}; "
+                "bring both databases to the package's version with `alkstore install`"
+            )
     [(held,)] = source.execute("SELECT count(*) FROM __alkstore_held")
     if held:
-        raise AlkstoreError(f"claims are held in the file: {held}; stop its workers first")
+        raise AlkstoreError(f"the file has jobs in flight ({held}); stop its workers first")
     tables = ", ".join(within + table for table in _TABLES)
     target.execute(f"LOCK TABLE {tables} IN SHARE ROW EXCLUSIVE MODE")
     moved = {table: _copy_table(source, target, table, within) for table in _TABLES}
@@ -135,7 +144,10 @@ def _copy_table(source: Any, target: Any, table: str, within: str) -> int:
     rows, elsewhere = _TABLES[table]
     with target.cursor() as cursor:
         if cursor.execute(f"SELECT * FROM {within}{table} LIMIT 1").fetchall():
-            raise AlkstoreError(f"schema {within[:-1]} is in use: {table} is not empty")
+            raise AlkstoreError(
+                f"schema {within[:-1]} is in use: {table} is not empty; install alkstore into a "
+                "new schema and pass --schema"
+            )
         columns = {column.name: column.type_code for column in cursor.description}
         values = (
             _WRITTEN.get(type_, "{}").format(elsewhere.get(name, name))
@@ -147,5 +159,7 @@ def _copy_table(source: Any, target: Any, table: str, within: str) -> int:
                     copy.write_row(row)
                 except UnicodeEncodeError:
                     what = f"{table.replace('_', ' ').strip()} {row[0]!r}"
-                    raise AlkstoreError(f"{what} has text that is not UTF-8") from None
+                    raise AlkstoreError(
+                        f"{what} has text that is not UTF-8; correct or delete it first"
+                    ) from None
         return int(cursor.rowcount)

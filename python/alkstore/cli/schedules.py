@@ -32,16 +32,22 @@ def add(commands: Commands) -> None:
         commands,
         "schedule",
         _schedule,
-        "set a schedule, which adds a job at each of its boundaries",
+        "create or replace a schedule for a periodic job",
         [
             """alkstore schedule digest '@every 1h' emails '{"kind": "digest"}'""",
             "alkstore schedule nightly '@every 1d' reports [] --start-at 2030-01-31T03:00Z",
         ],
         grant="scheduler",
+        details="The schedule enqueues a job at a fixed interval while a scheduler is running; "
+        "see run-schedules. Cron expressions are not supported.",
     )
-    command.add_argument("name", metavar="NAME", help="one that is there is replaced")
-    command.add_argument("spec", metavar="SPEC", help="its interval: '@every 30s', 90m, 36h, 7d")
-    command.add_argument("queue", metavar="QUEUE", help="where the jobs are added")
+    command.add_argument("name", metavar="NAME", help="the name of the schedule")
+    command.add_argument(
+        "spec",
+        metavar="SPEC",
+        help="the interval, such as '@every 30s', '@every 90m', '@every 36h' or '@every 7d'",
+    )
+    command.add_argument("queue", metavar="QUEUE", help="the queue that receives the jobs")
     add_options(
         command,
         *("start_at", "priority", "expires_s", "max_attempts", "unique_key", "serial_key"),
@@ -53,7 +59,7 @@ def add(commands: Commands) -> None:
         commands,
         "unschedule",
         _unschedule,
-        "remove a schedule; the jobs that it has added stay",
+        "delete a schedule, keeping the jobs that it has enqueued",
         ["alkstore unschedule digest"],
         grant="scheduler",
     )
@@ -62,12 +68,12 @@ def add(commands: Commands) -> None:
     add_url(command)
 
     for name, run, does in (
-        ("schedules", _schedules, "list the schedules, and why the last firing of one failed"),
-        ("locks", _locks, "list the locks that are held"),
+        ("schedules", _schedules, "list the schedules with their next run and last error"),
+        ("locks", _locks, "list the locks that are currently held"),
     ):
         example = f"alkstore {name}"
         command = add_command(commands, name, run, does, [example], grant="viewer")
-        add_json(command, "an object a line for each")
+        add_json(command, f"one line per {name.removesuffix('s')}")
         add_url(command)
 
 
@@ -80,14 +86,14 @@ def _schedule(options: argparse.Namespace) -> Iterable[str]:
     at = int(next_run_at.timestamp())
     if options.json:
         return [json_line({"name": options.name, "next_run_at": at})]
-    return [f"schedule {printable(options.name)} fires next at {utc(at)}"]
+    return [f"schedule {printable(options.name)} runs next at {utc(at)}"]
 
 
 def _unschedule(options: argparse.Namespace) -> Iterable[str]:
     with opened(options) as store:
         done = store.unschedule(options.name)
     if not done:
-        raise NotThere(f"no schedule {options.name}")
+        raise NotThere(f"no schedule named {options.name!r}")
     if options.json:
         return [json_line({"name": options.name})]
     return [f"removed schedule {printable(options.name)}"]
@@ -116,7 +122,7 @@ def _locks(options: argparse.Namespace) -> Iterable[str]:
     return listed(
         options,
         rows,
-        "no lock is held",
+        "no locks are held",
         _LOCKS,
         lambda lock: [
             *(lock["name"], lock["owner"]),

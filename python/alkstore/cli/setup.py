@@ -23,6 +23,7 @@ def add(commands: Commands) -> None:
         _install,
         "install alkstore into a database, upgrade it, or recreate missing objects",
         ["alkstore install app.db", "alkstore install postgresql://localhost/app --schema jobs"],
+        details="It is safe to run this command again, and while workers are running.",
     )
     add_target(command)
     command.add_argument(
@@ -35,9 +36,11 @@ def add(commands: Commands) -> None:
         commands,
         "run-schedules",
         _run_schedules,
-        "fire schedules at their boundaries until SIGTERM or SIGINT",
+        "run the scheduler, which enqueues periodic jobs",
         ["alkstore run-schedules app.db", "alkstore run-schedules --ttl-s 10"],
         grant="scheduler",
+        details="It runs until SIGTERM or SIGINT. If you run several schedulers, one is the "
+        "leader and the others stand by.",
     )
     add_target(command)
     command.add_argument(
@@ -45,7 +48,7 @@ def add(commands: Commands) -> None:
         type=int,
         default=30,
         metavar="SECONDS",
-        help="how soon another runner takes over from one that crashed (default: 30)",
+        help="time until another scheduler takes over from a crashed leader (default: 30)",
     )
 
 
@@ -53,7 +56,9 @@ def _install(options: argparse.Namespace) -> Iterable[str]:
     into = target(options)
     where = f"schema {options.schema}" if is_postgres(into) else path(into)
     if where == ":memory:":
-        raise InvalidOption("name a file: a database in memory would be gone at once")
+        raise InvalidOption(
+            "an in-memory database would be lost when this command exits; pass a file path"
+        )
     found = run_installer(into, options.schema, options.accept_data_loss)
     where = printable(where)
     if found.missing:
@@ -63,7 +68,7 @@ def _install(options: argparse.Namespace) -> Iterable[str]:
         done = f"installed alkstore {SCHEMA_VERSION} into {where}"
     elif found.needs_install:
         earlier = printable(found.version)
-        done = f"installed alkstore {SCHEMA_VERSION} into {where} (upgraded from {earlier})"
+        done = f"upgraded alkstore from {earlier} to {SCHEMA_VERSION} in {where}"
     else:
         done = f"alkstore {printable(found.version)} is already installed in {where}"
     if not found.lost:

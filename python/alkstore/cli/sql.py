@@ -23,11 +23,11 @@ def add(commands: Commands) -> None:
             "alkstore sql postgres --migration > migrations/0002_alkstore.sql",
         ],
     )
-    command.add_argument("engine", choices=ENGINES)
+    command.add_argument("engine", choices=ENGINES, help="the database engine")
     command.add_argument(
         "--migration",
         action="store_true",
-        help="print the form for migration tools: no BEGIN, COMMIT or placeholders",
+        help="print a script for migration tools, without BEGIN, COMMIT or placeholders",
     )
     # Not stored as `schema`: before the command, --schema is also accepted without --migration.
     command.add_argument(

@@ -33,13 +33,15 @@ def add(commands: Commands) -> None:
         commands,
         "stats",
         _stats,
-        f"count the jobs of each queue ({', '.join(COUNTS)}), its workers, and what is done",
+        "show job counts, workers and throughput for each queue",
         [
             "alkstore stats",
             "alkstore stats --watch 10",
             "alkstore stats --json | jq '.queues[] | select(.lapsed > 0)'",
         ],
         grant="viewer",
+        details=f"Jobs are counted as {', '.join(COUNTS)}. A lapsed job is one whose lease has "
+        "expired, and a waiting job is blocked by an earlier job with the same serial key.",
     )
     command.add_argument(
         "--watch",
@@ -47,20 +49,21 @@ def add(commands: Commands) -> None:
         nargs="?",
         const=2.0,
         metavar="SECONDS",
-        help="again each so many seconds (default: 2), until ctrl-C",
+        help="refresh at this interval (default: 2) until Ctrl-C",
     )
-    add_json(command, "an object, with --watch a line for each round")
+    add_json(command, "one object, or one line per refresh with --watch")
     add_url(command)
 
     command = add_command(
         commands,
         "workers",
         _workers,
-        "list the workers that have checked in, with the queues that they serve",
+        "list the active workers and their queues",
         ["alkstore workers"],
         grant="viewer",
+        details="A worker is active if it has checked in during the last 30 seconds.",
     )
-    add_json(command, "an object a line for each worker and queue")
+    add_json(command, "one line per worker and queue")
     add_url(command)
 
 
@@ -70,7 +73,9 @@ def _seconds(text: str) -> float:
             return seconds
     except ValueError:
         pass
-    raise argparse.ArgumentTypeError(f"not a number of seconds up to a day: {text!r}")
+    raise argparse.ArgumentTypeError(
+        f"invalid interval {text!r}: must be more than 0 and at most one day"
+    )
 
 
 def _stats(options: argparse.Namespace) -> Iterable[str]:
@@ -100,7 +105,7 @@ def _watch(options: argparse.Namespace) -> Iterator[str]:
         except (Busy, Unavailable) as error:
             if picture is None:
                 raise
-            trouble = printable(f"alkstore: trying again: {error}")
+            trouble = printable(f"alkstore: retrying after an error: {error}")
             if redraws:
                 yield _screen(
                     [picture[0], *wrap(trouble, get_terminal_size().columns), *picture[2:]]
@@ -158,7 +163,7 @@ def _workers(options: argparse.Namespace) -> Iterable[str]:
     return listed(
         options,
         rows,
-        "no worker has checked in for 30 seconds",
+        "no workers have checked in during the last 30 seconds",
         _WORKERS,
         lambda worker: [
             *(worker["worker_id"], as_given(worker["queue"])),

@@ -42,30 +42,31 @@ def add(commands: Commands) -> None:
         commands,
         "streams",
         _streams,
-        "list the streams with their consumers, and how much each has still to read",
+        "list the streams and the lag of their consumers",
         ["alkstore streams", "alkstore streams --json | jq 'select(.lag > 1000)'"],
         grant="viewer",
     )
-    add_json(command, "an object a line for each consumer")
+    add_json(command, "one line per consumer")
     add_url(command)
 
     command = add_command(
         commands,
         "tail",
         _tail,
-        "print the events of a stream as they come, until ctrl-C",
+        "print a stream's events as they are published",
         ["alkstore tail orders", "alkstore tail orders --from start --json | jq -r .payload"],
         grant="worker",
+        details="The command runs until Ctrl-C and does not save a consumer offset.",
     )
     _add_stream(command)
     command.add_argument(
         "--from",
         dest="after",
         type=_place,
-        metavar="PLACE",
-        help="start, end, or an offset, to begin after it (default: end)",
+        metavar="POSITION",
+        help="where to begin: 'start', 'end', or the offset to read after (default: end)",
     )
-    add_json(command, "an object a line for each event")
+    add_json(command, "one line per event")
     add_url(command)
 
     command = add_command(
@@ -84,7 +85,7 @@ def add(commands: Commands) -> None:
         commands,
         "trim",
         _trim,
-        "delete the events of a stream that all its consumers have read",
+        "delete the events that all of a stream's consumers have read",
         ["alkstore trim orders", "alkstore trim orders --to 1000"],
         grant="worker",
     )
@@ -93,7 +94,7 @@ def add(commands: Commands) -> None:
         "--to",
         type=int,
         metavar="OFFSET",
-        help="none after that offset; and where there are no consumers, all up to it",
+        help="keep the events after OFFSET; required to trim a stream that has no consumers",
     )
     add_json(command, "one object")
     add_url(command)
@@ -109,7 +110,9 @@ def _place(text: str) -> int | None:
         return places[text]
     if text.isdecimal():
         return int(text)
-    raise argparse.ArgumentTypeError(f"not an offset, start or end: {text!r}")
+    raise argparse.ArgumentTypeError(
+        f"invalid position {text!r}: expected 'start', 'end' or an offset"
+    )
 
 
 def _streams(options: argparse.Namespace) -> Iterable[str]:
@@ -144,7 +147,7 @@ def _tail(options: argparse.Namespace) -> Iterator[str]:
                 try:
                     events = stream.read_after(offset)
                 except (Busy, Unavailable) as error:
-                    print(printable(f"alkstore: trying again: {error}"), file=sys.stderr)
+                    print(printable(f"alkstore: retrying after an error: {error}"), file=sys.stderr)
                     events = []
                 for event in events:
                     offset = event.offset

@@ -16,45 +16,54 @@ def add(commands: Commands) -> None:
         commands,
         "web",
         _web,
-        "show the queues in a browser: what is wrong, and what mends it",
+        "serve the web dashboard",
         ["alkstore web", "alkstore web --write --port 8761"],
         grant="viewer",
+        details="Open the login link that the command prints. By default, the dashboard is "
+        "read-only and accepts connections only from this machine.",
     )
     command.add_argument(
         "--write",
         action="store_true",
-        help="also run dead jobs again, discard, cancel, sweep, pause, resume and fire",
+        help="enable actions: retry, discard or cancel jobs; sweep, pause or resume queues; "
+        "run schedules",
     )
+    command.add_argument("--no-payloads", action="store_true", help="hide job payloads")
     command.add_argument(
-        "--no-payloads", action="store_true", help="do not show what the jobs carry"
-    )
-    command.add_argument(
-        "--port", type=_port, default=8760, metavar="N", help="where to listen (default: 8760)"
+        "--port",
+        type=_port,
+        default=8760,
+        metavar="N",
+        help="the port to listen on (default: 8760)",
     )
     command.add_argument(
         "--host",
         default="127.0.0.1",
         metavar="ADDRESS",
-        help="the address to listen on (default: 127.0.0.1, for this machine alone)",
+        help="the address to listen on (default: 127.0.0.1)",
     )
     command.add_argument(
         "--behind-login",
         action="store_true",
-        help="let in everybody who can reach it: a proxy in front of it asks who they are",
+        help="disable the login link; use only behind a reverse proxy that authenticates users",
     )
     add_url(command)
 
 
 def _port(text: str) -> int:
     if not text.isdecimal() or int(text) > 65535:
-        raise argparse.ArgumentTypeError(f"not a port: {text!r}")
+        raise argparse.ArgumentTypeError(
+            f"invalid port {text!r}: expected a number from 0 to 65535"
+        )
     return int(text)
 
 
 def _web(options: argparse.Namespace) -> Iterable[str]:
     if options.host not in _LOOPBACK and not options.behind_login:
-        says = "say --behind-login if a proxy asks them for one"
-        raise Misused(f"--host {options.host} lets in others: {says}")
+        raise Misused(
+            f"--host {options.host} exposes the dashboard to other machines; put it behind a "
+            "reverse proxy that authenticates users, and pass --behind-login"
+        )
     try:
         from ..web.server import serve
     except ImportError as error:

@@ -20,12 +20,16 @@ def add(commands: Commands) -> None:
         commands,
         "work",
         _work,
-        "run a command for each job of a queue until SIGTERM or SIGINT",
+        "run a worker that executes a shell command for each job",
         [
             "alkstore work emails --exec ./send.sh",
             "alkstore work thumbnails --exec 'python3 -m thumbnails' --concurrency 8",
         ],
         grant="worker",
+        details="The command receives the payload on standard input, and ALKSTORE_QUEUE, "
+        "ALKSTORE_JOB_ID and ALKSTORE_ATTEMPT in its environment. Exit status 0 acks the job. Any "
+        "other status retries it, and the status and standard error are stored as the job's "
+        "error. SIGTERM or SIGINT starts a graceful shutdown.",
     )
     add_queue(command)
     command.add_argument(
@@ -33,42 +37,40 @@ def add(commands: Commands) -> None:
         type=_command,
         metavar="COMMAND",
         required=True,
-        help="called by the shell with the payload on standard input, and ALKSTORE_QUEUE, "
-        "ALKSTORE_JOB_ID and ALKSTORE_ATTEMPT in its environment; exit status 0 acks the job, "
-        "any other has it tried again, with that and standard error as its error",
+        help="the shell command to run for each job",
     )
     command.add_argument(
         "--concurrency",
         type=int,
         default=1,
         metavar="N",
-        help="how many jobs at once (default: 1)",
+        help="number of jobs to run concurrently (default: 1)",
     )
     command.add_argument(
         "--poll-s",
         type=float,
         default=5.0,
         metavar="SECONDS",
-        help="how often to look for jobs even if no wake has come (default: 5)",
+        help="polling interval, in case a wake-up notification is missed (default: 5)",
     )
     command.add_argument(
         "--drain-s",
         type=float,
         default=25.0,
         metavar="SECONDS",
-        help="how long a stop waits for running commands, before it kills them and hands their "
-        "jobs back (default: 25)",
+        help="how long a graceful shutdown waits before it kills running commands and releases "
+        "their jobs (default: 25)",
     )
     command.add_argument(
         "--timeout-s",
         type=float,
         metavar="SECONDS",
-        help="kill a command that runs longer, and have its job tried again (default: no limit)",
+        help="kill a command that runs longer than this and retry its job (default: no limit)",
     )
     command.add_argument(
         "--worker-id",
         metavar="NAME",
-        help="shown by `alkstore jobs` (default: host, process id and a random part)",
+        help="the name shown by `alkstore jobs` (default: host, process ID and a random suffix)",
     )
     command.add_argument(
         "--sweep-s",
@@ -83,7 +85,9 @@ def _command(text: str) -> str:
     if text.strip() not in ("", "…"):
         return text
     # An empty one would ack all jobs; the dots stand for yours where the doctor says what to type.
-    raise argparse.ArgumentTypeError("name a command of yours")
+    raise argparse.ArgumentTypeError(
+        f"invalid command {text!r}: pass the shell command that handles a job, such as ./send.sh"
+    )
 
 
 def _work(options: argparse.Namespace) -> Iterable[str]:
@@ -100,7 +104,7 @@ def _work(options: argparse.Namespace) -> Iterable[str]:
             sweep_s=options.sweep_s,
         )
         logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
-        logging.info("worker %s: at work on %s %r", worker.worker_id, kind(options), options.queue)
+        logging.info("worker %s: processing %s %r", worker.worker_id, kind(options), options.queue)
         try:
             worker.run()
         finally:

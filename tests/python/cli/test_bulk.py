@@ -63,7 +63,7 @@ def test_discard_deletes_only_the_confirmed_jobs(command, store, monkeypatch):
             return "y\n"
 
     monkeypatch.setattr(sys, "stdin", SlowAnswer())
-    question = "delete 7 of the dead jobs in queue q for good? [y/N] "
+    question = "Permanently delete 7 dead jobs from queue q? [y/N] "
     assert command("discard", "q", "--all") == (0, "dead jobs discarded: 7\n", question)
     assert dead_ids(queue) == [early, *later]
 

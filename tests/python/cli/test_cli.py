@@ -121,7 +121,7 @@ def test_a_target_of_neither_engine(capsys: pytest.CaptureFixture[str]) -> None:
 
 @pytest.mark.parametrize("target", [":memory:", "sqlite://", "sqlite:///"])
 def test_installing_into_memory(capsys: pytest.CaptureFixture[str], target: str) -> None:
-    assert "name a file" in failure(capsys, "install", target)
+    assert "pass a file path" in failure(capsys, "install", target)
 
 
 def test_a_schema_that_cannot_be(capsys: pytest.CaptureFixture[str], empty_pg_url: str) -> None:
@@ -163,7 +163,7 @@ def test_output_that_cannot_be_written() -> None:
     with open("/dev/full", "wb") as full:
         done = subprocess.run(command, stdout=full, stderr=subprocess.PIPE, text=True)
     assert done.returncode == 1
-    assert done.stderr == "alkstore: cannot write: No space left on device\n"
+    assert done.stderr == "alkstore: cannot write the output: No space left on device\n"
 
 
 def test_ctrl_c(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
@@ -223,7 +223,7 @@ def test_the_target_may_come_from_the_environment(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, sqlite_path: Path
 ) -> None:
     monkeypatch.delenv("ALKSTORE_URL", raising=False)
-    says = "alkstore: name a database by --url TARGET, or set ALKSTORE_URL\n"
+    says = "alkstore: no database given: pass --url TARGET or set ALKSTORE_URL\n"
     assert failure(capsys, "install", status=2) == says
     monkeypatch.setenv("ALKSTORE_URL", str(sqlite_path))
     assert run(capsys, "install") == (0, installed(sqlite_path), "")

@@ -8,7 +8,7 @@ import alkstore
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, feed
 
-ASKED = "delete {} of the dead jobs in queue q for good? [y/N] "
+ASKED = "Permanently delete {} dead jobs from queue q? [y/N] "
 
 
 @pytest.fixture(params=["revive", "discard"])
@@ -83,7 +83,9 @@ def test_what_becomes_of_them(command: Command, queue: alkstore.Queue) -> None:
 def test_all_that_are_named_or_none(
     command: Command, queue: alkstore.Queue, call: tuple[str, ...]
 ) -> None:
-    says = "alkstore: no dead job 5, 6 in queue q: none is {}ed\n".format(call[0].removesuffix("e"))
+    says = "alkstore: no dead job 5, 6 in queue q; no jobs were {}ed\n".format(
+        call[0].removesuffix("e")
+    )
     assert command(*call, "q", "1", "6", "5") == (3, "", says)
     assert dead(queue) == [1, 2, 3, 4]
 
@@ -94,7 +96,10 @@ def test_all_that_are_named_or_none(
 def test_it_must_be_clear_which_are_meant(
     command: Command, queue: alkstore.Queue, call: tuple[str, ...], choice: tuple[str, ...]
 ) -> None:
-    says = "alkstore: name the jobs by ID, choose by --error and --before, or say --all\n"
+    says = (
+        "alkstore: select the jobs in exactly one way: "
+        "by ID, with --error and/or --before, or with --all\n"
+    )
     assert command(*call, "q", *choice) == (2, "", says)
     assert dead(queue) == [1, 2, 3, 4]
 
@@ -104,7 +109,9 @@ def test_discard_asks(
 ) -> None:
     for answer in (b"", b"\n", b"n\n", b"yesterday\n"):
         feed(monkeypatch, answer)
-        says = "alkstore: nothing is discarded; with --yes it is, unasked\n"
+        says = (
+            "alkstore: no jobs were discarded; answer y, or pass --yes to skip the confirmation\n"
+        )
         assert command("discard", "q", "--all") == (1, "", ASKED.format(4) + says)
     assert dead(queue) == [1, 2, 3, 4]
     feed(monkeypatch, b" Y\n")

@@ -62,7 +62,7 @@ job_id                   1
 queue                    q
 state                    dead
 priority                 0
-attempts                 2 of 2, and 2 released
+attempts                 2 of 2 (plus 2 released)
 visibility_timeout_s     300
 backoff_base_s           5
 dead_letter_retention_s  60
@@ -174,7 +174,7 @@ def test_enqueue_many(
 def test_enqueue_with_keys(command: Command, store: alkstore.Store) -> None:
     enqueue = ("enqueue", "q", "1", "--unique-key", "u")
     assert command(*enqueue, "--serial-key", "s") == (0, "1\n", "")
-    says = "alkstore: none added: a job of that unique_key is waiting\n"
+    says = "alkstore: not enqueued: a job with unique key 'u' is already waiting\n"
     assert command(*enqueue) == (0, "", says)
     assert command(*enqueue, "--json") == (0, '{"queue": "q", "job_id": null}\n', "")
     job = store.queue("q").get_job(1)
@@ -186,7 +186,7 @@ def test_enqueue_with_keys(command: Command, store: alkstore.Store) -> None:
     ]
     status, output, error = command(*enqueue, "--lines")
     assert (status, output) == (2, "")
-    assert error.startswith("alkstore: --unique-key is for one job: ")
+    assert error.startswith("alkstore: --unique-key cannot be combined with --lines: ")
 
 
 @pytest.mark.parametrize(
@@ -219,10 +219,10 @@ def test_cancel(command: Command, store: alkstore.Store) -> None:
     first = queue.claim_one("w")
     assert first is not None
     first.fail()
-    assert command("cancel", "q", "2") == (0, "cancelled job 2 of queue q\n", "")
+    assert command("cancel", "q", "2") == (0, "cancelled job 2 in queue q\n", "")
     assert command("cancel", "q", "3", "--json") == (0, '{"queue": "q", "job_id": 3}\n', "")
     for number in (1, 2, 4):
-        says = f"alkstore: no live job {number} in queue q\n"
+        says = f"alkstore: no pending or running job {number} in queue q\n"
         assert command("cancel", "q", str(number)) == (3, "", says)
         assert command("cancel", "q", str(number), "--json") == (3, "", says)
     assert queue.get_job(1) is not None
@@ -235,7 +235,7 @@ def test_sweep(command: Command, store: alkstore.Store, clock: Clock) -> None:
     clock.advance(6)
     assert command("sweep", "q") == (
         0,
-        "expired jobs buried: 2; dead jobs past their retention deleted: 0\n",
+        "expired jobs moved to the dead-letter queue: 2; old dead jobs deleted: 0\n",
         "",
     )
     clock.advance(11)
@@ -247,7 +247,7 @@ def test_pause_and_resume(command: Command, store: alkstore.Store) -> None:
     queue = store.queue("q")
     queue.enqueue(1)
     assert command("pause", "q") == (0, "paused queue q\n", "")
-    assert command("pause", "q") == (0, "queue q was paused already\n", "")
+    assert command("pause", "q") == (0, "queue q was already paused\n", "")
     assert command("pause", "q", "--json") == (0, '{"queue": "q", "paused": true}\n', "")
     assert queue.claim_one("w") is None
     assert command("resume", "q") == (0, "resumed queue q\n", "")

@@ -106,7 +106,7 @@ def test_all_is_there_and_goes_on(
     before = seen(sqlite_path)
     says = (
         "moved live jobs: 22; dead jobs: 4; schedules: 1; events: 4\n"
-        f"{sqlite_path} still has them, and takes no more\n"
+        f"{sqlite_path} keeps a copy of the data but no longer accepts jobs\n"
     )
     assert run(capsys, "move", str(sqlite_path), pg_url) == (0, says, "")
     assert seen(pg_url) == before
@@ -204,15 +204,15 @@ REFUSED = {
     "held": (
         "INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 2)",
         "SELECT",
-        "claims are held in the file: 2; stop its workers first",
+        "the file has jobs in flight (2); stop its workers first",
     ),
     "in use": ("SELECT 1", "SELECT alkstore.pause('q')", 'schema "alkstore" is in use: '),
-    "later file": (VERSION, "SELECT", "the file has alkstore 0.99.0, this package is "),
+    "later file": (VERSION, "SELECT", "the file has alkstore 0.99.0, but this package is version "),
     "later schema": (
         "SELECT 1",
         "CREATE OR REPLACE FUNCTION alkstore.version() RETURNS text LANGUAGE sql AS "
         "$$ SELECT '0.99.0' $$",
-        "PostgreSQL has alkstore 0.99.0, this package is ",
+        "PostgreSQL has alkstore 0.99.0, but this package is version ",
     ),
     "no text": (
         "INSERT INTO alkstore_publish VALUES ('s', CAST(x'22ff22' AS TEXT))",
@@ -247,7 +247,7 @@ def test_only_from_a_file_to_postgresql(
     capsys: pytest.CaptureFixture[str], sqlite_path: Path, empty_pg_url: str
 ) -> None:
     file, url = str(sqlite_path), empty_pg_url
-    says = "alkstore: it goes from an SQLite file to PostgreSQL: alkstore move FILE URL\n"
+    says = "alkstore: move copies from an SQLite file to a PostgreSQL URL: alkstore move FILE URL\n"
     for pair in ((url, file), (file, file), (url, url)):
         assert failure(capsys, "move", *pair, status=2) == says
     says = f"alkstore: there is no file {file}: only `alkstore install` makes one\n"

@@ -39,7 +39,11 @@ def test_enqueue_lines_all_or_none(
     status, output, error = command(*enqueue)
     assert (status, output) == (1, "")
     assert error.startswith("alkstore: line 4: invalid_payload: ")
-    assert command("jobs", "mail", "--outbox") == (0, "no live jobs in outbox mail\n", "")
+    assert command("jobs", "mail", "--outbox") == (
+        0,
+        "no pending or running jobs in outbox mail\n",
+        "",
+    )
     feed(monkeypatch, b"1\n\n 2\n")
     status, output, _ = command(*enqueue)
     assert (status, len(output.splitlines())) == (0, 2)
@@ -75,12 +79,12 @@ ID  STATE  WHEN  ATTEMPTS  PRIORITY  WORKER/ERROR  PAYLOAD
 def test_cancel(command: Command, mail: alkstore.Outbox) -> None:
     mail.enqueue(1)
     mail.enqueue(2)
-    says = "cancelled job 2 of outbox mail\n"
+    says = "cancelled job 2 in outbox mail\n"
     assert command("cancel", "mail", "2", "--outbox") == (0, says, "")
     says = f'{{"queue": "{MAIL}", "job_id": 3}}\n'
     assert command("cancel", "mail", "3", "--outbox", "--json") == (0, says, "")
     for number in (1, 2):
-        says = f"alkstore: no live job {number} in outbox mail\n"
+        says = f"alkstore: no pending or running job {number} in outbox mail\n"
         assert command("cancel", "mail", f"{number}", "--outbox") == (3, "", says)
 
 
@@ -90,7 +94,7 @@ def test_sweep(
     for jobs in (mail, store.queue("mail"), store.outbox("mails")):
         jobs.enqueue(1, expires_s=1)
     clock.advance(2)
-    says = "expired jobs buried: 1; dead jobs past their retention deleted: 0\n"
+    says = "expired jobs moved to the dead-letter queue: 1; old dead jobs deleted: 0\n"
     assert command("sweep", "mail", "--outbox") == (0, says, "")
     says = f'{{"queue": "{MAIL}", "expired": 0, "pruned": 0}}\n'
     assert command("sweep", "mail", "--outbox", "--json") == (0, says, "")
@@ -108,7 +112,7 @@ def test_stats_name_an_outbox_as_the_commands_do(
     title, *names = (line[:71].rstrip() for line in output.splitlines())
     assert (title, names) == ("QUEUE", [f"{long} --outbox", "mail --outbox"])
     for name in names:
-        says = "expired jobs buried: 1; dead jobs past their retention deleted: 0\n"
+        says = "expired jobs moved to the dead-letter queue: 1; old dead jobs deleted: 0\n"
         assert command("sweep", *shlex.split(name)) == (0, says, "")
     queues = objects(command("stats", "--json")[1])[0]["queues"]
     assert [row["queue"] for row in queues] == [f"__alkstore_outbox_{long}", MAIL]
@@ -127,7 +131,10 @@ def test_the_reserved_name_is_no_other_way(
     command: Command, mail: alkstore.Outbox, arguments: tuple[str, ...]
 ) -> None:
     name, *more = arguments
-    says = "alkstore: invalid_name: of an outbox give its own name: mail --outbox\n"
+    says = (
+        "alkstore: invalid_name: '__alkstore_outbox_mail' is the internal name of an outbox; "
+        "use mail --outbox\n"
+    )
     assert command(name, MAIL, *more) == (1, "", says)
 
 

@@ -10,7 +10,7 @@ from tests.python.helpers.commands import Command, feed, objects
 
 
 def test_schedule(command: Command, store: alkstore.Store, clock: Clock) -> None:
-    says = "schedule digest fires next at 2001-09-09 02:46:40 UTC\n"
+    says = "schedule digest runs next at 2001-09-09 02:46:40 UTC\n"
     assert command("schedule", "digest", "@every 1h", "q", '{"a":  1}') == (0, says, "")
     options = ("--priority", "-3", "--expires-s", "90", "--max-attempts", "7", "--json")
     says = '{"name": "digest", "next_run_at": "2001-09-09T01:46:50Z"}\n'
@@ -27,7 +27,7 @@ def test_schedule_with_a_phase_and_keys(
     command: Command, store: alkstore.Store, clock: Clock
 ) -> None:
     options = ("--start-at", "2001-09-01T03:00", "--unique-key", "u", "--serial-key", "s")
-    says = "schedule s fires next at 2001-09-09 03:00:00 UTC\n"
+    says = "schedule s runs next at 2001-09-09 03:00:00 UTC\n"
     assert command("schedule", "s", "@every 1d", "q", "1", *options) == (0, says, "")
     [schedule] = objects(command("schedules", "--json")[1])
     assert (schedule["unique_key"], schedule["serial_key"]) == ("u", "s")
@@ -67,7 +67,7 @@ def test_unschedule(command: Command, store: alkstore.Store) -> None:
     store.schedule("s", "@every 1h", "q", 1)
     assert command("unschedule", "s") == (0, "removed schedule s\n", "")
     for more in ((), ("--json",)):
-        assert command("unschedule", "s", *more) == (3, "", "alkstore: no schedule s\n")
+        assert command("unschedule", "s", *more) == (3, "", "alkstore: no schedule named 's'\n")
     store.schedule("s", "@every 1h", "q", 1)
     assert command("unschedule", "s", "--json") == (0, '{"name": "s"}\n', "")
 
@@ -106,7 +106,7 @@ hourly  @every 1h   reports  in 59m            {"é": "xxxxxxxxxxxxxxxxxxxxxxxxx
 
 
 def test_locks(command: Command, store: alkstore.Store, clock: Clock) -> None:
-    assert command("locks") == (0, "no lock is held\n", "")
+    assert command("locks") == (0, "no locks are held\n", "")
     store.lead_schedules("host-1", 30)
     clock.advance(10)
     store.acquire_lock("nightly", "host-2", 90)

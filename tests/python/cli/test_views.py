@@ -126,7 +126,7 @@ def test_queues_in_the_order_of_their_bytes(command: Command, store: alkstore.St
 
 
 def test_workers(command: Command, store: alkstore.Store, clock: Clock) -> None:
-    assert command("workers") == (0, "no worker has checked in for 30 seconds\n", "")
+    assert command("workers") == (0, "no workers have checked in during the last 30 seconds\n", "")
     check_in(store, "host-1:71", "reports", 2)
     clock.advance(8)
     check_in(store, "host-2:5", "emails", 8, busy=3)
@@ -255,7 +255,7 @@ def test_released_claims_are_no_attempts(command: Command, store: alkstore.Store
 
 def test_no_jobs(command: Command, store: alkstore.Store) -> None:
     store.queue("q").enqueue(1)
-    assert command("jobs", "p\x1b") == (0, "no live jobs in queue p\\x1b\n", "")
+    assert command("jobs", "p\x1b") == (0, "no pending or running jobs in queue p\\x1b\n", "")
     assert command("dead", "q") == (0, "no dead jobs in queue q\n", "")
     assert command("jobs", "p", "--json") == (0, "", "")
     assert command("dead", "q", "--json") == (0, "", "")
@@ -275,9 +275,9 @@ def test_twenty_jobs_unless_more_are_asked_for(command: Command, store: alkstore
 
         status, output, error = command(name, "q", "--json")
         assert (status, listed(output)) == (0, ids[:20])
-        assert error == "alkstore: there are more: --limit N, or --all\n"
+        assert error == "alkstore: more jobs are not shown; use --limit N or --all\n"
         _, output, error = command(name, "q")
-        assert output.splitlines()[21:] == ["", "there are more: --limit N, or --all"]
+        assert output.splitlines()[21:] == ["", "more jobs are not shown; use --limit N or --all"]
         assert error == ""
         for more in (("--limit", "21"), ("--limit", "22"), ("--all",)):
             status, output, error = command(name, "q", "--json", *more)

@@ -172,7 +172,9 @@ def test_an_outage_on_a_terminal(screen: Screen, target: str) -> None:
     with outage(target):
         lines = screen.until("not currently accepting")
         assert lines[0] == whole[0]
-        assert lines[1].startswith("alkstore: trying again: cannot use the PostgreSQL database: ")
+        assert lines[1].startswith(
+            "alkstore: retrying after an error: cannot use the PostgreSQL database: "
+        )
         assert lines[-2:] == whole[2:]
     assert screen.until(r"every 0.05 s\x1b\[K\r\n\x1b\[K") == whole
 
@@ -185,7 +187,7 @@ def test_an_outage_with_output_into_a_pipe(target: str, store: alkstore.Store) -
         assert process.stderr is not None
         process.stdout.readline()
         with outage(target):
-            assert process.stderr.readline().startswith("alkstore: trying again: ")
+            assert process.stderr.readline().startswith("alkstore: retrying after an error: ")
         with alkstore.open(target) as later:
             later.queue("q").enqueue(2)
         while json.loads(process.stdout.readline())["queues"][0]["ready"] != 2:
@@ -221,4 +223,4 @@ def test_a_file_that_is_busy(
     monkeypatch.setattr(_cli_stats, "_pause", lambda seconds: None)
     status, output, error = run(capsys, "stats", "--json", "--watch", "--url", target)
     assert (status, len(output.splitlines())) == (130, 2)
-    assert error == "alkstore: trying again: database is locked\n" * 2
+    assert error == "alkstore: retrying after an error: database is locked\n" * 2

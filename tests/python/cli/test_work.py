@@ -56,7 +56,7 @@ def test_each_job_is_given_to_the_command(store: Store, start: Start) -> None:
     until(lambda: is_gone(queue, *job_ids))
     status, output, error = stopped(process)
     assert (status, output.splitlines()) == (0, [f'{{"to": {n}}}' for n in range(5)])
-    assert " at work on queue 'q'\n" in error
+    assert " processing queue 'q'\n" in error
 
 
 def test_the_messages_of_an_outbox(store: Store, start: Start) -> None:
@@ -67,7 +67,7 @@ def test_the_messages_of_an_outbox(store: Store, start: Start) -> None:
     until(lambda: is_gone(outbox, message_id))
     status, output, error = stopped(process)
     assert (status, output) == (0, "[7] __alkstore_outbox_q\n")
-    assert " at work on outbox 'q'\n" in error
+    assert " processing outbox 'q'\n" in error
     assert record(store.queue("q"), job_id).state == "pending"
 
 
@@ -85,7 +85,7 @@ def test_a_failing_command_is_tried_again_and_tells_why(store: Store, start: Sta
     status, output, error = stopped(process)
     assert (status, output) == (0, "")
     assert [re.sub(r"^\d{4}-\S+ \S+ ", "", line) for line in error.splitlines()] == [
-        "worker host-1: at work on queue 'q'",
+        "worker host-1: processing queue 'q'",
         "attempt 1",
         f"job {job_id} of 'q', attempt 1: exit status 1: attempt 1",
         "attempt 2",
@@ -199,7 +199,8 @@ def test_wrong_usage(capsys: pytest.CaptureFixture[str], store: Store, target: s
     for command in ("", " \n", "…"):
         status, output, error = run(capsys, "work", "q", "--exec", command, "--url", target)
         assert (status, output) == (2, "")
-        assert error.endswith("alkstore work: error: argument --exec: name a command of yours\n")
+        assert "alkstore work: error: argument --exec: invalid command " in error
+        assert error.endswith(": pass the shell command that handles a job, such as ./send.sh\n")
     for option, value, says in (
         ("--concurrency", "0", "concurrency must be at least 1"),
         ("--poll-s", "0", "poll_s must be more than 0 and at most 2000000 s, not 0.0"),

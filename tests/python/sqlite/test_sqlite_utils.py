@@ -64,7 +64,10 @@ def test_the_commands_install_enqueue_and_list(sqlite_path):
 
 @pytest.mark.parametrize(
     ("arguments", "message"),
-    [(["jobs"], "Error: no alkstore in "), (["enqueue", "q", "{"], "Error: invalid_payload: ")],
+    [
+        (["jobs"], "Error: alkstore is not installed in "),
+        (["enqueue", "q", "{"], "Error: invalid_payload: "),
+    ],
 )
 def test_an_error_is_one_line(sqlite_path, arguments, message):
     sqlite_path.touch()
