@@ -1,5 +1,5 @@
-# The commands of this project. Everything they make lies in build/, which `make clean` removes.
-# `make help` shows those with a ##, which are all that a newcomer needs; docs/development.md the rest.
+# All output goes to build/, which `make clean` removes. `make help` lists the targets marked with ##;
+# docs/development.md describes the others.
 
 PYTHON ?= python3
 
@@ -7,13 +7,13 @@ VENV := build/venv
 VENV_READY := $(VENV)/.ready
 DEMO_VENV := build/demo-venv
 PY := $(VENV)/bin/python
-# Says so, instead of failing in the middle of something.
+# Fail early with a clear message on an old Python.
 CHECK_PYTHON := $(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11) and \
-	"alkstore needs Python 3.11 or later; name one: make PYTHON=python3.12 ...")'
+	"alkstore needs Python 3.11 or later; select one with: make PYTHON=python3.12 ...")'
 NEED := -m tests.harness.need
 
 export PIP_DISABLE_PIP_VERSION_CHECK := 1
-# Where it is set, each of the hundreds of processes that tests start would compile everything anew.
+# With this set, each of the hundreds of processes that the tests start would compile the package again.
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help demo test test-quick lint build install uninstall clean venv test-sql-sqlite test-sql-postgres \
@@ -22,9 +22,9 @@ unexport PYTHONDONTWRITEBYTECODE
 
 help:
 	@awk -F ':.*## ' '/^[a-z-]+:.*##/ { printf "make %-12s%s\n", $$1, $$2 }' Makefile
-	@echo 'More is in docs/development.md.'
+	@echo 'See docs/development.md for more targets.'
 
-# An environment of its own, so that the demo shows that it needs the package and nothing else.
+# The demo has its own environment, which shows that it needs no development dependencies.
 comma := ,
 DEMO_EXTRAS := demo$(if $(filter postgres%,$(ALKSTORE_URL)),$(comma)postgres)
 DEMO_READY := $(DEMO_VENV)/.ready-$(DEMO_EXTRAS)
@@ -36,10 +36,10 @@ $(DEMO_READY): pyproject.toml $(shell find python sql -name '*.py' -o -name '*.s
 	$(DEMO_VENV)/bin/python -m pip install --quiet '.[$(DEMO_EXTRAS)]'
 	touch $@
 
-demo: $(DEMO_READY) ## a real job on real files, on SQLite; or DIR=folder, ALKSTORE_URL=postgresql://...
+demo: $(DEMO_READY) ## Run the demo on SQLite (options: DIR=folder, ALKSTORE_URL=postgresql://...)
 	$(DEMO_VENV)/bin/python examples/demo.py
 
-test: venv ## all tests, on SQLite and on a PostgreSQL of its own; PG=14 ... 18 chooses which
+test: venv ## Run all tests on SQLite and a temporary PostgreSQL server (option: PG=14 to 18)
 	$(PY) $(NEED) sqlite3 cc pgtap
 	$(MAKE) --no-print-directory test-sql-sqlite test-sql-postgres test-python
 	$(MAKE) --no-print-directory --jobs=2 torture-sqlite torture-postgres
@@ -51,7 +51,7 @@ SLOW_TESTS := calls/test_locks.py calls/test_payload_limits.py calls/test_releas
 	worker/test_process.py worker/test_runner.py
 QUICK_TESTS := $(addprefix tests/python/,calls worker ops cli) $(addprefix --ignore=tests/python/,$(SLOW_TESTS))
 
-test-quick: venv ## the SQL suites and the core Python tests, on both engines, in about three minutes
+test-quick: venv ## Run the SQL suites and core Python tests on both engines (about three minutes)
 	$(PY) $(NEED) sqlite3
 	$(PY) -m tests.harness.sqlite_tap
 	$(PY) -m tests.harness.sqlite_tap --skip-large --pragma reverse_unordered_selects=ON
@@ -59,28 +59,28 @@ test-quick: venv ## the SQL suites and the core Python tests, on both engines, i
 	$(MAKE) --no-print-directory test-sql-postgres
 	$(PYTEST) $(QUICK_TESTS)
 
-lint: venv ## the linters
+lint: venv ## Run the linters and the type checker
 	$(PY) -m ruff check .
 	$(PY) -m ruff format --check .
 	$(PY) -m mypy
 	$(PY) -m tests.lint
 	$(VENV)/bin/hadolint tests/sql/docker/Dockerfile
 
-build: ## the one-file installers and migrations, build/alkstore-{postgres,sqlite}{,-migration}.sql
+build: ## Build the single-file installers and migrations as build/alkstore-*.sql
 	@$(CHECK_PYTHON)
-	rm -rf build/extension  # it may hold another version's
+	rm -rf build/extension  # may contain files of another version
 	PYTHONPATH=python $(PYTHON) -B -m alkstore.engines.build build
 
-install: ## the files of CREATE EXTENSION, for the PostgreSQL of PG_CONFIG=..., under DESTDIR=...
+install: ## Install the PostgreSQL extension files (options: PG_CONFIG=..., DESTDIR=...)
 install uninstall: build
 	$(MAKE) --no-print-directory -C build/extension $@
 
-clean: ## remove build/
+clean: ## Remove build/
 	rm -rf build
 
 venv: $(VENV_READY)
 
-# Editable: it sees the checkout as it is, so only other dependencies, or another version, make it anew.
+# The install is editable, so it is rebuilt only when the dependencies or the version change.
 $(VENV_READY): pyproject.toml sql/postgres/core/version.sql
 	@$(CHECK_PYTHON)
 	$(PYTHON) $(NEED) venv
@@ -102,7 +102,7 @@ test-sql-postgres: venv
 	$(PY) -m tests.harness.pgtap
 	$(PY) -m tests.harness.isolation
 
-# Four at a time: much of a test is waiting. A file's tests stay together, they share what is dear to make.
+# Four processes, because tests spend much of their time waiting. A file's tests run together to share fixtures.
 PYTEST := $(PY) -m pytest -n 4 --dist loadfile
 
 test-python: venv
@@ -117,7 +117,7 @@ test-postgres: test-sql-postgres
 	$(PYTEST) $(addprefix tests/python/,postgres calls worker) -k 'not sqlite' \
 		$(addprefix --ignore=tests/python/,$(filter worker/%,$(SLOW_TESTS)))
 
-# What both engines share once more, through a front of PL/Proxy over two servers of the system's.
+# The tests shared by both engines, through a PL/Proxy router with two shards.
 test-front: venv
 	$(PY) $(NEED) plproxy
 	$(PYTEST) --front $(addprefix tests/python/,front calls worker ops cli web) --ignore tests/python/web/test_browser.py
@@ -139,7 +139,7 @@ test-clients: venv $(CLIENTS_READY)
 coverage: venv
 	$(PY) -m tests.harness.coverage
 
-# The SQL suites on every version. Those that the system does not have come from PyPI.
+# The SQL suites on every supported version. Versions that are not installed are downloaded from PyPI.
 matrix: venv
 	for major in 14 15 16 17 18; do \
 		$(MAKE) --no-print-directory test-sql-postgres PG=$$major || exit 1; \
@@ -147,11 +147,13 @@ matrix: venv
 	$(PY) $(NEED) cc
 	$(PY) -m tests.harness.sqlite_matrix
 
-# The pages as a site: build/site/site/index.html.
+# Regenerates the reference pages and builds the manual as build/site/site/index.html.
 docs: venv
+	$(PY) docs/site/python_reference.py
+	$(PY) docs/site/sql_reference.py
 	$(PY) docs/site/build.py
 
-# With the official images. COMPOSE=docker-compose for the older command.
+# Uses the official PostgreSQL images. Set COMPOSE=docker-compose for the older command.
 COMPOSE ?= docker compose
 DOCKER_TESTS = PG_MAJOR=$(or $(PG),18) $(COMPOSE) -p alkstore-tests -f tests/sql/docker/compose.yaml
 
@@ -160,7 +162,7 @@ test-docker:
 	$(DOCKER_TESTS) up --abort-on-container-exit --exit-code-from tests; \
 		status=$$?; $(DOCKER_TESTS) down --volumes; exit $$status
 
-# Twenty minutes on a machine with nothing else to do; it writes docs/performance.md.
+# Takes twenty minutes and needs an idle machine. Rewrites the results in docs/performance.md.
 compare: venv
 	$(PY) bench/compare.py
 
@@ -173,7 +175,7 @@ torture: venv
 torture-sqlite torture-postgres: torture-%:
 	$(MAKE) --no-print-directory torture ENGINE=$*
 
-# Committed, so that a change that costs or gains something shows it. Repeats within 2 % anywhere.
+# The result is committed, so that a diff shows any change in cost. It is reproducible to within 2%.
 instructions: venv
 	$(PY) $(NEED) valgrind
 	$(PY) bench/instructions.py > bench/instructions.md

@@ -51,7 +51,7 @@ def chart(databases: dict[str, Results]) -> str:
 
 
 def panel(kind: Kind, by_name: dict[str, Figures]) -> Iterator[str]:
-    less = " (less is better)" if kind.less_is_better else ""
+    less = " (lower is better)" if kind.less_is_better else ""
     yield f'<text class="title" x="0" y="14">{kind.title}, {kind.unit}{less}</text>'
     scale = (WIDTH - NAME - VALUE) / max(max(figures.rounds) for figures in by_name.values())
     best_first = sorted(

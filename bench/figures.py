@@ -12,13 +12,13 @@ class Kind(NamedTuple):
     less_is_better: bool = False
 
 
-ONE = Kind("enqueue one by one", "jobs/s")
-MANY = Kind("enqueue a hundred at once", "jobs/s")
-WORK = Kind("work", "jobs/s")
-HELD = Kind("work under a held snapshot", "jobs/s")
-BACKLOG = Kind("work off a long backlog", "jobs/s")
-WAKE = Kind("wake an idle worker", "ms", less_is_better=True)
-CPU = Kind("processor time to work one", "µs", less_is_better=True)
+ONE = Kind("single enqueue", "jobs/s")
+MANY = Kind("batch enqueue", "jobs/s")
+WORK = Kind("throughput", "jobs/s")
+HELD = Kind("throughput with a held snapshot", "jobs/s")
+BACKLOG = Kind("throughput with a large backlog", "jobs/s")
+WAKE = Kind("wake-up latency", "ms", less_is_better=True)
+CPU = Kind("CPU time per job", "µs", less_is_better=True)
 KINDS = [ONE, MANY, WORK, HELD, BACKLOG, WAKE, CPU]
 
 

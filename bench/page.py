@@ -27,9 +27,9 @@ def markdown(
 ) -> str:
     lines = [
         f"{date.today():%-d %B %Y}, {machine()}.",
-        f"Medians of {rounds} rounds; below them the least and the greatest.",
+        f"Medians of {rounds} rounds; the second line of each cell is the range.",
         "",
-        "![The figures of the tables as bars](performance.svg)",
+        "![Bar charts of the tables below](performance.svg)",
     ]
     for database, results in databases.items():
         kinds = [kind for kind in KINDS if kind in results]
@@ -60,7 +60,7 @@ def behind(results: Results) -> list[str]:
         }
         better = [f"{name} {ratio:.1f} times" for name, ratio in ratios.items() if ratio >= 1.05]
         if better:
-            lines.append(f"- better than alkstore at “{kind.title}”: {', '.join(better)}")
+            lines.append(f"- Faster than alkstore at “{kind.title}”: {', '.join(better)}")
     return lines
 
 

@@ -58,7 +58,7 @@ def used(servers: list[Server]) -> Counter[str]:
     """Processor time and WAL so far. The first server is the front, the others its shards."""
     ahead, *behind = (1e6 * Postgres(server).cpu_s() for server in servers)
     wal = sum(int(server.psql("SELECT pg_current_wal_lsn() - '0/0'")) for server in servers[1:])
-    return Counter({"shard, µs": sum(behind), "front, µs": ahead, "WAL, bytes": wal})
+    return Counter({"shard, µs": sum(behind), "router, µs": ahead, "WAL, bytes": wal})
 
 
 def measure(roads: dict[str, str], servers: list[Server], rounds: int) -> None:
@@ -72,7 +72,7 @@ def measure(roads: dict[str, str], servers: list[Server], rounds: int) -> None:
                     for call, took in lives(connection, f"bench {number}", n).items():
                         seconds[call][road].append(took)
                     spent[road, n] += used(servers) - before
-    print(f"| call, and its jobs | {' | '.join(roads)} |\n|---|{'--:|' * len(roads)}")
+    print(f"| Call and number of jobs | {' | '.join(roads)} |\n|---|{'--:|' * len(roads)}")
     for call, by_road in seconds.items():
         plain = by_road.pop(PLAIN)
         cells = [f"{short(1e3 * median(plain))} ms"]
@@ -81,10 +81,10 @@ def measure(roads: dict[str, str], servers: list[Server], rounds: int) -> None:
             cells.append(f"{median(ratios):.1f} times ({min(ratios):.1f} to {max(ratios):.1f})")
         print(f"| {call} | {' | '.join(cells)} |")
     kinds = list(used(servers))
-    print(f"\n| a job's life through the front | {' | '.join(kinds)} |\n|---|--:|--:|--:|")
+    print(f"\n| Jobs per call | {' | '.join(kinds)} |\n|---|--:|--:|--:|")
     for n, calls in CALLS.items():
         cells = [short(spent[FRONT, n][kind] / (rounds * calls * n)) for kind in kinds]
-        print(f"| {n} in a call | {' | '.join(cells)} |")
+        print(f"| {n} | {' | '.join(cells)} |")
 
 
 def main() -> None:

@@ -1,10 +1,10 @@
-"""Every code block of the README and the tutorial does what it shows; what pages name is there.
+"""The examples in the README and the quickstart work as shown, and all links in the manual resolve.
 
-Blocks are run in the order of the page, those of one kind one after another on the same databases:
+Code blocks are checked by their language:
 
-- `console`: commands after `$`, and what psql and sqlite3 answer to the lines after their prompts
-- `python`: a `print(…)  # text` prints that text; run on both engines
-- `sh`: commands that succeed; make's and pip's are only looked up
+- `console`: commands after `$`, and the output of psql and sqlite3 for the lines after a prompt
+- `python`: runs on both engines, and `print(...)  # text` must print that text
+- `sh`: commands must succeed; those of make and pip are only looked up
 """
 
 from __future__ import annotations
@@ -29,12 +29,11 @@ import pytest
 from psycopg.conninfo import conninfo_to_dict
 
 import alkstore
-from alkstore.cli import main as cli
 from tests.python.helpers.waiting import until
 
 ROOT = Path(__file__).parents[3]
 README = (ROOT / "README.md").read_text()
-TUTORIAL = (ROOT / "docs/quickstart.md").read_text()
+QUICKSTART = (ROOT / "docs/quickstart.md").read_text()
 DOCUMENTS = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
 BLOCK = re.compile(r"^```(\S*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
@@ -43,7 +42,7 @@ URL = "postgresql://localhost/app"
 PROMPT = re.compile(r"(?:(?P<psql>app[=-]\*?>)|sqlite>|   \.\.\.>) (?P<text>.*)")
 
 
-@pytest.fixture(params=[README, TUTORIAL], ids=["readme", "tutorial"])
+@pytest.fixture(params=[README, QUICKSTART], ids=["readme", "quickstart"])
 def page(request: pytest.FixtureRequest) -> str:
     return str(request.param)
 
@@ -54,7 +53,7 @@ def blocks(page: str, kind: str) -> list[str]:
 
 def test_every_block_is_of_a_kind_that_is_run(page: str) -> None:
     kinds = [kind for kind, _ in BLOCK.findall(page)]
-    assert set(kinds) == {"console", "python", "sh"}
+    assert set(kinds) == {"sql" if page == README else "console", "python", "sh"}
     assert page.count("```") == 2 * len(kinds)
 
 
@@ -117,8 +116,8 @@ def lines(text: str) -> list[str]:
 
 
 @pytest.mark.usefixtures("checkout")
-def test_the_shells_answer_as_shown(page: str) -> None:
-    for block in blocks(page, "console"):
+def test_the_shells_answer_as_shown() -> None:
+    for block in blocks(QUICKSTART, "console"):
         for session in sessions(block):
             printed = run(session.command, "\n".join(session.typed) + "\n")
             assert lines(printed) == lines("\n".join(session.prints)), session
@@ -128,11 +127,7 @@ def test_the_shells_answer_as_shown(page: str) -> None:
 def test_python_prints_what_its_comments_say(
     page: str, engine: str, pg_url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    if page == README:  # whose Python is pasted with nothing before it
-        run("sqlite3 app.db", "DROP TABLE account;")
-    else:
-        with psycopg.connect(pg_url) as connection:
-            connection.execute(ACCOUNT)
+    Path("app.db").unlink()  # both pages start without a database
     target = "app.db" if engine == "sqlite" else pg_url
     monkeypatch.setattr(alkstore.StopToken, "on_signals", lambda: stop_without_work(target))
     for block in blocks(page, "python"):
@@ -176,20 +171,35 @@ def test_python_on_postgres_is_the_same_but_for_the_url(page: str) -> None:
 
 
 @pytest.mark.usefixtures("checkout")
-def test_commands_succeed(page: str, empty_pg_url: str) -> None:
-    extras = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"][
-        "optional-dependencies"
-    ]
-    for line in "".join(blocks(page, "sh")).splitlines():
+def test_the_readme_installs_and_enqueues_on_postgres(empty_pg_url: str) -> None:
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+    for line in "".join(blocks(README, "sh")).splitlines():
         match shlex.split(line, comments=True):
-            case [] | ["make", _]:
+            case ["make", _]:
                 pass
             case ["pip", "install", what]:
-                assert what == "." or what in [f".[{extra}]" for extra in extras]
-            case ["alkstore", "work", *arguments]:  # which would not end
-                cli.parser().parse_args(["work", *arguments])
+                assert set(re.findall(r"\[(\w+)\]", what)) <= set(project["optional-dependencies"])
             case _:
                 run(line.replace(URL, shlex.quote(empty_pg_url)))
+    assert run("psql -At", *blocks(README, "sql")) == "1\n"
+
+
+@pytest.mark.usefixtures("checkout")
+def test_the_quickstart_revives_a_failed_job(monkeypatch: pytest.MonkeyPatch) -> None:
+    _install, enqueue, inspect = blocks(QUICKSTART, "sh")
+    producer, worker = blocks(QUICKSTART, "python")
+    monkeypatch.setattr(alkstore.StopToken, "on_signals", lambda: stop_without_work("app.db"))
+    run_python(producer + worker)
+    run(enqueue)
+    exec(worker, {})  # noqa: S102
+    assert "KeyError: 'to'" in run(f"set -e\n{enqueue.splitlines()[0]}\n{inspect}")
+    with alkstore.open("app.db") as store:
+        assert store.queue("emails").get_job(2).condition == "ready"
+
+
+def test_the_readme_links_to_every_page() -> None:
+    linked = {ROOT / path for path in re.findall(r"\]\(([^)#]+\.md)", README)}
+    assert set(DOCUMENTS) - linked == {ROOT / "README.md"}
 
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)

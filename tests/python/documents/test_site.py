@@ -1,4 +1,4 @@
-"""make docs: the site is whole, and asks nobody else for anything."""
+"""The site built by `make docs` has no broken links and loads nothing from other hosts."""
 
 from __future__ import annotations
 
@@ -38,11 +38,11 @@ def test_no_link_is_broken(site: Path) -> None:
 @pytest.mark.parametrize(
     ("page", "said"),
     [
-        ("postgres-reference", "enqueue(queue text, payload anycompatible"),
-        ("sqlite-reference", "alkstore_enqueue"),
-        ("python-reference", "Claim the next job"),
+        ("sql-postgres", "enqueue_batch"),
+        ("sql-sqlite", "alkstore_enqueue"),
+        ("python", "claim_one"),
     ],
 )
 def test_the_reference_is_there(site: Path, page: str, said: str) -> None:
-    text = re.sub(r"<[^>]+>", "", (site / "docs" / f"{page}.html").read_text())
+    text = re.sub(r"<[^>]+>", "", (site / "docs/reference" / f"{page}.html").read_text())
     assert said in text

@@ -45,12 +45,12 @@ def test_the_page_says_who_is_better() -> None:
     assert told.partition("## ")[2].splitlines() == [
         "On SQLite 3.53.0",
         "",
-        "| | enqueue one by one, jobs/s | wake an idle worker, ms |",
+        "| | single enqueue, jobs/s | wake-up latency, ms |",
         "|---|--:|--:|",
         "| alkstore 0.2.0 | 12,300<br>9,000 to 20,000 | 1.23<br>1.23 to 1.23 |",
         "| huey 3.5.5 | 20,000<br>20,000 to 20,000 | - |",
         "",
-        "- better than alkstore at “enqueue one by one”: huey 1.6 times",
+        "- Faster than alkstore at “single enqueue”: huey 1.6 times",
         "",
         "- a note",
     ]
@@ -58,7 +58,7 @@ def test_the_page_says_who_is_better() -> None:
 
 def test_the_chart_is_svg() -> None:
     texts = [text.text for text in ElementTree.fromstring(chart(RESULTS)).iter() if text.text]
-    assert "enqueue one by one, jobs/s" in texts
+    assert "single enqueue, jobs/s" in texts
     assert "12,300" in texts
 
 
