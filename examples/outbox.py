@@ -1,14 +1,16 @@
-"""Tell another system of each order, whatever goes wrong: an outbox.
+"""Deliver orders to an unreliable HTTP server through a transactional outbox.
 
     python examples/outbox.py
     ALKSTORE_URL=postgresql://localhost/app python examples/outbox.py --kills 100
 
-An order is written with its message in one transaction; every fourth is rolled back. A process
-delivers the messages to an HTTP server, which refuses some, breaks down or stays silent over others
-that it has taken, and is down for a while. The process is killed again and again. In the end each
-committed order must have been taken once, and no other: a repeat is known by its message's id.
-Prints the counts; exit code 1 if anything is wrong. The database is SQLite in a temporary folder,
-or ALKSTORE_URL. Ctrl-C ends it, and clears away what it made.
+Each order is written in the same transaction as its outbox message, and every fourth transaction
+is rolled back. A worker process posts the messages to an HTTP server. The server rejects some
+requests, fails or hangs after processing others, and is down for a while. The worker is killed
+repeatedly. Delivery is at least once, so the server deduplicates requests by idempotency key.
+
+At the end, the server must have accepted each committed order exactly once, and no other order.
+The program prints a summary and exits with status 1 if that check fails. It uses a temporary SQLite
+database unless ALKSTORE_URL is set. Press Ctrl-C to stop early. It removes its data when it exits.
 """
 
 from __future__ import annotations
@@ -35,19 +37,19 @@ from pathlib import Path
 
 import alkstore
 
-TIMEOUT_S = 1.0  # short, as is the delay of a retry: nobody wants to wait for an example
-DELIVER = "deliver"  # as which the program starts itself
+TIMEOUT_S = 1.0  # short, like the retry delay, so that the example finishes quickly
+WORKER_COMMAND = "worker"  # the argument with which this script starts its worker process
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description="Deliver messages through all sorts of trouble.")
-    parser.add_argument("--kills", type=int, default=10, help="of the deliverer (default: 10)")
+    parser = argparse.ArgumentParser(description="Test outbox delivery while killing workers.")
+    parser.add_argument("--kills", type=int, default=10, help="workers to kill (default: 10)")
     kills = parser.parse_args().kills
-    stop = alkstore.StopToken.on_signals()  # a call to the database runs to its end first
-    with tempfile.TemporaryDirectory(prefix="alkstore-outbox-") as scratch:
-        target = os.environ.get("ALKSTORE_URL") or str(Path(scratch, "shop.db"))
+    stop = alkstore.StopToken.on_signals()  # Ctrl-C does not interrupt a database call
+    with tempfile.TemporaryDirectory(prefix="alkstore-outbox-") as temp_dir:
+        target = os.environ.get("ALKSTORE_URL") or str(Path(temp_dir, "shop.db"))
         try:
-            alkstore.install(target)  # where it is not there yet
+            alkstore.install(target)  # does nothing if already installed
             with closing(Shop(target, Receiver(), stop)) as shop:
                 shop.run(kills)
                 return shop.report()
@@ -55,11 +57,11 @@ def main() -> int:
             raise SystemExit(f"outbox: {error}") from error
 
 
-# -- the deliverer, a process of its own ----------------------------------------------------------
+# -- The worker process ---------------------------------------------------------------------------
 
 
-def deliverer(outbox: str, port: str, worker_id: str) -> None:
-    """Deliver until SIGTERM. That is all that a program has to do."""
+def run_worker(outbox: str, port: str, worker_id: str) -> None:
+    """Deliver messages until SIGTERM. This function and post() are the part to copy."""
     stop = alkstore.StopToken.on_signals()
 
     def deliver(message: alkstore.JobHandle) -> None:
@@ -73,44 +75,44 @@ def deliverer(outbox: str, port: str, worker_id: str) -> None:
 
 
 def post(port: int, key: str, body: str) -> None:
-    """The key is the same at each attempt, and names the sender: others have ids of their own."""
+    """Post a message. The key must be the same for every attempt and unique across senders."""
     headers = {"Content-Type": "application/json", "Idempotency-Key": f'"{key}"'}
     with closing(HTTPConnection("127.0.0.1", port, timeout=TIMEOUT_S)) as http:
         http.request("POST", "/orders", body, headers)
-        answer = http.getresponse()
-        if answer.status != 204:
-            raise HTTPException(f"{answer.status} {answer.reason}")
+        response = http.getresponse()
+        if response.status != 204:
+            raise HTTPException(f"{response.status} {response.reason}")
 
 
-# -- the receiver ---------------------------------------------------------------------------------
+# -- The HTTP server ------------------------------------------------------------------------------
 
 
 class Receiver:
-    """The other system: it takes each order once, and is not always well."""
+    """An unreliable HTTP server that deduplicates orders by idempotency key."""
 
     def __init__(self) -> None:
-        self.taken: dict[str, int] = {}  # orders by key, as its database would have them
-        self.repeats = 0
+        self.accepted: dict[str, int] = {}  # order numbers by idempotency key
+        self.duplicates = 0
         self.requests = 0
         self._lock = threading.Lock()
         self._serving: threading.Thread | None = None
         self._bind(0)
 
-    def take(self, key: str, order: int) -> None:
-        with self._lock:  # a real one writes the key in the transaction of the work
-            if key in self.taken:
-                self.repeats += 1
+    def accept(self, key: str, order: int) -> None:
+        with self._lock:  # a real server stores the key in the same transaction as the order
+            if key in self.accepted:
+                self.duplicates += 1
             else:
-                self.taken[key] = order
+                self.accepted[key] = order
 
     def start(self) -> None:
         self._server.server_activate()
         self._serving = threading.Thread(target=self._server.serve_forever, args=[0.05])
         self._serving.start()
 
-    def go_down(self) -> None:
+    def simulate_outage(self) -> None:
         self.close()
-        self._bind(self.port)  # nobody else shall get it, but nobody listens
+        self._bind(self.port)  # keep the port reserved without listening
 
     def close(self) -> None:
         if self._serving:
@@ -124,42 +126,42 @@ class Receiver:
 
         class Request(BaseHTTPRequestHandler):
             def do_POST(self) -> None:
-                receiver._answer(self)
+                receiver._respond(self)
 
             def log_message(self, *_: object) -> None:
                 pass
 
         class Server(ThreadingHTTPServer):
             def handle_error(self, *_: object) -> None:
-                pass  # whoever asked has been killed, or has lost patience
+                pass  # the client was killed or timed out
 
         self._server = Server(("127.0.0.1", port), Request, bind_and_activate=False)
         self._server.server_bind()
         self.port = self._server.server_port
 
-    def _answer(self, request: BaseHTTPRequestHandler) -> None:
+    def _respond(self, request: BaseHTTPRequestHandler) -> None:
         order = json.loads(request.rfile.read(int(request.headers["Content-Length"])))["order"]
         with self._lock:
             self.requests += 1
-        mood = random.choices(["well", "refuses", "breaks", "hangs"], [7, 1, 1, 1])[0]
-        if mood != "refuses":
-            self.take(request.headers["Idempotency-Key"], order)
-        if mood == "hangs":
+        behavior = random.choices(["ok", "reject", "error", "hang"], [7, 1, 1, 1])[0]
+        if behavior != "reject":
+            self.accept(request.headers["Idempotency-Key"], order)
+        if behavior == "hang":
             time.sleep(2 * TIMEOUT_S)
         else:
-            request.send_response({"well": 204, "refuses": 503, "breaks": 500}[mood])
+            request.send_response({"ok": 204, "reject": 503, "error": 500}[behavior])
             request.end_headers()
 
 
-# -- the shop, and what befalls its deliverer -----------------------------------------------------
+# -- The producer and the crash test --------------------------------------------------------------
 
 
-class Declined(Exception):
-    """An order is not to be, after all."""
+class OrderDeclined(Exception):
+    """Raised to roll back an order."""
 
 
 class Shop:
-    """One run. Its table of orders and its outbox have the same name, of this run alone."""
+    """One run of the test. Its orders table and its outbox share a random name."""
 
     def __init__(self, target: str, receiver: Receiver, stop: alkstore.StopToken) -> None:
         self.target, self.receiver, self.stop = target, receiver, stop
@@ -172,56 +174,67 @@ class Shop:
         with self.store.transaction() as tx:
             tx.connection.execute(f"CREATE TABLE {self.name} (number bigint PRIMARY KEY)")
 
-    def write_orders(self, enough: alkstore.StopToken) -> None:
+    def write_orders(self, stop_writing: alkstore.StopToken) -> None:
         for number in itertools.count(1):
             try:
                 with self.store.transaction() as tx:
                     tx.connection.execute(f"INSERT INTO {self.name} VALUES ({number})")
-                    # Its receiver may be down for long, and a kill costs an attempt too.
+                    # Allow many attempts: every outage and every crash uses some up.
                     message = self.outbox.enqueue({"order": number}, max_attempts=1000, tx=tx)
                     if number % 4 == 0:
-                        raise Declined
-            except Declined:
+                        raise OrderDeclined
+            except OrderDeclined:
                 self.rolled_back.append(number)
             else:
                 self.messages.append(message)
-            if enough.wait(random.uniform(0, 0.03)):
+            if stop_writing.wait(random.uniform(0, 0.03)):
                 return
 
     def run(self, kills: int) -> None:
-        """Kill so many deliverers while orders are written, and let the last one finish."""
+        """Kill `kills` workers while orders are being written, then deliver the rest."""
         self.receiver.start()
-        enough = alkstore.StopToken()
+        stop_writing = alkstore.StopToken()
         with ThreadPoolExecutor(1) as pool:
-            writing = pool.submit(self.write_orders, enough)
+            writing = pool.submit(self.write_orders, stop_writing)
             try:
                 for number in range(kills):
-                    with self.deliverer() as process:
+                    with self.start_worker() as process:
                         if number == kills // 2:
-                            self.receiver.go_down()
-                            self.until(process, self.somebody_was_refused)
-                            print("the receiver was down", flush=True)
+                            self.receiver.simulate_outage()
+                            self.wait_until(process, self.connection_was_refused)
+                            print("Restarting the server after an outage", flush=True)
                             self.receiver.start()
-                        asked = self.receiver.requests + random.randint(1, 20)
-                        self.until(process, lambda asked=asked: self.receiver.requests >= asked)
-                        time.sleep(random.uniform(0, 0.02))  # to hit it at any step
+                        threshold = self.receiver.requests + random.randint(1, 20)
+                        self.wait_until(
+                            process, lambda threshold=threshold: self.receiver.requests >= threshold
+                        )
+                        time.sleep(random.uniform(0, 0.02))  # kill it at a random point
                         process.kill()
                         self.kills += 1
-                        print(f"killed deliverer {self.kills} of {kills}", flush=True)
+                        print(f"Killed worker {self.kills} of {kills}", flush=True)
             finally:
-                enough.set()
+                stop_writing.set()
             writing.result()
-            with self.deliverer() as process:
-                self.until(process, lambda: not any(job.state != "dead" for job in self.waiting()))
+            with self.start_worker() as process:
+                self.wait_until(
+                    process, lambda: not any(job.state != "dead" for job in self.undelivered())
+                )
                 process.terminate()
 
     @contextmanager
-    def deliverer(self) -> Iterator[subprocess.Popen[bytes]]:
-        self.alive = f"deliverer {self.kills + 1}"
+    def start_worker(self) -> Iterator[subprocess.Popen[bytes]]:
+        self.worker_id = f"worker {self.kills + 1}"
         process = subprocess.Popen(
-            [sys.executable, __file__, DELIVER, self.name, str(self.receiver.port), self.alive],
+            [
+                sys.executable,
+                __file__,
+                WORKER_COMMAND,
+                self.name,
+                str(self.receiver.port),
+                self.worker_id,
+            ],
             env=os.environ | {"ALKSTORE_URL": self.target},
-            process_group=0,  # ctrl-C is for us, who end it
+            process_group=0,  # only the parent handles Ctrl-C
         )
         try:
             yield process
@@ -230,62 +243,66 @@ class Shop:
             process.kill()
             process.wait()
 
-    def until(self, process: subprocess.Popen[bytes], condition: Callable[[], bool]) -> None:
-        """Wait, and meanwhile hand back what the dead had in hand."""
+    def wait_until(self, process: subprocess.Popen[bytes], condition: Callable[[], bool]) -> None:
+        """Wait for a condition, recovering the jobs of killed workers in the meantime."""
         while not condition():
-            self.hand_back()
+            self.recover_jobs()
             if self.stop.wait(0.02):
                 raise KeyboardInterrupt
             if process.poll() is not None:
-                raise SystemExit("outbox: the deliverer has ended by itself")
+                raise SystemExit("outbox: the worker exited unexpectedly")
 
-    def hand_back(self) -> None:
-        """End the claims of those who cannot. Without it they last for 300 seconds.
+    def recover_jobs(self) -> None:
+        """Retry the jobs of killed workers now, instead of waiting 300 seconds for their leases.
 
-        Only who knows that a deliverer is dead may do so: here we have killed it.
+        This is safe only if you know that the worker is dead, as this test does.
         """
         claims = f"""
             WHERE queue = '__alkstore_outbox_{self.name}' AND state = 'processing'
-              AND worker_id <> '{self.alive}'"""
+              AND worker_id <> '{self.worker_id}'"""
         if self.target.startswith("postgres"):
             sql = f"""
-                SELECT alkstore.retry(queue, job_id, attempts, 'the deliverer was killed', 0)
+                SELECT alkstore.retry(queue, job_id, attempts, 'the worker was killed', 0)
                 FROM alkstore.jobs {claims}"""
         else:
             sql = f"""
                 INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s)
-                SELECT queue, job_id, attempts, 'the deliverer was killed', 0
+                SELECT queue, job_id, attempts, 'the worker was killed', 0
                 FROM alkstore_jobs {claims}"""
         with self.store.transaction() as tx:
             tx.connection.execute(sql)
 
-    def waiting(self) -> list[alkstore.JobRecord]:
-        """The messages that have not been delivered and acked."""
+    def undelivered(self) -> list[alkstore.JobRecord]:
+        """Return the messages that have not been acked yet."""
         jobs = (self.outbox.get_job(message) for message in list(self.messages))
         return [job for job in jobs if job is not None]
 
-    def somebody_was_refused(self) -> bool:
-        return any("refused" in (job.retry_error or "") for job in self.waiting())
+    def connection_was_refused(self) -> bool:
+        return any("refused" in (job.retry_error or "") for job in self.undelivered())
 
     def report(self) -> int:
-        """Print the counts, check every order, and give the exit code."""
+        """Verify every order, print a summary and return the exit status."""
         with self.store.transaction() as tx:
             rows = tx.connection.execute(f"SELECT number FROM {self.name}").fetchall()
         committed = {number for (number,) in rows}
-        taken = Counter(self.receiver.taken.values())
-        problems = [f"order {number} was never taken" for number in sorted(committed - set(taken))]
-        unfounded = sorted(set(taken) - committed)
-        problems += [f"order {number} was taken, but does not exist" for number in unfounded]
-        problems += [f"order {number} was taken {n} times" for number, n in taken.items() if n > 1]
-        problems += [f"message {job.id} is left, {job.state}" for job in self.waiting()]
-        print(f"orders committed        {len(committed):,}")
-        print(f"orders rolled back      {len(self.rolled_back):,}")
-        print(f"requests                {self.receiver.requests:,}")
-        print(f"orders taken            {taken.total():,}")
-        print(f"of those rolled back    {len(unfounded):,}")
-        print(f"repeats known by id     {self.receiver.repeats:,}")
-        print(f"deliverers killed       {self.kills:,}")
-        print(f"problems                {len(problems):,}", *problems, sep="\n  ")
+        accepted = Counter(self.receiver.accepted.values())
+        problems = [
+            f"order {number} was never accepted" for number in sorted(committed - set(accepted))
+        ]
+        uncommitted = sorted(set(accepted) - committed)
+        problems += [f"order {number} was accepted but never committed" for number in uncommitted]
+        problems += [
+            f"order {number} was accepted {n} times" for number, n in accepted.items() if n > 1
+        ]
+        problems += [f"message {job.id} is still {job.state}" for job in self.undelivered()]
+        print(f"Orders committed        {len(committed):,}")
+        print(f"Orders rolled back      {len(self.rolled_back):,}")
+        print(f"Requests                {self.receiver.requests:,}")
+        print(f"Orders accepted         {accepted.total():,}")
+        print(f"Accepted in error       {len(uncommitted):,}")
+        print(f"Duplicates ignored      {self.receiver.duplicates:,}")
+        print(f"Workers killed          {self.kills:,}")
+        print(f"Problems                {len(problems):,}", *problems, sep="\n  ")
         return 1 if problems else 0
 
     def close(self) -> None:
@@ -298,8 +315,8 @@ class Shop:
 
 
 if __name__ == "__main__":
-    if sys.argv[1:2] == [DELIVER]:
-        deliverer(*sys.argv[2:])
+    if sys.argv[1:2] == [WORKER_COMMAND]:
+        run_worker(*sys.argv[2:])
         sys.exit()
     try:
         sys.exit(main())

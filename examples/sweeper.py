@@ -1,15 +1,14 @@
-"""Who sweeps? One schedule and one worker.
+"""Sweep queues at an interval, using one schedule and one worker.
 
     python examples/sweeper.py app.db emails reports
     python examples/sweeper.py postgresql:///app emails reports --every 5m
 
-Nothing in a database sweeps by itself. Here a schedule puts a job into the queue `maintenance`
-every so often, with the names of the queues to be swept, and a worker takes it and sweeps: jobs
-past their `expires_at` become dead letters, and dead letters are deleted once they have been kept
-for the `dead_letter_retention_s` that their job was enqueued with.
+The database never sweeps on its own. This program schedules a periodic job in the `maintenance`
+queue whose payload lists the queues to sweep. A sweep moves jobs past their `expires_at` to the
+dead-letter queue, and deletes dead jobs that are older than their `dead_letter_retention_s`.
 
-Run as many of these as you like: one fires, the others wait for it to stop or crash, all sweep. It
-ends at SIGTERM or ctrl-C.
+You can run several copies. All of them sweep, but only the leader runs the scheduler, and another
+copy takes over if the leader stops or crashes. Stop the program with SIGTERM or Ctrl-C.
 """
 
 from __future__ import annotations
@@ -23,8 +22,8 @@ from alkstore import JobHandle, LeadershipLost, StopToken, Store, Worker
 MAINTENANCE = "maintenance"
 
 
-def fire(store: Store, stop: StopToken) -> None:
-    """Fire the schedule until the stop, or wait for the runner that does."""
+def run_scheduler(store: Store, stop: StopToken) -> None:
+    """Run the scheduler until shutdown, standing by while another process is the leader."""
     while not stop.is_set():
         try:
             store.run_schedules(stop)
@@ -32,8 +31,8 @@ def fire(store: Store, stop: StopToken) -> None:
             print(error, flush=True)
 
 
-def sweep(store: Store, stop: StopToken) -> None:
-    """Do the jobs that the schedule enqueues."""
+def run_worker(store: Store, stop: StopToken) -> None:
+    """Process the maintenance jobs until shutdown."""
 
     def sweep_queues(job: JobHandle) -> None:
         for queue in job.payload:
@@ -46,22 +45,22 @@ def sweep(store: Store, stop: StopToken) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description="Sweep queues at an interval.")
-    parser.add_argument("target", help="a file path or postgresql://URL")
+    parser.add_argument("target", help="path of a SQLite file, or a PostgreSQL URL")
     parser.add_argument("queues", nargs="+", help="the queues to sweep")
-    parser.add_argument("--every", default="5m", help="the interval: 30s, 5m, 1h (default: 5m)")
+    parser.add_argument("--every", default="5m", help="interval, such as 30s or 1h (default: 5m)")
     options = parser.parse_args()
 
     stop = StopToken.on_signals()
     with alkstore.open(options.target) as store, ThreadPoolExecutor(1) as pool:
-        # The maintenance queue is a queue like any other, and swept like any other.
+        # The maintenance queue needs sweeping too.
         queues = [*options.queues, MAINTENANCE]
         store.schedule("sweep", f"@every {options.every}", MAINTENANCE, queues)
-        firing = pool.submit(fire, store, stop)
+        scheduler = pool.submit(run_scheduler, store, stop)
         try:
-            sweep(store, stop)
+            run_worker(store, stop)
         finally:
             stop.set()
-            firing.result()
+            scheduler.result()
 
 
 if __name__ == "__main__":

@@ -1,18 +1,18 @@
-"""A shop with Django.
+"""A Django shop that enqueues a confirmation email in the transaction that creates an order.
 
     pip install '.[django,postgres]' honcho
     cd examples/django
-    honcho start  # the tables, the site and a worker: see Procfile
+    honcho start  # runs the migrations, the web server and a worker (see Procfile)
     curl -d email=ada@example.org http://localhost:5000/order
     python manage.py test
 
-It is on SQLite; on PostgreSQL where PGDATABASE, and what else libpq reads, names one.
+The project uses SQLite. To use PostgreSQL, set PGDATABASE and any other libpq variables you need.
 """
 
 import os
 from pathlib import Path
 
-SECRET_KEY = "for this example"
+SECRET_KEY = "insecure-example-key"
 DEBUG = True
 ROOT_URLCONF = "shop.urls"
 DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"

@@ -1,17 +1,17 @@
 """A shop with FastAPI, async SQLAlchemy and PostgreSQL.
 
-An order, the job that confirms it and the event that tells of it are committed together.
+Placing an order commits the order, a confirmation job and a stream event in one transaction.
 
     pip install '.[postgres]' asyncpg fastapi honcho httpx2 pytest 'sqlalchemy[asyncio]' uvicorn
     cd examples/fastapi
     export DATABASE_URL=postgresql://localhost/shop
-    honcho start  # the site and a worker: see Procfile
+    honcho start  # runs the web server and a worker (see Procfile)
     curl -X POST 'localhost:5000/orders?email=ada@example.com'
-    alkstore tail orders --from start --url $DATABASE_URL  # the events
+    alkstore tail orders --from start --url $DATABASE_URL  # prints the events
     ALKSTORE_TEST_URL=postgresql://localhost/postgres python -m pytest
 
-The worker is a process of its own: so a new version of the site interrupts no job, and a job that
-computes does not hold up the site. Run as many of each as you like.
+The worker runs in a separate process, so restarting the web server does not interrupt jobs, and a
+CPU-bound job does not block requests. You can run any number of web servers and workers.
 """
 
 import asyncio
@@ -47,9 +47,9 @@ async def database(app: FastAPI | None = None) -> AsyncIterator[dict[str, Any]]:
     url = os.environ["DATABASE_URL"]
     engine = create_async_engine(make_url(url).set(drivername="postgresql+asyncpg"))
     sessions.configure(bind=engine)
-    alkstore.install(url)  # or leave this and the tables to your migrations
+    alkstore.install(url)  # in production, install and create tables in a migration
     async with engine.begin() as connection:
-        await connection.execute(select(func.pg_advisory_xact_lock(1)))  # one process at a time
+        await connection.execute(select(func.pg_advisory_xact_lock(1)))  # serializes startup
         await connection.run_sync(Base.metadata.create_all)
     async with alkstore.open_async(url) as store:
         yield {"store": store}
@@ -60,18 +60,18 @@ app = FastAPI(lifespan=database)
 
 
 @app.post("/orders", status_code=201)
-async def place(email: str, request: Request) -> int:
+async def create_order(email: str, request: Request) -> int:
     store = request.state.store
     async with sessions.begin() as session:
         session.add(order := Order(email=email))
-        await session.flush()  # gives it its id
+        await session.flush()  # assigns order.id
         await store.queue("confirmations").enqueue({"order": order.id}, tx=session)
         await store.stream("orders").publish({"order": order.id, "email": email}, tx=session)
         return order.id
 
 
 @app.get("/orders/{id}")
-async def show(id: int) -> dict[str, Any]:
+async def get_order(id: int) -> dict[str, Any]:
     async with sessions() as session:
         if order := await session.get(Order, id):
             return {"email": order.email, "confirmed": order.confirmed}
@@ -81,13 +81,14 @@ async def show(id: int) -> dict[str, Any]:
 async def confirm(job: alkstore.AsyncJobHandle) -> None:
     async with sessions.begin() as session:
         order = await session.get_one(Order, job.payload["order"])
-        print("confirmed to", order.email, flush=True)  # here a mail is sent
+        print("Sending confirmation to", order.email, flush=True)  # send the email here
         order.confirmed = True
         if not await job.ack(tx=session):
-            raise alkstore.Fail("too late: another worker has the job")  # and nothing is committed
+            # Raising rolls the transaction back, because another worker may be running the job.
+            raise alkstore.Fail("the lease expired before the job finished")
 
 
-async def work() -> None:
+async def run_worker() -> None:
     stop = alkstore.StopToken.on_signals()
     async with database() as state:
         handlers = {"confirmations": confirm}
@@ -95,4 +96,4 @@ async def work() -> None:
 
 
 if __name__ == "__main__":
-    asyncio.run(work())
+    asyncio.run(run_worker())

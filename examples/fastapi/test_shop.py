@@ -18,10 +18,11 @@ def client(alkstore_url, monkeypatch):
 def test_an_order_is_confirmed(client):
     assert client.post("/orders", params=ADA).json() == 1
     assert client.get("/orders/1").json() == ADA | {"confirmed": False}
-    store, await_ = client.app_state["store"], client.portal.call  # in the loop of the application
-    [event] = await_(store.stream("orders").read_after, 0)
+    store = client.app_state["store"]
+    run = client.portal.call  # runs an async function in the application's event loop
+    [event] = run(store.stream("orders").read_after, 0)
     assert event.payload == ADA | {"order": 1}
-    assert await_(drain, store, {"confirmations": confirm}) == 1
+    assert run(drain, store, {"confirmations": confirm}) == 1
     assert client.get("/orders/1").json() == ADA | {"confirmed": True}
 
 

@@ -1,11 +1,11 @@
-"""A newsletter with Flask and SQLite.
+"""A newsletter signup form with Flask and SQLite.
+
+Subscribing commits the subscriber and a welcome email job in one transaction.
 
     pip install . flask gunicorn honcho pytest
     cd examples/flask
-    honcho start  # the site, http://localhost:5000, and a worker: see Procfile
+    honcho start  # runs the web server on http://localhost:5000 and a worker (see Procfile)
     python -m pytest
-
-A new reader and the job that welcomes them are committed together.
 """
 
 from flask import Flask, request
@@ -17,9 +17,9 @@ FORM = "<form method=post><input name=email type=email required> <button>Subscri
 
 def create_app(database: str = "news.db") -> Flask:
     app = Flask(__name__)
-    store = alkstore.open(database)  # for all threads; alkstore is installed by that, too
+    store = alkstore.open(database)  # thread-safe; installs alkstore on first use
     with store.transaction() as tx:
-        tx.connection.execute("CREATE TABLE IF NOT EXISTS reader (email text PRIMARY KEY)")
+        tx.connection.execute("CREATE TABLE IF NOT EXISTS subscriber (email text PRIMARY KEY)")
 
     @app.get("/")
     def form() -> str:
@@ -29,21 +29,21 @@ def create_app(database: str = "news.db") -> Flask:
     def subscribe() -> str:
         email = request.form["email"]
         with store.transaction() as tx:
-            new = tx.connection.execute(
-                "INSERT INTO reader VALUES (?) ON CONFLICT DO NOTHING", (email,)
+            cursor = tx.connection.execute(
+                "INSERT INTO subscriber VALUES (?) ON CONFLICT DO NOTHING", (email,)
             )
-            if new.rowcount == 1:
-                store.queue("welcomes").enqueue({"to": email}, tx=tx)
+            if cursor.rowcount == 1:  # a new subscriber
+                store.queue("emails").enqueue({"to": email}, tx=tx)
         return "Thank you!"
 
     return app
 
 
 def welcome(job: alkstore.JobHandle) -> None:
-    print("welcome,", job.payload["to"], flush=True)  # here a mail is sent
+    print("Sending welcome email to", job.payload["to"], flush=True)  # send the email here
 
 
 if __name__ == "__main__":
     with alkstore.open("news.db") as store:
         stop = alkstore.StopToken.on_signals()
-        alkstore.Worker(store, {"welcomes": welcome}, concurrency=10, stop=stop).run()
+        alkstore.Worker(store, {"emails": welcome}, concurrency=10, stop=stop).run()

@@ -1,9 +1,12 @@
-// A worker that delivers webhooks, on PostgreSQL or SQLite. It uses the loop in ../clients/node/work.mjs. With Node.js 24:
+// A worker that delivers webhooks, on PostgreSQL or SQLite. It uses the loop in ../clients/node/work.mjs.
+// Run it with Node.js 24:
 //
 //     npm install --prefix .. pg  # or better-sqlite3
 //     node worker.mts postgresql://localhost/app  # or app.db
 //
-// Jobs come from any client, as `alkstore enqueue webhooks '{"url": "https://…", "body": "hello"}'`.
+// Enqueue a job from any client, for example:
+//
+//     alkstore enqueue webhooks '{"url": "https://example.com/hook", "body": "hello"}'
 
 import { work } from "../clients/node/work.mjs";
 

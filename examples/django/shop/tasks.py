@@ -9,6 +9,6 @@ from .models import Order
 @task(queue_name="emails")
 def confirm(order_id):
     order = Order.objects.get(pk=order_id)
-    print("a mail to", order.email)
+    print("Sending confirmation to", order.email)  # send the email here
     order.confirmed = True
     order.save()

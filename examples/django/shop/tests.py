@@ -5,9 +5,9 @@ from alkstore.django.testing import run_tasks
 from .models import Order
 
 
-class Ordering(TestCase):
+class OrderTests(TestCase):
     def test_an_order_is_confirmed(self):
-        answer = self.client.post("/order", {"email": "ada@example.org"})
-        assert answer.status_code == 201
+        response = self.client.post("/order", {"email": "ada@example.org"})
+        assert response.status_code == 201
         assert run_tasks() == 1
-        assert Order.objects.get(pk=answer.json()["order"]).confirmed
+        assert Order.objects.get(pk=response.json()["order"]).confirmed

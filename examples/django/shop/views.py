@@ -5,7 +5,7 @@ from .models import Order
 from .tasks import confirm
 
 
-@transaction.atomic  # both, or neither
+@transaction.atomic  # the order and its task commit together
 def order(request):
     order = Order.objects.create(email=request.POST["email"])
     confirm.enqueue(order.pk)

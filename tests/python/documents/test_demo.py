@@ -72,18 +72,18 @@ def test_each_file_is_done_once_though_a_worker_is_killed(
     done = run(tree, scratch, url)
     assert done.stderr == ""
     assert done.returncode == 0
-    assert done.stdout.startswith(f"{tree}: 60 files, and one that will vanish\n")
-    assert "killed worker 1, which had jobs in hand\n" in done.stdout
-    summary = done.stdout[done.stdout.index("files done") :]
-    vanished = rf"{re.escape(str(scratch))}/\S+/gone-before-it-was-read"
+    assert done.stdout.startswith(f"Computing checksums of 60 files in {tree}, one job per file.\n")
+    assert "Killed worker 1. The others will take over its jobs.\n" in done.stdout
+    summary = done.stdout[done.stdout.index("Files processed") :]
+    vanished = rf"{re.escape(str(scratch))}/\S+/deleted-file"
     # On a slow machine the killed worker may have one of the two retries in hand.
-    expected = rf"""files done       60
-retries          [12]
-dead letters     1
+    expected = rf"""Files processed  60
+Retries          [12]
+Dead jobs        1
                  {vanished}: No such file or directory
-reclaimed jobs   (\d+)
-jobs per second  [\d,]+ \(first attempts; each reads a file and commits\)
-problems         0
+Recovered jobs   (\d+)
+Jobs per second  [\d,]+ \(first attempts; each reads a file and commits\)
+Problems         0
 """
     found = re.fullmatch(expected, summary)
     assert found, summary
@@ -142,7 +142,7 @@ def test_a_database_that_cannot_be_used_is_told_in_one_line(
 def test_no_files_is_told_in_one_line(tmp_path: Path) -> None:
     done = run(tmp_path / "nothing", tmp_path / "scratch", None)
     assert (done.returncode, done.stdout) == (1, "")
-    assert done.stderr == f"demo: no files under {tmp_path}/nothing\n"
+    assert done.stderr == f"demo: no files found under {tmp_path}/nothing\n"
 
 
 @pytest.fixture
@@ -154,7 +154,7 @@ def finished(
     with closing(demo.Demo(store)) as run:
         run.enqueue(demo.files_under(tree))
         for job in run.queue.claim_batch("worker", 60):
-            demo.fingerprint(job, store)
+            demo.record_checksum(job, store)
         yield run
 
 
@@ -173,12 +173,12 @@ def test_digests_and_line_counts_are_recorded(finished: Any) -> None:
 @pytest.mark.parametrize(
     ("tampering", "problem"),
     [
-        ("UPDATE {} SET sha256 = 'ab' WHERE job_id = {}", "the record differs from the file"),
-        ("UPDATE {} SET sha256 = NULL WHERE job_id = {}", "gone, 0 records"),
-        ("DELETE FROM {} WHERE job_id = {}", "gone, 0 records"),
+        ("UPDATE {} SET sha256 = 'ab' WHERE job_id = {}", "the checksum does not match the file"),
+        ("UPDATE {} SET sha256 = NULL WHERE job_id = {}", "job is deleted and has 0 checksums"),
+        ("DELETE FROM {} WHERE job_id = {}", "job is deleted and has 0 checksums"),
         (
             "INSERT INTO {0} SELECT job_id, 2, sha256, lines, at FROM {0} WHERE job_id = {1}",
-            "gone, 2 records",
+            "job is deleted and has 2 checksums",
         ),
     ],
     ids=["wrong digest", "no digest", "no record", "done twice"],
@@ -190,22 +190,28 @@ def test_a_false_record_is_a_problem(
     with finished.store.transaction() as tx:
         tx.connection.execute(tampering.format(finished.queue.name, job_id))
     assert finished.report() == 1
-    assert capsys.readouterr().out.endswith(f"problems         1\n{' ' * 17}{path}: {problem}\n")
+    assert capsys.readouterr().out.endswith(f"Problems         1\n{' ' * 17}{path}: {problem}\n")
 
 
 def test_a_changed_file_is_a_problem(finished: Any, capsys: pytest.CaptureFixture[str]) -> None:
     path = list(finished.paths.values())[7]
     path.write_text("changed")
     assert finished.report() == 1
-    assert f"{path}: the record differs from the file\n" in capsys.readouterr().out
+    assert f"{path}: the checksum does not match the file\n" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(
     ("instead_of_work", "problem"),
     [
-        (lambda run, _: None, "pending, 0 records"),
-        (lambda run, _: run.queue.claim_batch("worker", 100), "processing, 0 records"),
-        (lambda run, _: [run.queue.cancel(job_id) for job_id in run.paths], "gone, 0 records"),
+        (lambda run, _: None, "job is pending and has 0 checksums"),
+        (
+            lambda run, _: run.queue.claim_batch("worker", 100),
+            "job is processing and has 0 checksums",
+        ),
+        (
+            lambda run, _: [run.queue.cancel(job_id) for job_id in run.paths],
+            "job is deleted and has 0 checksums",
+        ),
     ],
     ids=["not begun", "not finished", "lost"],
 )
@@ -223,5 +229,5 @@ def test_lost_jobs_give_exit_code_1(
     monkeypatch.setattr(demo.Demo, "run_workers", instead_of_work)
     assert demo.main() == 1
     output = capsys.readouterr().out
-    assert "problems         61\n" in output
+    assert "Problems         61\n" in output
     assert output.count(f": {problem}\n") == 61

@@ -35,9 +35,9 @@ def test_its_own_tests_pass(name: str, folder: Path) -> None:
 @pytest.mark.parametrize(
     ("name", "path", "form", "line"),
     [
-        ("django", "/order", "email=ada@example.com", "a mail to ada@example.com"),
-        ("fastapi", "/orders?email=ada@example.com", "", "confirmed to ada@example.com"),
-        ("flask", "/", "email=ada@example.com", "welcome, ada@example.com"),
+        ("django", "/order", "email=ada@example.com", "Sending confirmation to ada@example.com"),
+        ("fastapi", "/orders?email=ada@example.com", "", "Sending confirmation to ada@example.com"),
+        ("flask", "/", "email=ada@example.com", "Sending welcome email to ada@example.com"),
     ],
 )
 def test_site_and_worker(path: str, form: str, line: str, folder: Path, empty_pg_url: str) -> None:

@@ -28,9 +28,9 @@ class Witness(Receiver):
         super().__init__()
         self.arrived: list[tuple[str, int]] = []
 
-    def take(self, key: str, order: int) -> None:
+    def accept(self, key: str, order: int) -> None:
         self.arrived.append((key, order))
-        super().take(key, order)
+        super().accept(key, order)
 
 
 @pytest.fixture
@@ -61,24 +61,24 @@ def test_all_that_was_committed_arrives_and_nothing_else(
         for message, n in zip(shop.messages, sorted(committed), strict=True)
     }
     assert set(witness.arrived) == set(order_by_key.items())
-    assert witness.taken == order_by_key
+    assert witness.accepted == order_by_key
     assert len(witness.arrived) > len(committed)
 
     assert [shop.outbox.get_job(message) for message in shop.messages] == [None] * len(committed)
     assert shop.report() == 0
     assert capsys.readouterr().out == "".join(
         [
-            "killed deliverer 1 of 2\n",
-            "the receiver was down\n",
-            "killed deliverer 2 of 2\n",
-            f"orders committed        {len(committed):,}\n",
-            f"orders rolled back      {len(shop.rolled_back):,}\n",
-            f"requests                {witness.requests:,}\n",
-            f"orders taken            {len(committed):,}\n",
-            "of those rolled back    0\n",
-            f"repeats known by id     {len(witness.arrived) - len(committed):,}\n",
-            "deliverers killed       2\n",
-            "problems                0\n",
+            "Killed worker 1 of 2\n",
+            "Restarting the server after an outage\n",
+            "Killed worker 2 of 2\n",
+            f"Orders committed        {len(committed):,}\n",
+            f"Orders rolled back      {len(shop.rolled_back):,}\n",
+            f"Requests                {witness.requests:,}\n",
+            f"Orders accepted         {len(committed):,}\n",
+            "Accepted in error       0\n",
+            f"Duplicates ignored      {len(witness.arrived) - len(committed):,}\n",
+            "Workers killed          2\n",
+            "Problems                0\n",
         ]
     )
 
@@ -101,22 +101,22 @@ def finished(shop: Shop) -> Shop:
     """Orders 1 to 7, of which 4 is rolled back, delivered by hand."""
     shop.write_orders(EnoughAfter(7))
     for message, order in zip(shop.messages, (1, 2, 3, 5, 6, 7), strict=True):
-        shop.receiver.take(str(message), order)
+        shop.receiver.accept(str(message), order)
         assert shop.outbox.cancel(message)
     assert shop.report() == 0
     return shop
 
 
 def lose(shop: Shop) -> None:
-    shop.receiver.taken = {k: n for k, n in shop.receiver.taken.items() if n != 5}
+    shop.receiver.accepted = {k: n for k, n in shop.receiver.accepted.items() if n != 5}
 
 
 def invent(shop: Shop) -> None:
-    shop.receiver.take("99", 4)
+    shop.receiver.accept("99", 4)
 
 
 def double(shop: Shop) -> None:
-    shop.receiver.take("99", 5)
+    shop.receiver.accept("99", 5)
 
 
 def leave(shop: Shop) -> None:
@@ -126,10 +126,10 @@ def leave(shop: Shop) -> None:
 @pytest.mark.parametrize(
     ("tamper", "problem"),
     [
-        (lose, r"order 5 was never taken"),
-        (invent, r"order 4 was taken, but does not exist"),
-        (double, r"order 5 was taken 2 times"),
-        (leave, r"message \d+ is left, pending"),
+        (lose, r"order 5 was never accepted"),
+        (invent, r"order 4 was accepted but never committed"),
+        (double, r"order 5 was accepted 2 times"),
+        (leave, r"message \d+ is still pending"),
     ],
 )
 def test_what_is_wrong_is_told(
@@ -137,7 +137,7 @@ def test_what_is_wrong_is_told(
 ) -> None:
     tamper(finished)
     assert finished.report() == 1
-    assert re.search(rf"^problems                1\n  {problem}\n\Z", capsys.readouterr().out, re.M)
+    assert re.search(rf"^Problems                1\n  {problem}\n\Z", capsys.readouterr().out, re.M)
 
 
 # -- as a program ---------------------------------------------------------------------------------
@@ -171,13 +171,13 @@ def program(
 def test_it_runs_by_itself_and_clears_away(program: subprocess.Popen[str]) -> None:
     output, error = program.communicate(timeout=300)
     assert (program.returncode, error) == (0, "")
-    assert output.endswith("deliverers killed       2\nproblems                0\n")
+    assert output.endswith("Workers killed          2\nProblems                0\n")
 
 
 @pytest.mark.parametrize("kills", ["100"])  # it is not done before the signal comes
 def test_ctrl_c_ends_it_in_one_line_and_clears_away(program: subprocess.Popen[str]) -> None:
     assert program.stdout
-    assert program.stdout.readline() == "killed deliverer 1 of 100\n"
+    assert program.stdout.readline() == "Killed worker 1 of 100\n"
     os.killpg(program.pid, signal.SIGINT)  # to all of them, as the terminal does
     _, error = program.communicate(timeout=60)
     assert (program.returncode, error) == (130, "outbox: interrupted\n")

@@ -33,17 +33,17 @@ def test_the_sums_agree(shop: Shop, capsys: pytest.CaptureFixture[str]) -> None:
     due = [0] * CUSTOMERS
     for customer, amount in orders:
         due[customer] += amount
-    sums = execute(shop.store, f"SELECT amount FROM {shop.name}_sum ORDER BY customer")
+    sums = execute(shop.store, f"SELECT amount FROM {shop.name}_total ORDER BY customer")
     assert [amount for (amount,) in sums] == due
     assert shop.report() == 0
     assert capsys.readouterr().out == "".join(
         [
-            *(f"killed reader {number} of 4\n" for number in range(1, 5)),
-            f"orders committed    {len(orders):,}\n",
-            f"orders rolled back  {shop.rolled_back:,}\n",
-            f"letters             {len(orders):,}\n",
-            "readers killed      4\n",
-            "problems            0\n",
+            *(f"Killed reader {number} of 4\n" for number in range(1, 5)),
+            f"Orders committed    {len(orders):,}\n",
+            f"Orders rolled back  {shop.rolled_back:,}\n",
+            f"Email jobs          {len(orders):,}\n",
+            "Readers killed      4\n",
+            "Problems            0\n",
         ]
     )
 
@@ -51,12 +51,12 @@ def test_the_sums_agree(shop: Shop, capsys: pytest.CaptureFixture[str]) -> None:
 def order(shop: Shop, number: int) -> None:
     """Written, and done by hand."""
     execute(shop.store, f"INSERT INTO {shop.name} VALUES ({number}, 1, 10)")
-    execute(shop.store, f"UPDATE {shop.name}_sum SET amount = amount + 10 WHERE customer = 1")
+    execute(shop.store, f"UPDATE {shop.name}_total SET amount = amount + 10 WHERE customer = 1")
     shop.store.queue(shop.name).enqueue({"number": number})
 
 
 def miscount(shop: Shop) -> None:
-    execute(shop.store, f"UPDATE {shop.name}_sum SET amount = 11 WHERE customer = 1")
+    execute(shop.store, f"UPDATE {shop.name}_total SET amount = 11 WHERE customer = 1")
 
 
 def repeat(shop: Shop) -> None:
@@ -68,16 +68,16 @@ def invent(shop: Shop) -> None:
 
 
 def lose(shop: Shop) -> None:
-    shop.take_letters()
+    shop.drain_emails()
 
 
 @pytest.mark.parametrize(
     ("tamper", "problem"),
     [
-        (miscount, "the sum of customer 1 is 11, and not 10"),
-        (repeat, "order 7 has 2 letters"),
-        (invent, "order 8 has 1 letters"),
-        (lose, "order 7 has 0 letters"),
+        (miscount, "the total of customer 1 is 11, expected 10"),
+        (repeat, "order 7 has 2 email jobs"),
+        (invent, "order 8 has 1 email jobs"),
+        (lose, "order 7 has 0 email jobs"),
     ],
 )
 def test_what_is_wrong_is_told(
@@ -86,7 +86,7 @@ def test_what_is_wrong_is_told(
     order(shop, 7)
     tamper(shop)
     assert shop.report() == 1
-    assert re.search(rf"^problems            1\n  {problem}\n\Z", capsys.readouterr().out, re.M)
+    assert re.search(rf"^Problems            1\n  {problem}\n\Z", capsys.readouterr().out, re.M)
 
 
 @pytest.fixture
@@ -119,13 +119,13 @@ def program(
 def test_it_runs_by_itself_and_clears_away(program: subprocess.Popen[str]) -> None:
     output, error = program.communicate(timeout=300)
     assert (program.returncode, error) == (0, "")
-    assert output.endswith("readers killed      2\nproblems            0\n")
+    assert output.endswith("Readers killed      2\nProblems            0\n")
 
 
 @pytest.mark.parametrize("kills", ["100"])  # it is not done before the signal comes
 def test_ctrl_c_ends_it_in_one_line_and_clears_away(program: subprocess.Popen[str]) -> None:
     assert program.stdout
-    assert program.stdout.readline() == "killed reader 1 of 100\n"
+    assert program.stdout.readline() == "Killed reader 1 of 100\n"
     os.killpg(program.pid, signal.SIGINT)  # to all of them, as the terminal does
     _, error = program.communicate(timeout=60)
     assert (program.returncode, error) == (130, "stream: interrupted\n")
