@@ -23,6 +23,7 @@ from threading import Thread, get_ident
 from typing import Any, TypeAlias, TypeVar
 
 from .calls import Call, Steps
+from .calls.durations import Duration
 from .calls.transaction import AsyncTransaction, Awaited, Transaction
 from .engines.engine import Engine
 from .errors import AlkstoreError, StoreClosed
@@ -46,7 +47,7 @@ AsyncStream: TypeAlias = Stream[Awaited]
 def open_async(
     target: Target,
     *,
-    busy_timeout_s: float = DEFAULT_BUSY_TIMEOUT_S,
+    busy_timeout_s: Duration = DEFAULT_BUSY_TIMEOUT_S,
     synchronous: str = "full",
     schema: str = "alkstore",
     pool_size: int = 10,

@@ -29,6 +29,8 @@ class InvalidOption(AlkstoreError):
 class InvalidSpec(AlkstoreError):
     """AK004: a schedule that is not of the form `@every <n><unit>`."""
 
+    spec: str = ""
+
 
 class LockHeld(AlkstoreError):
     """The lock is held by somebody else."""

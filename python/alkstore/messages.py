@@ -33,8 +33,8 @@ class MessageCalls(Opened[Tx]):
         text = payload_text(payload)
         if (size := byte_size(text)) > MESSAGE_LIMIT:
             raise InvalidPayload(
-                f"invalid_payload: a message has at most {MESSAGE_LIMIT} bytes, and this one has "
-                f"{size}. Send a reference to the data, or publish it in a stream."
+                f"invalid_payload: a message can have at most {MESSAGE_LIMIT} bytes, and this one "
+                f"has {size}. Send a reference to the data, or publish it in a stream."
             )
         return self._calls.notify(channel, text).within(tx)
 
@@ -71,18 +71,24 @@ def _messages(store: Opened[Any], channel: str, stop: StopToken) -> Generator[An
             bell.wait()
             _ = store._engine  # raises when it is closed
         if listener.hears is False:
-            raise Unavailable("no message comes through a pooler in transaction mode")
+            raise Unavailable(
+                f"cannot listen on channel {channel!r} through a connection pooler in transaction "
+                "mode: connect directly to PostgreSQL, or use session mode"
+            )
         yield None
         while not stop.is_set():
             if os.getpid() != process:
-                raise AlkstoreError("this process was forked: listen() anew in it")
+                raise AlkstoreError(
+                    "this iterator was created before the process forked: "
+                    "call listen() again in the child process"
+                )
             if not listener.messages:
                 bell.wait()
                 _ = store._engine
                 continue
             try:
-                payload = decoded(listener.messages.popleft(), "a message")
+                payload = decoded(listener.messages.popleft(), "the message")
             except InvalidPayload as error:
-                engine.complain("channel %r: %s", channel, error)
+                engine.complain("skipped a message on channel %r: %s", channel, error)
             else:
                 yield payload

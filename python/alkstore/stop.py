@@ -11,6 +11,8 @@ from time import monotonic
 from types import FrameType
 from typing import Any, Generic, NamedTuple, TypeVar
 
+from .calls.durations import Duration, any_seconds
+
 T_co = TypeVar("T_co", covariant=True)
 
 _LONGEST_SLEEP_S = 0.5
@@ -92,8 +94,10 @@ class StopToken:
     def is_set(self) -> bool:
         return self._stop.given_at is not None
 
-    def wait(self, timeout_s: float | None = None) -> bool:
+    def wait(self, timeout_s: Duration | None = None) -> bool:
         """Wait for the stop, at most `timeout_s` seconds. True when it was given."""
+        # As with threading.Event, a negative timeout has passed, and an infinite one never does.
+        timeout_s = None if timeout_s is None else any_seconds("timeout_s", timeout_s)
         if not self.is_set() and self._stop.bell.wait(timeout_s):
             self._stop.bell.ring()  # for the next who waits
         return self.is_set()
@@ -137,7 +141,9 @@ def token(stop: StopToken | None) -> StopToken:
     if stop is None:
         return StopToken()
     if not isinstance(stop, StopToken):  # as a threading.Event, which rings no bells
-        raise TypeError(f"stop must be a StopToken, not {stop!r}")
+        raise TypeError(
+            f"stop must be a StopToken, not {stop!r}: create one with alkstore.StopToken()"
+        )
     return stop
 
 

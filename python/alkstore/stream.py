@@ -15,10 +15,10 @@ from .calls.arguments import (
     name_text,
     payload_text,
     public_name,
-    seconds,
     sized_name,
 )
 from .calls.called import called
+from .calls.durations import Duration, seconds
 from .calls.transaction import Awaited, Blocking, Tx
 from .engines.engine import Opened
 from .job import Event
@@ -136,7 +136,7 @@ class Stream(Generic[Tx]):
         *,
         batch: int = ...,
         stop: StopToken | None = ...,
-        poll_s: float = ...,
+        poll_s: Duration = ...,
     ) -> Iterator[Event]: ...
     @overload
     def consume(
@@ -145,7 +145,7 @@ class Stream(Generic[Tx]):
         *,
         batch: int = ...,
         stop: StopToken | None = ...,
-        poll_s: float = ...,
+        poll_s: Duration = ...,
     ) -> AsyncIterator[Event]: ...
     def consume(
         self,
@@ -153,7 +153,7 @@ class Stream(Generic[Tx]):
         *,
         batch: int = 100,
         stop: StopToken | None = None,
-        poll_s: float = 5.0,
+        poll_s: Duration = 5.0,
     ) -> Any:
         """Read on as events come, for ever or until the stop is given: wait when there are none.
 

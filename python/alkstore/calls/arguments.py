@@ -7,33 +7,39 @@ Refused here, they give the same class on both engines.
 from __future__ import annotations
 
 import json
+import reprlib
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from datetime import datetime, timedelta
+from datetime import date, datetime, timedelta
 from typing import Any
 
-from ..errors import InvalidName, InvalidOption, InvalidPayload, InvalidSpec
+from ..errors import InvalidName, InvalidOption, InvalidPayload
+from .durations import seconds as seconds
 from .payloads import TOO_DEEP, on_empty_stack
 from .rows import EPOCH
+from .specs import invalid_spec
 
 _OUTBOX = "__alkstore_outbox_"
 STREAM = "__alkstore_stream_"
 _ERROR_CHARACTERS = 65536  # the databases keep no more of an error text
 _json_text = json.JSONEncoder(allow_nan=False).encode  # json.dumps would make an encoder each time
+_SHORT = reprlib.Repr()
+_SHORT.maxstring = _SHORT.maxother = 80
 
 
 def integer(option: str, value: int) -> int:
     """A whole number that fits 64 bits."""
     if isinstance(value, bool) or not isinstance(value, int):
-        raise InvalidOption(f"invalid_option: {option} must be a whole number, not {value!r}")
+        raise InvalidOption(f"invalid_option: {option} must be an integer, not {shown(value)}")
     if not -(2**63) <= value < 2**63:
-        raise InvalidOption(f"invalid_option: {option} does not fit 64 bits")
+        number = shown(value) if value.bit_length() <= 256 else "a number of more than 75 digits"
+        raise InvalidOption(f"invalid_option: {option} must fit in 64 bits, not {number}")
     return int(value)  # an IntEnum becomes plain: a driver may have its own idea of enums
 
 
 def at_least(least: int, option: str, value: int) -> int:
     if integer(option, value) < least:
-        raise InvalidOption(f"invalid_option: {option} must be at least {least}")
+        raise InvalidOption(f"invalid_option: {option} must be at least {least}, not {value}")
     return value
 
 
@@ -49,28 +55,49 @@ def given_options(numbers: Mapping[str, int | None], **keys: str | None) -> dict
     }
 
 
-def seconds(option: str, value: float, *, or_zero: bool = False) -> float:
-    """A time to wait, not more than a thread can: no time at all only with `or_zero`."""
-    is_number = isinstance(value, int | float) and not isinstance(value, bool)
-    if not is_number or not (0 < value <= 2_000_000 or (or_zero and value == 0)):
-        range_ = "from 0 to" if or_zero else "more than 0 and at most"
-        raise InvalidOption(f"invalid_option: {option} must be {range_} 2000000 s, not {value!r}")
-    return float(value)
-
-
 def unix_seconds(option: str, value: datetime | None) -> int | None:
-    """An aware datetime as unix seconds, fractions cut."""
+    """Convert an aware datetime to Unix seconds, rounding down."""
     if value is None:
         return None
     if not isinstance(value, datetime) or value.utcoffset() is None:
-        raise InvalidOption(f"invalid_option: {option} must be an aware datetime, not {value!r}")
+        raise InvalidOption(
+            f"invalid_option: {option} must be a timezone-aware datetime, not {shown(value)}."
+            f"{_time_advice(option, value)}"
+        )
     return (value - EPOCH) // timedelta(seconds=1)
+
+
+def _time_advice(option: str, value: object) -> str:
+    if isinstance(value, datetime):
+        return " Use .replace(tzinfo=UTC) if it is in UTC, or .astimezone() if it is local time."
+    if isinstance(value, date):
+        return " Add a time and a time zone with datetime.combine(day, time(), UTC)."
+    if isinstance(value, timedelta):
+        delay = ", or pass it as delay_s" if option == "run_at" else ""
+        return f" Add the duration to datetime.now(UTC){delay}."
+    if isinstance(value, str):
+        return " Parse it with datetime.fromisoformat(), and include a UTC offset."
+    if isinstance(value, int | float) and not isinstance(value, bool):
+        if 10**11 <= value < 10**14:  # as seconds, this would be after the year 5000
+            return " Convert Unix milliseconds with datetime.fromtimestamp(value / 1000, UTC)."
+        return " Convert Unix seconds with datetime.fromtimestamp(value, UTC)."
+    return ""
+
+
+def shown(value: object) -> str:
+    """The repr of a value, shortened for an error message."""
+    return _SHORT.repr(value)
 
 
 def name_text(what: str, value: str) -> str:
     """Text that both databases can store."""
-    if not isinstance(value, str) or not _is_storable(value):
-        raise InvalidName(f"invalid_name: {what} must be text without NUL, not {value!r}")
+    if not isinstance(value, str):
+        raise InvalidName(f"invalid_name: {what} must be a string, not {shown(value)}")
+    if not _is_storable(value):
+        raise InvalidName(
+            f"invalid_name: {what} must be text without NUL characters or unpaired surrogates, "
+            f"not {shown(value)}"
+        )
     return value
 
 
@@ -83,7 +110,8 @@ def sized_name(what: str, value: str, longest: int = 255) -> str:
     size = len(name_text(what, value).encode())
     if not 1 <= size <= longest:
         raise InvalidName(
-            f"invalid_name: {what} must be text of 1 to {longest} bytes, it has {size}"
+            f"invalid_name: {what} must be 1 to {longest} bytes long in UTF-8, "
+            f"but {shown(value)} has {size} bytes"
         )
     return value
 
@@ -91,7 +119,10 @@ def sized_name(what: str, value: str, longest: int = 255) -> str:
 def public_name(what: str, value: str, longest: int = 255) -> str:
     """A name that callers may give."""
     if sized_name(what, value, longest).startswith("__alkstore_"):
-        raise InvalidName(f"invalid_name: {what} must not start with the reserved __alkstore_")
+        raise InvalidName(
+            f"invalid_name: {what} must not start with the reserved prefix __alkstore_, "
+            f"as {shown(value)} does"
+        )
     return value
 
 
@@ -114,7 +145,7 @@ def addressed(queue: str) -> dict[str, str]:
 
 def spec_text(spec: str) -> str:
     if not isinstance(spec, str) or not _is_storable(spec):
-        raise InvalidSpec(f"invalid_spec: spec must be text without NUL, not {spec!r}")
+        raise invalid_spec(spec)
     return spec
 
 
@@ -135,7 +166,10 @@ def payload_text(payload: Any) -> str:
     """
     if isinstance(payload, RawJson):
         if not isinstance(payload.text, str) or not _is_storable(payload.text):
-            raise InvalidPayload("invalid_payload: RawJson needs text without NUL or surrogates")
+            raise InvalidPayload(
+                "invalid_payload: RawJson takes a string without NUL characters or unpaired "
+                f"surrogates, not {shown(payload.text)}"
+            )
         return payload.text
     try:
         try:
@@ -145,7 +179,10 @@ def payload_text(payload: Any) -> str:
     except RecursionError:
         raise InvalidPayload(f"invalid_payload: {TOO_DEEP}") from None
     except (TypeError, ValueError) as error:
-        raise InvalidPayload(f"invalid_payload: {error}") from error
+        raise InvalidPayload(
+            f"invalid_payload: the payload cannot be encoded as JSON: {error}. "
+            "Use only dicts, lists, strings, finite numbers, booleans and None."
+        ) from error
 
 
 def batch_of(payloads: Iterable[Any]) -> list[Any]:
@@ -163,7 +200,7 @@ def check_ids(option: str, job_ids: object) -> None:
     if isinstance(job_ids, _NOT_A_BATCH):
         advice = " To use its keys, pass .keys()." if isinstance(job_ids, Mapping) else ""
         raise InvalidOption(
-            f"invalid_option: {option} must be a list or another iterable of job ids, not a "
+            f"invalid_option: {option} must be a list or another iterable of job IDs, not a "
             f"{type(job_ids).__name__}.{advice}"
         )
 

@@ -80,6 +80,6 @@ def decoded(payload_text: str, whose: str) -> Any:
         except RecursionError:
             return on_empty_stack(json.loads, payload_text)
     except RecursionError:
-        raise InvalidPayload(f"{whose}: payload not decodable: {TOO_DEEP}") from None
+        raise InvalidPayload(f"cannot decode the payload of {whose}: {TOO_DEEP}") from None
     except ValueError as error:
-        raise InvalidPayload(f"{whose}: payload not decodable: {error}") from error
+        raise InvalidPayload(f"cannot decode the payload of {whose}: {error}") from error

@@ -78,6 +78,7 @@ RANGES = {
 }
 OF_THE_CALL = ("delay_s", "priority", "expires_s")
 NOT_INTEGERS: list[Any] = [True, 1.0, "1", b"1", [1]]
+NOT_DURATIONS: list[Any] = [True, -0.5, float("nan"), float("inf"), "1", b"1", [1]]
 
 
 def enqueue_with(store: Store, option: str, value: Any) -> None:
@@ -88,7 +89,8 @@ def enqueue_with(store: Store, option: str, value: Any) -> None:
 
 def test_an_option_out_of_its_range_is_refused_by_name(store: Store, queue: Queue) -> None:
     for option, (least, greatest) in RANGES.items():
-        for value in (least - 1, greatest + 1, 2**63 - 1, -(2**63), 2**63, 2**70, *NOT_INTEGERS):
+        wrong_types = NOT_DURATIONS if option.endswith("_s") else NOT_INTEGERS
+        for value in (least - 1, greatest + 1, 2**63 - 1, -(2**63), 2**63, 2**70, *wrong_types):
             with pytest.raises(InvalidOption, match=option):
                 enqueue_with(store, option, value)
     assert queue.next_due() is None
@@ -116,7 +118,7 @@ def test_a_refused_option_leaves_the_claim_as_it_was(queue: Queue) -> None:
     handle = queue.claim_one("w")
     assert handle is not None
     before = queue.get_job(handle.id)
-    for value in (-1, 2**31, 2**63, *NOT_INTEGERS):
+    for value in (-1, 2**31, 2**63, *NOT_DURATIONS):
         with pytest.raises(InvalidOption, match="delay_s"):
             handle.retry("x", delay_s=value)
         with pytest.raises(InvalidOption, match="extend_s"):

@@ -106,7 +106,7 @@ def test_start_at_gives_the_phase(store: Store, clock: Clock) -> None:
     assert [fired.boundary for fired in store.fire_schedules()] == [after(30)]
     assert store.schedule("s", "@every 1m", "q", 1, start_at=after(-30)) == after(90)
     assert store.schedule("s", "@every 1m", "q", 1, start_at=START) == after(60)
-    with pytest.raises(InvalidOption, match="start_at must be an aware datetime"):
+    with pytest.raises(InvalidOption, match="start_at must be a timezone-aware datetime"):
         store.schedule("s", "@every 1m", "q", 1, start_at=datetime(2001, 9, 9))
 
 

@@ -60,7 +60,7 @@ def test_names_are_refused(store: Store) -> None:
 
 
 def test_a_ttl_out_of_range_is_refused(store: Store) -> None:
-    for ttl_s in cast("list[int]", [0, -1, 2**31, 2**63, 1.5, "60", None, True]):
+    for ttl_s in cast("list[int]", [0, -1, 2**31, 2**63, -1.5, "60", None, True]):
         with pytest.raises(InvalidOption):
             store.acquire_lock("l", "a", ttl_s)
         with pytest.raises(InvalidOption):
@@ -178,7 +178,7 @@ def test_a_lost_lock_is_told_inside_and_at_the_end(
 ) -> None:
     with pytest.raises(LockLost), store.lock("l", 1) as lock:  # noqa: PT012
         execute(store, loss[engine])
-        until(lambda: "the lock 'l' is lost" in caplog.messages)
+        until(lambda: any(line.startswith("lost the lock 'l': ") for line in caplog.messages))
         assert not lock.held
     assert owners(store, engine) == (["thief"] if loss is TAKE_AWAY else [])
 
@@ -215,7 +215,7 @@ def test_a_renewal_that_fails_is_tried_again(
         store.lock("l", 3) as lock,
     ):
         with other.transaction():  # nobody else can write
-            until(lambda: any("was not renewed" in message for message in caplog.messages))
+            until(lambda: any("could not renew" in message for message in caplog.messages))
             assert lock.held
         assert is_held_for(lock, 4)
 
@@ -242,5 +242,5 @@ def test_a_lock_that_cannot_be_released_lapses(
             with store.lock("l", 60):
                 tx.connection.execute("BEGIN IMMEDIATE")
         assert [record.levelno for record in caplog.records] == [logging.WARNING]
-        assert "was not released and will lapse" in caplog.messages[0]
+        assert "could not release the lock" in caplog.messages[0]
         assert store.acquire_lock("l", "other", 60) is False

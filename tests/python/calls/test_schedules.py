@@ -90,7 +90,7 @@ REFUSED: list[tuple[type[Exception], tuple[Any, ...], dict[str, Any]]] = [
     (InvalidPayload, ("s", "@every 1s", "q", RawJson("{")), {}),
     (InvalidOption, ("s", "@every 1s", "q", 1), {"max_attempts": 0}),
     (InvalidOption, ("s", "@every 1s", "q", 1), {"priority": 2**31}),
-    (InvalidOption, ("s", "@every 1s", "q", 1), {"expires_s": 1.5}),
+    (InvalidOption, ("s", "@every 1s", "q", 1), {"expires_s": -1.5}),
 ]
 
 
