@@ -64,7 +64,7 @@ def check_credentials(target: Target) -> None:
     """
     parts = _postgres_parts(target)
     if "@" in parts["hosts"] + parts["database"]:
-        raise Unavailable("not a PostgreSQL URL: in a password, write @ as %40 and / as %2F")
+        raise Unavailable("invalid PostgreSQL URL: in a password, write @ as %40 and / as %2F")
 
 
 def with_database(target: Target, name: str) -> str:

@@ -1,7 +1,7 @@
-"""For Django projects, in their INSTALLED_APPS: docs/guides/django.md tells more.
+"""The Django integration. Add "alkstore.django" to `INSTALLED_APPS`.
 
-`store` is the database "default": its calls go by Django's connection, and so are part of the
-transaction that is open there.
+`store` is an open store for `DATABASES["default"]`. Its calls run on Django's connection, so they
+commit or roll back with the current transaction. See docs/guides/django.md.
 """
 
 from .database import DjangoStore

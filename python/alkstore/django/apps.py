@@ -1,4 +1,4 @@
-"""What INSTALLED_APPS finds."""
+"""The app configuration, which installs or upgrades alkstore on every `migrate`."""
 
 from __future__ import annotations
 

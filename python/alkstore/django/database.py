@@ -26,10 +26,11 @@ T = TypeVar("T")
 
 
 class DjangoStore(Store):
-    """The database "default" of Django's settings, as an open store.
+    """A `Store` for `DATABASES["default"]`. Use the instance `alkstore.django.store`.
 
-    A call is made on Django's connection. What lasts, as a worker, a lock or `listen`, has
-    connections of its own, made when they are needed.
+    Calls run on Django's connection, inside its current transaction. Long-running operations,
+    such as a worker, a lock or `listen`, open their own connections when they need them.
+    Calls raise `ImproperlyConfigured` if the database is neither PostgreSQL nor SQLite.
     """
 
     def __init__(self) -> None:
@@ -95,7 +96,10 @@ def target() -> str:
 
 def _dialect() -> str:
     if connection.vendor not in (POSTGRES, SQLITE):
-        raise ImproperlyConfigured(f"alkstore needs PostgreSQL or SQLite, not {connection.vendor}")
+        raise ImproperlyConfigured(
+            f"alkstore requires PostgreSQL or SQLite, "
+            f"but DATABASES['default'] is {connection.vendor}"
+        )
     return connection.vendor
 
 

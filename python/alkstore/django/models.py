@@ -1,1 +1,1 @@
-"""None. But without this module Django does not tell an app that it migrates."""
+"""Empty. Django only sends `pre_migrate` to apps that have a models module."""

@@ -1,4 +1,4 @@
-"""Django's tasks as jobs: the BACKEND for TASKS, and the handler of what it enqueues."""
+"""A backend for Django's tasks framework, and the worker handler that runs its tasks."""
 
 from __future__ import annotations
 
@@ -28,7 +28,10 @@ except ImportError:  # before Django 6
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AlkstoreTask(Task):
-    """A task that also has the keys of a job: `sync.using(serial_key="user 7").enqueue(7)`."""
+    """A Django task whose `using()` also accepts `unique_key` and `serial_key`.
+
+    For example: `sync.using(serial_key="user 7").enqueue(7)`.
+    """
 
     unique_key: str | None = None
     serial_key: str | None = None
@@ -36,16 +39,24 @@ class AlkstoreTask(Task):
     def using(
         self, *, unique_key: str | None = None, serial_key: str | None = None, **changes: Any
     ) -> AlkstoreTask:
+        """Return a copy of the task with different options.
+
+        Args:
+            unique_key: Enqueue nothing if a job with this key is waiting for its first claim.
+            serial_key: Run the tasks that have this key one at a time, in order.
+            **changes: The arguments of Django's `Task.using`.
+        """
         keys = {"unique_key": unique_key, "serial_key": serial_key}
         given = {name: key for name, key in keys.items() if key is not None}
         return replace(Task.using(self, **changes), **given)
 
 
 class AlkstoreBackend(BaseTaskBackend):
-    """A task is a job, enqueued in the transaction that is open on Django's connection.
+    """The `BACKEND` for Django's `TASKS` setting. It enqueues tasks in the current transaction.
 
-    OPTIONS are those of Store.queue. What a task returns is not kept. The id is empty where nothing
-    was enqueued, as another task of that unique_key waits.
+    `OPTIONS` takes the keyword arguments of `Store.queue`, with durations as seconds or
+    `timedelta`. Return values of tasks are not stored. If a task is not enqueued because another
+    with the same `unique_key` is waiting, the `id` of its result is an empty string.
     """
 
     task_class = AlkstoreTask
@@ -67,15 +78,17 @@ class AlkstoreBackend(BaseTaskBackend):
 
 
 def queues() -> list[str]:
-    """The queues of the tasks that come here."""
+    """Return the `QUEUES` of all alkstore backends in `TASKS`, or raise `ImproperlyConfigured`."""
     ours = (backend for backend in task_backends.all() if isinstance(backend, AlkstoreBackend))
     if named := sorted({queue for backend in ours for queue in backend.queues}):
         return named
-    raise ImproperlyConfigured("TASKS has no QUEUES with alkstore's backend: say which to work on")
+    raise ImproperlyConfigured(
+        "TASKS lists no QUEUES for AlkstoreBackend: add them, or pass the queue names as arguments"
+    )
 
 
 def run(job: JobHandle[Any]) -> None:
-    """The handler of such a job: run its task."""
+    """Run the Django task that a job contains. Use this as the handler of your own `Worker`."""
     task = import_string(job.payload["task"]).using(queue_name=job.queue)
     args, kwargs = job.payload.get("args", []), job.payload.get("kwargs", {})
     now = timezone.now()

@@ -1,4 +1,4 @@
-"""For the tests of a Django project."""
+"""Test helpers for Django projects."""
 
 from __future__ import annotations
 
@@ -13,11 +13,19 @@ from .tasks import queues, run
 
 
 def run_tasks(*queue: str) -> int:
-    """Run the tasks that are ready, and those that they enqueue, on the test's own connection.
+    """Run all ready tasks, including any that they enqueue, on the test's database connection.
 
-    queue: one to run, or several; by default all QUEUES in TASKS.
-    Returns how many ran. What `run_after` delays stays. What a task raises is raised here, once the
-    task has been handed back for another attempt.
+    Tasks that `run_after` delays stay in the queue. If a task raises an exception, the task is
+    scheduled for a retry and the exception propagates to the test.
+
+    Args:
+        *queue: The queues to run. The default is all `QUEUES` in the `TASKS` setting.
+
+    Returns:
+        The number of tasks that ran.
+
+    Raises:
+        ImproperlyConfigured: No queue is given, and `TASKS` lists none for alkstore's backend.
     """
     return drain(store, dict.fromkeys(queue or queues(), _run))
 

@@ -1,4 +1,4 @@
-"""The page of `alkstore web`, for those who may use Django's admin."""
+"""URL patterns that serve the dashboard to staff users. Add them with `include()`."""
 
 from __future__ import annotations
 

@@ -35,7 +35,7 @@ def ask(tx: Any, call: Call[Any], dialect: str) -> Rows:
 
             if isinstance(tx, psycopg.Connection):
                 return postgres_rows(tx, call)
-    raise _stranger(tx, dialect, "blocks, as this store does")
+    raise _stranger(tx, dialect, "a sync")
 
 
 async def ask_awaited(tx: Any, call: Call[Any], dialect: str) -> Rows:
@@ -63,7 +63,7 @@ async def ask_awaited(tx: Any, call: Call[Any], dialect: str) -> Rows:
                 async with psycopg.AsyncRawCursor(tx, row_factory=tuple_row) as cursor:
                     await cursor.execute(call.sql.encode(), call.values)
                     return await cursor.fetchall()
-    raise _stranger(tx, dialect, "is awaited, as this store is")
+    raise _stranger(tx, dialect, "an async")
 
 
 def sqlite_rows(connection: sqlite3.Connection, call: Call[Any]) -> Rows:
@@ -125,7 +125,8 @@ def _formatted(call: Call[Any]) -> tuple[str, Sequence[Any]]:
 
 def _stranger(tx: object, dialect: str, how: str) -> TypeError:
     kind = type(tx)
+    engine = "SQLite" if dialect == SQLITE else "PostgreSQL"
     return TypeError(
-        f"tx must be a Transaction or a connection to {dialect} that {how}, "
-        f"not {kind.__module__}.{kind.__qualname__}"
+        f"tx must be a Transaction or a connection to {engine}, and {how} store needs {how} one; "
+        f"got {kind.__module__}.{kind.__qualname__}"
     )

@@ -34,15 +34,21 @@ def numbers(version: str) -> tuple[int, ...]:
 
 
 def installer(engine: str, *, transaction: bool = True) -> str:
-    """The SQL that installs alkstore, for "postgres" or "sqlite": one text, for any client.
+    """Return the SQL script that installs or upgrades alkstore, for use with any client.
 
-    SQLite's begins a transaction and commits it; `transaction=False` leaves that to you.
-    PostgreSQL's is one statement, and part of your transaction if there is one.
-    For a migration tool, use `migration_statements`.
-    Raises ValueError for another engine.
+    For a migration tool, use `migration_statements` instead.
+
+    Args:
+        engine: "postgres" or "sqlite".
+        transaction: Whether the SQLite script begins and commits its own transaction. Pass False
+            to manage the transaction yourself. The PostgreSQL script is a single statement, which
+            runs in your transaction if one is open.
+
+    Raises:
+        ValueError: The engine is unknown.
     """
     if engine not in ENGINES:
-        raise ValueError(f"no such engine: {engine!r} (there are {' and '.join(ENGINES)})")
+        raise ValueError(f"unknown engine {engine!r}: use {' or '.join(map(repr, ENGINES))}")
     text = compose(engine, _SQL)
     return text if transaction else re.sub(r"^(BEGIN IMMEDIATE|COMMIT);\n", "", text, flags=re.M)
 
@@ -60,7 +66,7 @@ def compose(engine: str, sql: Path) -> str:
     text = re.sub(r"^\.read (.*)\n", part, text, flags=re.MULTILINE)
     return (
         f"-- alkstore {SCHEMA_VERSION} for SQLite (3.38 or later), in one file.\n"
-        "-- In the sqlite3 shell say `.timeout 10000` first: others may be writing.\n"
+        "-- In the sqlite3 shell, run `.timeout 10000` first to wait for other writers.\n"
         f"{text}"
     )
 

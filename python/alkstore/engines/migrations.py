@@ -28,16 +28,18 @@ _UNSAFE = re.compile(
 
 
 def migration_statements(engine: str, *, schema: str | None = None) -> list[str]:
-    """The statements that install or upgrade alkstore, for a migration tool.
+    """Return the statements that install or upgrade alkstore, for a migration tool.
 
     Run them in order on one connection, without parameters. They contain no BEGIN, COMMIT or
     placeholder, and install the same schema as `installer`.
 
-    engine: "sqlite", "postgres", or "postgresql" as Django and SQLAlchemy call it.
-    schema: the PostgreSQL schema to install into. The default is the setting `alkstore.schema`,
-    or else "alkstore". It is ignored on SQLite.
+    Args:
+        engine: "sqlite", "postgres", or "postgresql" as Django and SQLAlchemy call it.
+        schema: The PostgreSQL schema to install into. The default is the setting
+            `alkstore.schema`, or else "alkstore". It is ignored on SQLite.
 
-    Raises ValueError for another engine or an invalid schema name.
+    Raises:
+        ValueError: The engine is unknown or the schema name is invalid.
     """
     text = installer("postgres" if engine == "postgresql" else engine, transaction=False)
     return split_sqlite(text) if engine == "sqlite" else [_postgres_statement(text, schema)]

@@ -187,7 +187,7 @@ class Wakes(ABC):
                 return
             except Exception as error:
                 reason = " ".join(str(error).split())  # libpq has lines
-                self._complain("wakes: %s; polling until they are back", reason)
+                self._complain("wake-up notifications failed: %s; falling back to polling", reason)
                 if time.monotonic() > began_at + 10:
                     pauses.end()
                 time.sleep(pauses.next_s())

@@ -160,7 +160,7 @@ class Chores:
             except Exception as error:
                 self._tallies[queue] = self._tallies.pop(queue)  # so the others come first
                 self._in_trouble = self._in_trouble or self._complain(
-                    "check-in of %r: %s; the work goes on", queue, error
+                    "queue %r: check-in failed: %s; jobs are not affected", queue, error
                 )
                 return _EVERY_S if isinstance(error, Busy | Unavailable) else _REFUSED_S
             tally.clear()
@@ -182,4 +182,6 @@ class Chores:
         except StoreClosed:
             raise
         except Exception as error:
-            self._complain("sweep of %r: %s; trying again", queue, error)
+            self._complain(
+                "queue %r: sweep failed: %s; trying again at the next interval", queue, error
+            )

@@ -16,6 +16,11 @@ Handler: TypeAlias = (
     Callable[[JobHandle[Blocking]], object]
     | Callable[[JobHandle[Awaited]], Coroutine[Any, Any, object]]
 )
+"""The type of a `Worker` handler: a function or coroutine function that takes one job.
+
+A function receives a `JobHandle`, and a coroutine function receives an `AsyncJobHandle`. The
+return value is ignored. Generator functions are not accepted.
+"""
 
 
 class Ended(Protocol):
@@ -54,4 +59,7 @@ def finish(result: object) -> None:
     if type(result) in (CoroutineType, GeneratorType, AsyncGeneratorType):
         if isinstance(result, CoroutineType):
             result.close()  # without a warning that it was never awaited
-        raise TypeError(f"the handler returned a {type(result).__name__}, which nobody runs")
+        raise TypeError(
+            f"the handler returned an unstarted {type(result).__name__}: handlers must not yield, "
+            "and a wrapper around an async handler must be `async def` and await it"
+        )

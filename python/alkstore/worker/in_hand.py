@@ -108,7 +108,9 @@ class InHand:
                 claimed = self._waiting.popleft()
                 if claimed.lapsed:
                     self._bytes -= claimed.size
-                    log.warning("%s was not begun: its claim has lapsed", claimed)
+                    log.warning(
+                        "%s was skipped: its claim expired before a handler was free", claimed
+                    )
                 else:
                     begun.append(claimed)
                     claimed.begin()

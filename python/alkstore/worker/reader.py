@@ -35,7 +35,7 @@ _active: set[Reader] = set()
 
 def lock_name(stream: str, consumer: str) -> str:
     """The name of a consumer's lock, which no other consumer shares. Raises InvalidName."""
-    name = sized_name("the name of its lock", f"stream:{stream}:{consumer}")
+    name = sized_name("the consumer's lock name", f"stream:{stream}:{consumer}")
     # ("a:b", "c") and ("a", "b:c") give the same name. The pair with the longest stream keeps it.
     if ":" not in consumer[:-1]:
         return name
@@ -268,7 +268,8 @@ class Reader:
             try:
                 self._save()
             except Exception as error:
-                self._complain("stream %r: %s; its last events come again", self._stream, error)
+                text = "stream %r: saving the offset failed: %s; recent events will be redelivered"
+                self._complain(text, self._stream, error)
 
     def _call(self, name: str, **offsets: int | None) -> Call[bool]:
         names = {"stream": self._stream, "consumer": self._consumer}
@@ -280,4 +281,6 @@ class Reader:
 
     def _check_process(self) -> None:
         if os.getpid() != self._process:
-            raise AlkstoreError("this process was forked: consume() anew in it")
+            raise AlkstoreError(
+                "a consume() loop cannot continue after a fork: call consume() again in the child"
+            )

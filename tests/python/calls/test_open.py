@@ -65,8 +65,8 @@ def test_what_could_not_be_opened_is_closed(
 @pytest.mark.parametrize(
     ("path", "reason"),
     [
-        ("folder", "it is a folder"),
-        ("missing/app.db", "there is no folder {folder}/missing"),
+        ("folder", "it is a directory"),
+        ("missing/app.db", "the directory {folder}/missing does not exist"),
         ("file/app.db", "unable to open database file"),
     ],
 )
@@ -103,7 +103,7 @@ def test_a_server_that_is_down() -> None:
 )
 def test_a_url_that_is_broken_is_not_shown_as_it_may_hold_a_password(url: str) -> None:
     for call in (alkstore.open, alkstore.install):
-        with pytest.raises(Unavailable, match=r"^not a PostgreSQL URL: ") as error:
+        with pytest.raises(Unavailable, match=r"^invalid PostgreSQL URL: ") as error:
             call(url)
         assert error.value.__cause__ is None
         assert "sec" not in str(error.value)
@@ -112,7 +112,7 @@ def test_a_url_that_is_broken_is_not_shown_as_it_may_hold_a_password(url: str) -
 
 @pytest.mark.parametrize("url", ["postgresql://[::1", "postgresql://localhost/?nonsense=1"])
 def test_a_url_that_is_none(url: str) -> None:
-    with pytest.raises(Unavailable, match="not a PostgreSQL URL"):
+    with pytest.raises(Unavailable, match="invalid PostgreSQL URL"):
         alkstore.open(url)
 
 
@@ -187,7 +187,7 @@ def test_postgresql_without_its_driver(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_sqlite_older_than_the_floor(sqlite_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sqlite3, "sqlite_version_info", (3, 37, 2))
-    with pytest.raises(Unavailable, match=r"SQLite 3\.38 or later is needed"):
+    with pytest.raises(Unavailable, match=r"SQLite 3\.38 or later is required"):
         alkstore.open(sqlite_path)
     assert not sqlite_path.exists()
 
@@ -205,8 +205,8 @@ def test_a_schema_too_old_or_too_new_is_named_before_a_job_is_touched(
     with pytest.raises(VersionMismatch) as error:
         alkstore.open(target)
     assert f"schema {version}," in one_line(error)
-    assert f"package, {SCHEMA_VERSION}," in str(error.value)
-    assert ("`alkstore install` upgrades it" in str(error.value)) is (version == "0.1.0")
+    assert f"version {SCHEMA_VERSION} of the package" in str(error.value)
+    assert ("run `alkstore install` to upgrade" in str(error.value)) is (version == "0.1.0")
     pretend_version(engine, target, SCHEMA_VERSION)
     with alkstore.open(target) as store:
         assert store.queue("q").get_job(job_id) is not None

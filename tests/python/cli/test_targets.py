@@ -173,7 +173,7 @@ def test_only_install_installs(
     )
     assert sqlite_path.read_bytes() == before
     error = failure(capsys, *command, "--url", empty_pg_url)
-    assert error.startswith("alkstore: the database has no alkstore in schema alkstore; ")
+    assert error.startswith("alkstore: alkstore is not installed in schema alkstore; ")
 
 
 @pytest.mark.parametrize("command", NEED_ALKSTORE, ids=" ".join)

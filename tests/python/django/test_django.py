@@ -115,7 +115,7 @@ def test_a_shop_and_its_worker(manage: Manage, database: str) -> None:
     shop = running(manage("runserver", "--noreload", str(port)))
     with shop, running(manage("alkstore_worker")) as worker:
         assert worker.stdout is not None
-        assert worker.stdout.readline().endswith(": at work on emails\n")
+        assert worker.stdout.readline().endswith(" started; queues: emails\n")
         assert until(lambda: order("ada@example.org")) == 1
         assert worker.stdout.readline() == "a mail to ada@example.org\n"
         if "://" in database:

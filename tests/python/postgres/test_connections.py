@@ -129,7 +129,11 @@ def test_a_worker_does_not_mind_either(pg_url: str, caplog: pytest.LogCaptureFix
             time.sleep(1)
             job_id = other.queue("q").enqueue(1)
             until(lambda job_id=job_id: is_gone(other.queue("q"), job_id))
-    assert [message for message in caplog.messages if not message.startswith("wakes: ")] == []
+    assert [
+        message
+        for message in caplog.messages
+        if not message.startswith("wake-up notifications failed: ")
+    ] == []
 
 
 def test_a_silent_network_costs_no_claim(pg_url: str, proxy: Proxy, gate: Gate) -> None:
@@ -229,7 +233,7 @@ def test_who_waits_for_too_long_is_told(pg_url: str, monkeypatch: pytest.MonkeyP
     with alkstore.open(pg_url, pool_size=1) as store:
         with store.transaction(), ThreadPoolExecutor(1) as threads:
             waits = threads.submit(store.queue("q").next_due)
-            with pytest.raises(Busy, match="all 1 connections of the store are in use"):
+            with pytest.raises(Busy, match=r"no pooled connection .* \(pool_size=1\)"):
                 waits.result()
         assert store.queue("q").next_due() is None
 

@@ -88,7 +88,9 @@ def test_a_killed_listener_listens_again(
             until_idle(seen, pg_url)
             enqueue(pg_url, number + 1)
             consumer.expect(*range(number + 2))
-    assert re.fullmatch(r"wakes: .*; polling until they are back", caplog.messages[0])
+    assert re.fullmatch(
+        r"wake-up notifications failed: .*; falling back to polling", caplog.messages[0]
+    )
     assert_no_flood(caplog)
 
 
@@ -182,7 +184,7 @@ def test_half_open_connections_are_noticed_and_replaced(
             until(lambda: seen.waiting(2))
             enqueue(pg_url, 1, "p")
             sleeps.expect(0, 1)
-    assert any("no answer within" in message for message in caplog.messages)
+    assert any("no response within" in message for message in caplog.messages)
     assert_no_flood(caplog)
 
 
@@ -208,7 +210,9 @@ def test_without_a_listener_it_polls(
                 enqueue(pg_url, number)
                 consumer.expect(*range(number + 1))
             until(lambda: len(caplog.messages) >= 2)
-        assert all(message.startswith("wakes: ") for message in caplog.messages)
+        assert all(
+            message.startswith("wake-up notifications failed: ") for message in caplog.messages
+        )
         assert_no_flood(caplog)
 
 

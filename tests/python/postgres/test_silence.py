@@ -48,7 +48,9 @@ def test_a_stop_ends_in_time(
     took_s = time.monotonic() - began
     assert worker.error is None
     assert 1 + LET_GO_S <= took_s < 25  # a call waits 30 s for its answer
-    assert "the database does not answer: not waiting for the last call" in warnings(caplog)
+    assert "the database is not responding; shutting down without waiting for it" in warnings(
+        caplog
+    )
 
 
 def test_a_drain_without_limit_waits_for_the_answer(

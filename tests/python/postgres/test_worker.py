@@ -172,7 +172,7 @@ def test_a_restart_of_the_server_loses_nothing(
                 until(lambda: len(gate.begun) == 3)
                 server.stop("fast")
                 gate.open()
-                until(lambda: any("ack of 'q'" in text for text in warnings(caplog)))
+                until(lambda: any("queue 'q': ack failed" in text for text in warnings(caplog)))
                 server.start()
                 until(lambda: server.psql("SELECT count(*) FROM alkstore.jobs") == "0")
                 assert set(begun.values()) == {1}
@@ -396,7 +396,7 @@ def test_who_may_not_check_in_works_on_and_says_it_once(
             workers = "SELECT worker_id FROM alkstore.workers"
             until(lambda: roles.owner.execute(workers).fetchall() == [("w",)])
     denied = "permission denied for function check_in"
-    assert warnings(caplog) == [f"check-in of 'q': {denied}; the work goes on"]
+    assert warnings(caplog) == [f"queue 'q': check-in failed: {denied}; jobs are not affected"]
 
 
 def test_a_server_that_is_read_only_is_left_for_another(
@@ -438,13 +438,15 @@ def test_a_stop_while_the_server_is_away_ends_in_time(
             until(lambda: gate.begun)
             server.stop("fast")
             gate.open()
-            until(lambda: any("ack of 'q'" in text for text in warnings(caplog)))
+            until(lambda: any("queue 'q': ack failed" in text for text in warnings(caplog)))
             began = time.monotonic()
             worker.stop.set()
             worker.join()
             assert worker.error is None
             assert time.monotonic() - began < 40
-    assert "job 1 of 'q': its ack could not be sent, it will be run again" in warnings(caplog)
+    assert "job 1 in queue 'q': the ack could not be sent; the job may run again" in warnings(
+        caplog
+    )
     until(lambda: not handlers_alive())
 
 

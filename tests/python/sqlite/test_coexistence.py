@@ -274,8 +274,8 @@ print([job.payload for job in queue.claim_batch("w", 9)])
 
 def test_a_child_forked_within_a_transaction_is_refused_the_file(sqlite_path: Path) -> None:
     refusal = (
-        " cannot be opened in this process: it was forked while a transaction of its parent was "
-        "open, and has inherited the connection\n"
+        " cannot be opened in this process, which was forked while its parent had a transaction "
+        "open on the file: fork outside transactions, or use the 'spawn' start method\n"
     )
     told = run(FORK_IN_TRANSACTION, sqlite_path)
     assert told == refusal * 4 + "['parent', 'parent again']\n"

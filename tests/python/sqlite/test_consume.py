@@ -436,7 +436,12 @@ def test_a_watcher_that_fails_says_so_and_comes_back(
     with Consumer(store.queue("q"), poll_s=0.1) as consumer:
         until_idle(seen, "")
         monkeypatch.setattr(SqliteSession, "data_version", fail)
-        until(lambda: "wakes: disk I/O error; polling until they are back" in caplog.messages)
+        until(
+            lambda: (
+                "wake-up notifications failed: disk I/O error; falling back to polling"
+                in caplog.messages
+            )
+        )
         store.queue("q").enqueue("polled")
         consumer.expect("polled")
         monkeypatch.setattr(SqliteSession, "data_version", data_version)
@@ -488,7 +493,10 @@ def test_a_locked_file_is_waited_for(
         writer.execute("BEGIN IMMEDIATE")
         with Consumer(store.queue("q")) as consumer:
             until(lambda: len(seen.claims) >= 4)
-            assert caplog.messages[0] == "queue 'q': database is locked; trying again in 0.1 s"
+            assert (
+                caplog.messages[0]
+                == "queue 'q': claim failed: database is locked; trying again in 0.1 s"
+            )
             assert_no_flood(caplog)
             writer.execute("COMMIT")
             consumer.expect(1)

@@ -52,7 +52,7 @@ def test_a_locked_file_is_got_over(sqlite_path: Path, caplog: pytest.LogCaptureF
                 "INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1') RETURNING job_id"
             ).fetchone()[0]
             go_on.set()  # its ack meets the lock
-            until(lambda: sum("ack of 'q'" in text for text in warnings(caplog)) >= 2)
+            until(lambda: sum("queue 'q': ack failed" in text for text in warnings(caplog)) >= 2)
             other.execute("COMMIT")
             until(lambda: is_gone(queue, long, late))
     assert set(begun.values()) == {1}
@@ -74,13 +74,13 @@ def test_a_stop_while_the_file_is_locked_ends_in_time(
         until(lambda: record(queue, job_id).state == "processing")
         other.execute("BEGIN IMMEDIATE")
         go_on.set()
-        until(lambda: any("ack of 'q'" in text for text in warnings(caplog)))
+        until(lambda: any("queue 'q': ack failed" in text for text in warnings(caplog)))
         began = time.monotonic()
         worker.stop.set()
         worker.join()
         assert worker.error is None
         assert time.monotonic() - began < 40
-    told = f"job {job_id} of 'q': its ack could not be sent, it will be run again"
+    told = f"job {job_id} in queue 'q': the ack could not be sent; the job may run again"
     assert told in warnings(caplog)
 
 

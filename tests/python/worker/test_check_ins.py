@@ -256,7 +256,9 @@ def test_what_could_not_be_told_is_told_later(
         until(lambda: len(workers()) == 2)
         assert activity() == [("p", 0, 0, 0, 0, 0), ("q", 5, 0, 0, 5, 5)]
     assert activity() == [("p", 0, 0, 0, 0, 0), ("q", 5, 0, 0, 5, 5)]
-    assert warnings(caplog) == [f"check-in of '{failed[0]}': the table is locked; the work goes on"]
+    assert warnings(caplog) == [
+        f"queue '{failed[0]}': check-in failed: the table is locked; jobs are not affected"
+    ]
 
 
 # -- sweeps ---------------------------------------------------------------------------------------

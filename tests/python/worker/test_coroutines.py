@@ -301,7 +301,9 @@ def test_what_takes_too_long_is_cancelled_and_tried_again(
     job = record(queue, long)
     assert (job.state, job.attempts, job.released) == ("pending", 1, 0)
     assert job.retry_error == "TimeoutError: the handler took longer than 0.5 s"
-    assert warnings(caplog) == [f"job {long} of 'q', attempt 1, failed"]
+    assert warnings(caplog) == [
+        f"job {long} in queue 'q', attempt 1: the handler raised an exception"
+    ]
     assert "await asyncio.shield" in caplog.text  # where it hung
 
 
@@ -326,8 +328,8 @@ def test_a_hanging_handler_does_not_keep_its_job(
     error = "TimeoutError: the handler took longer than 0.5 s"
     assert [record(plain, first).retry_error, record(awaited, blocking).retry_error] == [error] * 2
     assert sorted(warnings(caplog)) == [
-        f"job {first} of 'plain', attempt 1, failed",
-        f"job {blocking} of 'awaited', attempt 1, failed",
+        f"job {first} in queue 'plain', attempt 1: the handler raised an exception",
+        f"job {blocking} in queue 'awaited', attempt 1: the handler raised an exception",
     ]
 
 
@@ -358,7 +360,8 @@ def test_after_the_drain_coroutines_are_cancelled_and_then_their_jobs_handed_bac
         job = record(queue, job_id)
         assert (job.state, job.attempts, job.released, job.retry_error) == ("pending", 1, 1, None)
     assert sorted(warnings(caplog)) == [
-        f"job {job_id} of 'q' was cancelled, and is handed back" for job_id in jobs
+        f"job {job_id} in queue 'q': the handler was cancelled at shutdown; releasing the job"
+        for job_id in jobs
     ]
 
 
@@ -387,7 +390,9 @@ def test_who_does_not_mind_being_cancelled_holds_up_nobody(
     worker.join()
     assert worker.error is None
     assert (record(queue, job_id).released, record(queue, job_id).retry_error) == (1, None)
-    assert warnings(caplog) == [f"job {job_id} of 'q' still runs, and is handed back"]
+    assert warnings(caplog) == [
+        f"job {job_id} in queue 'q': the handler is still running at shutdown; releasing the job"
+    ]
     until(lambda: not handlers_alive())
 
 
@@ -431,7 +436,9 @@ def test_the_end_of_the_loop_spends_no_attempt(
     assert gate.cleared_up == [job_id]
     job = record(queue, job_id)
     assert (job.state, job.attempts, job.released, job.retry_error) == ("pending", 1, 1, None)
-    assert warnings(caplog) == [f"job {job_id} of 'q' was cancelled, and is handed back"]
+    assert warnings(caplog) == [
+        f"job {job_id} in queue 'q': the handler was cancelled at shutdown; releasing the job"
+    ]
 
 
 def test_ctrl_c_cancels_coroutines_and_releases_everything(store: Store, engine: str) -> None:

@@ -113,7 +113,7 @@ def test_a_connection_that_was_made_while_the_file_was_read_only_is_made_anew(
     def handle(job: JobHandle) -> None:
         nonlocal read_only
         begun[job.id] += 1
-        until(lambda: any("heartbeats of 'q'" in text for text in warnings(caplog)))
+        until(lambda: any("queue 'q': heartbeat failed" in text for text in warnings(caplog)))
         read_only = False
         until_prolonged(queue, job.id)
 
@@ -149,13 +149,13 @@ def test_a_full_disk_costs_no_claim_that_heartbeats_can_hold(
         queue = store.queue("q", visibility_timeout_s=10)
         job_id = queue.enqueue(1)
         with running(store, {"q": handle}):
-            until(lambda: any("ack of 'q'" in text for text in warnings(caplog)))
+            until(lambda: any("queue 'q': ack failed" in text for text in warnings(caplog)))
             until_prolonged(queue, job_id)
             connection.execute("DROP TRIGGER no_space ON alkstore._job")
             until(lambda: is_gone(queue, job_id))
     assert begun == {job_id: 1}
     assert {text for text in warnings(caplog) if "heartbeats" not in text} == {
-        "ack of 'q': PostgreSQL cannot be used: could not extend file; will be sent again"
+        "queue 'q': ack failed: PostgreSQL cannot be used: could not extend file; sending it again"
     }
 
 

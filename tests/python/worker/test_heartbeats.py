@@ -65,7 +65,8 @@ def test_without_heartbeats_long_jobs_lapse(
         until(lambda: warnings(caplog))
         assert again.ack()
     assert warnings(caplog) == [
-        f"job {job_id} of 'q': its claim was lost, or it was cancelled, before the ack"
+        f"job {job_id} in queue 'q': "
+        "the ack was rejected because the claim expired or the job was cancelled"
     ]
 
 
@@ -90,7 +91,10 @@ def test_what_has_lapsed_before_its_turn_is_not_begun(
         until(lambda: all(record(queue, job_id).attempts >= 2 for job_id in behind))
         go_on.set()
         until(lambda: is_gone(queue, long, *behind))
-    not_begun = [f"job {job_id} of 'q' was not begun: its claim has lapsed" for job_id in behind]
+    not_begun = [
+        f"job {job_id} in queue 'q' was skipped: its claim expired before a handler was free"
+        for job_id in behind
+    ]
     assert set(not_begun) <= set(warnings(caplog))
     assert {begun[job_id] for job_id in behind} == {1}
 

@@ -87,7 +87,7 @@ def test_a_row_that_cannot_be_read_is_a_claim_that_failed(
         [good] = claimer.claim(session, 1)
     assert good.job.payload == "good"
     assert good.job.alone is False
-    assert "queue 'q': date value out of range; trying again" in caplog.text
+    assert "queue 'q': claim failed: date value out of range; trying again" in caplog.text
 
 
 def test_a_claim_counts_from_before_the_call(
@@ -158,7 +158,10 @@ def test_an_outcome_is_sent_as_long_as_its_claim_may_last(
     outcomes.settle(session)
     assert outcomes.claims() == []
     assert outcomes.pause_s() == inf
-    assert warnings(caplog)[-1] == "job 1 of 'q': its ack could not be sent, it will be run again"
+    assert (
+        warnings(caplog)[-1]
+        == "job 1 in queue 'q': the ack could not be sent; the job may run again"
+    )
 
 
 def test_what_no_time_will_cure_ends_it(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:

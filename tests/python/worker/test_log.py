@@ -64,9 +64,9 @@ def test_what_a_handler_foresees_is_told_in_a_line(
     with running(store, {"q": handler}):
         until(lambda: queue.get_job(second).retry_error == long)
     assert told(caplog) == [
-        ("INFO", f"job {first} of 'q' will not succeed: no such user"),
-        ("INFO", f"job {second} of 'q', attempt 1: {'later ' * 32}[...]"),
-        ("INFO", "stopping; handlers that still run: 0"),
+        ("INFO", f"job {first} in queue 'q' failed permanently: no such user"),
+        ("INFO", f"job {second} in queue 'q', attempt 1: retry requested: {'later ' * 32}[...]"),
+        ("INFO", "shutting down; handlers still running: 0"),
     ]
 
 
@@ -84,8 +84,12 @@ def test_a_stop_tells_what_it_waits_for_and_what_it_leaves(
         assert began.wait(60)
     end.set()
     assert told(caplog) == [
-        ("INFO", "stopping; handlers that still run: 1"),
-        ("WARNING", f"job {job_id} of 'q' still runs, and is handed back"),
+        ("INFO", "shutting down; handlers still running: 1"),
+        (
+            "WARNING",
+            f"job {job_id} in queue 'q': "
+            "the handler is still running at shutdown; releasing the job",
+        ),
     ]
 
 
@@ -104,7 +108,7 @@ def test_it_tells_when_trouble_is_over(
     with running(store, {"q": lambda job: None}):
         until(lambda: store.queue("q").get_job(job_id) is None)
     assert told(caplog) == [
-        ("WARNING", "queue 'q': locked; trying again in 0.1 s"),
-        ("INFO", "queue 'q': claims succeed again"),
-        ("INFO", "stopping; handlers that still run: 0"),
+        ("WARNING", "queue 'q': claim failed: locked; trying again in 0.1 s"),
+        ("INFO", "queue 'q': claims are succeeding again"),
+        ("INFO", "shutting down; handlers still running: 0"),
     ]

@@ -139,7 +139,9 @@ def test_after_the_drain_limit_the_process_ends_and_another_has_the_job(
     first = processes.start(drain_s=0.5)
     until(lambda: processes.begun() == [job_id])
     first.terminate()
-    told = f"job {job_id} of 'q' still runs, and is handed back\n"
+    told = (
+        f"job {job_id} in queue 'q': the handler is still running at shutdown; releasing the job\n"
+    )
     assert ended(first) == (0, "the end\n", told)
     processes.start()
     until(lambda: processes.told()[1:])

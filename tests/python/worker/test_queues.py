@@ -102,7 +102,7 @@ def test_an_ack_that_fails_holds_up_no_other_and_is_sent_again(
 
     with running(store, {"q": handle}, concurrency=4):
         until(lambda: is_gone(queue, *others))
-        until(lambda: any("will be sent again" in text for text in warnings(caplog)))
+        until(lambda: any("sending it again" in text for text in warnings(caplog)))
         execute(store, PERMIT[engine])
         until(lambda: is_gone(queue, bad))
     assert set(begun.values()) == {1}
@@ -120,7 +120,8 @@ def test_what_cannot_be_acked_is_let_lapse(
         execute(store, PERMIT[engine])
         until(lambda: is_gone(queue, job_id))
     assert (
-        f"job {job_id} of 'q': its claim was lost, or it was cancelled, before the ack"
+        f"job {job_id} in queue 'q': "
+        "the ack was rejected because the claim expired or the job was cancelled"
         in warnings(caplog)
     )
 

@@ -74,7 +74,9 @@ def test_after_the_drain_limit_jobs_go_back_unmarked(
     gate.open()
     until(lambda: not handlers_alive())
     # What the one left behind makes of it counts no more, and is not told either.
-    assert warnings(caplog) == [f"job {job_id} of 'q' still runs, and is handed back"]
+    assert warnings(caplog) == [
+        f"job {job_id} in queue 'q': the handler is still running at shutdown; releasing the job"
+    ]
     assert again.ack()
 
 

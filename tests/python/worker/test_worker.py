@@ -53,8 +53,8 @@ def test_an_exception_retries_with_its_text(store: Store, caplog: pytest.LogCapt
     assert attempts == [1, 2]
     assert record(queue, job_id).last_error == "ValueError: attempt 2"
     assert warnings(caplog) == [
-        f"job {job_id} of 'q', attempt 1, failed",
-        f"job {job_id} of 'q', attempt 2, failed",
+        f"job {job_id} in queue 'q', attempt 1: the handler raised an exception",
+        f"job {job_id} in queue 'q', attempt 2: the handler raised an exception",
     ]
     assert "raise ValueError" in caplog.text
 
@@ -162,7 +162,8 @@ def test_what_a_handler_leaves_undone_is_no_success(store: Store, function: Any)
     with running(store, {"q": lambda job: function(job)}):
         until(settled(queue, job_id))
     assert record(queue, job_id).retry_error == (
-        f"TypeError: the handler returned a {function.__name__}, which nobody runs"
+        f"TypeError: the handler returned an unstarted {function.__name__}: handlers must not "
+        "yield, and a wrapper around an async handler must be `async def` and await it"
     )
 
 
@@ -237,7 +238,8 @@ def test_a_job_that_was_cancelled_is_told_once(
         until(lambda: is_gone(queue, other))
     assert gate.begun == [job_id, other]
     assert warnings(caplog) == [
-        f"job {job_id} of 'q': its claim was lost, or it was cancelled, before the ack"
+        f"job {job_id} in queue 'q': "
+        "the ack was rejected because the claim expired or the job was cancelled"
     ]
 
 

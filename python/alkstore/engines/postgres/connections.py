@@ -111,7 +111,7 @@ def _in_time(gen: Generator[Any, Any, T], seconds: float) -> Generator[Any, Any,
         while True:
             ready = yield awaited
             if not ready and monotonic() >= give_up_at:
-                raise psycopg.OperationalError(f"no answer within {seconds:g} s")
+                raise psycopg.OperationalError(f"no response within {seconds:g} s")
             awaited = gen.send(ready)
     except StopIteration as end:
         answer: T = end.value
@@ -138,7 +138,7 @@ def parameters(url: str) -> dict[str, Any]:
     except psycopg.ProgrammingError as error:
         # Up to what it quotes, which may be a password.
         reason = _one_line(error).partition('"')[0].rstrip(": ")
-        raise Unavailable(f"not a PostgreSQL URL: {reason}") from None
+        raise Unavailable(f"invalid PostgreSQL URL: {reason}") from None
     check_credentials(url)
     configured = _configured(found.get("service"))
     defaults = {key: configured.get(key) or value for key, value in _DEFAULTS.items()}

@@ -73,7 +73,7 @@ class PostgresEngine(_Postgres, Engine):
             found, stranger = _inspect(connection, schema)
             if found.version is None:
                 raise NotInstalled(
-                    f"the database has no alkstore in schema {schema}; "
+                    f"alkstore is not installed in schema {schema}; "
                     f"run: {install_command(schema)} URL"
                 )
             if ("function", "version") not in found.missing:
@@ -83,8 +83,10 @@ class PostgresEngine(_Postgres, Engine):
             # with the rights of the one who owns them all.
             if stranger is not None and not _runs_as_its_owner(connection, schema):
                 raise Unavailable(
-                    f"alkstore in schema {schema} belongs to {stranger}, "
-                    f"whose code must not run with the rights of {connection.info.user}"
+                    f"alkstore in schema {schema} belongs to {stranger}, so its functions could "
+                    f"run that role's code with the privileges of {connection.info.user}: "
+                    "connect as the owner, or as a non-superuser role that the owner has granted "
+                    "access to"
                 )
         if found.lost and not found.missing:  # in an earlier version
             raise found.error(schema)

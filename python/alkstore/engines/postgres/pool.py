@@ -90,7 +90,10 @@ class Pool:
                 else:
                     self._give_back(turn.get())
             if isinstance(error, Empty):
-                raise Busy(f"all {self._size} connections of the store are in use") from None
+                raise Busy(
+                    f"no pooled connection became free within {_TURN_WITHIN_S:g} s "
+                    f"(pool_size={self._size}): increase pool_size, or shorten your transactions"
+                ) from None
             raise
         if self.closed:
             self._give_back(connection)

@@ -45,7 +45,9 @@ def connected(path: str, busy_timeout_s: float, *, make: bool = True) -> Iterato
     make: make the file where it is not there.
     """
     if sqlite3.sqlite_version_info < (3, 38):
-        raise Unavailable(f"SQLite 3.38 or later is needed, this is {sqlite3.sqlite_version}")
+        raise Unavailable(
+            f"SQLite 3.38 or later is required, but this Python uses {sqlite3.sqlite_version}"
+        )
     # Never mode=ro, which would leave the files of the WAL behind.
     file = path if make else f"file:{quote(os.fsencode(path))}?mode=rw"
     connection: Connection | None = None
@@ -79,9 +81,9 @@ def _reason(path: str, error: sqlite3.Error) -> str:
     folder = os.path.dirname(path)
     if primary_code(error) == sqlite3.SQLITE_CANTOPEN:
         if os.path.isdir(path):
-            return "it is a folder"
+            return "it is a directory"
         if folder and not os.path.exists(folder):
-            return f"there is no folder {folder}"
+            return f"the directory {folder} does not exist"
     return str(error)
 
 

@@ -57,8 +57,9 @@ class SqliteSession(Session):
     def _open(self) -> Connection:
         if forks.is_inherited(self.path):
             raise Unavailable(
-                f"{self.path} cannot be opened in this process: it was forked while a transaction "
-                "of its parent was open, and has inherited the connection"
+                f"{self.path} cannot be opened in this process, which was forked while its parent "
+                "had a transaction open on the file: fork outside transactions, or use the "
+                "'spawn' start method"
             )
         with connected(self.path, self._busy_timeout_s) as connection:
             switch_to_wal(connection, self._busy_timeout_s)
@@ -160,14 +161,20 @@ class SqliteSession(Session):
     def __enter__(self) -> Connection:
         """The connection, for this thread alone."""
         if not self._lock.acquire(timeout=self._busy_timeout_s):
-            raise Busy("another thread has had a transaction of this store open for too long")
+            raise Busy(
+                "another thread has had a transaction open on this store for longer than "
+                f"busy_timeout_s ({self._busy_timeout_s:g} s): shorten it, or increase the timeout"
+            )
         try:
             if self._closed:
                 raise StoreClosed("the store is closed")
             if self._connection is None:  # closed for a fork
                 self._connection = self._open()
             if self._connection.in_transaction:  # only ever this thread's, since it has the lock
-                raise AlkstoreError("a transaction of this store is open in this thread: pass tx=")
+                raise AlkstoreError(
+                    "this thread already has a transaction open on this store: "
+                    "pass tx= to make the call inside that transaction"
+                )
             return self._connection
         except BaseException as error:
             self.__exit__(type(error))

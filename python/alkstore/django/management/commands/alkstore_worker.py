@@ -1,4 +1,4 @@
-"""The command of the worker."""
+"""`manage.py alkstore_worker`: runs a worker and a scheduler."""
 
 from __future__ import annotations
 
@@ -21,12 +21,17 @@ _SWEEP_S = 60.0
 
 
 class Command(BaseCommand):
-    help = "Run tasks, and schedules, until SIGTERM or SIGINT."
+    help = "Run a task worker and the scheduler. SIGTERM or Ctrl-C starts a graceful shutdown."
 
     def add_arguments(self, parser: CommandParser) -> None:
-        parser.add_argument("queue", nargs="*", help="one to work on (default: all in TASKS)")
         parser.add_argument(
-            "--concurrency", type=int, default=1, help="how many tasks at once (default: 1)"
+            "queue", nargs="*", help="queues to process (default: all QUEUES in TASKS)"
+        )
+        parser.add_argument(
+            "--concurrency",
+            type=int,
+            default=1,
+            help="number of tasks to run concurrently (default: 1)",
         )
 
     def handle(self, *, queue: list[str], concurrency: int, **_: Any) -> None:
@@ -37,7 +42,9 @@ class Command(BaseCommand):
                 worker = Worker(
                     store, handlers, concurrency=concurrency, stop=stop, sweep_s=_SWEEP_S
                 )
-                self.stdout.write(f"worker {worker.worker_id}: at work on {', '.join(handlers)}")
+                self.stdout.write(
+                    f"worker {worker.worker_id} started; queues: {', '.join(handlers)}"
+                )
                 scheduler = Thread(target=_run_schedules, args=[store, stop])
                 scheduler.start()
                 try:
