@@ -259,7 +259,7 @@ def test_an_iteration_is_not_inherited_by_a_fork(
     jobs: Any = queue.consume("w", batch=2)
 
     def go_on() -> None:
-        with pytest.raises(AlkstoreError, match="forked"):
+        with pytest.raises(AlkstoreError, match="after a fork"):
             next(jobs)
 
     def end() -> None:

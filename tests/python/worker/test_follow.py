@@ -341,7 +341,7 @@ def test_an_iteration_is_not_inherited_by_a_fork(orders: Stream) -> None:
             try:
                 next(events)
             except AlkstoreError as error:
-                os._exit(7 if "consume() anew" in str(error) else 8)
+                os._exit(7 if "call consume() again" in str(error) else 8)
             os._exit(9)
         assert os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == 7
         assert next(events).payload == 2
