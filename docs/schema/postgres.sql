@@ -342,7 +342,7 @@ DECLARE
 BEGIN
   IF json_typeof(batch) <> 'array' THEN
     RAISE EXCEPTION 'invalid_payload: payloads must be one JSON array'
-      USING ERRCODE = 'AK002', HINT = format('It is a JSON %s.', json_typeof(batch));
+      USING ERRCODE = 'AK002', HINT = format('The value is a JSON %s.', json_typeof(batch));
   END IF;
   RETURN batch;
 END $$;
@@ -355,7 +355,7 @@ BEGIN
     OR NOT coalesce(0 <= ALL (histogram) AND 2147483647 >= ALL (histogram), histogram IS NULL)
   THEN
     RAISE EXCEPTION 'invalid_option: % must be an array of at most 64 whole numbers from 0 to 2147483647', name
-      USING ERRCODE = 'AK003', HINT = 'Element n, from 1, counts what lasted less than 2^(n-1) ms and is in none before it.';
+      USING ERRCODE = 'AK003', HINT = 'Element n, starting at 1, counts the attempts that took less than 2^(n-1) ms and are not in an earlier element.';
   END IF;
   RETURN coalesce(histogram, '{}');
 END $$;
@@ -372,7 +372,7 @@ BEGIN
     PERFORM alkstore._advance_stream_sequences();  -- the offset may be right, and the sequence behind
     IF event_offset NOT BETWEEN 0 AND coalesce(pg_sequence_last_value('alkstore._place_event_offset_seq'::regclass), 0) THEN
       RAISE EXCEPTION 'invalid_option: % must be the offset of an event, or 0', name
-        USING ERRCODE = 'AK003', HINT = format('It is %s.', event_offset);
+        USING ERRCODE = 'AK003', HINT = format('The value is %s.', event_offset);
     END IF;
   END IF;
   RETURN event_offset;
@@ -384,7 +384,7 @@ CREATE FUNCTION alkstore._check_option(name text, value bigint, minimum bigint) 
 BEGIN
   IF value NOT BETWEEN minimum AND 2147483647 THEN
     RAISE EXCEPTION 'invalid_option: % must be a whole number from % to 2147483647', name, minimum
-      USING ERRCODE = 'AK003', HINT = format('It is %s.', value);
+      USING ERRCODE = 'AK003', HINT = format('The value is %s.', value);
   END IF;
   RETURN value;
 END $$;
@@ -411,8 +411,8 @@ BEGIN
     WHERE o.value IS NOT NULL;
   END IF;
   IF run_at < timestamptz '0001-01-01 00:00:00+00' OR run_at >= timestamptz '10000-01-01 00:00:00+00' THEN
-    RAISE EXCEPTION 'invalid_option: run_at must lie in the years 1 to 9999'
-      USING ERRCODE = 'AK003', HINT = format('It is %s.', run_at);
+    RAISE EXCEPTION 'invalid_option: run_at must be in the years 1 to 9999'
+      USING ERRCODE = 'AK003', HINT = format('The value is %s.', run_at);
   END IF;
   run_at := coalesce(moment + make_interval(secs => delay_s), date_trunc('second', run_at), moment);
   due_at := CASE WHEN run_at > moment THEN run_at ELSE '-infinity' END;
@@ -431,7 +431,7 @@ BEGIN
   IF payload IS NULL OR octet_length(json_text) > 67108864 THEN
     IF payload IS NULL THEN
       RAISE EXCEPTION 'invalid_payload: the payload is NULL'
-        USING ERRCODE = 'AK002', HINT = 'The JSON value null is written ''null''.';
+        USING ERRCODE = 'AK002', HINT = 'To pass the JSON value null, use the string ''null''.';
     END IF;
     bytes := octet_length(json_text);
     IF is_batch AND json_typeof(json_text::json) = 'array' THEN
@@ -467,8 +467,8 @@ CREATE FUNCTION alkstore._check_serial(serial_key text, delay_s bigint, run_at t
 BEGIN
   serial_key := alkstore._check_name('serial_key', serial_key);
   IF num_nonnulls(delay_s, run_at, expires_s) > 0 THEN
-    RAISE EXCEPTION 'invalid_option: a job with a serial_key has no delay_s, run_at or expires_s'
-      USING ERRCODE = 'AK003', HINT = 'It would hold up those behind it.';
+    RAISE EXCEPTION 'invalid_option: serial_key cannot be combined with delay_s, run_at or expires_s'
+      USING ERRCODE = 'AK003', HINT = 'Such a job would block the later jobs with the same serial_key.';
   END IF;
   RETURN serial_key;
 END $$;
@@ -478,7 +478,7 @@ CREATE FUNCTION alkstore._check_ttl(ttl_s bigint) RETURNS bigint
     AS $$
 BEGIN
   IF ttl_s IS NULL THEN
-    RAISE EXCEPTION 'invalid_option: ttl_s is required' USING ERRCODE = 'AK003', HINT = 'It is NULL.';
+    RAISE EXCEPTION 'invalid_option: ttl_s is required' USING ERRCODE = 'AK003', HINT = 'The value is NULL.';
   END IF;
   RETURN alkstore._check_option('ttl_s', ttl_s, 1);
 END $$;
@@ -669,7 +669,7 @@ CREATE FUNCTION alkstore._doctor_sequences(highest_job_id bigint) RETURNS TABLE(
     AS $_$
 SELECT
   'critical' AS severity, 'sequence behind' AS finding, s.name AS subject, NULL::timestamptz AS since,
-  format('it is at %s, but %s is already in use; logical replication does not copy sequences', s.drawn, s.highest) AS detail,
+  format('the sequence is at %s, but %s is already in use; logical replication does not copy sequences', s.drawn, s.highest) AS detail,
   'SELECT setval(tableoid, greatest(last_value, ' || s.highest || ') + 1000000) FROM %1$s.%4$I;' AS remedy
 FROM (
   SELECT '_job_id_seq', q.last_value - (NOT q.is_called)::int, highest_job_id FROM alkstore._job_id_seq q
@@ -824,8 +824,13 @@ BEGIN
   IF seconds <= 2147483647 THEN
     RETURN seconds;
   END IF;
-  RAISE EXCEPTION 'invalid_spec: % is not a schedule', coalesce(quote_literal(spec), 'NULL')
-    USING ERRCODE = 'AK004', HINT = 'Write @every, one space, a number from 1, and s, m, h or d: @every 90m. At most 2147483647 seconds.';
+  RAISE EXCEPTION 'invalid_spec: % is not a valid schedule', coalesce(quote_literal(spec), 'NULL')
+    USING ERRCODE = 'AK004',
+          HINT = CASE
+            WHEN spec ~ '^@every [1-9][0-9]*[smhd]$' THEN 'The interval must be at most 2147483647 seconds.'
+            ELSE 'Use ''@every <number><unit>'' with one positive whole number and one unit (s, m, h or d), such as ''@every 90m''. '
+              'Cron expressions are not supported; to run at a fixed time of day, use ''@every 1d'' with start_at.'
+          END;
 END $_$;
 
 CREATE FUNCTION alkstore._is_unchecked(sequence regclass) RETURNS boolean
@@ -903,7 +908,7 @@ BEGIN
   outbox := alkstore._check_public_name('outbox', outbox);
   IF octet_length(outbox) > 237 THEN
     RAISE EXCEPTION 'invalid_name: outbox must be text of 1 to 237 bytes'
-      USING ERRCODE = 'AK001', HINT = format('It has %s bytes.', octet_length(outbox));
+      USING ERRCODE = 'AK001', HINT = format('The value has %s bytes.', octet_length(outbox));
   END IF;
   RETURN '__alkstore_outbox_' || outbox;
 END $$;
@@ -1206,11 +1211,11 @@ CREATE FUNCTION alkstore._refuse_name(what text, name text) RETURNS text
 BEGIN
   IF octet_length(name) BETWEEN 1 AND 255 THEN
     RAISE EXCEPTION 'invalid_name: % must not start with the reserved prefix __alkstore_', what
-      USING ERRCODE = 'AK001', HINT = format('It is %s.', quote_literal(name));
+      USING ERRCODE = 'AK001', HINT = format('The value is %s.', quote_literal(name));
   END IF;
   RAISE EXCEPTION 'invalid_name: % must be text of 1 to 255 bytes', what
     USING ERRCODE = 'AK001',
-          HINT = CASE WHEN name IS NULL THEN 'It is NULL.' ELSE format('It has %s bytes.', octet_length(name)) END;
+          HINT = CASE WHEN name IS NULL THEN 'The value is NULL.' ELSE format('The value has %s bytes.', octet_length(name)) END;
 END $$;
 
 CREATE FUNCTION alkstore._rejoin(queue text, serial_key text, job_id bigint) RETURNS void
@@ -1370,9 +1375,9 @@ DECLARE
   drawn bigint;
 BEGIN
   IF current_setting('transaction_isolation') IN ('repeatable read', 'serializable') OR pg_is_in_recovery() THEN
-    RAISE EXCEPTION 'streams are read in READ COMMITTED, and on a primary'
+    RAISE EXCEPTION 'streams can be read only in READ COMMITTED transactions on a primary server'
       USING ERRCODE = 'feature_not_supported',
-            HINT = 'Elsewhere events could be passed over for good. Read before the transaction, and save the offset in it.';
+            HINT = 'Otherwise events could be skipped permanently. Read the events before your transaction starts, and save the offset inside it.';
   END IF;
   -- The marks are among all locks of the server, so they are looked at only if there is something to read.
   SELECT p.event_offset INTO newest FROM alkstore._place p
@@ -1557,12 +1562,12 @@ BEGIN
   queue := alkstore._check_name('queue', queue);
   IF ack_batch.job_ids IS NULL THEN
     RAISE EXCEPTION 'invalid_option: job_ids is NULL'
-      USING ERRCODE = 'AK003', HINT = 'No ids at all is an empty array.';
+      USING ERRCODE = 'AK003', HINT = 'To ack no jobs, pass an empty array.';
   END IF;
   IF cardinality(ack_batch.attempts) <> cardinality(ack_batch.job_ids) THEN
     RAISE EXCEPTION 'invalid_option: job_ids and attempts must have the same length'
       USING ERRCODE = 'AK003',
-            HINT = format('They have %s and %s.', cardinality(ack_batch.job_ids), cardinality(ack_batch.attempts));
+            HINT = format('Their lengths are %s and %s.', cardinality(ack_batch.job_ids), cardinality(ack_batch.attempts));
   END IF;
   -- The primary key is read in the order of the ids, waiting: two batches over the same rows never deadlock.
   IF common_attempt IS NOT NULL AND last_id::numeric - first_id < least(cardinality(job_ids), 1000)  -- bigint might overflow
@@ -1637,7 +1642,7 @@ BEGIN
   worker_id := alkstore._check_name('worker_id', worker_id);
   queue := alkstore._check_name('queue', queue);
   IF handlers IS NULL THEN
-    RAISE EXCEPTION 'invalid_option: handlers is required' USING ERRCODE = 'AK003', HINT = 'It is NULL.';
+    RAISE EXCEPTION 'invalid_option: handlers is required' USING ERRCODE = 'AK003', HINT = 'The value is NULL.';
   END IF;
   handlers := alkstore._check_option('handlers', handlers, 0);
   busy := alkstore._check_option('busy', coalesce(busy, 0), 0);
@@ -2184,8 +2189,8 @@ BEGIN
   channel := alkstore._check_public_name('channel', channel);
   message := alkstore._check_payload(payload)::text;
   IF octet_length(message) > 7999 THEN
-    RAISE EXCEPTION 'invalid_payload: a message has at most 7999 bytes'
-      USING ERRCODE = 'AK002', HINT = format('It has %s.', octet_length(message));
+    RAISE EXCEPTION 'invalid_payload: a message must be at most 7999 bytes'
+      USING ERRCODE = 'AK002', HINT = format('The message has %s bytes.', octet_length(message));
   END IF;
   PERFORM pg_notify(alkstore._channel(channel), message);
 END $$;
@@ -2336,8 +2341,8 @@ DECLARE
   settled bigint;
 BEGIN
   IF (consumer IS NULL) = (after IS NULL) THEN
-    RAISE EXCEPTION 'invalid_option: consumer or after is required, and not both'
-      USING ERRCODE = 'AK003', HINT = CASE WHEN after IS NULL THEN 'Both are NULL.' ELSE 'Both are given.' END;
+    RAISE EXCEPTION 'invalid_option: consumer or after is required, but not both'
+      USING ERRCODE = 'AK003', HINT = CASE WHEN after IS NULL THEN 'Both are NULL.' ELSE 'Both were given.' END;
   END IF;
   IF after IS NULL THEN
     SELECT c.event_offset INTO after FROM alkstore._consumer c
@@ -2543,7 +2548,7 @@ BEGIN
   SELECT c.relnamespace::regnamespace, c.relowner::regrole INTO schema_id, owner
   FROM pg_catalog.pg_class c WHERE c.oid = 'alkstore.jobs'::regclass;
   IF grantee = owner THEN
-    RAISE EXCEPTION 'alkstore runs with the rights of its owner %, who cannot do without them', owner
+    RAISE EXCEPTION 'cannot revoke the privileges of role %, which owns alkstore and runs its functions', owner
       USING ERRCODE = 'invalid_grant_operation';
   END IF;
   EXECUTE format('REVOKE ALL ON ALL FUNCTIONS IN SCHEMA %s FROM %s', schema_id, grantee);
@@ -2564,7 +2569,7 @@ BEGIN
   stream := alkstore._check_public_name('stream', stream);
   consumer := alkstore._check_name('consumer', consumer);
   IF event_offset IS NULL THEN
-    RAISE EXCEPTION 'invalid_option: event_offset is required' USING ERRCODE = 'AK003', HINT = 'It is NULL.';
+    RAISE EXCEPTION 'invalid_option: event_offset is required' USING ERRCODE = 'AK003', HINT = 'The value is NULL.';
   END IF;
   event_offset := alkstore._check_offset('event_offset', event_offset);
   UPDATE alkstore._consumer c SET event_offset = save_offset.event_offset, saved_at = moment
@@ -2601,8 +2606,8 @@ BEGIN
   PERFORM alkstore._check_options(
     moment, NULL, NULL, schedule.priority, schedule.expires_s, schedule.max_attempts, NULL, NULL, NULL);
   IF start_at < timestamptz '0001-01-01 00:00:00+00' OR start_at >= timestamptz '10000-01-01 00:00:00+00' THEN
-    RAISE EXCEPTION 'invalid_option: start_at must lie in the years 1 to 9999'
-      USING ERRCODE = 'AK003', HINT = format('It is %s.', start_at);
+    RAISE EXCEPTION 'invalid_option: start_at must be in the years 1 to 9999'
+      USING ERRCODE = 'AK003', HINT = format('The value is %s.', start_at);
   END IF;
   priority := coalesce(priority, 0);
   max_attempts := coalesce(max_attempts, 3);
@@ -2672,7 +2677,7 @@ BEGIN
     DELETE FROM alkstore._setting s WHERE s.name = 'notify_always';
   ELSE
     RAISE EXCEPTION 'invalid_option: mode must be ''on'' or ''always'''
-      USING ERRCODE = 'AK003', HINT = format('It is %L. To send no wake-ups, use SET alkstore.notify = off.', mode);
+      USING ERRCODE = 'AK003', HINT = format('The value is %L. To turn off wake-up notifications, use SET alkstore.notify = off.', mode);
   END IF;
 END $$;
 
@@ -2687,7 +2692,7 @@ CREATE FUNCTION alkstore.set_payload_limit(max_bytes bigint) RETURNS void
 BEGIN
   IF max_bytes NOT BETWEEN 67108864 AND 268435456 THEN
     RAISE EXCEPTION 'invalid_option: max_bytes must be a whole number from 67108864 to 268435456'
-      USING ERRCODE = 'AK003', HINT = format('It is %s.', max_bytes);
+      USING ERRCODE = 'AK003', HINT = format('The value is %s.', max_bytes);
   END IF;
   IF coalesce(max_bytes, 67108864) = 67108864 THEN
     DELETE FROM alkstore._setting s WHERE s.name = 'payload_limit';
@@ -2867,8 +2872,12 @@ CREATE VIEW alkstore._doctor_claims AS
     'lost workers'::text AS finding,
     queue AS subject,
     min(since) AS since,
-    format('%s claimed and never settled, by %s'::text, sum(jobs), string_agg(worker_id, ', '::text ORDER BY worker_id)) AS detail,
-    '-- the next claim takes them; start a worker:  alkstore work %5$s --exec …'::text AS remedy
+    format('since a lease expired: %s did not finish %s'::text, string_agg(worker_id, ', '::text ORDER BY worker_id), (sum(jobs) ||
+        CASE sum(jobs)
+            WHEN 1 THEN ' job'::text
+            ELSE ' jobs'::text
+        END)) AS detail,
+    '-- start a worker, which will claim these jobs again:  alkstore work %3$s'::text AS remedy
    FROM ( SELECT queue,
             worker_id,
             count(*) AS jobs,
@@ -2883,17 +2892,17 @@ UNION ALL
     queue AS subject,
     since,
     detail,
-    ((((('SELECT * FROM %1$jobs WHERE queue = %2$s AND job_id = '::text || job_id) || ';  -- to withdraw it: SELECT %1$s.'::text) ||
+    ((((('SELECT * FROM %1$jobs WHERE queue = %2$s AND job_id = '::text || job_id) || ';  -- to cancel the job: SELECT %1$s.'::text) ||
         CASE
-            WHEN starts_with(queue, '__alkstore_outbox_'::text) THEN 'outbox_cancel(substr(%3$s, 19), '::text
-            ELSE 'cancel(%3$s, '::text
+            WHEN starts_with(queue, '__alkstore_outbox_'::text) THEN 'outbox_cancel(substr(%2$s, 19), '::text
+            ELSE 'cancel(%2$s, '::text
         END) || job_id) || ');'::text) AS remedy
    FROM (( SELECT DISTINCT ON (queue) 'warning'::text AS severity,
             'deadly job'::text AS finding,
             queue,
             job_id,
             NULL::timestamp with time zone AS since,
-            format('job %s, claimed %s times without a word, at last by %s'::text, job_id, times, worker_id) AS detail
+            format('job %s was claimed %s times with no result and may be crashing its worker (last claimed by %s)'::text, job_id, times, worker_id) AS detail
            FROM claim c
           WHERE ((retry_error IS NULL) AND (times >
                 CASE condition
@@ -2909,7 +2918,7 @@ UNION ALL
             queue,
             job_id,
             claimed_at,
-            format('job %s, at %s'::text, job_id, worker_id) AS format
+            format('running: job %s is still being processed by %s'::text, job_id, worker_id) AS format
            FROM claim c,
             clock
           WHERE ((condition = 'processing'::text) AND (claimed_at < (clock.now - '01:00:00'::interval)))
@@ -3022,11 +3031,11 @@ CREATE VIEW alkstore._doctor_others AS
     name AS subject,
     next_run_at AS since,
         CASE
-            WHEN (owner IS NULL) THEN 'nobody leads'::text
-            WHEN (expires_at < now) THEN (owner || ' led last'::text)
-            ELSE (owner || ' leads, and does not fire'::text)
+            WHEN (owner IS NULL) THEN 'overdue: no scheduler is running'::text
+            WHEN (expires_at < now) THEN (('overdue: no scheduler is running (the last leader was '::text || owner) || ')'::text)
+            ELSE (('overdue: scheduler '::text || owner) || ' is the leader but is not enqueuing jobs'::text)
         END AS detail,
-    'SELECT * FROM %1$fire_schedules();  -- and start a runner, which does it in time:  alkstore run-schedules'::text AS remedy
+    'SELECT * FROM %1$fire_schedules();  -- then start a scheduler:  alkstore run-schedules'::text AS remedy
    FROM ((alkstore._schedule s
      CROSS JOIN clock c)
      LEFT JOIN alkstore._lock l ON ((name = '__alkstore_scheduler'::text)))
@@ -3036,8 +3045,8 @@ UNION ALL
     'failing schedule'::text AS finding,
     name AS subject,
     next_run_at AS since,
-    last_error AS detail,
-    'SELECT * FROM %1$fire_schedules(%2$s);  -- and if it never can succeed: SELECT %1$unschedule(%3$s);'::text AS remedy
+    ('overdue: the job could not be enqueued: '::text || last_error) AS detail,
+    'SELECT * FROM %1$fire_schedules(%2$s);  -- to remove the schedule instead: SELECT %1$unschedule(%2$s);'::text AS remedy
    FROM alkstore._schedule s
   WHERE (last_error IS NOT NULL)
 UNION ALL
@@ -3045,8 +3054,12 @@ UNION ALL
     'idle consumer'::text AS finding,
     stream AS subject,
     min(since) AS since,
-    string_agg(format('%s has %s to read'::text, consumer, lag), ', '::text ORDER BY since) AS detail,
-    'SELECT * FROM %1$consumers WHERE stream = %2$s AND greatest(saved_at, oldest_unread_at) < now() - interval ''1 hour'';  -- if they never come back: SELECT %1$unsubscribe(stream, consumer) FROM %1$consumers WHERE stream = %3$s AND greatest(saved_at, oldest_unread_at) < now() - interval ''1 hour'';'::text AS remedy
+    ('idle: '::text || string_agg((((consumer || ' has '::text) || lag) ||
+        CASE lag
+            WHEN 1 THEN ' unread event'::text
+            ELSE ' unread events'::text
+        END), ', '::text ORDER BY since)) AS detail,
+    'SELECT * FROM %1$consumers WHERE stream = %2$s AND greatest(saved_at, oldest_unread_at) < now() - interval ''1 hour'';  -- to remove these consumers: SELECT %1$unsubscribe(stream, consumer) FROM %1$consumers WHERE stream = %2$s AND greatest(saved_at, oldest_unread_at) < now() - interval ''1 hour'';'::text AS remedy
    FROM ( SELECT c_1.stream,
             c_1.consumer,
             c_1.event_offset,
@@ -3064,7 +3077,7 @@ UNION ALL
     'wrong clock'::text AS finding,
     '_now'::text AS subject,
     NULL::timestamp with time zone AS since,
-    format('it says %s, and the server %s'::text, ours, theirs) AS detail,
+    format('a test clock is installed: it returns %s, but the server time is %s'::text, ours, theirs) AS detail,
     'CREATE OR REPLACE FUNCTION %1$_now() RETURNS timestamptz LANGUAGE sql VOLATILE AS '' SELECT pg_catalog.date_trunc(''''second'''', pg_catalog.clock_timestamp()) '';'::text AS remedy
    FROM ( SELECT alkstore._now() AS ours,
             clock_timestamp() AS theirs
@@ -3084,15 +3097,19 @@ CREATE VIEW alkstore._doctor_past AS
     'old snapshot'::text AS finding,
     subject,
     since,
-    detail,
+    ((
+        CASE
+            WHEN (since IS NULL) THEN ''::text
+            ELSE 'without cleanup: '::text
+        END || detail) || ' keeps VACUUM from removing dead rows'::text) AS detail,
     remedy
    FROM ( SELECT (pid)::text AS subject,
                 CASE
                     WHEN ((backend_xid IS NULL) AND (state = 'active'::text) AND (age(backend_xmin) < (ours.age + 10000))) THEN query_start
                     ELSE xact_start
                 END AS since,
-            format('session of %s, %s, %s'::text, usename, COALESCE(NULLIF(application_name, ''::text), 'a client'::text), state) AS detail,
-            (((('SELECT * FROM pg_stat_activity WHERE pid = '::text || pid) || ';  -- to end it: SELECT pg_terminate_backend('::text) || pid) || ');'::text) AS remedy
+            format('a transaction of role %s (%s)'::text, usename, concat_ws(', '::text, NULLIF(application_name, ''::text), state)) AS detail,
+            (((('SELECT * FROM pg_stat_activity WHERE pid = '::text || pid) || ';  -- to terminate the session: SELECT pg_terminate_backend('::text) || pid) || ');'::text) AS remedy
            FROM pg_stat_activity a,
             ( SELECT age((pg_snapshot_xmin(pg_current_snapshot()))::xid) AS age) ours
           WHERE ((xact_start IS NOT NULL) AND ((backend_xid IS NOT NULL) OR ((datname = current_database()) AND (age(backend_xmin) > ours.age))) AND (NOT (EXISTS ( SELECT
@@ -3101,21 +3118,21 @@ CREATE VIEW alkstore._doctor_past AS
         UNION ALL
          SELECT gid,
             prepared,
-            format('prepared transaction of %s in database %s'::text, owner, database) AS format,
-            'SELECT * FROM pg_prepared_xacts WHERE gid = %2$s;  -- to undo it, or by COMMIT to do it: ROLLBACK PREPARED %3$s;'::text
+            format('a prepared transaction of role %s in database %s'::text, owner, database) AS format,
+            'SELECT * FROM pg_prepared_xacts WHERE gid = %2$s;  -- to roll it back (or use COMMIT PREPARED): ROLLBACK PREPARED %2$s;'::text
            FROM pg_prepared_xacts p
         UNION ALL
          SELECT slot_name,
             ((to_jsonb(r.*) ->> 'inactive_since'::text))::timestamp with time zone AS timestamptz,
-            'replication slot that nobody uses'::text,
-            'SELECT * FROM pg_replication_slots WHERE slot_name = %2$s;  -- to drop it: SELECT pg_drop_replication_slot(%3$s);'::text
+            'an inactive replication slot'::text,
+            'SELECT * FROM pg_replication_slots WHERE slot_name = %2$s;  -- to drop the slot: SELECT pg_drop_replication_slot(%2$s);'::text
            FROM pg_replication_slots r
           WHERE ((xmin IS NOT NULL) AND (NOT active))
         UNION ALL
          SELECT name,
             NULL::timestamp with time zone,
-            'a query on this standby, by hot_standby_feedback'::text,
-            '-- on the standby:  SELECT * FROM pg_stat_activity ORDER BY age(backend_xmin) DESC NULLS LAST LIMIT 1;'::text
+            'a query on this standby (with hot_standby_feedback)'::text,
+            '-- to find the query, run this on the standby:  SELECT * FROM pg_stat_activity ORDER BY age(backend_xmin) DESC NULLS LAST LIMIT 1;'::text
            FROM ( SELECT application_name,
                     backend_xmin
                    FROM pg_stat_replication w
@@ -3168,7 +3185,11 @@ CREATE VIEW alkstore._doctor_queues AS
          SELECT queue,
             since,
             (now - since) AS waits,
-            (claimable || ' to be claimed'::text) AS detail,
+            ((claimable ||
+                CASE claimable
+                    WHEN 1 THEN ' job is'::text
+                    ELSE ' jobs are'::text
+                END) || ' ready to run'::text) AS detail,
                 CASE
                     WHEN (queue IN ( SELECT queue
                        FROM alkstore._paused_queue p)) THEN 'paused'::text
@@ -3197,8 +3218,8 @@ CREATE VIEW alkstore._doctor_queues AS
     finding,
     queue AS subject,
     since,
-    detail,
-    '-- start a worker:  alkstore work %5$s --exec …'::text AS remedy
+    ('without a worker: '::text || detail) AS detail,
+    '-- start a worker:  alkstore work %3$s'::text AS remedy
    FROM behind b
   WHERE (finding = 'no worker'::text)
 UNION ALL
@@ -3206,8 +3227,8 @@ UNION ALL
     finding,
     queue AS subject,
     since,
-    detail,
-    'SELECT * FROM %1$activity WHERE queue = %2$s ORDER BY minute DESC LIMIT 60;  -- too few workers, or slow work'::text AS remedy
+    ('behind: '::text || detail) AS detail,
+    'SELECT * FROM %1$activity WHERE queue = %2$s ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster'::text AS remedy
    FROM behind b
   WHERE ((finding = 'falls behind'::text) AND (waits > '00:05:00'::interval))
 UNION ALL
@@ -3215,7 +3236,7 @@ UNION ALL
     finding,
     queue AS subject,
     since,
-    detail,
+    ('waiting in a paused queue: '::text || detail) AS detail,
     'SELECT %1$resume(%2$s);'::text AS remedy
    FROM behind b
   WHERE ((finding = 'paused'::text) AND (waits > '01:00:00'::interval))
@@ -3232,7 +3253,11 @@ UNION ALL
    FROM ( SELECT 'warning'::text AS severity,
             'unswept'::text AS finding,
             queue,
-            (expired || ' past their expires_at'::text) AS detail
+            ((expired ||
+                CASE expired
+                    WHEN 1 THEN ' expired job has'::text
+                    ELSE ' expired jobs have'::text
+                END) || ' not been moved to the dead-letter queue'::text) AS detail
            FROM live l,
             clock c
           WHERE (expires_at < (now - '00:01:00'::interval))
@@ -3240,7 +3265,11 @@ UNION ALL
          SELECT 'notice'::text,
             'unpruned'::text,
             queue,
-            (sum(jobs) || ' dead, past their retention'::text)
+            ((sum(jobs) ||
+                CASE sum(jobs)
+                    WHEN 1 THEN ' dead job is'::text
+                    ELSE ' dead jobs are'::text
+                END) || ' past the retention period'::text)
            FROM dead d
           WHERE is_over
           GROUP BY queue) s
@@ -3249,8 +3278,12 @@ UNION ALL
     'dead letters'::text AS finding,
     queue AS subject,
     NULL::timestamp with time zone AS since,
-    format('%s of %s: %s'::text, max(jobs), sum(jobs), (array_agg(error ORDER BY jobs DESC, error))[1]) AS detail,
-    'SELECT job_id, last_error FROM %1$dead_jobs WHERE queue = %2$s;  -- to run them again, or by discard to delete them: DO $revive$ DECLARE d record; BEGIN FOR d IN SELECT queue, job_id FROM %1$dead_jobs WHERE queue = %3$s LOOP PERFORM %1$revive(queue, job_id); END LOOP; END $revive$;'::text AS remedy
+    format(
+        CASE sum(jobs)
+            WHEN 1 THEN '1 dead job, with the error: %3$s'::text
+            ELSE '%s dead jobs, %s with the error: %s'::text
+        END, sum(jobs), max(jobs), (array_agg(error ORDER BY jobs DESC, error))[1]) AS detail,
+    'SELECT job_id, last_error FROM %1$dead_jobs WHERE queue = %2$s;  -- to retry them (or use discard to delete them): DO $revive$ DECLARE d record; BEGIN FOR d IN SELECT queue, job_id FROM %1$dead_jobs WHERE queue = %2$s LOOP PERFORM %1$revive(queue, job_id); END LOOP; END $revive$;'::text AS remedy
    FROM dead d
   WHERE (is_over IS NOT TRUE)
   GROUP BY queue;
@@ -3302,7 +3335,7 @@ CREATE VIEW alkstore._doctor_rights AS
     'missing grants'::text AS finding,
     (rolname)::text AS subject,
     NULL::timestamp with time zone AS since,
-    format('%s without %s'::text, kind, array_to_string(names, ', '::text)) AS detail,
+    format('this %s role has no privilege on %s'::text, kind, array_to_string(names, ', '::text)) AS detail,
     (('SELECT %1$grant_'::text || kind) || '(%2$s);'::text) AS remedy
    FROM (((( SELECT h_1.grantee,
             array_agg(h_1.name) AS names
@@ -3323,7 +3356,7 @@ UNION ALL
     'missing grants'::text AS finding,
     (rolname)::text AS subject,
     NULL::timestamp with time zone AS since,
-    'can make every call, but was never granted any'::text AS detail,
+    'this role can call every function, although no grant function was run for it'::text AS detail,
     'SELECT %1$grant_viewer(%2$s);  -- read-only; if the role makes calls, use grant_producer, grant_worker, grant_scheduler or grant_operator'::text AS remedy
    FROM (unrestricted u
      JOIN pg_roles r ON ((oid = grantee)))
@@ -3332,7 +3365,7 @@ UNION ALL
     'open to everybody'::text AS finding,
     lower(kind) AS subject,
     NULL::timestamp with time zone AS since,
-    ('every role that may enter the schema has '::text ||
+    ('every role with USAGE on the schema can use '::text ||
         CASE
             WHEN bool_or((name = 'revoke_all'::text)) THEN 'all functions, as after a restore without privileges'::text
             ELSE string_agg(DISTINCT name, ', '::text)
@@ -3399,8 +3432,8 @@ UNION ALL
     'notify queue'::text AS finding,
     'the server'::text AS subject,
     NULL::timestamp with time zone AS since,
-    format('%s %% full: a listener is in a long transaction; wake-ups are skipped from 90 %%, and notify() fails when full'::text, round(((100)::numeric * usage))) AS detail,
-    'SELECT * FROM pg_stat_activity WHERE xact_start IS NOT NULL ORDER BY xact_start;  -- to end one: SELECT pg_terminate_backend(PID);'::text AS remedy
+    format('the NOTIFY queue is %s%% full because a listening session is in a long transaction; wake-up notifications are skipped from 90%%, and notify() fails at 100%%'::text, round(((100)::numeric * usage))) AS detail,
+    'SELECT * FROM pg_stat_activity WHERE xact_start IS NOT NULL ORDER BY xact_start;  -- to terminate a session, replace PID with its pid: SELECT pg_terminate_backend(PID);'::text AS remedy
    FROM ( SELECT (pg_notification_queue_usage())::numeric AS usage) u
   WHERE (usage > 0.1)
 UNION ALL
@@ -3408,7 +3441,7 @@ UNION ALL
     'bloated table'::text AS finding,
     relname AS subject,
     NULL::timestamp with time zone AS since,
-    format('%s dead rows beside %s live ones'::text, n_dead_tup, n_live_tup) AS detail,
+    format('the table has %s dead rows and %s live rows'::text, n_dead_tup, n_live_tup) AS detail,
     'VACUUM (ANALYZE) %1$s.%4$I;'::text AS remedy
    FROM (relation r
      JOIN pg_stat_all_tables t ON ((relid = oid))),
@@ -3425,7 +3458,7 @@ UNION ALL
     'bloated index'::text AS finding,
     relname AS subject,
     NULL::timestamp with time zone AS since,
-    format('%s for %s rows'::text, pg_size_pretty(pg_relation_size((oid)::regclass)), (reltuples)::bigint) AS detail,
+    format('the index takes %s for %s rows'::text, pg_size_pretty(pg_relation_size((oid)::regclass)), (reltuples)::bigint) AS detail,
     'REINDEX INDEX CONCURRENTLY %1$s.%4$I;'::text AS remedy
    FROM ((relation r
      JOIN pg_index i ON ((indexrelid = oid)))
@@ -3442,7 +3475,7 @@ UNION ALL
     'broken index'::text AS finding,
     relname AS subject,
     NULL::timestamp with time zone AS since,
-    'left by CREATE INDEX or REINDEX … CONCURRENTLY: written, and never read'::text AS detail,
+    'a failed CREATE INDEX or REINDEX CONCURRENTLY left this index invalid; it slows down writes, and queries cannot use it'::text AS detail,
         CASE
             WHEN (relname ~ '_cc(new|old)[0-9]*$'::text) THEN 'DROP INDEX %1$s.%4$I;'::text
             ELSE 'REINDEX INDEX CONCURRENTLY %1$s.%4$I;'::text
@@ -3457,7 +3490,7 @@ UNION ALL
     'no autovacuum'::text AS finding,
     relname AS subject,
     NULL::timestamp with time zone AS since,
-    'dead rows stay, and claims walk over them'::text AS detail,
+    'autovacuum is off for this table, so dead rows accumulate and slow down claims'::text AS detail,
     'ALTER TABLE %1$s.%4$I RESET (autovacuum_enabled);'::text AS remedy
    FROM relation r,
     LATERAL pg_options_to_table(reloptions) o(option_name, option_value)
@@ -3467,8 +3500,8 @@ UNION ALL
     'no autovacuum'::text AS finding,
     name AS subject,
     NULL::timestamp with time zone AS since,
-    'dead rows stay, and claims walk over them'::text AS detail,
-    'ALTER SYSTEM SET %4$I = on;  -- and then: SELECT pg_reload_conf();'::text AS remedy
+    'this setting is off, so dead rows accumulate and slow down claims'::text AS detail,
+    'ALTER SYSTEM SET %4$I = on;  -- then reload the configuration: SELECT pg_reload_conf();'::text AS remedy
    FROM pg_settings s
   WHERE ((name = ANY (ARRAY['autovacuum'::text, 'track_counts'::text])) AND (setting = 'off'::text))
 UNION ALL
@@ -3476,7 +3509,7 @@ UNION ALL
     'short sight'::text AS finding,
     CURRENT_USER AS subject,
     NULL::timestamp with time zone AS since,
-    'what other roles'' sessions hold up is hidden'::text AS detail,
+    'this role lacks pg_monitor, so problems caused by the sessions of other roles may not be reported'::text AS detail,
     'GRANT pg_monitor TO %4$I;'::text AS remedy
   WHERE (NOT pg_has_role('pg_read_all_stats'::name, 'USAGE'::text));
 
@@ -3564,12 +3597,12 @@ CREATE VIEW alkstore._doctor_waits AS
             COALESCE(gid, (pid)::text) AS name,
             COALESCE(prepared, xact_start) AS began,
                 CASE
-                    WHEN (gid IS NOT NULL) THEN format('prepared transaction %s of %s'::text, transaction, owner)
-                    ELSE concat_ws(', '::text, format('process %s of %s'::text, pid, COALESCE(usename, 'the server'::name)), NULLIF(application_name, ''::text), state)
+                    WHEN (gid IS NOT NULL) THEN format('prepared transaction %s of role %s'::text, transaction, owner)
+                    ELSE concat_ws(', '::text, format('process %s of %s'::text, pid, COALESCE(('role '::text || (usename)::text), 'the server'::text)), NULLIF(application_name, ''::text), state)
                 END AS who,
                 CASE
-                    WHEN (gid IS NOT NULL) THEN (('SELECT * FROM pg_prepared_xacts WHERE transaction::text = '''::text || (transaction)::text) || ''';  -- to undo it, or by COMMIT to do it: ROLLBACK PREPARED ''GID'';'::text)
-                    ELSE (((('SELECT pg_blocking_pids(pid) AS waits_for, * FROM pg_stat_activity WHERE pid = '::text || pid) || ';  -- to end it: SELECT pg_terminate_backend('::text) || pid) || ');'::text)
+                    WHEN (gid IS NOT NULL) THEN (('SELECT * FROM pg_prepared_xacts WHERE transaction::text = '''::text || (transaction)::text) || ''';  -- to roll it back, replace GID with its gid (or use COMMIT PREPARED): ROLLBACK PREPARED ''GID'';'::text)
+                    ELSE (((('SELECT pg_blocking_pids(pid) AS waits_for, * FROM pg_stat_activity WHERE pid = '::text || pid) || ';  -- to terminate the session: SELECT pg_terminate_backend('::text) || pid) || ');'::text)
                 END AS remedy
            FROM ((lock t
              LEFT JOIN pg_stat_activity a ON ((pid = pid)))
@@ -3633,7 +3666,11 @@ CREATE VIEW alkstore._doctor_waits AS
          SELECT 'blocked calls'::text AS finding,
             name AS subject,
             min(since) AS since,
-            format('%s waiting for %s'::text, count(*), who) AS detail,
+            (((('blocked: '::text || count(*)) ||
+                CASE count(*)
+                    WHEN 1 THEN ' call is'::text
+                    ELSE ' calls are'::text
+                END) || ' waiting for '::text) || who) AS detail,
             remedy
            FROM (blocker b
              JOIN holder h USING (virtualtransaction))
@@ -3642,7 +3679,7 @@ CREATE VIEW alkstore._doctor_waits AS
         ( SELECT DISTINCT ON (stream) 'blocked stream'::text,
             stream,
             GREATEST(began, held.published_at) AS "greatest",
-            ('committed events are held back by '::text || who),
+            ('blocked: committed events are held back by '::text || who),
             remedy
            FROM (((mark m
              JOIN holder h USING (virtualtransaction))
@@ -3739,28 +3776,36 @@ CREATE VIEW alkstore.doctor AS
     (
         CASE
             WHEN (since IS NULL) THEN ''::text
-            WHEN (ago < 120) THEN format('for %ss: '::text, ago)
-            WHEN (ago < 7200) THEN format('for %sm: '::text, (ago / 60))
-            WHEN (ago < 172800) THEN format('for %sh: '::text, (ago / 3600))
-            ELSE format('for %sd: '::text, (ago / 86400))
+            WHEN (ago < 120) THEN (ago ||
+            CASE ago
+                WHEN 1 THEN ' second '::text
+                ELSE ' seconds '::text
+            END)
+            WHEN (ago < 7200) THEN ((ago / 60) || ' minutes '::text)
+            WHEN (ago < 172800) THEN ((ago / 3600) || ' hours '::text)
+            ELSE ((ago / 86400) || ' days '::text)
         END || detail) AS detail,
     format(remedy, ( SELECT (relnamespace)::regnamespace AS relnamespace
            FROM pg_class c
           WHERE (oid = ('alkstore._job'::regclass)::oid)),
         CASE
-            WHEN (subject ~ '[\u0001-\u001f\u007f-\u00a0\u00ad\u061c\u180e\u2000-\u200f\u2028-\u202f\u205f-\u206f\u3000\ufeff\ufff9-\ufffb\U000e0001-\U000e007f]'::text) THEN format('convert_from(decode(''%s'', ''hex''), ''UTF8'')'::text, encode(convert_to(subject, 'UTF8'::name), 'hex'::text))
+            WHEN needs_escapes THEN ('E'::text || escaped.subject)
             ELSE quote_literal(subject)
+        END, format(
+        CASE
+            WHEN starts_with(name, '-'::text) THEN '%2$s--exec … -- %1$s'::text
+            ELSE '%1$s %2$s--exec …'::text
         END,
         CASE
-            WHEN is_plain THEN quote_literal(subject)
-            ELSE '''…'''::text
-        END, subject,
+            WHEN needs_escapes THEN ('$'::text || escaped.name)
+            WHEN (name ~ '^[A-Za-z0-9_][A-Za-z0-9_./:@=+-]*$'::text) THEN name
+            ELSE ((''''::text || replace(name, ''''::text, '''\'''''::text)) || ''''::text)
+        END,
         CASE
-            WHEN (NOT is_plain) THEN 'QUEUE'::text
-            WHEN starts_with(subject, '__alkstore_outbox_'::text) THEN (substr(subject, 19) || ' --outbox'::text)
-            ELSE subject
-        END) AS remedy
-   FROM ((( SELECT _doctor_jobs.severity,
+            WHEN (name <> subject) THEN '--outbox '::text
+            ELSE NULL::text
+        END), subject) AS remedy
+   FROM (((( SELECT _doctor_jobs.severity,
             _doctor_jobs.finding,
             _doctor_jobs.subject,
             _doctor_jobs.since,
@@ -3809,7 +3854,13 @@ CREATE VIEW alkstore.doctor AS
            FROM alkstore._doctor_objects) f
      CROSS JOIN ( SELECT alkstore._now() AS now) clock)
      CROSS JOIN LATERAL ( SELECT (EXTRACT(epoch FROM (clock.now - since)))::bigint AS ago,
-            ((subject !~ '[^A-Za-z0-9_./:@=+-]'::text) AND (replace(subject, '__alkstore_outbox_'::text, ''::text) ~ '^[A-Za-z0-9_]'::text)) AS is_plain) s)
+                CASE
+                    WHEN starts_with(subject, '__alkstore_outbox_'::text) THEN substr(subject, 19)
+                    ELSE subject
+                END AS name,
+            (subject ~ '[\u0001-\u001f\u007f-\u00a0\u00ad\u061c\u180e\u2000-\u200f\u2028-\u202f\u205f-\u206f\u3000\ufeff\ufff9-\ufffb\U000e0001-\U000e007f]|[$]revive[$]'::text) AS needs_escapes) s)
+     CROSS JOIN LATERAL ( SELECT ((''''::text || regexp_replace(encode(convert_to(subject, 'UTF8'::name), 'hex'::text), '..'::text, '\\x\&'::text, 'g'::text)) || ''''::text) AS subject,
+            ((''''::text || regexp_replace(encode(convert_to(name, 'UTF8'::name), 'hex'::text), '..'::text, '\\x\&'::text, 'g'::text)) || ''''::text) AS name) escaped)
   ORDER BY (finding <> ALL (ARRAY['missing objects'::text, 'wrong clock'::text, 'old snapshot'::text, 'sequence behind'::text, 'blocked calls'::text, 'blocked stream'::text])), (array_position('{critical,warning,notice}'::text[], severity)), finding, subject;
 
 COMMENT ON VIEW alkstore.doctor IS 'What is wrong, causes first, then the worst, and the statement that mends it; no row: all is well. critical: work stands still or is

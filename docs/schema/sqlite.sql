@@ -61,7 +61,7 @@ BEGIN
     WHEN w.delay_s IS NOT NEW.delay_s OR w.delay_s NOT BETWEEN 0 AND 2147483647 THEN
       RAISE(ABORT, 'AK003 invalid_option: delay_s must be a whole number from 0 to 2147483647')
     WHEN w.run_at IS NOT NEW.run_at OR w.run_at NOT BETWEEN -62135596800 AND 253402300799 THEN
-      RAISE(ABORT, 'AK003 invalid_option: run_at must be unix seconds in the years 1 to 9999')
+      RAISE(ABORT, 'AK003 invalid_option: run_at must be a Unix timestamp in seconds, in the years 1 to 9999')
     WHEN w.priority IS NOT NEW.priority OR w.priority NOT BETWEEN -2147483648 AND 2147483647 THEN
       RAISE(ABORT, 'AK003 invalid_option: priority must be a whole number from -2147483648 to 2147483647')
     WHEN w.expires_s IS NOT NEW.expires_s OR w.expires_s NOT BETWEEN 1 AND 2147483647 THEN
@@ -138,7 +138,7 @@ CREATE VIEW __alkstore_check_target(queue, outbox) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_check_target_call INSTEAD OF INSERT ON __alkstore_check_target
 BEGIN
-  SELECT RAISE(ABORT, 'AK003 invalid_option: give queue or outbox, not both')
+  SELECT RAISE(ABORT, 'AK003 invalid_option: give either queue or outbox, not both')
   WHERE NEW.queue IS NOT NULL AND NEW.outbox IS NOT NULL;
   INSERT INTO __alkstore_check_public_name(what, name)
   VALUES (iif(NEW.outbox IS NULL, 'queue', 'outbox'), coalesce(NEW.outbox, NEW.queue));
@@ -247,7 +247,7 @@ BEGIN
   -- In place of none, a name that passes.
   INSERT INTO __alkstore_check_name(what, name) VALUES ('unique_key', coalesce(NEW.unique_key, 'none'));
   INSERT INTO __alkstore_check_name(what, name) VALUES ('serial_key', coalesce(NEW.serial_key, 'none'));
-  SELECT RAISE(ABORT, 'AK003 invalid_option: with a serial_key there is no delay_s, run_at or expires_s')
+  SELECT RAISE(ABORT, 'AK003 invalid_option: serial_key cannot be combined with delay_s, run_at or expires_s')
   WHERE NEW.serial_key IS NOT NULL AND NEW.timed IS NOT NULL;
 END;
 
@@ -331,11 +331,11 @@ CREATE TABLE alkstore_enqueue (
 CREATE TRIGGER __alkstore_enqueue_check BEFORE INSERT ON alkstore_enqueue
 BEGIN
   INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
-  SELECT RAISE(ABORT, 'AK003 invalid_option: an outbox has the default visibility timeout, backoff and retention')
+  SELECT RAISE(ABORT, 'AK003 invalid_option: an outbox does not accept visibility_timeout_s, backoff_base_s or dead_letter_retention_s')
   WHERE NEW.outbox IS NOT NULL
     AND coalesce(NEW.visibility_timeout_s, NEW.backoff_base_s, NEW.dead_letter_retention_s) IS NOT NULL;
   -- SQLite shows an id that it is still to choose as -1.
-  SELECT RAISE(ABORT, 'AK003 invalid_option: job_id is chosen by the queue') WHERE NEW.job_id <> -1;
+  SELECT RAISE(ABORT, 'AK003 invalid_option: job_id is assigned automatically and must be omitted') WHERE NEW.job_id <> -1;
   INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
   INSERT INTO __alkstore_check_keys(unique_key, serial_key, timed)
   VALUES (NEW.unique_key, NEW.serial_key, coalesce(NEW.delay_s, NEW.run_at, NEW.expires_s));
@@ -355,7 +355,7 @@ END;
 CREATE TRIGGER __alkstore_enqueue_call AFTER INSERT ON alkstore_enqueue
 BEGIN
   -- An explicit -1 passed the check above.
-  SELECT RAISE(ABORT, 'AK003 invalid_option: job_id is chosen by the queue') WHERE NEW.job_id < 1;
+  SELECT RAISE(ABORT, 'AK003 invalid_option: job_id is assigned automatically and must be omitted') WHERE NEW.job_id < 1;
   -- First of all, so that a long payload's pages are free again when it is stored.
   DELETE FROM alkstore_enqueue WHERE job_id = NEW.job_id;
   INSERT INTO __alkstore_payload(id, payload)
@@ -887,7 +887,7 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 CREATE TRIGGER __alkstore_schedule_check INSTEAD OF INSERT ON alkstore_schedule
 BEGIN
   INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name), ('queue', NEW.queue);
-  SELECT RAISE(ABORT, 'AK004 invalid_spec: spec must be @every, one space, a number from 1, and s, m, h or d: @every 90m')
+  SELECT RAISE(ABORT, 'AK004 invalid_spec: spec must be "@every <number><unit>" with one positive whole number and one unit (s, m, h or d), such as "@every 90m". Cron expressions are not supported; to run at a fixed time of day, use "@every 1d" with start_at')
   WHERE typeof(NEW.spec) <> 'text' OR instr(CAST(NEW.spec AS BLOB), x'00') > 0
     OR NEW.spec NOT GLOB '@every [1-9]*[smhd]'
     OR substr(NEW.spec, 8, length(NEW.spec) - 8) GLOB '*[^0-9]*';
@@ -908,12 +908,12 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WH
 
 CREATE TRIGGER __alkstore_schedule_set_call INSTEAD OF INSERT ON __alkstore_schedule_set
 BEGIN
-  SELECT RAISE(ABORT, 'AK004 invalid_spec: spec must be at most 2147483647 seconds') WHERE NEW.interval_s > 2147483647;
+  SELECT RAISE(ABORT, 'AK004 invalid_spec: spec must be an interval of at most 2147483647 seconds') WHERE NEW.interval_s > 2147483647;
   INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
   INSERT INTO __alkstore_check_keys(unique_key, serial_key, timed) VALUES (NEW.unique_key, NEW.serial_key, NEW.expires_s);
   INSERT INTO __alkstore_check_options(priority, expires_s, max_attempts)
   VALUES (NEW.priority, NEW.expires_s, NEW.max_attempts);
-  SELECT RAISE(ABORT, 'AK003 invalid_option: start_at must be unix seconds in the years 1 to 9999')
+  SELECT RAISE(ABORT, 'AK003 invalid_option: start_at must be a Unix timestamp in seconds, in the years 1 to 9999')
   WHERE NEW.start_at IS NOT NULL AND (
     CAST(NEW.start_at AS INTEGER) IS NOT NEW.start_at
     OR CAST(NEW.start_at AS INTEGER) NOT BETWEEN -62135596800 AND 253402300799);
@@ -1077,10 +1077,10 @@ WHEN typeof(NEW.name) <> 'text' OR NEW.name = '' OR length(CAST(NEW.name AS BLOB
 BEGIN
   SELECT CASE NEW.what
     WHEN 'stream' THEN
-      RAISE(ABORT, 'AK001 invalid_name: stream must be text of 1 to 255 bytes without NUL, and not start with __alkstore_')
+      RAISE(ABORT, 'AK001 invalid_name: stream must be text of 1 to 255 bytes without NUL, and must not start with __alkstore_')
     WHEN 'consumer' THEN RAISE(ABORT, 'AK001 invalid_name: consumer must be text of 1 to 255 bytes without NUL')
     WHEN 'channel' THEN
-      RAISE(ABORT, 'AK001 invalid_name: channel must be text of 1 to 255 bytes without NUL, and not start with __alkstore_')
+      RAISE(ABORT, 'AK001 invalid_name: channel must be text of 1 to 255 bytes without NUL, and must not start with __alkstore_')
   END;
 END;
 
@@ -1089,7 +1089,7 @@ CREATE VIEW __alkstore_check_consumer(stream, name, event_offset) AS SELECT NULL
 CREATE TRIGGER __alkstore_check_consumer_call INSTEAD OF INSERT ON __alkstore_check_consumer
 BEGIN
   INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('stream', NEW.stream), ('consumer', NEW.name);
-  SELECT RAISE(ABORT, 'AK003 invalid_option: an offset to go to is one that an event has had, or 0')
+  SELECT RAISE(ABORT, 'AK003 invalid_option: event_offset must be the offset of an event, or 0')
   WHERE CAST(NEW.event_offset AS INTEGER) IS NOT NEW.event_offset OR CAST(NEW.event_offset AS INTEGER) NOT BETWEEN 0 AND
     coalesce(
       (SELECT max(seq) FROM sqlite_sequence WHERE name = '__alkstore_event'), (SELECT max(event_offset) FROM __alkstore_event), 0);
@@ -1219,7 +1219,7 @@ CREATE TRIGGER __alkstore_notify_call INSTEAD OF INSERT ON alkstore_notify
 BEGIN
   INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('channel', NEW.channel);
   INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
-  SELECT RAISE(ABORT, 'AK002 invalid_payload: a message has at most 7999 bytes') WHERE length(CAST(NEW.payload AS BLOB)) > 7999;
+  SELECT RAISE(ABORT, 'AK002 invalid_payload: a message must be at most 7999 bytes') WHERE length(CAST(NEW.payload AS BLOB)) > 7999;
   INSERT INTO __alkstore_message(channel, payload, sent_at)
   SELECT
     NEW.channel,
@@ -1294,7 +1294,7 @@ CREATE VIEW __alkstore_check_count(count) AS SELECT NULL WHERE 0;
 CREATE TRIGGER __alkstore_check_count_call INSTEAD OF INSERT ON __alkstore_check_count
 WHEN NEW.count IS NULL OR CAST(NEW.count AS INTEGER) IS NOT NEW.count OR CAST(NEW.count AS INTEGER) NOT BETWEEN 0 AND 2147483647
 BEGIN
-  SELECT RAISE(ABORT, 'AK003 invalid_option: what a worker counts must be whole numbers from 0 to 2147483647');
+  SELECT RAISE(ABORT, 'AK003 invalid_option: handlers, busy, done, retried, failed and histogram counts must be whole numbers from 0 to 2147483647');
 END;
 
 CREATE VIEW __alkstore_check_histogram(counts) AS SELECT NULL WHERE 0;
@@ -1521,7 +1521,7 @@ work AS MATERIALIZED (
 behind AS MATERIALIZED (
   SELECT
     queue, min(since) FILTER (WHERE condition IN ('ready', 'lapsed')) AS since,
-    sum(jobs) FILTER (WHERE condition IN ('ready', 'lapsed')) || ' to be claimed' AS detail,
+    sum(jobs) FILTER (WHERE condition IN ('ready', 'lapsed')) AS jobs,
     CASE
       WHEN queue IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused'
       WHEN max(condition = 'processing') OR queue IN (SELECT queue FROM alkstore_workers) THEN 'falls behind'
@@ -1537,7 +1537,8 @@ dead AS MATERIALIZED (
 ),
 found(severity, finding, subject, since, detail, remedy) AS (
   SELECT
-    'critical', 'wrong clock', '__alkstore_clock', NULL, 'it says ' || datetime(now, 'unixepoch') || ', and SQLite ' || datetime(),
+    'critical', 'wrong clock', '__alkstore_clock', NULL,
+    'a test clock is installed: it returns ' || datetime(now, 'unixepoch') || ', but the system time is ' || datetime(),
     'BEGIN IMMEDIATE; DROP VIEW __alkstore_clock; CREATE VIEW __alkstore_clock(now) AS SELECT unixepoch(); COMMIT;'
   FROM __alkstore_clock WHERE now <> unixepoch()
   UNION ALL
@@ -1546,16 +1547,19 @@ found(severity, finding, subject, since, detail, remedy) AS (
   UNION ALL
   -- Workers need not check in. Where none ever has, there may be one all the same.
   SELECT
-    iif(queue IN (SELECT queue FROM alkstore_activity), 'critical', 'warning'), finding, queue, since, detail,
-    '-- start a worker:  alkstore work %command --exec …'
+    iif(queue IN (SELECT queue FROM alkstore_activity), 'critical', 'warning'), finding, queue, since,
+    'without a worker: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
+    '-- start a worker:  alkstore work %command'
   FROM behind, __alkstore_clock WHERE finding = 'no worker' AND since < now - 60
   UNION ALL
   SELECT
-    'warning', finding, queue, since, detail,
-    'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- too few workers, or slow work'
+    'warning', finding, queue, since, 'behind: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
+    'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster'
   FROM behind, __alkstore_clock WHERE finding = 'falls behind' AND since < now - 300
   UNION ALL
-  SELECT 'notice', finding, queue, since, detail, 'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
+  SELECT
+    'notice', finding, queue, since, 'waiting in a paused queue: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
+    'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
   FROM behind, __alkstore_clock WHERE finding = 'paused' AND since < now - 3600
   UNION ALL
   SELECT
@@ -1563,21 +1567,25 @@ found(severity, finding, subject, since, detail, remedy) AS (
     'INSERT INTO alkstore_sweep_expired'
       || iif(queue GLOB '__alkstore_outbox_*', '(outbox) VALUES (substr(%quoted, 19));', '(queue) VALUES (%quoted);')
   FROM (
-    SELECT 'warning' AS severity, 'unswept' AS finding, queue, sum(jobs) || ' past their expires_at' AS detail
+    SELECT 'warning' AS severity, 'unswept' AS finding, queue,
+      sum(jobs) || iif(sum(jobs) = 1, ' expired job has', ' expired jobs have') || ' not been moved to the dead-letter queue' AS detail
     FROM work, __alkstore_clock WHERE condition = 'expired'
     GROUP BY queue HAVING min(since) < now - 60  -- somebody may sweep each minute
     UNION ALL
-    SELECT 'notice', 'unpruned', queue, sum(jobs) || ' dead, past their retention' FROM dead WHERE is_over GROUP BY queue)
+    SELECT 'notice', 'unpruned', queue, sum(jobs) || iif(sum(jobs) = 1, ' dead job is', ' dead jobs are') || ' past the retention period'
+    FROM dead WHERE is_over GROUP BY queue)
   UNION ALL
   SELECT
-    'warning', 'dead letters', queue, NULL, max(jobs) || ' of ' || sum(jobs) || ': ' || error,
-    'SELECT job_id, last_error FROM alkstore_dead_jobs WHERE queue = %quoted;  -- to run them again, or by alkstore_discard to delete '
-      || 'them: INSERT INTO alkstore_revive(queue, job_id) SELECT queue, job_id FROM alkstore_dead_jobs WHERE queue = %plain;'
+    'warning', 'dead letters', queue, NULL,
+    sum(jobs) || iif(sum(jobs) = 1, ' dead job,', ' dead jobs, ' || max(jobs)) || ' with the error: ' || error,
+    'SELECT job_id, last_error FROM alkstore_dead_jobs WHERE queue = %quoted;  -- to retry them (or use alkstore_discard to delete '
+      || 'them): INSERT INTO alkstore_revive(queue, job_id) SELECT queue, job_id FROM alkstore_dead_jobs WHERE queue = %quoted;'
   FROM dead WHERE NOT is_over GROUP BY queue
   UNION ALL
   SELECT
-    'warning', 'lost workers', queue, min(since), sum(jobs) || ' claimed and never settled, by ' || group_concat(worker_id, ', '),
-    '-- the next claim takes them; start a worker:  alkstore work %command --exec …'
+    'warning', 'lost workers', queue, min(since),
+    'since a lease expired: ' || group_concat(worker_id, ', ') || ' did not finish ' || sum(jobs) || iif(sum(jobs) = 1, ' job', ' jobs'),
+    '-- start a worker, which will claim these jobs again:  alkstore work %command'
   FROM (
     SELECT queue, worker_id, sum(jobs) AS jobs, min(since) AS since
     FROM work WHERE condition = 'lapsed' GROUP BY queue, worker_id ORDER BY queue, worker_id)
@@ -1586,40 +1594,42 @@ found(severity, finding, subject, since, detail, remedy) AS (
   -- The worst job of each queue. When that is gone, the next one shows.
   SELECT
     severity, finding, queue, since, detail,
-    'SELECT * FROM alkstore_jobs WHERE queue = %quoted AND job_id = ' || job_id || ';  -- to withdraw it: INSERT INTO alkstore_cancel'
-      || iif(queue GLOB '__alkstore_outbox_*', '(outbox, job_id) VALUES (substr(%plain, 19), ', '(queue, job_id) VALUES (%plain, ')
+    'SELECT * FROM alkstore_jobs WHERE queue = %quoted AND job_id = ' || job_id || ';  -- to cancel the job: INSERT INTO alkstore_cancel'
+      || iif(queue GLOB '__alkstore_outbox_*', '(outbox, job_id) VALUES (substr(%quoted, 19), ', '(queue, job_id) VALUES (%quoted, ')
       || job_id || ');'
   FROM (
     SELECT
       'warning' AS severity, 'deadly job' AS finding, queue, job_id, NULL AS since,
-      'job ' || job_id || ', claimed ' || max(silent) || ' times without a word, at last by ' || worker_id AS detail
+      'job ' || job_id || ' was claimed ' || max(silent) || ' times with no result and may be crashing its worker (last claimed by '
+        || worker_id || ')' AS detail
     FROM work WHERE silent GROUP BY queue
     UNION ALL
-    SELECT 'notice', 'long job', queue, job_id, min(since), 'job ' || job_id || ', at ' || worker_id
+    SELECT 'notice', 'long job', queue, job_id, min(since), 'running: job ' || job_id || ' is still being processed by ' || worker_id
     FROM work, __alkstore_clock WHERE condition = 'processing' AND since < now - 3600 GROUP BY queue)
   UNION ALL
   SELECT
     'critical', 'overdue schedule', s.name, s.next_run_at,
     CASE
-      WHEN l.owner IS NULL THEN 'nobody leads'
-      WHEN l.expires_at < c.now THEN l.owner || ' led last'
-      ELSE l.owner || ' leads, and does not fire'
+      WHEN l.owner IS NULL THEN 'overdue: no scheduler is running'
+      WHEN l.expires_at < c.now THEN 'overdue: no scheduler is running (the last leader was ' || l.owner || ')'
+      ELSE 'overdue: scheduler ' || l.owner || ' is the leader but is not enqueuing jobs'
     END,
-    'INSERT INTO alkstore_fire_schedules DEFAULT VALUES;  -- and start a runner, which does it in time:  alkstore run-schedules'
+    'INSERT INTO alkstore_fire_schedules DEFAULT VALUES;  -- then start a scheduler:  alkstore run-schedules'
   FROM __alkstore_clock c CROSS JOIN alkstore_schedules s LEFT JOIN __alkstore_lock l ON l.name = '__alkstore_scheduler'
   WHERE s.next_run_at < c.now - 60 AND s.last_error IS NULL
   UNION ALL
   SELECT
-    'critical', 'failing schedule', name, next_run_at, last_error,
-    'INSERT INTO alkstore_fire_schedules(name) VALUES (%quoted);  -- and if it never can succeed: '
-      || 'INSERT INTO alkstore_unschedule(name) VALUES (%plain);'
+    'critical', 'failing schedule', name, next_run_at, 'overdue: the job could not be enqueued: ' || last_error,
+    'INSERT INTO alkstore_fire_schedules(name) VALUES (%quoted);  -- to remove the schedule instead: '
+      || 'INSERT INTO alkstore_unschedule(name) VALUES (%quoted);'
   FROM alkstore_schedules WHERE last_error IS NOT NULL
   UNION ALL
   SELECT
-    'notice', 'idle consumer', stream, min(since), group_concat(consumer || ' has ' || lag || ' to read', ', '),
+    'notice', 'idle consumer', stream, min(since),
+    'idle: ' || group_concat(consumer || ' has ' || lag || iif(lag = 1, ' unread event', ' unread events'), ', '),
     'SELECT * FROM alkstore_consumers WHERE stream = %quoted AND max(saved_at, oldest_unread_at) < unixepoch() - 3600;'
-      || '  -- if they never come back: INSERT INTO alkstore_unsubscribe(stream, consumer) SELECT stream, consumer'
-      || ' FROM alkstore_consumers WHERE stream = %plain AND max(saved_at, oldest_unread_at) < unixepoch() - 3600;'
+      || '  -- to remove these consumers: INSERT INTO alkstore_unsubscribe(stream, consumer) SELECT stream, consumer'
+      || ' FROM alkstore_consumers WHERE stream = %quoted AND max(saved_at, oldest_unread_at) < unixepoch() - 3600;'
   FROM (
     SELECT stream, consumer, lag, max(saved_at, oldest_unread_at) AS since
     FROM alkstore_consumers ORDER BY stream, since), __alkstore_clock
@@ -1629,30 +1639,36 @@ SELECT
   severity, finding, subject,
   CASE
     WHEN since IS NULL THEN ''
-    WHEN ago < 120 THEN 'for ' || ago || 's: '
-    WHEN ago < 7200 THEN 'for ' || (ago / 60) || 'm: '
-    WHEN ago < 172800 THEN 'for ' || (ago / 3600) || 'h: '
-    ELSE 'for ' || (ago / 86400) || 'd: '
+    WHEN ago < 120 THEN ago || iif(ago = 1, ' second ', ' seconds ')
+    WHEN ago < 7200 THEN (ago / 60) || ' minutes '
+    WHEN ago < 172800 THEN (ago / 3600) || ' hours '
+    ELSE (ago / 86400) || ' days '
   END || detail,
-  -- The literal last: there is no % in a plain name.
-  replace(replace(replace(remedy,
-    '%command', CASE
-      WHEN NOT is_plain THEN 'QUEUE'
-      WHEN subject GLOB '__alkstore_outbox_*' THEN substr(subject, 19) || ' --outbox'
-      ELSE subject
-    END),
-    '%plain', iif(is_plain, quote(subject), '''…''')),
-    -- What cannot be seen, or does something to a terminal, as a line end does, is told by its bytes.
-    '%quoted', iif(
-      subject GLOB '*[' || char(
-        1, 45, 31, 127, 45, 160, 173, 1564, 6158, 8192, 45, 8207, 8232, 45, 8239, 8287, 45, 8303, 12288, 65279, 65529, 45, 65531,
-        917505, 45, 917631) || ']*',
-      'CAST(' || quote(CAST(subject AS BLOB)) || ' AS TEXT)', quote(subject)))
+  -- Only one replacement is made, because the name may itself contain %command or %quoted.
+  CASE WHEN instr(remedy, '%command') THEN
+    replace(remedy, '%command', printf(
+      -- A name that starts with a hyphen goes after --, or it would be read as an option.
+      iif(name GLOB '-*', iif(name = subject, '', '--outbox ') || '--exec … -- %s', '%s ' || iif(name = subject, '', '--outbox ') || '--exec …'),
+      CASE
+        WHEN needs_escapes THEN (
+          WITH RECURSIVE escape_bytes(done, rest) AS (
+            SELECT '', lower(hex(name))
+            UNION ALL
+            SELECT done || '\x' || substr(rest, 1, 2), substr(rest, 3) FROM escape_bytes WHERE rest <> '')
+          SELECT '$''' || done || '''' FROM escape_bytes WHERE rest = '')
+        WHEN name GLOB '[A-Za-z0-9_]*' AND name NOT GLOB '*[^A-Za-z0-9_./:@=+-]*' THEN name
+        ELSE '''' || replace(name, '''', '''\''''') || ''''
+      END))
+  ELSE
+    replace(remedy, '%quoted', iif(needs_escapes, 'CAST(' || quote(CAST(subject AS BLOB)) || ' AS TEXT)', quote(subject)))
+  END
 FROM (
   SELECT
-    f.*, c.now - f.since AS ago,
-    -- Nor an option of the command line.
-    f.subject NOT GLOB '*[^A-Za-z0-9_./:@=+-]*' AND replace(f.subject, '__alkstore_outbox_', '') GLOB '[A-Za-z0-9_]*' AS is_plain
+    f.*, c.now - f.since AS ago, iif(f.subject GLOB '__alkstore_outbox_*', substr(f.subject, 19), f.subject) AS name,
+    -- Invisible and control characters do not survive pasting.
+    f.subject GLOB '*[' || char(
+      1, 45, 31, 127, 45, 160, 173, 1564, 6158, 8192, 45, 8207, 8232, 45, 8239, 8287, 45, 8303, 12288, 65279, 65529, 45, 65531,
+      917505, 45, 917631) || ']*' AS needs_escapes
   FROM found f, __alkstore_clock c)
 ORDER BY finding NOT IN ('missing objects', 'wrong clock'), instr('critical warning notice', severity), finding, subject;
 

@@ -24,19 +24,19 @@ SET LOCAL check_function_bodies = off;
 DO $$
 DECLARE
   fault text := CASE
-    WHEN NOT EXISTS (SELECT FROM pg_foreign_server s WHERE s.srvname = 'alkstore') THEN 'it has no server alkstore of PL/Proxy'
-    WHEN to_regnamespace('alkstore') IS NOT NULL AND to_regproc('alkstore_front.last_id') IS NULL THEN 'it has a schema alkstore'
+    WHEN NOT EXISTS (SELECT FROM pg_foreign_server s WHERE s.srvname = 'alkstore') THEN 'it has no PL/Proxy foreign server named alkstore'
+    WHEN to_regnamespace('alkstore') IS NOT NULL AND to_regproc('alkstore_front.last_id') IS NULL THEN 'it already has a schema named alkstore'
     WHEN EXISTS (
       SELECT FROM pg_namespace n WHERE n.nspname IN ('alkstore', 'alkstore_front') AND pg_get_userbyid(n.nspowner) <> current_user)
       THEN 'its schemas belong to another role'
     WHEN EXISTS (
       SELECT FROM pg_default_acl d, aclexplode(d.defaclacl) a
       WHERE pg_get_userbyid(d.defaclrole) = current_user AND d.defaclnamespace = 0 AND a.grantee <> d.defaclrole)
-      THEN 'default privileges would give others rights on it'
+      THEN 'default privileges would give other roles access to it'
   END;
 BEGIN
   IF fault IS NOT NULL THEN
-    RAISE EXCEPTION 'this database cannot be a front: %', fault USING ERRCODE = 'object_not_in_prerequisite_state';
+    RAISE EXCEPTION 'this database cannot be a router: %', fault USING ERRCODE = 'object_not_in_prerequisite_state';
   END IF;
 END $$;
 CREATE SCHEMA IF NOT EXISTS alkstore;
@@ -70,7 +70,7 @@ DECLARE
   was bigint;
 BEGIN
   IF cardinality(shards) > (SELECT count(DISTINCT s) FROM unnest(shards) s) THEN
-    RAISE EXCEPTION 'the server alkstore names a shard twice' USING ERRCODE = 'object_not_in_prerequisite_state';
+    RAISE EXCEPTION 'foreign server alkstore lists the same shard twice' USING ERRCODE = 'object_not_in_prerequisite_state';
   END IF;
   -- Only once, and the operator's from then on: a new shard must not send calls away from their jobs.
   IF to_regproc('alkstore_front.shard') IS NULL THEN
@@ -80,8 +80,8 @@ BEGIN
     FOR stray IN
       SELECT s, name FROM generate_series(0, cardinality(shards) - 1) s, alkstore_front.names(s) name WHERE alkstore_front.shard(name) <> s
     LOOP
-      RAISE EXCEPTION 'shard % holds %, whose calls would go to another', stray.s, quote_literal(stray.name)
-        USING ERRCODE = 'object_not_in_prerequisite_state', HINT = 'Begin with empty shards, or with this one alone.';
+      RAISE EXCEPTION 'shard % holds %, which would be routed to a different shard', stray.s, quote_literal(stray.name)
+        USING ERRCODE = 'object_not_in_prerequisite_state', HINT = 'Start with empty shards, or with this shard as the only one.';
     END LOOP;
   END IF;
   -- PL/Proxy would take any number modulo the number of shards, and the name would lose its jobs when that shard is added. A shard
@@ -108,8 +108,8 @@ BEGIN
   FOR shard IN 0 .. cardinality(shards) - 1 LOOP
     was := alkstore_front.last_id(shard, range) / range;
     IF was <> shard THEN
-      RAISE EXCEPTION 'shard % has been shard %', shard, was
-        USING ERRCODE = 'object_not_in_prerequisite_state', HINT = 'Keep the order of the shards.';
+      RAISE EXCEPTION 'shard % was previously shard %', shard, was
+        USING ERRCODE = 'object_not_in_prerequisite_state', HINT = 'List the shards in their original order, and add new shards at the end.';
     END IF;
   END LOOP;
 END $$;

@@ -1,8 +1,9 @@
-"""The command doctor."""
+"""The `alkstore doctor` command."""
 
 from __future__ import annotations
 
 import argparse
+import re
 import sqlite3
 import sys
 from collections.abc import Iterator
@@ -20,6 +21,8 @@ from ..target import is_postgres
 from .common import Commands, add_command, add_json, add_url, target, views
 
 _INDENT = "  "
+# A statement and the comment after it. The separator does not count inside a quoted name.
+_STATEMENT_AND_COMMENT = re.compile(r"""(?!--)((?:[^'"]|'[^']*'|"[^"]*")*?;)  (-- .*)""")
 
 
 def add(commands: Commands) -> None:
@@ -27,12 +30,12 @@ def add(commands: Commands) -> None:
         commands,
         "doctor",
         _doctor,
-        "tell what is wrong, causes first, and what mends it; the exit status is 1 when any of it "
-        "is critical",
+        "Check for problems and show how to fix them. The exit status is 1 if any problem is "
+        "critical.",
         ["alkstore doctor", "alkstore doctor --json | jq -r .remedy"],
         grant="viewer",
     )
-    add_json(command, "an object a line for each finding")
+    add_json(command, "print each finding as one line of JSON")
     add_url(command)
 
 
@@ -50,7 +53,7 @@ def _doctor(options: argparse.Namespace) -> Iterator[str]:
         if sys.stderr.isatty() and not is_postgres(target(options)):
             _note_wal_reset_bug()
     if critical := sum(finding["severity"] == "critical" for finding in findings):
-        raise AlkstoreError(f"critical: {critical} of {len(findings)}")
+        raise AlkstoreError(f"critical problems found: {critical} of {len(findings)}")
 
 
 def _missing_objects(error: MissingObjects, schema: str) -> list[Row]:
@@ -87,7 +90,6 @@ def _told(finding: Row) -> str:
     *told, remedy = finding.values()  # which has no character that is not to be seen
     severity, what, subject, detail = map(printable, told)
     detail = fill(detail, get_terminal_size().columns - len(_INDENT), break_long_words=False)
-    statement, gap, comment = remedy.partition(";  -- ")
-    if gap and not statement.count("'") % 2:  # else that is within a name
-        remedy = f"{statement};\n-- {comment}"
+    if parts := _STATEMENT_AND_COMMENT.fullmatch(remedy):
+        remedy = "\n".join(parts.groups())
     return f"{severity.upper()}  {what}: {subject}\n" + indent(f"{detail}\n{remedy}", _INDENT)

@@ -109,7 +109,7 @@ BEGIN
       FROM pg_catalog.pg_locks l JOIN pg_catalog.pg_stat_activity a ON a.pid = l.pid
       WHERE l.locktype = 'advisory' AND l.granted AND l.objsubid = 1
         AND (l.classid::bigint << 32) + l.objid::bigint = 7021796452613521 AND a.datname = current_database();
-      RAISE EXCEPTION 'waited 60 s for the lock of the installers, which % holds', coalesce(holder, 'another session')
+      RAISE EXCEPTION 'timed out after 60 seconds waiting for the installer lock, which is held by %', coalesce(holder, 'another session')
         USING ERRCODE = 'lock_not_available';
     END IF;
     PERFORM pg_sleep(0.1);
@@ -121,20 +121,20 @@ BEGIN
     RAISE EXCEPTION 'alkstore in schema % belongs to %', 'alkstore', stranger
       USING ERRCODE = 'object_not_in_prerequisite_state',
             HINT = format(
-              'Schema, tables and functions must be of one owner whom %I can trust: itself, a role granted to it, the '
-              'database''s owner or a superuser.', current_user);
+              'The schema and its tables and functions must all have the same owner, which must be %I, a role granted to it, the '
+              'database owner or a superuser.', current_user);
   END IF;
   of_extension := EXISTS (
     SELECT FROM pg_catalog.pg_depend d JOIN pg_catalog.pg_proc p ON d.classid = 'pg_proc'::regclass AND d.objid = p.oid
     WHERE p.pronamespace = to_regnamespace('alkstore') AND p.proname IN ('version', 'enqueue') AND d.deptype = 'e');
   SELECT string_agg(format('%s %s', m ->> 0, m ->> 1), ', ') INTO listed FROM json_array_elements(missing) m;
   IF current_setting('alkstore.as_extension', true) = 'on' AND NOT of_extension THEN
-    RAISE EXCEPTION 'alkstore is installed in schema % already, not as an extension', 'alkstore'
+    RAISE EXCEPTION 'alkstore is already installed in schema %, but not as an extension', 'alkstore'
       USING ERRCODE = 'object_not_in_prerequisite_state';
   ELSIF is_complete THEN
     PERFORM set_config('alkstore.installed', 'true', true);
-    RAISE NOTICE 'alkstore % is installed already%', version,
-      CASE WHEN version <> brought THEN format(', and stays: this installer brings %s', brought) ELSE '' END;
+    RAISE NOTICE 'alkstore % is already installed%', version,
+      CASE WHEN version <> brought THEN format(' and was not downgraded to %s', brought) ELSE '' END;
   ELSIF lost IS NOT NULL AND lower(coalesce(current_setting('alkstore.accept_data_loss', true), '')) NOT IN ('on', 'true') THEN
     RAISE EXCEPTION 'alkstore tables are missing from schema %: %. Their rows are lost unless you restore them from a backup', 'alkstore',
       (SELECT string_agg(format('%s (%s)', l ->> 0, l ->> 1), ', ') FROM json_array_elements(lost) l)
@@ -149,12 +149,12 @@ BEGIN
             HINT = 'Dump the database and restore it into a new one, where CREATE EXTENSION creates all objects.';
   ELSIF of_extension AND version <> brought AND current_setting('alkstore.as_extension', true) IS DISTINCT FROM 'on' THEN
     RAISE EXCEPTION 'alkstore % in schema % is an extension', version, 'alkstore'
-      USING ERRCODE = 'object_not_in_prerequisite_state', HINT = 'To upgrade it: ALTER EXTENSION alkstore UPDATE;';
+      USING ERRCODE = 'object_not_in_prerequisite_state', HINT = 'To upgrade it, run ALTER EXTENSION alkstore UPDATE.';
   ELSE
     IF version = brought THEN
-      RAISE NOTICE 'alkstore % is installed, and is repaired: it lacks %', version, listed;
+      RAISE NOTICE 'repairing alkstore %, which is missing %', version, listed;
     ELSE
-      RAISE NOTICE 'alkstore % is installed, and is upgraded to %', version, brought;
+      RAISE NOTICE 'upgrading alkstore from % to %', version, brought;
     END IF;
     IF lost IS NOT NULL THEN
       RAISE WARNING 'these alkstore tables were missing and are recreated empty: %',

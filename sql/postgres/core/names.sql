@@ -7,11 +7,11 @@ AS $$
 BEGIN
   IF octet_length(name) BETWEEN 1 AND 255 THEN
     RAISE EXCEPTION 'invalid_name: % must not start with the reserved prefix __alkstore_', what
-      USING ERRCODE = 'AK001', HINT = format('It is %s.', quote_literal(name));
+      USING ERRCODE = 'AK001', HINT = format('The value is %s.', quote_literal(name));
   END IF;
   RAISE EXCEPTION 'invalid_name: % must be text of 1 to 255 bytes', what
     USING ERRCODE = 'AK001',
-          HINT = CASE WHEN name IS NULL THEN 'It is NULL.' ELSE format('It has %s bytes.', octet_length(name)) END;
+          HINT = CASE WHEN name IS NULL THEN 'The value is NULL.' ELSE format('The value has %s bytes.', octet_length(name)) END;
 END $$;
 
 CREATE OR REPLACE FUNCTION alkstore._check_name(what text, name text) RETURNS text

@@ -20,7 +20,7 @@ AS $$
 BEGIN
   IF max_bytes NOT BETWEEN 67108864 AND 268435456 THEN
     RAISE EXCEPTION 'invalid_option: max_bytes must be a whole number from 67108864 to 268435456'
-      USING ERRCODE = 'AK003', HINT = format('It is %s.', max_bytes);
+      USING ERRCODE = 'AK003', HINT = format('The value is %s.', max_bytes);
   END IF;
   IF coalesce(max_bytes, 67108864) = 67108864 THEN
     DELETE FROM alkstore._setting s WHERE s.name = 'payload_limit';
@@ -47,7 +47,7 @@ BEGIN
   IF payload IS NULL OR octet_length(json_text) > 67108864 THEN
     IF payload IS NULL THEN
       RAISE EXCEPTION 'invalid_payload: the payload is NULL'
-        USING ERRCODE = 'AK002', HINT = 'The JSON value null is written ''null''.';
+        USING ERRCODE = 'AK002', HINT = 'To pass the JSON value null, use the string ''null''.';
     END IF;
     bytes := octet_length(json_text);
     IF is_batch AND json_typeof(json_text::json) = 'array' THEN
@@ -77,7 +77,7 @@ DECLARE
 BEGIN
   IF json_typeof(batch) <> 'array' THEN
     RAISE EXCEPTION 'invalid_payload: payloads must be one JSON array'
-      USING ERRCODE = 'AK002', HINT = format('It is a JSON %s.', json_typeof(batch));
+      USING ERRCODE = 'AK002', HINT = format('The value is a JSON %s.', json_typeof(batch));
   END IF;
   RETURN batch;
 END $$;

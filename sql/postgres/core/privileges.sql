@@ -146,7 +146,7 @@ BEGIN
   SELECT c.relnamespace::regnamespace, c.relowner::regrole INTO schema_id, owner
   FROM pg_catalog.pg_class c WHERE c.oid = 'alkstore.jobs'::regclass;
   IF grantee = owner THEN
-    RAISE EXCEPTION 'alkstore runs with the rights of its owner %, who cannot do without them', owner
+    RAISE EXCEPTION 'cannot revoke the privileges of role %, which owns alkstore and runs its functions', owner
       USING ERRCODE = 'invalid_grant_operation';
   END IF;
   EXECUTE format('REVOKE ALL ON ALL FUNCTIONS IN SCHEMA %s FROM %s', schema_id, grantee);

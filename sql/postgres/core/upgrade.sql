@@ -18,8 +18,8 @@ BEGIN
     RETURN;
   END IF;
   IF current_setting('transaction_isolation') IN ('repeatable read', 'serializable') THEN
-    RAISE EXCEPTION 'alkstore cannot be upgraded in a transaction of isolation level %', current_setting('transaction_isolation')
-      USING ERRCODE = 'active_sql_transaction', HINT = 'It would lose jobs that it cannot see. Use READ COMMITTED.';
+    RAISE EXCEPTION 'alkstore cannot be upgraded in a transaction with isolation level %', current_setting('transaction_isolation')
+      USING ERRCODE = 'active_sql_transaction', HINT = 'Use READ COMMITTED. At a higher level, the upgrade would lose jobs committed after its snapshot.';
   END IF;
 
   -- Every lock that the rest of the upgrade needs and that a call can conflict with. A step that alters or indexes another table must
@@ -67,8 +67,8 @@ BEGIN
         WHERE l.relation = wanted AND l.granted AND l.pid <> pg_backend_pid()
           AND (modes ->> wanted::oid::text = 'ACCESS EXCLUSIVE' OR l.mode NOT IN ('AccessShareLock', 'RowShareLock'))
         ORDER BY a.xact_start LIMIT 1;
-        RAISE EXCEPTION 'waited 30 s for the transaction of %, which uses alkstore', coalesce(holder, 'another session')
-          USING ERRCODE = 'lock_not_available', HINT = 'Nothing has changed. Upgrade again when it has ended.';
+        RAISE EXCEPTION 'timed out after 30 seconds waiting for the transaction of %, which is using alkstore', coalesce(holder, 'another session')
+          USING ERRCODE = 'lock_not_available', HINT = 'Nothing was changed. Run the upgrade again after that transaction ends.';
       END IF;
       -- The next attempt begins with the lock that was not granted, and blocks no other table while it waits for that one.
       relations := wanted || array_remove(relations, wanted);

@@ -126,6 +126,6 @@ BEGIN
   PERFORM set_config('lock_timeout', current_setting('alkstore.callers_lock_timeout'), true);
 EXCEPTION WHEN dependent_objects_still_exist THEN
   GET STACKED DIAGNOSTICS obstacles = PG_EXCEPTION_DETAIL;
-  RAISE EXCEPTION 'others have built on private parts of alkstore: %', replace(replace(obstacles, '_old_', ''), E'\n', '; ')
-    USING ERRCODE = 'dependent_objects_still_exist', HINT = 'Nothing has changed. Upgrade again when they are gone.';
+  RAISE EXCEPTION 'cannot upgrade because other objects depend on alkstore''s internal objects: %', replace(replace(obstacles, '_old_', ''), E'\n', '; ')
+    USING ERRCODE = 'dependent_objects_still_exist', HINT = 'Nothing was changed. Drop the dependent objects and run the upgrade again.';
 END $$;

@@ -60,7 +60,7 @@ BEGIN
     DELETE FROM alkstore._setting s WHERE s.name = 'notify_always';
   ELSE
     RAISE EXCEPTION 'invalid_option: mode must be ''on'' or ''always'''
-      USING ERRCODE = 'AK003', HINT = format('It is %L. To send no wake-ups, use SET alkstore.notify = off.', mode);
+      USING ERRCODE = 'AK003', HINT = format('The value is %L. To turn off wake-up notifications, use SET alkstore.notify = off.', mode);
   END IF;
 END $$;
 COMMENT ON FUNCTION alkstore.set_notify_default(text) IS

@@ -9,7 +9,7 @@ BEGIN
     OR NOT coalesce(0 <= ALL (histogram) AND 2147483647 >= ALL (histogram), histogram IS NULL)
   THEN
     RAISE EXCEPTION 'invalid_option: % must be an array of at most 64 whole numbers from 0 to 2147483647', name
-      USING ERRCODE = 'AK003', HINT = 'Element n, from 1, counts what lasted less than 2^(n-1) ms and is in none before it.';
+      USING ERRCODE = 'AK003', HINT = 'Element n, starting at 1, counts the attempts that took less than 2^(n-1) ms and are not in an earlier element.';
   END IF;
   RETURN coalesce(histogram, '{}');
 END $$;
@@ -69,7 +69,7 @@ BEGIN
   worker_id := alkstore._check_name('worker_id', worker_id);
   queue := alkstore._check_name('queue', queue);
   IF handlers IS NULL THEN
-    RAISE EXCEPTION 'invalid_option: handlers is required' USING ERRCODE = 'AK003', HINT = 'It is NULL.';
+    RAISE EXCEPTION 'invalid_option: handlers is required' USING ERRCODE = 'AK003', HINT = 'The value is NULL.';
   END IF;
   handlers := alkstore._check_option('handlers', handlers, 0);
   busy := alkstore._check_option('busy', coalesce(busy, 0), 0);

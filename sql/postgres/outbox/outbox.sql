@@ -8,7 +8,7 @@ BEGIN
   outbox := alkstore._check_public_name('outbox', outbox);
   IF octet_length(outbox) > 237 THEN
     RAISE EXCEPTION 'invalid_name: outbox must be text of 1 to 237 bytes'
-      USING ERRCODE = 'AK001', HINT = format('It has %s bytes.', octet_length(outbox));
+      USING ERRCODE = 'AK001', HINT = format('The value has %s bytes.', octet_length(outbox));
   END IF;
   RETURN '__alkstore_outbox_' || outbox;
 END $$;

@@ -38,12 +38,12 @@ BEGIN
   queue := alkstore._check_name('queue', queue);
   IF ack_batch.job_ids IS NULL THEN
     RAISE EXCEPTION 'invalid_option: job_ids is NULL'
-      USING ERRCODE = 'AK003', HINT = 'No ids at all is an empty array.';
+      USING ERRCODE = 'AK003', HINT = 'To ack no jobs, pass an empty array.';
   END IF;
   IF cardinality(ack_batch.attempts) <> cardinality(ack_batch.job_ids) THEN
     RAISE EXCEPTION 'invalid_option: job_ids and attempts must have the same length'
       USING ERRCODE = 'AK003',
-            HINT = format('They have %s and %s.', cardinality(ack_batch.job_ids), cardinality(ack_batch.attempts));
+            HINT = format('Their lengths are %s and %s.', cardinality(ack_batch.job_ids), cardinality(ack_batch.attempts));
   END IF;
   -- The primary key is read in the order of the ids, waiting: two batches over the same rows never deadlock.
   IF common_attempt IS NOT NULL AND last_id::numeric - first_id < least(cardinality(job_ids), 1000)  -- bigint might overflow

@@ -26,8 +26,8 @@ BEGIN
     WHERE o.value IS NOT NULL;
   END IF;
   IF run_at < timestamptz '0001-01-01 00:00:00+00' OR run_at >= timestamptz '10000-01-01 00:00:00+00' THEN
-    RAISE EXCEPTION 'invalid_option: run_at must lie in the years 1 to 9999'
-      USING ERRCODE = 'AK003', HINT = format('It is %s.', run_at);
+    RAISE EXCEPTION 'invalid_option: run_at must be in the years 1 to 9999'
+      USING ERRCODE = 'AK003', HINT = format('The value is %s.', run_at);
   END IF;
   run_at := coalesce(moment + make_interval(secs => delay_s), date_trunc('second', run_at), moment);
   due_at := CASE WHEN run_at > moment THEN run_at ELSE '-infinity' END;

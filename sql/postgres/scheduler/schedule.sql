@@ -11,8 +11,13 @@ BEGIN
   IF seconds <= 2147483647 THEN
     RETURN seconds;
   END IF;
-  RAISE EXCEPTION 'invalid_spec: % is not a schedule', coalesce(quote_literal(spec), 'NULL')
-    USING ERRCODE = 'AK004', HINT = 'Write @every, one space, a number from 1, and s, m, h or d: @every 90m. At most 2147483647 seconds.';
+  RAISE EXCEPTION 'invalid_spec: % is not a valid schedule', coalesce(quote_literal(spec), 'NULL')
+    USING ERRCODE = 'AK004',
+          HINT = CASE
+            WHEN spec ~ '^@every [1-9][0-9]*[smhd]$' THEN 'The interval must be at most 2147483647 seconds.'
+            ELSE 'Use ''@every <number><unit>'' with one positive whole number and one unit (s, m, h or d), such as ''@every 90m''. '
+              'Cron expressions are not supported; to run at a fixed time of day, use ''@every 1d'' with start_at.'
+          END;
 END $$;
 
 -- Whether a boundary is one of those that start_at sets; without start_at any is.
@@ -47,8 +52,8 @@ BEGIN
   PERFORM alkstore._check_options(
     moment, NULL, NULL, schedule.priority, schedule.expires_s, schedule.max_attempts, NULL, NULL, NULL);
   IF start_at < timestamptz '0001-01-01 00:00:00+00' OR start_at >= timestamptz '10000-01-01 00:00:00+00' THEN
-    RAISE EXCEPTION 'invalid_option: start_at must lie in the years 1 to 9999'
-      USING ERRCODE = 'AK003', HINT = format('It is %s.', start_at);
+    RAISE EXCEPTION 'invalid_option: start_at must be in the years 1 to 9999'
+      USING ERRCODE = 'AK003', HINT = format('The value is %s.', start_at);
   END IF;
   priority := coalesce(priority, 0);
   max_attempts := coalesce(max_attempts, 3);

@@ -9,8 +9,8 @@ BEGIN
   channel := alkstore._check_public_name('channel', channel);
   message := alkstore._check_payload(payload)::text;
   IF octet_length(message) > 7999 THEN
-    RAISE EXCEPTION 'invalid_payload: a message has at most 7999 bytes'
-      USING ERRCODE = 'AK002', HINT = format('It has %s.', octet_length(message));
+    RAISE EXCEPTION 'invalid_payload: a message must be at most 7999 bytes'
+      USING ERRCODE = 'AK002', HINT = format('The message has %s bytes.', octet_length(message));
   END IF;
   PERFORM pg_notify(alkstore._channel(channel), message);
 END $$;

@@ -28,9 +28,9 @@ DECLARE
   drawn bigint;
 BEGIN
   IF current_setting('transaction_isolation') IN ('repeatable read', 'serializable') OR pg_is_in_recovery() THEN
-    RAISE EXCEPTION 'streams are read in READ COMMITTED, and on a primary'
+    RAISE EXCEPTION 'streams can be read only in READ COMMITTED transactions on a primary server'
       USING ERRCODE = 'feature_not_supported',
-            HINT = 'Elsewhere events could be passed over for good. Read before the transaction, and save the offset in it.';
+            HINT = 'Otherwise events could be skipped permanently. Read the events before your transaction starts, and save the offset inside it.';
   END IF;
   -- The marks are among all locks of the server, so they are looked at only if there is something to read.
   SELECT p.event_offset INTO newest FROM alkstore._place p
@@ -67,8 +67,8 @@ DECLARE
   settled bigint;
 BEGIN
   IF (consumer IS NULL) = (after IS NULL) THEN
-    RAISE EXCEPTION 'invalid_option: consumer or after is required, and not both'
-      USING ERRCODE = 'AK003', HINT = CASE WHEN after IS NULL THEN 'Both are NULL.' ELSE 'Both are given.' END;
+    RAISE EXCEPTION 'invalid_option: consumer or after is required, but not both'
+      USING ERRCODE = 'AK003', HINT = CASE WHEN after IS NULL THEN 'Both are NULL.' ELSE 'Both were given.' END;
   END IF;
   IF after IS NULL THEN
     SELECT c.event_offset INTO after FROM alkstore._consumer c

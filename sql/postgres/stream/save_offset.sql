@@ -9,7 +9,7 @@ BEGIN
   stream := alkstore._check_public_name('stream', stream);
   consumer := alkstore._check_name('consumer', consumer);
   IF event_offset IS NULL THEN
-    RAISE EXCEPTION 'invalid_option: event_offset is required' USING ERRCODE = 'AK003', HINT = 'It is NULL.';
+    RAISE EXCEPTION 'invalid_option: event_offset is required' USING ERRCODE = 'AK003', HINT = 'The value is NULL.';
   END IF;
   event_offset := alkstore._check_offset('event_offset', event_offset);
   UPDATE alkstore._consumer c SET event_offset = save_offset.event_offset, saved_at = moment

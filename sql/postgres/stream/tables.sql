@@ -96,7 +96,7 @@ BEGIN
     PERFORM alkstore._advance_stream_sequences();  -- the offset may be right, and the sequence behind
     IF event_offset NOT BETWEEN 0 AND coalesce(pg_sequence_last_value('alkstore._place_event_offset_seq'::regclass), 0) THEN
       RAISE EXCEPTION 'invalid_option: % must be the offset of an event, or 0', name
-        USING ERRCODE = 'AK003', HINT = format('It is %s.', event_offset);
+        USING ERRCODE = 'AK003', HINT = format('The value is %s.', event_offset);
     END IF;
   END IF;
   RETURN event_offset;

@@ -30,7 +30,7 @@ BEGIN
     WHEN w.delay_s IS NOT NEW.delay_s OR w.delay_s NOT BETWEEN 0 AND 2147483647 THEN
       RAISE(ABORT, 'AK003 invalid_option: delay_s must be a whole number from 0 to 2147483647')
     WHEN w.run_at IS NOT NEW.run_at OR w.run_at NOT BETWEEN -62135596800 AND 253402300799 THEN
-      RAISE(ABORT, 'AK003 invalid_option: run_at must be unix seconds in the years 1 to 9999')
+      RAISE(ABORT, 'AK003 invalid_option: run_at must be a Unix timestamp in seconds, in the years 1 to 9999')
     WHEN w.priority IS NOT NEW.priority OR w.priority NOT BETWEEN -2147483648 AND 2147483647 THEN
       RAISE(ABORT, 'AK003 invalid_option: priority must be a whole number from -2147483648 to 2147483647')
     WHEN w.expires_s IS NOT NEW.expires_s OR w.expires_s NOT BETWEEN 1 AND 2147483647 THEN

@@ -7,7 +7,7 @@ WITH replaced(name) AS (
   VALUES ('alkstore_enqueue')
   UNION ALL
   SELECT name FROM sqlite_schema WHERE type = 'view' AND ltrim(name, '_') GLOB 'alkstore_*')
-SELECT 'these stand on what installing replaces, take them off it first: ' || group_concat(name, ', ')
+SELECT 'these objects depend on objects that the installer replaces. Drop them, install, and create them again: ' || group_concat(name, ', ')
 FROM sqlite_schema
 WHERE name NOT GLOB '__alkstore_*' AND name NOT IN replaced AND (
   type = 'trigger' AND tbl_name COLLATE NOCASE IN replaced

@@ -11,7 +11,7 @@ CREATE VIEW alkstore_version(version) AS SELECT '0.6.0';
 -- If a shell has continued after an error, a duplicate rowid rolls everything back. The error was a refusal, or it ended the
 -- transaction, or it left an object missing.
 CREATE TABLE IF NOT EXISTS __alkstore_install_error AS SELECT 'lost' AS reason;
-INSERT INTO __alkstore_install_error SELECT 'the installer has not created ' || kind || ' ' || name FROM main.__alkstore_missing;
+INSERT INTO __alkstore_install_error SELECT 'the installer failed to create ' || kind || ' ' || name FROM main.__alkstore_missing;
 SELECT json_extract('{}', reason) FROM __alkstore_install_error;
 INSERT OR ROLLBACK INTO __alkstore_install_error(rowid, reason) SELECT rowid, reason FROM __alkstore_install_error;
 DROP TABLE __alkstore_install_error;

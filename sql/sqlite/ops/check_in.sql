@@ -40,7 +40,7 @@ CREATE VIEW IF NOT EXISTS __alkstore_check_count(count) AS SELECT NULL WHERE 0;
 CREATE TRIGGER IF NOT EXISTS __alkstore_check_count_call INSTEAD OF INSERT ON __alkstore_check_count
 WHEN NEW.count IS NULL OR CAST(NEW.count AS INTEGER) IS NOT NEW.count OR CAST(NEW.count AS INTEGER) NOT BETWEEN 0 AND 2147483647
 BEGIN
-  SELECT RAISE(ABORT, 'AK003 invalid_option: what a worker counts must be whole numbers from 0 to 2147483647');
+  SELECT RAISE(ABORT, 'AK003 invalid_option: handlers, busy, done, retried, failed and histogram counts must be whole numbers from 0 to 2147483647');
 END;
 
 CREATE VIEW IF NOT EXISTS __alkstore_check_histogram(counts) AS SELECT NULL WHERE 0;

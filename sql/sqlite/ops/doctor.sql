@@ -6,7 +6,8 @@
 -- remedy may be pasted into the sqlite3 shell as it stands. What would repeat or lose work stands behind the statement as a comment.
 --
 -- In here a remedy is a pattern. The names, which anybody may have chosen, come into it at the end of this file and nowhere else:
--- %quoted is the subject as a literal, %plain the same in a comment, %command the queue as the command line takes it.
+-- %quoted is the subject as a literal, and %command is the arguments of `alkstore work` for that queue.
+-- If a finding has a `since`, its detail continues a phrase that starts with the duration ("2 minutes").
 CREATE VIEW IF NOT EXISTS alkstore_doctor(severity, finding, subject, detail, remedy) AS
 WITH
 -- All live jobs, read once: how many each worker has, or nobody, of each condition, and since when the first of them.
@@ -32,7 +33,7 @@ work AS MATERIALIZED (
 behind AS MATERIALIZED (
   SELECT
     queue, min(since) FILTER (WHERE condition IN ('ready', 'lapsed')) AS since,
-    sum(jobs) FILTER (WHERE condition IN ('ready', 'lapsed')) || ' to be claimed' AS detail,
+    sum(jobs) FILTER (WHERE condition IN ('ready', 'lapsed')) AS jobs,
     CASE
       WHEN queue IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused'
       WHEN max(condition = 'processing') OR queue IN (SELECT queue FROM alkstore_workers) THEN 'falls behind'
@@ -48,7 +49,8 @@ dead AS MATERIALIZED (
 ),
 found(severity, finding, subject, since, detail, remedy) AS (
   SELECT
-    'critical', 'wrong clock', '__alkstore_clock', NULL, 'it says ' || datetime(now, 'unixepoch') || ', and SQLite ' || datetime(),
+    'critical', 'wrong clock', '__alkstore_clock', NULL,
+    'a test clock is installed: it returns ' || datetime(now, 'unixepoch') || ', but the system time is ' || datetime(),
     'BEGIN IMMEDIATE; DROP VIEW __alkstore_clock; CREATE VIEW __alkstore_clock(now) AS SELECT unixepoch(); COMMIT;'
   FROM __alkstore_clock WHERE now <> unixepoch()
   UNION ALL
@@ -57,16 +59,19 @@ found(severity, finding, subject, since, detail, remedy) AS (
   UNION ALL
   -- Workers need not check in. Where none ever has, there may be one all the same.
   SELECT
-    iif(queue IN (SELECT queue FROM alkstore_activity), 'critical', 'warning'), finding, queue, since, detail,
-    '-- start a worker:  alkstore work %command --exec …'
+    iif(queue IN (SELECT queue FROM alkstore_activity), 'critical', 'warning'), finding, queue, since,
+    'without a worker: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
+    '-- start a worker:  alkstore work %command'
   FROM behind, __alkstore_clock WHERE finding = 'no worker' AND since < now - 60
   UNION ALL
   SELECT
-    'warning', finding, queue, since, detail,
-    'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- too few workers, or slow work'
+    'warning', finding, queue, since, 'behind: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
+    'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster'
   FROM behind, __alkstore_clock WHERE finding = 'falls behind' AND since < now - 300
   UNION ALL
-  SELECT 'notice', finding, queue, since, detail, 'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
+  SELECT
+    'notice', finding, queue, since, 'waiting in a paused queue: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
+    'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
   FROM behind, __alkstore_clock WHERE finding = 'paused' AND since < now - 3600
   UNION ALL
   SELECT
@@ -74,21 +79,25 @@ found(severity, finding, subject, since, detail, remedy) AS (
     'INSERT INTO alkstore_sweep_expired'
       || iif(queue GLOB '__alkstore_outbox_*', '(outbox) VALUES (substr(%quoted, 19));', '(queue) VALUES (%quoted);')
   FROM (
-    SELECT 'warning' AS severity, 'unswept' AS finding, queue, sum(jobs) || ' past their expires_at' AS detail
+    SELECT 'warning' AS severity, 'unswept' AS finding, queue,
+      sum(jobs) || iif(sum(jobs) = 1, ' expired job has', ' expired jobs have') || ' not been moved to the dead-letter queue' AS detail
     FROM work, __alkstore_clock WHERE condition = 'expired'
     GROUP BY queue HAVING min(since) < now - 60  -- somebody may sweep each minute
     UNION ALL
-    SELECT 'notice', 'unpruned', queue, sum(jobs) || ' dead, past their retention' FROM dead WHERE is_over GROUP BY queue)
+    SELECT 'notice', 'unpruned', queue, sum(jobs) || iif(sum(jobs) = 1, ' dead job is', ' dead jobs are') || ' past the retention period'
+    FROM dead WHERE is_over GROUP BY queue)
   UNION ALL
   SELECT
-    'warning', 'dead letters', queue, NULL, max(jobs) || ' of ' || sum(jobs) || ': ' || error,
-    'SELECT job_id, last_error FROM alkstore_dead_jobs WHERE queue = %quoted;  -- to run them again, or by alkstore_discard to delete '
-      || 'them: INSERT INTO alkstore_revive(queue, job_id) SELECT queue, job_id FROM alkstore_dead_jobs WHERE queue = %plain;'
+    'warning', 'dead letters', queue, NULL,
+    sum(jobs) || iif(sum(jobs) = 1, ' dead job,', ' dead jobs, ' || max(jobs)) || ' with the error: ' || error,
+    'SELECT job_id, last_error FROM alkstore_dead_jobs WHERE queue = %quoted;  -- to retry them (or use alkstore_discard to delete '
+      || 'them): INSERT INTO alkstore_revive(queue, job_id) SELECT queue, job_id FROM alkstore_dead_jobs WHERE queue = %quoted;'
   FROM dead WHERE NOT is_over GROUP BY queue
   UNION ALL
   SELECT
-    'warning', 'lost workers', queue, min(since), sum(jobs) || ' claimed and never settled, by ' || group_concat(worker_id, ', '),
-    '-- the next claim takes them; start a worker:  alkstore work %command --exec …'
+    'warning', 'lost workers', queue, min(since),
+    'since a lease expired: ' || group_concat(worker_id, ', ') || ' did not finish ' || sum(jobs) || iif(sum(jobs) = 1, ' job', ' jobs'),
+    '-- start a worker, which will claim these jobs again:  alkstore work %command'
   FROM (
     SELECT queue, worker_id, sum(jobs) AS jobs, min(since) AS since
     FROM work WHERE condition = 'lapsed' GROUP BY queue, worker_id ORDER BY queue, worker_id)
@@ -97,40 +106,42 @@ found(severity, finding, subject, since, detail, remedy) AS (
   -- The worst job of each queue. When that is gone, the next one shows.
   SELECT
     severity, finding, queue, since, detail,
-    'SELECT * FROM alkstore_jobs WHERE queue = %quoted AND job_id = ' || job_id || ';  -- to withdraw it: INSERT INTO alkstore_cancel'
-      || iif(queue GLOB '__alkstore_outbox_*', '(outbox, job_id) VALUES (substr(%plain, 19), ', '(queue, job_id) VALUES (%plain, ')
+    'SELECT * FROM alkstore_jobs WHERE queue = %quoted AND job_id = ' || job_id || ';  -- to cancel the job: INSERT INTO alkstore_cancel'
+      || iif(queue GLOB '__alkstore_outbox_*', '(outbox, job_id) VALUES (substr(%quoted, 19), ', '(queue, job_id) VALUES (%quoted, ')
       || job_id || ');'
   FROM (
     SELECT
       'warning' AS severity, 'deadly job' AS finding, queue, job_id, NULL AS since,
-      'job ' || job_id || ', claimed ' || max(silent) || ' times without a word, at last by ' || worker_id AS detail
+      'job ' || job_id || ' was claimed ' || max(silent) || ' times with no result and may be crashing its worker (last claimed by '
+        || worker_id || ')' AS detail
     FROM work WHERE silent GROUP BY queue
     UNION ALL
-    SELECT 'notice', 'long job', queue, job_id, min(since), 'job ' || job_id || ', at ' || worker_id
+    SELECT 'notice', 'long job', queue, job_id, min(since), 'running: job ' || job_id || ' is still being processed by ' || worker_id
     FROM work, __alkstore_clock WHERE condition = 'processing' AND since < now - 3600 GROUP BY queue)
   UNION ALL
   SELECT
     'critical', 'overdue schedule', s.name, s.next_run_at,
     CASE
-      WHEN l.owner IS NULL THEN 'nobody leads'
-      WHEN l.expires_at < c.now THEN l.owner || ' led last'
-      ELSE l.owner || ' leads, and does not fire'
+      WHEN l.owner IS NULL THEN 'overdue: no scheduler is running'
+      WHEN l.expires_at < c.now THEN 'overdue: no scheduler is running (the last leader was ' || l.owner || ')'
+      ELSE 'overdue: scheduler ' || l.owner || ' is the leader but is not enqueuing jobs'
     END,
-    'INSERT INTO alkstore_fire_schedules DEFAULT VALUES;  -- and start a runner, which does it in time:  alkstore run-schedules'
+    'INSERT INTO alkstore_fire_schedules DEFAULT VALUES;  -- then start a scheduler:  alkstore run-schedules'
   FROM __alkstore_clock c CROSS JOIN alkstore_schedules s LEFT JOIN __alkstore_lock l ON l.name = '__alkstore_scheduler'
   WHERE s.next_run_at < c.now - 60 AND s.last_error IS NULL
   UNION ALL
   SELECT
-    'critical', 'failing schedule', name, next_run_at, last_error,
-    'INSERT INTO alkstore_fire_schedules(name) VALUES (%quoted);  -- and if it never can succeed: '
-      || 'INSERT INTO alkstore_unschedule(name) VALUES (%plain);'
+    'critical', 'failing schedule', name, next_run_at, 'overdue: the job could not be enqueued: ' || last_error,
+    'INSERT INTO alkstore_fire_schedules(name) VALUES (%quoted);  -- to remove the schedule instead: '
+      || 'INSERT INTO alkstore_unschedule(name) VALUES (%quoted);'
   FROM alkstore_schedules WHERE last_error IS NOT NULL
   UNION ALL
   SELECT
-    'notice', 'idle consumer', stream, min(since), group_concat(consumer || ' has ' || lag || ' to read', ', '),
+    'notice', 'idle consumer', stream, min(since),
+    'idle: ' || group_concat(consumer || ' has ' || lag || iif(lag = 1, ' unread event', ' unread events'), ', '),
     'SELECT * FROM alkstore_consumers WHERE stream = %quoted AND max(saved_at, oldest_unread_at) < unixepoch() - 3600;'
-      || '  -- if they never come back: INSERT INTO alkstore_unsubscribe(stream, consumer) SELECT stream, consumer'
-      || ' FROM alkstore_consumers WHERE stream = %plain AND max(saved_at, oldest_unread_at) < unixepoch() - 3600;'
+      || '  -- to remove these consumers: INSERT INTO alkstore_unsubscribe(stream, consumer) SELECT stream, consumer'
+      || ' FROM alkstore_consumers WHERE stream = %quoted AND max(saved_at, oldest_unread_at) < unixepoch() - 3600;'
   FROM (
     SELECT stream, consumer, lag, max(saved_at, oldest_unread_at) AS since
     FROM alkstore_consumers ORDER BY stream, since), __alkstore_clock
@@ -140,29 +151,35 @@ SELECT
   severity, finding, subject,
   CASE
     WHEN since IS NULL THEN ''
-    WHEN ago < 120 THEN 'for ' || ago || 's: '
-    WHEN ago < 7200 THEN 'for ' || (ago / 60) || 'm: '
-    WHEN ago < 172800 THEN 'for ' || (ago / 3600) || 'h: '
-    ELSE 'for ' || (ago / 86400) || 'd: '
+    WHEN ago < 120 THEN ago || iif(ago = 1, ' second ', ' seconds ')
+    WHEN ago < 7200 THEN (ago / 60) || ' minutes '
+    WHEN ago < 172800 THEN (ago / 3600) || ' hours '
+    ELSE (ago / 86400) || ' days '
   END || detail,
-  -- The literal last: there is no % in a plain name.
-  replace(replace(replace(remedy,
-    '%command', CASE
-      WHEN NOT is_plain THEN 'QUEUE'
-      WHEN subject GLOB '__alkstore_outbox_*' THEN substr(subject, 19) || ' --outbox'
-      ELSE subject
-    END),
-    '%plain', iif(is_plain, quote(subject), '''…''')),
-    -- What cannot be seen, or does something to a terminal, as a line end does, is told by its bytes.
-    '%quoted', iif(
-      subject GLOB '*[' || char(
-        1, 45, 31, 127, 45, 160, 173, 1564, 6158, 8192, 45, 8207, 8232, 45, 8239, 8287, 45, 8303, 12288, 65279, 65529, 45, 65531,
-        917505, 45, 917631) || ']*',
-      'CAST(' || quote(CAST(subject AS BLOB)) || ' AS TEXT)', quote(subject)))
+  -- Only one replacement is made, because the name may itself contain %command or %quoted.
+  CASE WHEN instr(remedy, '%command') THEN
+    replace(remedy, '%command', printf(
+      -- A name that starts with a hyphen goes after --, or it would be read as an option.
+      iif(name GLOB '-*', iif(name = subject, '', '--outbox ') || '--exec … -- %s', '%s ' || iif(name = subject, '', '--outbox ') || '--exec …'),
+      CASE
+        WHEN needs_escapes THEN (
+          WITH RECURSIVE escape_bytes(done, rest) AS (
+            SELECT '', lower(hex(name))
+            UNION ALL
+            SELECT done || '\x' || substr(rest, 1, 2), substr(rest, 3) FROM escape_bytes WHERE rest <> '')
+          SELECT '$''' || done || '''' FROM escape_bytes WHERE rest = '')
+        WHEN name GLOB '[A-Za-z0-9_]*' AND name NOT GLOB '*[^A-Za-z0-9_./:@=+-]*' THEN name
+        ELSE '''' || replace(name, '''', '''\''''') || ''''
+      END))
+  ELSE
+    replace(remedy, '%quoted', iif(needs_escapes, 'CAST(' || quote(CAST(subject AS BLOB)) || ' AS TEXT)', quote(subject)))
+  END
 FROM (
   SELECT
-    f.*, c.now - f.since AS ago,
-    -- Nor an option of the command line.
-    f.subject NOT GLOB '*[^A-Za-z0-9_./:@=+-]*' AND replace(f.subject, '__alkstore_outbox_', '') GLOB '[A-Za-z0-9_]*' AS is_plain
+    f.*, c.now - f.since AS ago, iif(f.subject GLOB '__alkstore_outbox_*', substr(f.subject, 19), f.subject) AS name,
+    -- Invisible and control characters do not survive pasting.
+    f.subject GLOB '*[' || char(
+      1, 45, 31, 127, 45, 160, 173, 1564, 6158, 8192, 45, 8207, 8232, 45, 8239, 8287, 45, 8303, 12288, 65279, 65529, 45, 65531,
+      917505, 45, 917631) || ']*' AS needs_escapes
   FROM found f, __alkstore_clock c)
 ORDER BY finding NOT IN ('missing objects', 'wrong clock'), instr('critical warning notice', severity), finding, subject;

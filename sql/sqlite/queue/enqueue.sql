@@ -33,11 +33,11 @@ UPDATE main.sqlite_sequence SET name = 'alkstore_enqueue' WHERE name = '__alksto
 CREATE TRIGGER IF NOT EXISTS __alkstore_enqueue_check BEFORE INSERT ON alkstore_enqueue
 BEGIN
   INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
-  SELECT RAISE(ABORT, 'AK003 invalid_option: an outbox has the default visibility timeout, backoff and retention')
+  SELECT RAISE(ABORT, 'AK003 invalid_option: an outbox does not accept visibility_timeout_s, backoff_base_s or dead_letter_retention_s')
   WHERE NEW.outbox IS NOT NULL
     AND coalesce(NEW.visibility_timeout_s, NEW.backoff_base_s, NEW.dead_letter_retention_s) IS NOT NULL;
   -- SQLite shows an id that it is still to choose as -1.
-  SELECT RAISE(ABORT, 'AK003 invalid_option: job_id is chosen by the queue') WHERE NEW.job_id <> -1;
+  SELECT RAISE(ABORT, 'AK003 invalid_option: job_id is assigned automatically and must be omitted') WHERE NEW.job_id <> -1;
   INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
   INSERT INTO __alkstore_check_keys(unique_key, serial_key, timed)
   VALUES (NEW.unique_key, NEW.serial_key, coalesce(NEW.delay_s, NEW.run_at, NEW.expires_s));
@@ -57,7 +57,7 @@ END;
 CREATE TRIGGER IF NOT EXISTS __alkstore_enqueue_call AFTER INSERT ON alkstore_enqueue
 BEGIN
   -- An explicit -1 passed the check above.
-  SELECT RAISE(ABORT, 'AK003 invalid_option: job_id is chosen by the queue') WHERE NEW.job_id < 1;
+  SELECT RAISE(ABORT, 'AK003 invalid_option: job_id is assigned automatically and must be omitted') WHERE NEW.job_id < 1;
   -- First of all, so that a long payload's pages are free again when it is stored.
   DELETE FROM alkstore_enqueue WHERE job_id = NEW.job_id;
   INSERT INTO __alkstore_payload(id, payload)

@@ -40,7 +40,7 @@ BEGIN
   -- In place of none, a name that passes.
   INSERT INTO __alkstore_check_name(what, name) VALUES ('unique_key', coalesce(NEW.unique_key, 'none'));
   INSERT INTO __alkstore_check_name(what, name) VALUES ('serial_key', coalesce(NEW.serial_key, 'none'));
-  SELECT RAISE(ABORT, 'AK003 invalid_option: with a serial_key there is no delay_s, run_at or expires_s')
+  SELECT RAISE(ABORT, 'AK003 invalid_option: serial_key cannot be combined with delay_s, run_at or expires_s')
   WHERE NEW.serial_key IS NOT NULL AND NEW.timed IS NOT NULL;
 END;
 

@@ -14,7 +14,7 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 CREATE TRIGGER IF NOT EXISTS __alkstore_schedule_check INSTEAD OF INSERT ON alkstore_schedule
 BEGIN
   INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name), ('queue', NEW.queue);
-  SELECT RAISE(ABORT, 'AK004 invalid_spec: spec must be @every, one space, a number from 1, and s, m, h or d: @every 90m')
+  SELECT RAISE(ABORT, 'AK004 invalid_spec: spec must be "@every <number><unit>" with one positive whole number and one unit (s, m, h or d), such as "@every 90m". Cron expressions are not supported; to run at a fixed time of day, use "@every 1d" with start_at')
   WHERE typeof(NEW.spec) <> 'text' OR instr(CAST(NEW.spec AS BLOB), x'00') > 0
     OR NEW.spec NOT GLOB '@every [1-9]*[smhd]'
     OR substr(NEW.spec, 8, length(NEW.spec) - 8) GLOB '*[^0-9]*';
@@ -36,12 +36,12 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WH
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_schedule_set_call INSTEAD OF INSERT ON __alkstore_schedule_set
 BEGIN
-  SELECT RAISE(ABORT, 'AK004 invalid_spec: spec must be at most 2147483647 seconds') WHERE NEW.interval_s > 2147483647;
+  SELECT RAISE(ABORT, 'AK004 invalid_spec: spec must be an interval of at most 2147483647 seconds') WHERE NEW.interval_s > 2147483647;
   INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
   INSERT INTO __alkstore_check_keys(unique_key, serial_key, timed) VALUES (NEW.unique_key, NEW.serial_key, NEW.expires_s);
   INSERT INTO __alkstore_check_options(priority, expires_s, max_attempts)
   VALUES (NEW.priority, NEW.expires_s, NEW.max_attempts);
-  SELECT RAISE(ABORT, 'AK003 invalid_option: start_at must be unix seconds in the years 1 to 9999')
+  SELECT RAISE(ABORT, 'AK003 invalid_option: start_at must be a Unix timestamp in seconds, in the years 1 to 9999')
   WHERE NEW.start_at IS NOT NULL AND (
     CAST(NEW.start_at AS INTEGER) IS NOT NEW.start_at
     OR CAST(NEW.start_at AS INTEGER) NOT BETWEEN -62135596800 AND 253402300799);

@@ -23,7 +23,7 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_notify_call INSTEAD OF INSERT ON alkstor
 BEGIN
   INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('channel', NEW.channel);
   INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
-  SELECT RAISE(ABORT, 'AK002 invalid_payload: a message has at most 7999 bytes') WHERE length(CAST(NEW.payload AS BLOB)) > 7999;
+  SELECT RAISE(ABORT, 'AK002 invalid_payload: a message must be at most 7999 bytes') WHERE length(CAST(NEW.payload AS BLOB)) > 7999;
   INSERT INTO __alkstore_message(channel, payload, sent_at)
   SELECT
     NEW.channel,

@@ -30,10 +30,10 @@ WHEN typeof(NEW.name) <> 'text' OR NEW.name = '' OR length(CAST(NEW.name AS BLOB
 BEGIN
   SELECT CASE NEW.what
     WHEN 'stream' THEN
-      RAISE(ABORT, 'AK001 invalid_name: stream must be text of 1 to 255 bytes without NUL, and not start with __alkstore_')
+      RAISE(ABORT, 'AK001 invalid_name: stream must be text of 1 to 255 bytes without NUL, and must not start with __alkstore_')
     WHEN 'consumer' THEN RAISE(ABORT, 'AK001 invalid_name: consumer must be text of 1 to 255 bytes without NUL')
     WHEN 'channel' THEN
-      RAISE(ABORT, 'AK001 invalid_name: channel must be text of 1 to 255 bytes without NUL, and not start with __alkstore_')
+      RAISE(ABORT, 'AK001 invalid_name: channel must be text of 1 to 255 bytes without NUL, and must not start with __alkstore_')
   END;
 END;
 
@@ -43,7 +43,7 @@ CREATE VIEW IF NOT EXISTS __alkstore_check_consumer(stream, name, event_offset) 
 CREATE TRIGGER IF NOT EXISTS __alkstore_check_consumer_call INSTEAD OF INSERT ON __alkstore_check_consumer
 BEGIN
   INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('stream', NEW.stream), ('consumer', NEW.name);
-  SELECT RAISE(ABORT, 'AK003 invalid_option: an offset to go to is one that an event has had, or 0')
+  SELECT RAISE(ABORT, 'AK003 invalid_option: event_offset must be the offset of an event, or 0')
   WHERE CAST(NEW.event_offset AS INTEGER) IS NOT NEW.event_offset OR CAST(NEW.event_offset AS INTEGER) NOT BETWEEN 0 AND
     coalesce(
       (SELECT max(seq) FROM sqlite_sequence WHERE name = '__alkstore_event'), (SELECT max(event_offset) FROM __alkstore_event), 0);

@@ -17,5 +17,5 @@ WHERE id NOT IN (SELECT id FROM main.__alkstore_job_2);  -- a caller may have co
 -- As after a full disk, where a shell has gone on.
 SAVEPOINT alkstore;
 INSERT INTO __alkstore_install_error
-SELECT 'not all rows could be moved' WHERE EXISTS (SELECT 1 FROM main.__alkstore_job WHERE id NOT IN (SELECT id FROM main.__alkstore_job_2));
+SELECT 'the upgrade could not copy all rows to the new table' WHERE EXISTS (SELECT 1 FROM main.__alkstore_job WHERE id NOT IN (SELECT id FROM main.__alkstore_job_2));
 DROP TABLE main.__alkstore_job;

@@ -11,6 +11,6 @@ WHERE name NOT IN (SELECT name FROM main.__alkstore_schedule_2);  -- a caller ma
 -- As after a full disk, where a shell has gone on.
 SAVEPOINT alkstore;
 INSERT INTO __alkstore_install_error
-SELECT 'not all rows could be moved'
+SELECT 'the upgrade could not copy all rows to the new table'
 WHERE EXISTS (SELECT 1 FROM main.__alkstore_schedule WHERE name NOT IN (SELECT name FROM main.__alkstore_schedule_2));
 DROP TABLE main.__alkstore_schedule;

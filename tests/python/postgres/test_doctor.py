@@ -59,9 +59,10 @@ def test_an_old_snapshot_comes_first(patient: Patient) -> None:
             "warning",
             "old snapshot",
             str(pid),
-            "for 61s: session of postgres, report, idle in transaction",
+            "61 seconds without cleanup: a transaction of role postgres (report, idle in "
+            "transaction) keeps VACUUM from removing dead rows",
             f"SELECT * FROM pg_stat_activity WHERE pid = {pid};"
-            f"  -- to end it: SELECT pg_terminate_backend({pid});",
+            f"  -- to terminate the session: SELECT pg_terminate_backend({pid});",
         )
         assert first == ("critical", *row[1:3], row[3].replace("61s", "10m"), row[4])
         assert [finding for _, finding, *_ in others] == ["no worker"]
@@ -113,9 +114,10 @@ def test_a_prepared_transaction_holds_the_past(patient: Patient) -> None:
         "warning",
         "old snapshot",
         "forgotten",
-        f"for 61s: prepared transaction of postgres in database {patient.name}",
+        "61 seconds without cleanup: a prepared transaction of role postgres in database "
+        f"{patient.name} keeps VACUUM from removing dead rows",
         "SELECT * FROM pg_prepared_xacts WHERE gid = 'forgotten';"
-        "  -- to undo it, or by COMMIT to do it: ROLLBACK PREPARED 'forgotten';",
+        "  -- to roll it back (or use COMMIT PREPARED): ROLLBACK PREPARED 'forgotten';",
     )
     assert "|forgotten|" in patient.paste(row[4])
     assert patient.ill() == [row]
@@ -156,7 +158,8 @@ def test_a_long_query_on_a_standby_holds_the_past(patient: Patient, slot: str) -
             "warning",
             "old snapshot",
             "standby_1",
-            "a query on this standby, by hot_standby_feedback",
+            "a query on this standby (with hot_standby_feedback) keeps VACUUM from removing "
+            "dead rows",
             "-- on the standby:  "
             "SELECT * FROM pg_stat_activity ORDER BY age(backend_xmin) DESC NULLS LAST LIMIT 1;",
         )
@@ -193,9 +196,10 @@ def test_a_standby_that_is_gone_holds_the_past(patient: Patient) -> None:
         "warning",
         "old snapshot",
         "standby_1",
-        f"{'for 61s: ' if known else ''}replication slot that nobody uses",
+        f"{'61 seconds without cleanup: ' if known else ''}an inactive replication slot keeps "
+        "VACUUM from removing dead rows",
         "SELECT * FROM pg_replication_slots WHERE slot_name = 'standby_1';"
-        "  -- to drop it: SELECT pg_drop_replication_slot('standby_1');",
+        "  -- to drop the slot: SELECT pg_drop_replication_slot('standby_1');",
     )
     assert "standby_1|" in patient.paste(row[4])
     assert patient.ill() == [row]
@@ -225,7 +229,7 @@ def test_dead_rows_are_told_when_nothing_holds_the_past(patient: Patient) -> Non
         "warning",
         "bloated table",
         "_job",
-        "200001 dead rows beside 0 live ones",
+        "the table has 200001 dead rows and 0 live rows",
         "VACUUM (ANALYZE) alkstore._job;",
     )
     patient.paste(bloat[4])
@@ -234,7 +238,7 @@ def test_dead_rows_are_told_when_nothing_holds_the_past(patient: Patient) -> Non
         "critical",
         "no autovacuum",
         "_job",
-        "dead rows stay, and claims walk over them",
+        "autovacuum is off for this table, so dead rows accumulate and slow down claims",
         "ALTER TABLE alkstore._job RESET (autovacuum_enabled);",
     )
     patient.paste(off[4])
@@ -255,7 +259,7 @@ def test_a_bloated_index_is_made_anew(patient: Patient) -> None:
         "warning",
         "bloated index",
         "_job_ready",
-        f"{size} for 40000 rows",
+        f"the index takes {size} for 40000 rows",
         "REINDEX INDEX CONCURRENTLY alkstore._job_ready;",
     )
     patient.paste(row[4])
@@ -273,7 +277,10 @@ def test_what_an_interrupted_reindex_leaves(patient: Patient) -> None:
         until(lambda: holder.execute(interrupt).fetchall())
         with pytest.raises(psycopg.errors.QueryCanceled):
             reindex.result()
-    detail = "left by CREATE INDEX or REINDEX … CONCURRENTLY: written, and never read"
+    detail = (
+        "a failed CREATE INDEX or REINDEX CONCURRENTLY left this index invalid;"
+        " it slows down writes, and queries cannot use it"
+    )
     left = (
         "critical",
         "broken index",
@@ -310,8 +317,9 @@ def test_no_autovacuum_on_the_server(patient: Patient) -> None:
         "critical",
         "no autovacuum",
         "autovacuum",
-        "dead rows stay, and claims walk over them",
-        "ALTER SYSTEM SET autovacuum = on;  -- and then: SELECT pg_reload_conf();",
+        "this setting is off, so dead rows accumulate and slow down claims",
+        "ALTER SYSTEM SET autovacuum = on;  -- then reload the configuration: SELECT "
+        "pg_reload_conf();",
     )
     patient.paste(row[4])
     patient.paste(behind(row[4]))
@@ -333,10 +341,11 @@ def test_a_listener_that_fills_the_notify_queue() -> None:
                 "warning",
                 "notify queue",
                 "the server",
-                "14 % full: a listener is in a long transaction;"
-                " wake-ups are skipped from 90 %, and notify() fails when full",
+                "the NOTIFY queue is 14% full because a listening session is in a long transaction;"
+                " wake-up notifications are skipped from 90%, and notify() fails at 100%",
                 "SELECT * FROM pg_stat_activity WHERE xact_start IS NOT NULL ORDER BY xact_start;"
-                "  -- to end one: SELECT pg_terminate_backend(PID);",
+                "  -- to terminate a session, replace PID with its pid: SELECT "
+                "pg_terminate_backend(PID);",
             )
             pid = patient.paste(row[4]).split("|")[2]
             assert pid == str(listener.info.backend_pid)

@@ -28,7 +28,8 @@ SHORT_SIGHT = (
     "notice",
     "short sight",
     "clerk",
-    "what other roles' sessions hold up is hidden",
+    "this role lacks pg_monitor, so problems caused by the sessions of other roles may not be "
+    "reported",
     "GRANT pg_monitor TO clerk;",
 )
 
@@ -71,7 +72,12 @@ def test_a_plain_owner_and_another_schema(
         clerk.execute(SQL(statement).format(*[Identifier(schema)] * statement.count("{}")))
     paused, _ = clerk.execute(doctor).fetchall()
     name = Identifier(schema).as_string() if schema != "jobs" else schema
-    assert paused[1:] == ("paused", "q", "for 2h: 1 to be claimed", f"SELECT {name}.resume('q');")
+    assert paused[1:] == (
+        "paused",
+        "q",
+        "2 hours waiting in a paused queue: 1 job is ready to run",
+        f"SELECT {name}.resume('q');",
+    )
     patient.paste(paused[4])
     assert [row[1] for row in clerk.execute(doctor)] == ["no worker", "short sight"]
 
@@ -96,7 +102,13 @@ def test_a_role_that_lacks_a_right(
     [row] = patient.ill()
     name = right.rpartition(".")[2]
     remedy = f"SELECT alkstore.grant_{kind}('clerk');"
-    assert row == (severity, "missing grants", "clerk", f"{kind} without {name}", remedy)
+    assert row == (
+        severity,
+        "missing grants",
+        "clerk",
+        f"this {kind} role has no privilege on {name}",
+        remedy,
+    )
     patient.paste(remedy)
     assert patient.ill() == []
 
@@ -115,7 +127,13 @@ def test_rights_that_were_granted_by_hand(patient: Patient, clerk: psycopg.Conne
         "schedules, streams, version, workers"
     )
     assert patient.ill() == [
-        ("warning", "missing grants", "clerk", f"viewer without {lacks}", remedy)
+        (
+            "warning",
+            "missing grants",
+            "clerk",
+            f"this viewer role has no privilege on {lacks}",
+            remedy,
+        )
     ]
     patient.paste(remedy)
     assert patient.ill() == []
@@ -131,10 +149,10 @@ def test_what_everybody_may(patient: Patient) -> None:
         "warning",
         "open to everybody",
         "functions",
-        "every role that may enter the schema has cancel, discard",
+        "every role with USAGE on the schema can use cancel, discard",
         "REVOKE ALL ON ALL FUNCTIONS IN SCHEMA alkstore FROM PUBLIC;",
     )
-    assert tables == (*calls[:2], "tables", "every role that may enter the schema has _job",
+    assert tables == (*calls[:2], "tables", "every role with USAGE on the schema can use _job",
         "REVOKE ALL ON ALL TABLES IN SCHEMA alkstore FROM PUBLIC;")  # fmt: skip
     patient.paste(calls[4])
     assert patient.ill() == [tables]
@@ -148,7 +166,9 @@ def test_a_clock_that_a_test_has_left(patient: Patient) -> None:
     patient.wait(0, since="SELECT '2001-09-09 01:46:40Z'::timestamptz")
     [(severity, finding, subject, detail, remedy)] = patient.run("TABLE alkstore.doctor")
     assert (severity, finding, subject) == ("critical", "wrong clock", "_now")
-    assert detail.startswith("it says 2001-09-09 01:46:40+00, and the server 2")
+    assert detail.startswith(
+        "a test clock is installed: it returns 2001-09-09 01:46:40+00, but the server time is 2"
+    )
     patient.paste(remedy)
     assert patient.run("TABLE alkstore.doctor") == []
     assert snapshot(patient.db) == before

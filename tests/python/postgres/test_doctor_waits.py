@@ -59,9 +59,10 @@ def test_blocked_calls(patient: Patient, held: str, waiting: str) -> None:
             "warning",
             "blocked calls",
             str(pid),
-            f"for 60s: 2 waiting for process {pid} of postgres, shop, idle in transaction",
+            f"60 seconds blocked: 2 calls are waiting for process {pid} of role postgres, shop, "
+            "idle in transaction",
             f"SELECT pg_blocking_pids(pid) AS waits_for, * FROM pg_stat_activity WHERE pid = {pid};"
-            f"  -- to end it: SELECT pg_terminate_backend({pid});",
+            f"  -- to terminate the session: SELECT pg_terminate_backend({pid});",
         )
         assert as_viewer(patient) == [
             (*row[:3], row[3].removesuffix(", idle in transaction"), row[4])
@@ -101,7 +102,8 @@ def test_a_blocked_stream(patient: Patient) -> None:
             "warning",
             "blocked stream",
             "s",
-            f"for 30s: committed events are held back by process {pid} of postgres, shop,"
+            f"30 seconds blocked: committed events are held back by process {pid} of role "
+            "postgres, shop,"
             " idle in transaction",
         )
         assert [found[:3] for found in as_viewer(patient)] == [row[:3]]
@@ -123,7 +125,7 @@ def test_a_prepared_transaction_that_blocks_both(patient: Patient) -> None:
         rows = patient.run(BLOCKED)
         assert [row[1:3] for row in rows] == [("blocked calls", "left"), ("blocked stream", "s")]
         for *_, detail, remedy in rows:
-            assert detail.endswith(f" prepared transaction {xid} of postgres")
+            assert detail.endswith(f" prepared transaction {xid} of role postgres")
             assert "|left|" in patient.paste(remedy)
         patient.paste(behind(rows[0][4]).replace("GID", "left"))
         until(lambda: not patient.run(BLOCKED))

@@ -121,7 +121,7 @@ def test_an_ordinary_owner_of_the_database(server: Server, url: str) -> None:
 
 def test_not_beside_what_is_there(connection: psycopg.Connection) -> None:
     connection.execute(installer("postgres").encode())
-    sentence = "alkstore is installed in schema alkstore already, not as an extension"
+    sentence = "alkstore is already installed in schema alkstore, but not as an extension"
     with pytest.raises(NotInPrerequisiteState, match=sentence) as error:
         connection.execute("CREATE EXTENSION alkstore")
     # The context quotes the short first statement, not the whole script.
@@ -155,7 +155,7 @@ def test_the_other_installers_find_it_installed(connection: psycopg.Connection) 
     notices: list[str] = []
     connection.add_notice_handler(lambda n: notices.append(n.message_primary or ""))
     connection.execute(installer("postgres").encode())
-    assert notices == [f"alkstore {SCHEMA_VERSION} is installed already"]
+    assert notices == [f"alkstore {SCHEMA_VERSION} is already installed"]
     assert snapshot(connection) == before
 
 

@@ -24,7 +24,7 @@ from tests.python.helpers.waiting import until
 
 SOURCES = Path(__file__).parents[3] / "sql/postgres"
 UNINSTALL = (SOURCES / "uninstall.sql").read_text()
-ALREADY = f"alkstore {SCHEMA_VERSION} is installed already"
+ALREADY = f"alkstore {SCHEMA_VERSION} is already installed"
 
 _numbers = itertools.count(1)
 
@@ -257,8 +257,8 @@ def test_an_empty_schema_made_for_the_installer(
             "is not empty",
         ),
         ("CREATE SCHEMA alkstore; CREATE OPERATOR alkstore.= (FUNCTION = int4eq, LEFTARG = int, RIGHTARG = int)", "is not empty"),  # noqa: E501
-        ("CREATE SCHEMA alkstore; GRANT USAGE ON SCHEMA alkstore TO PUBLIC", "is open to others"),
-        ("CREATE SCHEMA alkstore; GRANT CREATE ON SCHEMA alkstore TO {}", "is open to others"),
+        ("CREATE SCHEMA alkstore; GRANT USAGE ON SCHEMA alkstore TO PUBLIC", "grants privileges"),
+        ("CREATE SCHEMA alkstore; GRANT CREATE ON SCHEMA alkstore TO {}", "grants privileges"),
         ("CREATE SCHEMA alkstore AUTHORIZATION {}", "belongs to {}"),
     ],
 )  # fmt: skip
@@ -345,7 +345,7 @@ def test_a_later_version_stays(
         AS $$ SELECT '{later}' $$""".encode())  # fmt: skip
     before = snapshot(connection)
     assert install(empty_pg_url) == [
-        f"alkstore {later} is installed already, and stays: this installer brings {SCHEMA_VERSION}"
+        f"alkstore {later} is already installed and was not downgraded to {SCHEMA_VERSION}"
     ]
     assert alkstore.install(empty_pg_url) is False
     assert snapshot(connection) == before

@@ -33,7 +33,7 @@ WAITING = """
 
 
 def upgraded(version: str = OLDEST) -> str:
-    return f"alkstore {version} is installed, and is upgraded to {SCHEMA_VERSION}"
+    return f"upgrading alkstore from {version} to {SCHEMA_VERSION}"
 
 
 def install_release(version: str, url: str, schema: str = "alkstore") -> None:
@@ -306,7 +306,7 @@ def test_what_others_have_built_on_it(old: Connection) -> None:
     with pytest.raises(DependentObjectsStillExist) as refusal:
         old.execute(installer("postgres").encode())
     assert refusal.value.diag.message_primary == (
-        "others have built on private parts of alkstore: "
+        "cannot upgrade because other objects depend on alkstore's internal objects: "
         "view public.backoff depends on function "
         "alkstore._pick_with_due(text,bigint,timestamp with time zone,bigint[])"
     )
@@ -338,7 +338,7 @@ def test_what_would_go_with_a_table(old: Connection) -> None:
     with pytest.raises(DependentObjectsStillExist) as refusal:
         old.execute(installer("postgres").encode())
     assert refusal.value.diag.message_primary == (
-        "others have built on private parts of alkstore: "
+        "cannot upgrade because other objects depend on alkstore's internal objects: "
         "index alkstore._job_priority_idx; "
         "policy tenants on table alkstore._job; "
         "publication of table alkstore._job in publication copies; "
@@ -430,8 +430,9 @@ def test_it_gives_up_and_names_who_is_in_the_way(old_url: str, old: Connection) 
         with pytest.raises(LockNotAvailable) as refusal:
             old.execute(text.replace("interval '30 s'", "interval '0 s'").encode())
         assert refusal.value.diag.message_primary == (
-            f"waited 30 s for the transaction of process {reader.info.backend_pid}"
-            f" of {reader.info.user}, which uses alkstore"
+            "timed out after 30 seconds waiting for the transaction of process "
+            f"{reader.info.backend_pid}"
+            f" of {reader.info.user}, which is using alkstore"
         )
     assert snapshot(old) == before
 

@@ -108,8 +108,9 @@ def test_each_call_held_open(empty_pg_url: str, version: str) -> None:
 
         bystander.execute("SET statement_timeout = '30s'")
         named = (
-            f"waited 30 s for the transaction of process {holder.info.backend_pid}"
-            f" of {holder.info.user}, which uses alkstore"
+            "timed out after 30 seconds waiting for the transaction of process "
+            f"{holder.info.backend_pid}"
+            f" of {holder.info.user}, which is using alkstore"
         )
         outcomes = set()
         for statement in statements_by_locks(holder):
@@ -117,7 +118,9 @@ def test_each_call_held_open(empty_pg_url: str, version: str) -> None:
             outcome = pool.submit(attempt)
             until(lambda done=outcome.done: claim_and_enqueue(bystander) or done())
             # A slow bystander can use up the single attempt, too.
-            assert outcome.result().startswith(("upgraded", "waited 30 s")), statement
+            assert outcome.result().startswith(("upgraded", "timed out after 30 seconds")), (
+                statement
+            )
             outcomes.add(outcome.result())
             holder.rollback()
         assert named in outcomes

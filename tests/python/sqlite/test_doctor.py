@@ -140,16 +140,27 @@ def shell(request: pytest.FixtureRequest) -> Shell:
 
 
 TROUBLES = [
-    ("critical", "failing schedule", "failing", "for 2h: full"),
-    ("critical", "overdue schedule", "overdue", "for 2h: nobody leads"),
-    ("warning", "dead letters", "", "1 of 1: no such address"),
-    ("warning", "deadly job", "", "job 4, claimed 2 times without a word, at last by w"),
-    ("warning", "falls behind", "", "for 2h: 2 to be claimed"),
-    ("warning", "lost workers", "", "for 2h: 1 claimed and never settled, by w"),
-    ("warning", "unswept", "", "1 past their expires_at"),
-    ("notice", "idle consumer", "", "for 2h: c has 1 to read"),
-    ("notice", "long job", "", "for 2h: job 3, at v"),
-    ("notice", "unpruned", "", "1 dead, past their retention"),
+    (
+        "critical",
+        "failing schedule",
+        "failing",
+        "2 hours overdue: the job could not be enqueued: full",
+    ),
+    ("critical", "overdue schedule", "overdue", "2 hours overdue: no scheduler is running"),
+    ("warning", "dead letters", "", "1 dead job, with the error: no such address"),
+    (
+        "warning",
+        "deadly job",
+        "",
+        "job 4 was claimed 2 times with no result and may be crashing its worker (last claimed "
+        "by w)",
+    ),
+    ("warning", "falls behind", "", "2 hours behind: 2 jobs are ready to run"),
+    ("warning", "lost workers", "", "2 hours since a lease expired: w did not finish 1 job"),
+    ("warning", "unswept", "", "1 expired job has not been moved to the dead-letter queue"),
+    ("notice", "idle consumer", "", "2 hours idle: c has 1 unread event"),
+    ("notice", "long job", "", "2 hours running: job 3 is still being processed by v"),
+    ("notice", "unpruned", "", "1 dead job is past the retention period"),
 ]
 
 
@@ -187,7 +198,7 @@ def test_a_paused_queue_is_resumed(patient: Patient, shell: Shell) -> None:
         "notice",
         "paused",
         "q",
-        "for 2h: 1 to be claimed",
+        "2 hours waiting in a paused queue: 1 job is ready to run",
     )
     shell(patient.path, [remedy])
     assert [row[1] for row in patient.ill()] == ["no worker"]
@@ -200,7 +211,9 @@ def test_a_clock_that_a_test_has_left(patient: Patient, shell: Shell) -> None:
     patient.run("CREATE VIEW __alkstore_clock(now) AS SELECT 1000000000")
     [(severity, finding, subject, detail, remedy)] = patient.ill()
     assert (severity, finding, subject) == ("critical", "wrong clock", "__alkstore_clock")
-    assert detail.startswith("it says 2001-09-09 01:46:40, and SQLite 2")
+    assert detail.startswith(
+        "a test clock is installed: it returns 2001-09-09 01:46:40, but the system time is 2"
+    )
     shell(patient.path, [remedy])
     assert patient.ill() == []
     assert patient.schema() == before

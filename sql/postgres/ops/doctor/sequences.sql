@@ -6,7 +6,7 @@ LANGUAGE sql VOLATILE
 AS $$
 SELECT
   'critical' AS severity, 'sequence behind' AS finding, s.name AS subject, NULL::timestamptz AS since,
-  format('it is at %s, but %s is already in use; logical replication does not copy sequences', s.drawn, s.highest) AS detail,
+  format('the sequence is at %s, but %s is already in use; logical replication does not copy sequences', s.drawn, s.highest) AS detail,
   'SELECT setval(tableoid, greatest(last_value, ' || s.highest || ') + 1000000) FROM %1$s.%4$I;' AS remedy
 FROM (
   SELECT '_job_id_seq', q.last_value - (NOT q.is_called)::int, highest_job_id FROM alkstore._job_id_seq q

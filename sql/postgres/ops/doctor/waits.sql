@@ -13,16 +13,16 @@ holder AS (
   SELECT
     t.virtualtransaction, t.pid, coalesce(p.gid, t.pid::text) AS name, coalesce(p.prepared, a.xact_start) AS began,
     CASE
-      WHEN p.gid IS NOT NULL THEN format('prepared transaction %s of %s', p.transaction, p.owner)
-      ELSE concat_ws(', ', format('process %s of %s', t.pid, coalesce(a.usename, 'the server')), nullif(a.application_name, ''), a.state)
+      WHEN p.gid IS NOT NULL THEN format('prepared transaction %s of role %s', p.transaction, p.owner)
+      ELSE concat_ws(', ', format('process %s of %s', t.pid, coalesce('role ' || a.usename, 'the server')), nullif(a.application_name, ''), a.state)
     END AS who,
     CASE
       WHEN p.gid IS NOT NULL THEN
         'SELECT * FROM pg_prepared_xacts WHERE transaction::text = ''' || p.transaction::text || ''';'
-        '  -- to undo it, or by COMMIT to do it: ROLLBACK PREPARED ''GID'';'
+        '  -- to roll it back, replace GID with its gid (or use COMMIT PREPARED): ROLLBACK PREPARED ''GID'';'
       ELSE
         'SELECT pg_blocking_pids(pid) AS waits_for, * FROM pg_stat_activity WHERE pid = ' || t.pid || ';'
-        '  -- to end it: SELECT pg_terminate_backend(' || t.pid || ');'
+        '  -- to terminate the session: SELECT pg_terminate_backend(' || t.pid || ');'
     END AS remedy
   FROM lock t
   LEFT JOIN pg_catalog.pg_stat_activity a ON a.pid = t.pid
@@ -70,11 +70,12 @@ mark AS MATERIALIZED (
     AND (q.last_value - m.objid::bigint) & 2147483647 < 2000000000
 ),
 finding AS (
-  SELECT 'blocked calls' AS finding, h.name AS subject, min(b.since) AS since, format('%s waiting for %s', count(*), h.who) AS detail, h.remedy
+  SELECT 'blocked calls' AS finding, h.name AS subject, min(b.since) AS since,
+    'blocked: ' || count(*) || CASE count(*) WHEN 1 THEN ' call is' ELSE ' calls are' END || ' waiting for ' || h.who AS detail, h.remedy
   FROM blocker b JOIN holder h USING (virtualtransaction) GROUP BY h.name, h.who, h.remedy
   UNION ALL
   (SELECT DISTINCT ON (s.stream)
-     'blocked stream', s.stream, greatest(h.began, held.published_at), 'committed events are held back by ' || h.who, h.remedy
+     'blocked stream', s.stream, greatest(h.began, held.published_at), 'blocked: committed events are held back by ' || h.who, h.remedy
    FROM mark m
    JOIN holder h USING (virtualtransaction)
    JOIN alkstore.streams s ON m.key IN (

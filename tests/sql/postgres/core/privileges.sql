@@ -44,7 +44,7 @@ SELECT is(ARRAY(SELECT pg_temp.rights()), '{}', '[privileges] after the installa
 -- First, since later grants make new versions of the functions, which the profiler would take for others.
 SELECT throws_ok(
   format('SELECT alkstore.revoke_all(%L)', current_user), '0LP01',
-  format('alkstore runs with the rights of its owner %I, who cannot do without them', current_user),
+  format('cannot revoke the privileges of role %I, which owns alkstore and runs its functions', current_user),
   '[privileges] the owner''s own rights are not revoked');
 
 CREATE ROLE producer;

@@ -71,8 +71,8 @@ SELECT pg_temp.move();
 SELECT is(
   pg_temp.lines($$SELECT severity, subject, split_part(detail, ';', 1) FROM behind$$),
   ARRAY[
-    'critical|_event_batch_id_seq|it is at 0, but 2 is already in use', 'critical|_job_id_seq|it is at 0, but 1 is already in use',
-    'critical|_place_event_offset_seq|it is at 0, but 2 is already in use'],
+    'critical|_event_batch_id_seq|the sequence is at 0, but 2 is already in use', 'critical|_job_id_seq|the sequence is at 0, but 1 is already in use',
+    'critical|_place_event_offset_seq|the sequence is at 0, but 2 is already in use'],
   '[sequences] doctor reports each sequence that is behind');
 SELECT remedy FROM behind \gexec
 SELECT is(

@@ -259,11 +259,11 @@ SELECT is(
   ARRAY(SELECT pg_temp.refusal('alkstore.' || call) FROM unnest(ARRAY[
     $$ enqueue(repeat('x', 256), '1') $$, $$ enqueue('__alkstore_x', '1') $$, $$ enqueue('q', NULL) $$, $$ enqueue('q', '[1,') $$,
     $$ enqueue('q', '1', delay_s => -1) $$]) call),
-  ARRAY['AK001 invalid_name: queue must be text of 1 to 255 bytes / It has 256 bytes.',
-    'AK001 invalid_name: queue must not start with the reserved prefix __alkstore_ / It is ''__alkstore_x''.',
-    'AK002 invalid_payload: the payload is NULL / The JSON value null is written ''null''.',
+  ARRAY['AK001 invalid_name: queue must be text of 1 to 255 bytes / The value has 256 bytes.',
+    'AK001 invalid_name: queue must not start with the reserved prefix __alkstore_ / The value is ''__alkstore_x''.',
+    'AK002 invalid_payload: the payload is NULL / To pass the JSON value null, use the string ''null''.',
     'AK002 invalid_payload: the payload is not JSON / The input string ended unexpectedly.',
-    'AK003 invalid_option: delay_s must be a whole number from 0 to 2147483647 / It is -1.'],
+    'AK003 invalid_option: delay_s must be a whole number from 0 to 2147483647 / The value is -1.'],
   '[refusals] a refusal has a code and says what is wrong');
 
 SELECT pg_temp.fresh();

@@ -33,7 +33,7 @@ FROM (SELECT ARRAY[
 
 -- On PostgreSQL alone: SQLite cannot put a value into a message.
 SELECT throws_ok(
-  $$SELECT alkstore.schedule('s', '@da''ily', 'q', '1')$$, 'AK004', $$invalid_spec: '@da''ily' is not a schedule$$,
+  $$SELECT alkstore.schedule('s', '@da''ily', 'q', '1')$$, 'AK004', $$invalid_spec: '@da''ily' is not a valid schedule$$,
   '[refusals] schedule: the message quotes the spec');
 
 SELECT pg_temp.fresh();

@@ -21,7 +21,7 @@ INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2');
 INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES ('w', 'p', 1);
 UPDATE test_clock SET now = now + 61;
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> warning|no worker|q|for 61s: 2 to be claimed|-- start a worker:  alkstore work q --exec …
+--> warning|no worker|q|61 seconds without a worker: 2 jobs are ready to run|-- start a worker:  alkstore work q --exec …
 
 -- [doctor] a worker that has checked in has five minutes
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
@@ -36,7 +36,7 @@ UPDATE test_clock SET now = now + 61;
 INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES ('w', 'q', 1);
 INSERT INTO alkstore_check_out(worker_id) VALUES ('w');
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> critical|no worker|q|for 61s: 2 to be claimed|-- start a worker:  alkstore work q --exec …
+--> critical|no worker|q|61 seconds without a worker: 2 jobs are ready to run|-- start a worker:  alkstore work q --exec …
 
 -- [doctor] falls behind: ready for over five minutes though a worker is there
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1'), ('p', '2'), ('p', '3'), ('q', '1'), ('q', '2');
@@ -44,8 +44,8 @@ UPDATE test_clock SET now = now + 301;
 INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES ('w', 'q', 1);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('p', 'one that does not check in');
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> warning|falls behind|p|for 5m: 2 to be claimed|SELECT * FROM alkstore_activity WHERE queue = 'p' ORDER BY minute DESC LIMIT 60;  -- too few workers, or slow work
---> warning|falls behind|q|for 5m: 2 to be claimed|SELECT * FROM alkstore_activity WHERE queue = 'q' ORDER BY minute DESC LIMIT 60;  -- too few workers, or slow work
+--> warning|falls behind|p|5 minutes behind: 2 jobs are ready to run|SELECT * FROM alkstore_activity WHERE queue = 'p' ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster
+--> warning|falls behind|q|5 minutes behind: 2 jobs are ready to run|SELECT * FROM alkstore_activity WHERE queue = 'q' ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster
 
 -- [doctor] paused: with jobs that have been ready for over an hour
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2');
@@ -55,7 +55,7 @@ SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> (no rows)
 UPDATE test_clock SET now = now + 1;
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> notice|paused|q|for 60m: 2 to be claimed|INSERT INTO alkstore_resume(queue) VALUES ('q');
+--> notice|paused|q|60 minutes waiting in a paused queue: 2 jobs are ready to run|INSERT INTO alkstore_resume(queue) VALUES ('q');
 INSERT INTO alkstore_resume(queue) VALUES ('q');
 SELECT severity, finding FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> warning|no worker
@@ -71,7 +71,7 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'v', 2);
 UPDATE test_clock SET now = now + 11;
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> warning|lost workers|q|for 1s: 3 claimed and never settled, by v, w|-- the next claim takes them; start a worker:  alkstore work q --exec …
+--> warning|lost workers|q|1 second since a lease expired: v, w did not finish 3 jobs|-- start a worker, which will claim these jobs again:  alkstore work q --exec …
 
 -- [doctor] a job that is claimed again after a lapse is no trouble
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 10);
@@ -90,10 +90,10 @@ INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q', 2, 2);
 INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) VALUES ('q', 3, 2, 'e', 99);
 UPDATE test_clock SET now = now + 11;
 SELECT * FROM alkstore_doctor WHERE finding = 'deadly job';
---> warning|deadly job|q|job 1, claimed 2 times without a word, at last by w|SELECT * FROM alkstore_jobs WHERE queue = 'q' AND job_id = 1;  -- to withdraw it: INSERT INTO alkstore_cancel(queue, job_id) VALUES ('q', 1);
+--> warning|deadly job|q|job 1 was claimed 2 times with no result and may be crashing its worker (last claimed by w)|SELECT * FROM alkstore_jobs WHERE queue = 'q' AND job_id = 1;  -- to cancel the job: INSERT INTO alkstore_cancel(queue, job_id) VALUES ('q', 1);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'u');
 SELECT detail FROM alkstore_doctor WHERE finding = 'deadly job';
---> job 1, claimed 3 times without a word, at last by u
+--> job 1 was claimed 3 times with no result and may be crashing its worker (last claimed by u)
 
 -- [doctor] long job: in one pair of hands for over an hour, and after it the next
 INSERT INTO alkstore_enqueue(outbox, payload) VALUES ('o', '1'), ('o', '2');
@@ -107,10 +107,10 @@ SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> (no rows)
 UPDATE test_clock SET now = now + 2;
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> notice|long job|__alkstore_outbox_o|for 60m: job 1, at w|SELECT * FROM alkstore_jobs WHERE queue = '__alkstore_outbox_o' AND job_id = 1;  -- to withdraw it: INSERT INTO alkstore_cancel(outbox, job_id) VALUES (substr('__alkstore_outbox_o', 19), 1);
+--> notice|long job|__alkstore_outbox_o|60 minutes running: job 1 is still being processed by w|SELECT * FROM alkstore_jobs WHERE queue = '__alkstore_outbox_o' AND job_id = 1;  -- to cancel the job: INSERT INTO alkstore_cancel(outbox, job_id) VALUES (substr('__alkstore_outbox_o', 19), 1);
 INSERT INTO alkstore_cancel(outbox, job_id) VALUES (substr('__alkstore_outbox_o', 19), 1);
 SELECT detail FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> for 60m: job 2, at v
+--> 60 minutes running: job 2 is still being processed by v
 
 -- [doctor] what waits for a sweep is no trouble for a minute
 INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES ('q', '1', 1);
@@ -128,14 +128,14 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('p', 'w');
 INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('p', 3, 1);
 UPDATE test_clock SET now = now + 62;
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> warning|unswept|__alkstore_outbox_o|1 past their expires_at|INSERT INTO alkstore_sweep_expired(outbox) VALUES (substr('__alkstore_outbox_o', 19));
---> warning|unswept|q|1 past their expires_at|INSERT INTO alkstore_sweep_expired(queue) VALUES ('q');
---> notice|unpruned|p|1 dead, past their retention|INSERT INTO alkstore_sweep_expired(queue) VALUES ('p');
+--> warning|unswept|__alkstore_outbox_o|1 expired job has not been moved to the dead-letter queue|INSERT INTO alkstore_sweep_expired(outbox) VALUES (substr('__alkstore_outbox_o', 19));
+--> warning|unswept|q|1 expired job has not been moved to the dead-letter queue|INSERT INTO alkstore_sweep_expired(queue) VALUES ('q');
+--> notice|unpruned|p|1 dead job is past the retention period|INSERT INTO alkstore_sweep_expired(queue) VALUES ('p');
 INSERT INTO alkstore_sweep_expired(outbox) VALUES (substr('__alkstore_outbox_o', 19));
 INSERT INTO alkstore_sweep_expired(queue) VALUES ('q'), ('p');
 SELECT finding, subject, detail FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> dead letters|__alkstore_outbox_o|1 of 1: expired
---> dead letters|q|1 of 1: expired
+--> dead letters|__alkstore_outbox_o|1 dead job, with the error: expired
+--> dead letters|q|1 dead job, with the error: expired
 
 -- [doctor] dead letters: how many, and the commonest error; none is touched before somebody decides
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2'), ('q', '3'), ('q', '4');
@@ -143,7 +143,7 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 4);
 INSERT INTO alkstore_fail(queue, job_id, attempt, error)
 VALUES ('q', 1, 1, 'no' || char(10) || 'address'), ('q', 2, 1, 'full'), ('q', 3, 1, 'full' || char(10) || 'since yesterday'), ('q', 4, 1, NULL);
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> warning|dead letters|q|2 of 4: full|SELECT job_id, last_error FROM alkstore_dead_jobs WHERE queue = 'q';  -- to run them again, or by alkstore_discard to delete them: INSERT INTO alkstore_revive(queue, job_id) SELECT queue, job_id FROM alkstore_dead_jobs WHERE queue = 'q';
+--> warning|dead letters|q|4 dead jobs, 2 with the error: full|SELECT job_id, last_error FROM alkstore_dead_jobs WHERE queue = 'q';  -- to retry them (or use alkstore_discard to delete them): INSERT INTO alkstore_revive(queue, job_id) SELECT queue, job_id FROM alkstore_dead_jobs WHERE queue = 'q';
 INSERT INTO alkstore_revive(queue, job_id) SELECT queue, job_id FROM alkstore_dead_jobs WHERE queue = 'q';
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> (no rows)
@@ -152,7 +152,7 @@ SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 10s', 'q', '1'), ('t', '@every 11s', 'q', '1');
 UPDATE test_clock SET now = now + 71;
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> critical|overdue schedule|s|for 61s: nobody leads|INSERT INTO alkstore_fire_schedules DEFAULT VALUES;  -- and start a runner, which does it in time:  alkstore run-schedules
+--> critical|overdue schedule|s|61 seconds overdue: no scheduler is running|INSERT INTO alkstore_fire_schedules DEFAULT VALUES;  -- then start a scheduler:  alkstore run-schedules
 INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> (no rows)
@@ -162,10 +162,10 @@ INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 1
 UPDATE test_clock SET now = now + 71;
 INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('r', 1);
 SELECT detail FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> for 61s: r leads, and does not fire
+--> 61 seconds overdue: scheduler r is the leader but is not enqueuing jobs
 UPDATE test_clock SET now = now + 2;
 SELECT detail FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> for 63s: r led last
+--> 63 seconds overdue: no scheduler is running (the last leader was r)
 
 -- [doctor] failing schedule: with its error
 CREATE TEMP TRIGGER full_disk BEFORE INSERT ON __alkstore_job_2 BEGIN SELECT RAISE(ABORT, 'full'); END;
@@ -175,7 +175,7 @@ INSERT INTO alkstore_fire_schedules(name) VALUES ('s');
 --! full
 INSERT INTO __alkstore_schedule_failed(name, error) VALUES ('s', 'full');
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> critical|failing schedule|s|for 3s: full|INSERT INTO alkstore_fire_schedules(name) VALUES ('s');  -- and if it never can succeed: INSERT INTO alkstore_unschedule(name) VALUES ('s');
+--> critical|failing schedule|s|3 seconds overdue: the job could not be enqueued: full|INSERT INTO alkstore_fire_schedules(name) VALUES ('s');  -- to remove the schedule instead: INSERT INTO alkstore_unschedule(name) VALUES ('s');
 DROP TRIGGER full_disk;
 INSERT INTO alkstore_fire_schedules(name) VALUES ('s');
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
@@ -197,9 +197,9 @@ INSERT INTO alkstore_save_offset(stream, consumer, event_offset) VALUES ('s', 'b
 UPDATE test_clock SET now = now + 3601;
 INSERT INTO alkstore_save_offset(stream, consumer, event_offset) VALUES ('s', 'reads', 1);
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> notice|idle consumer|s|for 60m: c has 2 to read, b has 1 to read|SELECT * FROM alkstore_consumers WHERE stream = 's' AND max(saved_at, oldest_unread_at) < unixepoch() - 3600;  -- if they never come back: INSERT INTO alkstore_unsubscribe(stream, consumer) SELECT stream, consumer FROM alkstore_consumers WHERE stream = 's' AND max(saved_at, oldest_unread_at) < unixepoch() - 3600;
+--> notice|idle consumer|s|60 minutes idle: c has 2 unread events, b has 1 unread event|SELECT * FROM alkstore_consumers WHERE stream = 's' AND max(saved_at, oldest_unread_at) < unixepoch() - 3600;  -- to remove these consumers: INSERT INTO alkstore_unsubscribe(stream, consumer) SELECT stream, consumer FROM alkstore_consumers WHERE stream = 's' AND max(saved_at, oldest_unread_at) < unixepoch() - 3600;
 
--- [doctor] a name is quoted in a statement, on one line, and stands in a comment only if it is plain
+-- [doctor] a name is quoted in a statement, on one line, and in a comment
 INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES
   ('a b', '1', NULL), ('x' || char(10) || '''; SELECT 1; --', '1', 1), ('x''\y%plain', '1', 1), ('%quoted', '1', 1), ('é🫨', '1', 1),
   ('x' || char(12288) || 'y', '1', 1), ('z' || char(917569), '1', 1);
@@ -207,7 +207,7 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('a b', 'w');
 INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('a b', 1, 1);
 UPDATE test_clock SET now = now + 62;
 SELECT remedy FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> SELECT job_id, last_error FROM alkstore_dead_jobs WHERE queue = 'a b';  -- to run them again, or by alkstore_discard to delete them: INSERT INTO alkstore_revive(queue, job_id) SELECT queue, job_id FROM alkstore_dead_jobs WHERE queue = '…';
+--> SELECT job_id, last_error FROM alkstore_dead_jobs WHERE queue = 'a b';  -- to retry them (or use alkstore_discard to delete them): INSERT INTO alkstore_revive(queue, job_id) SELECT queue, job_id FROM alkstore_dead_jobs WHERE queue = 'a b';
 --> INSERT INTO alkstore_sweep_expired(queue) VALUES ('%quoted');
 --> INSERT INTO alkstore_sweep_expired(queue) VALUES (CAST(X'780A273B2053454C45435420313B202D2D' AS TEXT));
 --> INSERT INTO alkstore_sweep_expired(queue) VALUES ('x''\y%plain');
@@ -219,7 +219,7 @@ SELECT remedy FROM alkstore_doctor WHERE finding <> 'wrong clock';
 INSERT INTO alkstore_enqueue(outbox, payload) VALUES ('--exec=x', '1'), ('a/b', '1');
 UPDATE test_clock SET now = now + 61;
 SELECT remedy FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> -- start a worker:  alkstore work QUEUE --exec …
+--> -- start a worker:  alkstore work --outbox --exec … -- '--exec=x'
 --> -- start a worker:  alkstore work a/b --outbox --exec …
 
 -- [doctor] to look writes nothing
