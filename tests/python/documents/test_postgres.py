@@ -1,34 +1,41 @@
-"""What docs/operations/postgres.md shows is run, in the order of the page, by an ordinary owner."""
+"""The SQL examples for installing, running and restoring PostgreSQL work in page order."""
 
 from __future__ import annotations
 
 import itertools
 import os
 import re
-from pathlib import Path
 
 import psycopg
+import pytest
 from psycopg import sql
 
 from alkstore.engines.installers import installer
+from tests.python.documents.test_readme import ROOT, blocks
 
-PAGE = (Path(__file__).parents[3] / "docs/operations/postgres.md").read_text(encoding="utf-8")
-ROLES = ("alkstore_owner", "shop", "mailer", "cron", "dba")
-INSTALL = "-- here one of the installers below\n"
+PAGES = ("guides/installation.md", "operations/postgres.md", "operations/backups.md")
+ROLES = ("alkstore_owner", "shop", "mailer", "cron", "monitor", "dba")
+INSTALL = "-- Run the installer here.\n"
 
 _numbers = itertools.count(1)
 
 
+def read(name: str) -> str:
+    return (ROOT / "docs" / name).read_text(encoding="utf-8")
+
+
 def test_every_statement_runs(empty_pg_url: str) -> None:
-    blocks = re.findall(r"^```sql\n(.*?)^```$", PAGE, re.MULTILINE | re.DOTALL)
-    assert sum(block.count(INSTALL) for block in blocks) == 1
+    examples = [block for name in PAGES for block in blocks(read(name), "sql")]
+    examples.remove("CREATE EXTENSION alkstore;\n")  # tested in postgres/test_extension.py
+    examples = [block for block in examples if "sqlite_sequence" not in block]
+    assert sum(block.count(INSTALL) for block in examples) == 1
     # Roles belong to the whole server: each run takes its own.
     number = f"{os.getpid()}_{next(_numbers)}"
     with psycopg.connect(empty_pg_url, autocommit=True) as connection:
         database = sql.Identifier(connection.info.dbname).as_string()
         connection.execute("CREATE TABLE orders (id bigint)")
         try:
-            for block in blocks:
+            for block in examples:
                 text = block.replace("DATABASE app", f"DATABASE {database}")
                 text = re.sub(rf"\b({'|'.join(ROLES)})\b", rf"\1_{number}", text)
                 connection.execute(text.replace(INSTALL, installer("postgres")).encode())
@@ -39,6 +46,8 @@ def test_every_statement_runs(empty_pg_url: str) -> None:
             stats = connection.execute("SELECT queue, processing FROM alkstore.queue_stats")
             assert stats.fetchall() == [("q", 1)]
             connection.execute("RESET ROLE")
+            [(job_id,)] = connection.execute("SELECT job_id FROM alkstore.jobs")
+            assert job_id > 1_000_000  # the backup page advanced the sequence
             owner = connection.execute(
                 "SELECT nspowner::regrole::text FROM pg_namespace WHERE nspname = 'alkstore'"
             )
@@ -50,7 +59,7 @@ def test_every_statement_runs(empty_pg_url: str) -> None:
                 connection.execute(f"DROP ROLE {role}_{number}".encode())
 
 
-def test_the_files_are_there() -> None:
-    root = Path(__file__).parents[3]
-    for name in re.findall(r"`((?:sql|tests|bench)/[\w/.]+)`", PAGE):
-        assert (root / name).exists(), name
+@pytest.mark.parametrize("page", [*PAGES, "operations/failover.md", "operations/sqlite.md"])
+def test_the_files_are_there(page: str) -> None:
+    for name in re.findall(r"`((?:sql|tests|bench)/[\w/.]+)", read(page)):
+        assert (ROOT / name).exists(), name

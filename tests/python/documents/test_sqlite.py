@@ -1,4 +1,4 @@
-"""docs/operations/sqlite.md: what it shows is run, in the order of the page."""
+"""The examples in docs/operations/sqlite.md, and those for SQLite in backups.md, work as shown."""
 
 from __future__ import annotations
 
@@ -11,12 +11,14 @@ from pathlib import Path
 
 import pytest
 
+import alkstore
 from alkstore.engines.installers import installer
 from tests.harness import sqlite_matrix
 from tests.python.documents.test_readme import (
     ACCOUNT,
     BLOCK,
     ROOT,
+    blocks,
     lines,
     run,
     run_python,
@@ -24,6 +26,7 @@ from tests.python.documents.test_readme import (
 )
 
 PAGE = (ROOT / "docs/operations/sqlite.md").read_text()
+BACKUPS = (ROOT / "docs/operations/backups.md").read_text()
 
 
 @pytest.fixture
@@ -55,13 +58,25 @@ def run_sql(block: str) -> None:
 @pytest.mark.usefixtures("checkout")
 def test_every_block_does_what_it_shows() -> None:
     run_block = {"console": run_console, "python": run_python, "sql": run_sql}
-    blocks = BLOCK.findall(PAGE)
-    assert PAGE.count("```") == 2 * len(blocks)
-    for kind, text in blocks:
+    examples = BLOCK.findall(PAGE)
+    assert PAGE.count("```") == 2 * len(examples)
+    for kind, text in examples:
         run_block[kind](text)
 
 
+@pytest.mark.usefixtures("checkout")
+def test_backup_and_restore() -> None:
+    assert {kind for kind, _ in BLOCK.findall(BACKUPS)} == {"console", "sql"}
+    alkstore.install("app.db")
+    for block in blocks(BACKUPS, "console"):
+        run_console(block)
+    [advance_counters] = [block for block in blocks(BACKUPS, "sql") if "sqlite_sequence" in block]
+    run_sql(advance_counters)
+    with alkstore.open("app.db") as store:
+        assert store.queue("emails").enqueue({}) == 1_000_002
+
+
 def test_the_versions_are_those_of_the_matrix() -> None:
-    _, _, versions = PAGE.partition("## Versions")
+    versions = PAGE.partition("## Versions")[2].partition("\n#")[0]
     tested = {release.rpartition(".")[0].rpartition(".")[0] for release in sqlite_matrix.APSW}
     assert set(re.findall(r"\b3\.\d\d\b", versions)) == {"3.38", *tested}

@@ -1,4 +1,4 @@
-"""The steps of docs/operations/postgres.md, run by the roles that a managed service offers."""
+"""The documented installation and grants, run by the roles that a managed service offers."""
 
 from __future__ import annotations
 
@@ -18,9 +18,12 @@ from tests.harness.server import URL_VARIABLE
 from tests.python.helpers.every_call import make_every_call
 
 ROOT = Path(__file__).parents[3]
-PAGE = (ROOT / "docs/operations/postgres.md").read_text(encoding="utf-8")
+PAGES = "".join(
+    (ROOT / "docs" / name).read_text(encoding="utf-8")
+    for name in ("guides/installation.md", "operations/postgres.md")
+)
 UNINSTALL = (ROOT / "sql/postgres/uninstall.sql").read_text(encoding="utf-8")
-INSTALL = "-- here one of the installers below\n"
+INSTALL = "-- Run the installer here.\n"
 ROLES = ("shop", "mailer", "cron", "monitor", "dba", "alkstore_owner", "tenant", "admin")
 SUFFIX = f"_managed_{os.getpid()}"
 OWNERS = """
@@ -34,7 +37,7 @@ def renamed(text):
 
 
 def documented(start):
-    blocks = re.findall(r"^```\w+\n(.*?)^```$", PAGE, re.MULTILINE | re.DOTALL)
+    blocks = re.findall(r"^```\w+\n(.*?)^```$", PAGES, re.MULTILINE | re.DOTALL)
     [block] = [block for block in blocks if block.startswith(start)]
     return renamed(block)
 

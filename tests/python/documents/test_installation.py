@@ -1,0 +1,68 @@
+"""The commands in docs/guides/installation.md work. Its SQL is run by test_postgres.py."""
+
+from __future__ import annotations
+
+import re
+import shlex
+import tomllib
+
+import pytest
+from packaging.requirements import Requirement
+
+import alkstore
+from alkstore.engines.installers import SCHEMA_VERSION
+from tests.python.documents import test_readme
+from tests.python.documents.test_readme import BLOCK, ROOT, URL, blocks, run
+from tests.python.helpers import commands
+
+PAGE = (ROOT / "docs/guides/installation.md").read_text()
+PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+# The PGOPTIONS example needs an administrator role: see postgres/test_without_superuser.py.
+PIP, INSTALL, PLAIN_SQL, PIPE, _PGOPTIONS, OTHER_SCHEMA = blocks(PAGE, "sh")
+
+checkout = test_readme.checkout
+
+
+def test_every_block_is_in_a_tested_language() -> None:
+    assert {kind for kind, _ in BLOCK.findall(PAGE)} == {"sh", "sql"}
+
+
+def test_the_table_lists_every_extra() -> None:
+    cells = re.findall(r"^\| (`.*?) \|", PAGE, re.MULTILINE)
+    assert set(re.findall(r"`(.*?)`", " ".join(cells))) == set(PROJECT["optional-dependencies"])
+
+
+@pytest.mark.parametrize("line", PIP.splitlines())
+def test_pip_requirements_are_valid(line: str) -> None:
+    pip, install, argument = shlex.split(line, comments=True)
+    requirement = Requirement(argument.removeprefix("/path/to/"))
+    assert (pip, install, requirement.name) == ("pip", "install", PROJECT["name"])
+    assert requirement.extras <= set(PROJECT["optional-dependencies"])
+
+
+@pytest.mark.usefixtures("checkout")
+def test_the_install_command(empty_pg_url: str, capsys: pytest.CaptureFixture[str]) -> None:
+    for line in (INSTALL + OTHER_SCHEMA).replace(URL, empty_pg_url).splitlines():
+        status, output, _ = commands.run(capsys, *shlex.split(line)[1:])
+        assert (status, output.split()[0]) == (0, "installed")
+    for schema in ("alkstore", "jobs"):
+        with alkstore.open(empty_pg_url, schema=schema) as store:
+            assert store.queue("emails").enqueue({}) == 1
+
+
+@pytest.mark.usefixtures("checkout")
+def test_plain_sql() -> None:
+    run(f"set -e\n{PLAIN_SQL}")
+    assert run("psql -At", "SELECT alkstore.version()") == f"{SCHEMA_VERSION}\n"
+    assert run("sqlite3 app.db", "SELECT version FROM alkstore_version") == f"{SCHEMA_VERSION}\n"
+
+
+@pytest.mark.usefixtures("checkout")
+def test_the_piped_installer_and_uninstall() -> None:
+    run(PIPE)
+    assert run("psql -At", "SELECT alkstore.version()") == f"{SCHEMA_VERSION}\n"
+    run("psql -At", "SELECT alkstore.enqueue('emails', '{}')")
+    [script] = re.findall(r"`(sql/\S+/uninstall.sql)`", PAGE)
+    [setting] = re.findall(r"^SET alkstore.uninstall.*", PAGE, re.MULTILINE)
+    run("psql", f"{setting}\n\\i {script}")
+    assert run("psql -At", "SELECT to_regnamespace('alkstore') IS NULL") == "t\n"
