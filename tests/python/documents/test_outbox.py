@@ -6,40 +6,29 @@ import threading
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 import alkstore
+from tests.python.documents.guides import assert_transcripts, read
 from tests.python.documents.test_readme import (
-    BLOCK,
     blocks,
     checkout,
-    lines,
-    run,
     run_python,
-    sessions,
     stop_when,
 )
 
 __all__ = ["checkout"]  # the fixture
 
-PAGE = (Path(__file__).parents[3] / "docs/guides/outbox.md").read_text()
+PAGE = read("guides/outbox", "console", "python")
 RECEIVER = "http://localhost:8000"
-
-
-def test_every_block_is_of_a_kind_that_is_run() -> None:
-    kinds = [kind for kind, _ in BLOCK.findall(PAGE)]
-    assert set(kinds) == {"console", "python"}
-    assert PAGE.count("```") == 2 * len(kinds)
 
 
 def test_the_shells_answer_as_shown(checkout: Path, empty_pg_url: str) -> None:
     alkstore.install(empty_pg_url)
     alkstore.install("app.db")
-    for block in blocks(PAGE, "console"):
-        for session in sessions(block):
-            printed = run(session.command, "\n".join(session.typed) + "\n")
-            assert lines(printed) == lines("\n".join(session.prints)), session
+    assert_transcripts(PAGE)
 
 
 @pytest.fixture
@@ -76,12 +65,16 @@ def test_python_prints_what_its_comments_say(
     target = "app.db" if engine == "sqlite" else empty_pg_url
     alkstore.install(target)
     monkeypatch.setenv("no_proxy", "*")
-    monkeypatch.setattr(alkstore.StopToken, "on_signals", lambda: stop_when_delivered(target))
+    monkeypatch.setattr(
+        alkstore.StopToken, "on_signals", lambda: stop_when_delivered(target, receiver)
+    )
     for block in blocks(PAGE, "python"):
         run_python(block.replace(RECEIVER, f"http://127.0.0.1:{receiver.server_port}"), target)
     assert receiver.arrived == [("/mails", '"shop-1"', b'{"to": 7}')] * 2  # type: ignore[attr-defined]
 
 
-def stop_when_delivered(target: str) -> alkstore.StopToken:
+def stop_when_delivered(target: str, receiver: Any) -> alkstore.StopToken:
     """When the message of the page is gone."""
-    return stop_when(target, lambda store: store.outbox("mail").get_job(1) is None)
+    return stop_when(
+        target, lambda store: bool(receiver.arrived) and store.outbox("mail").get_job(1) is None
+    )

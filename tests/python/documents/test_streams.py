@@ -7,14 +7,11 @@ from pathlib import Path
 import pytest
 
 import alkstore
+from tests.python.documents.guides import assert_transcripts, read
 from tests.python.documents.test_readme import (
-    BLOCK,
     blocks,
     checkout,
-    lines,
-    run,
     run_python,
-    sessions,
     stop_when,
 )
 from tests.python.helpers.clock import Clock
@@ -22,23 +19,14 @@ from tests.python.helpers.working import execute
 
 __all__ = ["checkout"]  # the fixture
 
-PAGE = (Path(__file__).parents[3] / "docs/guides/streams.md").read_text()
-
-
-def test_every_block_is_of_a_kind_that_is_run() -> None:
-    kinds = [kind for kind, _ in BLOCK.findall(PAGE)]
-    assert set(kinds) == {"console", "python"}
-    assert PAGE.count("```") == 2 * len(kinds)
+PAGE = read("guides/streams", "console", "python")
 
 
 def test_the_shells_answer_as_shown(checkout: Path, empty_pg_url: str) -> None:
     alkstore.install(empty_pg_url)
     alkstore.install("app.db")
     Clock("app.db")
-    for block in blocks(PAGE, "console"):
-        for session in sessions(block):
-            printed = run(session.command, "\n".join(session.typed) + "\n")
-            assert lines(printed) == lines("\n".join(session.prints)), session
+    assert_transcripts(PAGE)
 
 
 @pytest.mark.usefixtures("checkout")

@@ -12,8 +12,8 @@ import pytest
 
 import alkstore
 from tests.harness.server import Server
+from tests.python.documents.test_periodic_jobs import PAGE
 from tests.python.documents.test_readme import blocks
-from tests.python.documents.test_scheduler import PAGE
 from tests.python.helpers.scheduling import boundaries
 from tests.python.helpers.waiting import until
 from tests.python.helpers.working import execute

@@ -1,0 +1,85 @@
+"""The examples of docs/guides/tracing.md do what the page says."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from types import ModuleType
+from typing import Any
+
+import pytest
+import sentry_sdk
+from opentelemetry.sdk.trace import TracerProvider
+from opentelemetry.sdk.trace.export import SimpleSpanProcessor
+from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
+from sentry_sdk.transport import Transport
+
+from alkstore import Retry
+from alkstore.testing import drain
+from tests.python.documents.guides import (
+    loaded,
+    read,
+)
+
+PAGE = read("guides/tracing", "python")
+
+
+@pytest.fixture
+def page(target: str) -> Iterator[ModuleType]:
+    with loaded(PAGE, target) as page:
+        yield page
+
+
+def work_twice(page: ModuleType, handler: Callable[[Any], object]) -> None:
+    """Attempts of a job that fails at the first."""
+
+    def send(job: Any) -> None:
+        if job.attempt == 1:
+            raise Retry("no route", delay_s=0)
+
+    assert drain(page.store, {"welcome": handler(send)}) == 2
+
+
+def test_opentelemetry_sees_request_and_attempts_as_one_trace(page: ModuleType) -> None:
+    exporter = InMemorySpanExporter()
+    provider = TracerProvider()
+    provider.add_span_processor(SimpleSpanProcessor(exporter))
+    page.tracer = provider.get_tracer("a test")
+    with page.tracer.start_as_current_span("request"):
+        page.welcome("ada")
+    work_twice(page, page.traced)
+    request, first, second = exporter.get_finished_spans()
+    assert [span.name for span in (request, first, second)] == [
+        *("request", "process welcome", "process welcome")
+    ]
+    assert [span.attributes["attempt"] for span in (first, second)] == [1, 2]
+    assert [span.parent.span_id for span in (first, second)] == [request.context.span_id] * 2
+    assert [span.status.is_ok for span in (first, second)] == [False, True]
+
+
+def test_sentry_sees_request_and_attempts_as_one_trace(page: ModuleType) -> None:
+    spans: list[dict[str, Any]] = []
+
+    class Seen(Transport):
+        def capture_envelope(self, envelope: Any) -> None:
+            for item in envelope.items:
+                if item.headers["type"] == "span":
+                    spans.extend(item.payload.json["items"])
+
+    with sentry_sdk.isolation_scope(), sentry_sdk.new_scope():
+        sentry_sdk.init(
+            "http://key@localhost/1",
+            transport=Seen,
+            traces_sample_rate=1.0,
+            default_integrations=False,
+            auto_enabling_integrations=False,
+        )
+        with sentry_sdk.start_span(name="request"):
+            headers = page.sentry_headers()
+            page.store.queue("welcome").enqueue({"trace": headers})
+        work_twice(page, page.reported)
+        sentry_sdk.flush()
+        sentry_sdk.init(None)
+    assert [(span["name"], span["status"]) for span in spans] == [
+        *(("request", "ok"), ("process welcome", "error"), ("process welcome", "ok"))
+    ]
+    assert len({span["trace_id"] for span in spans}) == 1
