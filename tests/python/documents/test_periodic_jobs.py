@@ -6,12 +6,14 @@ import shlex
 import subprocess
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 from types import ModuleType
 from zoneinfo import ZoneInfo
 
 import pytest
 
 import alkstore
+from alkstore.cli import main as cli
 from alkstore.testing import enqueued
 from tests.python.documents.guides import (
     after_opening,
@@ -61,7 +63,7 @@ def test_the_opening_example_runs_a_job(
 
 @pytest.mark.usefixtures("checkout")
 def test_both_commands_fire_schedules() -> None:
-    scheduler, cron = blocks(PAGE, "sh")
+    _, scheduler, cron = blocks(PAGE, "sh")
     with alkstore.open("app.db") as store:
         clock = Clock("app.db")
         store.schedule("digest", "@every 1h", "emails", 1)
@@ -76,6 +78,16 @@ def test_both_commands_fire_schedules() -> None:
         clock.advance(3600)
         assert run(cron) == ""
         assert enqueued(store, "emails") == [1, 1]
+
+
+def test_the_command_sets_a_nightly_schedule(sqlite_path: Path) -> None:
+    clock = Clock(str(sqlite_path))
+    command = blocks(PAGE, "sh")[0].replace("app.db", shlex.quote(str(sqlite_path)))
+    assert cli.main(shlex.split(command)[1:]) == 0
+    clock.advance(24 * 3600)
+    with alkstore.open(sqlite_path) as store:
+        store.fire_schedules()
+        assert store.queue("reports").next_due() == START.replace(hour=3, minute=0, second=0)
 
 
 def test_the_periodic_sweep_removes_expired_jobs(page: ModuleType, target: str) -> None:
