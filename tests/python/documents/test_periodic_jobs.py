@@ -81,6 +81,7 @@ def test_both_commands_fire_schedules() -> None:
 
 
 def test_the_command_sets_a_nightly_schedule(sqlite_path: Path) -> None:
+    alkstore.install(sqlite_path)
     clock = Clock(str(sqlite_path))
     command = blocks(PAGE, "sh")[0].replace("app.db", shlex.quote(str(sqlite_path)))
     assert cli.main(shlex.split(command)[1:]) == 0
