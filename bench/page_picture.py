@@ -1,6 +1,6 @@
-"""The pictures of `alkstore web` in the README: docs/web.png and docs/web-dark.png.
+"""Take the README's screenshots of the dashboard: docs/web.png and docs/web-dark.png.
 
-They show a shop on a bad morning. That takes a chromium, and the font Inter.
+They show a sample shop with several problems. Requires Chromium and the Inter font.
 """
 
 from __future__ import annotations

@@ -94,6 +94,7 @@ def test_every_page_fits_in_light_and_dark(
             page.set_viewport_size({"width": width, "height": 800})
             for path in paths:
                 page.goto(root + path)
+                page.evaluate("document.querySelectorAll('.sure').forEach((d) => d.open = true)")
                 assert page.evaluate("document.documentElement.scrollWidth") == width, path
 
 
