@@ -133,7 +133,8 @@ def test_without_its_extra(command: Command, monkeypatch: pytest.MonkeyPatch) ->
     status, output, error = command("metrics")
     assert (status, output) == (1, "")
     assert error.startswith(
-        "alkstore: metrics need the Prometheus client: pip install prometheus-client (import of "
+        "alkstore: the metrics command needs the Prometheus client: "
+        "pip install prometheus-client (import of "
     )
 
 

@@ -51,7 +51,7 @@ def test_it_prints_a_link_and_ends_at_ctrl_c(
 def test_others_come_in_only_behind_a_login(command: Command, store: alkstore.Store) -> None:
     status, output, error = command("web", "--host", "0.0.0.0")
     assert (status, output) == (2, "")
-    assert "say --behind-login if a proxy asks them for one" in error
+    assert "proxy that authenticates users, and pass --behind-login" in error
 
 
 @pytest.mark.parametrize("port", ["65536", "-1", "http"])
@@ -59,7 +59,8 @@ def test_what_is_no_port(command: Command, port: str) -> None:
     status, _, error = command("web", f"--port={port}")
     assert (status, error.splitlines()[-1]) == (
         2,
-        f"alkstore web: error: argument --port: not a port: {port!r}",
+        f"alkstore web: error: argument --port: invalid port {port!r}: "
+        "expected a number from 0 to 65535",
     )
 
 

@@ -1,4 +1,4 @@
-"""The commands and configurations in docs/operations/monitoring.md work as shown."""
+"""The commands and configurations in the monitoring and troubleshooting pages work as shown."""
 
 from __future__ import annotations
 
@@ -17,6 +17,7 @@ from tests.python.documents.test_readme import BLOCK, ROOT, blocks, sessions
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, trouble
 from tests.python.helpers.telling import check_in
+from tests.python.helpers.working import execute
 
 PAGE = (ROOT / "docs/operations/monitoring.md").read_text()
 
@@ -45,18 +46,23 @@ def test_the_commands_print_what_is_shown(
     assert "".join(command(*arguments)[1:]).splitlines() == session.prints
 
 
-def test_every_finding_has_its_line() -> None:
-    """Those of the contract, and those that the package adds."""
-    contract = (ROOT / "docs" / "contract.md").read_text()
-    findings = (
-        "\n".join(re.findall(r"^\| (`.*?) \|", text, re.MULTILINE))
-        for text in (
-            contract.partition("### [doctor]")[2].partition("\n## ")[0],
-            PAGE.partition("## Findings")[2].partition("\n## ")[0],
-        )
-    )
-    theirs, ours = (re.findall("`(.*?)`", text) for text in findings)
-    assert sorted(ours) == sorted([*theirs, "old package", "old schema"])
+def test_every_finding_is_explained() -> None:
+    """The page lists the findings of the contract and the two that the package adds."""
+    contract = (ROOT / "docs/contract.md").read_text()
+    doctor = contract.partition("### [doctor]")[2].partition("\n## ")[0]
+    troubleshooting = (ROOT / "docs/operations/troubleshooting.md").read_text()
+    defined = " ".join(re.findall(r"^\| (`.*?) \|", doctor, re.MULTILINE))
+    explained = " ".join(re.findall(r"^- (`.*?`): ", troubleshooting, re.MULTILINE))
+    expected = [*re.findall("`(.*?)`", defined), "old package", "old schema"]
+    assert sorted(re.findall("`(.*?)`", explained)) == sorted(expected)
+
+
+def test_the_listed_views_exist(store: alkstore.Store, engine: str) -> None:
+    views = re.findall(r"`(\w+)`", " ".join(re.findall(r"^\| (`.*?) \|", PAGE, re.MULTILINE)))
+    assert "queue_stats" in views
+    prefix = "alkstore." if engine == "postgres" else "alkstore_"
+    for view in views:
+        assert execute(store, f"SELECT * FROM {prefix}{view} LIMIT 0") == []
 
 
 @pytest.fixture
