@@ -128,8 +128,7 @@ def test_a_url_that_is_none(url: str) -> None:
         "postgres:app",
         "sqlite:app.db",
         "file:app.db?mode=ro",
-        "host=localhost dbname=app password=secret",
-        "dbname = app",
+        "Host=localhost;Password=secret",
     ],
 )
 def test_a_target_of_neither_engine(
@@ -139,8 +138,8 @@ def test_a_target_of_neither_engine(
     for call in (alkstore.open, alkstore.install):
         with pytest.raises(InvalidOption) as error:
             call(target)
-        expected = "a file path, sqlite:///PATH or postgresql://URL"
-        assert one_line(error) == f"invalid_option: the target must be {expected}"
+        assert one_line(error).startswith("invalid_option: the database target ")
+        assert "secret" not in one_line(error)
     assert list(tmp_path.iterdir()) == []
 
 
@@ -181,7 +180,7 @@ def test_a_postgresql_database_without_the_schema(empty_pg_url: str, pg_url: str
 def test_postgresql_without_its_driver(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delitem(sys.modules, "alkstore.engines.postgres.engine", raising=False)
     monkeypatch.setitem(sys.modules, "psycopg", None)
-    with pytest.raises(Unavailable, match=r"pip install '\.\[postgres\]' in the alkstore"):
+    with pytest.raises(Unavailable, match=r"pip install 'psycopg\[binary\]'"):
         alkstore.open("postgresql://localhost/app")
 
 

@@ -65,9 +65,9 @@ def test_a_path_is_literal():
         ("app.db?timeout=soon", "timeout must be from 0 to 2000000 seconds, not 'soon'"),
         ("app.db?timeout=nan", "timeout must be"),
         ("app.db?uri=maybe", "uri must be true or false"),
-        ("file:app.db", "must be a file path"),
-        ("file://host/app.db?uri=true", "must be a file path"),
-        ("a%00b.db", "must be a file path"),
+        ("file:app.db", "unsupported scheme 'file'"),
+        ("file://host/app.db?uri=true", "unsupported scheme 'file'"),
+        ("a%00b.db", "contains a NUL character"),
     ],
 )
 def test_what_cannot_be_honoured_is_refused(rest, problem):

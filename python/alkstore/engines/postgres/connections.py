@@ -14,7 +14,7 @@ from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from psycopg.rows import TupleRow
 
 from ...errors import BY_CODE, AlkstoreError, Busy, TransactionAborted, Unavailable, of_driver
-from ...target import check_credentials
+from ...target.postgres import invalid, unknown_parameter
 from ..lost_connections import is_lost, sqlstate, unavailable
 
 # serialization failure, deadlock, lock not available, statement cancelled or out of its time
@@ -135,11 +135,13 @@ def has_news(connection: Connection) -> bool:
 def parameters(url: str) -> dict[str, Any]:
     try:
         found = conninfo_to_dict(url)
+    except UnicodeError:
+        raise invalid("it is not valid UTF-8; in a password, write % as %25") from None
     except psycopg.ProgrammingError as error:
+        known = {option.keyword.decode() for option in pq.Conninfo.get_defaults()}
         # Up to what it quotes, which may be a password.
         reason = _one_line(error).partition('"')[0].rstrip(": ")
-        raise Unavailable(f"invalid PostgreSQL URL: {reason}") from None
-    check_credentials(url)
+        raise invalid(unknown_parameter(url, known) or reason) from None
     configured = _configured(found.get("service"))
     defaults = {key: configured.get(key) or value for key, value in _DEFAULTS.items()}
     return {**defaults, **found, "client_encoding": "UTF8", "autocommit": True}

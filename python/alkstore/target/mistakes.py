@@ -1,0 +1,127 @@
+"""Recognizes targets that are not meant as file names, so that SQLite does not create them.
+
+The messages never repeat the target, because it may contain a password.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import unicodedata
+
+from ..errors import InvalidOption
+
+_FORMS = "use a file path, sqlite:///PATH or postgresql://USER@HOST/DATABASE"
+_QUOTES = "\"'`\u2018\u2019\u201c\u201d"
+_CHARACTER_NAMES = {
+    "\r": "a carriage return (from a file with Windows line endings?)",
+    "\n": "a newline",
+    "\t": "a tab",
+    " ": "a space",
+    "\ufeff": "a byte order mark",
+}
+_OUR_SCHEMES = ("postgresql", "postgres", "postgis", "sqlite")
+
+# A scheme has at least two characters: C:/app.db is a path.
+_SCHEME = re.compile(
+    r"[a-z][\w+.-]+(?=:[/\\])|(file|jdbc|mysql|pgsql|postg\w+|sqlite3?)(\+\w+)?(?=:|;?//)",
+    re.IGNORECASE,
+)
+_ASSIGNMENT = re.compile(r"(export +)?(?P<name>[A-Z][A-Z0-9_]+|\w+(?= *= *\W?[\w+]+://)) *=")
+_PARAMETERS = re.compile(
+    r"(host|hostaddr|port|dbname|user|service|server|data source) *=|.*\b(password|pwd) *=",
+    re.DOTALL | re.IGNORECASE,
+)
+_SERVER_ADDRESS = re.compile(r".*://|.*:.*@|[\w.-]+:\d{4,5}(/|\Z)", re.DOTALL)
+_VARIABLE = re.compile(
+    r"""
+      \$\{\w*\}? | \$\(\w*\)? | \{\{\s*[\w.]*\s*\}*
+    | \$[A-Z_][A-Z0-9_]+ | (?<!\w)\$[A-Za-z_]\w*
+    | %(?![0-9A-Fa-f]{2}\w*%[0-9A-Fa-f]{2})[A-Za-z_]\w*%  # but not percent-encoding, as in %C3%A9
+    """,
+    re.VERBOSE,
+)
+# Refused even in a pathlib.Path, which turns postgresql://host into postgresql:/host.
+_NEVER_A_PATH = re.compile(
+    r"(file|sqlite|postgres|postgresql):|(host|hostaddr|port|dbname|user|service) *=", re.IGNORECASE
+)
+
+
+def check_file_name(name: str, *, is_path_object: bool = False) -> None:
+    """Raise InvalidOption if the name is a mistake. The name of an existing file never is."""
+    if not name:
+        raise _refusal(f"is empty: {_FORMS}")
+    if "\0" in name:
+        raise _refusal("contains a NUL character: remove it")
+    if name == ":memory:" or os.path.isfile(name):
+        return
+    directory, base = os.path.split(name)
+    in_directory = os.path.isdir(directory or os.curdir)
+    if is_path_object and (os.path.isdir(directory) or not _NEVER_A_PATH.match(name)):
+        problem = None if in_directory else _other_syntax(name)
+    elif directory and in_directory:  # the directory exists, whatever its name looks like
+        problem = _stray_character(name[len(directory) :]) or _variable(base)
+    else:
+        problem = _stray_character(name.rstrip("/")) or _other_syntax(name) or _variable(name)
+    if problem:
+        raise _refusal(problem)
+
+
+def check_encoded_name(encoded: str, decoded: str) -> None:
+    """The same for the file name in a URL, where decoding would hide a variable such as %DB%."""
+    check_file_name(decoded)
+    if not os.path.isfile(decoded) and (problem := _variable(os.path.basename(encoded))):
+        raise _refusal(problem)
+
+
+def _stray_character(name: str) -> str | None:
+    for verb, character in (("starts", name[:1]), ("ends", name[-1:])):
+        if character.isspace() or character == "\ufeff":
+            return f"{verb} with {_describe(character)}: remove it"
+        if character and character in _QUOTES:
+            return f"{verb} with a quotation mark ({character}): remove the quotes from the value"
+    for character in name:
+        if unicodedata.category(character) == "Cc":
+            return f"contains {_describe(character)}: remove it"
+    return None
+
+
+def _describe(character: str) -> str:
+    return _CHARACTER_NAMES.get(character, f"the character U+{ord(character):04X}")
+
+
+def _other_syntax(name: str) -> str | None:
+    if assignment := _ASSIGNMENT.match(name):
+        return f"starts with '{assignment['name']}=': pass only the value of the variable"
+    if scheme := _SCHEME.match(name):
+        return _wrong_scheme(scheme[0])
+    if name.startswith(":memory"):
+        return "starts with ':memory': for an in-memory database, write exactly :memory:"
+    if _PARAMETERS.match(name):
+        return (
+            "looks like a connection string, but not a libpq one: pass a string of lowercase "
+            "keywords separated by spaces, such as 'host=localhost dbname=app'"
+        )
+    if _SERVER_ADDRESS.match(name):
+        return _variable(name.partition(":")[0]) or f"is not a valid URL: {_FORMS}"
+    return None
+
+
+def _wrong_scheme(scheme: str) -> str:
+    base = scheme.partition("+")[0].lower()
+    if base == "jdbc":
+        return "is a JDBC URL: remove 'jdbc:' and any JDBC-only parameters"
+    if base in _OUR_SCHEMES:
+        start = "sqlite:///" if base == "sqlite" else f"{base}://"
+        return f"is a malformed URL: it must start with exactly {start}"
+    return f"has the unsupported scheme {scheme!r}: {_FORMS}"
+
+
+def _variable(name: str) -> str | None:
+    if variable := _VARIABLE.search(name):
+        return f"contains the unexpanded variable {variable[0]}: pass its value instead"
+    return None
+
+
+def _refusal(problem: str) -> InvalidOption:
+    return InvalidOption(f"invalid_option: the database target {problem}")

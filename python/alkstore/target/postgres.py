@@ -1,0 +1,152 @@
+"""PostgreSQL URLs and libpq connection strings. No message here shows any part of a password."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping
+from urllib.parse import quote, unquote, urlencode
+
+from ..errors import Unavailable
+
+_SCHEME = re.compile(r"[\s\ufeff]*(postgres|postgresql|postgis)(\+\w+)?://")
+# As libpq reads it. urlsplit refuses some lists of hosts, and ends a password at a ? or #.
+_URL = re.compile(
+    r"(?P<login>\w+://(?:[^/@]*@)?)(?P<hosts>[^/?]*)(?P<database>[^?]*)\??(?P<query>.*)", re.DOTALL
+)
+_HOST = re.compile(r"(\[[^\]]*\]|[^:]*)(:\d*)?")
+_CONNINFO = re.compile(
+    r"\s*(\w+\s*=.*\s)?(host|hostaddr|port|dbname|user|password|service|sslmode)\s*=", re.DOTALL
+)
+_PAIR = re.compile(
+    r"""\s*(?P<key>\w+)\s*=(?P<gap>\s*)
+        (?: '(?P<quoted>(?:\\.|[^'\\])*)' | (?!')(?P<bare>(?:\\.|[^\s\\])*)\\? )""",
+    re.ASCII | re.DOTALL | re.VERBOSE,
+)
+_PASSWORD = re.compile(r"(password|pwd)\s*=", re.IGNORECASE)
+_MAY_HOLD_PASSWORD = ("password", "sslpassword", "options")
+# Parameters of other drivers. These can be named even where they follow a password.
+_FOREIGN = {"schema", "currentSchema", "search_path", "database", "username", "pgbouncer", "ssl"}
+_ESCAPE = "in a password, write @ as %40 and / as %2F"
+
+
+def is_url(text: str) -> bool:
+    return _SCHEME.match(text) is not None
+
+
+def is_conninfo(text: str) -> bool:
+    """True for libpq's keyword form, such as `host=localhost dbname=app`."""
+    return _CONNINFO.match(text) is not None
+
+
+def libpq_url(text: str) -> str:
+    """The URL that libpq accepts for a URL or connection string. Raises Unavailable."""
+    if "\0" in text:  # libpq would ignore the rest
+        raise invalid("it contains a NUL character")
+    scheme = _SCHEME.match(text)
+    if scheme is None:
+        return postgres_url(_read_conninfo(text))
+    name = "postgresql" if scheme[1] == "postgis" else scheme[1]
+    url = f"{name}://{text[scheme.end() :].rstrip()}"
+    _check_credentials(url)
+    return url
+
+
+def postgres_url(parameters: Mapping[str, object]) -> str:
+    """The URL for libpq connection parameters."""
+    others = {key: value for key, value in parameters.items() if key != "dbname"}
+    query = urlencode(others, quote_via=quote, errors="surrogateescape")  # + is no space in libpq
+    return with_database(f"postgresql://?{query}", str(parameters.get("dbname", "")))
+
+
+def with_database(url: str, name: str) -> str:
+    parts = _parts(url)
+    query = "&".join(each for each in parts["query"].split("&") if not each.startswith("dbname="))
+    database = quote(name, safe="", errors="surrogateescape")
+    return f"{parts['login']}{parts['hosts']}/{database}?{query}".removesuffix("?")
+
+
+def display_name(url: str) -> str:
+    parts, given = _parts(url), dict(_parameters(url))
+    hosts = parts["hosts"] or ":".join(given[key] for key in ("host", "port") if key in given)
+    return hosts + parts["database"]
+
+
+def unknown_parameter(url: str, known: Collection[str]) -> str | None:
+    """Say which parameter is not a known one, unless its name could be part of a password."""
+    parts = _parts(url)
+    # An unescaped @ or / in a password, followed by a ?, turns the rest of it into the query.
+    in_password = (
+        "@" in parts["query"] and ":" in parts["login"].partition("//")[2] + parts["hosts"]
+    )
+    for key, value in _parameters(url):
+        if key in known or (key, value) == ("ssl", "true"):  # libpq accepts this one from JDBC
+            in_password = in_password or key.endswith("password")
+        elif in_password and key not in _FOREIGN:
+            return (
+                "unknown parameter after the password: remove it or, if it is part of the "
+                "password, percent-encode the password (quote it in a connection string)"
+            )
+        elif re.fullmatch(r"[\w.-]+", key):
+            hint = "pass schema= or --schema instead" if key == "schema" else "remove it"
+            return f"unknown parameter {key!r}: {hint}"
+    return None
+
+
+def invalid(reason: str) -> Unavailable:
+    return Unavailable(f"invalid PostgreSQL URL: {reason}")
+
+
+def _parts(url: str) -> re.Match[str]:
+    parts = _URL.fullmatch(url)
+    assert parts, "every text that starts with a scheme matches"
+    return parts
+
+
+def _parameters(url: str) -> list[tuple[str, str]]:
+    pairs = (each.partition("=") for each in _parts(url)["query"].split("&") if each)
+    return [(unquote(key), unquote(value)) for key, _, value in pairs]
+
+
+def _check_credentials(url: str) -> None:
+    """Refuse a URL in which libpq would take part of the password for something else.
+
+    Connection errors name the host, port, user and database, and so would show the password.
+    """
+    parts = _parts(url)
+    if "@" in parts["hosts"] + parts["database"]:
+        raise invalid(_ESCAPE)
+    if re.search(r"[?&]password=", parts["login"]):
+        raise invalid("in a query parameter, write @ as %40")
+    values = [value for key, value in _parameters(url) if key not in _MAY_HOLD_PASSWORD]
+    if any(map(_PASSWORD.search, (parts["hosts"], parts["database"], *values))):
+        raise invalid("write parameters as ?name=value&name=value, with @ as %40")
+    if not all(map(_HOST.fullmatch, parts["hosts"].split(","))):
+        raise invalid(f"expected HOST or HOST:PORT with a numeric port; {_ESCAPE}")
+
+
+def _read_conninfo(text: str) -> dict[str, str]:
+    """Parse the keyword form as libpq does."""
+    found: dict[str, str] = {}
+    position = 0
+    while text[position:].strip():
+        pair = _PAIR.match(text, position)
+        if pair is None:
+            raise _invalid_conninfo(
+                "expected keyword=value; put a value that contains spaces in single quotes"
+            )
+        key, bare = pair["key"], pair["bare"]
+        value = re.sub(r"\\(.)", r"\1", pair["quoted"] or bare or "", flags=re.DOTALL)
+        # libpq reads `host= password=x` as a host named "password=x", and reports it so.
+        if bare and pair["gap"] and re.match(r"[a-z_]+=", bare):
+            raise _invalid_conninfo("a keyword has no value; write an empty value as ''")
+        if key not in _MAY_HOLD_PASSWORD and _PASSWORD.search(value):
+            raise _invalid_conninfo("separate the keyword=value pairs with spaces")
+        if key == "dbname" and "://" in value:
+            raise _invalid_conninfo("dbname contains a URL; pass the URL by itself")
+        found[key] = value
+        position = pair.end()
+    return found
+
+
+def _invalid_conninfo(reason: str) -> Unavailable:
+    return Unavailable(f"invalid PostgreSQL connection string: {reason}")
