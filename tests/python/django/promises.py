@@ -127,6 +127,14 @@ class Tasks(TestCase):
         assert run_tasks("emails") == len(fired)
         assert sent() == ["ada"] * len(fired)
 
+    def test_options_take_any_duration(self):
+        options = {"visibility_timeout_s": timedelta(minutes=2), "backoff_base_s": 1.5}
+        with patch.object(send.get_backend(), "options", options):
+            send.enqueue("ada")
+        job = store.queue("emails").claim_one("w")
+        assert job.claim_expires_at - job.claimed_at >= timedelta(seconds=119)
+        assert job.claim_expires_at - job.claimed_at <= timedelta(seconds=121)
+
     def test_results_are_not_kept(self):
         with self.assertRaises(NotImplementedError):
             send.get_result(send.enqueue("ada").id)
