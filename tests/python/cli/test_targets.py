@@ -126,14 +126,14 @@ def test_install_takes_the_target_either_way(
 ) -> None:
     assert run(capsys, "install", "--url", str(sqlite_path))[0] == 0
     assert sqlite_path.exists()
-    says = "alkstore: name one database: TARGET, or --url TARGET\n"
+    says = "alkstore: the database is given twice: pass either TARGET or --url, not both\n"
     for command in ("install", "run-schedules"):
         assert failure(capsys, command, "a.db", "--url", "b.db", status=2) == says
 
 
 @pytest.mark.parametrize("command", ALL, ids=" ".join)
 def test_no_target(capsys: pytest.CaptureFixture[str], command: tuple[str, ...]) -> None:
-    says = "alkstore: name a database by --url TARGET, or set ALKSTORE_URL\n"
+    says = "alkstore: no database given: pass --url TARGET or set ALKSTORE_URL\n"
     assert failure(capsys, *command, status=2) == says
 
 
@@ -141,7 +141,7 @@ def test_no_target(capsys: pytest.CaptureFixture[str], command: tuple[str, ...])
 def test_sqlite_has_no_schemas(
     capsys: pytest.CaptureFixture[str], sqlite_path: Path, command: tuple[str, ...]
 ) -> None:
-    says = "alkstore: --schema is for PostgreSQL: an SQLite file has no schemas\n"
+    says = "alkstore: --schema 'jobs' applies only to PostgreSQL: omit it for SQLite\n"
     url = ("--url", str(sqlite_path))
     assert failure(capsys, *command, *url, "--schema", "jobs", status=2) == says
     assert not sqlite_path.exists()
@@ -153,7 +153,8 @@ def test_only_install_makes_a_file(
 ) -> None:
     for path in (sqlite_path, sqlite_path.with_name("100%#?.db")):
         assert failure(capsys, *command, "--url", str(path)) == (
-            f"alkstore: there is no file {path}: only `alkstore install` makes one\n"
+            f"alkstore: database file {path} does not exist: "
+            "check the path, or run `alkstore install`\n"
         )
         assert list(sqlite_path.parent.iterdir()) == []
 
@@ -169,7 +170,7 @@ def test_only_install_installs(
         connection.execute("CREATE TABLE mine (x)")
     before = sqlite_path.read_bytes()
     assert failure(capsys, *command, "--url", str(sqlite_path)) == (
-        f"alkstore: there is no alkstore in {sqlite_path}: run `alkstore install`\n"
+        f"alkstore: alkstore is not installed in {sqlite_path}: run `alkstore install`\n"
     )
     assert sqlite_path.read_bytes() == before
     error = failure(capsys, *command, "--url", empty_pg_url)
@@ -238,7 +239,7 @@ def test_the_grant_that_a_command_needs(
     with alkstore.open(roles.pg_url) as store:
         (store.outbox("q") if "--outbox" in command else store.queue("q")).enqueue(1)
         store.schedule("s", "@every 1h", "q", 1)
-    hint = rf"; alkstore\.grant_{GRANTS[command[0]]} allows it\n\Z"
+    hint = rf"; grant the role access with alkstore\.grant_{GRANTS[command[0]]}\n\Z"
     error = failure(capsys, *command, "--url", roles.create("stranger"))
     assert re.search(rf": permission denied for schema alkstore{hint}", error)
     also = "scheduler" if command[0] in ("schedules", "locks") else None
@@ -297,7 +298,7 @@ def test_others_cannot_run_schedules(
     capsys: pytest.CaptureFixture[str], roles: Roles, kind: str
 ) -> None:
     error = failure(capsys, "run-schedules", "--url", roles.create(kind))
-    hint = "alkstore.grant_scheduler allows it"
+    hint = "grant the role access with alkstore.grant_scheduler"
     assert error == f"alkstore: permission denied for function lead_schedules; {hint}\n"
 
 

@@ -117,13 +117,13 @@ def test_a_shop_and_its_worker(manage: Manage, database: str) -> None:
         assert worker.stdout is not None
         assert worker.stdout.readline().endswith(" started; queues: emails\n")
         assert until(lambda: order("ada@example.org")) == 1
-        assert worker.stdout.readline() == "a mail to ada@example.org\n"
+        assert worker.stdout.readline() == "Sending confirmation to ada@example.org\n"
         if "://" in database:
             with alkstore.open(database) as store:  # a task that is cut off would print again
                 until(lambda: store.queue("emails").next_due() is None)
             restart(database)
         assert until(lambda: order("bob@example.org")) == 2
-        assert worker.stdout.readline() == "a mail to bob@example.org\n"
+        assert worker.stdout.readline() == "Sending confirmation to bob@example.org\n"
         with alkstore.open(database) as store:
             assert until(lambda: enqueued(store, "reports"))[0] == "due"
         worker.send_signal(signal.SIGTERM)

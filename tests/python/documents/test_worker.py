@@ -1,4 +1,4 @@
-"""docs/guides/workers.md: its Python does what it shows, and what it names is what there is."""
+"""The worker reference lists every setting and log message, and the URL reference is accurate."""
 
 from __future__ import annotations
 
@@ -10,27 +10,19 @@ from pathlib import Path
 import pytest
 
 import alkstore
-from tests.python.documents.test_readme import BLOCK, blocks, run_python
+from alkstore.target import is_postgres, path, url
 
 ROOT = Path(__file__).parents[3]
-PAGE = (ROOT / "docs/guides/workers.md").read_text()
+PAGE = (ROOT / "docs/reference/worker.md").read_text(encoding="utf-8")
+URLS = (ROOT / "docs/reference/database-urls.md").read_text(encoding="utf-8")
 
 
-def test_every_block_is_of_a_kind_that_is_looked_at() -> None:
-    assert {kind for kind, _ in BLOCK.findall(PAGE)} == {"python", "ini", "yaml"}
-    assert PAGE.count("```") == 2 * len(BLOCK.findall(PAGE))
-
-
-def test_python_prints_what_its_comments_say(target: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    # The signals are pytest's; each example stops itself.
-    monkeypatch.setattr(alkstore.StopToken, "on_signals", alkstore.StopToken)
-    for block in blocks(PAGE, "python"):
-        run_python(block, target)
+def section(page: str, heading: str) -> str:
+    return page.partition(f"# {heading}\n")[2].partition("\n#")[0]
 
 
 def test_the_settings_are_those_of_the_class() -> None:
-    table = PAGE.partition("## Settings")[2].partition("For work")[0]
-    named = dict(re.findall(r"^\| `(\w+)` \| ([^|]*) \|", table, re.MULTILINE))
+    named = dict(re.findall(r"^\| `(\w+)` \| ([^|]*) \|", section(PAGE, "Settings"), re.MULTILINE))
     parameters = inspect.signature(alkstore.Worker).parameters
     assert list(named) == [name for name, p in parameters.items() if p.kind == p.KEYWORD_ONLY]
     for name, default in named.items():
@@ -38,36 +30,46 @@ def test_the_settings_are_those_of_the_class() -> None:
             assert float(parameters[name].default) == float({"True": 1}.get(default, default))
 
 
-def test_who_stops_the_worker_is_more_patient_than_its_drain() -> None:
-    drain_s = inspect.signature(alkstore.Worker).parameters["drain_s"].default
-    for block in blocks(PAGE, "ini") + blocks(PAGE, "yaml"):
-        (seconds,) = re.findall(r"(?:StopSec=|GracePeriodSeconds: )(\d+)", block)
-        assert int(seconds) >= drain_s + 10
-
-
-def test_every_line_that_it_logs_is_told() -> None:
-    modules = (
-        "claims.py",
-        "worker/run.py",
-        "worker/in_hand.py",
-        "worker/outcomes.py",
-        "worker/claimer.py",
-        "worker/heartbeats.py",
-        "worker/chores.py",
-        "engines/wakes.py",
-    )
+@pytest.mark.parametrize(
+    ("heading", "calls"),
+    [("Warnings", ("warning", "complain", "_complain")), ("Info messages", ("info",))],
+)
+def test_every_log_message_is_listed(heading: str, calls: tuple[str, ...]) -> None:
+    package = ROOT / "python/alkstore"
+    modules = {package / "claims.py", package / "engines/wakes.py", *package.glob("worker/*.py")}
+    modules.remove(package / "worker/reader.py")  # streams
     formats = {
         node.args[0].value
         for module in modules
-        for node in ast.walk(ast.parse((ROOT / "python" / "alkstore" / module).read_text()))
+        for node in ast.walk(ast.parse(module.read_text(encoding="utf-8")))
         if isinstance(node, ast.Call)
         and isinstance(node.func, ast.Attribute)
-        and node.func.attr in ("warning", "complain", "_complain")
+        and node.func.attr in calls
         and isinstance(node.args[0], ast.Constant)
     }
-    trouble = PAGE.partition("## Trouble")[2].partition("\n## ")[0]
-    told = [line for line in re.findall(r"`([^`]*)`", trouble) if ": " in line or "job 7" in line]
-    assert len(formats) == len(told)
+    listed = re.findall(r"^[|-] `([^`]*)`", section(PAGE, heading), re.MULTILINE)
+    assert len(formats) == len(listed) > 0
     for text in formats:
         pattern = re.sub(r"%(\\\.\d)?[dsrf]", ".+", re.escape(text))
-        assert any(re.fullmatch(pattern, line) for line in told), text
+        assert any(re.fullmatch(pattern, line) for line in listed), text
+
+
+def test_the_accepted_targets_name_the_databases_listed() -> None:
+    rows = re.findall(r"^\| (`.*`) \| (.*) \|$", section(URLS, "Database URLs and paths"), re.M)
+    assert rows
+    for targets, database in rows:
+        for target in re.findall("`([^`]*)`", targets):
+            assert is_postgres(target) == database.startswith("PostgreSQL")
+            if is_postgres(target):
+                assert re.match(r"postgres(ql)?://[^/]*/app", url(target))
+            else:
+                assert Path(path(target)).name == (":memory:" if "memory" in database else "app.db")
+
+
+def test_the_refused_targets_are_refused() -> None:
+    table = "".join(re.findall(r"^\|.*", section(URLS, "Refused targets"), re.MULTILINE))
+    targets = re.findall("`([^`]*)`", table)
+    assert targets
+    for target in targets:
+        with pytest.raises(alkstore.InvalidOption):
+            path(target.replace("\\r", "\r"))

@@ -175,7 +175,7 @@ def test_a_server_that_is_read_only_is_unavailable_and_runners_get_over_it(
         stop = StopToken()
         runner = threading.Thread(target=store.run_schedules, args=(stop,))
         runner.start()
-        until(lambda: f"schedules: {refused}; trying again in 0.1 s" in warnings(caplog))
+        until(lambda: f"scheduler: {refused}; trying again in 0.1 s" in warnings(caplog))
         connection.execute(database + SQL("RESET default_transaction_read_only"))
         until(lambda: store.queue("q").next_due())
         stop.set()

@@ -112,7 +112,7 @@ def test_what_python_cannot_decode_is_told_and_passed_over(
     store.notify("prices", 1)
     assert next(messages) == 1
     [message] = caplog.messages
-    assert message.startswith("channel 'prices': a message: payload not decodable: ")
+    assert message.startswith("skipped a message on channel 'prices': cannot decode the payload")
 
 
 def test_arguments_are_refused(store: Store) -> None:
@@ -137,7 +137,7 @@ def test_an_iteration_is_not_inherited_by_a_fork(store: Store) -> None:
         try:
             next(messages)
         except AlkstoreError as error:
-            os._exit(7 if "listen() anew" in str(error) else 8)
+            os._exit(7 if "call listen() again" in str(error) else 8)
         os._exit(9)
     assert os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == 7
     store.notify("prices", 2)

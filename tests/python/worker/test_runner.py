@@ -241,7 +241,7 @@ def test_a_lost_leadership_is_told_before_anything_fires(store: Store, engine: s
         ((before,),) = tx.connection.execute(f"SELECT count(*) FROM {JOBS[engine]}").fetchall()
     runner.join()
     assert isinstance(runner.error, LeadershipLost)
-    assert str(runner.error) == "me does not lead the schedules any more"
+    assert str(runner.error) == "scheduler me is no longer the leader: another scheduler took over"
     assert count(store, engine) == before
     assert leader(store, engine) == "thief"
 
@@ -300,7 +300,7 @@ def test_it_survives_a_server_restart(caplog: pytest.LogCaptureFixture) -> None:
                 fired = [run_at for (run_at,) in rows]
             assert_each_second_once(fired, at_least=10)
             # It led all the time: nobody else was there.
-            assert caplog.messages.count("schedules: me leads") == 1
+            assert caplog.messages.count("scheduler me is now the leader") == 1
 
             # A stop while the server is away is as clean as any.
             runner = Runner(store, owner="me", ttl_s=6)
@@ -382,8 +382,8 @@ def test_the_command_runs_until_a_signal(
         process.send_signal(number)
         stdout, stderr = process.communicate(timeout=60)
     assert (process.returncode, stdout) == (0, ""), stderr
-    told = [line.split("schedules: ")[1].split(" ", 1)[1] for line in stderr.splitlines()]
-    assert told == ["leads", "has resigned"]
+    told = [line.split("scheduler ", 1)[1].split(" ", 1)[1] for line in stderr.splitlines()]
+    assert told == ["is now the leader", "resigned as the leader"]
     assert leader(store, engine) is None
     assert_each_second_once(boundaries(store), at_least=2)
 
@@ -399,14 +399,19 @@ def test_the_command_waits_again_when_it_lost_the_leadership(
         process.terminate()
         _, stderr = process.communicate(timeout=60)
     assert process.returncode == 0, stderr
-    told = [line.split("schedules: ")[1].split(" ", 1)[1] for line in stderr.splitlines()]
-    assert told == ["leads", "does not lead the schedules any more", "leads", "has resigned"]
+    told = [line.split("scheduler ", 1)[1].split(" ", 1)[1] for line in stderr.splitlines()]
+    assert told == [
+        "is now the leader",
+        "is no longer the leader: another scheduler took over",
+        "is now the leader",
+        "resigned as the leader",
+    ]
 
 
 def test_the_command_says_what_is_wrong(sqlite_path: Path) -> None:
     alkstore.install(sqlite_path)
     for arguments, status, said in (
-        ([], 2, "alkstore: name a database by --url TARGET, or set ALKSTORE_URL\n"),
+        ([], 2, "alkstore: no database given: pass --url TARGET or set ALKSTORE_URL\n"),
         (
             [str(sqlite_path), "--ttl-s", "0"],
             1,
