@@ -127,7 +127,7 @@ def test_ctrl_c_ends_it_in_one_line_and_clears_away(
     ("url", "reason"),
     [
         ("postgresql://127.0.0.1:1/nothing", "demo: cannot use the PostgreSQL database: "),
-        ("ftp://nothing", "demo: invalid_option: the target must be "),
+        ("ftp://nothing", "demo: invalid_option: the database target has the unsupported scheme "),
     ],
 )
 def test_a_database_that_cannot_be_used_is_told_in_one_line(
