@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from argparse import Namespace
+from argparse import ArgumentTypeError
+from collections.abc import Callable
 from contextlib import closing
 from functools import cache
 from typing import Any
@@ -10,7 +11,10 @@ from typing import Any
 import click
 import sqlite_utils
 
+from .cli.durations import duration
+from .cli.json_lines import enqueue_lines
 from .cli.payloads import given_payload
+from .cli.times import timestamp
 from .engines.installers import SCHEMA_VERSION
 from .errors import AlkstoreError
 from .store import open as open_store
@@ -40,6 +44,20 @@ def commands() -> click.Group:
     return alkstore
 
 
+def _parsed_option(
+    flag: str, parse: Callable[[str], object], metavar: str, help: str
+) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
+    """Declare an option that is read by one of the parsers of the `alkstore` command."""
+
+    def convert(context: click.Context, option: click.Parameter, text: str | None) -> object:
+        try:
+            return None if text is None else parse(text)
+        except ArgumentTypeError as error:
+            raise click.BadParameter(str(error)) from None
+
+    return click.option(flag, callback=convert, metavar=metavar, help=help)
+
+
 _database = click.argument("path", type=click.Path(dir_okay=False))
 _existing = click.argument("path", type=click.Path(exists=True, dir_okay=False))
 
@@ -63,20 +81,27 @@ def install(path: str) -> None:
 @_existing
 @click.argument("queue")
 @click.argument("payload")
-@click.option("--delay-s", type=int, help="Seconds before the job may be claimed")
+@click.option("--lines", is_flag=True, help="Read JSON Lines and enqueue one job per line")
+@_parsed_option("--delay-s", duration, "DURATION", "Delay before the job can run, such as 90 or 5m")
+@_parsed_option("--run-at", timestamp, "TIME", "Earliest time to run, in ISO 8601; UTC by default")
 @click.option("--priority", type=int, help="Higher priorities are claimed first (default: 0)")
-@click.option("--expires-s", type=int, help="Seconds until the job expires")
+@_parsed_option("--expires-s", duration, "DURATION", "Time until the job expires, such as 7d")
 @click.option("--max-attempts", type=int, help="Attempts before the job is dead (default: 3)")
-def enqueue(path: str, queue: str, payload: str, **options: Any) -> None:
+def enqueue(path: str, queue: str, payload: str, lines: bool, **options: Any) -> None:
     """Enqueue a job and print its ID
 
     PAYLOAD is JSON, or - to read standard input. Queue options set in your code do not apply here.
 
     Example: sqlite-utils alkstore enqueue app.db emails '{"to": 7}'
     """
+    if options["run_at"] is not None and options["delay_s"] is not None:
+        raise click.UsageError("--run-at cannot be combined with --delay-s: pass only one of them")
     with open_store(path) as store:
-        text = given_payload(Namespace(payload=payload), store)
-        click.echo(store.queue(queue).enqueue(text, **options))
+        if lines:
+            for job_id in enqueue_lines(store, store.queue(queue), payload, options):
+                click.echo(job_id)
+        else:
+            click.echo(store.queue(queue).enqueue(given_payload(payload, store), **options))
 
 
 @_existing

@@ -1,21 +1,21 @@
-"""The limits on the size and the depth of new payloads."""
+"""The limits on the size and depth of new payloads, and the errors for invalid ones."""
 
 from __future__ import annotations
 
-import json
 import threading
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Any, TypeVar
 
 from ..errors import InvalidPayload
 from . import Call, Script
+from .json_syntax import syntax_problem
 
 T = TypeVar("T")
 
 DEFAULT_LIMIT = 64 * 2**20  # set_payload_limit cannot go below it
 MESSAGE_LIMIT = 7999
 STATEMENT_LIMIT = 999_000_000  # SQLite takes a value of 10**9 bytes, PostgreSQL one below 2**30
-_ENGINE_DEPTH = 1000  # both engines accept at least this many levels
 TOO_DEEP = "the payload is nested too deeply: use at most 500 levels of arrays and objects"
 
 
@@ -50,22 +50,31 @@ def checked(call: Call[T], text: str, limit: Callable[[], Call[int]]) -> Call[T]
 
     The database is asked for its limit only when a payload is above the default.
     """
-    if len(text) <= _ENGINE_DEPTH:  # too short to be too large or too deep
-        return call
+    if len(text) <= DEFAULT_LIMIT // 4:  # a character has at most four bytes
+        return explained(call, (text,))
     return _with_checks(call, [text], limit)
+
+
+def explained(call: Call[T], texts: Sequence[str]) -> Call[T]:
+    """The same call, with the cause, line and column in its error if a text is not valid JSON."""
+    return Call(call.sql, call.values, call.read, call.tx, partial(_explaining, call, texts))
+
+
+def _explaining(call: Call[T], texts: Sequence[str]) -> Script[T]:
+    try:
+        answer: T = yield call
+    except InvalidPayload as error:
+        if (explanation := _explanation(texts, error)) is None:
+            raise
+        raise InvalidPayload(f"invalid_payload: {explanation}") from error.__cause__
+    return answer
 
 
 def _with_checks(call: Call[T], texts: Sequence[str], limit: Callable[[], Call[int]]) -> Call[T]:
     def script() -> Script[T]:
         if (size := max(map(byte_size, texts))) > DEFAULT_LIMIT:
             _check_size(size, (yield limit()))
-        try:
-            answer: T = yield call
-        except InvalidPayload as error:
-            if "or is not JSON text" not in str(error):  # SQLite cannot tell which of the two
-                raise
-            raise InvalidPayload(f"invalid_payload: {_fault(texts)}") from error.__cause__
-        return answer
+        return (yield from _explaining(call, texts))
 
     return call._replace(script=script)
 
@@ -83,8 +92,9 @@ def checked_batch(
     longest = max(texts, key=len, default="")
     # Escaping at most doubles a text, and a character has at most four bytes.
     if 4 * (len(longest) + 1) * len(texts) <= STATEMENT_LIMIT:
-        call = describe()
-        return call if len(longest) <= _ENGINE_DEPTH else _with_checks(call, texts, limit)
+        if len(longest) <= DEFAULT_LIMIT // 4:
+            return explained(describe(), texts)
+        return _with_checks(describe(), texts, limit)
     total = sum(_escaped_size(text) if escaped else byte_size(text) + 2 for text in texts)
     if total <= STATEMENT_LIMIT:
         return _with_checks(describe(), texts, limit)
@@ -113,18 +123,11 @@ def _check_size(size: int, limit: int) -> None:
         )
 
 
-def _fault(texts: Sequence[str]) -> str:
-    """Why SQLite has refused one of these texts."""
-
-    def refuse(constant: str) -> None:
-        raise ValueError(constant)
-
-    decode = json.JSONDecoder(parse_int=len, parse_constant=refuse).decode
-    for text in texts:
-        try:
-            decode(text)
-        except RecursionError:
-            break
-        except ValueError:
-            return "the payload is not JSON text"
-    return TOO_DEEP
+def _explanation(texts: Sequence[str], error: InvalidPayload) -> str | None:
+    """Why the database refused one of these texts, or None if its own message says so already."""
+    for number, text in enumerate(texts, 1):
+        if problem := syntax_problem(text):
+            which = "the payload" if len(texts) == 1 else f"payload {number} of {len(texts)}"
+            return f"{which} is not valid JSON: {problem}"
+    # SQLite cannot tell deep nesting from bad syntax, so its message names both.
+    return TOO_DEEP if "or is not JSON text" in str(error) else None

@@ -24,9 +24,10 @@ from .common import (
     queue_name,
     what,
 )
-from .enqueue_lines import enqueue_lines
+from .json_lines import enqueue_lines
 from .payloads import given_payload
 from .progress import Progress
+from .typos import is_interactive, warn_if_unknown_queue
 
 
 def add(commands: Commands) -> None:
@@ -36,7 +37,8 @@ def add(commands: Commands) -> None:
         _enqueue,
         "enqueue a job and print its ID",
         [
-            """alkstore enqueue emails '{"to": 7}' --delay-s 60""",
+            """alkstore enqueue emails '{"to": 7}' --delay-s 5m""",
+            """alkstore enqueue emails '{"to": 7}' --run-at 2030-01-31T09:00+01:00""",
             "alkstore enqueue emails - < payload.json",
             "alkstore enqueue emails - --lines < payloads.jsonl",
         ],
@@ -47,7 +49,7 @@ def add(commands: Commands) -> None:
     add_queue(command)
     add_options(
         command,
-        *("delay_s", "priority", "expires_s", "max_attempts", "unique_key", "serial_key"),
+        *("delay_s", "run_at", "priority", "expires_s", "max_attempts", "unique_key", "serial_key"),
     )
     command.add_argument(
         "--lines",
@@ -103,6 +105,8 @@ def _enqueue(options: argparse.Namespace) -> Iterator[str]:
         raise Misused(
             "--unique-key cannot be combined with --lines: only the first job would be enqueued"
         )
+    if options.run_at is not None and options.delay_s is not None:
+        raise Misused("--run-at cannot be combined with --delay-s: pass only one of them")
     with opened(options) as store:
         jobs, queue = jobs_of(store, options), queue_name(options)
         ids: Iterable[int | None]
@@ -110,7 +114,7 @@ def _enqueue(options: argparse.Namespace) -> Iterator[str]:
             del stamps["unique_key"]
             ids = enqueue_lines(store, jobs, options.payload, stamps)
         else:
-            ids = [jobs.enqueue(given_payload(options, store), **stamps)]
+            ids = [jobs.enqueue(given_payload(options.payload, store), **stamps)]
         for job_id in ids:
             if options.json:
                 yield json_line({"queue": queue, "job_id": job_id})
@@ -138,6 +142,8 @@ def _sweep(options: argparse.Namespace) -> Iterable[str]:
             expired += batch_expired
             pruned += batch_pruned
             progress.add(batch_expired + batch_pruned)
+    if not expired + pruned and is_interactive():
+        warn_if_unknown_queue(options)
     if options.json:
         swept = {"queue": queue_name(options), "expired": expired, "pruned": pruned}
         return [json_line(swept)]
@@ -149,12 +155,15 @@ def _sweep(options: argparse.Namespace) -> Iterable[str]:
 def _pause(options: argparse.Namespace) -> Iterable[str]:
     with opened(options) as store:
         done = jobs_of(store, options).pause()
+    warn_if_unknown_queue(options, always=True)
     return [_switched(options, True, "paused {}" if done else "{} was already paused")]
 
 
 def _resume(options: argparse.Namespace) -> Iterable[str]:
     with opened(options) as store:
         done = jobs_of(store, options).resume()
+    if not done:
+        warn_if_unknown_queue(options, always=True)
     return [_switched(options, False, "resumed {}" if done else "{} was not paused")]
 
 

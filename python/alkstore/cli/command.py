@@ -12,7 +12,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import IO
 
-from ..calls.arguments import seconds
+from ..calls.durations import seconds
 from ..job import JobHandle
 from ..worker.outcomes import Retry
 

@@ -8,7 +8,6 @@ import sqlite3
 import sys
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import AbstractContextManager
-from datetime import UTC, datetime
 from shutil import get_terminal_size
 from textwrap import fill
 from typing import Any, TypeAlias
@@ -22,6 +21,8 @@ from ..outbox import Outbox
 from ..queue import Queue
 from ..store import Store
 from ..target import is_postgres
+from .durations import DURATION_HELP, duration
+from .times import TIME_HELP, timestamp
 
 Commands: TypeAlias = "argparse._SubParsersAction[argparse.ArgumentParser]"
 
@@ -41,23 +42,18 @@ class NotThere(AlkstoreError):
     """The command names a job or a schedule that is not there; this has its own exit status."""
 
 
-def instant(text: str) -> datetime:
-    """A TIME, also as `get` shows it; without a zone it is in UTC."""
-    try:
-        found = datetime.fromisoformat(text.replace(" UTC", "Z"))
-    except ValueError:
-        says = f"invalid time {text!r}: expected ISO 8601, such as 2030-01-31T03:00Z"
-        raise argparse.ArgumentTypeError(says) from None
-    return found if found.tzinfo else found.replace(tzinfo=UTC)
-
-
 # What can be said of a job that is to be added: its type, unit and meaning.
 _OPTIONS: dict[str, tuple[Callable[[str], Any], str, str]] = {
-    "delay_s": (int, "SECONDS", "delay before the job can be claimed (default: 0)"),
+    "run_at": (timestamp, "TIME", "earliest time at which the job can be claimed (default: now)"),
+    "delay_s": (duration, "DURATION", "delay before the job can be claimed (default: 0)"),
     "priority": (int, "N", "higher priorities are claimed first; may be negative (default: 0)"),
-    "expires_s": (int, "SECONDS", "expire the job this long after it is enqueued (default: never)"),
+    "expires_s": (
+        duration,
+        "DURATION",
+        "expire the job this long after it is enqueued (default: never)",
+    ),
     "max_attempts": (int, "N", "attempts before the job is dead (default: 3)"),
-    "start_at": (instant, "TIME", "time of the first run; a past time aligns the runs to it"),
+    "start_at": (timestamp, "TIME", "time of the first run; a past time aligns the runs to it"),
     "unique_key": (str, "KEY", "skip the job if one with this key awaits its first claim"),
     "serial_key": (str, "KEY", "run jobs with the same key one at a time, in ID order"),
 }
@@ -92,6 +88,14 @@ def add_command(
     )
     command.set_defaults(run=run, grant=grant)
     return command
+
+
+def explain_formats(command: argparse.ArgumentParser) -> None:
+    """Describe DURATION and TIME in the help of a command whose options take them."""
+    metavars = [action.metavar for action in command._actions]
+    formats = {"DURATION": DURATION_HELP, "TIME": TIME_HELP}
+    if notes := [note for metavar, note in formats.items() if metavar in metavars]:
+        command.epilog = f"{fill(' '.join(notes), 79, break_on_hyphens=False)}\n\n{command.epilog}"
 
 
 def add_url(command: argparse.ArgumentParser) -> None:

@@ -21,7 +21,6 @@ from .common import (
     add_json,
     add_queue,
     add_url,
-    instant,
     jobs_of,
     opened,
     queue_name,
@@ -29,6 +28,8 @@ from .common import (
     what,
 )
 from .progress import Progress
+from .times import timestamp
+from .typos import warn_if_unknown_queue
 
 _SELECTION = "Select the jobs by ID, with --error and/or --before, or with --all."
 
@@ -67,7 +68,7 @@ def _add_choice(command: argparse.ArgumentParser) -> None:
         "--error", metavar="TEXT", help="select jobs whose last_error contains TEXT"
     )
     command.add_argument(
-        "--before", type=instant, metavar="TIME", help="select jobs that died before TIME"
+        "--before", type=timestamp, metavar="TIME", help="select jobs that died before TIME"
     )
     command.add_argument("--all", action="store_true", help="select all dead jobs in the queue")
     add_json(command, "one object")
@@ -82,6 +83,8 @@ def _act(options: argparse.Namespace) -> Iterable[str]:
         )
     with opened(options) as store:
         count = _act_on_named(store, options) if options.job_ids else _act_on_found(store, options)
+    if not count:
+        warn_if_unknown_queue(options)
     if options.json:
         return [json_line({"queue": queue_name(options), options.done: count})]
     return [f"dead jobs {options.done}: {count}"]

@@ -25,6 +25,7 @@ from .common import (
     views,
     what,
 )
+from .typos import warn_if_unknown_queue
 
 _LIMIT = 20  # with a title above, and a note below, on a terminal of 24 lines
 _BLOCK = 1000  # rows of which the widths of a table are taken
@@ -131,6 +132,8 @@ def _list(
         empty = spool.tell() == 0
         spool.seek(0)
         yield from (line.removesuffix("\n") for line in spool)
+    if empty:
+        warn_if_unknown_queue(options)
     if options.json:
         if more:
             print(f"alkstore: {_MORE}", file=sys.stderr)

@@ -26,8 +26,9 @@ from . import (
     web,
     work,
 )
-from .common import DEFAULT_SCHEMA, Misused, NotThere, add_url, complaint, failures
+from .common import DEFAULT_SCHEMA, Misused, NotThere, add_url, complaint, explain_formats, failures
 from .output import escape_unencodable
+from .payloads import QUOTING_HINT
 
 _STATUSES = """\
 Run "alkstore COMMAND --help" for a command's options and examples.
@@ -110,10 +111,15 @@ def parser() -> argparse.ArgumentParser:
     )
     for group in groups:
         group.add(commands)
+    for command in commands.choices.values():
+        explain_formats(command)
     return parser
 
 
 class _Parser(argparse.ArgumentParser):
     def error(self, message: str) -> NoReturn:
         """Without a URL that stands in a wrong place: it may hold a password."""
-        super().error(re.sub("://.*", "://…", message, flags=re.DOTALL))
+        message = re.sub("://.*", "://…", message, flags=re.DOTALL)
+        if re.match(r"unrecognized arguments: (?!-).*(?:[]}]|\w:(?!//))", message):
+            message += f"; {QUOTING_HINT}"  # the shell has split a payload into several arguments
+        super().error(message)

@@ -1,24 +1,72 @@
-"""Payloads from the command line and from standard input, which may be endless."""
+"""A single payload from the command line or from standard input, which may be endless."""
 
 from __future__ import annotations
 
-import argparse
+import os
+import re
 import sys
 
 from ..calls.arguments import RawJson
+from ..calls.json_syntax import EXTRA_TEXT, SyntaxProblem, syntax_problem
 from ..errors import InvalidPayload
 from ..store import Store
+from .encoding import utf8_chunks
+
+QUOTING_HINT = """if the shell removed the quotes, put the JSON in single quotes: '{"to": 7}'"""
 
 
-def given_payload(options: argparse.Namespace, store: Store) -> RawJson:
-    """The JSON argument or, if that is `-`, standard input without its final newline."""
-    if options.payload != "-":
-        return RawJson(options.payload)
-    limit = store.payload_limit()
-    data = sys.stdin.buffer.read(limit + 2).removesuffix(b"\n")
+def given_payload(argument: str, store: Store, *, offers_lines: bool = True) -> RawJson:
+    """Return the JSON argument or, if that is `-`, standard input without its final line ending.
+
+    offers_lines: whether the command has a --lines option that an error can suggest.
+    """
+    text = _read(store.payload_limit()) if argument == "-" else argument.removeprefix("\ufeff")
+    problem = syntax_problem(text)
+    if problem is None:
+        return RawJson(text)
+    hint = argument_hint(argument) or quoting_hint(text)
+    if _is_json_lines(text, problem):
+        advice = "pass --lines to read one per line" if offers_lines else "pass only one"
+        hint = f"the input looks like JSON Lines with several payloads; {advice}"
+    message = f"invalid_payload: the payload is not valid JSON: {problem}"
+    raise InvalidPayload(f"{message}; {hint}" if hint else message)
+
+
+def _read(limit: int) -> str:
+    data = bytearray()
+    for chunk in utf8_chunks(sys.stdin.buffer):
+        data += chunk
+        if len(data) > limit + 2:
+            break
+    if data.endswith(b"\n"):
+        del data[-2 if data.endswith(b"\r\n") else -1 :]
     if len(data) > limit:
         raise InvalidPayload(too_large("standard input", limit))
-    return RawJson(decoded(data))
+    return data.decode()
+
+
+def _is_json_lines(text: str, problem: SyntaxProblem) -> bool:
+    """Whether a complete value is followed by a line that holds another."""
+    if problem.cause != EXTRA_TEXT:
+        return False
+    *_, second = text[: problem.position].rpartition("\n")
+    second += text[problem.position :].partition("\n")[0]
+    return syntax_problem(second) is None
+
+
+def argument_hint(argument: str) -> str | None:
+    """Return advice if the invalid payload argument is the name of a file."""
+    path = argument.removeprefix("@")
+    if argument != "-" and os.path.isfile(path):
+        return f"to read the payload from that file, pass - and redirect it: - < {path}"
+    return None
+
+
+def quoting_hint(text: str) -> str | None:
+    """Return advice if the invalid text looks like JSON that has lost its double quotes."""
+    if '"' not in text and re.match(r"\s*(?:'?[\[{][\[{\s]*)?[^\W\d]", text):
+        return QUOTING_HINT
+    return None
 
 
 def too_large(what: str, limit: int) -> str:
@@ -26,11 +74,3 @@ def too_large(what: str, limit: int) -> str:
         f"invalid_payload: {what} has more than {limit} bytes, the payload limit; store the data "
         "elsewhere and pass a reference, or raise the limit with set_payload_limit"
     )
-
-
-def decoded(data: bytes, first_line: int = 1) -> str:
-    try:
-        return data.decode()
-    except UnicodeDecodeError as error:
-        number = first_line + data.count(b"\n", 0, error.start)
-        raise InvalidPayload(f"line {number}: invalid_payload: not UTF-8 text") from error

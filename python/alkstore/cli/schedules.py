@@ -79,7 +79,7 @@ def add(commands: Commands) -> None:
 
 def _schedule(options: argparse.Namespace) -> Iterable[str]:
     with opened(options) as store:
-        payload = given_payload(options, store)
+        payload = given_payload(options.payload, store, offers_lines=False)
         next_run_at = store.schedule(
             options.name, options.spec, options.queue, payload, **given_options(options)
         )

@@ -14,6 +14,7 @@ from ..stop import StopToken
 from ..store import run_installer
 from ..target import is_postgres, path
 from .common import Commands, add_command, add_target, opened, target
+from .durations import duration
 
 
 def add(commands: Commands) -> None:
@@ -45,10 +46,10 @@ def add(commands: Commands) -> None:
     add_target(command)
     command.add_argument(
         "--ttl-s",
-        type=int,
+        type=duration,
         default=30,
-        metavar="SECONDS",
-        help="time until another scheduler takes over from a crashed leader (default: 30)",
+        metavar="DURATION",
+        help="time until another scheduler takes over from a crashed leader (default: 30s)",
     )
 
 
@@ -84,5 +85,5 @@ def _run_schedules(options: argparse.Namespace) -> Iterable[str]:
             try:
                 store.run_schedules(stop, ttl_s=options.ttl_s)
             except LeadershipLost as error:
-                logging.warning("schedules: %s", error)
+                logging.warning("%s", error)
     return []

@@ -15,6 +15,7 @@ from ..errors import Busy, Unavailable
 from ..ops.text import Column, cut, cut_inside, distance, iso, printable, table, utc
 from ..ops.views import COUNTS, Row
 from .common import Commands, add_command, add_json, add_url, as_given, listed, views
+from .durations import duration
 
 # Who has none of these needs no columns for them.
 _RARE = ("waiting", "lapsed", "expired", "dead")
@@ -48,8 +49,8 @@ def add(commands: Commands) -> None:
         type=_seconds,
         nargs="?",
         const=2.0,
-        metavar="SECONDS",
-        help="refresh at this interval (default: 2) until Ctrl-C",
+        metavar="DURATION",
+        help="refresh at this interval (default: 2s) until Ctrl-C",
     )
     add_json(command, "one object, or one line per refresh with --watch")
     add_url(command)
@@ -68,11 +69,8 @@ def add(commands: Commands) -> None:
 
 
 def _seconds(text: str) -> float:
-    try:
-        if 0 < (seconds := float(text)) <= 86400:
-            return seconds
-    except ValueError:
-        pass
+    if 0 < (seconds := duration(text)) <= 86400:
+        return seconds
     raise argparse.ArgumentTypeError(
         f"invalid interval {text!r}: must be more than 0 and at most one day"
     )

@@ -23,8 +23,10 @@ from .common import (
     opened,
     views,
 )
+from .json_lines import publish_lines
 from .payloads import given_payload
 from .progress import Progress
+from .typos import is_interactive, warn_if_unknown_stream
 
 _LOOK_S = 1.0  # even if no wake has come
 
@@ -74,11 +76,20 @@ def add(commands: Commands) -> None:
         "publish",
         _publish,
         "append an event to a stream",
-        ["""alkstore publish orders '{"id": 7}'""", "alkstore publish orders - < event.json"],
+        [
+            """alkstore publish orders '{"id": 7}'""",
+            "alkstore publish orders - < event.json",
+            "alkstore publish orders - --lines < events.jsonl",
+        ],
         grant="producer",
     )
     _add_stream(command)
     add_options(command)
+    command.add_argument(
+        "--lines",
+        action="store_true",
+        help="read JSON Lines and publish one event per line, in one transaction",
+    )
     add_url(command)
 
     command = add_command(
@@ -141,6 +152,8 @@ def _tail(options: argparse.Namespace) -> Iterator[str]:
     with opened(options) as store:
         stream = store.stream(options.stream)
         offset = stream.last_offset() if options.after is None else options.after
+        if is_interactive():
+            warn_if_unknown_stream(options)
         with store._engine.wakes.subscribe(stream_channel(stream.name), bell) as subscription:
             while True:
                 subscription.look()
@@ -171,7 +184,11 @@ def _event(event: Event, *, as_json: bool) -> str:
 
 def _publish(options: argparse.Namespace) -> Iterable[str]:
     with opened(options) as store:
-        store.stream(options.stream).publish(given_payload(options, store))
+        stream = store.stream(options.stream)
+        if options.lines:
+            publish_lines(store, stream, options.payload)
+        else:
+            stream.publish(given_payload(options.payload, store))
     return []
 
 
@@ -180,6 +197,8 @@ def _trim(options: argparse.Namespace) -> Iterable[str]:
         for count in bulk.trim(store, options.stream, integer_or_none("offset", options.to)):
             progress.add(count)
     trimmed = progress.done
+    if not trimmed and is_interactive():
+        warn_if_unknown_stream(options)
     if options.json:
         return [json_line({"stream": options.stream, "trimmed": trimmed})]
     return [f"events deleted: {trimmed}"]

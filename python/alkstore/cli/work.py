@@ -13,6 +13,8 @@ from ..stop import StopToken
 from ..worker.worker import Worker
 from .command import Command
 from .common import Commands, add_command, add_queue, add_url, jobs_of, kind, opened
+from .durations import duration
+from .typos import is_interactive, warn_if_unknown_queue
 
 
 def add(commands: Commands) -> None:
@@ -48,23 +50,23 @@ def add(commands: Commands) -> None:
     )
     command.add_argument(
         "--poll-s",
-        type=float,
+        type=duration,
         default=5.0,
-        metavar="SECONDS",
-        help="polling interval, in case a wake-up notification is missed (default: 5)",
+        metavar="DURATION",
+        help="polling interval, in case a wake-up notification is missed (default: 5s)",
     )
     command.add_argument(
         "--drain-s",
-        type=float,
+        type=duration,
         default=25.0,
-        metavar="SECONDS",
+        metavar="DURATION",
         help="how long a graceful shutdown waits before it kills running commands and releases "
-        "their jobs (default: 25)",
+        "their jobs (default: 25s)",
     )
     command.add_argument(
         "--timeout-s",
-        type=float,
-        metavar="SECONDS",
+        type=duration,
+        metavar="DURATION",
         help="kill a command that runs longer than this and retry its job (default: no limit)",
     )
     command.add_argument(
@@ -74,8 +76,8 @@ def add(commands: Commands) -> None:
     )
     command.add_argument(
         "--sweep-s",
-        type=float,
-        metavar="SECONDS",
+        type=duration,
+        metavar="DURATION",
         help="how often to sweep the queue, as `alkstore sweep` does (default: never)",
     )
     add_url(command)
@@ -103,6 +105,8 @@ def _work(options: argparse.Namespace) -> Iterable[str]:
             worker_id=options.worker_id,
             sweep_s=options.sweep_s,
         )
+        if is_interactive():
+            warn_if_unknown_queue(options)
         logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
         logging.info("worker %s: processing %s %r", worker.worker_id, kind(options), options.queue)
         try:

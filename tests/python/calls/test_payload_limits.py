@@ -130,7 +130,7 @@ def test_too_deep_says_so(store):
 
 
 def test_invalid_json_with_many_brackets_is_not_called_too_deep(store):
-    with pytest.raises(InvalidPayload, match=r"^invalid_payload: the payload is not JSON"):
+    with pytest.raises(InvalidPayload, match=r"^invalid_payload: the payload is not valid JSON"):
         store.queue("q").enqueue(RawJson("[" + "[]," * 2000 + "]"))
 
 

@@ -86,7 +86,7 @@ def backlog(store, clock):
 
 COMMANDS = [
     ("revive dead --all", "each", "dead jobs revived: at least 6 of 7", "revived: 1\n"),
-    ("sweep q", "sweep_expired", "jobs swept: at least 6", "buried: 1;"),
+    ("sweep q", "sweep_expired", "jobs swept: at least 6", "dead-letter queue: 1;"),
     ("discard q --all --yes", "each", "dead jobs discarded: at least 6 of 7", "discarded: 1\n"),
     ("trim s --to 99", "trim_stream", "events deleted: at least 6", "deleted: 1\n"),
 ]

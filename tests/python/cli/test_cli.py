@@ -187,7 +187,16 @@ def test_a_reader_that_has_seen_enough() -> None:
 @pytest.mark.parametrize(
     ("closed", "arguments", "ends"),
     [
-        ("<&-", ("-",), (1, "", "alkstore: invalid_payload: the payload is not JSON text\n")),
+        (
+            "<&-",
+            ("-",),
+            (
+                1,
+                "",
+                "alkstore: invalid_payload: the payload is not valid JSON: "
+                "the text is empty at line 1, column 1\n",
+            ),
+        ),
         (">&-", ("1",), (0, "", "")),
         ("2>&-", ("no JSON",), (1, "", "")),
         ("<&- >&- 2>&-", ("1",), (0, "", "")),

@@ -115,7 +115,7 @@ def test_no_such_job(command: Command, store: alkstore.Store) -> None:
         says = f"alkstore: no job {arguments[1]} in queue {arguments[0]}\n"
         assert command("get", *arguments) == (3, "", says)
         assert command("get", "--json", *arguments) == (3, "", says)
-    says = "alkstore: invalid_option: job_id does not fit 64 bits\n"
+    says = "alkstore: invalid_option: job_id must fit in 64 bits, not 9223372036854775808\n"
     assert command("get", "q", str(2**63)) == (1, "", says)
 
 
@@ -156,7 +156,7 @@ def test_enqueue_many(
     feed(monkeypatch, b'1\n\n {"a" : "\xe2\x80\xa8"}\r\n[]')
     assert command("enqueue", "q", "-", "--lines", "--priority", "4") == (0, "1\n2\n3\n", "")
     jobs = [queue.get_job(number) for number in (1, 2, 3)]
-    assert [job and job.payload_text for job in jobs] == ["1", ' {"a" : "\u2028"}\r', "[]"]
+    assert [job and job.payload_text for job in jobs] == ["1", ' {"a" : "\u2028"}', "[]"]
     assert [job and job.priority for job in jobs] == [4, 4, 4]
     for lines in (b"1\n\nno json\n2", b'1\n2\n"\xff"\n', b"1\n\n1, 2"):
         feed(monkeypatch, lines)
@@ -209,7 +209,8 @@ def test_enqueue_refused(
 def test_enqueue_what_is_no_text(command: Command, monkeypatch: pytest.MonkeyPatch) -> None:
     command("install")
     feed(monkeypatch, b'"\xff"')
-    says = "alkstore: line 1: invalid_payload: not UTF-8 text\n"
+    says = "alkstore: line 1: invalid_payload: the input is not UTF-8 text (byte 0xff); "
+    says += "save the input as UTF-8, or convert it with iconv\n"
     assert command("enqueue", "q", "-") == (1, "", says)
 
 
@@ -254,5 +255,6 @@ def test_pause_and_resume(command: Command, store: alkstore.Store) -> None:
     assert command("resume", "q") == (0, "queue q was not paused\n", "")
     assert command("resume", "q", "--json") == (0, '{"queue": "q", "paused": false}\n', "")
     assert queue.claim_one("w") is not None
+    store.outbox("mail").enqueue(1)
     assert command("pause", "mail", "--outbox") == (0, "paused outbox mail\n", "")
     assert store.outbox("mail").resume() is True

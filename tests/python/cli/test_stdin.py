@@ -10,7 +10,7 @@ from contextlib import closing, redirect_stdout
 import psycopg
 import pytest
 
-from alkstore.cli import enqueue_lines, main
+from alkstore.cli import json_lines, main
 from alkstore.store import StoreCalls
 from tests.python.helpers.batching import record_results, set_batch_size
 from tests.python.helpers.commands import failure, feed
@@ -64,7 +64,13 @@ def test_endless_input_is_refused_at_the_payload_limit(capsys, store, engine, mo
 @pytest.mark.parametrize("flags", [(), ("--lines",)])
 def test_the_final_newline_does_not_count(command, store, engine, monkeypatch, flags):
     monkeypatch.setattr(StoreCalls, "payload_limit", lambda self: 4)
-    for data, status in {b"1234": 0, b"1234\n": 0, b"12345": 1, b"12345\n": 1}.items():
+    for data, status in {
+        b"1234": 0,
+        b"1234\n": 0,
+        b"1234\r\n": 0,
+        b"12345": 1,
+        b"12345\n": 1,
+    }.items():
         feed(monkeypatch, data)
         assert command("enqueue", "q", "-", *flags)[0] == status
     assert payloads(store, engine) == ["1234", "1234"]
@@ -75,7 +81,7 @@ def test_the_final_newline_does_not_count(command, store, engine, monkeypatch, f
 @pytest.mark.parametrize("limit", ["MAX_LINES", "MAX_BYTES"])
 @pytest.mark.parametrize("line", [b"1\n", b"\n"])
 def test_endless_lines_are_refused(capsys, store, engine, monkeypatch, limit, line):
-    monkeypatch.setattr(enqueue_lines, limit, 100)
+    monkeypatch.setattr(json_lines, limit, 100)
     feed_endless(monkeypatch, line)
     error = failure(capsys, "enqueue", "q", "-", "--lines")
     assert error.startswith("alkstore: the input exceeds the limit of --lines, ")
@@ -85,7 +91,7 @@ def test_endless_lines_are_refused(capsys, store, engine, monkeypatch, limit, li
 @pytest.mark.parametrize("flags", [(), ("--outbox",), ("--outbox", "--serial-key", "k")], ids=str)
 def test_lines_are_all_or_nothing_across_batches(command, store, engine, monkeypatch, flags):
     set_batch_size(monkeypatch, 3)
-    lines = ["1", "", ' "é😀\\u0000" ', "[4]\r", "5", "6", "7", "8"]
+    lines = ["1", "", ' "é😀\\u0000" ', "[4]", "5", "6", "7", "8"]
     good = "\n".join(lines).encode()
     for bad in (b"1, 2", b'"\xff"', b'"\0"'):
         feed(monkeypatch, good + b"\n" + bad + b"\n10\n")
@@ -120,7 +126,7 @@ def test_lines_with_a_serial_key_run_one_at_a_time(command, store, monkeypatch):
 @pytest.mark.usefixtures("store")
 def test_batches_are_limited_in_rows_and_bytes(command, monkeypatch):
     set_batch_size(monkeypatch, 3)
-    monkeypatch.setattr(enqueue_lines, "_BATCH_BYTES", 20)
+    monkeypatch.setattr(json_lines, "_BATCH_BYTES", 20)
     results = record_results(monkeypatch, "enqueue_batch")
     feed(monkeypatch, b"1\n" * 4 + b"1" * 30 + b"\n" + b"123456789\n" * 3)
     assert command("enqueue", "q", "-", "--lines")[0] == 0
@@ -152,7 +158,7 @@ def test_no_transaction_is_open_while_input_is_read(command, engine, target, mon
 @pytest.mark.parametrize("engine", ["sqlite"])
 def test_memory_does_not_grow_with_the_input(target, monkeypatch, tmp_path):
     set_batch_size(monkeypatch, 100)
-    monkeypatch.setattr(enqueue_lines, "_IN_MEMORY", 1)
+    monkeypatch.setattr(json_lines, "_IN_MEMORY", 1)
     monkeypatch.setattr("alkstore.ops.id_spool._IN_MEMORY", 1)
 
     def peak(count):
@@ -175,8 +181,8 @@ def test_memory_does_not_grow_with_the_input(target, monkeypatch, tmp_path):
 @pytest.mark.usefixtures("command")
 @pytest.mark.parametrize("engine", ["sqlite"])
 def test_a_temporary_file_that_cannot_be_written(capsys, store, engine, monkeypatch, tmp_path):
-    monkeypatch.setattr(enqueue_lines, "_IN_MEMORY", 1)
+    monkeypatch.setattr(json_lines, "_IN_MEMORY", 1)
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path / "missing"))
     feed(monkeypatch, b"1\n2\n")
-    assert "no job was added; set TMPDIR" in failure(capsys, "enqueue", "q", "-", "--lines")
+    assert "nothing was added; set TMPDIR" in failure(capsys, "enqueue", "q", "-", "--lines")
     assert payloads(store, engine) == []

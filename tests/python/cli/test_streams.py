@@ -144,4 +144,4 @@ def test_tail_from_the_end(target: str, store: alkstore.Store, offsets: list[int
 def test_a_place_that_is_none(command: Command, store: alkstore.Store, place: str) -> None:
     status, _, error = command("tail", "orders", f"--from={place}")
     assert status == 2
-    assert "an offset, start or end" in error
+    assert "expected 'start', 'end' or an offset" in error

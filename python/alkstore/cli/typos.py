@@ -1,0 +1,77 @@
+"""Warnings about queue and stream names that are probably misspelled.
+
+Queues and streams exist only through their contents, so an unknown name is never an error. The
+lookups are best effort: a role that may not read the views gets no warning.
+"""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from collections.abc import Iterable
+from contextlib import suppress
+from difflib import get_close_matches
+
+from ..calls.arguments import addressed
+from ..ops.text import printable
+from .common import as_given, failures, queue_name, views, what
+
+_RECORDED_QUEUES = """
+SELECT queue FROM alkstore.workers UNION SELECT queue FROM alkstore.activity
+UNION SELECT queue FROM alkstore.schedules"""
+_HAS_JOBS = "SELECT 1 FROM alkstore.jobs WHERE queue = %s LIMIT 1"
+# A sample, so that a suggestion does not cost a scan of a large backlog.
+_QUEUES_WITH_JOBS = "SELECT DISTINCT queue FROM (SELECT queue FROM alkstore.jobs LIMIT 100000) j"
+_SIMILARITY = 0.75  # two swapped letters in a name of four
+
+
+def warn_if_unknown_queue(options: argparse.Namespace, *, always: bool = False) -> None:
+    """Warn if the queue shows no sign of use and another queue has a similar name.
+
+    always: also warn if no name is similar.
+    """
+    queue = queue_name(options)
+    with suppress(*failures()):
+        with views(options) as view:
+            known = {name for (name,) in view.rows(_RECORDED_QUEUES, ())}
+            if queue in known or [*view.rows(_HAS_JOBS, (queue,))]:
+                return
+            known.update(name for (name,) in view.rows(_QUEUES_WITH_JOBS, ()))
+        # An outbox is matched by its own name, so that a forgotten --outbox is noticed too.
+        by_own_name = {own: name for name in sorted(known) for own in addressed(name).values()}
+        match = _closest(options.queue, by_own_name)
+        if match is not None:
+            suggestion = as_given(by_own_name[match])
+            if options.outbox and suggestion == match:
+                suggestion += " (without --outbox)"
+            _warn(f"{what(options)} has no jobs or workers; did you mean {suggestion}?")
+        elif always:
+            _warn(f"{what(options)} has no jobs or workers; check the name with `alkstore stats`")
+
+
+def warn_if_unknown_stream(options: argparse.Namespace) -> None:
+    """Warn if the stream has no events or consumers and another stream has a similar name."""
+    with suppress(*failures()):
+        with views(options) as view:
+            known = {row["stream"] for row in view.streams()[1]}
+        if options.stream not in known and (match := _closest(options.stream, known)):
+            _warn(f"stream {options.stream} has no events or consumers; did you mean {match}?")
+
+
+def is_interactive() -> bool:
+    """Whether a person is watching.
+
+    Commands for the worker role check names only then. That role cannot read the views, so each
+    unattended run would leave a permission error in the server's log.
+    """
+    return sys.stderr.isatty()
+
+
+def _closest(name: str, known: Iterable[str]) -> str | None:
+    by_folded = {other.casefold(): other for other in sorted(known)}
+    matches = get_close_matches(name.casefold(), by_folded, 1, _SIMILARITY)
+    return by_folded[matches[0]] if matches else None
+
+
+def _warn(text: str) -> None:
+    print(printable(f"alkstore: warning: {text}"), file=sys.stderr)
