@@ -21,7 +21,16 @@ CREATE TYPE alkstore.claimed_job AS (
 	serial_key text
 );
 
-COMMENT ON TYPE alkstore.claimed_job IS 'One claim: what alkstore.claim returns. (job_id, attempt) names it for ever.';
+COMMENT ON TYPE alkstore.claimed_job IS 'A claimed job, as returned by `claim` and `outbox_claim`.
+
+- `job_id`, `attempt`: identify the claim. The attempt number starts at 1, is never reused, and acts as a fencing
+  token.
+- `queue`, `payload`, `priority`, `max_attempts`, `serial_key`: the values that the job was enqueued with.
+- `worker_id`, `claimed_at`, `claim_expires_at`: the worker that holds the lease, and when the lease started and
+  expires.
+- `created_at`, `run_at`, `expires_at`: when the job was enqueued, became due and expires (NULL if it does not).
+- `alone`: true if an earlier lease on the job expired and this is its last attempt. The job may be crashing its
+  workers, so the worker should run no other job at the same time.';
 
 CREATE TYPE alkstore.fired_schedule AS (
 	name text,
@@ -30,7 +39,11 @@ CREATE TYPE alkstore.fired_schedule AS (
 	boundary timestamp with time zone
 );
 
-COMMENT ON TYPE alkstore.fired_schedule IS 'One job that a schedule enqueued: what alkstore.fire_schedules returns.';
+COMMENT ON TYPE alkstore.fired_schedule IS 'A job that a schedule enqueued, as returned by `fire_schedules`.
+
+- `name`: the schedule name.
+- `queue`, `job_id`: the job that was enqueued.
+- `boundary`: the scheduled time of the run, which is also the job''s `run_at`.';
 
 CREATE TYPE alkstore.stream_event AS (
 	stream text,
@@ -40,8 +53,12 @@ CREATE TYPE alkstore.stream_event AS (
 	after bigint
 );
 
-COMMENT ON TYPE alkstore.stream_event IS 'One event, as alkstore.read_stream returns it. after is the offset of the row before, in the first row the one from which the read
-went on: save_offset takes it.';
+COMMENT ON TYPE alkstore.stream_event IS 'An event, as returned by `read_stream`.
+
+- `stream`, `event_offset`: the stream and the event''s position in it.
+- `payload`, `published_at`: the event''s JSON and when it was published.
+- `after`: the offset of the previous event or, in the first row, the offset that the read started after. Pass it to
+  `save_offset`.';
 
 CREATE FUNCTION alkstore._acquire_lock(name text, owner text, ttl_s bigint) RETURNS boolean
     LANGUAGE plpgsql
@@ -1539,8 +1556,17 @@ BEGIN
   RETURN ack.attempt IS NOT NULL AND alkstore._end_keyed(ack.queue, ack.job_id, ack.attempt, moment);
 END $$;
 
-COMMENT ON FUNCTION alkstore.ack(queue text, job_id bigint, attempt bigint) IS 'Deletes a claimed job: its work is done. False, and nothing changed, unless the job is processing under that very attempt
-and its claim has not expired. Errors: AK001 invalid_name.';
+COMMENT ON FUNCTION alkstore.ack(queue text, job_id bigint, attempt bigint) IS 'Acknowledges a claimed job as done and deletes it.
+
+- `queue`, `job_id`, `attempt`: the values that the claim returned.
+
+Returns true if the claim is still valid, and false if the lease has expired or the job is no longer processing under
+that attempt. In that case nothing changes.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.ack(''emails'', 1, 1);';
 
 CREATE FUNCTION alkstore.ack_batch(queue text, job_ids bigint[], attempts bigint[] DEFAULT NULL::bigint[]) RETURNS bigint
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1603,9 +1629,18 @@ BEGIN
   RETURN accepted;
 END $$;
 
-COMMENT ON FUNCTION alkstore.ack_batch(queue text, job_ids bigint[], attempts bigint[]) IS 'Acks many jobs of one queue and returns how many were accepted; the rest is ignored, an id given twice counts once.
-attempts[i] belongs to job_ids[i]. Without attempts, or where one is NULL, the attempt is not checked: a worker whose claim
-was taken over by another could then ack the other''s claim. Errors: AK001 invalid_name, AK003 invalid_option.';
+COMMENT ON FUNCTION alkstore.ack_batch(queue text, job_ids bigint[], attempts bigint[]) IS 'Acknowledges several jobs of one queue and returns the number that were acked. Claims that are no longer valid are
+ignored, and a repeated ID counts once.
+
+- `queue`: the queue name.
+- `job_ids`: the job IDs.
+- `attempts`: the attempt number for each ID, in the same order. If the array or an element is NULL (the default), the
+  attempt is not checked, so a worker that has lost its lease could ack another worker''s claim.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.ack_batch(''emails'', ARRAY[1, 2], ARRAY[1, 1]);';
 
 CREATE FUNCTION alkstore.acquire_lock(name text, owner text, ttl_s bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1616,8 +1651,15 @@ BEGIN
   RETURN alkstore._acquire_lock(acquire_lock.name, acquire_lock.owner, acquire_lock.ttl_s);
 END $$;
 
-COMMENT ON FUNCTION alkstore.acquire_lock(name text, owner text, ttl_s bigint) IS 'True when owner now holds the lock for ttl_s seconds: it was free, lapsed, or the owner''s already (then renewed). False: another
-owner holds it. A row with a deadline, not a session lock: it works through poolers. Errors: AK001 invalid_name, AK003 invalid_option.';
+COMMENT ON FUNCTION alkstore.acquire_lock(name text, owner text, ttl_s bigint) IS 'Acquires the lock `name` for `owner` for `ttl_s` seconds. If `owner` already holds the lock, it is renewed. The lock
+is a row with an expiry time rather than a session lock, so it works through connection poolers.
+
+Returns true if `owner` now holds the lock, and false if another owner holds it.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.acquire_lock(''nightly'', ''host-1'', 60);';
 
 CREATE FUNCTION alkstore.cancel(queue text, job_id bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1629,7 +1671,15 @@ BEGIN
   RETURN alkstore._cancel(queue, job_id);
 END $$;
 
-COMMENT ON FUNCTION alkstore.cancel(queue text, job_id bigint) IS 'Deletes a live job, pending or processing. False when there is none (a dead job stays). Errors: AK001 invalid_name.';
+COMMENT ON FUNCTION alkstore.cancel(queue text, job_id bigint) IS 'Deletes the pending or processing job `job_id` from `queue`. A worker that is running the job is not interrupted, but
+its claim becomes invalid.
+
+Returns true if the job was deleted, and false if there is no such job or it is dead.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.cancel(''emails'', 1);';
 
 CREATE FUNCTION alkstore.check_in(worker_id text, queue text, handlers bigint, busy bigint DEFAULT NULL::bigint, done bigint DEFAULT NULL::bigint, retried bigint DEFAULT NULL::bigint, failed bigint DEFAULT NULL::bigint, waited bigint[] DEFAULT NULL::bigint[], took bigint[] DEFAULT NULL::bigint[]) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1663,10 +1713,21 @@ BEGIN
   PERFORM alkstore._sum_up_activity(moment);
 END $$;
 
-COMMENT ON FUNCTION alkstore.check_in(worker_id text, queue text, handlers bigint, busy bigint, done bigint, retried bigint, failed bigint, waited bigint[], took bigint[]) IS 'Tells that a worker serves a queue, for the views workers and activity: how many handlers it has, how many are busy, how many attempts
-have ended done, retried and failed since it last told, and how long they waited and took, as histograms: element n counts what lasted
-less than 2^(n-1) ms and is in none before it. Call it every ten seconds, for each queue, in no transaction of the work. Errors:
-AK001 invalid_name, AK003 invalid_option.';
+COMMENT ON FUNCTION alkstore.check_in(worker_id text, queue text, handlers bigint, busy bigint, done bigint, retried bigint, failed bigint, waited bigint[], took bigint[]) IS 'Reports a worker''s status for the `workers` and `activity` views. Call it every 10 seconds for each queue that the
+worker serves, outside any job''s transaction.
+
+- `worker_id`, `queue`: the worker and the queue.
+- `handlers`: the number of jobs that the worker can run concurrently.
+- `busy`: the number of handlers that are running jobs of this queue. Default: 0.
+- `done`, `retried`, `failed`: the number of attempts with each outcome since the last check-in. Default: 0.
+- `waited`, `took`: histograms of those attempts'' time from `run_at` to the claim, and time in the handler, as arrays
+  of at most 64 counts. Element n, starting at 1, counts the attempts that took less than 2^(n-1) ms and are not in an
+  earlier element. Default: empty.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.check_in(''worker-1'', ''emails'', 8, busy => 3, done => 21, took => ''{0, 3, 18}'');';
 
 CREATE FUNCTION alkstore.check_out(worker_id text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1682,8 +1743,14 @@ BEGIN
   RETURN FOUND;
 END $$;
 
-COMMENT ON FUNCTION alkstore.check_out(worker_id text) IS 'Takes a worker out of the view workers, for all its queues; what it has done stays in activity. False, and nothing changed, when it is
-not there. Errors: AK001 invalid_name.';
+COMMENT ON FUNCTION alkstore.check_out(worker_id text) IS 'Removes the worker `worker_id` from the `workers` view for all of its queues. Its counts remain in `activity`.
+
+Returns true if the worker was removed, and false if it was not listed.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.check_out(''worker-1'');';
 
 CREATE FUNCTION alkstore.claim(queue text, worker_id text, n bigint DEFAULT 1) RETURNS SETOF alkstore.claimed_job
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1699,11 +1766,20 @@ BEGIN
   SELECT * FROM alkstore._claim(claim.queue, claim.worker_id, claim.n) c ORDER BY c.priority DESC, c.run_at, c.job_id;
 END $$;
 
-COMMENT ON FUNCTION alkstore.claim(queue text, worker_id text, n bigint) IS 'Hands out up to n ready jobs to a worker, by priority (higher first), run_at, id. Each is the worker''s until claim_expires_at;
-then anyone may claim it again, as the next attempt. Rows locked by others are passed over, never waited for.
-alone: a claim of the job has lapsed, and this attempt is its last; work on nothing beside it. While one like that is ready, a
-claim gives one job at most.
-n: NULL is 1, 0 or less gives no rows. No row: nothing was ready. Errors: AK001 invalid_name.';
+COMMENT ON FUNCTION alkstore.claim(queue text, worker_id text, n bigint) IS 'Claims ready jobs for a worker, ordered by priority (highest first), `run_at` and ID. Each claim is a lease that lasts
+for the job''s visibility timeout. If the lease expires, any worker can claim the job again as the next attempt.
+
+- `queue`: the queue name.
+- `worker_id`: a name for the worker, shown in `jobs`.
+- `n`: the maximum number of jobs. Default: 1. With 0 or less, no job is claimed.
+
+Returns one `claimed_job` row for each job, and no rows if no job is ready. Jobs that other transactions have locked
+are skipped. While a job that must run `alone` is ready, a claim returns at most one job.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT job_id, attempt, payload FROM alkstore.claim(''emails'', ''worker-1'', 10);';
 
 CREATE FUNCTION alkstore.discard(queue text, job_id bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1718,8 +1794,15 @@ BEGIN
   RETURN FOUND;
 END $$;
 
-COMMENT ON FUNCTION alkstore.discard(queue text, job_id bigint) IS 'Deletes a dead job. False when the queue has no such dead job, or another transaction is reviving or deleting it.
-Many: SELECT alkstore.discard(queue, job_id) FROM alkstore.dead_jobs WHERE ... Errors: AK001 invalid_name.';
+COMMENT ON FUNCTION alkstore.discard(queue text, job_id bigint) IS 'Deletes the dead job `job_id` of `queue`.
+
+Returns true if the job was deleted, and false if the queue has no such dead job. It also returns false if another
+transaction is reviving or deleting the job.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.discard(queue, job_id) FROM alkstore.dead_jobs WHERE last_error LIKE ''%timeout%'';';
 
 CREATE FUNCTION alkstore.enqueue(queue text, payload anycompatible, delay_s bigint DEFAULT NULL::bigint, run_at timestamp with time zone DEFAULT NULL::timestamp with time zone, priority bigint DEFAULT NULL::bigint, expires_s bigint DEFAULT NULL::bigint, max_attempts bigint DEFAULT NULL::bigint, visibility_timeout_s bigint DEFAULT NULL::bigint, backoff_base_s bigint DEFAULT NULL::bigint, dead_letter_retention_s bigint DEFAULT NULL::bigint, unique_key text DEFAULT NULL::text, serial_key text DEFAULT NULL::text) RETURNS bigint
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1755,13 +1838,28 @@ BEGIN
   RETURN job_id;
 END $$;
 
-COMMENT ON FUNCTION alkstore.enqueue(queue text, payload anycompatible, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint, unique_key text, serial_key text) IS 'Adds one job to a queue and returns its id. Belongs to the caller''s transaction: nothing is claimable before commit.
-payload: JSON text, json or jsonb, kept byte for byte. delay_s (seconds from now) wins over run_at; priority: higher first, default 0;
-expires_s: seconds from now after which the job is never claimed; max_attempts 3, visibility_timeout_s 300, backoff_base_s 5,
-dead_letter_retention_s NULL (keep dead jobs for ever) are stamped onto the job. NULL means the default.
-unique_key: while a job of that key waits for its first claim, nothing is added, and the answer is NULL. serial_key: the jobs of a
-key are handed out one at a time, in the order of their ids; not with delay_s, run_at or expires_s.
-Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.';
+COMMENT ON FUNCTION alkstore.enqueue(queue text, payload anycompatible, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint, unique_key text, serial_key text) IS 'Adds a job to a queue and returns its ID. The job is part of the caller''s transaction, so workers see it only after
+the commit. The options are stored with the job, and NULL selects an option''s default.
+
+- `queue`: the queue name. Queues do not have to be created.
+- `payload`: JSON as text, json or jsonb, stored byte for byte.
+- `delay_s`: seconds to wait before the job can run. Takes precedence over `run_at`.
+- `run_at`: the timestamp before which the job does not run. Default: now.
+- `priority`: jobs with a higher priority are claimed first. Default: 0.
+- `expires_s`: seconds from now after which the job is no longer claimed. Default: no expiry.
+- `max_attempts`: attempts before the job moves to the dead-letter queue. Default: 3.
+- `visibility_timeout_s`: seconds that a claim lasts without a heartbeat. Default: 300.
+- `backoff_base_s`: the base of the exponential backoff between retries, in seconds. Default: 5.
+- `dead_letter_retention_s`: seconds to keep the job after it dies. Default: forever.
+- `unique_key`: a deduplication key. While a job with this key is waiting for its first claim, no job is added and the
+  function returns NULL.
+- `serial_key`: jobs with the same key run one at a time, in ID order. Cannot be combined with `delay_s`, `run_at` or
+  `expires_s`.
+
+Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.enqueue(''emails'', ''{"to": 7}'', delay_s => 60);';
 
 CREATE FUNCTION alkstore.enqueue_batch(queue text, payloads anycompatible, delay_s bigint DEFAULT NULL::bigint, run_at timestamp with time zone DEFAULT NULL::timestamp with time zone, priority bigint DEFAULT NULL::bigint, expires_s bigint DEFAULT NULL::bigint, max_attempts bigint DEFAULT NULL::bigint, visibility_timeout_s bigint DEFAULT NULL::bigint, backoff_base_s bigint DEFAULT NULL::bigint, dead_letter_retention_s bigint DEFAULT NULL::bigint, serial_key text DEFAULT NULL::text) RETURNS SETOF bigint
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1811,8 +1909,17 @@ BEGIN
   END IF;
 END $$;
 
-COMMENT ON FUNCTION alkstore.enqueue_batch(queue text, payloads anycompatible, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint, serial_key text) IS 'Adds one job per element of a JSON array, all or none, and returns their ids in input order. The options are those of enqueue
-and hold for every job. Errors: AK001 invalid_name, AK002 invalid_payload (not a JSON array), AK003 invalid_option.';
+COMMENT ON FUNCTION alkstore.enqueue_batch(queue text, payloads anycompatible, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint, serial_key text) IS 'Adds one job to `queue` for each element of the JSON array `payloads`, and returns the job IDs in the same order.
+Either all of the jobs are added or none.
+
+The options `delay_s`, `run_at`, `priority`, `expires_s`, `max_attempts`, `visibility_timeout_s`, `backoff_base_s`,
+`dead_letter_retention_s` and `serial_key` apply to every job, with the same units and defaults as in `enqueue`. A
+batch has no `unique_key`.
+
+Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.enqueue_batch(''emails'', ''[{"to": 7}, {"to": 8}]'');';
 
 CREATE FUNCTION alkstore.fail(queue text, job_id bigint, attempt bigint, error text DEFAULT NULL::text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1832,9 +1939,18 @@ BEGIN
   RETURN 1 = alkstore._bury(ids, coalesce(alkstore._cut(fail.error), 'failed'), moment);
 END $$;
 
-COMMENT ON FUNCTION alkstore.fail(queue text, job_id bigint, attempt bigint, error text) IS 'Moves a claimed job to the dead jobs at once, whatever attempts are left; error (default ''failed'') becomes last_error.
-False, and nothing changed, unless the job is processing under that very attempt and its claim has not expired.
-Errors: AK001 invalid_name.';
+COMMENT ON FUNCTION alkstore.fail(queue text, job_id bigint, attempt bigint, error text) IS 'Moves a claimed job to the dead-letter queue immediately, even if it has attempts left.
+
+- `queue`, `job_id`, `attempt`: the values that the claim returned.
+- `error`: a message, stored as `last_error`. Default: `failed`.
+
+Returns true if the claim is still valid, and false if the lease has expired or the job is no longer processing under
+that attempt. In that case nothing changes.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.fail(''emails'', 1, 1, ''no such user'');';
 
 CREATE FUNCTION alkstore.fire_schedules(name text DEFAULT NULL::text, n bigint DEFAULT NULL::bigint) RETURNS SETOF alkstore.fired_schedule
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1894,11 +2010,22 @@ BEGIN
   END LOOP;
 END $$;
 
-COMMENT ON FUNCTION alkstore.fire_schedules(name text, n bigint) IS 'Fires each due schedule, or only the one of that name: one job per missed boundary with run_at = the boundary, oldest first, at
-most 64 (the rest is skipped), and advances it past now. Returns what it enqueued. Any number may call it at once, as often as they
-like: no boundary fires twice. A boundary at which a job of its unique_key waits adds none. A schedule whose enqueue fails is left as
-it was, with the error in schedules.last_error. With a batch size n it stops after the schedule that brings it to n boundaries. It
-also stops when half of the statement_timeout has passed. The remaining schedules stay due. Errors: AK003 invalid_option.';
+COMMENT ON FUNCTION alkstore.fire_schedules(name text, n bigint) IS 'Enqueues the jobs of the schedules that are due, and advances each schedule to its next run. Each missed run gets one
+job whose `run_at` is the scheduled time, oldest first, up to 64 per schedule; further missed runs are skipped.
+Concurrent calls are safe and never enqueue a run twice. A run adds no job while a job with the schedule''s
+`unique_key` is waiting.
+
+- `name`: fire only this schedule. Default: all schedules.
+- `n`: the batch size. The call stops after the schedule that brings the total to `n` runs, and the remaining
+  schedules stay due. Default: no limit.
+
+Returns one `fired_schedule` row for each job. If a schedule''s job cannot be enqueued, the schedule stays due and
+`schedules` shows the error. The call also stops early when half of `statement_timeout` has passed.
+
+Errors: AK003 invalid_option.
+
+Example:
+  SELECT * FROM alkstore.fire_schedules();';
 
 CREATE TABLE alkstore._dead_job (
     id bigint NOT NULL,
@@ -1951,8 +2078,11 @@ CREATE VIEW alkstore.dead_jobs AS
     serial_key
    FROM alkstore._dead_job d;
 
-COMMENT ON VIEW alkstore.dead_jobs IS 'Jobs that will not run again, with last_error and died_at, unless somebody revives them:
-SELECT alkstore.revive(queue, job_id) FROM alkstore.dead_jobs WHERE ...; discard deletes them.';
+COMMENT ON VIEW alkstore.dead_jobs IS 'Lists the dead-letter queue: the jobs that will not run again unless you retry them with `revive`. Use `discard` to
+delete them. The view has the same columns as `jobs`; `last_error` and `died_at` show why and when each job died.
+
+Example:
+  SELECT job_id, last_error, died_at FROM alkstore.dead_jobs WHERE queue = ''emails'';';
 
 CREATE VIEW alkstore.jobs AS
  SELECT id AS job_id,
@@ -2016,9 +2146,24 @@ UNION ALL
     dead_jobs.serial_key
    FROM alkstore.dead_jobs;
 
-COMMENT ON VIEW alkstore.jobs IS 'Every job, one row each: pending, processing (also after the claim lapsed, until somebody claims it), dead. Acked and cancelled jobs are gone.
-condition is the state by the clock: ready (claimable now), delayed, processing, lapsed (the holder let the claim expire;
-claimable), expired (for a sweep), waiting (behind another of its serial_key), dead.';
+COMMENT ON VIEW alkstore.jobs IS 'Lists every pending, processing and dead job. Acked and cancelled jobs are deleted and do not appear.
+
+- `job_id`, `queue`, `payload`: the job''s ID, queue name and JSON.
+- `state`: `pending`, `processing` or `dead`. A job whose lease has expired stays `processing` until the next claim.
+- `condition`: the state at the current time. One of `ready`, `delayed`, `waiting` (behind another job with its
+  `serial_key`), `processing`, `lapsed` (the lease expired, so the job can be claimed), `expired` (past `expires_at`
+  and not yet swept) or `dead`.
+- `priority`, `max_attempts`, `visibility_timeout_s`, `backoff_base_s`, `dead_letter_retention_s`, `unique_key`,
+  `serial_key`: the job''s options; see `enqueue`.
+- `attempts`, `released`: the number of claims so far, and how many of them do not count toward `max_attempts`.
+- `created_at`, `run_at`, `expires_at`: when the job was enqueued, is due and expires.
+- `worker_id`, `claimed_at`, `claim_expires_at`: the worker that holds the lease, and when the lease started and
+  expires.
+- `retry_error`: the last error given to `retry`.
+- `last_error`, `died_at`: why and when the job moved to the dead-letter queue. NULL for other jobs.
+
+Example:
+  SELECT condition, attempts, retry_error FROM alkstore.jobs WHERE queue = ''emails'' AND job_id = 1;';
 
 CREATE FUNCTION alkstore.get_job(queue text, job_id bigint) RETURNS SETOF alkstore.jobs
     LANGUAGE sql SECURITY DEFINER
@@ -2028,47 +2173,72 @@ CREATE FUNCTION alkstore.get_job(queue text, job_id bigint) RETURNS SETOF alksto
   SELECT * FROM alkstore.jobs j WHERE j.job_id = get_job.job_id AND j.queue = get_job.queue
 $$;
 
-COMMENT ON FUNCTION alkstore.get_job(queue text, job_id bigint) IS 'One job, live or dead, with the columns of the view jobs. No row: it never was, was acked or cancelled, or is another queue''s.';
+COMMENT ON FUNCTION alkstore.get_job(queue text, job_id bigint) IS 'Returns the job `job_id` of `queue`, live or dead, with the columns of the `jobs` view. Returns no row if the job was
+acked, cancelled or deleted, or was never in that queue.
+
+Example:
+  SELECT state, attempts, last_error FROM alkstore.get_job(''emails'', 1);';
 
 CREATE FUNCTION alkstore.grant_operator(role text) RETURNS void
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$ SELECT alkstore._revoke_defaults(grant_operator.role); SELECT alkstore._grant(grant_operator.role, 'operator') $$;
 
-COMMENT ON FUNCTION alkstore.grant_operator(role text) IS 'Lets a role do everything that producers, workers and schedulers do, cancel, revive, discard, pause, resume, unsubscribe,
-set_payload_limit, notify_default, set_notify_default, and read the views. Only the owner of the schema can grant.';
+COMMENT ON FUNCTION alkstore.grant_operator(role text) IS 'Gives `role` the privileges of a producer, worker, scheduler and viewer. It also grants `cancel`, `outbox_cancel`,
+`revive`, `discard`, `pause`, `resume`, `unsubscribe`, `set_payload_limit`, `notify_default` and `set_notify_default`.
+Only the owner of the schema can call this function.
+
+Example:
+  SELECT alkstore.grant_operator(''example_app'');';
 
 CREATE FUNCTION alkstore.grant_producer(role text) RETURNS void
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$ SELECT alkstore._revoke_defaults(grant_producer.role); SELECT alkstore._grant(grant_producer.role, 'producer') $$;
 
-COMMENT ON FUNCTION alkstore.grant_producer(role text) IS 'Lets a role add and send: enqueue, enqueue_batch, outbox_enqueue, publish, publish_batch, notify, payload_limit, version. Only the
-owner of the schema can grant.';
+COMMENT ON FUNCTION alkstore.grant_producer(role text) IS 'Allows `role` to enqueue jobs and to publish events and messages. It grants `enqueue`, `enqueue_batch`,
+`outbox_enqueue`, `publish`, `publish_batch`, `notify`, `payload_limit` and `version`. Only the owner of the schema
+can call this function.
+
+Example:
+  SELECT alkstore.grant_producer(''example_app'');';
 
 CREATE FUNCTION alkstore.grant_scheduler(role text) RETURNS void
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$ SELECT alkstore._revoke_defaults(grant_scheduler.role); SELECT alkstore._grant(grant_scheduler.role, 'scheduler') $$;
 
-COMMENT ON FUNCTION alkstore.grant_scheduler(role text) IS 'Lets a role schedule and fire: schedule, unschedule, fire_schedules, lead_schedules, resign_schedules, payload_limit, version,
-and the views schedules and locks. Only the owner of the schema can grant.';
+COMMENT ON FUNCTION alkstore.grant_scheduler(role text) IS 'Allows `role` to manage schedules and run a scheduler. It grants `schedule`, `unschedule`, `fire_schedules`,
+`lead_schedules`, `resign_schedules`, `payload_limit`, `version` and the views `schedules` and `locks`. Only the owner
+of the schema can call this function.
+
+Example:
+  SELECT alkstore.grant_scheduler(''example_app'');';
 
 CREATE FUNCTION alkstore.grant_viewer(role text) RETURNS void
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$ SELECT alkstore._revoke_defaults(grant_viewer.role); SELECT alkstore._grant(grant_viewer.role, 'viewer') $$;
 
-COMMENT ON FUNCTION alkstore.grant_viewer(role text) IS 'Lets a role read all views, payloads too, and change nothing: of the calls it has version alone. Only the owner of the schema can grant.';
+COMMENT ON FUNCTION alkstore.grant_viewer(role text) IS 'Gives `role` read-only access to all views, including job payloads, and to `version`. Only the owner of the schema can
+call this function.
+
+Example:
+  SELECT alkstore.grant_viewer(''example_app'');';
 
 CREATE FUNCTION alkstore.grant_worker(role text) RETURNS void
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$ SELECT alkstore._revoke_defaults(grant_worker.role); SELECT alkstore._grant(grant_worker.role, 'worker') $$;
 
-COMMENT ON FUNCTION alkstore.grant_worker(role text) IS 'Lets a role work on jobs: claim and what settles a claim, get_job, next_due, wake_channel, mute, the sweeps, outbox_claim and
-outbox_get_job, the locks, check_in, check_out, version; and read streams: subscribe, read_stream, last_offset, save_offset, trim_stream.
-Only the owner of the schema can grant.';
+COMMENT ON FUNCTION alkstore.grant_worker(role text) IS 'Allows `role` to process jobs, use locks and consume streams. It grants `claim`, `heartbeat`, `ack`, `ack_batch`,
+`retry`, `release`, `fail`, `get_job`, `next_due`, `wake_channel`, `mute`, `sweep_expired`, `outbox_claim`,
+`outbox_get_job`, `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`,
+`last_offset`, `save_offset`, `trim_stream`, `check_in`, `check_out` and `version`. Only the owner of the schema can
+call this function.
+
+Example:
+  SELECT alkstore.grant_worker(''example_app'');';
 
 CREATE FUNCTION alkstore.heartbeat(queue text, job_id bigint, attempt bigint, extend_s bigint DEFAULT NULL::bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2100,9 +2270,19 @@ BEGIN
   RETURN FOUND;
 END $$;
 
-COMMENT ON FUNCTION alkstore.heartbeat(queue text, job_id bigint, attempt bigint, extend_s bigint) IS 'Resets the deadline of a claim to extend_s seconds from now (not added; default: the job''s visibility_timeout_s).
-False, and nothing changed, unless the job is processing under that very attempt and its claim has not expired.
-Errors: AK001 invalid_name, AK003 invalid_option.';
+COMMENT ON FUNCTION alkstore.heartbeat(queue text, job_id bigint, attempt bigint, extend_s bigint) IS 'Extends the lease on a claimed job.
+
+- `queue`, `job_id`, `attempt`: the values that the claim returned.
+- `extend_s`: the new length of the lease, in seconds from now. It is not added to the remaining time. Default: the
+  job''s `visibility_timeout_s`.
+
+Returns true if the claim is still valid, and false if the lease has expired or the job is no longer processing under
+that attempt. In that case nothing changes.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.heartbeat(''emails'', 1, 1, 60);';
 
 CREATE FUNCTION alkstore.last_offset(stream text) RETURNS bigint
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2119,16 +2299,28 @@ BEGIN
     SELECT max(p.event_offset) FROM alkstore._place p WHERE p.stream = last_offset.stream AND p.event_offset <= settled), 0);
 END $$;
 
-COMMENT ON FUNCTION alkstore.last_offset(stream text) IS 'The offset of the last event that can be read, 0 when there is none. subscribe takes it, to begin with what comes from now on.
-Errors: 0A000 in REPEATABLE READ or SERIALIZABLE and on a standby.';
+COMMENT ON FUNCTION alkstore.last_offset(stream text) IS 'Returns the offset of the last readable event of `stream`, or 0 if there is none. Pass it to `subscribe` to receive
+only future events.
+
+Errors: 0A000 in a REPEATABLE READ or SERIALIZABLE transaction, and on a standby.
+
+Example:
+  SELECT alkstore.last_offset(''orders'');';
 
 CREATE FUNCTION alkstore.lead_schedules(owner text, ttl_s bigint) RETURNS boolean
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$ SELECT alkstore._acquire_lock('__alkstore_scheduler', lead_schedules.owner, lead_schedules.ttl_s) $$;
 
-COMMENT ON FUNCTION alkstore.lead_schedules(owner text, ttl_s bigint) IS 'True when owner now leads the schedule runners for ttl_s seconds: nobody did, the leader lapsed, or it is the owner already.
-Leadership saves work; it is not needed for correctness. Errors: AK001 invalid_name, AK003 invalid_option.';
+COMMENT ON FUNCTION alkstore.lead_schedules(owner text, ttl_s bigint) IS 'Makes `owner` the leader among the schedulers for `ttl_s` seconds, or renews its leadership. Having a leader avoids
+redundant work, but `fire_schedules` is correct without one.
+
+Returns true if `owner` is now the leader, and false if another scheduler is.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.lead_schedules(''host-1'', 30);';
 
 CREATE FUNCTION alkstore.mute(queue text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2138,7 +2330,11 @@ BEGIN
   RETURN pg_advisory_unlock_shared(alkstore._wake_key(mute.queue));
 END $$;
 
-COMMENT ON FUNCTION alkstore.mute(queue text) IS 'Takes back one call of wake_channel that this session made for the queue. False when there is none left.';
+COMMENT ON FUNCTION alkstore.mute(queue text) IS 'Withdraws one request for wake-up notifications that this session made for `queue` with `wake_channel`. Returns true
+if it did, and false if the session has no such request.
+
+Example:
+  SELECT alkstore.mute(''emails'');';
 
 CREATE FUNCTION alkstore.next_due(queue text) RETURNS timestamp with time zone
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2176,8 +2372,14 @@ BEGIN
      LIMIT 1));
 END $$;
 
-COMMENT ON FUNCTION alkstore.next_due(queue text) IS 'The least instant at which a claim would find a job: at or before now when one is ready, else when the next delayed job is due
-or the next claim lapses. NULL: the queue holds nothing that time alone makes claimable, or is paused.';
+COMMENT ON FUNCTION alkstore.next_due(queue text) IS 'Returns the earliest time at which a claim on `queue` would find a job. A worker can use it to decide how long to
+sleep. If a job is ready, the time is now or earlier. Otherwise it is when the next delayed job is due or the next
+lease expires.
+
+Returns NULL if the queue is paused or none of its jobs will become ready as time passes.
+
+Example:
+  SELECT alkstore.next_due(''emails'');';
 
 CREATE FUNCTION alkstore.notify(channel text, payload anycompatible) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2195,15 +2397,26 @@ BEGIN
   PERFORM pg_notify(alkstore._channel(channel), message);
 END $$;
 
-COMMENT ON FUNCTION alkstore.notify(channel text, payload anycompatible) IS 'Sends a message, when the transaction commits, to all who listen on the channel that wake_channel gives. Nobody else ever gets it.
-payload: JSON text, json or jsonb. Errors: AK001 invalid_name, AK002 invalid_payload (not JSON, or more than 7999 bytes).';
+COMMENT ON FUNCTION alkstore.notify(channel text, payload anycompatible) IS 'Sends a pub/sub message to the current listeners of `channel` when the transaction commits. To receive messages,
+`LISTEN` on the channel that `wake_channel` returns. Messages are not stored for later listeners.
+
+- `payload`: JSON as text, json or jsonb, at most 7999 bytes.
+
+Errors: AK001 invalid_name, AK002 invalid_payload.
+
+Example:
+  SELECT alkstore.notify(''prices'', ''{"id": 7}'');';
 
 CREATE FUNCTION alkstore.notify_default() RETURNS text
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$ SELECT coalesce((SELECT 'always' FROM alkstore._setting s WHERE s.name = 'notify_always'), 'on') $$;
 
-COMMENT ON FUNCTION alkstore.notify_default() IS 'The value of alkstore.notify for sessions that do not set it: on, or always. See set_notify_default.';
+COMMENT ON FUNCTION alkstore.notify_default() IS 'Returns the value of the `alkstore.notify` setting for sessions that do not set it: `on` or `always`. See
+`set_notify_default`.
+
+Example:
+  SELECT alkstore.notify_default();';
 
 CREATE FUNCTION alkstore.outbox_cancel(outbox text, job_id bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2214,7 +2427,13 @@ BEGIN
   RETURN alkstore._cancel(alkstore._outbox_queue(outbox), job_id);
 END $$;
 
-COMMENT ON FUNCTION alkstore.outbox_cancel(outbox text, job_id bigint) IS 'Deletes a message that is waiting or in delivery. False when there is none (a dead one stays). Errors: AK001 invalid_name.';
+COMMENT ON FUNCTION alkstore.outbox_cancel(outbox text, job_id bigint) IS 'Deletes the pending or processing message `job_id` from `outbox`. Returns true if the message was deleted, and false
+if there is no such message or it is dead.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.outbox_cancel(''webhooks'', 1);';
 
 CREATE FUNCTION alkstore.outbox_claim(outbox text, worker_id text, n bigint DEFAULT 1) RETURNS SETOF alkstore.claimed_job
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2230,8 +2449,15 @@ BEGIN
   ORDER BY c.priority DESC, c.run_at, c.job_id;
 END $$;
 
-COMMENT ON FUNCTION alkstore.outbox_claim(outbox text, worker_id text, n bigint) IS 'Hands out up to n messages of an outbox, as claim does jobs. Call ack, retry, release, fail and heartbeat with the queue that the
-row names. Delivery is at least once: job_id is the receiver''s key for dropping repeats. Errors: AK001 invalid_name.';
+COMMENT ON FUNCTION alkstore.outbox_claim(outbox text, worker_id text, n bigint) IS 'Claims up to `n` messages (default: 1) of `outbox` for the worker `worker_id`, and returns them as `claim` does. Pass
+the returned `queue` to `ack`, `retry`, `release`, `fail` and `heartbeat`.
+
+Delivery is at-least-once. Send the `job_id` with each message so that the receiver can ignore duplicates.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT queue, job_id, attempt, payload FROM alkstore.outbox_claim(''webhooks'', ''worker-1'');';
 
 CREATE FUNCTION alkstore.outbox_enqueue(outbox text, payload anycompatible, delay_s bigint DEFAULT NULL::bigint, run_at timestamp with time zone DEFAULT NULL::timestamp with time zone, priority bigint DEFAULT NULL::bigint, expires_s bigint DEFAULT NULL::bigint, max_attempts bigint DEFAULT NULL::bigint, unique_key text DEFAULT NULL::text, serial_key text DEFAULT NULL::text) RETURNS bigint
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2250,8 +2476,17 @@ BEGIN
     max_attempts, NULL, NULL, NULL);
 END $$;
 
-COMMENT ON FUNCTION alkstore.outbox_enqueue(outbox text, payload anycompatible, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, unique_key text, serial_key text) IS 'Adds one message to an outbox and returns its id; options as for enqueue. Belongs to the caller''s transaction: the message goes out
-if and only if the business change commits. Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.';
+COMMENT ON FUNCTION alkstore.outbox_enqueue(outbox text, payload anycompatible, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, unique_key text, serial_key text) IS 'Adds a message to an outbox and returns its ID, or NULL if it was deduplicated. The message is part of the caller''s
+transaction, so it is delivered only if that transaction commits.
+
+- `outbox`: the outbox name, at most 237 bytes.
+- `payload`, `delay_s`, `run_at`, `priority`, `expires_s`, `max_attempts`, `unique_key`, `serial_key`: the same as in
+  `enqueue`, with the same units and defaults.
+
+Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.outbox_enqueue(''webhooks'', ''{"order": 7}'');';
 
 CREATE FUNCTION alkstore.outbox_get_job(outbox text, job_id bigint) RETURNS SETOF alkstore.jobs
     LANGUAGE sql SECURITY DEFINER
@@ -2262,15 +2497,24 @@ CREATE FUNCTION alkstore.outbox_get_job(outbox text, job_id bigint) RETURNS SETO
   WHERE j.job_id = outbox_get_job.job_id AND j.queue = '__alkstore_outbox_' || outbox_get_job.outbox
 $$;
 
-COMMENT ON FUNCTION alkstore.outbox_get_job(outbox text, job_id bigint) IS 'One message, with the columns of the view jobs. No row: it never was, was delivered or cancelled, or is another outbox''s.';
+COMMENT ON FUNCTION alkstore.outbox_get_job(outbox text, job_id bigint) IS 'Returns the message `job_id` of `outbox`, with the columns of the `jobs` view. Returns no row if the message was
+delivered or cancelled, or was never in that outbox.
+
+Example:
+  SELECT state, attempts FROM alkstore.outbox_get_job(''webhooks'', 1);';
 
 CREATE FUNCTION alkstore.outbox_sweep_expired(outbox text, OUT expired bigint, OUT pruned bigint) RETURNS record
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$ SELECT s.expired, s.pruned FROM alkstore.outbox_sweep_expired(outbox, NULL) s $$;
 
-COMMENT ON FUNCTION alkstore.outbox_sweep_expired(outbox text, OUT expired bigint, OUT pruned bigint) IS 'Moves the messages of an outbox that are past their expires_at to the dead ones. Returns counts as sweep_expired does.
-Errors: AK001 invalid_name.';
+COMMENT ON FUNCTION alkstore.outbox_sweep_expired(outbox text, OUT expired bigint, OUT pruned bigint) IS 'Moves the messages of `outbox` that are past their `expires_at` to the dead-letter queue. Returns the counts `expired`
+and `pruned`, as `sweep_expired` does.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT * FROM alkstore.outbox_sweep_expired(''webhooks'');';
 
 CREATE FUNCTION alkstore.outbox_sweep_expired(outbox text, n bigint, OUT expired bigint, OUT pruned bigint) RETURNS record
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2281,7 +2525,13 @@ BEGIN
   FROM alkstore._sweep_expired(alkstore._outbox_queue(outbox_sweep_expired.outbox), outbox_sweep_expired.n) s;
 END $$;
 
-COMMENT ON FUNCTION alkstore.outbox_sweep_expired(outbox text, n bigint, OUT expired bigint, OUT pruned bigint) IS 'One batch of the sweep of an outbox, with n as for sweep_expired. Errors: AK001 invalid_name, AK003 invalid_option.';
+COMMENT ON FUNCTION alkstore.outbox_sweep_expired(outbox text, n bigint, OUT expired bigint, OUT pruned bigint) IS 'Sweeps `outbox` in batches of at most `n` messages. NULL means no limit. Returns the counts `expired` and `pruned`;
+repeat the call until both are below `n`.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT * FROM alkstore.outbox_sweep_expired(''webhooks'', 1000);';
 
 CREATE FUNCTION alkstore.pause(queue text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2293,15 +2543,26 @@ BEGIN
   RETURN FOUND;
 END $$;
 
-COMMENT ON FUNCTION alkstore.pause(queue text) IS 'Claims of the queue hand out nothing, until resume; claims that are held go on, and so does all else. False when it was paused already.
-Errors: AK001 invalid_name.';
+COMMENT ON FUNCTION alkstore.pause(queue text) IS 'Pauses `queue`, so that claims return no jobs until `resume` is called. Enqueuing, schedules and jobs that are in
+flight are not affected.
+
+Returns true if the call paused the queue, and false if it was already paused.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.pause(''emails'');';
 
 CREATE FUNCTION alkstore.payload_limit() RETURNS bigint
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$ SELECT coalesce((SELECT s.value FROM alkstore._setting s WHERE s.name = 'payload_limit'), 67108864) $$;
 
-COMMENT ON FUNCTION alkstore.payload_limit() IS 'The largest payload that a new job, schedule or event may have, in bytes: 67108864 (64 MiB) unless set_payload_limit has raised it.';
+COMMENT ON FUNCTION alkstore.payload_limit() IS 'Returns the maximum size in bytes of the payload of a new job, schedule or event. The limit is 67108864 (64 MiB)
+unless `set_payload_limit` has raised it.
+
+Example:
+  SELECT alkstore.payload_limit();';
 
 CREATE FUNCTION alkstore.publish(stream text, payload anycompatible) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2311,8 +2572,15 @@ BEGIN
   stream := alkstore._publish(alkstore._check_public_name('stream', stream), ARRAY[alkstore._check_payload(payload)]);
 END $$;
 
-COMMENT ON FUNCTION alkstore.publish(stream text, payload anycompatible) IS 'Appends one event to a stream. Belongs to the caller''s transaction: the event gets its offset, and can be read, when that commits.
-payload: JSON text, json or jsonb, kept byte for byte. Errors: AK001 invalid_name, AK002 invalid_payload.';
+COMMENT ON FUNCTION alkstore.publish(stream text, payload anycompatible) IS 'Appends an event to `stream`. The event is part of the caller''s transaction: it gets its offset and becomes readable
+at the commit.
+
+- `payload`: JSON as text, json or jsonb, stored byte for byte.
+
+Errors: AK001 invalid_name, AK002 invalid_payload.
+
+Example:
+  SELECT alkstore.publish(''orders'', ''{"id": 7}'');';
 
 CREATE FUNCTION alkstore.publish_batch(stream text, payloads anycompatible) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2326,8 +2594,13 @@ BEGIN
   stream := alkstore._publish(stream, ARRAY(SELECT json_array_elements(batch)));
 END $$;
 
-COMMENT ON FUNCTION alkstore.publish_batch(stream text, payloads anycompatible) IS 'Appends one event per element of a JSON array, in their order, all or none. Errors: AK001 invalid_name, AK002 invalid_payload
-(not a JSON array).';
+COMMENT ON FUNCTION alkstore.publish_batch(stream text, payloads anycompatible) IS 'Appends one event to `stream` for each element of the JSON array `payloads`, in order. Either all of the events are
+appended or none.
+
+Errors: AK001 invalid_name, AK002 invalid_payload.
+
+Example:
+  SELECT alkstore.publish_batch(''orders'', ''[{"id": 7}, {"id": 8}]'');';
 
 CREATE FUNCTION alkstore.read_stream(stream text, consumer text DEFAULT NULL::text, n bigint DEFAULT 100, after bigint DEFAULT NULL::bigint) RETURNS SETOF alkstore.stream_event
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2361,8 +2634,17 @@ BEGIN
   LIMIT greatest(coalesce(n, 100), 0);
 END $$;
 
-COMMENT ON FUNCTION alkstore.read_stream(stream text, consumer text, n bigint, after bigint) IS 'The next n events of a stream, in order: after the offset that a consumer has saved, or after a given one. Changes nothing:
-save_offset does. Errors: AK003 invalid_option; 0A000 in REPEATABLE READ or SERIALIZABLE and on a standby.';
+COMMENT ON FUNCTION alkstore.read_stream(stream text, consumer text, n bigint, after bigint) IS 'Returns the next events of `stream` in order, as `stream_event` rows. Reading does not advance a consumer; call
+`save_offset` for that. Give either `consumer` or `after`.
+
+- `consumer`: read after this consumer''s saved offset. An unknown consumer gets no rows.
+- `n`: the maximum number of events. Default: 100.
+- `after`: read after this offset. Use 0 to read from the beginning.
+
+Errors: AK003 invalid_option, 0A000 in a REPEATABLE READ or SERIALIZABLE transaction, and on a standby.
+
+Example:
+  SELECT event_offset, payload, after FROM alkstore.read_stream(''orders'', ''billing'');';
 
 CREATE FUNCTION alkstore.release(queue text, job_id bigint, attempt bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2389,9 +2671,18 @@ BEGIN
   RETURN true;
 END $$;
 
-COMMENT ON FUNCTION alkstore.release(queue text, job_id bigint, attempt bigint) IS 'Gives a claimed job back unused: pending again at once with its old run_at, and the claim does not count towards max_attempts.
-False, and nothing changed, unless the job is processing under that very attempt and its claim has not expired.
-Errors: AK001 invalid_name.';
+COMMENT ON FUNCTION alkstore.release(queue text, job_id bigint, attempt bigint) IS 'Returns a claimed job to its queue unprocessed, for example during a graceful shutdown. The job is ready immediately
+and keeps its `run_at`. The claim does not count toward `max_attempts`.
+
+- `queue`, `job_id`, `attempt`: the values that the claim returned.
+
+Returns true if the claim is still valid, and false if the lease has expired or the job is no longer processing under
+that attempt. In that case nothing changes.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.release(''emails'', 1, 1);';
 
 CREATE FUNCTION alkstore.release_lock(name text, owner text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2402,7 +2693,14 @@ BEGIN
   RETURN alkstore._release_lock(release_lock.name, release_lock.owner);
 END $$;
 
-COMMENT ON FUNCTION alkstore.release_lock(name text, owner text) IS 'Frees the owner''s lock. False, and nothing changed, unless owner holds it unlapsed. Errors: AK001 invalid_name.';
+COMMENT ON FUNCTION alkstore.release_lock(name text, owner text) IS 'Releases the lock `name`, held by `owner`.
+
+Returns true if the lock was released, and false if `owner` does not hold it or it has expired.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.release_lock(''nightly'', ''host-1'');';
 
 CREATE FUNCTION alkstore.renew_lock(name text, owner text, ttl_s bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2426,15 +2724,29 @@ BEGIN
   RETURN FOUND;
 END $$;
 
-COMMENT ON FUNCTION alkstore.renew_lock(name text, owner text, ttl_s bigint) IS 'Resets the deadline of the owner''s lock to ttl_s seconds from now. False, and nothing changed, unless owner holds it unlapsed:
-after a lapse somebody else may have acted. Errors: AK001 invalid_name, AK003 invalid_option.';
+COMMENT ON FUNCTION alkstore.renew_lock(name text, owner text, ttl_s bigint) IS 'Sets the lock `name`, held by `owner`, to expire `ttl_s` seconds from now. An expired lock cannot be renewed, because
+another owner may have held it in the meantime.
+
+Returns true if the lock was renewed, and false if `owner` does not hold it or it has expired.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.renew_lock(''nightly'', ''host-1'', 60);';
 
 CREATE FUNCTION alkstore.resign_schedules(owner text) RETURNS boolean
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$ SELECT alkstore._release_lock('__alkstore_scheduler', resign_schedules.owner) $$;
 
-COMMENT ON FUNCTION alkstore.resign_schedules(owner text) IS 'Gives leadership back, so that another runner need not wait for it to lapse. False unless owner leads. Errors: AK001 invalid_name.';
+COMMENT ON FUNCTION alkstore.resign_schedules(owner text) IS 'Gives up the leadership of `owner`, so that another scheduler can take over without waiting for it to expire.
+
+Returns true if `owner` was the leader, and false if it was not.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.resign_schedules(''host-1'');';
 
 CREATE FUNCTION alkstore.resume(queue text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2450,7 +2762,14 @@ BEGIN
   RETURN true;
 END $$;
 
-COMMENT ON FUNCTION alkstore.resume(queue text) IS 'Ends a pause. False when the queue was not paused. Errors: AK001 invalid_name.';
+COMMENT ON FUNCTION alkstore.resume(queue text) IS 'Resumes the paused queue `queue`, so that its jobs can be claimed again.
+
+Returns true if the call resumed the queue, and false if it was not paused.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.resume(''emails'');';
 
 CREATE FUNCTION alkstore.retry(queue text, job_id bigint, attempt bigint, error text DEFAULT NULL::text, delay_s bigint DEFAULT NULL::bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2492,10 +2811,21 @@ BEGIN
   RETURN true;
 END $$;
 
-COMMENT ON FUNCTION alkstore.retry(queue text, job_id bigint, attempt bigint, error text, delay_s bigint) IS 'Gives a claimed job back after a failed attempt: pending again after delay_s seconds, or after the backoff when delay_s is NULL;
-dead when it has no attempts left. error stays readable as retry_error (NULL keeps the one before).
-False, and nothing changed, unless the job is processing under that very attempt and its claim has not expired.
-Errors: AK001 invalid_name, AK003 invalid_option.';
+COMMENT ON FUNCTION alkstore.retry(queue text, job_id bigint, attempt bigint, error text, delay_s bigint) IS 'Records a failed attempt and schedules the job to run again. A job with no attempts left moves to the dead-letter
+queue instead.
+
+- `queue`, `job_id`, `attempt`: the values that the claim returned.
+- `error`: a message, stored as `retry_error`. NULL (the default) keeps the previous message.
+- `delay_s`: seconds to wait before the next attempt. The default is exponential backoff with jitter: between half and
+  all of `min(3600, backoff_base_s * 2^(attempt - 1))` seconds, not counting released attempts.
+
+Returns true if the claim is still valid, and false if the lease has expired or the job is no longer processing under
+that attempt. In that case nothing changes.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.retry(''emails'', 1, 1, ''timeout'');';
 
 CREATE FUNCTION alkstore.revive(queue text, job_id bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2532,9 +2862,16 @@ BEGIN
   RETURN true;
 END $$;
 
-COMMENT ON FUNCTION alkstore.revive(queue text, job_id bigint) IS 'Makes a dead job pending again: the same id, ready now, with all its attempts; last_error becomes retry_error. False when the queue
-has no such dead job, or another transaction is reviving or deleting it.
-Many: SELECT alkstore.revive(queue, job_id) FROM alkstore.dead_jobs WHERE ... Errors: AK001 invalid_name.';
+COMMENT ON FUNCTION alkstore.revive(queue text, job_id bigint) IS 'Retries the dead job `job_id` of `queue`. The job keeps its ID, is ready immediately and can use all of its attempts
+again. Its `last_error` becomes its `retry_error`, and it loses its `expires_at` and `unique_key`.
+
+Returns true if the job was revived, and false if the queue has no such dead job. It also returns false if another
+transaction is reviving or deleting the job.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.revive(queue, job_id) FROM alkstore.dead_jobs WHERE last_error LIKE ''%timeout%'';';
 
 CREATE FUNCTION alkstore.revoke_all(role text) RETURNS void
     LANGUAGE plpgsql
@@ -2556,8 +2893,11 @@ BEGIN
   EXECUTE format('REVOKE ALL ON SCHEMA %s FROM %s', schema_id, grantee);
 END $$;
 
-COMMENT ON FUNCTION alkstore.revoke_all(role text) IS 'Takes back from a role all that the grant functions gave it; what it has by membership in other roles stays.
-Only the owner of the schema can revoke.';
+COMMENT ON FUNCTION alkstore.revoke_all(role text) IS 'Revokes everything that the grant functions gave to `role`. The role keeps privileges that it inherits from other
+roles. Only the owner of the schema can call this function.
+
+Example:
+  SELECT alkstore.revoke_all(''example_app'');';
 
 CREATE FUNCTION alkstore.save_offset(stream text, consumer text, event_offset bigint, after bigint DEFAULT NULL::bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2578,9 +2918,21 @@ BEGIN
   RETURN FOUND;
 END $$;
 
-COMMENT ON FUNCTION alkstore.save_offset(stream text, consumer text, event_offset bigint, after bigint) IS 'Moves a consumer to an offset, ahead or back. With after, as read_stream gave it: only while it is still there. False, and nothing
-changed: it is not, so another reader has been here, and what was done for these events should be rolled back; or there is no such
-consumer. Errors: AK001 invalid_name, AK003 invalid_option.';
+COMMENT ON FUNCTION alkstore.save_offset(stream text, consumer text, event_offset bigint, after bigint) IS 'Saves the position of `consumer` in `stream`. Call it in the transaction that processes the events, so that both
+commit together.
+
+- `event_offset`: the offset of the last processed event, or 0 for the beginning. It may be lower than the current
+  offset.
+- `after`: save only if the consumer is still at this offset. Pass the `after` value of the first event that you read.
+  Default: no check.
+
+Returns true if the offset was saved, and false if there is no such consumer or it is no longer at `after`. In that
+case, roll back, because another reader may have processed the events.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.save_offset(''orders'', ''billing'', 1, after => 0);';
 
 CREATE FUNCTION alkstore.schedule(name text, spec text, queue text, payload anycompatible, priority bigint DEFAULT NULL::bigint, max_attempts bigint DEFAULT NULL::bigint, expires_s bigint DEFAULT NULL::bigint, start_at timestamp with time zone DEFAULT NULL::timestamp with time zone, unique_key text DEFAULT NULL::text, serial_key text DEFAULT NULL::text) RETURNS timestamp with time zone
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2660,11 +3012,24 @@ BEGIN
   RETURN boundary;
 END $$;
 
-COMMENT ON FUNCTION alkstore.schedule(name text, spec text, queue text, payload anycompatible, priority bigint, max_attempts bigint, expires_s bigint, start_at timestamp with time zone, unique_key text, serial_key text) IS 'Sets the schedule of that name and returns its next boundary. spec: ''@every 30s'', 90m, 36h, 7d. The first boundary is one interval
-from now, or start_at itself, or the first after now in step with it. Registering again with the same spec keeps the next boundary, a
-changed spec starts anew; queue, payload, options and keys are replaced. unique_key and serial_key are those of its jobs, see enqueue.
-Nothing fires by itself: call fire_schedules.
-Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option, AK004 invalid_spec.';
+COMMENT ON FUNCTION alkstore.schedule(name text, spec text, queue text, payload anycompatible, priority bigint, max_attempts bigint, expires_s bigint, start_at timestamp with time zone, unique_key text, serial_key text) IS 'Creates or replaces the schedule of a periodic job, and returns the time of its next run. Jobs are enqueued only when
+a scheduler calls `fire_schedules`.
+
+- `name`: the schedule name.
+- `spec`: the interval, as `@every` followed by one whole number and one unit (`s`, `m`, `h` or `d`), such as
+  `@every 90m`. Cron expressions are not supported.
+- `start_at`: a timestamp. Runs are at this time and at every interval after it, skipping times that have passed. By
+  default, the first run is one interval from now.
+- `queue`, `payload`, `priority`, `max_attempts`, `expires_s`, `unique_key`, `serial_key`: used for each job, with the
+  same units and defaults as in `enqueue`.
+
+Replacing a schedule replaces its queue, payload and options. The next run stays the same unless `spec` changes or
+`start_at` moves the run times.
+
+Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option, AK004 invalid_spec.
+
+Example:
+  SELECT alkstore.schedule(''digest'', ''@every 1d'', ''emails'', ''{}'', start_at => ''2030-01-01 03:00Z'');';
 
 CREATE FUNCTION alkstore.set_notify_default(mode text) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2681,9 +3046,17 @@ BEGIN
   END IF;
 END $$;
 
-COMMENT ON FUNCTION alkstore.set_notify_default(mode text) IS 'Sets the value of alkstore.notify for all sessions that do not set it, including open ones. on (or NULL): a queue''s channel is
-notified while a session has called wake_channel for it. always: it is notified regardless, so LISTEN alone is enough. A new
-installation has on; one upgraded from 0.1.0 has always. Errors: AK003 invalid_option.';
+COMMENT ON FUNCTION alkstore.set_notify_default(mode text) IS 'Sets the value of the `alkstore.notify` setting for all sessions that do not set it, including open ones.
+
+- `mode`: with `on` (or NULL), a queue''s channel is notified only while a session has requested it with
+  `wake_channel`. With `always`, it is always notified, so `LISTEN` alone is enough.
+
+A new installation uses `on`. An installation upgraded from 0.1.0 uses `always`.
+
+Errors: AK003 invalid_option.
+
+Example:
+  SELECT alkstore.set_notify_default(''always'');';
 
 CREATE FUNCTION alkstore.set_payload_limit(max_bytes bigint) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2702,8 +3075,14 @@ BEGIN
   END IF;
 END $$;
 
-COMMENT ON FUNCTION alkstore.set_payload_limit(max_bytes bigint) IS 'Sets the payload limit of this installation, from 67108864 (64 MiB) to 268435456 (256 MiB) bytes. NULL restores the default of
-64 MiB. Stored payloads are not affected. Errors: AK003 invalid_option.';
+COMMENT ON FUNCTION alkstore.set_payload_limit(max_bytes bigint) IS 'Sets the payload limit of this installation. Stored payloads are not affected.
+
+- `max_bytes`: from 67108864 (64 MiB) to 268435456 (256 MiB). NULL restores the default of 64 MiB.
+
+Errors: AK003 invalid_option.
+
+Example:
+  SELECT alkstore.set_payload_limit(134217728);';
 
 CREATE FUNCTION alkstore.subscribe(stream text, consumer text, after bigint DEFAULT NULL::bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2723,17 +3102,33 @@ BEGIN
   RETURN FOUND;
 END $$;
 
-COMMENT ON FUNCTION alkstore.subscribe(stream text, consumer text, after bigint) IS 'True: the stream has a new consumer, which begins after the given offset; without one at the first event there is. False: it has
-one of that name, which stays where it is. Errors: AK001 invalid_name, AK003 invalid_option.';
+COMMENT ON FUNCTION alkstore.subscribe(stream text, consumer text, after bigint) IS 'Registers `consumer` as a consumer of `stream`. An existing consumer keeps its offset, so it is safe to subscribe at
+every startup.
+
+- `after`: the consumer starts with the first event after this offset. Default: the oldest stored event.
+
+Returns true if the consumer was created, and false if it already exists.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.subscribe(''orders'', ''billing'');';
 
 CREATE FUNCTION alkstore.sweep_expired(queue text, OUT expired bigint, OUT pruned bigint) RETURNS record
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$ SELECT s.expired, s.pruned FROM alkstore.sweep_expired(queue, NULL) s $$;
 
-COMMENT ON FUNCTION alkstore.sweep_expired(queue text, OUT expired bigint, OUT pruned bigint) IS 'Moves every job of the queue that is past its expires_at, pending or processing, to the dead jobs with last_error ''expired'', and
-deletes dead jobs older than their dead_letter_retention_s. Returns both counts. Any number may run at once; rows that an
-open transaction holds are left to the next call. Errors: AK001 invalid_name.';
+COMMENT ON FUNCTION alkstore.sweep_expired(queue text, OUT expired bigint, OUT pruned bigint) IS 'Moves the pending and processing jobs of `queue` that are past their `expires_at` to the dead-letter queue, with the
+`last_error` `expired`. Also deletes dead jobs that are older than their `dead_letter_retention_s`.
+
+Returns the number of jobs moved as `expired` and the number deleted as `pruned`. Concurrent calls are safe. Jobs that
+another transaction has locked are left for the next call.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT * FROM alkstore.sweep_expired(''emails'');';
 
 CREATE FUNCTION alkstore.sweep_expired(queue text, n bigint, OUT expired bigint, OUT pruned bigint) RETURNS record
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2744,8 +3139,17 @@ BEGIN
   SELECT s.expired, s.pruned INTO expired, pruned FROM alkstore._sweep_expired(sweep_expired.queue, sweep_expired.n) s;
 END $$;
 
-COMMENT ON FUNCTION alkstore.sweep_expired(queue text, n bigint, OUT expired bigint, OUT pruned bigint) IS 'One batch of a sweep: moves at most n expired jobs to the dead jobs and deletes at most n dead jobs. Repeat the call until both
-counts are below n. NULL is no limit. Errors: AK001 invalid_name, AK003 invalid_option.';
+COMMENT ON FUNCTION alkstore.sweep_expired(queue text, n bigint, OUT expired bigint, OUT pruned bigint) IS 'Sweeps `queue` in batches, to keep each transaction short.
+
+- `n`: the batch size. The call moves at most `n` jobs and deletes at most `n` dead jobs, so repeat it until both
+  counts are below `n`. NULL means no limit.
+
+Returns the number of jobs moved as `expired` and the number deleted as `pruned`.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT * FROM alkstore.sweep_expired(''emails'', 1000);';
 
 CREATE FUNCTION alkstore.trim_stream(stream text, event_offset bigint DEFAULT NULL::bigint, n bigint DEFAULT NULL::bigint) RETURNS bigint
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2779,9 +3183,18 @@ BEGIN
   RETURN trimmed;
 END $$;
 
-COMMENT ON FUNCTION alkstore.trim_stream(stream text, event_offset bigint, n bigint) IS 'Deletes the events of a stream up to that offset, but none that a consumer has still to read; without an offset, all that every
-consumer has read. Returns how many. With a batch size n it deletes only the n oldest of them: repeat the call until it returns less
-than n. Errors: AK001 invalid_name, AK003 invalid_option.';
+COMMENT ON FUNCTION alkstore.trim_stream(stream text, event_offset bigint, n bigint) IS 'Deletes old events from `stream`, but never an event that one of its consumers has not read. Returns the number of
+events deleted.
+
+- `event_offset`: delete events up to and including this offset. By default, the call deletes the events that every
+  consumer has read, and nothing if there are no consumers.
+- `n`: the batch size. The call deletes at most the `n` oldest events, so repeat it until it deletes fewer than `n`.
+  Default: no limit.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.trim_stream(''orders'');';
 
 CREATE FUNCTION alkstore.unschedule(name text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2793,7 +3206,14 @@ BEGIN
   RETURN FOUND;
 END $$;
 
-COMMENT ON FUNCTION alkstore.unschedule(name text) IS 'Removes a schedule; jobs that it has fired stay. False when there is none. Errors: AK001 invalid_name.';
+COMMENT ON FUNCTION alkstore.unschedule(name text) IS 'Removes the schedule `name`. Jobs that it has already enqueued are kept.
+
+Returns true if the schedule was removed, and false if there is no such schedule.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.unschedule(''digest'');';
 
 CREATE FUNCTION alkstore.unsubscribe(stream text, consumer text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2806,14 +3226,24 @@ BEGIN
   RETURN FOUND;
 END $$;
 
-COMMENT ON FUNCTION alkstore.unsubscribe(stream text, consumer text) IS 'Removes a consumer and the offset that it has saved. False when there is none. Errors: AK001 invalid_name.';
+COMMENT ON FUNCTION alkstore.unsubscribe(stream text, consumer text) IS 'Removes `consumer` and its saved offset from `stream`. Events that it had not read can then be trimmed.
+
+Returns true if the consumer was removed, and false if there is no such consumer.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.unsubscribe(''orders'', ''billing'');';
 
 CREATE FUNCTION alkstore.version() RETURNS text
     LANGUAGE sql IMMUTABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$ SELECT '0.6.0' $$;
 
-COMMENT ON FUNCTION alkstore.version() IS 'The version of the alkstore schema that is installed.';
+COMMENT ON FUNCTION alkstore.version() IS 'Returns the version of the installed alkstore schema, as text.
+
+Example:
+  SELECT alkstore.version();';
 
 CREATE FUNCTION alkstore.wake_channel(queue text) RETURNS text
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2826,9 +3256,15 @@ BEGIN
   RETURN alkstore._channel(wake_channel.queue);
 END $$;
 
-COMMENT ON FUNCTION alkstore.wake_channel(queue text) IS 'The channel to LISTEN on for wakes of a queue: its name, or a prefix and a hash when the name has more than 63 bytes.
-Asks for wakes as well, until this session ends: nobody is notified of a queue for which nobody asked. Call it in the session that
-listens. A wake is a hint that a claim may find something; keep polling at a long interval as well.';
+COMMENT ON FUNCTION alkstore.wake_channel(queue text) IS 'Returns the channel to `LISTEN` on for the wake-up notifications of `queue`, and requests those notifications until
+the session ends. Call it in the session that listens: by default, no notifications are sent for a queue unless a
+session has requested them.
+
+The channel is the queue name, or a prefix and a hash if the name is longer than 63 bytes. A notification only means
+that a claim may find a job, so keep polling at a long interval as well.
+
+Example:
+  SELECT alkstore.wake_channel(''emails'');';
 
 CREATE TABLE alkstore._activity (
     worker_id text NOT NULL COLLATE pg_catalog."C",
@@ -3019,8 +3455,15 @@ CREATE VIEW alkstore.consumers AS
              JOIN alkstore._event e USING (batch_id, "position"))) AS oldest_unread_at
    FROM alkstore._consumer c;
 
-COMMENT ON VIEW alkstore.consumers IS 'The consumers of each stream: the offset that each has saved, and when; lag, the number of events that it has still to read, and when
-the first of those was published. trim_stream goes no further than the one that is furthest behind.';
+COMMENT ON VIEW alkstore.consumers IS 'Lists the consumers of each stream. A stream can be trimmed only as far as its slowest consumer has read.
+
+- `stream`, `consumer`: the names of the stream and the consumer.
+- `event_offset`, `saved_at`: the saved offset and when it was saved.
+- `lag`: the number of unread events.
+- `oldest_unread_at`: when the first unread event was published.
+
+Example:
+  SELECT * FROM alkstore.consumers WHERE lag > 0;';
 
 CREATE VIEW alkstore._doctor_others AS
  WITH clock AS (
@@ -3160,8 +3603,15 @@ CREATE VIEW alkstore.workers AS
   WHERE ((seen_at >= (clock.now - '00:00:30'::interval)) AND (seen_at <= clock.now))
   ORDER BY worker_id, queue, seen_at DESC;
 
-COMMENT ON VIEW alkstore.workers IS 'Workers that have checked in within 30 seconds and not checked out, a row for each queue that they serve: how many handlers they have,
-and how many of those are busy with jobs of the queue. Who runs the schedules stands in locks.';
+COMMENT ON VIEW alkstore.workers IS 'Lists the workers that have checked in during the last 30 seconds and have not checked out, with one row for each
+queue that they serve. To see which scheduler is the leader, use `locks`.
+
+- `worker_id`, `queue`: the worker and the queue.
+- `seen_at`: the time of the last check-in.
+- `handlers`, `busy`: the number of handlers, and how many of them were running jobs of this queue.
+
+Example:
+  SELECT * FROM alkstore.workers;';
 
 CREATE VIEW alkstore._doctor_queues AS
  WITH clock AS (
@@ -3562,8 +4012,17 @@ CREATE VIEW alkstore.streams AS
           ORDER BY event_offset DESC
          LIMIT 1) l);
 
-COMMENT ON VIEW alkstore.streams IS 'Streams that hold events, with the offsets and instants of the first and the last one. Readers begin at alkstore.last_offset(stream)
-and not at last_offset here, before which an event may be about to appear.';
+COMMENT ON VIEW alkstore.streams IS 'Lists the streams that contain events.
+
+- `stream`: the stream name.
+- `first_offset`, `first_published_at`: the offset and time of the oldest stored event.
+- `last_offset`, `last_published_at`: the offset and time of the newest event.
+
+To start reading at the end of a stream, call the `last_offset` function instead of using the column. An event with a
+lower offset than the column''s may still be committing.
+
+Example:
+  SELECT * FROM alkstore.streams;';
 
 CREATE VIEW alkstore._doctor_waits AS
  WITH RECURSIVE clock AS (
@@ -3765,9 +4224,17 @@ CREATE VIEW alkstore.activity AS
    FROM alkstore._activity a
   GROUP BY minute, queue;
 
-COMMENT ON VIEW alkstore.activity IS 'What workers have told of each minute and queue: how many they were, how many attempts ended done, retried and failed, and how long those
-had waited and took, as histograms: element n counts what lasted less than 2^(n-1) ms and is in none before it. Minutes older than a day
-are one row for each queue, 1970-01-01 00:00:00+00: the sum over all rows never falls.';
+COMMENT ON VIEW alkstore.activity IS 'Sums the workers'' check-ins for each minute and queue. Minutes older than a day are merged into one row per queue,
+whose `minute` is `1970-01-01 00:00:00+00`, so totals over all rows never decrease.
+
+- `minute`, `queue`: the start of the minute, and the queue name.
+- `workers`: the number of workers that checked in.
+- `done`, `retried`, `failed`: the number of attempts with each outcome.
+- `waited`, `took`: histograms of the wait time and run time. Element n, starting at 1, counts the attempts that took
+  less than 2^(n-1) ms and are not in an earlier element.
+
+Example:
+  SELECT minute, done, failed FROM alkstore.activity WHERE queue = ''emails'' ORDER BY minute DESC LIMIT 60;';
 
 CREATE VIEW alkstore.doctor AS
  SELECT severity,
@@ -3863,9 +4330,19 @@ CREATE VIEW alkstore.doctor AS
             ((''''::text || regexp_replace(encode(convert_to(name, 'UTF8'::name), 'hex'::text), '..'::text, '\\x\&'::text, 'g'::text)) || ''''::text) AS name) escaped)
   ORDER BY (finding <> ALL (ARRAY['missing objects'::text, 'wrong clock'::text, 'old snapshot'::text, 'sequence behind'::text, 'blocked calls'::text, 'blocked stream'::text])), (array_position('{critical,warning,notice}'::text[], severity)), finding, subject;
 
-COMMENT ON VIEW alkstore.doctor IS 'What is wrong, causes first, then the worst, and the statement that mends it; no row: all is well. critical: work stands still or is
-refused; warning: it will, or something is lost to sight; notice: worth a look. What would do work twice, or lose it, stands behind the
-statement as a comment. Sessions of other roles are seen by who has pg_monitor.';
+COMMENT ON VIEW alkstore.doctor IS 'Lists the problems found in this installation, with root causes first and then by severity. It has no rows if there
+are no problems. Problems caused by other roles'' sessions are fully visible only to members of `pg_monitor`.
+
+- `severity`: `critical` if work has stopped or calls are failing, `warning` if that is likely or a failure could go
+  unnoticed, and otherwise `notice`.
+- `finding`: the name of the check, such as `no worker`.
+- `subject`: the queue, schedule, stream or other object that is affected.
+- `detail`: a description of the problem.
+- `remedy`: one line that you can paste into psql. Shell commands, and statements that could repeat or lose work,
+  appear in a comment so that they do not run by accident.
+
+Example:
+  SELECT * FROM alkstore.doctor;';
 
 CREATE VIEW alkstore.locks AS
  SELECT name,
@@ -3875,7 +4352,13 @@ CREATE VIEW alkstore.locks AS
    FROM alkstore._lock l
   WHERE (expires_at >= ( SELECT alkstore._now() AS _now));
 
-COMMENT ON VIEW alkstore.locks IS 'Locks that are held now; __alkstore_scheduler is the leadership of the schedule runners.';
+COMMENT ON VIEW alkstore.locks IS 'Lists the locks that are currently held.
+
+- `name`, `owner`: the lock and its holder. The holder of `__alkstore_scheduler` is the leader among the schedulers.
+- `acquired_at`, `expires_at`: when the lock was acquired and when it expires.
+
+Example:
+  SELECT * FROM alkstore.locks;';
 
 CREATE VIEW alkstore.queue_stats AS
  SELECT queue,
@@ -3899,8 +4382,16 @@ CREATE VIEW alkstore.queue_stats AS
            FROM alkstore._paused_queue p) j
   GROUP BY queue;
 
-COMMENT ON VIEW alkstore.queue_stats IS 'Jobs per queue by their condition, see the view jobs; oldest_ready_at is the run_at of the ready job that waits longest;
-paused: claims hand out nothing.';
+COMMENT ON VIEW alkstore.queue_stats IS 'Counts the jobs of each queue that has jobs or is paused.
+
+- `queue`: the queue name.
+- `ready`, `delayed`, `waiting`, `processing`, `lapsed`, `expired`, `dead`: the number of jobs with that `condition`
+  in `jobs`. Each job is counted once.
+- `oldest_ready_at`: the earliest `run_at` of the ready jobs.
+- `paused`: true if the queue is paused, otherwise false.
+
+Example:
+  SELECT queue, ready, processing, dead FROM alkstore.queue_stats;';
 
 CREATE VIEW alkstore.schedules AS
  SELECT name,
@@ -3917,7 +4408,16 @@ CREATE VIEW alkstore.schedules AS
     serial_key
    FROM alkstore._schedule s;
 
-COMMENT ON VIEW alkstore.schedules IS 'The schedules; next_run_at is the next boundary, last_error why the last firing failed (NULL after a good one).';
+COMMENT ON VIEW alkstore.schedules IS 'Lists the schedules.
+
+- `name`, `spec`, `queue`, `payload`, `priority`, `max_attempts`, `expires_s`, `unique_key`, `serial_key`: the
+  schedule''s settings; see `schedule`.
+- `next_run_at`: the time of the next run.
+- `last_error`: why the last run could not be enqueued, or NULL if it succeeded.
+- `created_at`: when the schedule was created.
+
+Example:
+  SELECT name, spec, next_run_at, last_error FROM alkstore.schedules;';
 
 ALTER TABLE ONLY alkstore._activity
     ADD CONSTRAINT _activity_pkey PRIMARY KEY (worker_id, minute, queue);

@@ -41,7 +41,7 @@ BEGIN
 END $$;
 CREATE SCHEMA IF NOT EXISTS alkstore;
 CREATE SCHEMA IF NOT EXISTS alkstore_front;
-COMMENT ON SCHEMA alkstore IS 'alkstore, as the front of several shards: each call is committed on its shard at once.';
+COMMENT ON SCHEMA alkstore IS 'alkstore router for several shards. Each call commits on its shard immediately.';
 
 -- For set_notify_default: the router sends the wake-ups, so it keeps that setting itself.
 CREATE TABLE IF NOT EXISTS alkstore._setting (name text COLLATE "C" PRIMARY KEY, value bigint NOT NULL);

@@ -30,12 +30,12 @@ def add(commands: Commands) -> None:
         commands,
         "doctor",
         _doctor,
-        "Check for problems and show how to fix them. The exit status is 1 if any problem is "
-        "critical.",
+        "check for problems and show how to fix them",
         ["alkstore doctor", "alkstore doctor --json | jq -r .remedy"],
         grant="viewer",
+        details="Root causes are listed first. The exit status is 1 if any problem is critical.",
     )
-    add_json(command, "print each finding as one line of JSON")
+    add_json(command, "one line per finding")
     add_url(command)
 
 

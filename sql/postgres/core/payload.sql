@@ -10,7 +10,11 @@ CREATE OR REPLACE FUNCTION alkstore.payload_limit() RETURNS bigint
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$ SELECT coalesce((SELECT s.value FROM alkstore._setting s WHERE s.name = 'payload_limit'), 67108864) $$;
 COMMENT ON FUNCTION alkstore.payload_limit() IS
-'The largest payload that a new job, schedule or event may have, in bytes: 67108864 (64 MiB) unless set_payload_limit has raised it.';
+'Returns the maximum size in bytes of the payload of a new job, schedule or event. The limit is 67108864 (64 MiB)
+unless `set_payload_limit` has raised it.
+
+Example:
+  SELECT alkstore.payload_limit();';
 
 -- The limit cannot go below the default, so that a payload of up to 64 MiB never costs a look at the table. It cannot go above
 -- 256 MiB, because SQLite returns a claim as one JSON text of at most 1 GB, in which escaping can double the payload.
@@ -30,8 +34,14 @@ BEGIN
   END IF;
 END $$;
 COMMENT ON FUNCTION alkstore.set_payload_limit(bigint) IS
-'Sets the payload limit of this installation, from 67108864 (64 MiB) to 268435456 (256 MiB) bytes. NULL restores the default of
-64 MiB. Stored payloads are not affected. Errors: AK003 invalid_option.';
+'Sets the payload limit of this installation. Stored payloads are not affected.
+
+- `max_bytes`: from 67108864 (64 MiB) to 268435456 (256 MiB). NULL restores the default of 64 MiB.
+
+Errors: AK003 invalid_option.
+
+Example:
+  SELECT alkstore.set_payload_limit(134217728);';
 
 -- Returns the value as JSON, or raises AK002. For a batch the limit applies to each element of the array.
 -- The exception block costs only a subtransaction without an id, since it writes nothing.

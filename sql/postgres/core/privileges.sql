@@ -104,36 +104,57 @@ CREATE OR REPLACE FUNCTION alkstore.grant_producer(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT alkstore._revoke_defaults(grant_producer.role); SELECT alkstore._grant(grant_producer.role, 'producer') $$;
 COMMENT ON FUNCTION alkstore.grant_producer(text) IS
-'Lets a role add and send: enqueue, enqueue_batch, outbox_enqueue, publish, publish_batch, notify, payload_limit, version. Only the
-owner of the schema can grant.';
+'Allows `role` to enqueue jobs and to publish events and messages. It grants `enqueue`, `enqueue_batch`,
+`outbox_enqueue`, `publish`, `publish_batch`, `notify`, `payload_limit` and `version`. Only the owner of the schema
+can call this function.
+
+Example:
+  SELECT alkstore.grant_producer(''example_app'');';
 
 CREATE OR REPLACE FUNCTION alkstore.grant_worker(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT alkstore._revoke_defaults(grant_worker.role); SELECT alkstore._grant(grant_worker.role, 'worker') $$;
 COMMENT ON FUNCTION alkstore.grant_worker(text) IS
-'Lets a role work on jobs: claim and what settles a claim, get_job, next_due, wake_channel, mute, the sweeps, outbox_claim and
-outbox_get_job, the locks, check_in, check_out, version; and read streams: subscribe, read_stream, last_offset, save_offset, trim_stream.
-Only the owner of the schema can grant.';
+'Allows `role` to process jobs, use locks and consume streams. It grants `claim`, `heartbeat`, `ack`, `ack_batch`,
+`retry`, `release`, `fail`, `get_job`, `next_due`, `wake_channel`, `mute`, `sweep_expired`, `outbox_claim`,
+`outbox_get_job`, `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`,
+`last_offset`, `save_offset`, `trim_stream`, `check_in`, `check_out` and `version`. Only the owner of the schema can
+call this function.
+
+Example:
+  SELECT alkstore.grant_worker(''example_app'');';
 
 CREATE OR REPLACE FUNCTION alkstore.grant_scheduler(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT alkstore._revoke_defaults(grant_scheduler.role); SELECT alkstore._grant(grant_scheduler.role, 'scheduler') $$;
 COMMENT ON FUNCTION alkstore.grant_scheduler(text) IS
-'Lets a role schedule and fire: schedule, unschedule, fire_schedules, lead_schedules, resign_schedules, payload_limit, version,
-and the views schedules and locks. Only the owner of the schema can grant.';
+'Allows `role` to manage schedules and run a scheduler. It grants `schedule`, `unschedule`, `fire_schedules`,
+`lead_schedules`, `resign_schedules`, `payload_limit`, `version` and the views `schedules` and `locks`. Only the owner
+of the schema can call this function.
+
+Example:
+  SELECT alkstore.grant_scheduler(''example_app'');';
 
 CREATE OR REPLACE FUNCTION alkstore.grant_viewer(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT alkstore._revoke_defaults(grant_viewer.role); SELECT alkstore._grant(grant_viewer.role, 'viewer') $$;
 COMMENT ON FUNCTION alkstore.grant_viewer(text) IS
-'Lets a role read all views, payloads too, and change nothing: of the calls it has version alone. Only the owner of the schema can grant.';
+'Gives `role` read-only access to all views, including job payloads, and to `version`. Only the owner of the schema can
+call this function.
+
+Example:
+  SELECT alkstore.grant_viewer(''example_app'');';
 
 CREATE OR REPLACE FUNCTION alkstore.grant_operator(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT alkstore._revoke_defaults(grant_operator.role); SELECT alkstore._grant(grant_operator.role, 'operator') $$;
 COMMENT ON FUNCTION alkstore.grant_operator(text) IS
-'Lets a role do everything that producers, workers and schedulers do, cancel, revive, discard, pause, resume, unsubscribe,
-set_payload_limit, notify_default, set_notify_default, and read the views. Only the owner of the schema can grant.';
+'Gives `role` the privileges of a producer, worker, scheduler and viewer. It also grants `cancel`, `outbox_cancel`,
+`revive`, `discard`, `pause`, `resume`, `unsubscribe`, `set_payload_limit`, `notify_default` and `set_notify_default`.
+Only the owner of the schema can call this function.
+
+Example:
+  SELECT alkstore.grant_operator(''example_app'');';
 
 CREATE OR REPLACE FUNCTION alkstore.revoke_all(role text) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, pg_temp
@@ -154,8 +175,11 @@ BEGIN
   EXECUTE format('REVOKE ALL ON SCHEMA %s FROM %s', schema_id, grantee);
 END $$;
 COMMENT ON FUNCTION alkstore.revoke_all(text) IS
-'Takes back from a role all that the grant functions gave it; what it has by membership in other roles stays.
-Only the owner of the schema can revoke.';
+'Revokes everything that the grant functions gave to `role`. The role keeps privileges that it inherits from other
+roles. Only the owner of the schema can call this function.
+
+Example:
+  SELECT alkstore.revoke_all(''example_app'');';
 
 -- PostgreSQL lets everybody execute a new function and use a new type, and default privileges of the installing role may
 -- have given anything to anybody; here nobody may anything until granted. An upgrade gives back what was there before.

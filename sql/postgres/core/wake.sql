@@ -30,9 +30,15 @@ BEGIN
   RETURN alkstore._channel(wake_channel.queue);
 END $$;
 COMMENT ON FUNCTION alkstore.wake_channel(text) IS
-'The channel to LISTEN on for wakes of a queue: its name, or a prefix and a hash when the name has more than 63 bytes.
-Asks for wakes as well, until this session ends: nobody is notified of a queue for which nobody asked. Call it in the session that
-listens. A wake is a hint that a claim may find something; keep polling at a long interval as well.';
+'Returns the channel to `LISTEN` on for the wake-up notifications of `queue`, and requests those notifications until
+the session ends. Call it in the session that listens: by default, no notifications are sent for a queue unless a
+session has requested them.
+
+The channel is the queue name, or a prefix and a hash if the name is longer than 63 bytes. A notification only means
+that a claim may find a job, so keep polling at a long interval as well.
+
+Example:
+  SELECT alkstore.wake_channel(''emails'');';
 
 CREATE OR REPLACE FUNCTION alkstore.mute(queue text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -41,14 +47,22 @@ BEGIN
   RETURN pg_advisory_unlock_shared(alkstore._wake_key(mute.queue));
 END $$;
 COMMENT ON FUNCTION alkstore.mute(text) IS
-'Takes back one call of wake_channel that this session made for the queue. False when there is none left.';
+'Withdraws one request for wake-up notifications that this session made for `queue` with `wake_channel`. Returns true
+if it did, and false if the session has no such request.
+
+Example:
+  SELECT alkstore.mute(''emails'');';
 
 -- The default is a row, because ALTER DATABASE … SET needs a superuser, does not reach open sessions and is not in a pg_dump.
 CREATE OR REPLACE FUNCTION alkstore.notify_default() RETURNS text
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$ SELECT coalesce((SELECT 'always' FROM alkstore._setting s WHERE s.name = 'notify_always'), 'on') $$;
 COMMENT ON FUNCTION alkstore.notify_default() IS
-'The value of alkstore.notify for sessions that do not set it: on, or always. See set_notify_default.';
+'Returns the value of the `alkstore.notify` setting for sessions that do not set it: `on` or `always`. See
+`set_notify_default`.
+
+Example:
+  SELECT alkstore.notify_default();';
 
 CREATE OR REPLACE FUNCTION alkstore.set_notify_default(mode text) RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -64,9 +78,17 @@ BEGIN
   END IF;
 END $$;
 COMMENT ON FUNCTION alkstore.set_notify_default(text) IS
-'Sets the value of alkstore.notify for all sessions that do not set it, including open ones. on (or NULL): a queue''s channel is
-notified while a session has called wake_channel for it. always: it is notified regardless, so LISTEN alone is enough. A new
-installation has on; one upgraded from 0.1.0 has always. Errors: AK003 invalid_option.';
+'Sets the value of the `alkstore.notify` setting for all sessions that do not set it, including open ones.
+
+- `mode`: with `on` (or NULL), a queue''s channel is notified only while a session has requested it with
+  `wake_channel`. With `always`, it is always notified, so `LISTEN` alone is enough.
+
+A new installation uses `on`. An installation upgraded from 0.1.0 uses `always`.
+
+Errors: AK003 invalid_option.
+
+Example:
+  SELECT alkstore.set_notify_default(''always'');';
 
 CREATE OR REPLACE FUNCTION alkstore._notify(queue text) RETURNS text
 LANGUAGE plpgsql VOLATILE

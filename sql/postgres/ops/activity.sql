@@ -9,6 +9,14 @@ SELECT
     SELECT sum(h.n)::bigint FROM unnest(array_agg(a)) t, unnest(t.took) WITH ORDINALITY h (n, i) GROUP BY h.i ORDER BY h.i) END AS took
 FROM alkstore._activity a GROUP BY a.minute, a.queue;
 COMMENT ON VIEW alkstore.activity IS
-'What workers have told of each minute and queue: how many they were, how many attempts ended done, retried and failed, and how long those
-had waited and took, as histograms: element n counts what lasted less than 2^(n-1) ms and is in none before it. Minutes older than a day
-are one row for each queue, 1970-01-01 00:00:00+00: the sum over all rows never falls.';
+'Sums the workers'' check-ins for each minute and queue. Minutes older than a day are merged into one row per queue,
+whose `minute` is `1970-01-01 00:00:00+00`, so totals over all rows never decrease.
+
+- `minute`, `queue`: the start of the minute, and the queue name.
+- `workers`: the number of workers that checked in.
+- `done`, `retried`, `failed`: the number of attempts with each outcome.
+- `waited`, `took`: histograms of the wait time and run time. Element n, starting at 1, counts the attempts that took
+  less than 2^(n-1) ms and are not in an earlier element.
+
+Example:
+  SELECT minute, done, failed FROM alkstore.activity WHERE queue = ''emails'' ORDER BY minute DESC LIMIT 60;';

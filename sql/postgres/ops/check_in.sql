@@ -90,7 +90,18 @@ BEGIN
   PERFORM alkstore._sum_up_activity(moment);
 END $$;
 COMMENT ON FUNCTION alkstore.check_in(text, text, bigint, bigint, bigint, bigint, bigint, bigint[], bigint[]) IS
-'Tells that a worker serves a queue, for the views workers and activity: how many handlers it has, how many are busy, how many attempts
-have ended done, retried and failed since it last told, and how long they waited and took, as histograms: element n counts what lasted
-less than 2^(n-1) ms and is in none before it. Call it every ten seconds, for each queue, in no transaction of the work. Errors:
-AK001 invalid_name, AK003 invalid_option.';
+'Reports a worker''s status for the `workers` and `activity` views. Call it every 10 seconds for each queue that the
+worker serves, outside any job''s transaction.
+
+- `worker_id`, `queue`: the worker and the queue.
+- `handlers`: the number of jobs that the worker can run concurrently.
+- `busy`: the number of handlers that are running jobs of this queue. Default: 0.
+- `done`, `retried`, `failed`: the number of attempts with each outcome since the last check-in. Default: 0.
+- `waited`, `took`: histograms of those attempts'' time from `run_at` to the claim, and time in the handler, as arrays
+  of at most 64 counts. Element n, starting at 1, counts the attempts that took less than 2^(n-1) ms and are not in an
+  earlier element. Default: empty.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.check_in(''worker-1'', ''emails'', 8, busy => 3, done => 21, took => ''{0, 3, 18}'');';

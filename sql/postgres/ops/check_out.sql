@@ -13,5 +13,11 @@ BEGIN
   RETURN FOUND;
 END $$;
 COMMENT ON FUNCTION alkstore.check_out(text) IS
-'Takes a worker out of the view workers, for all its queues; what it has done stays in activity. False, and nothing changed, when it is
-not there. Errors: AK001 invalid_name.';
+'Removes the worker `worker_id` from the `workers` view for all of its queues. Its counts remain in `activity`.
+
+Returns true if the worker was removed, and false if it was not listed.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.check_out(''worker-1'');';

@@ -9,5 +9,12 @@ SELECT c.stream, c.name AS consumer, c.event_offset, c.saved_at,
    JOIN alkstore._event e USING (batch_id, position)) AS oldest_unread_at
 FROM alkstore._consumer c;
 COMMENT ON VIEW alkstore.consumers IS
-'The consumers of each stream: the offset that each has saved, and when; lag, the number of events that it has still to read, and when
-the first of those was published. trim_stream goes no further than the one that is furthest behind.';
+'Lists the consumers of each stream. A stream can be trimmed only as far as its slowest consumer has read.
+
+- `stream`, `consumer`: the names of the stream and the consumer.
+- `event_offset`, `saved_at`: the saved offset and when it was saved.
+- `lag`: the number of unread events.
+- `oldest_unread_at`: when the first unread event was published.
+
+Example:
+  SELECT * FROM alkstore.consumers WHERE lag > 0;';

@@ -7,5 +7,8 @@ SELECT
   d.unique_key, d.serial_key
 FROM alkstore._dead_job d;
 COMMENT ON VIEW alkstore.dead_jobs IS
-'Jobs that will not run again, with last_error and died_at, unless somebody revives them:
-SELECT alkstore.revive(queue, job_id) FROM alkstore.dead_jobs WHERE ...; discard deletes them.';
+'Lists the dead-letter queue: the jobs that will not run again unless you retry them with `revive`. Use `discard` to
+delete them. The view has the same columns as `jobs`; `last_error` and `died_at` show why and when each job died.
+
+Example:
+  SELECT job_id, last_error, died_at FROM alkstore.dead_jobs WHERE queue = ''emails'';';

@@ -18,6 +18,21 @@ FROM alkstore._job j, (SELECT alkstore._now() AS now) clock
 UNION ALL
 SELECT * FROM alkstore.dead_jobs;
 COMMENT ON VIEW alkstore.jobs IS
-'Every job, one row each: pending, processing (also after the claim lapsed, until somebody claims it), dead. Acked and cancelled jobs are gone.
-condition is the state by the clock: ready (claimable now), delayed, processing, lapsed (the holder let the claim expire;
-claimable), expired (for a sweep), waiting (behind another of its serial_key), dead.';
+'Lists every pending, processing and dead job. Acked and cancelled jobs are deleted and do not appear.
+
+- `job_id`, `queue`, `payload`: the job''s ID, queue name and JSON.
+- `state`: `pending`, `processing` or `dead`. A job whose lease has expired stays `processing` until the next claim.
+- `condition`: the state at the current time. One of `ready`, `delayed`, `waiting` (behind another job with its
+  `serial_key`), `processing`, `lapsed` (the lease expired, so the job can be claimed), `expired` (past `expires_at`
+  and not yet swept) or `dead`.
+- `priority`, `max_attempts`, `visibility_timeout_s`, `backoff_base_s`, `dead_letter_retention_s`, `unique_key`,
+  `serial_key`: the job''s options; see `enqueue`.
+- `attempts`, `released`: the number of claims so far, and how many of them do not count toward `max_attempts`.
+- `created_at`, `run_at`, `expires_at`: when the job was enqueued, is due and expires.
+- `worker_id`, `claimed_at`, `claim_expires_at`: the worker that holds the lease, and when the lease started and
+  expires.
+- `retry_error`: the last error given to `retry`.
+- `last_error`, `died_at`: why and when the job moved to the dead-letter queue. NULL for other jobs.
+
+Example:
+  SELECT condition, attempts, retry_error FROM alkstore.jobs WHERE queue = ''emails'' AND job_id = 1;';

@@ -17,5 +17,13 @@ FROM (
   SELECT p.queue, 'paused', NULL FROM alkstore._paused_queue p) j
 GROUP BY j.queue;
 COMMENT ON VIEW alkstore.queue_stats IS
-'Jobs per queue by their condition, see the view jobs; oldest_ready_at is the run_at of the ready job that waits longest;
-paused: claims hand out nothing.';
+'Counts the jobs of each queue that has jobs or is paused.
+
+- `queue`: the queue name.
+- `ready`, `delayed`, `waiting`, `processing`, `lapsed`, `expired`, `dead`: the number of jobs with that `condition`
+  in `jobs`. Each job is counted once.
+- `oldest_ready_at`: the earliest `run_at` of the ready jobs.
+- `paused`: true if the queue is paused, otherwise false.
+
+Example:
+  SELECT queue, ready, processing, dead FROM alkstore.queue_stats;';

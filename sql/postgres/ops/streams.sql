@@ -16,5 +16,14 @@ CROSS JOIN LATERAL (
 CROSS JOIN LATERAL (
   SELECT p.event_offset, p.batch_id, p.position FROM alkstore._place p WHERE p.stream = n.stream ORDER BY p.event_offset DESC LIMIT 1) l;
 COMMENT ON VIEW alkstore.streams IS
-'Streams that hold events, with the offsets and instants of the first and the last one. Readers begin at alkstore.last_offset(stream)
-and not at last_offset here, before which an event may be about to appear.';
+'Lists the streams that contain events.
+
+- `stream`: the stream name.
+- `first_offset`, `first_published_at`: the offset and time of the oldest stored event.
+- `last_offset`, `last_published_at`: the offset and time of the newest event.
+
+To start reading at the end of a stream, call the `last_offset` function instead of using the column. An event with a
+lower offset than the column''s may still be committing.
+
+Example:
+  SELECT * FROM alkstore.streams;';

@@ -5,5 +5,12 @@ FROM alkstore._activity a, (SELECT alkstore._now() AS now) clock
 WHERE a.seen_at BETWEEN clock.now - interval '30 seconds' AND clock.now
 ORDER BY a.worker_id, a.queue, a.seen_at DESC;
 COMMENT ON VIEW alkstore.workers IS
-'Workers that have checked in within 30 seconds and not checked out, a row for each queue that they serve: how many handlers they have,
-and how many of those are busy with jobs of the queue. Who runs the schedules stands in locks.';
+'Lists the workers that have checked in during the last 30 seconds and have not checked out, with one row for each
+queue that they serve. To see which scheduler is the leader, use `locks`.
+
+- `worker_id`, `queue`: the worker and the queue.
+- `seen_at`: the time of the last check-in.
+- `handlers`, `busy`: the number of handlers, and how many of them were running jobs of this queue.
+
+Example:
+  SELECT * FROM alkstore.workers;';

@@ -33,8 +33,17 @@ BEGIN
     max_attempts, NULL, NULL, NULL);
 END $$;
 COMMENT ON FUNCTION alkstore.outbox_enqueue(text, anycompatible, bigint, timestamptz, bigint, bigint, bigint, text, text) IS
-'Adds one message to an outbox and returns its id; options as for enqueue. Belongs to the caller''s transaction: the message goes out
-if and only if the business change commits. Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.';
+'Adds a message to an outbox and returns its ID, or NULL if it was deduplicated. The message is part of the caller''s
+transaction, so it is delivered only if that transaction commits.
+
+- `outbox`: the outbox name, at most 237 bytes.
+- `payload`, `delay_s`, `run_at`, `priority`, `expires_s`, `max_attempts`, `unique_key`, `serial_key`: the same as in
+  `enqueue`, with the same units and defaults.
+
+Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.outbox_enqueue(''webhooks'', ''{"order": 7}'');';
 
 CREATE OR REPLACE FUNCTION alkstore.outbox_claim(outbox text, worker_id text, n bigint DEFAULT 1) RETURNS SETOF alkstore.claimed_job
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -47,8 +56,15 @@ BEGIN
   ORDER BY c.priority DESC, c.run_at, c.job_id;
 END $$;
 COMMENT ON FUNCTION alkstore.outbox_claim(text, text, bigint) IS
-'Hands out up to n messages of an outbox, as claim does jobs. Call ack, retry, release, fail and heartbeat with the queue that the
-row names. Delivery is at least once: job_id is the receiver''s key for dropping repeats. Errors: AK001 invalid_name.';
+'Claims up to `n` messages (default: 1) of `outbox` for the worker `worker_id`, and returns them as `claim` does. Pass
+the returned `queue` to `ack`, `retry`, `release`, `fail` and `heartbeat`.
+
+Delivery is at-least-once. Send the `job_id` with each message so that the receiver can ignore duplicates.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT queue, job_id, attempt, payload FROM alkstore.outbox_claim(''webhooks'', ''worker-1'');';
 
 CREATE OR REPLACE FUNCTION alkstore.outbox_get_job(outbox text, job_id bigint) RETURNS SETOF alkstore.jobs
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -58,7 +74,11 @@ AS $$
   WHERE j.job_id = outbox_get_job.job_id AND j.queue = '__alkstore_outbox_' || outbox_get_job.outbox
 $$;
 COMMENT ON FUNCTION alkstore.outbox_get_job(text, bigint) IS
-'One message, with the columns of the view jobs. No row: it never was, was delivered or cancelled, or is another outbox''s.';
+'Returns the message `job_id` of `outbox`, with the columns of the `jobs` view. Returns no row if the message was
+delivered or cancelled, or was never in that outbox.
+
+Example:
+  SELECT state, attempts FROM alkstore.outbox_get_job(''webhooks'', 1);';
 
 CREATE OR REPLACE FUNCTION alkstore.outbox_cancel(outbox text, job_id bigint) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -68,7 +88,13 @@ BEGIN
   RETURN alkstore._cancel(alkstore._outbox_queue(outbox), job_id);
 END $$;
 COMMENT ON FUNCTION alkstore.outbox_cancel(text, bigint) IS
-'Deletes a message that is waiting or in delivery. False when there is none (a dead one stays). Errors: AK001 invalid_name.';
+'Deletes the pending or processing message `job_id` from `outbox`. Returns true if the message was deleted, and false
+if there is no such message or it is dead.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.outbox_cancel(''webhooks'', 1);';
 
 CREATE OR REPLACE FUNCTION alkstore.outbox_sweep_expired(outbox text, n bigint, OUT expired bigint, OUT pruned bigint)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -78,11 +104,22 @@ BEGIN
   FROM alkstore._sweep_expired(alkstore._outbox_queue(outbox_sweep_expired.outbox), outbox_sweep_expired.n) s;
 END $$;
 COMMENT ON FUNCTION alkstore.outbox_sweep_expired(text, bigint) IS
-'One batch of the sweep of an outbox, with n as for sweep_expired. Errors: AK001 invalid_name, AK003 invalid_option.';
+'Sweeps `outbox` in batches of at most `n` messages. NULL means no limit. Returns the counts `expired` and `pruned`;
+repeat the call until both are below `n`.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT * FROM alkstore.outbox_sweep_expired(''webhooks'', 1000);';
 
 CREATE OR REPLACE FUNCTION alkstore.outbox_sweep_expired(outbox text, OUT expired bigint, OUT pruned bigint)
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$ SELECT s.expired, s.pruned FROM alkstore.outbox_sweep_expired(outbox, NULL) s $$;
 COMMENT ON FUNCTION alkstore.outbox_sweep_expired(text) IS
-'Moves the messages of an outbox that are past their expires_at to the dead ones. Returns counts as sweep_expired does.
-Errors: AK001 invalid_name.';
+'Moves the messages of `outbox` that are past their `expires_at` to the dead-letter queue. Returns the counts `expired`
+and `pruned`, as `sweep_expired` does.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT * FROM alkstore.outbox_sweep_expired(''webhooks'');';

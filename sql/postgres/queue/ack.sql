@@ -17,8 +17,17 @@ BEGIN
   RETURN ack.attempt IS NOT NULL AND alkstore._end_keyed(ack.queue, ack.job_id, ack.attempt, moment);
 END $$;
 COMMENT ON FUNCTION alkstore.ack(text, bigint, bigint) IS
-'Deletes a claimed job: its work is done. False, and nothing changed, unless the job is processing under that very attempt
-and its claim has not expired. Errors: AK001 invalid_name.';
+'Acknowledges a claimed job as done and deletes it.
+
+- `queue`, `job_id`, `attempt`: the values that the claim returned.
+
+Returns true if the claim is still valid, and false if the lease has expired or the job is no longer processing under
+that attempt. In that case nothing changes.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.ack(''emails'', 1, 1);';
 
 CREATE OR REPLACE FUNCTION alkstore.ack_batch(queue text, job_ids bigint[], attempts bigint[] DEFAULT NULL) RETURNS bigint
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -79,6 +88,15 @@ BEGIN
   RETURN accepted;
 END $$;
 COMMENT ON FUNCTION alkstore.ack_batch(text, bigint[], bigint[]) IS
-'Acks many jobs of one queue and returns how many were accepted; the rest is ignored, an id given twice counts once.
-attempts[i] belongs to job_ids[i]. Without attempts, or where one is NULL, the attempt is not checked: a worker whose claim
-was taken over by another could then ack the other''s claim. Errors: AK001 invalid_name, AK003 invalid_option.';
+'Acknowledges several jobs of one queue and returns the number that were acked. Claims that are no longer valid are
+ignored, and a repeated ID counts once.
+
+- `queue`: the queue name.
+- `job_ids`: the job IDs.
+- `attempts`: the attempt number for each ID, in the same order. If the array or an element is NULL (the default), the
+  attempt is not checked, so a worker that has lost its lease could ack another worker''s claim.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.ack_batch(''emails'', ARRAY[1, 2], ARRAY[1, 1]);';

@@ -22,4 +22,12 @@ BEGIN
   RETURN alkstore._cancel(queue, job_id);
 END $$;
 COMMENT ON FUNCTION alkstore.cancel(text, bigint) IS
-'Deletes a live job, pending or processing. False when there is none (a dead job stays). Errors: AK001 invalid_name.';
+'Deletes the pending or processing job `job_id` from `queue`. A worker that is running the job is not interrupted, but
+its claim becomes invalid.
+
+Returns true if the job was deleted, and false if there is no such job or it is dead.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.cancel(''emails'', 1);';

@@ -27,7 +27,17 @@ BEGIN
   );
 EXCEPTION WHEN duplicate_object THEN  -- an upgrade: its step adds what is new
 END $$;
-COMMENT ON TYPE alkstore.claimed_job IS 'One claim: what alkstore.claim returns. (job_id, attempt) names it for ever.';
+COMMENT ON TYPE alkstore.claimed_job IS
+'A claimed job, as returned by `claim` and `outbox_claim`.
+
+- `job_id`, `attempt`: identify the claim. The attempt number starts at 1, is never reused, and acts as a fencing
+  token.
+- `queue`, `payload`, `priority`, `max_attempts`, `serial_key`: the values that the job was enqueued with.
+- `worker_id`, `claimed_at`, `claim_expires_at`: the worker that holds the lease, and when the lease started and
+  expires.
+- `created_at`, `run_at`, `expires_at`: when the job was enqueued, became due and expires (NULL if it does not).
+- `alone`: true if an earlier lease on the job expired and this is its last attempt. The job may be crashing its
+  workers, so the worker should run no other job at the same time.';
 
 -- Claims that wait while a release before 0.4.0 is upgraded go on with these two; nothing else calls them.
 CREATE OR REPLACE FUNCTION alkstore._alone(j alkstore._job) RETURNS boolean
@@ -123,8 +133,17 @@ BEGIN
   SELECT * FROM alkstore._claim(claim.queue, claim.worker_id, claim.n) c ORDER BY c.priority DESC, c.run_at, c.job_id;
 END $$;
 COMMENT ON FUNCTION alkstore.claim(text, text, bigint) IS
-'Hands out up to n ready jobs to a worker, by priority (higher first), run_at, id. Each is the worker''s until claim_expires_at;
-then anyone may claim it again, as the next attempt. Rows locked by others are passed over, never waited for.
-alone: a claim of the job has lapsed, and this attempt is its last; work on nothing beside it. While one like that is ready, a
-claim gives one job at most.
-n: NULL is 1, 0 or less gives no rows. No row: nothing was ready. Errors: AK001 invalid_name.';
+'Claims ready jobs for a worker, ordered by priority (highest first), `run_at` and ID. Each claim is a lease that lasts
+for the job''s visibility timeout. If the lease expires, any worker can claim the job again as the next attempt.
+
+- `queue`: the queue name.
+- `worker_id`: a name for the worker, shown in `jobs`.
+- `n`: the maximum number of jobs. Default: 1. With 0 or less, no job is claimed.
+
+Returns one `claimed_job` row for each job, and no rows if no job is ready. Jobs that other transactions have locked
+are skipped. While a job that must run `alone` is ready, a claim returns at most one job.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT job_id, attempt, payload FROM alkstore.claim(''emails'', ''worker-1'', 10);';

@@ -12,5 +12,12 @@ BEGIN
   RETURN FOUND;
 END $$;
 COMMENT ON FUNCTION alkstore.discard(text, bigint) IS
-'Deletes a dead job. False when the queue has no such dead job, or another transaction is reviving or deleting it.
-Many: SELECT alkstore.discard(queue, job_id) FROM alkstore.dead_jobs WHERE ... Errors: AK001 invalid_name.';
+'Deletes the dead job `job_id` of `queue`.
+
+Returns true if the job was deleted, and false if the queue has no such dead job. It also returns false if another
+transaction is reviving or deleting the job.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.discard(queue, job_id) FROM alkstore.dead_jobs WHERE last_error LIKE ''%timeout%'';';

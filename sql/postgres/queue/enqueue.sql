@@ -105,13 +105,28 @@ BEGIN
   RETURN job_id;
 END $$;
 COMMENT ON FUNCTION alkstore.enqueue(text, anycompatible, bigint, timestamptz, bigint, bigint, bigint, bigint, bigint, bigint, text, text) IS
-'Adds one job to a queue and returns its id. Belongs to the caller''s transaction: nothing is claimable before commit.
-payload: JSON text, json or jsonb, kept byte for byte. delay_s (seconds from now) wins over run_at; priority: higher first, default 0;
-expires_s: seconds from now after which the job is never claimed; max_attempts 3, visibility_timeout_s 300, backoff_base_s 5,
-dead_letter_retention_s NULL (keep dead jobs for ever) are stamped onto the job. NULL means the default.
-unique_key: while a job of that key waits for its first claim, nothing is added, and the answer is NULL. serial_key: the jobs of a
-key are handed out one at a time, in the order of their ids; not with delay_s, run_at or expires_s.
-Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.';
+'Adds a job to a queue and returns its ID. The job is part of the caller''s transaction, so workers see it only after
+the commit. The options are stored with the job, and NULL selects an option''s default.
+
+- `queue`: the queue name. Queues do not have to be created.
+- `payload`: JSON as text, json or jsonb, stored byte for byte.
+- `delay_s`: seconds to wait before the job can run. Takes precedence over `run_at`.
+- `run_at`: the timestamp before which the job does not run. Default: now.
+- `priority`: jobs with a higher priority are claimed first. Default: 0.
+- `expires_s`: seconds from now after which the job is no longer claimed. Default: no expiry.
+- `max_attempts`: attempts before the job moves to the dead-letter queue. Default: 3.
+- `visibility_timeout_s`: seconds that a claim lasts without a heartbeat. Default: 300.
+- `backoff_base_s`: the base of the exponential backoff between retries, in seconds. Default: 5.
+- `dead_letter_retention_s`: seconds to keep the job after it dies. Default: forever.
+- `unique_key`: a deduplication key. While a job with this key is waiting for its first claim, no job is added and the
+  function returns NULL.
+- `serial_key`: jobs with the same key run one at a time, in ID order. Cannot be combined with `delay_s`, `run_at` or
+  `expires_s`.
+
+Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.enqueue(''emails'', ''{"to": 7}'', delay_s => 60);';
 
 CREATE OR REPLACE FUNCTION alkstore.enqueue_batch(
   queue text, payloads anycompatible,
@@ -166,5 +181,14 @@ BEGIN
   END IF;
 END $$;
 COMMENT ON FUNCTION alkstore.enqueue_batch(text, anycompatible, bigint, timestamptz, bigint, bigint, bigint, bigint, bigint, bigint, text) IS
-'Adds one job per element of a JSON array, all or none, and returns their ids in input order. The options are those of enqueue
-and hold for every job. Errors: AK001 invalid_name, AK002 invalid_payload (not a JSON array), AK003 invalid_option.';
+'Adds one job to `queue` for each element of the JSON array `payloads`, and returns the job IDs in the same order.
+Either all of the jobs are added or none.
+
+The options `delay_s`, `run_at`, `priority`, `expires_s`, `max_attempts`, `visibility_timeout_s`, `backoff_base_s`,
+`dead_letter_retention_s` and `serial_key` apply to every job, with the same units and defaults as in `enqueue`. A
+batch has no `unique_key`.
+
+Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.enqueue_batch(''emails'', ''[{"to": 7}, {"to": 8}]'');';

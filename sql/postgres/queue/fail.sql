@@ -17,6 +17,15 @@ BEGIN
   RETURN 1 = alkstore._bury(ids, coalesce(alkstore._cut(fail.error), 'failed'), moment);
 END $$;
 COMMENT ON FUNCTION alkstore.fail(text, bigint, bigint, text) IS
-'Moves a claimed job to the dead jobs at once, whatever attempts are left; error (default ''failed'') becomes last_error.
-False, and nothing changed, unless the job is processing under that very attempt and its claim has not expired.
-Errors: AK001 invalid_name.';
+'Moves a claimed job to the dead-letter queue immediately, even if it has attempts left.
+
+- `queue`, `job_id`, `attempt`: the values that the claim returned.
+- `error`: a message, stored as `last_error`. Default: `failed`.
+
+Returns true if the claim is still valid, and false if the lease has expired or the job is no longer processing under
+that attempt. In that case nothing changes.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.fail(''emails'', 1, 1, ''no such user'');';

@@ -29,6 +29,16 @@ BEGIN
   RETURN FOUND;
 END $$;
 COMMENT ON FUNCTION alkstore.heartbeat(text, bigint, bigint, bigint) IS
-'Resets the deadline of a claim to extend_s seconds from now (not added; default: the job''s visibility_timeout_s).
-False, and nothing changed, unless the job is processing under that very attempt and its claim has not expired.
-Errors: AK001 invalid_name, AK003 invalid_option.';
+'Extends the lease on a claimed job.
+
+- `queue`, `job_id`, `attempt`: the values that the claim returned.
+- `extend_s`: the new length of the lease, in seconds from now. It is not added to the remaining time. Default: the
+  job''s `visibility_timeout_s`.
+
+Returns true if the claim is still valid, and false if the lease has expired or the job is no longer processing under
+that attempt. In that case nothing changes.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.heartbeat(''emails'', 1, 1, 60);';

@@ -34,5 +34,11 @@ BEGIN
      LIMIT 1));
 END $$;
 COMMENT ON FUNCTION alkstore.next_due(text) IS
-'The least instant at which a claim would find a job: at or before now when one is ready, else when the next delayed job is due
-or the next claim lapses. NULL: the queue holds nothing that time alone makes claimable, or is paused.';
+'Returns the earliest time at which a claim on `queue` would find a job. A worker can use it to decide how long to
+sleep. If a job is ready, the time is now or earlier. Otherwise it is when the next delayed job is due or the next
+lease expires.
+
+Returns NULL if the queue is paused or none of its jobs will become ready as time passes.
+
+Example:
+  SELECT alkstore.next_due(''emails'');';

@@ -14,8 +14,15 @@ BEGIN
   RETURN FOUND;
 END $$;
 COMMENT ON FUNCTION alkstore.pause(text) IS
-'Claims of the queue hand out nothing, until resume; claims that are held go on, and so does all else. False when it was paused already.
-Errors: AK001 invalid_name.';
+'Pauses `queue`, so that claims return no jobs until `resume` is called. Enqueuing, schedules and jobs that are in
+flight are not affected.
+
+Returns true if the call paused the queue, and false if it was already paused.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.pause(''emails'');';
 
 CREATE OR REPLACE FUNCTION alkstore.resume(queue text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -29,4 +36,12 @@ BEGIN
   PERFORM alkstore._wake(resume.queue);
   RETURN true;
 END $$;
-COMMENT ON FUNCTION alkstore.resume(text) IS 'Ends a pause. False when the queue was not paused. Errors: AK001 invalid_name.';
+COMMENT ON FUNCTION alkstore.resume(text) IS
+'Resumes the paused queue `queue`, so that its jobs can be claimed again.
+
+Returns true if the call resumed the queue, and false if it was not paused.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.resume(''emails'');';

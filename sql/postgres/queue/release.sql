@@ -24,6 +24,15 @@ BEGIN
   RETURN true;
 END $$;
 COMMENT ON FUNCTION alkstore.release(text, bigint, bigint) IS
-'Gives a claimed job back unused: pending again at once with its old run_at, and the claim does not count towards max_attempts.
-False, and nothing changed, unless the job is processing under that very attempt and its claim has not expired.
-Errors: AK001 invalid_name.';
+'Returns a claimed job to its queue unprocessed, for example during a graceful shutdown. The job is ready immediately
+and keeps its `run_at`. The claim does not count toward `max_attempts`.
+
+- `queue`, `job_id`, `attempt`: the values that the claim returned.
+
+Returns true if the claim is still valid, and false if the lease has expired or the job is no longer processing under
+that attempt. In that case nothing changes.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.release(''emails'', 1, 1);';

@@ -52,7 +52,18 @@ BEGIN
   RETURN true;
 END $$;
 COMMENT ON FUNCTION alkstore.retry(text, bigint, bigint, text, bigint) IS
-'Gives a claimed job back after a failed attempt: pending again after delay_s seconds, or after the backoff when delay_s is NULL;
-dead when it has no attempts left. error stays readable as retry_error (NULL keeps the one before).
-False, and nothing changed, unless the job is processing under that very attempt and its claim has not expired.
-Errors: AK001 invalid_name, AK003 invalid_option.';
+'Records a failed attempt and schedules the job to run again. A job with no attempts left moves to the dead-letter
+queue instead.
+
+- `queue`, `job_id`, `attempt`: the values that the claim returned.
+- `error`: a message, stored as `retry_error`. NULL (the default) keeps the previous message.
+- `delay_s`: seconds to wait before the next attempt. The default is exponential backoff with jitter: between half and
+  all of `min(3600, backoff_base_s * 2^(attempt - 1))` seconds, not counting released attempts.
+
+Returns true if the claim is still valid, and false if the lease has expired or the job is no longer processing under
+that attempt. In that case nothing changes.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.retry(''emails'', 1, 1, ''timeout'');';

@@ -34,6 +34,13 @@ BEGIN
   RETURN true;
 END $$;
 COMMENT ON FUNCTION alkstore.revive(text, bigint) IS
-'Makes a dead job pending again: the same id, ready now, with all its attempts; last_error becomes retry_error. False when the queue
-has no such dead job, or another transaction is reviving or deleting it.
-Many: SELECT alkstore.revive(queue, job_id) FROM alkstore.dead_jobs WHERE ... Errors: AK001 invalid_name.';
+'Retries the dead job `job_id` of `queue`. The job keeps its ID, is ready immediately and can use all of its attempts
+again. Its `last_error` becomes its `retry_error`, and it loses its `expires_at` and `unique_key`.
+
+Returns true if the job was revived, and false if the queue has no such dead job. It also returns false if another
+transaction is reviving or deleting the job.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.revive(queue, job_id) FROM alkstore.dead_jobs WHERE last_error LIKE ''%timeout%'';';

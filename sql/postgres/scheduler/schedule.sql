@@ -106,8 +106,21 @@ BEGIN
   RETURN boundary;
 END $$;
 COMMENT ON FUNCTION alkstore.schedule(text, text, text, anycompatible, bigint, bigint, bigint, timestamptz, text, text) IS
-'Sets the schedule of that name and returns its next boundary. spec: ''@every 30s'', 90m, 36h, 7d. The first boundary is one interval
-from now, or start_at itself, or the first after now in step with it. Registering again with the same spec keeps the next boundary, a
-changed spec starts anew; queue, payload, options and keys are replaced. unique_key and serial_key are those of its jobs, see enqueue.
-Nothing fires by itself: call fire_schedules.
-Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option, AK004 invalid_spec.';
+'Creates or replaces the schedule of a periodic job, and returns the time of its next run. Jobs are enqueued only when
+a scheduler calls `fire_schedules`.
+
+- `name`: the schedule name.
+- `spec`: the interval, as `@every` followed by one whole number and one unit (`s`, `m`, `h` or `d`), such as
+  `@every 90m`. Cron expressions are not supported.
+- `start_at`: a timestamp. Runs are at this time and at every interval after it, skipping times that have passed. By
+  default, the first run is one interval from now.
+- `queue`, `payload`, `priority`, `max_attempts`, `expires_s`, `unique_key`, `serial_key`: used for each job, with the
+  same units and defaults as in `enqueue`.
+
+Replacing a schedule replaces its queue, payload and options. The next run stays the same unless `spec` changes or
+`start_at` moves the run times.
+
+Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option, AK004 invalid_spec.
+
+Example:
+  SELECT alkstore.schedule(''digest'', ''@every 1d'', ''emails'', ''{}'', start_at => ''2030-01-01 03:00Z'');';

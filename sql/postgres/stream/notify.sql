@@ -15,5 +15,12 @@ BEGIN
   PERFORM pg_notify(alkstore._channel(channel), message);
 END $$;
 COMMENT ON FUNCTION alkstore.notify(text, anycompatible) IS
-'Sends a message, when the transaction commits, to all who listen on the channel that wake_channel gives. Nobody else ever gets it.
-payload: JSON text, json or jsonb. Errors: AK001 invalid_name, AK002 invalid_payload (not JSON, or more than 7999 bytes).';
+'Sends a pub/sub message to the current listeners of `channel` when the transaction commits. To receive messages,
+`LISTEN` on the channel that `wake_channel` returns. Messages are not stored for later listeners.
+
+- `payload`: JSON as text, json or jsonb, at most 7999 bytes.
+
+Errors: AK001 invalid_name, AK002 invalid_payload.
+
+Example:
+  SELECT alkstore.notify(''prices'', ''{"id": 7}'');';

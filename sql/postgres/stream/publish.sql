@@ -48,8 +48,15 @@ BEGIN
   stream := alkstore._publish(alkstore._check_public_name('stream', stream), ARRAY[alkstore._check_payload(payload)]);
 END $$;
 COMMENT ON FUNCTION alkstore.publish(text, anycompatible) IS
-'Appends one event to a stream. Belongs to the caller''s transaction: the event gets its offset, and can be read, when that commits.
-payload: JSON text, json or jsonb, kept byte for byte. Errors: AK001 invalid_name, AK002 invalid_payload.';
+'Appends an event to `stream`. The event is part of the caller''s transaction: it gets its offset and becomes readable
+at the commit.
+
+- `payload`: JSON as text, json or jsonb, stored byte for byte.
+
+Errors: AK001 invalid_name, AK002 invalid_payload.
+
+Example:
+  SELECT alkstore.publish(''orders'', ''{"id": 7}'');';
 
 CREATE OR REPLACE FUNCTION alkstore.publish_batch(stream text, payloads anycompatible) RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -62,5 +69,10 @@ BEGIN
   stream := alkstore._publish(stream, ARRAY(SELECT json_array_elements(batch)));
 END $$;
 COMMENT ON FUNCTION alkstore.publish_batch(text, anycompatible) IS
-'Appends one event per element of a JSON array, in their order, all or none. Errors: AK001 invalid_name, AK002 invalid_payload
-(not a JSON array).';
+'Appends one event to `stream` for each element of the JSON array `payloads`, in order. Either all of the events are
+appended or none.
+
+Errors: AK001 invalid_name, AK002 invalid_payload.
+
+Example:
+  SELECT alkstore.publish_batch(''orders'', ''[{"id": 7}, {"id": 8}]'');';

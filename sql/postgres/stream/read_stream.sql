@@ -12,8 +12,12 @@ BEGIN
 EXCEPTION WHEN duplicate_object THEN  -- an upgrade: its step adds what is new
 END $$;
 COMMENT ON TYPE alkstore.stream_event IS
-'One event, as alkstore.read_stream returns it. after is the offset of the row before, in the first row the one from which the read
-went on: save_offset takes it.';
+'An event, as returned by `read_stream`.
+
+- `stream`, `event_offset`: the stream and the event''s position in it.
+- `payload`, `published_at`: the event''s JSON and when it was published.
+- `after`: the offset of the previous event or, in the first row, the offset that the read started after. Pass it to
+  `save_offset`.';
 
 -- The offset up to which a stream is settled: each event that ever gets one as low is there for the caller's next statement, which
 -- sees what has been committed by then. It needs this order:
@@ -87,8 +91,17 @@ BEGIN
   LIMIT greatest(coalesce(n, 100), 0);
 END $$;
 COMMENT ON FUNCTION alkstore.read_stream(text, text, bigint, bigint) IS
-'The next n events of a stream, in order: after the offset that a consumer has saved, or after a given one. Changes nothing:
-save_offset does. Errors: AK003 invalid_option; 0A000 in REPEATABLE READ or SERIALIZABLE and on a standby.';
+'Returns the next events of `stream` in order, as `stream_event` rows. Reading does not advance a consumer; call
+`save_offset` for that. Give either `consumer` or `after`.
+
+- `consumer`: read after this consumer''s saved offset. An unknown consumer gets no rows.
+- `n`: the maximum number of events. Default: 100.
+- `after`: read after this offset. Use 0 to read from the beginning.
+
+Errors: AK003 invalid_option, 0A000 in a REPEATABLE READ or SERIALIZABLE transaction, and on a standby.
+
+Example:
+  SELECT event_offset, payload, after FROM alkstore.read_stream(''orders'', ''billing'');';
 
 CREATE OR REPLACE FUNCTION alkstore.last_offset(stream text) RETURNS bigint
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -101,5 +114,10 @@ BEGIN
     SELECT max(p.event_offset) FROM alkstore._place p WHERE p.stream = last_offset.stream AND p.event_offset <= settled), 0);
 END $$;
 COMMENT ON FUNCTION alkstore.last_offset(text) IS
-'The offset of the last event that can be read, 0 when there is none. subscribe takes it, to begin with what comes from now on.
-Errors: 0A000 in REPEATABLE READ or SERIALIZABLE and on a standby.';
+'Returns the offset of the last readable event of `stream`, or 0 if there is none. Pass it to `subscribe` to receive
+only future events.
+
+Errors: 0A000 in a REPEATABLE READ or SERIALIZABLE transaction, and on a standby.
+
+Example:
+  SELECT alkstore.last_offset(''orders'');';

@@ -18,6 +18,18 @@ BEGIN
   RETURN FOUND;
 END $$;
 COMMENT ON FUNCTION alkstore.save_offset(text, text, bigint, bigint) IS
-'Moves a consumer to an offset, ahead or back. With after, as read_stream gave it: only while it is still there. False, and nothing
-changed: it is not, so another reader has been here, and what was done for these events should be rolled back; or there is no such
-consumer. Errors: AK001 invalid_name, AK003 invalid_option.';
+'Saves the position of `consumer` in `stream`. Call it in the transaction that processes the events, so that both
+commit together.
+
+- `event_offset`: the offset of the last processed event, or 0 for the beginning. It may be lower than the current
+  offset.
+- `after`: save only if the consumer is still at this offset. Pass the `after` value of the first event that you read.
+  Default: no check.
+
+Returns true if the offset was saved, and false if there is no such consumer or it is no longer at `after`. In that
+case, roll back, because another reader may have processed the events.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.save_offset(''orders'', ''billing'', 1, after => 0);';

@@ -17,5 +17,14 @@ BEGIN
   RETURN FOUND;
 END $$;
 COMMENT ON FUNCTION alkstore.subscribe(text, text, bigint) IS
-'True: the stream has a new consumer, which begins after the given offset; without one at the first event there is. False: it has
-one of that name, which stays where it is. Errors: AK001 invalid_name, AK003 invalid_option.';
+'Registers `consumer` as a consumer of `stream`. An existing consumer keeps its offset, so it is safe to subscribe at
+every startup.
+
+- `after`: the consumer starts with the first event after this offset. Default: the oldest stored event.
+
+Returns true if the consumer was created, and false if it already exists.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.subscribe(''orders'', ''billing'');';

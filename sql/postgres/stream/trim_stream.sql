@@ -28,6 +28,15 @@ BEGIN
   RETURN trimmed;
 END $$;
 COMMENT ON FUNCTION alkstore.trim_stream(text, bigint, bigint) IS
-'Deletes the events of a stream up to that offset, but none that a consumer has still to read; without an offset, all that every
-consumer has read. Returns how many. With a batch size n it deletes only the n oldest of them: repeat the call until it returns less
-than n. Errors: AK001 invalid_name, AK003 invalid_option.';
+'Deletes old events from `stream`, but never an event that one of its consumers has not read. Returns the number of
+events deleted.
+
+- `event_offset`: delete events up to and including this offset. By default, the call deletes the events that every
+  consumer has read, and nothing if there are no consumers.
+- `n`: the batch size. The call deletes at most the `n` oldest events, so repeat it until it deletes fewer than `n`.
+  Default: no limit.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.trim_stream(''orders'');';

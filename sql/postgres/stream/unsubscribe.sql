@@ -10,4 +10,11 @@ BEGIN
   RETURN FOUND;
 END $$;
 COMMENT ON FUNCTION alkstore.unsubscribe(text, text) IS
-'Removes a consumer and the offset that it has saved. False when there is none. Errors: AK001 invalid_name.';
+'Removes `consumer` and its saved offset from `stream`. Events that it had not read can then be trimmed.
+
+Returns true if the consumer was removed, and false if there is no such consumer.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.unsubscribe(''orders'', ''billing'');';

@@ -1,10 +1,4 @@
--- alkstore_payload_limit, alkstore_set_payload_limit, and the check that every new payload passes.
---
---   SELECT max_bytes FROM alkstore_payload_limit;
---   INSERT INTO alkstore_set_payload_limit(max_bytes) VALUES (134217728);
---
--- max_bytes is from 67108864 (64 MiB) to 268435456 (256 MiB); NULL restores the default of 64 MiB. Stored payloads are not
--- affected. Errors: AK003 invalid_option.
+-- The payload limit, and the check that every new payload passes.
 
 -- Settings of the whole installation. A setting at its default has no row.
 CREATE TABLE IF NOT EXISTS __alkstore_setting (
@@ -12,9 +6,22 @@ CREATE TABLE IF NOT EXISTS __alkstore_setting (
   value INTEGER NOT NULL
 ) WITHOUT ROWID;
 
+-- alkstore_payload_limit: Shows, as `max_bytes`, the maximum size in bytes of the payload of a new job, schedule or
+-- event. The limit is 67108864 (64 MiB) unless `alkstore_set_payload_limit` has raised it.
+--
+-- Example:
+--   SELECT max_bytes FROM alkstore_payload_limit;
 CREATE VIEW IF NOT EXISTS alkstore_payload_limit(max_bytes) AS
 SELECT coalesce((SELECT value FROM __alkstore_setting WHERE name = 'payload_limit'), 67108864);
 
+-- alkstore_set_payload_limit: Sets the payload limit of this installation. Stored payloads are not affected.
+--
+-- - `max_bytes`: from 67108864 (64 MiB) to 268435456 (256 MiB). NULL restores the default of 64 MiB.
+--
+-- Errors: AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_set_payload_limit(max_bytes) VALUES (134217728);
 CREATE VIEW IF NOT EXISTS alkstore_set_payload_limit(max_bytes) AS SELECT NULL WHERE 0;
 
 -- The limit cannot go below the default, so that a payload of up to 64 MiB never costs a look at the table. It cannot go above

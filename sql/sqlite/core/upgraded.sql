@@ -4,7 +4,10 @@ SAVEPOINT alkstore;
 -- A failed installer of 0.4.1 or earlier could leave this table behind.
 DROP TABLE IF EXISTS main.__alkstore_refusal;
 
--- alkstore_version: the version of the schema that is installed.
+-- alkstore_version: Shows the `version` of the installed alkstore schema, as text.
+--
+-- Example:
+--   SELECT version FROM alkstore_version;
 DROP VIEW main.alkstore_version;
 CREATE VIEW alkstore_version(version) AS SELECT '0.6.0';
 

@@ -1,12 +1,19 @@
--- alkstore_check_in: a worker tells, every ten seconds, what it does for a queue.
+-- alkstore_check_in: Reports a worker's status for the `alkstore_workers` and `alkstore_activity` views. Call it every
+-- 10 seconds for each queue that the worker serves, outside any job's transaction.
 --
---   INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy, done, retried, failed, waited, took)
---   VALUES ('worker-1', 'emails', 8, 3, 20, 1, 0, '[21]', '[0, 3, 18]');
+-- - `worker_id`, `queue`: the worker and the queue.
+-- - `handlers`: the number of jobs that the worker can run concurrently.
+-- - `busy`: the number of handlers that are running jobs of this queue. Default: 0.
+-- - `done`, `retried`, `failed`: the number of attempts with each outcome since the last check-in. Default: 0.
+-- - `waited`, `took`: histograms of those attempts' time from `run_at` to the claim, and time in the handler, as JSON
+--   arrays of at most 64 counts. Element n, starting at 1, counts the attempts that took less than 2^(n-1) ms and are
+--   not in an earlier element. Default: empty.
 --
--- handlers: how many it has; busy: how many of them are at work. The others are of the attempts that have ended since it last told:
--- how many ended done, retried and failed, and two histograms, of the time from run_at to the claim and of that in the handler. Element
--- n, from 1, counts what lasted less than 2^(n-1) ms and is in none before it.
--- Several rows for several queues. Errors: AK001 invalid_name, AK003 invalid_option.
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy, done, took)
+--   VALUES ('worker-1', 'emails', 8, 3, 21, '[0, 3, 18]');
 CREATE VIEW IF NOT EXISTS alkstore_check_in(worker_id, queue, handlers, busy, done, retried, failed, waited, took) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 

@@ -1,8 +1,12 @@
--- alkstore_check_out: a worker ends, and alkstore_workers shows it no more.
+-- alkstore_check_out: Removes the worker `worker_id` from the `alkstore_workers` view for all of its queues. Its counts
+-- remain in `alkstore_activity`.
 --
+-- With `RETURNING`, the statement returns a row if the worker was removed, and no row if it was not listed.
+--
+-- Errors: AK001 invalid_name.
+--
+-- Example:
 --   INSERT INTO alkstore_check_out(worker_id) VALUES ('worker-1') RETURNING worker_id;
---
--- A row back: it was shown. No row: it was not. What it has told of its work stays. Errors: AK001 invalid_name.
 CREATE VIEW IF NOT EXISTS alkstore_check_out(worker_id) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_check_out_call INSTEAD OF INSERT ON alkstore_check_out

@@ -1,5 +1,13 @@
--- alkstore_consumers: how far each consumer has come, and when; how many events it has still to read (lag), and when the first of them
--- was published. The least event_offset of a stream is how far it can be trimmed.
+-- alkstore_consumers: Lists the consumers of each stream. A stream can be trimmed only as far as its slowest consumer
+-- has read.
+--
+-- - `stream`, `consumer`: the names of the stream and the consumer.
+-- - `event_offset`, `saved_at`: the saved offset and when it was saved.
+-- - `lag`: the number of unread events.
+-- - `oldest_unread_at`: when the first unread event was published.
+--
+-- Example:
+--   SELECT * FROM alkstore_consumers WHERE lag > 0;
 CREATE VIEW IF NOT EXISTS alkstore_consumers(stream, consumer, event_offset, saved_at, lag, oldest_unread_at) AS
 SELECT c.stream, c.name, c.event_offset, c.saved_at,
   (SELECT count(*) FROM alkstore_events e WHERE e.stream = c.stream AND e.event_offset > c.event_offset),

@@ -1,4 +1,9 @@
--- alkstore_dead_jobs: jobs that will not run again unless alkstore_revive says so, with last_error and died_at.
+-- alkstore_dead_jobs: Lists the dead-letter queue: the jobs that will not run again unless you retry them with
+-- `alkstore_revive`. Use `alkstore_discard` to delete them. The view has the same columns as `alkstore_jobs`;
+-- `last_error` and `died_at` show why and when each job died.
+--
+-- Example:
+--   SELECT job_id, last_error, died_at FROM alkstore_dead_jobs WHERE queue = 'emails';
 CREATE VIEW IF NOT EXISTS alkstore_dead_jobs AS
 SELECT
   j.id AS job_id, j.queue, 'dead' AS state,

@@ -1,10 +1,17 @@
--- alkstore_doctor: what is wrong, causes first, then the worst, and the statement that mends it. No row: all is well.
+-- alkstore_doctor: Lists the problems found in this installation, with root causes first and then by severity. It has no
+-- rows if there are no problems.
 --
+-- - `severity`: `critical` if work has stopped or calls are failing, `warning` if that is likely or a failure could go
+--   unnoticed, and otherwise `notice`.
+-- - `finding`: the name of the check, such as `no worker`.
+-- - `subject`: the queue, schedule, stream or other object that is affected.
+-- - `detail`: a description of the problem.
+-- - `remedy`: one line that you can paste into the sqlite3 shell. Shell commands, and statements that could repeat or
+--   lose work, appear in a comment so that they do not run by accident.
+--
+-- Example:
 --   SELECT * FROM alkstore_doctor;
---
--- severity: critical (work stands still, or is refused), warning (it will, or something is lost to sight), notice (worth a look).
--- remedy may be pasted into the sqlite3 shell as it stands. What would repeat or lose work stands behind the statement as a comment.
---
+
 -- In here a remedy is a pattern. The names, which anybody may have chosen, come into it at the end of this file and nowhere else:
 -- %quoted is the subject as a literal, and %command is the arguments of `alkstore work` for that queue.
 -- If a finding has a `since`, its detail continues a phrase that starts with the duration ("2 minutes").

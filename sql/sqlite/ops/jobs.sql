@@ -1,9 +1,22 @@
--- alkstore_jobs: every job, one row each: pending, processing (also after the claim lapsed, until somebody claims it), dead.
--- Acked and cancelled jobs are gone. One job:  SELECT * FROM alkstore_jobs WHERE queue = 'emails' AND job_id = 1;
+-- alkstore_jobs: Lists every pending, processing and dead job. Acked and cancelled jobs are deleted and do not appear.
 --
--- condition is the state by the clock: ready, delayed, waiting (behind another job of its serial_key), processing, lapsed (the holder
--- let the claim expire; claimable), expired (waiting for a sweep), dead.
+-- - `job_id`, `queue`, `payload`: the job's ID, queue name and JSON.
+-- - `state`: `pending`, `processing` or `dead`. A job whose lease has expired stays `processing` until the next claim.
+-- - `condition`: the state at the current time. One of `ready`, `delayed`, `waiting` (behind another job with its
+--   `serial_key`), `processing`, `lapsed` (the lease expired, so the job can be claimed), `expired` (past `expires_at`
+--   and not yet swept) or `dead`.
+-- - `priority`, `max_attempts`, `visibility_timeout_s`, `backoff_base_s`, `dead_letter_retention_s`, `unique_key`,
+--   `serial_key`: the job's options; see `alkstore_enqueue`.
+-- - `attempts`, `released`: the number of claims so far, and how many of them do not count toward `max_attempts`.
+-- - `created_at`, `run_at`, `expires_at`: when the job was enqueued, is due and expires.
+-- - `worker_id`, `claimed_at`, `claim_expires_at`: the worker that holds the lease, and when the lease started and
+--   expires.
+-- - `retry_error`: the last error given to `alkstore_retry`.
+-- - `last_error`, `died_at`: why and when the job moved to the dead-letter queue. NULL for other jobs.
 --
+-- Example:
+--   SELECT condition, attempts, retry_error FROM alkstore_jobs WHERE queue = 'emails' AND job_id = 1;
+
 -- NULLs are cast, and a + takes the type from what has none above: SQLite merges both halves into a query only if their columns have
 -- the same types. Else it would read all that is here, payloads too, for any column.
 CREATE VIEW IF NOT EXISTS alkstore_jobs AS

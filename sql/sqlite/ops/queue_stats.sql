@@ -1,6 +1,13 @@
--- alkstore_queue_stats: one row per queue that holds anything or is paused; each job counts once, by its condition in
--- alkstore_jobs. oldest_ready_at is the run_at of the ready job that waits longest. paused: 1 when claims hand out nothing
--- of it, else 0.
+-- alkstore_queue_stats: Counts the jobs of each queue that has jobs or is paused.
+--
+-- - `queue`: the queue name.
+-- - `ready`, `delayed`, `waiting`, `processing`, `lapsed`, `expired`, `dead`: the number of jobs with that `condition`
+--   in `alkstore_jobs`. Each job is counted once.
+-- - `oldest_ready_at`: the earliest `run_at` of the ready jobs.
+-- - `paused`: 1 if the queue is paused, otherwise 0.
+--
+-- Example:
+--   SELECT queue, ready, processing, dead FROM alkstore_queue_stats;
 CREATE VIEW IF NOT EXISTS alkstore_queue_stats AS
 SELECT
   queue,

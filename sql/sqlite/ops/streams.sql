@@ -1,4 +1,11 @@
--- alkstore_streams: the streams that hold events, with the offsets and instants of the first and the last one.
+-- alkstore_streams: Lists the streams that contain events.
+--
+-- - `stream`: the stream name.
+-- - `first_offset`, `first_published_at`: the offset and time of the oldest stored event.
+-- - `last_offset`, `last_published_at`: the offset and time of the newest event.
+--
+-- Example:
+--   SELECT * FROM alkstore_streams;
 CREATE VIEW IF NOT EXISTS alkstore_streams(stream, first_offset, last_offset, first_published_at, last_published_at) AS
 -- From name to name along the index: a DISTINCT would read every event.
 WITH RECURSIVE each(stream) AS (

@@ -1,12 +1,20 @@
--- alkstore_claim: hand out up to n ready jobs to a worker, by priority (higher first), run_at, id.
+-- alkstore_claim: Claims ready jobs for a worker, ordered by priority (highest first), `run_at` and ID. Each claim is a
+-- lease that lasts for the job's visibility timeout. If the lease expires, any worker can claim the job again as the
+-- next attempt.
 --
---   INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('emails', 'worker-1', 1)
+-- - `queue`: the queue name.
+-- - `worker_id`: a name for the worker, shown in `alkstore_jobs`.
+-- - `n`: the maximum number of jobs. Default: 1. With 0 or less, no job is claimed.
+-- - `outbox`: the name of an outbox, given instead of `queue`.
+--
+-- Read the jobs from `alkstore_claimed_json` in `RETURNING`, or from `alkstore_claimed` in the same transaction. Make
+-- only one claim per statement. While a job that must run `alone` is ready, a claim returns at most one job.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('emails', 'worker-1', 10)
 --   RETURNING (SELECT jobs FROM alkstore_claimed_json);
---
--- Each job is the worker's until claim_expires_at; then anyone may claim it again, as the next attempt.
--- alone: a claim of the job has lapsed, and this attempt is its last; work on nothing beside it. While one like that is ready, a
--- claim gives one job at most.
--- n: NULL is 1, 0 or less gives no rows. Errors: AK001 invalid_name, AK003 invalid_option.
 
 -- What the last claim of this database handed out, in claim order.
 CREATE TABLE IF NOT EXISTS __alkstore_claimed (
@@ -14,7 +22,20 @@ CREATE TABLE IF NOT EXISTS __alkstore_claimed (
   job_id   INTEGER NOT NULL
 );
 
--- alkstore_claimed: the jobs of the last claim of this database. Read it in the claim's own transaction.
+-- alkstore_claimed: Lists the jobs of the most recent claim in this database. Read it in the same transaction as the
+-- claim.
+--
+-- - `job_id`, `attempt`: identify the claim. The attempt number starts at 1, is never reused, and acts as a fencing
+--   token.
+-- - `queue`, `payload`, `priority`, `max_attempts`, `serial_key`: the values that the job was enqueued with.
+-- - `worker_id`, `claimed_at`, `claim_expires_at`: the worker that holds the lease, and when the lease started and
+--   expires.
+-- - `created_at`, `run_at`, `expires_at`: when the job was enqueued, became due and expires (NULL if it does not).
+-- - `alone`: 1 if an earlier lease on the job expired and this is its last attempt. The job may be crashing its workers,
+--   so the worker should run no other job at the same time.
+--
+-- Example:
+--   SELECT job_id, attempt, payload FROM alkstore_claimed;
 CREATE VIEW IF NOT EXISTS alkstore_claimed AS
 SELECT
   j.id AS job_id, j.queue, coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS payload,
@@ -24,8 +45,12 @@ SELECT
 FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id
 ORDER BY c.position;
 
--- alkstore_claimed_brief: the same, but a payload of more than 2000 bytes is NULL and is not read. Read it from alkstore_jobs after
--- the commit: a payload that the client cannot read then costs the job an attempt, and does not undo the claim.
+-- alkstore_claimed_brief: Has the same columns as `alkstore_claimed`, but `payload` is NULL if it is larger than 2000
+-- bytes. Read such a payload from `alkstore_jobs` after the commit. A payload that the client cannot read then costs the
+-- job one attempt instead of rolling back the claim.
+--
+-- Example:
+--   SELECT job_id, attempt, payload FROM alkstore_claimed_brief;
 CREATE VIEW IF NOT EXISTS alkstore_claimed_brief AS
 SELECT
   j.id AS job_id, j.queue, j.payload,
@@ -35,9 +60,16 @@ SELECT
 FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id
 ORDER BY c.position;
 
--- alkstore_claimed_json: alkstore_claimed as one JSON array of objects, for RETURNING; payload is the text as a string.
--- A job is left out if its payload alone, once escaped, exceeds SQLite's longest text. That would undo every claim and block the
--- queue; this way its claims expire until it is dead. Only payloads from before the payload limit can be that large.
+-- alkstore_claimed_json: Returns the rows of `alkstore_claimed` as a single value, for use in `RETURNING`.
+--
+-- - `jobs`: a JSON array with one object per job, or `[]` if no job was claimed. Each `payload` is a string that
+--   contains the JSON text.
+--
+-- A job is omitted if its escaped payload exceeds SQLite's maximum text length. Its leases then expire until it is dead,
+-- so it cannot block the queue. Only payloads stored before the payload limit was introduced can be that large.
+--
+-- Example:
+--   SELECT jobs FROM alkstore_claimed_json;
 CREATE VIEW IF NOT EXISTS alkstore_claimed_json(jobs) AS
 SELECT json_group_array(json_object(
   'job_id', job_id, 'queue', queue, 'payload', payload, 'attempt', attempt, 'claim_expires_at', claim_expires_at,

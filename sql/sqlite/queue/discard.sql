@@ -1,9 +1,12 @@
--- alkstore_discard: a dead job is deleted.
+-- alkstore_discard: Deletes the dead job `job_id` of `queue`.
 --
---   INSERT INTO alkstore_discard(queue, job_id) VALUES ('emails', 1) RETURNING job_id;
+-- With `RETURNING`, the statement returns a row if the job was deleted, and no row if the queue has no such dead job.
 --
--- Many at once as by alkstore_revive. A row back: it was dead, and is gone. No row: the queue has no such dead job.
 -- Errors: AK001 invalid_name.
+--
+-- Example:
+--   INSERT INTO alkstore_discard(queue, job_id)
+--   SELECT queue, job_id FROM alkstore_dead_jobs WHERE last_error LIKE '%timeout%';
 CREATE VIEW IF NOT EXISTS alkstore_discard(queue, job_id) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_discard_check INSTEAD OF INSERT ON alkstore_discard

@@ -1,15 +1,32 @@
--- alkstore_enqueue: one row in, one job. All options are resolved here, once, onto the job.
+-- alkstore_enqueue: Adds a job to a queue. The job is part of the caller's transaction, so workers see it only after the
+-- commit. The options are stored with the job, and NULL selects an option's default.
 --
---   INSERT INTO alkstore_enqueue(queue, payload) VALUES ('emails', '{"to": 7}') RETURNING job_id;
+-- - `queue`: the queue name. Queues do not have to be created.
+-- - `payload`: JSON text, stored byte for byte.
+-- - `delay_s`: seconds to wait before the job can run. Takes precedence over `run_at`.
+-- - `run_at`: the Unix timestamp in seconds before which the job does not run. Default: now.
+-- - `priority`: jobs with a higher priority are claimed first. Default: 0.
+-- - `expires_s`: seconds from now after which the job is no longer claimed. Default: no expiry.
+-- - `max_attempts`: attempts before the job moves to the dead-letter queue. Default: 3.
+-- - `visibility_timeout_s`: seconds that a claim lasts without a heartbeat. Default: 300.
+-- - `backoff_base_s`: the base of the exponential backoff between retries, in seconds. Default: 5.
+-- - `dead_letter_retention_s`: seconds to keep the job after it dies. Default: forever.
+-- - `unique_key`: a deduplication key. While a job with this key is waiting for its first claim, no job is added and no
+--   row is returned.
+-- - `serial_key`: jobs with the same key run one at a time, in ID order. Cannot be combined with `delay_s`, `run_at` or
+--   `expires_s`.
+-- - `outbox`: the name of an outbox, given instead of `queue`. An outbox does not accept `visibility_timeout_s`,
+--   `backoff_base_s` or `dead_letter_retention_s`.
+-- - `job_id`: assigned automatically. Read it with `RETURNING`.
 --
--- payload: JSON text, kept byte for byte. delay_s (seconds from now) wins over run_at (unix seconds); priority: higher first,
--- default 0; expires_s: seconds from now after which the job is never claimed; max_attempts 3, visibility_timeout_s 300,
--- backoff_base_s 5, dead_letter_retention_s NULL (keep dead jobs for ever) are stamped onto the job. NULL means the default.
--- unique_key: nothing is added, and no row comes back, while a job of that key waits for its first claim. serial_key: jobs of a key are
--- handed out one at a time, in the order of their ids; not with delay_s, run_at or expires_s.
--- Many rows in one INSERT: all or none, one id back per row. last_insert_rowid() works too, unless a unique_key kept the job out.
+-- An `INSERT` with several rows adds all of the jobs or none. `last_insert_rowid()` also returns the ID, unless the job
+-- was deduplicated.
+--
 -- Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
 --
+-- Example:
+--   INSERT INTO alkstore_enqueue(queue, payload, delay_s) VALUES ('emails', '{"to": 7}', 60) RETURNING job_id;
+
 -- A table, not a view, so that the new id is known to the caller; it never keeps a row.
 CREATE TABLE IF NOT EXISTS alkstore_enqueue (
   job_id INTEGER PRIMARY KEY AUTOINCREMENT,

@@ -1,9 +1,16 @@
--- alkstore_heartbeat: the worker is alive; the claim runs on.
+-- alkstore_heartbeat: Extends the lease on a claimed job.
 --
+-- - `queue`, `job_id`, `attempt`: the values that the claim returned.
+-- - `extend_s`: the new length of the lease, in seconds from now. It is not added to the remaining time. Default: the
+--   job's `visibility_timeout_s`.
+--
+-- With `RETURNING`, the statement returns a row if the claim is still valid, and no row if the lease has expired or the
+-- job is no longer processing under that attempt. In that case nothing changes.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
 --   INSERT INTO alkstore_heartbeat(queue, job_id, attempt, extend_s) VALUES ('emails', 1, 1, 60) RETURNING job_id;
---
--- The deadline becomes extend_s seconds from now (not added; default: the job's visibility_timeout_s).
--- A row back: accepted, as for alkstore_ack. Errors: AK001 invalid_name, AK003 invalid_option.
 CREATE VIEW IF NOT EXISTS alkstore_heartbeat(queue, job_id, attempt, extend_s) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_heartbeat_call INSTEAD OF INSERT ON alkstore_heartbeat

@@ -1,7 +1,11 @@
--- alkstore_next_due: when is it worth claiming again?  SELECT next_due FROM alkstore_next_due WHERE queue = 'emails';
+-- alkstore_next_due: Shows, for each `queue`, the earliest time (`next_due`) at which a claim would find a job. A worker
+-- can use it to decide how long to sleep. If a job is ready, the time is now or earlier. Otherwise it is when the next
+-- delayed job is due or the next lease expires.
 --
--- The least instant at which a claim would find a job: at or before now when one is ready, else when the next delayed job is due
--- or the next claim lapses. No row, or NULL: the queue is paused, or holds nothing that time alone makes claimable.
+-- The value is NULL, or there is no row, if the queue is paused or none of its jobs will become ready as time passes.
+--
+-- Example:
+--   SELECT next_due FROM alkstore_next_due WHERE queue = 'emails';
 CREATE VIEW IF NOT EXISTS alkstore_next_due(queue, next_due) AS
 -- Hop from name to name along the indexes: a DISTINCT would read every job. The time goes along: a join with the clock would
 -- make tables of it, which cost more than all the rest.

@@ -1,9 +1,12 @@
--- alkstore_pause, alkstore_resume: for a while no claim hands out jobs of the queue; all else goes on.
+-- alkstore_pause: Pauses `queue`, so that claims return no jobs until `alkstore_resume` is called. Enqueuing, schedules
+-- and jobs that are in flight are not affected.
 --
+-- With `RETURNING`, the statement returns a row if the call paused the queue, and no row if it was already paused.
+--
+-- Errors: AK001 invalid_name.
+--
+-- Example:
 --   INSERT INTO alkstore_pause(queue) VALUES ('emails') RETURNING queue;
---   INSERT INTO alkstore_resume(queue) VALUES ('emails') RETURNING queue;
---
--- A row back: it is paused now, or goes on. No row: it did so already. Errors: AK001 invalid_name.
 CREATE TABLE IF NOT EXISTS __alkstore_paused_queue (queue TEXT PRIMARY KEY) WITHOUT ROWID;
 
 CREATE VIEW IF NOT EXISTS alkstore_pause(queue) AS SELECT NULL WHERE 0;
@@ -15,6 +18,14 @@ BEGIN
   INSERT INTO __alkstore_paused_queue(queue) VALUES (NEW.queue);
 END;
 
+-- alkstore_resume: Resumes the paused queue `queue`, so that its jobs can be claimed again.
+--
+-- With `RETURNING`, the statement returns a row if the call resumed the queue, and no row if it was not paused.
+--
+-- Errors: AK001 invalid_name.
+--
+-- Example:
+--   INSERT INTO alkstore_resume(queue) VALUES ('emails') RETURNING queue;
 CREATE VIEW IF NOT EXISTS alkstore_resume(queue) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_resume_call INSTEAD OF INSERT ON alkstore_resume

@@ -1,11 +1,13 @@
--- alkstore_revive: a dead job is pending again, as itself: the same id, ready now, with all its attempts.
+-- alkstore_revive: Retries the dead job `job_id` of `queue`. The job keeps its ID, is ready immediately and can use all
+-- of its attempts again. Its `last_error` becomes its `retry_error`, and it loses its `expires_at` and `unique_key`.
 --
---   INSERT INTO alkstore_revive(queue, job_id) VALUES ('emails', 1) RETURNING job_id;
---   INSERT INTO alkstore_revive(queue, job_id)
---   SELECT queue, job_id FROM alkstore_dead_jobs WHERE queue = 'emails' AND last_error LIKE '%timeout%';
+-- With `RETURNING`, the statement returns a row if the job was revived, and no row if the queue has no such dead job.
 --
--- Its last_error is now its retry_error, and it expires no more. A row back: it was dead. No row: the queue has no such dead job.
 -- Errors: AK001 invalid_name.
+--
+-- Example:
+--   INSERT INTO alkstore_revive(queue, job_id)
+--   SELECT queue, job_id FROM alkstore_dead_jobs WHERE last_error LIKE '%timeout%';
 CREATE VIEW IF NOT EXISTS alkstore_revive(queue, job_id) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_revive_call INSTEAD OF INSERT ON alkstore_revive

@@ -1,13 +1,19 @@
--- alkstore_fire_schedules: enqueue what is due, and move each schedule past now, in one step.
+-- alkstore_fire_schedules: Enqueues the jobs of the schedules that are due, and advances each schedule to its next run.
+-- Each missed run gets one job whose `run_at` is the scheduled time, oldest first, up to 64 per schedule; further missed
+-- runs are skipped. Concurrent calls are safe and never enqueue a run twice. A run adds no job while a job with the
+-- schedule's `unique_key` is waiting.
 --
---   INSERT INTO alkstore_fire_schedules DEFAULT VALUES;         all that are due
---   INSERT INTO alkstore_fire_schedules(name) VALUES ('sweep');  only this one, if it is due
+-- - `name`: fire only this schedule. Default: all schedules.
+-- - `n`: the batch size. The call stops after the schedule that brings the total to `n` runs, and the remaining
+--   schedules stay due. Default: no limit.
 --
--- One job per missed boundary with run_at = the boundary, oldest first, at most 64 per schedule (the rest is skipped). What was
--- enqueued stands in alkstore_fired. Any number may call it, as often as they like: no boundary fires twice. SQLite cannot catch an
--- error here: when one schedule cannot enqueue, the call fails and nothing has fired; fire the others by name.
--- With a batch size n it stops after the schedule that brings it to n boundaries, and the remaining schedules stay due.
+-- Read the enqueued jobs from `alkstore_fired`. If one schedule's job cannot be enqueued, the whole statement fails and
+-- nothing is enqueued. In that case, fire the other schedules by name.
+--
 -- Errors: AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
 
 -- What the last firing of this database enqueued, in order.
 CREATE TABLE IF NOT EXISTS __alkstore_fired (
@@ -18,7 +24,15 @@ CREATE TABLE IF NOT EXISTS __alkstore_fired (
   boundary INTEGER NOT NULL
 );
 
--- alkstore_fired: the jobs of the last firing of this database. Read it in the firing's own transaction.
+-- alkstore_fired: Lists the jobs that the most recent `alkstore_fire_schedules` call in this database enqueued. Read it
+-- in the same transaction as that call.
+--
+-- - `name`: the schedule name.
+-- - `queue`, `job_id`: the job that was enqueued.
+-- - `boundary`: the scheduled time of the run, which is also the job's `run_at`.
+--
+-- Example:
+--   SELECT * FROM alkstore_fired;
 CREATE VIEW IF NOT EXISTS alkstore_fired AS
 SELECT name, queue, job_id, boundary FROM __alkstore_fired ORDER BY position;
 

@@ -1,12 +1,23 @@
--- alkstore_schedule: enqueue a job at every boundary of an interval, from now on.
+-- alkstore_schedule: Creates or replaces the schedule of a periodic job. Jobs are enqueued only when a scheduler calls
+-- `alkstore_fire_schedules`.
 --
---   INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('sweep', '@every 5m', 'maintenance', '{}')
---   RETURNING (SELECT next_run_at FROM alkstore_schedules s WHERE s.name = alkstore_schedule.name);
+-- - `name`: the schedule name.
+-- - `spec`: the interval, as `@every` followed by one whole number and one unit (`s`, `m`, `h` or `d`), such as
+--   `@every 90m`. Cron expressions are not supported.
+-- - `start_at`: a Unix timestamp in seconds. Runs are at this time and at every interval after it, skipping times that
+--   have passed. By default, the first run is one interval from now.
+-- - `queue`, `payload`, `priority`, `max_attempts`, `expires_s`, `unique_key`, `serial_key`: used for each job, with the
+--   same units and defaults as in `alkstore_enqueue`.
 --
--- spec: '@every 30s', 90m, 36h, 7d. The first boundary is one interval from now, or with start_at (unix seconds) start_at itself, or the
--- first after now in step with it. Registering again with the same spec keeps the next boundary, a changed spec starts anew; queue,
--- payload, options and keys are replaced. Nothing fires by itself: see fire_schedules.
+-- Replacing a schedule replaces its queue, payload and options. The next run stays the same unless `spec` changes or
+-- `start_at` moves the run times.
+--
 -- Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option, AK004 invalid_spec.
+--
+-- Example:
+--   INSERT INTO alkstore_schedule(name, spec, queue, payload, start_at)
+--   VALUES ('digest', '@every 1d', 'emails', '{}', unixepoch('2030-01-01 03:00'))
+--   RETURNING (SELECT next_run_at FROM alkstore_schedules s WHERE s.name = alkstore_schedule.name);
 CREATE VIEW IF NOT EXISTS alkstore_schedule(
   name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;

@@ -1,8 +1,12 @@
--- alkstore_notify: a message to all who listen on a channel at that moment.
+-- alkstore_notify: Sends a pub/sub message to the current listeners of `channel` when the transaction commits. Listeners
+-- read it from `alkstore_messages`.
 --
+-- - `payload`: JSON text, at most 7999 bytes.
+--
+-- Errors: AK001 invalid_name, AK002 invalid_payload.
+--
+-- Example:
 --   INSERT INTO alkstore_notify(channel, payload) VALUES ('prices', '{"id": 7}');
---
--- payload: JSON text of at most 7999 bytes. Errors: AK001 invalid_name, AK002 invalid_payload.
 CREATE TABLE IF NOT EXISTS __alkstore_message (
   id      INTEGER PRIMARY KEY AUTOINCREMENT,
   channel TEXT NOT NULL,
@@ -10,9 +14,13 @@ CREATE TABLE IF NOT EXISTS __alkstore_message (
   sent_at INTEGER NOT NULL
 );
 
--- alkstore_messages: those of the last 300 seconds, and some that are older. To listen, note the greatest message_id (0 without
--- rows), watch PRAGMA data_version, and when it changes:
+-- alkstore_messages: Lists recent pub/sub messages, which are kept for at least 300 seconds. To listen, note the highest
+-- `message_id` (0 if there are no rows), poll `PRAGMA data_version`, and read the newer rows when it changes.
 --
+-- - `channel`, `payload`: the values given to `alkstore_notify`.
+-- - `sent_at`: when the message was sent.
+--
+-- Example:
 --   SELECT message_id, payload FROM alkstore_messages WHERE channel = 'prices' AND message_id > 17 ORDER BY message_id;
 CREATE VIEW IF NOT EXISTS alkstore_messages(message_id, channel, payload, sent_at) AS
 SELECT id, channel, payload, sent_at FROM __alkstore_message;

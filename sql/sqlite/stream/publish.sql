@@ -1,9 +1,12 @@
--- alkstore_publish: append an event to a stream.
+-- alkstore_publish: Appends an event to `stream`. The event is part of the caller's transaction. An `INSERT` with
+-- several rows appends all of the events in order, or none.
 --
---   INSERT INTO alkstore_publish(stream, payload) VALUES ('orders', '{"id": 7}');
+-- - `payload`: JSON text, stored byte for byte.
 --
--- payload: JSON text, kept byte for byte. Many rows in one INSERT: all or none, in their order.
 -- Errors: AK001 invalid_name, AK002 invalid_payload.
+--
+-- Example:
+--   INSERT INTO alkstore_publish(stream, payload) VALUES ('orders', '{"id": 7}');
 CREATE VIEW IF NOT EXISTS alkstore_publish(stream, payload) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_publish_call INSTEAD OF INSERT ON alkstore_publish

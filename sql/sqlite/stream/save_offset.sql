@@ -1,10 +1,18 @@
--- alkstore_save_offset: move a consumer to an offset, ahead or back.
+-- alkstore_save_offset: Saves the position of `consumer` in `stream`. Call it in the transaction that processes the
+-- events, so that both commit together.
 --
---   INSERT INTO alkstore_save_offset(stream, consumer, event_offset, after) VALUES ('orders', 'billing', 117, 17) RETURNING consumer;
+-- - `event_offset`: the offset of the last processed event, or 0 for the beginning. It may be lower than the current
+--   offset.
+-- - `after`: save only if the consumer is still at this offset. Pass the `after` value of the first event that you read.
+--   Default: no check.
 --
--- In the transaction of the work: both are done, or neither. A row back: it is there. With after, as it was read, only if the
--- consumer is still at that offset: no row means that another reader was faster, so roll back. No row either when there is no
--- such consumer. Errors: AK001 invalid_name, AK003 invalid_option.
+-- With `RETURNING`, the statement returns a row if the offset was saved, and no row if there is no such consumer or it
+-- is no longer at `after`. In that case, roll back, because another reader may have processed the events.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_save_offset(stream, consumer, event_offset, after) VALUES ('orders', 'billing', 1, 0) RETURNING consumer;
 CREATE VIEW IF NOT EXISTS alkstore_save_offset(stream, consumer, event_offset, after) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_save_offset_call INSTEAD OF INSERT ON alkstore_save_offset

@@ -1,9 +1,14 @@
--- alkstore_subscribe: begin to consume a stream.
+-- alkstore_subscribe: Registers `consumer` as a consumer of `stream`. An existing consumer keeps its offset, so it is
+-- safe to subscribe at every startup.
 --
+-- - `after`: the consumer starts with the first event after this offset. Default: the oldest stored event.
+--
+-- With `RETURNING`, the statement returns a row if the consumer was created, and no row if it already exists.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
 --   INSERT INTO alkstore_subscribe(stream, consumer) VALUES ('orders', 'billing') RETURNING consumer;
---
--- A row back: the consumer is new, and reads what comes after the offset `after`; without one, from the first event on.
--- No row: there is one of that name, which stays where it is. Errors: AK001 invalid_name, AK003 invalid_option.
 CREATE VIEW IF NOT EXISTS alkstore_subscribe(stream, consumer, after) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_subscribe_call INSTEAD OF INSERT ON alkstore_subscribe

@@ -1,12 +1,23 @@
--- alkstore_trim_stream: delete old events, but none that a consumer of the stream has still to read.
+-- alkstore_trim_stream: Deletes old events from `stream`, but never an event that one of its consumers has not read.
+-- Read the number of deleted events from `alkstore_trimmed`.
 --
---   INSERT INTO alkstore_trim_stream(stream, event_offset) VALUES ('orders', 1000) RETURNING (SELECT trimmed FROM alkstore_trimmed);
+-- - `event_offset`: delete events up to and including this offset. By default, the call deletes the events that every
+--   consumer has read, and nothing if there are no consumers.
+-- - `n`: the batch size. The call deletes at most the `n` oldest events, so repeat it until it deletes fewer than `n`.
+--   Default: no limit.
 --
--- Up to that offset; without one, all that every consumer has read. With a batch size n only the n oldest of them: repeat the
--- call until it deletes fewer than n. Errors: AK001 invalid_name, AK003 invalid_option.
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_trim_stream(stream) VALUES ('orders') RETURNING (SELECT trimmed FROM alkstore_trimmed);
 CREATE TABLE IF NOT EXISTS __alkstore_trimmed (id INTEGER PRIMARY KEY CHECK (id = 1), trimmed INTEGER NOT NULL);
 
--- alkstore_trimmed: how many events the last trim of this database deleted. Read it in the trim's own transaction.
+-- alkstore_trimmed: Shows the number of events (`trimmed`) that the most recent trim in this database deleted. Read it
+-- in the same transaction as the trim.
+--
+-- Example:
+--   SELECT trimmed FROM alkstore_trimmed;
+
 -- An empty table counts as zero, because a schema-only dump or a test framework's cleanup leaves no row.
 CREATE VIEW IF NOT EXISTS alkstore_trimmed(trimmed) AS SELECT coalesce(max(trimmed), 0) FROM __alkstore_trimmed;
 

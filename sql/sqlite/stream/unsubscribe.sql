@@ -1,8 +1,12 @@
--- alkstore_unsubscribe: consume a stream no more; its events may be trimmed then.
+-- alkstore_unsubscribe: Removes `consumer` and its saved offset from `stream`. Events that it had not read can then be
+-- trimmed.
 --
+-- With `RETURNING`, the statement returns a row if the consumer was removed, and no row if there is no such consumer.
+--
+-- Errors: AK001 invalid_name.
+--
+-- Example:
 --   INSERT INTO alkstore_unsubscribe(stream, consumer) VALUES ('orders', 'billing') RETURNING consumer;
---
--- A row back: the consumer was there and is gone. No row: there is none. Errors: AK001 invalid_name.
 CREATE VIEW IF NOT EXISTS alkstore_unsubscribe(stream, consumer) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_unsubscribe_call INSTEAD OF INSERT ON alkstore_unsubscribe

@@ -1,4 +1,4 @@
-"""The remedies of the doctor that are commands, typed into a shell. For SQL see tests/sql."""
+"""Doctor's remedies work when pasted into a shell or run as SQL, whatever the names."""
 
 from __future__ import annotations
 
@@ -10,19 +10,39 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from alkstore import Store
+from alkstore.cli.main import parser
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, objects
+from tests.python.helpers.patient import behind
 from tests.python.helpers.waiting import until
+from tests.python.helpers.working import execute
+
+NAMES = [
+    "high priority", "Grüße", "it's", "-x", "--outbox", "$(x)", "two\nlines\n", "-\t",
+    "back\\slash", "~", "100%s", "%quoted %command", "$revive$", "a';  -- b:  c",
+]  # fmt: skip
+
+
+def shell_command(remedy: str) -> str:
+    """The command in the comment of a remedy, with `true` as the handler."""
+    command = remedy.partition(":  ")[2].replace("--exec …", "--exec true")
+    assert command.startswith("alkstore ")
+    return command
+
+
+def findings(command: Command, finding: str) -> dict[str, str]:
+    """The remedy for each subject of a finding."""
+    found = objects(command("doctor", "--json")[1])
+    return {row["subject"]: row["remedy"] for row in found if row["finding"] == finding}
 
 
 @contextmanager
 def typed(target: str, remedy: str) -> Iterator[None]:
     """The command in the comment of a remedy, at work."""
-    command = remedy.rpartition(":  ")[2].replace("--exec …", "--exec true")
-    assert command.startswith("alkstore ")
+    command = shell_command(remedy)
     path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
     environment = os.environ | {"ALKSTORE_URL": target, "PATH": path}
-    with subprocess.Popen(["sh", "-c", f"exec {command}"], env=environment) as process:
+    with subprocess.Popen(["bash", "-c", f"exec {command}"], env=environment) as process:
         yield
         process.terminate()
     assert process.returncode == 0
@@ -36,17 +56,17 @@ def test_a_command_mends_it(command: Command, clock: Clock, store: Store, target
         return {(row["finding"], row["subject"]): row["remedy"] for row in found}
 
     clock.hide()
-    lapsing = store.queue("a/b", visibility_timeout_s=1)
+    lapsing = store.queue("high priority", visibility_timeout_s=1)
     lapsing.enqueue(1)
     lapsing.claim_one("w")
-    store.outbox("mail").enqueue(1)
+    store.outbox("-Grüße\n").enqueue(1)
     store.schedule("digest", "@every 1h", "digests", {})
     clock.advance(3700)
     found = remedies()
     assert set(found) == {
-        ("lost workers", "a/b"),
-        ("no worker", "a/b"),
-        ("no worker", "__alkstore_outbox_mail"),
+        ("lost workers", "high priority"),
+        ("no worker", "high priority"),
+        ("no worker", "__alkstore_outbox_-Grüße\n"),
         ("overdue schedule", "digest"),
     }
     for trouble, remedy in found.items():
@@ -54,3 +74,62 @@ def test_a_command_mends_it(command: Command, clock: Clock, store: Store, target
             with typed(target, remedy):
                 until(lambda trouble=trouble: trouble not in remedies())
     assert remedies() == {}
+
+
+def test_a_shell_passes_any_queue_name_to_the_worker(
+    command: Command, clock: Clock, store: Store
+) -> None:
+    """[doctor]"""
+    clock.hide()
+    for name in NAMES:
+        store.queue(name).enqueue(1)
+        store.outbox(name).enqueue(1)
+    clock.advance(61)
+    remedies = findings(command, "no worker")
+    assert len(remedies) == 2 * len(NAMES)
+    printed = command("doctor")[1].splitlines()
+    parse = parser().parse_args
+    for subject, remedy in remedies.items():
+        assert f"  {remedy}" in printed
+        script = f"alkstore() {{ printf '%s\\0' \"$@\"; }}; {shell_command(remedy)}"
+        options = parse(subprocess.check_output(["bash", "-c", script]).decode().split("\0")[:-1])
+        assert "__alkstore_outbox_" * options.outbox + options.queue == subject
+        assert options.exec == "true"
+
+
+def test_statements_work_for_any_name(
+    command: Command, clock: Clock, store: Store, engine: str
+) -> None:
+    """[doctor] Both the statement and the one in its comment act on the right object."""
+    clock.hide()
+    for name in NAMES:
+        queue = store.queue(name, visibility_timeout_s=9999)
+        queue.enqueue_batch([1, 2, 3])
+        dead, _running = queue.claim_batch(name, 2)
+        dead.fail("no")
+        queue.pause()
+        store.outbox(name).enqueue(1, expires_s=1)
+        store.stream(name).subscribe(name)
+        store.stream(name).publish(1)
+        store.schedule(name, "@every 7d", name, {})
+    schedules = "alkstore._schedule" if engine == "postgres" else "__alkstore_schedule_2"
+    execute(store, f"UPDATE {schedules} SET last_error = 'disk full'")
+    clock.advance(3601)
+    expected = (
+        "paused",
+        "dead letters",
+        "long job",
+        "idle consumer",
+        "unswept",
+        "failing schedule",
+    )
+    for finding in expected:
+        remedies = findings(command, finding)
+        assert len(remedies) == len(NAMES), finding
+        for remedy in remedies.values():
+            assert remedy.isprintable()
+            execute(store, remedy)
+            # One name contains the separator, and its first occurrence is in the statement.
+            if commented := behind(remedy.replace(";  -- b", "", 1)):
+                execute(store, commented)
+        assert findings(command, finding) == {}

@@ -64,7 +64,7 @@ def test_an_old_snapshot_comes_first(patient: Patient) -> None:
             f"SELECT * FROM pg_stat_activity WHERE pid = {pid};"
             f"  -- to terminate the session: SELECT pg_terminate_backend({pid});",
         )
-        assert first == ("critical", *row[1:3], row[3].replace("61s", "10m"), row[4])
+        assert first == ("critical", *row[1:3], row[3].replace("61 seconds", "10 minutes"), row[4])
         assert [finding for _, finding, *_ in others] == ["no worker"]
         assert f"|{pid}|" in patient.paste(row[4])
         assert row in patient.ill()
@@ -160,7 +160,7 @@ def test_a_long_query_on_a_standby_holds_the_past(patient: Patient, slot: str) -
             "standby_1",
             "a query on this standby (with hot_standby_feedback) keeps VACUUM from removing "
             "dead rows",
-            "-- on the standby:  "
+            "-- to find the query, run this on the standby:  "
             "SELECT * FROM pg_stat_activity ORDER BY age(backend_xmin) DESC NULLS LAST LIMIT 1;",
         )
     ]

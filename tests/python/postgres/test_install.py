@@ -257,8 +257,14 @@ def test_an_empty_schema_made_for_the_installer(
             "is not empty",
         ),
         ("CREATE SCHEMA alkstore; CREATE OPERATOR alkstore.= (FUNCTION = int4eq, LEFTARG = int, RIGHTARG = int)", "is not empty"),  # noqa: E501
-        ("CREATE SCHEMA alkstore; GRANT USAGE ON SCHEMA alkstore TO PUBLIC", "grants privileges"),
-        ("CREATE SCHEMA alkstore; GRANT CREATE ON SCHEMA alkstore TO {}", "grants privileges"),
+        (
+            "CREATE SCHEMA alkstore; GRANT USAGE ON SCHEMA alkstore TO PUBLIC",
+            "grants privileges to other roles",
+        ),
+        (
+            "CREATE SCHEMA alkstore; GRANT CREATE ON SCHEMA alkstore TO {}",
+            "grants privileges to other roles",
+        ),
         ("CREATE SCHEMA alkstore AUTHORIZATION {}", "belongs to {}"),
     ],
 )  # fmt: skip

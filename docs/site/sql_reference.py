@@ -1,0 +1,303 @@
+"""Generate the SQL reference in docs/reference: python -m docs.site.sql_reference
+
+Signatures and columns come from a real installation. Descriptions come from `COMMENT ON` on
+PostgreSQL, and from the `-- alkstore_name:` header comments in sql/sqlite on SQLite.
+
+A description is Markdown. It may end with a line "Example:" followed by indented SQL.
+"""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+from collections.abc import Callable
+from contextlib import closing
+from dataclasses import dataclass
+from pathlib import Path
+from textwrap import dedent, fill, indent
+
+import psycopg
+
+from alkstore import installer
+from tests.harness.server import server_url
+
+ROOT = Path(__file__).resolve().parents[2]
+PAGES = {engine: ROOT / f"docs/reference/sql-{engine}.md" for engine in ("postgres", "sqlite")}
+COMMAND = "python -m docs.site.sql_reference"
+
+# The sections of both pages: each object, without its prefix, and its contract clauses.
+TOPICS = {
+    "Enqueuing jobs": {
+        "enqueue": "tx-enqueue payload options unique-key serial-key",
+        "enqueue_batch": "tx-enqueue options",
+    },
+    "Processing jobs": {
+        "claim": "claim-ready claim-order claim-n claim-once reclaim alone",
+        "claimed_job": "claim-stamps alone",
+        "claimed": "claim-stamps alone",
+        "claimed_brief": "claim-stamps",
+        "claimed_json": "claim-stamps",
+        "heartbeat": "heartbeat valid",
+        "ack": "ack valid",
+        "ack_batch": "ack-batch valid",
+        "retry": "retry backoff error-text valid",
+        "release": "release valid",
+        "fail": "fail error-text valid",
+    },
+    "Waiting for jobs": {
+        "next_due": "next-due",
+        "wake_channel": "wake poll-net",
+        "mute": "wake",
+        "notify_default": "wake",
+        "set_notify_default": "wake",
+    },
+    "Managing jobs and queues": {
+        "cancel": "cancel",
+        "revive": "revive",
+        "discard": "discard",
+        "pause": "pause",
+        "resume": "pause",
+        "sweep_expired": "sweep batch-size",
+        "swept": "sweep",
+    },
+    "Inspecting jobs": {
+        "get_job": "get-job",
+        "jobs": "condition",
+        "dead_jobs": "dead-move",
+        "queue_stats": "condition",
+    },
+    "Transactional outbox": {
+        "outbox_enqueue": "outbox",
+        "outbox_claim": "outbox",
+        "outbox_get_job": "outbox get-job",
+        "outbox_cancel": "outbox cancel",
+        "outbox_sweep_expired": "outbox sweep",
+    },
+    "Periodic jobs": {
+        "schedule": "schedule start-at schedule-keys",
+        "unschedule": "schedule",
+        "fire_schedules": "fire batch-size",
+        "fired_schedule": "fire",
+        "fired": "fire",
+        "lead_schedules": "leader",
+        "resign_schedules": "leader",
+        "schedules": "schedule",
+    },
+    "Named locks": {
+        "acquire_lock": "lock",
+        "renew_lock": "lock",
+        "release_lock": "lock",
+        "locks": "lock",
+    },
+    "Event streams": {
+        "publish": "publish stream-order",
+        "publish_batch": "publish stream-order",
+        "subscribe": "subscribe",
+        "unsubscribe": "subscribe",
+        "read_stream": "read-stream stream-complete snapshot",
+        "stream_event": "read-stream",
+        "unread": "read-stream",
+        "events": "read-stream",
+        "last_offset": "subscribe snapshot",
+        "save_offset": "save-offset exactly-once",
+        "trim_stream": "trim batch-size",
+        "trimmed": "trim",
+        "streams": "stream-order",
+        "consumers": "save-offset",
+    },
+    "Pub/sub messages": {"notify": "notify listen", "messages": "listen"},
+    "Monitoring": {
+        "doctor": "doctor",
+        "check_in": "check-in",
+        "check_out": "check-in",
+        "workers": "workers",
+        "activity": "activity",
+    },
+    "Settings and version": {
+        "payload_limit": "payload-limit",
+        "set_payload_limit": "payload-limit",
+        "version": "version",
+    },
+    "Privileges": {
+        "grant_producer": "privileges",
+        "grant_worker": "privileges",
+        "grant_scheduler": "privileges",
+        "grant_viewer": "viewer",
+        "grant_operator": "privileges",
+        "revoke_all": "privileges",
+    },
+}
+
+INTRODUCTIONS = {
+    "postgres": """# SQL reference for PostgreSQL
+
+This page lists every public function, view and type in the `alkstore` schema. In psql,
+`\\df+ alkstore.*` and `\\dv+ alkstore.*` show the same descriptions. The
+[contract](../contract.md) defines the exact semantics. SQLite has [its own page](sql-sqlite.md).
+
+Pass optional arguments by name, as in `delay_s => 60`. Arguments whose names end in `_s` are whole
+seconds. Every call is part of the caller's transaction. An invalid argument raises an error whose
+SQLSTATE is one of the [error codes](../contract.md#refusals) `AK001` to `AK004`.""",
+    "sqlite": """# SQL reference for SQLite
+
+This page lists every public view and table. The [contract](../contract.md) defines the exact
+semantics. PostgreSQL has [its own page](sql-postgres.md).
+
+To make a call, `INSERT` a row whose columns are the arguments. An omitted column is NULL, which
+selects the default. Add `RETURNING` to get the result, because a driver's count of changed rows
+does not show whether a call succeeded. Every call is part of the caller's transaction.
+
+Timestamps are Unix time in seconds, and columns whose names end in `_s` are whole seconds. An
+invalid argument undoes only its own statement, with a message that starts with one of the
+[error codes](../contract.md#refusals) `AK001` to `AK004`. For a transactional outbox, give `outbox`
+instead of `queue` when you enqueue, claim, cancel or sweep.""",
+}
+
+_FUNCTIONS = """
+    SELECT proname, coalesce(proargnames, '{}'), pg_get_function_arguments(oid),
+      pg_get_function_result(oid), coalesce(obj_description(oid, 'pg_proc'), '')
+    FROM pg_proc WHERE pronamespace = 'alkstore'::regnamespace AND proname !~ '^_'
+    ORDER BY proname, pronargs"""
+_RELATIONS = """
+    SELECT c.relname, CASE c.relkind WHEN 'c' THEN 'TYPE' WHEN 'v' THEN 'VIEW' ELSE 'TABLE' END,
+      array_agg(a.attname::text ORDER BY a.attnum),
+      array_agg(a.attname || ' ' || format_type(a.atttypid, NULL) ORDER BY a.attnum),
+      coalesce(obj_description(c.oid, 'pg_class'), obj_description(c.reltype, 'pg_type'), '')
+    FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0
+    WHERE c.relnamespace = 'alkstore'::regnamespace AND c.relname !~ '^_'
+      AND c.relkind IN ('c', 'v', 'r')
+    GROUP BY c.oid, c.relname, c.relkind, c.reltype"""
+_SQLITE_OBJECTS = """
+    SELECT s.name, s.type = 'table' OR s.name IN (
+      SELECT tbl_name FROM sqlite_schema WHERE type = 'trigger')
+    FROM sqlite_schema s WHERE s.name GLOB 'alkstore_*' AND s.type IN ('table', 'view')"""
+_HEADER = re.compile(r"^-- (alkstore_\w+): (.*\n(?:--.*\n)*)", re.MULTILINE)
+
+
+@dataclass(frozen=True)
+class Entry:
+    """A public function, view, table or type. Each overload of a function is an entry."""
+
+    name: str
+    fields: list[str]  # the names of its arguments or columns
+    signature: str
+    comment: str
+
+    @property
+    def description(self) -> str:
+        return self.comment.partition("\nExample:\n")[0].strip()
+
+    @property
+    def example(self) -> str:
+        return dedent(self.comment.partition("\nExample:\n")[2]).strip()
+
+
+def postgres_entries(connection: psycopg.Connection) -> list[Entry]:
+    """Read the public objects from a database in which alkstore is installed."""
+    entries = []
+    for name, fields, arguments, result, comment in connection.execute(_FUNCTIONS):
+        shown = re.sub(r"DEFAULT NULL::[^,]+", "DEFAULT NULL", arguments).split(", ")
+        signature = _signature(f"alkstore.{name}", shown, f" RETURNS {result}")
+        entries.append(Entry(name, fields, signature, comment))
+    for name, kind, fields, columns, comment in connection.execute(_RELATIONS):
+        entries.append(Entry(name, fields, _signature(f"{kind} alkstore.{name}", columns), comment))
+    return entries
+
+
+def sqlite_entries(connection: sqlite3.Connection) -> list[Entry]:
+    """Read the public objects from a database in which alkstore is installed."""
+    comments = {
+        name: re.sub(r"^-- ?", "", comment, flags=re.MULTILINE)
+        for file in (ROOT / "sql/sqlite").glob("*/*.sql")
+        for name, comment in _HEADER.findall(file.read_text(encoding="utf-8"))
+    }
+    entries = []
+    for name, is_call in connection.execute(_SQLITE_OBJECTS).fetchall():
+        columns = [row[1] for row in connection.execute(f"PRAGMA table_info({name})")]
+        signature = _signature(f"{'INSERT INTO' if is_call else 'VIEW'} {name}", columns)
+        entries.append(Entry(name, columns, signature, comments.get(name, "")))
+    return entries
+
+
+def _signature(head: str, parts: list[str], tail: str = "") -> str:
+    parts = [part.replace("timestamp with time zone", "timestamptz") for part in parts]
+    tail = tail.replace("timestamp with time zone", "timestamptz")
+    line = f"{head}({', '.join(parts)}){tail}"
+    if len(line) <= 100:
+        return line
+    has_types = " " in parts[0]
+    body = ",\n".join(parts) if has_types else fill(", ".join(parts), 98)
+    return f"{head}(\n{indent(body, '  ')}\n){tail}"
+
+
+def page(engine: str, entries: list[Entry]) -> str:
+    """Render one page. Raises ValueError if an entry belongs to no topic."""
+    overloads: dict[str, list[Entry]] = {}
+    for entry in entries:
+        overloads.setdefault(entry.name.removeprefix("alkstore_"), []).append(entry)
+    if unlisted := overloads.keys() - {key for topic in TOPICS.values() for key in topic}:
+        raise ValueError(f"add {', '.join(sorted(unlisted))} to TOPICS in {__file__}")
+
+    contents, sections = [], []
+    for title, topic in TOPICS.items():
+        present = [key for key in topic if key in overloads]
+        if not present:
+            continue
+        links = ", ".join(_link(overloads[key][0].name) for key in present)
+        contents.append(_wrap(f"- **{title}:** {links}", "  "))
+        sections.append(f"## {title}")
+        for key in present:
+            sections.append(f"### {overloads[key][0].name}")
+            for entry in overloads[key]:
+                sections += _blocks(entry, _linker(entry, entries))
+            clauses = (f"[{clause}](../contract.md#{clause})" for clause in topic[key].split())
+            sections.append(_wrap(f"Contract: {', '.join(clauses)}."))
+    notice = f"<!-- Generated from sql/{engine} by `{COMMAND}`. Do not edit. -->"
+    return "\n\n".join([INTRODUCTIONS[engine], notice, "\n".join(contents), *sections]) + "\n"
+
+
+def _blocks(entry: Entry, add_links: Callable[[str], str]) -> list[str]:
+    blocks = [f"```sql\n{entry.signature}\n```"]
+    for paragraph in add_links(entry.description).split("\n\n"):
+        if paragraph.startswith("- "):
+            blocks.append("\n".join(_wrap(item, "  ") for item in re.split(r"\n(?=- )", paragraph)))
+        else:
+            blocks.append(_wrap(paragraph))
+    if entry.example:
+        blocks += ["Example:", f"```sql\n{entry.example}\n```"]
+    return blocks
+
+
+def _linker(entry: Entry, entries: list[Entry]) -> Callable[[str], str]:
+    """Return a function that links the names of other objects, but not the entry's own fields."""
+    names = {other.name for other in entries} - {entry.name, *entry.fields}
+    return lambda text: re.sub(
+        r"`(\w+)`", lambda match: _link(match[1]) if match[1] in names else match[0], text
+    )
+
+
+def _link(name: str) -> str:
+    return f"[`{name}`](#{name})"
+
+
+def _wrap(text: str, hanging: str = "") -> str:
+    # Spaces inside code are protected, so that a line never starts with an operator such as "-".
+    text = re.sub(r"`[^`]*`", lambda code: code[0].replace(" ", "\0"), " ".join(text.split()))
+    lines = fill(
+        text, 120, subsequent_indent=hanging, break_long_words=False, break_on_hyphens=False
+    )
+    return lines.replace("\0", " ")
+
+
+def main() -> None:
+    with closing(sqlite3.connect(":memory:")) as file:
+        file.executescript(installer("sqlite"))
+        PAGES["sqlite"].write_text(page("sqlite", sqlite_entries(file)), encoding="utf-8")
+    with server_url() as url, psycopg.connect(url) as database:
+        database.execute(installer("postgres").encode())
+        PAGES["postgres"].write_text(page("postgres", postgres_entries(database)), encoding="utf-8")
+        database.rollback()
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,74 @@
+"""The SQL reference covers every public object, is up to date, and has working examples."""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+from collections.abc import Iterator
+from contextlib import closing
+from typing import Any
+
+import psycopg
+import pytest
+
+from alkstore import installer
+from docs.site import sql_reference
+from docs.site.sql_reference import COMMAND, PAGES, ROOT, TOPICS, Entry
+
+Installation = tuple[Any, list[Entry]]
+
+
+@pytest.fixture
+def installation(engine: str, request: pytest.FixtureRequest) -> Iterator[Installation]:
+    """A connection to a new installation, and its public objects. Nothing is committed."""
+    if engine == "sqlite":
+        with closing(sqlite3.connect(":memory:")) as file:
+            file.executescript(installer("sqlite"))
+            yield file, sql_reference.sqlite_entries(file)
+    else:
+        with closing(psycopg.connect(request.getfixturevalue("empty_pg_url"))) as database:
+            database.execute(installer("postgres").encode())
+            database.execute("CREATE ROLE example_app")
+            yield database, sql_reference.postgres_entries(database)
+
+
+def test_every_public_object_is_described(engine: str, installation: Installation) -> None:
+    _, entries = installation
+    assert len(entries) > 50
+    where = "COMMENT ON" if engine == "postgres" else "`-- alkstore_name:` header comment"
+    for entry in entries:
+        assert entry.description, f"{entry.name} needs a {where}; then run {COMMAND}"
+        assert entry.example or entry.signature.startswith("TYPE"), f"{entry.name}: no example"
+        if "the same columns as" not in " ".join(entry.description.split()):
+            omitted = [field for field in entry.fields if f"`{field}`" not in entry.description]
+            assert not omitted, f"the {where} of {entry.name} does not describe {omitted}"
+
+
+def test_the_page_is_up_to_date(engine: str, installation: Installation) -> None:
+    _, entries = installation
+    committed = PAGES[engine].read_text(encoding="utf-8")
+    assert committed == sql_reference.page(engine, entries), f"the page is stale: run {COMMAND}"
+    assert set(re.findall(r"^### (\w+)$", committed, re.M)) == {entry.name for entry in entries}
+
+
+def test_every_example_runs(installation: Installation) -> None:
+    connection, entries = installation
+    [publish] = [entry for entry in entries if entry.name.endswith("publish")]
+    connection.execute(publish.example)  # the example of save_offset needs an event with an offset
+    if isinstance(connection, psycopg.Connection):
+        connection.execute("SET CONSTRAINTS ALL IMMEDIATE")
+    for entry in entries:
+        if entry.example:
+            assert entry.name in entry.example
+            connection.execute(entry.example).fetchall()
+
+
+def test_an_object_without_a_topic_is_reported() -> None:
+    with pytest.raises(ValueError, match="add new_call to TOPICS"):
+        sql_reference.page("sqlite", [Entry("alkstore_new_call", [], "", "Does something.")])
+
+
+def test_every_linked_clause_is_in_the_contract() -> None:
+    contract = (ROOT / "docs/contract.md").read_text(encoding="utf-8")
+    linked = {name for topic in TOPICS.values() for ids in topic.values() for name in ids.split()}
+    assert linked <= set(re.findall(r"^#+ \[([\w-]+)\]", contract, re.M))
