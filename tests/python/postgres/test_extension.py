@@ -214,7 +214,7 @@ def test_an_update_makes_the_same(
     assert (
         error.value.diag.message_primary == f"alkstore {version} in schema {schema} is an extension"
     )
-    assert error.value.diag.message_hint == "To upgrade it: ALTER EXTENSION alkstore UPDATE;"
+    assert error.value.diag.message_hint == "To upgrade it, run ALTER EXTENSION alkstore UPDATE."
 
     connection.execute("ALTER EXTENSION alkstore UPDATE")
     assert without_schema(snapshot(connection, schema)) == without_schema(plain)

@@ -355,7 +355,7 @@ def test_twenty_at_once(databases: Databases, old_url: str) -> None:
     """One upgrades, the others find it done."""
     with ThreadPoolExecutor(20) as pool:
         notices = list(pool.map(lambda way: way(old_url), [by_psql, by_one_file] * 10))
-    assert sorted(notices) == [[upgraded()]] + [[ALREADY]] * 19
+    assert sorted(notices) == [[ALREADY]] * 19 + [[upgraded()]]
     assert dump(old_url) == dump(databases.url(databases.template))
 
 

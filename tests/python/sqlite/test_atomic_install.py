@@ -130,7 +130,7 @@ def test_a_shell_that_continues_after_a_refusal_changes_nothing(sqlite_path):
         connection.execute("CREATE VIEW mine AS SELECT * FROM __alkstore_job")
     before = everything(sqlite_path)
     shell = subprocess.run(["sqlite3", sqlite_path], input=BARE, capture_output=True, text=True)
-    assert "first: mine" in shell.stderr
+    assert "create them again: mine" in shell.stderr
     assert everything(sqlite_path) == before
 
 

@@ -294,7 +294,7 @@ def test_a_later_version_is_left_alone_by_number(sqlite_path: Path) -> None:
         connection.executescript(earlier)
         connection.executescript(later)
         before = everything(sqlite_path)
-        with pytest.raises(sqlite3.OperationalError, match=r"0\.10\.0 is .* later .* than 0\.9\.0"):
+        with pytest.raises(sqlite3.OperationalError, match=r"0\.10\.0 is .* downgraded to 0\.9\.0"):
             connection.executescript(earlier)
         connection.execute("ROLLBACK")
         connection.execute("BEGIN IMMEDIATE")
@@ -337,7 +337,7 @@ def test_what_would_be_lost_is_named_and_nothing_changes(sqlite_path: Path) -> N
             END""")
     before = everything(sqlite_path)
     names = "acked, my_alkstore_log, ix___alkstore_job_payload, notes, mine, noted"
-    with pytest.raises(alkstore.Unavailable, match=f"first: {names}'"):
+    with pytest.raises(alkstore.Unavailable, match=f"create them again: {names}'"):
         alkstore.install(sqlite_path)
     assert everything(sqlite_path) == before
 
@@ -359,7 +359,7 @@ def test_a_shell_that_goes_on_after_the_refusal_changes_nothing(
     shell = subprocess.run(
         ["sqlite3", sqlite_path], input=installer("sqlite"), capture_output=True, text=True
     )
-    assert "acked" in shell.stderr or "alkstore 0.99.0 is installed" in shell.stderr
+    assert "acked" in shell.stderr or "alkstore 0.99.0 is already installed" in shell.stderr
     assert everything(sqlite_path) == before
 
 
