@@ -1,4 +1,4 @@
-"""For Alembic: a filter that keeps autogenerate from dropping alkstore's tables."""
+"""A filter that keeps Alembic's autogenerate from dropping alkstore's tables."""
 
 from __future__ import annotations
 
@@ -24,9 +24,10 @@ def exclude_alkstore(
 ) -> _IncludeName:
     """Return an `include_name` hook for `context.configure` that hides alkstore's tables.
 
-    connection: the connection that is passed to `context.configure`.
-    schema: the PostgreSQL schema of alkstore. It is ignored on SQLite.
-    include_name: your own hook, which decides about every other name.
+    Args:
+        connection: The connection that you pass to `context.configure`.
+        schema: The PostgreSQL schema in which alkstore is installed. It is ignored on SQLite.
+        include_name: Your own hook, which filters all other names. None includes them all.
     """
 
     # Queried on first use: a query before `context.configure` would begin a transaction that

@@ -39,9 +39,13 @@ T = TypeVar("T")
 _END = object()
 
 AsyncJobHandle: TypeAlias = JobHandle[Awaited]
+"""A `JobHandle` that was claimed through an `AsyncStore` or passed to an async handler."""
 AsyncQueue: TypeAlias = Queue[Awaited]
+"""A `Queue` of an `AsyncStore`."""
 AsyncOutbox: TypeAlias = Outbox[Awaited]
+"""An `Outbox` of an `AsyncStore`."""
 AsyncStream: TypeAlias = Stream[Awaited]
+"""A `Stream` of an `AsyncStore`."""
 
 
 def open_async(
@@ -52,10 +56,13 @@ def open_async(
     schema: str = "alkstore",
     pool_size: int = 10,
 ) -> Opening:
-    """Open a store for asyncio: `async with alkstore.open_async(url) as store:`.
+    """Open a database for asyncio. The arguments and errors are the same as for `open()`.
 
-    Or without a block, `store = await alkstore.open_async(url)`, up to `await store.close()`.
-    Arguments and errors are those of open().
+        async with alkstore.open_async("app.db") as store:
+            await store.queue("emails").enqueue({"to": 7})
+
+    You can also write `store = await alkstore.open_async(url)`, and call `await store.close()` when
+    you are done.
     """
     return Opening(
         partial(
@@ -91,14 +98,14 @@ class Opening:
 
 
 class AsyncStore(StoreCalls[Awaited]):
-    """An open database for asyncio. Made by alkstore.open_async().
+    """An open database for asyncio, as returned by `open_async()`.
 
-    Its calls, and those of its queues and handles, are the ones of a Store, awaited. `tx` is an
-    AsyncTransaction, or a connection or session of your own that is awaited as well.
+    It has the same methods as `Store`, and those that use the database are async. `tx` must be an
+    `AsyncTransaction`, or your own async connection or session.
 
-    A call that is cancelled may still take place, but nothing stays behind: what a claim has taken
-    is released, and a transaction is rolled back. What goes on until a stop, as a worker does, is
-    given the stop, and waited for.
+    A call can still take effect after its task is cancelled. However, a cancelled claim releases
+    its jobs, and a cancelled transaction rolls back. Cancelling a long-running call, such as
+    `Worker.run()`, starts a graceful shutdown and waits for it to finish.
     """
 
     def __init__(self, store: Store, threads: int = 10) -> None:
@@ -110,20 +117,24 @@ class AsyncStore(StoreCalls[Awaited]):
 
     @asynccontextmanager
     async def transaction(self) -> AsyncIterator[AsyncTransaction]:
-        """A transaction for business rows and queue calls together.
+        """Open a transaction for your own statements and alkstore's calls.
 
-        Commits at the end of the block, rolls back when it raises. Pass `tx` to the calls, and run
-        statements of your own by `await tx.execute(sql, values)`. On SQLite it holds the write lock
-        from the start, and a call without `tx` waits for its end.
+            async with store.transaction() as tx:
+                await tx.execute("UPDATE orders SET paid = true WHERE id = 7")
+                await store.queue("receipts").enqueue({"order": 7}, tx=tx)
 
-        Raises TransactionAborted (see Store.transaction), Busy, Unavailable, StoreClosed.
+        The transaction commits at the end of the block, and rolls back if the block raises. On
+        SQLite it holds the write lock from the start, so a call without `tx` waits until it ends.
+
+        Raises:
+            TransactionAborted: See `Store.transaction()`.
         """
         with _Thread() as thread:
             async with _entered(thread, self._beneath.transaction()) as tx:
                 yield AsyncTransaction(tx, partial(_run, thread))
 
     async def close(self) -> None:
-        """Close the connections, after the calls under way. Harmless when closed already."""
+        """Wait for calls in progress, then close the connections. Closing again has no effect."""
 
         def close() -> None:
             self._threads.shutdown()

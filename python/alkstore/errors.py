@@ -1,8 +1,8 @@
-"""What alkstore raises, and how an engine's code becomes a class.
+"""The exceptions that alkstore raises.
 
-The engines refuse wrong arguments with a code: SQLSTATE on PostgreSQL, the first word of the
-message on SQLite. Only the code is looked at, never the text behind it. An error of the driver
-that is not listed here passes unchanged.
+The database rejects an invalid argument with an error code: the SQLSTATE on PostgreSQL, and the
+first word of the message on SQLite. The code alone selects the exception class. Driver errors that
+have no class here propagate unchanged.
 """
 
 from __future__ import annotations
@@ -11,77 +11,86 @@ from typing import Any
 
 
 class AlkstoreError(Exception):
-    """Base class of every error that alkstore raises."""
+    """The base class of alkstore's exceptions."""
 
 
 class InvalidName(AlkstoreError):
-    """AK001: a name that is empty, too long, reserved or not text."""
+    """A name or key is empty, too long, reserved or not a string (error code AK001).
+
+    A name has 1 to 255 bytes in UTF-8 and contains no NUL character. The prefix `__alkstore_` is
+    reserved.
+    """
 
 
 class InvalidPayload(AlkstoreError):
-    """AK002: a payload that is not JSON, or not storable as text."""
+    """A payload is not valid JSON, is too large or is nested too deeply (error code AK002)."""
 
 
 class InvalidOption(AlkstoreError):
-    """AK003: an option out of its range or of a wrong type."""
+    """An option has the wrong type or is out of range (error code AK003)."""
 
 
 class InvalidSpec(AlkstoreError):
-    """AK004: a schedule that is not of the form `@every <n><unit>`."""
+    """A schedule spec does not have the form `@every <n><unit>` (error code AK004).
+
+    The message quotes the spec and suggests the valid form if there is one.
+    """
 
     spec: str = ""
+    """The rejected spec, or its repr if it was not a string."""
 
 
 class LockHeld(AlkstoreError):
-    """The lock is held by somebody else."""
+    """`Store.lock()` could not acquire the lock because another owner holds it."""
 
 
 class LockLost(AlkstoreError):
-    """The lock was lost before the work under it had ended: it lapsed, others may have had it."""
+    """The lock expired before the end of its block, so another owner may have held it."""
 
 
 class LeadershipLost(AlkstoreError):
-    """Another runner leads the schedules now."""
+    """Another scheduler became the leader while `Store.run_schedules()` was leading."""
 
 
 class StoreClosed(AlkstoreError):
-    """The store was closed."""
+    """The store, or one of its queues or jobs, was used after the store was closed."""
 
 
 class TransactionAborted(AlkstoreError):
-    """The transaction of Store.transaction() failed or ended before the end of its block."""
+    """The transaction of `Store.transaction()` failed or ended before the end of its block."""
 
 
 class NotInstalled(AlkstoreError):
-    """The database lacks the alkstore schema."""
+    """The alkstore schema is not installed in the database. Run `alkstore install`."""
 
 
 class MissingObjects(NotInstalled):
-    """Some of alkstore's tables, indexes, views, triggers or functions have been dropped.
-
-    `missing` lists them as (kind, name). `lost` names the missing tables that held user data.
-    """
+    """Some of alkstore's tables, indexes, views, triggers or functions have been dropped."""
 
     missing: tuple[tuple[str, str], ...] = ()
+    """The missing objects, as (kind, name) pairs."""
     lost: tuple[str, ...] = ()
+    """The names of the missing tables that held jobs or other user data."""
 
 
 class VersionMismatch(AlkstoreError):
-    """The database holds an alkstore schema that is too old for this package, or too new."""
+    """The schema in the database is too old or too new for this version of the package."""
 
 
 class Busy(AlkstoreError):
-    """The database is held by others for now. Nothing was done; try again.
+    """The database is temporarily busy. The call had no effect and can be retried.
 
-    On SQLite: another connection kept the write lock for longer than the busy timeout, or the
-    caller's transaction read before somebody else wrote, which only a new transaction cures.
-    On PostgreSQL: a serialization failure, a deadlock, a lock timeout, a statement that was
-    cancelled, or connections of the store that are all in use.
+    On SQLite, another connection held the write lock for longer than `busy_timeout_s`, or your
+    transaction read data before another connection committed a write. In the second case you must
+    restart the transaction.
+
+    On PostgreSQL, the cause is a serialization failure, a deadlock, a lock timeout, a cancelled
+    statement or an exhausted connection pool.
     """
 
 
 class Unavailable(AlkstoreError):
-    """The database cannot be reached, opened or, as on a full disk, written.
+    """The database cannot be reached, opened or written to (for example, the disk is full).
 
     If a connection passed as `tx` is lost or closed, the error is also an instance of the class
     that its driver, SQLAlchemy or Django raised, and has that error's attributes.

@@ -1,4 +1,4 @@
-"""Messages: the calls of a store that send them, and listen."""
+"""Pub/sub messages: notify() and listen()."""
 
 from __future__ import annotations
 
@@ -19,15 +19,21 @@ from .stop import Bell, StopToken, UntilStopped, token
 
 
 class MessageCalls(Opened[Tx]):
-    """The calls of a store on messages. A message reaches those who listen when it is sent."""
+    """The methods of a store for pub/sub messages."""
 
     @called
     def notify(self, channel: str, payload: Any, *, tx: Tx | None = None) -> Call[None]:
-        """Send a message to all who listen on the channel, when the transaction commits.
+        """Send a message to the current listeners of a channel when the transaction commits.
 
-        payload: a value that json can encode, or RawJson text, of at most 7999 bytes as JSON.
-        Nobody gets it later: what must arrive is enqueued, or published in a stream. SQL: notify.
-        Raises InvalidName, InvalidPayload.
+        Listeners that connect later do not receive it. Use a queue or a stream for data that must
+        arrive.
+
+        Args:
+            channel: The channel's name.
+            payload: Any value that `json` can encode, or `RawJson`, of at most 7999 bytes as JSON.
+
+        Raises:
+            InvalidPayload: The payload is not valid JSON or is too large.
         """
         channel = public_name("channel", channel)
         text = payload_text(payload)
@@ -47,12 +53,19 @@ class MessageCalls(Opened[Tx]):
         self: MessageCalls[Awaited], channel: str, *, stop: StopToken | None = ...
     ) -> AsyncIterator[Any]: ...
     def listen(self, channel: str, *, stop: StopToken | None = None) -> Any:
-        """The payloads of the messages on a channel as they come, for ever or until the stop.
+        """Yield the payload of each message that is sent on a channel.
 
-        It gives what is sent after this call, which waits for the database if that is away; of an
-        AsyncStore, what is sent after the first `anext`. Whatever is sent while the connection is
-        lost is not heard. Raises InvalidName, Unavailable behind a pooler that gives each
-        transaction another session, StoreClosed, and TypeError for a stop that is no StopToken.
+        Listening starts with this call, which waits if the database is unreachable. With an
+        `AsyncStore`, it starts at the first iteration. Messages that are sent while the connection
+        is down are lost.
+
+        Args:
+            channel: The channel's name.
+            stop: A token that ends the iteration. With None, the iteration never ends by itself.
+
+        Raises:
+            Unavailable: The connection goes through a pooler in transaction mode.
+            TypeError: `stop` is not a `StopToken`.
         """
         listen = partial(_listen, self, public_name("channel", channel))
         return self._iterate(UntilStopped(listen, token(stop)))

@@ -1,4 +1,4 @@
-"""For pytest, which loads this by itself: the fixture `alkstore_url`."""
+"""The pytest plugin, which provides the `alkstore_url` fixture. pytest loads it automatically."""
 
 from __future__ import annotations
 
@@ -12,10 +12,11 @@ import pytest
 
 @pytest.fixture
 def alkstore_url(tmp_path: Path) -> Iterator[str]:
-    """A new database with alkstore, for `alkstore.open`; it is gone after the test.
+    """A pytest fixture that provides a new database with alkstore installed.
 
-    A SQLite file, or with ALKSTORE_TEST_URL a database beside the one that this names, on a server
-    where its role may make some.
+    Pass its value to `alkstore.open()`. By default it is the path of a temporary SQLite file. If
+    the environment variable `ALKSTORE_TEST_URL` holds a PostgreSQL URL, the fixture creates a
+    database on that server and drops it after the test. The role needs the `CREATEDB` privilege.
     """
     import alkstore  # not before it is wanted: pytest loads this module in every run
 

@@ -1,4 +1,4 @@
-"""Tell loops that would run for ever to come to an end."""
+"""StopToken, which requests a graceful shutdown."""
 
 from __future__ import annotations
 
@@ -50,10 +50,10 @@ class Bell:
 
 
 class StopToken:
-    """A stop that is given once, and seen by every thread that has the token or a clone of it.
+    """A thread-safe flag that asks workers, schedulers and consumers to shut down gracefully.
 
-    set(), is_set() and wait() are those of threading.Event, which must not be set by a signal
-    handler: it could wait for ever for the lock that the interrupted wait() holds.
+    It works like `threading.Event`, except that it cannot be cleared and is safe to set from a
+    signal handler.
     """
 
     def __init__(self) -> None:
@@ -61,10 +61,13 @@ class StopToken:
 
     @classmethod
     def on_signals(cls, *signals: int) -> StopToken:
-        """A token that these signals set; SIGTERM and SIGINT when none is named.
+        """Return a token that is set when the process receives one of these signals.
 
-        A second signal does what it would have done without the token. Main thread only. Not within
-        a server with its own way to end, as a web server: it would not hear of the signal.
+        The default signals are SIGTERM and SIGINT. If the same signal arrives again, its previous
+        handler runs, so a second Ctrl-C interrupts the shutdown.
+
+        Call this method from the main thread only. Do not use it inside a web server or another
+        program that handles these signals itself, because that program would miss the signal.
         """
         token = cls()
         before: dict[int, Any] = {}
@@ -79,23 +82,32 @@ class StopToken:
         return token
 
     def clone(self) -> StopToken:
-        """Another token of the same stop: when one is set, all are."""
+        """Return another token that shares this token's state. Setting either one sets both."""
         twin = StopToken()
         twin._stop = self._stop
         return twin
 
     def set(self) -> None:
-        """Give the stop, for good."""
+        """Set the token, which starts a graceful shutdown of everything that uses it."""
         if self._stop.given_at is None:
             self._stop.given_at = monotonic()
         for ring in (self._stop.bell.ring, *self._stop.rings):
             ring()
 
     def is_set(self) -> bool:
+        """Return True if the token has been set."""
         return self._stop.given_at is not None
 
     def wait(self, timeout_s: Duration | None = None) -> bool:
-        """Wait for the stop, at most `timeout_s` seconds. True when it was given."""
+        """Block until the token is set or the timeout passes.
+
+        Args:
+            timeout_s: The maximum wait in seconds. None or infinity waits forever, and 0 or less
+                does not wait.
+
+        Returns:
+            True if the token is set, or False after a timeout.
+        """
         # As with threading.Event, a negative timeout has passed, and an infinite one never does.
         timeout_s = None if timeout_s is None else any_seconds("timeout_s", timeout_s)
         if not self.is_set() and self._stop.bell.wait(timeout_s):

@@ -1,4 +1,4 @@
-"""Stream: events in order for any number of readers, each of whom keeps a place of its own."""
+"""Event streams."""
 
 from __future__ import annotations
 
@@ -27,14 +27,15 @@ from .worker.reader import Reader, report_save
 
 
 class Stream(Generic[Tx]):
-    """A named stream of a store, made by Store.stream().
+    """An ordered log of events. Get one from `Store.stream()`.
 
-    Where a method takes `tx`, it is a transaction of the store, or a connection or session of your
-    own, as with a Queue. Any call may raise Busy, Unavailable or StoreClosed.
+    Every consumer receives every event and keeps its own offset. Events stay in the stream until
+    you delete them with `trim_to()`.
     """
 
     def __init__(self, store: Opened[Tx], name: str) -> None:
         self.name = public_name("stream", name)
+        """The name of the stream."""
         self._store = store
 
     def __repr__(self) -> str:
@@ -42,17 +43,25 @@ class Stream(Generic[Tx]):
 
     @called
     def publish(self, payload: Any, *, tx: Tx | None = None) -> Call[None]:
-        """Append an event. It has no offset before the transaction commits. SQL: publish.
+        """Append an event. It gets its offset when the transaction commits.
 
-        payload: a value that json can encode, or RawJson text. Raises InvalidPayload.
+        Args:
+            payload: Any value that `json` can encode, or `RawJson`.
+
+        Raises:
+            InvalidPayload: The payload is not valid JSON or exceeds `Store.payload_limit()`.
         """
         return self._store._calls.publish(self.name, payload_text(payload)).within(tx)
 
     @called
     def publish_batch(self, payloads: Iterable[Any], *, tx: Tx | None = None) -> Call[None]:
-        """Append an event for each payload, in their order, all or none. SQL: publish_batch.
+        """Append one event for each payload, in order and atomically.
 
-        payloads: any iterable except a mapping, str or bytes. Raises InvalidPayload.
+        Args:
+            payloads: Any iterable of payloads, except a mapping, str or bytes.
+
+        Raises:
+            InvalidPayload: A payload is invalid or too large, or the whole batch is too large.
         """
         return self._store._calls.publish_batch(self.name, batch_of(payloads)).within(tx)
 
@@ -60,27 +69,36 @@ class Stream(Generic[Tx]):
     def subscribe(
         self, consumer: str, after: int | None = None, *, tx: Tx | None = None
     ) -> Call[bool]:
-        """Begin a consumer: a name, and how far it has read.
+        """Create a consumer, which is a name with a saved offset.
 
-        after: the offset after which it begins. None: at the first event there is; last_offset():
-        with what comes from now on. False: there is one of that name, which stays where it is.
-        SQL: subscribe. Raises InvalidName, InvalidOption.
+        Args:
+            consumer: The consumer's name.
+            after: The offset after which the consumer starts. None starts at the oldest event. Pass
+                the result of `last_offset()` to receive only new events.
+
+        Returns:
+            False if the consumer already exists. Its offset is unchanged in that case.
         """
         after = integer_or_none("after", after)
         return self._of_consumer("subscribe", consumer, after=after).within(tx)
 
     @called
     def unsubscribe(self, consumer: str, *, tx: Tx | None = None) -> Call[bool]:
-        """End a consumer. False: there is none. SQL: unsubscribe. Raises InvalidName."""
+        """Delete a consumer and its saved offset.
+
+        Returns:
+            False if the consumer does not exist.
+        """
         return self._of_consumer("unsubscribe", consumer).within(tx)
 
     @called
     def read(
         self, consumer: str, n: int | None = 100, *, tx: Tx | None = None
     ) -> Call[list[Event]]:
-        """The next events of a consumer, at most n, in order; none also without such a consumer.
+        """Return up to `n` events after the consumer's saved offset. None for `n` means 100.
 
-        They are the same again until save_offset. SQL: read_stream. Raises InvalidOption.
+        Reading does not move the offset, so you get the same events until you call `save_offset()`.
+        The list is empty if there are no new events or the consumer does not exist.
         """
         return self._read(n, consumer=name_text("consumer", consumer)).within(tx)
 
@@ -88,9 +106,9 @@ class Stream(Generic[Tx]):
     def read_after(
         self, offset: int, n: int | None = 100, *, tx: Tx | None = None
     ) -> Call[list[Event]]:
-        """The next events after an offset that you keep yourself, at most n; 0 is the beginning.
+        """Return up to `n` events after `offset`, for readers that store their own position.
 
-        SQL: read_stream. Raises InvalidOption.
+        Offset 0 is the start of the stream. None for `n` means 100.
         """
         return self._read(n, after=integer("offset", offset)).within(tx)
 
@@ -98,12 +116,23 @@ class Stream(Generic[Tx]):
     def save_offset(
         self, consumer: str, offset: int, after: int | None = None, *, tx: Tx | None = None
     ) -> Call[bool]:
-        """Have a consumer read on after the event with that offset.
+        """Save a consumer's position, so that its next read starts after `offset`.
 
-        Within the transaction of what you do for the events (`tx`), both take effect once, or
-        neither. after: the `after` of the first of them. False: the consumer is not at it any more,
-        as another reader of that name was faster: roll back. SQL: save_offset.
-        Raises InvalidName, InvalidOption.
+        For exactly-once processing, pass `after`, and use the same `tx` as for the work that the
+        events cause.
+
+        Args:
+            consumer: The consumer's name.
+            offset: The offset of the last processed event.
+            after: Save only if the consumer is still at this offset. Pass the `after` attribute of
+                the first processed event. None saves unconditionally.
+
+        Returns:
+            False if the consumer does not exist or another reader has moved it. Roll back your
+            transaction in that case.
+
+        Raises:
+            InvalidOption: `offset` is negative or greater than any offset assigned so far.
         """
         offset, after = integer("offset", offset), integer_or_none("after", after)
         saved = self._of_consumer("save_offset", consumer, event_offset=offset, after=after)
@@ -111,18 +140,24 @@ class Stream(Generic[Tx]):
 
     @called
     def last_offset(self, *, tx: Tx | None = None) -> Call[int]:
-        """The offset of the last event; 0 when there is none. SQL: last_offset."""
+        """Return the offset of the newest event, or 0 if the stream is empty."""
         return self._store._calls.last_offset(self.name).within(tx)
 
     @called
     def trim_to(
         self, offset: int | None = None, *, n: int | None = None, tx: Tx | None = None
     ) -> Steps[int]:
-        """Delete the events up to that offset, but none that a consumer has still to read.
+        """Delete old events. Events that a consumer has not read yet are never deleted.
 
-        None: all that every consumer has read, and nothing without consumers. Returns how many.
-        A large trim is committed in batches, unless you pass `tx`. With `n` it is one batch: the n
-        oldest events at most. SQL: trim_stream. Raises InvalidOption.
+        A large trim commits in batches, unless you pass `tx`.
+
+        Args:
+            offset: Delete events up to and including this offset. None deletes the events that
+                every consumer has read, or nothing if the stream has no consumers.
+            n: Run a single batch that deletes at most the `n` oldest events. None means no limit.
+
+        Returns:
+            The number of events deleted.
         """
         calls, offset = self._store._calls, integer_or_none("offset", offset)
         if n is not None or tx is not None:
@@ -155,23 +190,29 @@ class Stream(Generic[Tx]):
         stop: StopToken | None = None,
         poll_s: Duration = 5.0,
     ) -> Any:
-        """Read on as events come, for ever or until the stop is given: wait when there are none.
+        """Yield a consumer's events in order, waiting whenever there are no new ones.
 
-        The consumer is made if there is none, and begins at the first event then. An event counts
-        as done when the next one is asked for. The offset is saved once a second, before a wait and
-        at the end: after a crash, also the database's, the events of the last second come again.
+        An event counts as processed when the loop asks for the next one. The offset is saved once a
+        second, before waiting and at the end, so the last second of events is delivered again after
+        a crash of the process or the database.
 
         For exactly-once effects, call `save_offset(consumer, event.offset, after=event.after)` in
         the transaction of your work, do the work only if it returns True, and end the transaction
         before the next iteration. The loop may skip events and catch exceptions.
 
-        One reader per consumer holds a lock and reads; the others stand by. `batch` events are read
-        at once. The wait ends when an event is committed, and every `poll_s` seconds in case a
-        wake-up notification was lost. A database that is away or locked is logged and waited for.
+        Only one process at a time reads as a given consumer; the others stand by. If the database
+        is unreachable or locked, the iterator logs the error and tries again.
 
-        SQL: subscribe, read_stream, save_offset, and the calls on locks. Raises InvalidName, also
-        for names too long for the lock, InvalidOption, StoreClosed, and TypeError for a stop that
-        is no StopToken.
+        Args:
+            consumer: The consumer's name. A new consumer starts at the oldest event.
+            batch: How many events to read at once.
+            stop: A token that ends the iteration. With None, the iteration never ends by itself.
+            poll_s: Seconds between polls, in case a wake-up notification is lost.
+
+        Raises:
+            InvalidName: `consumer` is invalid, or the stream and consumer names together are too
+                long for the name of the consumer's lock.
+            TypeError: `stop` is not a `StopToken`.
         """
         sized_name("consumer", consumer)
         at_least(1, "batch", batch)

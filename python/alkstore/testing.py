@@ -1,10 +1,12 @@
-"""For the tests of an application: see what it has enqueued, and run its handlers here and now.
+"""Helpers for testing an application: inspect enqueued jobs and run handlers without a worker.
 
-def test_signup(alkstore_url):  # pytest's fixture: a new database, of either kind
-    with alkstore.open(alkstore_url) as store:
-        sign_up("ada", store)
-        assert enqueued(store, "emails") == [{"to": "ada"}]
-        assert drain(store, {"emails": send}) == 1
+The `alkstore_url` fixture gives each pytest test a new database:
+
+    def test_signup(alkstore_url):
+        with alkstore.open(alkstore_url) as store:
+            sign_up("ada", store)
+            assert enqueued(store, "emails") == [{"to": "ada"}]
+            assert drain(store, {"emails": send}) == 1
 """
 
 from __future__ import annotations
@@ -31,9 +33,11 @@ def enqueued(store: Opened[Blocking], queue: str | Jobs[Any]) -> list[Any]: ...
 @overload
 def enqueued(store: Opened[Awaited], queue: str | Jobs[Any]) -> Coroutine[Any, Any, list[Any]]: ...
 def enqueued(store: Opened[Any], queue: str | Jobs[Any]) -> Any:
-    """The payloads of the jobs that wait in a queue or outbox, delayed ones too, by their ids.
+    """Return the payloads of the pending jobs, including delayed ones, in the order of their IDs.
 
-    To be awaited with an AsyncStore. SQL: the view jobs. Raises InvalidName.
+    Args:
+        store: A `Store`, or an `AsyncStore`, in which case you await the result.
+        queue: A queue name, a `Queue` or an `Outbox`.
     """
     waiting = store._calls.enqueued(queue_name(queue))
     return store._make(lambda: waiting.then(lambda jobs: [decoded(*job) for job in jobs]))
@@ -44,14 +48,21 @@ def drain(store: Opened[Blocking], handlers: Mapping[Any, Handler]) -> int: ...
 @overload
 def drain(store: Opened[Awaited], handlers: Mapping[Any, Handler]) -> Coroutine[Any, Any, int]: ...
 def drain(store: Opened[Any], handlers: Mapping[Any, Handler]) -> Any:
-    """Run the jobs that are ready, and those that they enqueue, in the caller's thread.
+    """Run all ready jobs in the calling thread, including the jobs that they enqueue.
 
-    Returns how many times a handler ran. What is delayed stays, also by Retry. Whatever but Retry
-    and Fail a handler raises is raised here, once its job has been handed back for another attempt.
-    To be awaited with an AsyncStore.
+    Delayed jobs stay in the queue, as do jobs that are waiting for a retry. `Retry` and `Fail` work
+    as they do in a worker. Any other exception from a handler counts as a failed attempt and then
+    propagates to the caller.
 
-    handlers: as for a Worker. SQL: claim, ack, retry, fail. Raises InvalidName, and TypeError for
-    what is no handler.
+    Args:
+        store: A `Store`, or an `AsyncStore`, in which case you await the result.
+        handlers: A mapping from queues to handlers, as for `Worker`.
+
+    Returns:
+        The number of handler calls.
+
+    Raises:
+        TypeError: A handler is not a function or a coroutine function.
     """
     work = _drain(store, {queue_name(queue): checked(handlers[queue]) for queue in handlers})
     if store is not store._blocking:

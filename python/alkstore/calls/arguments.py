@@ -151,9 +151,14 @@ def spec_text(spec: str) -> str:
 
 @dataclass(frozen=True, slots=True)
 class RawJson:
-    """JSON text to be stored as it is: number spelling, key order, white space and all."""
+    """A payload that is already JSON text, as in `queue.enqueue(RawJson('{"price": 1.50}'))`.
+
+    The database validates the text and stores it unchanged, including its number formatting, key
+    order and whitespace.
+    """
 
     text: str
+    """The JSON text."""
 
 
 _NOT_A_BATCH = (Mapping, str, bytes, bytearray, RawJson)
