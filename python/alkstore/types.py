@@ -1,4 +1,4 @@
-"""The result types under their import path of 0.1.0. New code imports them from `alkstore`."""
+"""The import path that version 0.1.0 used for result types. New code imports from `alkstore`."""
 
 from .calls.transaction import Blocking as Tx
 from .calls.transaction import Transaction

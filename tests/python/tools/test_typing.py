@@ -11,6 +11,7 @@ import pytest
 
 PROGRAM = """
 import sqlite3
+from datetime import timedelta
 
 import psycopg
 from sqlalchemy.ext.asyncio import AsyncConnection, AsyncSession
@@ -30,12 +31,12 @@ async def post(job: alkstore.AsyncJobHandle) -> bool:
 def main(store: alkstore.Store, own: sqlite3.Connection, session: Session) -> None:
     emails, mail = store.queue("emails"), store.outbox("mail")
     job_id: int = emails.enqueue({"to": 7})
-    other_id: int | None = emails.enqueue({"to": 7}, unique_key="7", delay_s=60)
+    other_id: int | None = emails.enqueue({"to": 7}, unique_key="7", delay_s=0.5)
     revived: list[int] = emails.revive(dead.id for dead in emails.dead_jobs())
     print(other_id, revived, emails.pause())
     record: alkstore.JobRecord | None = emails.get_job(job_id, tx=own)
     mail.enqueue({"to": 7}, tx=session)
-    with store.transaction() as tx, store.lock("nightly", 60) as lock:
+    with store.transaction() as tx, store.lock("nightly", timedelta(hours=1)) as lock:
         tx.connection.execute("SELECT 1")
         ids: list[int] = emails.enqueue_batch([1, lock.held, record], tx=tx)
         print(ids)
@@ -45,7 +46,7 @@ def main(store: alkstore.Store, own: sqlite3.Connection, session: Session) -> No
     alkstore.Worker(store, by_outbox, check_in=False, sweep_s=60).run()
     alkstore.Worker(store, {"emails": send, mail: lambda job: print(job.id)}).run()
     alkstore.Worker(store, {"emails": post, mail: send}, timeout_s=30).run()
-    for job in emails.consume("worker-1", batch=10, poll_s=1):
+    for job in emails.consume("worker-1", batch=10, poll_s=timedelta(seconds=1)):
         done: bool = job.ack()
         print(done)
     mail.run(send, stop=alkstore.StopToken())
@@ -63,7 +64,7 @@ async def awaited(
         other_id: int | None = await emails.enqueue({"to": 7}, unique_key="7", tx=own)
         print(other_id, await emails.discard([job_id]))
         record: alkstore.JobRecord | None = await emails.get_job(job_id, tx=connection)
-        async with store.transaction() as tx, store.lock("nightly", 60) as lock:
+        async with store.transaction() as tx, store.lock("nightly", timedelta(hours=1)) as lock:
             await tx.execute("SELECT 1")
             ids: list[int] = await emails.enqueue_batch([1, lock.held, record], tx=tx)
             print(ids)

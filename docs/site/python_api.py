@@ -1,0 +1,179 @@
+"""Reads the members, docstrings and signatures of the Python API, as its users see them."""
+
+from __future__ import annotations
+
+import ast
+import inspect
+import pkgutil
+import re
+from collections.abc import Iterator
+from functools import cache, cached_property
+from importlib import import_module
+from importlib.util import resolve_name
+from itertools import pairwise, takewhile
+from typing import Any, NamedTuple, get_overloads
+
+WIDTH = 100
+
+# The result of a method that `@called` wraps: the caller gets the type in the brackets.
+CALL_RESULT = re.compile(r"(?:Call|Steps|UntilStopped)\[(.*)\]")
+# Internal type names, and what they mean to a caller.
+PUBLIC_TYPES = {
+    r"Opened\[Blocking\]": "Store",
+    r"Opened\[\w+\]": "Store | AsyncStore",
+    r"Jobs\[\w+\]": "Queue | Outbox",
+    r"\[(?:Tx|Blocking)\]|(?<=JobHandle)\[Any\]": "",
+    r"\bBlocking\b": "Tx",
+    r"\bDuration\b": "float | timedelta",
+    r"\bTarget\b": "str | PathLike[str]",
+    r"\bOpening\b": "Awaitable[AsyncStore]",
+    r"\b_IncludeName\b": "Callable[..., bool]",
+}
+
+
+class Member(NamedTuple):
+    """A public method or attribute."""
+
+    name: str
+    owner: type  # the class that defines it
+    doc: str
+    function: Any = None  # None for an attribute
+    annotation: str = ""
+
+
+def members(cls: type) -> list[Member]:
+    """The public members that `cls` defines or inherits from the package, in source order."""
+    found: dict[str, Member] = {}
+    for base in cls.__mro__:
+        if base.__module__.partition(".")[0] == "alkstore":
+            for member in _own_members(base):
+                found.setdefault(member.name, member)
+    return [member for name, member in found.items() if not name.startswith("_")]
+
+
+@cache
+def _own_members(cls: type) -> list[Member]:
+    lines, tree = _source(cls.__module__)
+    (node,) = (n for n in tree.body if isinstance(n, ast.ClassDef) and n.name == cls.__name__)
+    found = [Member(n, cls, doc, None, kind) for n, kind, doc in _variables(node.body, lines)]
+    for function in node.body:
+        if not isinstance(function, ast.FunctionDef | ast.AsyncFunctionDef):
+            continue
+        name, value = function.name, vars(cls)[function.name]
+        if name == "__init__":
+            found += (Member(n, cls, doc) for n, _, doc in _variables(function.body, lines))
+        elif isinstance(value, property | cached_property):
+            kind = ast.unparse(function.returns) if function.returns else ""
+            found.append(Member(name, cls, docstring(value), None, kind))
+        else:
+            found.append(Member(name, cls, docstring(getattr(cls, name)), getattr(cls, name)))
+    return found
+
+
+def docstring(value: object) -> str:
+    """The object's own docstring. An inherited one would describe something else."""
+    return inspect.cleandoc(value.__doc__ or "")
+
+
+def variable_doc(module: str, name: str) -> str:
+    """The documentation of a module variable, following imports to its definition."""
+    lines, tree = _source(module)
+    for found, _, doc in _variables(tree.body, lines):
+        if found == name:
+            return doc
+    for node in ast.walk(tree):
+        if isinstance(node, ast.ImportFrom) and node.level:
+            for alias in node.names:
+                if (alias.asname or alias.name) == name:
+                    relative = "." * node.level + (node.module or "")
+                    source = resolve_name(relative, import_module(module).__package__)
+                    return variable_doc(source, alias.name)
+    return ""
+
+
+@cache
+def _source(module: str) -> tuple[list[str], ast.Module]:
+    text = inspect.getsource(pkgutil.resolve_name(f"{module}:"))
+    return text.splitlines(), ast.parse(text)
+
+
+def _variables(body: list[ast.stmt], lines: list[str]) -> Iterator[tuple[str, str, str]]:
+    """Yield the name, type and documentation of each assigned variable or attribute of `self`.
+
+    The documentation is a string below the assignment, or `#:` comments above it.
+    """
+    for node, following in pairwise([*body, ast.Pass()]):
+        if not isinstance(node, ast.Assign | ast.AnnAssign):
+            continue
+        above = (line.strip() for line in reversed(lines[: node.lineno - 1]))
+        comments = list(takewhile(lambda line: line.startswith("#:"), above))
+        doc = "\n".join(line[3:] for line in reversed(comments))
+        doc = ast.get_docstring(ast.Module([following], [])) or doc
+        kind = ast.unparse(node.annotation) if isinstance(node, ast.AnnAssign) else ""
+        for target in node.targets if isinstance(node, ast.Assign) else [node.target]:
+            name = ast.unparse(target).removeprefix("self.")
+            if name.isidentifier():
+                yield name, kind, doc
+
+
+def public_type(annotation: str) -> str:
+    for internal, public in PUBLIC_TYPES.items():
+        annotation = re.sub(internal, public, annotation)
+    return annotation
+
+
+def signature(name: str, function: Any) -> str:
+    """The signature for a sync caller, with keyword options spelled out."""
+    annotations = _annotations(function, "Blocking")
+    parts: list[str] = []
+    for each in inspect.signature(function).parameters.values():
+        kind = annotations.get(each.name, each.annotation)
+        if each.kind in (each.KEYWORD_ONLY, each.VAR_KEYWORD) and not any(
+            part.startswith("*") for part in parts
+        ):
+            parts.append("*")
+        if options := re.fullmatch(r"Unpack\[(\w+)\]", str(kind)):
+            typed_dict = inspect.unwrap(function).__globals__[options[1]]
+            parts += (f"{m.name}: {m.annotation} = None" for m in members(typed_dict))
+        elif each.name != "self":
+            parts.append(str(each.replace(annotation=_Source(kind))))
+    parts = [public_type(part) for part in parts]
+    result = "" if inspect.isclass(function) else f" -> {_result(function, annotations['return'])}"
+    prefix = "async " if inspect.iscoroutinefunction(function) else ""
+    line = f"{prefix}{name}({', '.join(parts)}){result}"
+    if len(line) <= WIDTH:
+        return line
+    return f"{prefix}{name}(\n" + "".join(f"    {part},\n" for part in parts) + f"){result}"
+
+
+def async_keyword(function: Any) -> str:
+    """How to call a method of an async object: `await`, `async for`, `async with` or directly."""
+    result = _annotations(function, "Awaited")["return"]
+    if CALL_RESULT.fullmatch(result) or result.startswith("Coroutine"):
+        return "await"
+    if result.startswith("AsyncIterator"):
+        return "async for"
+    return "async with" if result.startswith("AbstractAsyncContextManager") else ""
+
+
+class _Source(str):
+    """An annotation that inspect prints without quotes."""
+
+    __repr__ = str.__str__
+
+
+def _annotations(function: Any, caller: str) -> dict[str, str]:
+    """The annotations of the last, most general overload for this kind of caller."""
+    if inspect.isclass(function):
+        return {}
+    overloads = [each.__annotations__ for each in get_overloads(function)]
+    matching = [each for each in overloads if f"[{caller}]" in next(iter(each.values()))]
+    return dict(matching[-1] if matching else function.__annotations__)
+
+
+def _result(function: Any, annotation: str) -> str:
+    if call := CALL_RESULT.fullmatch(annotation):
+        annotation = call[1]
+    elif hasattr(function, "__wrapped__"):  # by contextmanager or asynccontextmanager
+        annotation = re.sub(r"^(Async)?Iterator", r"Abstract\1ContextManager", annotation)
+    return public_type(annotation)

@@ -1,0 +1,218 @@
+"""Writes docs/reference/python.md from the signatures and docstrings of the package.
+
+    python docs/site/python_reference.py
+
+A new public name needs a place in TOPICS. Members of classes are found automatically.
+"""
+
+from __future__ import annotations
+
+import inspect
+import pkgutil
+import re
+import sys
+import textwrap
+from collections.abc import Iterator
+from importlib import import_module
+from pathlib import Path
+from typing import Any, get_origin
+
+import python_api as api
+
+PAGE = Path(__file__).parents[1] / "reference" / "python.md"
+COMMAND = "python docs/site/python_reference.py"
+
+# A name is relative to the package. `module:` stands for the module's docstring.
+TOPICS = {
+    "Opening a database": "open Store Transaction types:Tx",
+    "Queues and jobs": "Queue RawJson Job JobHandle JobRecord Swept",
+    "Workers": "Worker worker:Handler Retry Fail StopToken",
+    "Outboxes and streams": "Outbox Stream Event",
+    "Results of locks and schedules": "Lock Fired",
+    "Asyncio": "open_async AsyncStore AsyncTransaction AsyncQueue AsyncJobHandle AsyncOutbox "
+    "AsyncStream",
+    "Installation and migrations": "install installer migration_statements "
+    "alembic:exclude_alkstore sqlite_utils_plugin:migrations __version__",
+    "Testing": "testing: testing:enqueued testing:drain pytest_plugin:alkstore_url",
+    "Django": "django:store django.tasks:AlkstoreBackend django.testing:run_tasks "
+    "django.urls:urlpatterns",
+    "Dashboard and command line": "web:app cli:main cli:parser",
+    "Exceptions": "AlkstoreError InvalidName InvalidPayload InvalidOption InvalidSpec Busy "
+    "Unavailable StoreClosed TransactionAborted NotInstalled MissingObjects VersionMismatch "
+    "LockHeld LockLost LeadershipLost",
+}
+# Users construct these classes. They get the instances of all others from the package.
+CONSTRUCTED = {"RawJson", "Retry", "StopToken", "Worker"}
+# Modules that export names of the package a second time.
+ALIAS_MODULES = ("alkstore.types", "alkstore.worker")
+
+SECTION = re.compile(r"(Args|Attributes|Returns|Yields|Raises):\n(.*)", re.DOTALL)
+ITEM = re.compile(r"^(\*{0,2}\w+(?:, \w+)*): ", re.MULTILINE)
+
+
+class Reference:
+    """The text of the page, and the public names that have no documentation."""
+
+    def __init__(self) -> None:
+        self.undocumented: list[str] = []
+        self._described: dict[tuple[type, str], str] = {}  # the heading of each member
+        self._contents: list[str] = []
+        body = [block for topic in TOPICS for block in self._topic(topic)]
+        blocks = [
+            "# Python API reference",
+            f"<!-- Generated from the docstrings. Do not edit; run `{COMMAND}`. -->",
+            *markdown(api.docstring(import_module("alkstore"))),
+            "## Contents",
+            "\n".join(self._contents),
+            *body,
+            *_aliases(),
+        ]
+        self.text = "\n\n".join(blocks) + "\n"
+
+    def _topic(self, topic: str) -> Iterator[str]:
+        yield f"## {topic}"
+        self._contents.append(f"- {link(topic, topic)}")
+        for entry in TOPICS[topic].split():
+            submodule, _, name = entry.rpartition(":")
+            module = f"alkstore.{submodule}".rstrip(".")
+            if name:
+                yield from self._entry(module, name)
+            else:
+                yield from markdown(api.docstring(import_module(module)))
+
+    def _entry(self, module: str, name: str) -> Iterator[str]:
+        path, value = f"{module}.{name}", pkgutil.resolve_name(f"{module}:{name}")
+        yield f"### `{path}`"
+        if inspect.isfunction(value) or name in CONSTRUCTED:
+            yield fenced(api.signature(name, value))
+        if inspect.isclass(value) and issubclass(value, Exception):
+            yield f"Subclass of `{value.__bases__[0].__name__}`."
+        if inspect.isclass(value) or inspect.isfunction(inspect.unwrap(value)):
+            doc = api.docstring(value)
+        else:
+            doc = api.variable_doc(module, name)
+            if not doc and module.startswith("alkstore.django"):  # the module's only export
+                doc = api.docstring(import_module(module))
+        yield from self._doc(path, doc)
+        cls = get_origin(value) or value
+        members = api.members(cls if inspect.isclass(cls) else type(value))
+        methods = [each.name for each in members if each.function and self._is_new(each)]
+        listed = ", ".join(link(f"`{method}`", f"{name}.{method}") for method in methods)
+        title = link(f"`{path.removeprefix('alkstore.')}`", path)
+        self._contents.append(wrap(f"{title}: {listed}" if listed else title, "    - "))
+        yield from self._members(name, path, doc, members)
+
+    def _is_new(self, member: api.Member) -> bool:
+        return (member.owner, member.name) not in self._described and not _overrides(member)
+
+    def _members(self, name: str, path: str, doc: str, members: list[api.Member]) -> Iterator[str]:
+        new = [each for each in members if self._is_new(each)]
+        if overrides := [f"`{name}.{each.name}`" for each in members if _overrides(each)]:
+            yield wrap(f"These members implement the base class's API: {', '.join(overrides)}.")
+        if shared := [each for each in members if (each.owner, each.name) in self._described]:
+            yield "The following members are described above:"
+            yield "\n".join(self._shared(name, each) for each in shared)
+        attributes = [each for each in new if not each.function]
+        arguments = [a for a in attributes if not a.doc and re.search(rf"\b{a.name}: ", doc)]
+        if arguments:
+            listed = ", ".join(f"`{name}.{each.name}`" for each in arguments)
+            yield wrap(f"These arguments are also available as attributes: {listed}.")
+        if others := [each for each in attributes if each not in arguments]:
+            yield "**Attributes**"
+            yield "\n".join(self._attribute(name, each) for each in others)
+        for each in new:
+            heading = f"{name}.{each.name}" if each.function else path
+            self._described[each.owner, each.name] = heading
+            if each.function:
+                yield f"#### `{heading}`"
+                yield fenced(api.signature(each.name, each.function))
+                yield from self._doc(heading, each.doc)
+
+    def _shared(self, name: str, member: api.Member) -> str:
+        label = f"`{name}.{member.name}`"
+        is_async = member.function and name.startswith("Async")
+        keyword = api.async_keyword(member.function) if is_async else ""
+        usage = f" (use `{keyword}`)" if keyword else ""
+        return f"- {link(label, self._described[member.owner, member.name])}{usage}"
+
+    def _attribute(self, name: str, member: api.Member) -> str:
+        kind = f" (`{api.public_type(member.annotation)}`)" if member.annotation else ""
+        text = " ".join(self._doc(f"{name}.{member.name}", member.doc))
+        return wrap(f"`{name}.{member.name}`{kind}: {text}", "- ")
+
+    def _doc(self, name: str, doc: str) -> Iterator[str]:
+        # Dataclasses and named tuples without a docstring get their signature as one.
+        if not doc or doc.startswith(f"{name.rpartition('.')[2]}("):
+            self.undocumented.append(name)
+        return markdown(doc)
+
+
+def _overrides(member: api.Member) -> bool:
+    """True if the member leaves its documentation to a base class from another library."""
+    bases = (base for base in member.owner.__mro__ if not base.__module__.startswith("alkstore"))
+    return not member.doc and any(member.name in vars(base) for base in bases)
+
+
+def _aliases() -> Iterator[str]:
+    yield "## Other import paths"
+    exported = import_module("alkstore").__all__
+    names = [
+        f"`{module}.{name}`"
+        for module in ALIAS_MODULES
+        for name in import_module(module).__all__
+        if name in exported
+    ]
+    yield wrap(
+        f"These are the same objects as in `alkstore`: {', '.join(names)}. A name can also be "
+        "imported from the top-level module that defines it, such as `alkstore.errors.Busy`."
+    )
+
+
+def markdown(doc: str) -> Iterator[str]:
+    """Convert a docstring with Google-style sections and indented examples to Markdown blocks."""
+    for block in re.split(r"\n\n+(?=\S)", doc):
+        if section := SECTION.fullmatch(block):
+            yield from _section(section[1], textwrap.dedent(section[2]))
+            continue
+        text, _, example = block.partition("\n\n")
+        yield text if re.search(r"^- ", text, re.MULTILINE) else wrap(text)
+        if example:
+            yield fenced(textwrap.dedent(example))
+
+
+def _section(title: str, body: str) -> Iterator[str]:
+    title = "Parameters" if title == "Args" else title
+    if title in ("Returns", "Yields") or not ITEM.match(body):
+        yield wrap(f"**{title}:** {body}")
+        return
+    _, *parts = ITEM.split(body)
+    items = zip(parts[::2], parts[1::2], strict=True)
+    yield f"**{title}**"
+    yield "\n".join(wrap(f"`{name}`: {text}", "- ") for name, text in items)
+
+
+def wrap(text: str, bullet: str = "") -> str:
+    options: dict[str, Any] = {"break_long_words": False, "break_on_hyphens": False}
+    indent = " " * len(bullet)
+    text = " ".join(text.split())
+    return textwrap.fill(text, 120, initial_indent=bullet, subsequent_indent=indent, **options)
+
+
+def fenced(code: str) -> str:
+    return f"```python\n{code}\n```"
+
+
+def link(label: str, heading: str) -> str:
+    anchor = re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-")
+    return f"[{label}](#{anchor})"
+
+
+def main() -> None:
+    reference = Reference()
+    PAGE.write_text(reference.text, encoding="utf-8")
+    if reference.undocumented:
+        sys.exit(f"These public names need a docstring: {', '.join(reference.undocumented)}")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,82 @@
+"""docs/reference/python.md is complete, current, and shows the signatures that users see."""
+
+import re
+from importlib import import_module
+from pathlib import Path
+
+import pytest
+
+import alkstore
+from tests.releases.surface import python as public
+
+ROOT = Path(__file__).parents[3]
+
+
+@pytest.fixture(scope="module")
+def generator():
+    with pytest.MonkeyPatch.context() as patch:
+        patch.syspath_prepend(ROOT / "docs" / "site")
+        return import_module("python_reference")
+
+
+@pytest.fixture(scope="module")
+def reference(generator):
+    return generator.Reference()
+
+
+def test_the_committed_page_is_current(generator, reference):
+    is_current = generator.PAGE.read_text(encoding="utf-8") == reference.text
+    assert is_current, f"docs/reference/python.md is stale: run `{generator.COMMAND}`"
+
+
+def test_every_public_name_and_member_is_listed(reference):
+    expected = set()
+    for key in public.surface(public.public_paths()):
+        module, _, name = key.split()[1].partition(":")
+        if "." in name:
+            expected.add(name)
+        elif name not in alkstore.__all__ or name in getattr(import_module(module), "__all__", ()):
+            expected.add(f"{module}.{name}")
+    assert {"Queue.enqueue", "AsyncStore.schedule", "alkstore.testing.drain"} <= expected
+    missing = [
+        name for name in expected if ".__" not in name and f"`{name}`" not in reference.text
+    ]
+    assert sorted(missing) == [], "add these names to TOPICS in docs/site/python_reference.py"
+
+
+def test_every_public_name_and_member_has_a_docstring(reference):
+    assert reference.undocumented == []
+
+
+def test_missing_docstrings_are_reported(generator, monkeypatch):
+    monkeypatch.setattr(alkstore.install, "__doc__", None)
+    monkeypatch.setattr(alkstore.Queue.cancel, "__doc__", None)
+    generator.api._own_members.cache_clear()
+    try:
+        assert {"alkstore.install", "Queue.cancel"} <= set(generator.Reference().undocumented)
+    finally:
+        generator.api._own_members.cache_clear()
+
+
+def test_signatures_are_those_that_users_see(reference):
+    for text in [
+        "cancel(job_id: int, *, tx: Tx | None = None) -> bool",
+        "claim_one(worker_id: str, *, tx: Tx | None = None) -> JobHandle | None",
+        "lock(name: str, ttl_s: float | timedelta) -> AbstractContextManager[Lock]",
+        "transaction() -> AbstractContextManager[Transaction]",
+        "    serial_key: str | None = None,\n) -> int | None",
+        "[`AsyncQueue.enqueue`](#queueenqueue) (use `await`)",
+        "[`AsyncQueue.consume`](#queueconsume) (use `async for`)",
+        "[`AsyncStore.lock`](#storelock) (use `async with`)",
+        "[`AsyncStore.queue`](#storequeue)\n",
+    ]:
+        assert text in reference.text
+    internal = r"\b(?:Call|Steps|UntilStopped|Opened|Unpack|Jobs)\[|\b(?:Blocking|Awaited)\b"
+    assert re.findall(internal, reference.text) == []
+
+
+def test_every_link_leads_to_one_heading(reference):
+    headings = re.findall(r"^#+ (.*)", reference.text, re.MULTILINE)
+    anchors = [re.sub(r"[.`]", "", heading).lower().replace(" ", "-") for heading in headings]
+    assert len(anchors) == len(set(anchors))
+    assert set(re.findall(r"\]\(#(.*?)\)", reference.text)) <= set(anchors)
