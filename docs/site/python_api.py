@@ -61,7 +61,9 @@ def _own_members(cls: type) -> list[Member]:
             continue
         name, value = function.name, vars(cls)[function.name]
         if name == "__init__":
-            found += (Member(n, cls, doc) for n, _, doc in _variables(function.body, lines))
+            statements = [each for each in ast.walk(function) if isinstance(each, ast.stmt)]
+            assigned = _variables(statements, lines, prefix="self.")
+            found += (Member(n, cls, doc, None, kind) for n, kind, doc in assigned)
         elif isinstance(value, property | cached_property):
             kind = ast.unparse(function.returns) if function.returns else ""
             found.append(Member(name, cls, docstring(value), None, kind))
@@ -97,8 +99,10 @@ def _source(module: str) -> tuple[list[str], ast.Module]:
     return text.splitlines(), ast.parse(text)
 
 
-def _variables(body: list[ast.stmt], lines: list[str]) -> Iterator[tuple[str, str, str]]:
-    """Yield the name, type and documentation of each assigned variable or attribute of `self`.
+def _variables(
+    body: list[ast.stmt], lines: list[str], prefix: str = ""
+) -> Iterator[tuple[str, str, str]]:
+    """Yield the name, type and documentation of each assignment to `prefix` and a name.
 
     The documentation is a string below the assignment, or `#:` comments above it.
     """
@@ -111,9 +115,8 @@ def _variables(body: list[ast.stmt], lines: list[str]) -> Iterator[tuple[str, st
         doc = ast.get_docstring(ast.Module([following], [])) or doc
         kind = ast.unparse(node.annotation) if isinstance(node, ast.AnnAssign) else ""
         for target in node.targets if isinstance(node, ast.Assign) else [node.target]:
-            name = ast.unparse(target).removeprefix("self.")
-            if name.isidentifier():
-                yield name, kind, doc
+            if name := re.fullmatch(rf"{re.escape(prefix)}(\w+)", ast.unparse(target)):
+                yield name[1], kind, doc
 
 
 def public_type(annotation: str) -> str:

@@ -22,13 +22,17 @@ import python_api as api
 PAGE = Path(__file__).parents[1] / "reference" / "python.md"
 COMMAND = "python docs/site/python_reference.py"
 
-# A name is relative to the package. `module:` stands for the module's docstring.
+# A name is relative to the package. `module:` stands for the module's docstring, and
+# `Store@module` for the methods that Store gets from that module.
 TOPICS = {
     "Opening a database": "open Store Transaction types:Tx",
     "Queues and jobs": "Queue RawJson Job JobHandle JobRecord Swept",
     "Workers": "Worker worker:Handler Retry Fail StopToken",
-    "Outboxes and streams": "Outbox Stream Event",
-    "Results of locks and schedules": "Lock Fired",
+    "Periodic jobs": "Store@schedules Fired",
+    "Locks": "Store@locks Lock",
+    "Transactional outbox": "Outbox",
+    "Event streams": "Stream Event",
+    "Pub/sub messages": "Store@messages",
     "Asyncio": "open_async AsyncStore AsyncTransaction AsyncQueue AsyncJobHandle AsyncOutbox "
     "AsyncStream",
     "Installation and migrations": "install installer migration_statements "
@@ -41,6 +45,7 @@ TOPICS = {
     "Unavailable StoreClosed TransactionAborted NotInstalled MissingObjects VersionMismatch "
     "LockHeld LockLost LeadershipLost",
 }
+STORE_TOPICS = {f"alkstore.{name}" for name in re.findall(r"@(\w+)", " ".join(TOPICS.values()))}
 # Users construct these classes. They get the instances of all others from the package.
 CONSTRUCTED = {"RawJson", "Retry", "StopToken", "Worker"}
 # Modules that export names of the package a second time.
@@ -75,10 +80,20 @@ class Reference:
         for entry in TOPICS[topic].split():
             submodule, _, name = entry.rpartition(":")
             module = f"alkstore.{submodule}".rstrip(".")
-            if name:
+            if "@" in name:
+                yield from self._store_methods(f"alkstore.{name.partition('@')[2]}")
+            elif name:
                 yield from self._entry(module, name)
             else:
                 yield from markdown(api.docstring(import_module(module)))
+
+    def _store_methods(self, module: str) -> Iterator[str]:
+        store = import_module("alkstore").Store
+        members = [each for each in api.members(store) if each.owner.__module__ == module]
+        links = (link(f"`Store.{each.name}`", f"Store.{each.name}") for each in members)
+        self._contents.append(wrap(", ".join(links), "    - "))
+        for each in members:
+            yield from self._method("Store", each, "###")
 
     def _entry(self, module: str, name: str) -> Iterator[str]:
         path, value = f"{module}.{name}", pkgutil.resolve_name(f"{module}:{name}")
@@ -96,6 +111,9 @@ class Reference:
         yield from self._doc(path, doc)
         cls = get_origin(value) or value
         members = api.members(cls if inspect.isclass(cls) else type(value))
+        members.sort(key=lambda each: each.name != "enqueue")  # what most readers look for
+        if name == "Store":
+            members = [each for each in members if each.owner.__module__ not in STORE_TOPICS]
         methods = [each.name for each in members if each.function and self._is_new(each)]
         listed = ", ".join(link(f"`{method}`", f"{name}.{method}") for method in methods)
         title = link(f"`{path.removeprefix('alkstore.')}`", path)
@@ -121,12 +139,16 @@ class Reference:
             yield "**Attributes**"
             yield "\n".join(self._attribute(name, each) for each in others)
         for each in new:
-            heading = f"{name}.{each.name}" if each.function else path
-            self._described[each.owner, each.name] = heading
             if each.function:
-                yield f"#### `{heading}`"
-                yield fenced(api.signature(each.name, each.function))
-                yield from self._doc(heading, each.doc)
+                yield from self._method(name, each, "####")
+            else:
+                self._described[each.owner, each.name] = path
+
+    def _method(self, name: str, member: api.Member, level: str) -> Iterator[str]:
+        heading = self._described[member.owner, member.name] = f"{name}.{member.name}"
+        yield f"{level} `{heading}`"
+        yield fenced(api.signature(member.name, member.function))
+        yield from self._doc(heading, member.doc)
 
     def _shared(self, name: str, member: api.Member) -> str:
         label = f"`{name}.{member.name}`"

@@ -74,6 +74,7 @@ def parameters():
     )
 
 
+@pytest.mark.parametrize("engine", ["sqlite", "sqlite-awaited"], indirect=True)
 def test_every_duration_parameter_takes_all_three_types(store, parameters):
     known = calls(store)
     # An async twin and Django's store share the methods of the sync class.

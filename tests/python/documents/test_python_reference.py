@@ -38,10 +38,8 @@ def test_every_public_name_and_member_is_listed(reference):
         elif name not in alkstore.__all__ or name in getattr(import_module(module), "__all__", ()):
             expected.add(f"{module}.{name}")
     assert {"Queue.enqueue", "AsyncStore.schedule", "alkstore.testing.drain"} <= expected
-    missing = [
-        name for name in expected if ".__" not in name and f"`{name}`" not in reference.text
-    ]
-    assert sorted(missing) == [], "add these names to TOPICS in docs/site/python_reference.py"
+    missing = [name for name in expected if ".__" not in name and f"`{name}`" not in reference.text]
+    assert not missing, f"add {sorted(missing)} to TOPICS in docs/site/python_reference.py"
 
 
 def test_every_public_name_and_member_has_a_docstring(reference):
@@ -77,6 +75,6 @@ def test_signatures_are_those_that_users_see(reference):
 
 def test_every_link_leads_to_one_heading(reference):
     headings = re.findall(r"^#+ (.*)", reference.text, re.MULTILINE)
-    anchors = [re.sub(r"[.`]", "", heading).lower().replace(" ", "-") for heading in headings]
+    anchors = [re.sub(r"[./`]", "", heading).lower().replace(" ", "-") for heading in headings]
     assert len(anchors) == len(set(anchors))
     assert set(re.findall(r"\]\(#(.*?)\)", reference.text)) <= set(anchors)
