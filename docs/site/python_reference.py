@@ -10,6 +10,7 @@ from __future__ import annotations
 import inspect
 import pkgutil
 import re
+import subprocess
 import sys
 import textwrap
 from collections.abc import Iterator
@@ -72,7 +73,7 @@ class Reference:
             *body,
             *_aliases(),
         ]
-        self.text = "\n\n".join(blocks) + "\n"
+        self.text = _formatted("\n\n".join(blocks) + "\n")
 
     def _topic(self, topic: str) -> Iterator[str]:
         yield f"## {topic}"
@@ -167,6 +168,12 @@ class Reference:
         if not doc or doc.startswith(f"{name.rpartition('.')[2]}("):
             self.undocumented.append(name)
         return markdown(doc)
+
+
+def _formatted(page: str) -> str:
+    """Format the examples as `ruff format --check` requires in every Markdown file."""
+    command = [sys.executable, "-m", "ruff", "format", "--stdin-filename", str(PAGE)]
+    return subprocess.check_output(command, input=page, encoding="utf-8")
 
 
 def _overrides(member: api.Member) -> bool:

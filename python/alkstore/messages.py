@@ -10,7 +10,7 @@ from typing import Any, overload
 from .calls import Call
 from .calls.arguments import payload_text, public_name
 from .calls.called import called
-from .calls.payloads import MESSAGE_LIMIT, byte_size
+from .calls.payloads import MESSAGE_LIMIT, byte_size, explained
 from .calls.rows import decoded
 from .calls.transaction import Awaited, Blocking, Tx
 from .engines.engine import Opened
@@ -42,7 +42,7 @@ class MessageCalls(Opened[Tx]):
                 f"invalid_payload: a message can have at most {MESSAGE_LIMIT} bytes, and this one "
                 f"has {size}. Send a reference to the data, or publish it in a stream."
             )
-        return self._calls.notify(channel, text).within(tx)
+        return explained(self._calls.notify(channel, text), [text]).within(tx)
 
     @overload
     def listen(

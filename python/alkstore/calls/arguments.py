@@ -14,7 +14,6 @@ from datetime import date, datetime, timedelta
 from typing import Any
 
 from ..errors import InvalidName, InvalidOption, InvalidPayload
-from .durations import seconds as seconds
 from .payloads import TOO_DEEP, on_empty_stack
 from .rows import EPOCH
 from .specs import invalid_spec

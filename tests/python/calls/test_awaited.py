@@ -204,8 +204,8 @@ def test_what_blocks_is_refused_by_whom_awaits(sqlite_path: Path) -> None:
             ):
                 await store.queue("q").enqueue(1, tx=own)
         assert str(refused.value) == (
-            "tx must be a Transaction or a connection to sqlite that is awaited, as this store is, "
-            "not sqlite3.Connection"
+            "tx must be a Transaction or a connection to SQLite, and an async store needs an async "
+            "one; got sqlite3.Connection"
         )
 
     asyncio.run(main())
@@ -216,8 +216,8 @@ def test_what_is_awaited_is_refused_by_whom_blocks(sqlite_path: Path) -> None:
     with alkstore.open(sqlite_path) as store, pytest.raises(TypeError) as refused:
         store.queue("q").enqueue(1, tx=session)
     assert str(refused.value) == (
-        "tx must be a Transaction or a connection to sqlite that blocks, as this store does, "
-        "not sqlalchemy.ext.asyncio.session.AsyncSession"
+        "tx must be a Transaction or a connection to SQLite, and a sync store needs a sync one; "
+        "got sqlalchemy.ext.asyncio.session.AsyncSession"
     )
 
 

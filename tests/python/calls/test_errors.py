@@ -223,3 +223,8 @@ def test_a_connection_that_breaks_within_a_call_is_unavailable(pg_url: str) -> N
         other.execute("SELECT pg_terminate_backend(%s, 10000)", (own.info.backend_pid,))
         with pytest.raises(Unavailable):
             store.queue("q").enqueue(1, tx=own)
+
+
+def test_a_message_that_is_not_json_is_refused_with_its_cause(store: Store) -> None:
+    with pytest.raises(alkstore.InvalidPayload, match="trailing comma at line 1, column 3"):
+        store.notify("prices", alkstore.RawJson("[1,]"))
