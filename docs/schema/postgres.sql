@@ -1774,7 +1774,7 @@ for the job''s visibility timeout. If the lease expires, any worker can claim th
 - `n`: the maximum number of jobs. Default: 1. With 0 or less, no job is claimed.
 
 Returns one `claimed_job` row for each job, and no rows if no job is ready. Jobs that other transactions have locked
-are skipped. While a job that must run `alone` is ready, a claim returns at most one job.
+are skipped. A job that must run `alone` is always returned by itself.
 
 Errors: AK001 invalid_name.
 

@@ -165,10 +165,10 @@ SELECT
   END || detail,
   -- Only one replacement is made, because the name may itself contain %command or %quoted.
   CASE WHEN instr(remedy, '%command') THEN
-    replace(remedy, '%command', printf(
+    replace(remedy, '%command',
       -- A name that starts with a hyphen goes after --, or it would be read as an option.
-      iif(name GLOB '-*', iif(name = subject, '', '--outbox ') || '--exec … -- %s', '%s ' || iif(name = subject, '', '--outbox ') || '--exec …'),
-      CASE
+      iif(name GLOB '-*', iif(name = subject, '', '--outbox ') || '--exec … -- ', '')
+      || CASE
         WHEN needs_escapes THEN (
           WITH RECURSIVE escape_bytes(done, rest) AS (
             SELECT '', lower(hex(name))
@@ -177,7 +177,8 @@ SELECT
           SELECT '$''' || done || '''' FROM escape_bytes WHERE rest = '')
         WHEN name GLOB '[A-Za-z0-9_]*' AND name NOT GLOB '*[^A-Za-z0-9_./:@=+-]*' THEN name
         ELSE '''' || replace(name, '''', '''\''''') || ''''
-      END))
+      END
+      || iif(name GLOB '-*', '', iif(name = subject, '', ' --outbox') || ' --exec …'))
   ELSE
     replace(remedy, '%quoted', iif(needs_escapes, 'CAST(' || quote(CAST(subject AS BLOB)) || ' AS TEXT)', quote(subject)))
   END

@@ -8,7 +8,7 @@
 -- - `outbox`: the name of an outbox, given instead of `queue`.
 --
 -- Read the jobs from `alkstore_claimed_json` in `RETURNING`, or from `alkstore_claimed` in the same transaction. Make
--- only one claim per statement. While a job that must run `alone` is ready, a claim returns at most one job.
+-- only one claim per statement. A job that must run `alone` is always returned by itself.
 --
 -- Errors: AK001 invalid_name, AK003 invalid_option.
 --
