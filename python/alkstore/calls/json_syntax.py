@@ -83,6 +83,8 @@ def _cause(text: str, message: str, position: int) -> tuple[str, int]:
         return f'strings need plain double quotes ("), found {found[0]}', position
     if found.startswith(("//", "/*", "#")):
         return "comments are not allowed", position
+    if found.startswith("```"):
+        return "unexpected Markdown code fence", position
     if found[0] == "\ufeff":
         return "unexpected byte order mark", position
     if constant := _PYTHON_CONSTANT.match(found):

@@ -104,8 +104,8 @@ def add_url(command: argparse.ArgumentParser) -> None:
         "--url",
         default=argparse.SUPPRESS,
         metavar="TARGET",
-        help="the database: an SQLite file path, or an sqlite:/// or postgresql:// URL "
-        "(default: $ALKSTORE_URL)",
+        help="the database: an SQLite file path, an sqlite:/// or postgresql:// URL, or a libpq "
+        "connection string (default: $ALKSTORE_URL)",
     )
     add_schema(command)
 

@@ -119,7 +119,7 @@ def parser() -> argparse.ArgumentParser:
 class _Parser(argparse.ArgumentParser):
     def error(self, message: str) -> NoReturn:
         """Without a URL that stands in a wrong place: it may hold a password."""
-        message = re.sub("://.*", "://…", message, flags=re.DOTALL)
+        message = re.sub(r"(://|password\s*=).*", r"\1…", message, flags=re.DOTALL)
         if re.match(r"unrecognized arguments: (?!-).*(?:[]}]|\w:(?!//))", message):
             message += f"; {QUOTING_HINT}"  # the shell has split a payload into several arguments
         super().error(message)

@@ -22,11 +22,13 @@ PROBLEMS = {
     '["NaN\\"", -Infinity]': "-Infinity is not a JSON number at line 1, column 11",
     "[None]": "expected null instead of None at line 1, column 2",
     "// note\n1": "comments are not allowed at line 1, column 1",
+    "```json\n1": "unexpected Markdown code fence at line 1, column 1",
     "\ufeff1": "unexpected byte order mark at line 1, column 1",
     "[1,\xa02]": "unexpected character U+00A0 at line 1, column 4",
     '"C:\\Users"': "invalid backslash escape in a string at line 1, column 4",
     '"a\nb"': "unescaped line break or control character in a string at line 1, column 3",
     '["a': "unterminated string at line 1, column 2",
+    " " * 300 + "[1,]": "trailing comma at line 1, column 303",
     "1 2": "unexpected text after the end of the value at line 1, column 3",
 }
 TRAILING_COMMA = "is not valid JSON: trailing comma at line 1, column 3$"
@@ -49,6 +51,7 @@ def test_every_call_that_takes_json_text(store, target):
     for call in (
         lambda: store.outbox("o").enqueue(bad),
         lambda: stream.publish(bad),
+        lambda: store.notify("c", bad),
         lambda: store.schedule("s", "@every 1h", "q", bad),
         lambda: asyncio.run(enqueue_async()),
     ):

@@ -118,7 +118,7 @@ def test_a_payload_that_python_cannot_decode_can_be_claimed_and_failed(queue: Qu
     queue.enqueue(RawJson(digits))
     handle = claim(queue)
     assert handle.payload_text == digits
-    with pytest.raises(InvalidPayload, match="job 1: payload not decodable"):
+    with pytest.raises(InvalidPayload, match="cannot decode the payload of job 1"):
         _ = handle.payload
     assert handle.fail("unreadable")
 

@@ -224,7 +224,7 @@ def test_a_folder_that_is_gone(tmp_path: Path) -> None:
         1,
         "",
         "alkstore: cannot open app.db as an SQLite database: "
-        "the current folder: No such file or directory\n",
+        "cannot access the current directory: No such file or directory\n",
     )
 
 
@@ -242,5 +242,5 @@ def test_running_schedules_of_a_file_that_is_not_there(
     capsys: pytest.CaptureFixture[str], sqlite_path: Path
 ) -> None:
     error = failure(capsys, "run-schedules", str(sqlite_path))
-    assert error.startswith(f"alkstore: there is no file {sqlite_path}: ")
+    assert error.startswith(f"alkstore: database file {sqlite_path} does not exist: ")
     assert not sqlite_path.exists()

@@ -115,7 +115,8 @@ def test_discard_asks(
         assert command("discard", "q", "--all") == (1, "", ASKED.format(4) + says)
     assert dead(queue) == [1, 2, 3, 4]
     feed(monkeypatch, b" Y\n")
-    assert command("discard", "q", "1") == (0, "dead jobs discarded: 1\n", ASKED.format(1))
+    asked = "Permanently delete 1 dead job from queue q? [y/N] "
+    assert command("discard", "q", "1") == (0, "dead jobs discarded: 1\n", asked)
     feed(monkeypatch, b"yes\n")
     assert command("discard", "q", "--all") == (0, "dead jobs discarded: 3\n", ASKED.format(3))
     assert command("discard", "q", "--all") == (0, "dead jobs discarded: 0\n", "")

@@ -36,22 +36,22 @@ def test_what_is_wrong_and_what_mends_it(
         1,
         f"""\
 CRITICAL  no worker: late
-  for 3m: 1 to be claimed
+  3 minutes without a worker: 1 job is ready to run
   -- start a worker:  alkstore work late --exec …
 
 WARNING  unswept: emails
-  1 past their expires_at
+  1 expired job has not been moved to the dead-letter queue
   {sweep}
 """,
-        "alkstore: critical: 1 of 2\n",
+        "alkstore: critical problems found: 1 of 2\n",
     )
     status, output, error = command("doctor", "--json")
-    assert (status, error) == (1, "alkstore: critical: 1 of 2\n")
+    assert (status, error) == (1, "alkstore: critical problems found: 1 of 2\n")
     assert objects(output)[1] == {
         "severity": "warning",
         "finding": "unswept",
         "subject": "emails",
-        "detail": "1 past their expires_at",
+        "detail": "1 expired job has not been moved to the dead-letter queue",
         "remedy": sweep,
     }
     job = store.queue("late").claim_one("w")
@@ -66,7 +66,7 @@ WARNING  unswept: emails
 def test_what_would_repeat_work_stands_on_a_line_of_its_own(
     command: Command, store: alkstore.Store, clock: Clock
 ) -> None:
-    """Unless what looks like it is within a name."""
+    """Text in a name that looks like a comment does not split the statement."""
     clock.hide()
     for name in ("a", "b;  -- c"):
         queue = store.queue(name)
@@ -77,9 +77,10 @@ def test_what_would_repeat_work_stands_on_a_line_of_its_own(
     lines = command("doctor")[1].splitlines()
     assert lines[2].startswith("  SELECT ")
     assert lines[2].endswith(" WHERE queue = 'a';")
-    assert lines[3].startswith("  -- to run them again, ")
+    assert lines[3].startswith("  -- to retry them ")
     assert lines[4:6] == ["", "WARNING  dead letters: b;  -- c"]
-    assert " WHERE queue = 'b;  -- c';  -- to run them again, " in lines[7]
+    assert lines[7].endswith(" WHERE queue = 'b;  -- c';")
+    assert lines[8].startswith("  -- to retry them ")
 
 
 def test_a_remedy_can_be_pasted_whatever_python_thinks_of_a_character(
@@ -111,7 +112,7 @@ def test_nothing_printed_moves_the_cursor(
     ("package", "finding", "remedy"),
     [
         ("0.9.9", "old schema", "-- alkstore install"),
-        ("0.0.1", "old package", "-- in a newer checkout: pip install ."),
+        ("0.0.1", "old package", "-- Upgrade the alkstore Python package."),
     ],
 )
 def test_other_versions_that_work_together(
@@ -129,7 +130,7 @@ def test_other_versions_that_work_together(
         0,
         f"""\
 NOTICE  {finding}: {min(schema, package)}
-  the database holds alkstore {schema}, this package is {package}
+  the schema is version {schema}, but the package is {package}
   {remedy}
 """,
         "",

@@ -8,7 +8,7 @@ import pytest
 
 from alkstore.cli import encoding, parser
 from tests.python.helpers.batching import set_batch_size
-from tests.python.helpers.commands import failure, feed
+from tests.python.helpers.commands import failure, feed, run
 
 on_sqlite = pytest.mark.parametrize("engine", ["sqlite"])
 
@@ -67,6 +67,11 @@ def test_hints_for_arguments(command, monkeypatch, tmp_path):
     status, output, error = command("enqueue", "q", '[{"a": 1}, {"a": 2}]', "--lines")
     assert (status, output) == (0, "1\n")
     assert error.startswith("alkstore: warning: the input is one JSON array")
+
+
+def test_a_misplaced_connection_string_does_not_show_its_password(capsys):
+    status, _, error = run(capsys, "stats", "host=h password=secret")
+    assert (status, error.endswith("host=h password=…\n")) == (2, True)
 
 
 def test_publish_lines_is_all_or_nothing(command, store, monkeypatch):

@@ -250,10 +250,11 @@ def test_only_from_a_file_to_postgresql(
     says = "alkstore: move copies from an SQLite file to a PostgreSQL URL: alkstore move FILE URL\n"
     for pair in ((url, file), (file, file), (url, url)):
         assert failure(capsys, "move", *pair, status=2) == says
-    says = f"alkstore: there is no file {file}: only `alkstore install` makes one\n"
+    says = f"alkstore: database file {file} does not exist: "
+    says += "check the path, or run `alkstore install`\n"
     assert failure(capsys, "move", file, url) == says
     alkstore.install(file)
-    assert "the database has no alkstore in schema alkstore; " in failure(capsys, "move", file, url)
+    assert "alkstore is not installed in schema alkstore; " in failure(capsys, "move", file, url)
 
 
 def test_nobody_but_the_owner_may(

@@ -73,7 +73,7 @@ def test_the_final_newline_does_not_count(command, store, engine, monkeypatch, f
     }.items():
         feed(monkeypatch, data)
         assert command("enqueue", "q", "-", *flags)[0] == status
-    assert payloads(store, engine) == ["1234", "1234"]
+    assert payloads(store, engine) == ["1234"] * 3
 
 
 @pytest.mark.usefixtures("command")
@@ -93,7 +93,7 @@ def test_lines_are_all_or_nothing_across_batches(command, store, engine, monkeyp
     set_batch_size(monkeypatch, 3)
     lines = ["1", "", ' "é😀\\u0000" ', "[4]", "5", "6", "7", "8"]
     good = "\n".join(lines).encode()
-    for bad in (b"1, 2", b'"\xff"', b'"\0"'):
+    for bad in (b"1, 2", b'"\xff"', b'"\0"', b"[" * 200_000):  # only the database refuses the last
         feed(monkeypatch, good + b"\n" + bad + b"\n10\n")
         status, output, error = command("enqueue", "q", "-", "--lines", *flags)
         assert (status, output, payloads(store, engine)) == (1, "", [])

@@ -87,10 +87,10 @@ def test_a_failing_command_is_tried_again_and_tells_why(store: Store, start: Sta
     assert [re.sub(r"^\d{4}-\S+ \S+ ", "", line) for line in error.splitlines()] == [
         "worker host-1: processing queue 'q'",
         "attempt 1",
-        f"job {job_id} of 'q', attempt 1: exit status 1: attempt 1",
+        f"job {job_id} in queue 'q', attempt 1: retry requested: exit status 1: attempt 1",
         "attempt 2",
-        f"job {job_id} of 'q', attempt 2: exit status 1: attempt 2",
-        "stopping; handlers that still run: 0",
+        f"job {job_id} in queue 'q', attempt 2: retry requested: exit status 1: attempt 2",
+        "shutting down; handlers still running: 0",
     ]
 
 
@@ -102,7 +102,9 @@ def test_a_command_that_takes_too_long_is_tried_again(store: Store, start: Start
     assert record(queue, job_id).last_error == "took longer than 0.5 s"
     status, output, error = stopped(process)
     assert (status, output) == (0, "")
-    assert f"job {job_id} of 'q', attempt 1: took longer than 0.5 s\n" in error
+    assert (
+        f"job {job_id} in queue 'q', attempt 1: retry requested: took longer than 0.5 s\n" in error
+    )
 
 
 def test_it_checks_in_and_sweeps_if_told_to(store: Store, start: Start, engine: str) -> None:
@@ -131,7 +133,8 @@ def test_what_settles_its_job_itself_makes_the_log_doubt(store: Store, start: St
     until(lambda: is_gone(queue, job_id))
     status, output, error = stopped(process)
     assert (status, output) == (0, "")
-    says = f"job {job_id} of 'q': its claim was lost, or it was cancelled, before the ack"
+    says = f"job {job_id} in queue 'q': "
+    says += "the ack was rejected because the claim expired or the job was cancelled"
     assert [line for line in error.splitlines() if " attempt" in line] == []
     assert error.count(f" {says}\n") == 1
 
@@ -202,11 +205,11 @@ def test_wrong_usage(capsys: pytest.CaptureFixture[str], store: Store, target: s
         assert "alkstore work: error: argument --exec: invalid command " in error
         assert error.endswith(": pass the shell command that handles a job, such as ./send.sh\n")
     for option, value, says in (
-        ("--concurrency", "0", "concurrency must be at least 1"),
-        ("--poll-s", "0", "poll_s must be more than 0 and at most 2000000 s, not 0.0"),
-        ("--drain-s", "-1", "drain_s must be from 0 to 2000000 s, not -1.0"),
-        ("--timeout-s", "0", "timeout_s must be more than 0 and at most 2000000 s, not 0.0"),
-        ("--sweep-s", "0", "sweep_s must be more than 0 and at most 2000000 s, not 0.0"),
+        ("--concurrency", "0", "concurrency must be at least 1, not 0"),
+        ("--poll-s", "0", "poll_s must be more than 0 and at most 2000000 seconds, not 0"),
+        ("--drain-s", "-1", "drain_s must be from 0 to 2000000 seconds, not -1"),
+        ("--timeout-s", "0", "timeout_s must be more than 0 and at most 2000000 seconds, not 0"),
+        ("--sweep-s", "0", "sweep_s must be more than 0 and at most 2000000 seconds, not 0"),
     ):
         error = failure(capsys, "work", "q", "--exec", "true", option, value, "--url", target)
         assert error == f"alkstore: invalid_option: {says}\n"

@@ -12,6 +12,7 @@ import pytest
 
 import alkstore
 from alkstore.cli import main as cli
+from alkstore.sqlite_utils_commands import commands
 from tests.python.cli.test_targets import GRANTS, parsers
 from tests.python.documents.test_readme import BLOCK, ROOT, lines, run, sessions
 from tests.python.helpers.clock import Clock
@@ -48,7 +49,7 @@ def test_the_commands_print_what_is_shown(
 
 
 def test_every_command_and_option_is_documented() -> None:
-    common = section("Every command") + section("For machines")
+    common = section("Common options") + section("JSON output")
     for name, parser in parsers().items():
         told = section(name) + common
         for action in parser._actions:
@@ -57,8 +58,22 @@ def test_every_command_and_option_is_documented() -> None:
                     assert re.search(rf"`{option}\b", told), f"{name} {option}"
 
 
+def test_the_commands_without_json_output_are_named() -> None:
+    [named] = re.findall(r"except (.*?)\. ", section("JSON output"), re.DOTALL)
+    without = {name for name, parser in parsers().items() if "--json" not in parser.format_usage()}
+    assert set(re.findall(r"`([\w-]+)`", named)) == without
+
+
+def test_every_command_of_the_plugin_is_documented() -> None:
+    text = section("sqlite-utils plugin")
+    for name in commands().commands:
+        assert f"`{name} PATH" in text
+    for parameter in commands().commands["enqueue"].params:
+        assert parameter.param_type_name == "argument" or f"`{parameter.opts[0]}`" in text
+
+
 def test_the_grant_of_each_command_is_documented() -> None:
-    rows = re.findall(r"^\| (.*) \| `grant_(\w+)`", section("Every command"), re.MULTILINE)
+    rows = re.findall(r"^\| (.*) \| `grant_(\w+)`", section("PostgreSQL privileges"), re.MULTILINE)
     told = {name: grant for names, grant in rows for name in re.findall(r"`([\w-]+)`", names)}
     assert told == GRANTS
     for command, grant in GRANTS.items():

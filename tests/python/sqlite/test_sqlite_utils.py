@@ -47,6 +47,19 @@ def test_sqlite_utils_finds_the_commands_by_the_entry_point(tmp_path, sqlite_pat
     assert output.decode() == f"installed alkstore {SCHEMA_VERSION}\n"
 
 
+def test_enqueue_reads_lines_durations_and_times(sqlite_path):
+    alkstore.install(sqlite_path)
+    enqueue = ("enqueue", sqlite_path, "q")
+    lines = "1\r\n\r\n2\r\n".encode("utf-16")
+    assert run(*enqueue, "-", "--lines", "--run-at", "2030-01-31", stdin=lines) == (0, "1\n2\n")
+    assert run(*enqueue, "3", "--delay-s", "1h30m") == (0, "3\n")
+    *at_a_time, delayed = json.loads(run("jobs", sqlite_path)[1])
+    assert [(job["payload"], job["run_at"]) for job in at_a_time] == [(n, 1896048000) for n in "12"]
+    assert delayed["run_at"] - delayed["created_at"] == 5400
+    status, output = run(*enqueue, "4", "--expires-s", "1y")
+    assert (status, "unknown unit 'y'" in output) == (2, True)
+
+
 def test_the_commands_install_enqueue_and_list(sqlite_path):
     assert run("install", sqlite_path) == (0, f"installed alkstore {SCHEMA_VERSION}\n")
     assert run("install", sqlite_path) == (0, f"already installed: alkstore {SCHEMA_VERSION}\n")
