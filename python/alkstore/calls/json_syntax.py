@@ -46,15 +46,21 @@ def _refuse_constant(name: str) -> None:
 
 
 # The hooks avoid building objects, and Python's limit on the digits of an int.
-_decode = json.JSONDecoder(
-    parse_int=len, parse_constant=_refuse_constant, object_pairs_hook=len
-).decode
+_decoder = json.JSONDecoder(parse_int=len, parse_constant=_refuse_constant, object_pairs_hook=len)
+
+
+def is_bare_json(text: str) -> bool:
+    """Whether the text is one valid value without white space around it. This is the fast check."""
+    try:
+        return _decoder.raw_decode(text)[1] == len(text)
+    except (ValueError, RecursionError, _NotFinite):
+        return False
 
 
 def syntax_problem(text: str) -> SyntaxProblem | None:
     """Return the first syntax error, or None if the text is valid or too deeply nested to check."""
     try:
-        _decode(text)
+        _decoder.decode(text)
     except RecursionError:
         return None
     except _NotFinite:

@@ -9,7 +9,7 @@ from typing import Any, TypeVar
 
 from ..errors import InvalidPayload
 from . import Call, Script
-from .json_syntax import syntax_problem
+from .json_syntax import is_bare_json, syntax_problem
 
 T = TypeVar("T")
 
@@ -51,7 +51,7 @@ def checked(call: Call[T], text: str, limit: Callable[[], Call[int]]) -> Call[T]
 
     The database is asked for its limit only when a payload is above the default.
     """
-    if len(text) <= _SHORT and syntax_problem(text) is None:
+    if len(text) <= _SHORT and is_bare_json(text):
         return call
     if len(text) <= DEFAULT_LIMIT // 4:  # a character has at most four bytes
         return explained(call, (text,))

@@ -14,7 +14,8 @@ import pytest
 
 import alkstore
 from alkstore.cli import sql as _cli_sql
-from alkstore.engines.installers import installer
+from alkstore.engines.installers import SCHEMA_VERSION, installer
+from tests.harness import releases
 from tests.harness.server import free_port
 from tests.python.helpers.commands import already_installed, failure, installed, run
 
@@ -244,3 +245,13 @@ def test_running_schedules_of_a_file_that_is_not_there(
     error = failure(capsys, "run-schedules", str(sqlite_path))
     assert error.startswith(f"alkstore: database file {sqlite_path} does not exist: ")
     assert not sqlite_path.exists()
+
+
+def test_install_names_both_versions_of_an_upgrade(
+    capsys: pytest.CaptureFixture[str], sqlite_path: Path
+) -> None:
+    with closing(sqlite3.connect(sqlite_path)) as connection:
+        connection.executescript(releases.installer("0.5.0", "sqlite"))
+    upgraded = f"upgraded alkstore from 0.5.0 to {SCHEMA_VERSION} in {sqlite_path}\n"
+    assert run(capsys, "install", str(sqlite_path)) == (0, upgraded, "")
+    assert run(capsys, "install", str(sqlite_path)) == (0, already_installed(sqlite_path), "")

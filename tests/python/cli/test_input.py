@@ -74,10 +74,16 @@ def test_a_misplaced_connection_string_does_not_show_its_password(capsys):
     assert (status, error.endswith("host=h password=…\n")) == (2, True)
 
 
+@on_sqlite
 def test_publish_lines_is_all_or_nothing(command, store, monkeypatch):
     set_batch_size(monkeypatch, 2)
     status, _, error = command("publish", "s", "1\n2\n3\n" + "[" * 200_000, "--lines")
     assert (status, error[:35]) == (1, "alkstore: line 4: invalid_payload: ")
+    assert store.stream("s").read_after(0) == []
+
+
+def test_publish_lines_keeps_the_order(command, store, monkeypatch):
+    set_batch_size(monkeypatch, 2)
     assert command("publish", "s", "5\r\n\r\n 4\r\n3", "--lines") == (0, "", "")
     assert [event.payload_text for event in store.stream("s").read_after(0)] == ["5", " 4", "3"]
 
