@@ -83,6 +83,7 @@ def _replace_closed_streams() -> None:
 
 
 def parser() -> argparse.ArgumentParser:
+    """Return the argument parser of the `alkstore` command, with all of its subcommands."""
     parser = _Parser(
         prog="alkstore",
         description="Manage alkstore, a durable job queue in PostgreSQL or SQLite.",
