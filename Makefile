@@ -150,7 +150,7 @@ matrix: venv
 # Regenerates the reference pages and builds the manual as build/site/site/index.html.
 docs: venv
 	$(PY) docs/site/python_reference.py
-	$(PY) docs/site/sql_reference.py
+	$(PY) -m docs.site.sql_reference
 	$(PY) docs/site/build.py
 
 # Uses the official PostgreSQL images. Set COMPOSE=docker-compose for the older command.

@@ -16,6 +16,7 @@ from .calls.arguments import (
     payload_text,
     public_name,
     sized_name,
+    with_syntax_errors,
 )
 from .calls.called import called
 from .calls.durations import Duration, seconds
@@ -51,7 +52,8 @@ class Stream(Generic[Tx]):
         Raises:
             InvalidPayload: The payload is not valid JSON or exceeds `Store.payload_limit()`.
         """
-        return self._store._calls.publish(self.name, payload_text(payload)).within(tx)
+        call = self._store._calls.publish(self.name, payload_text(payload))
+        return with_syntax_errors(call, payload).within(tx)
 
     @called
     def publish_batch(self, payloads: Iterable[Any], *, tx: Tx | None = None) -> Call[None]:

@@ -11,12 +11,15 @@ import reprlib
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import date, datetime, timedelta
-from typing import Any
+from typing import Any, TypeVar
 
 from ..errors import InvalidName, InvalidOption, InvalidPayload
-from .payloads import TOO_DEEP, on_empty_stack
+from . import Call
+from .payloads import TOO_DEEP, explained, on_empty_stack
 from .rows import EPOCH
 from .specs import invalid_spec
+
+T = TypeVar("T")
 
 _OUTBOX = "__alkstore_outbox_"
 STREAM = "__alkstore_stream_"
@@ -187,6 +190,16 @@ def payload_text(payload: Any) -> str:
             f"invalid_payload: the payload cannot be encoded as JSON: {error}. "
             "Use only dicts, lists, strings, finite numbers, booleans and None."
         ) from error
+
+
+def with_syntax_errors(call: Call[T], payload: Any) -> Call[T]:
+    """The call that stores `payload`, with the position of any JSON syntax error in its error.
+
+    Only RawJson can have one, so other payloads skip the cost. A script reports it already.
+    """
+    if isinstance(payload, RawJson) and call.script is None:
+        return explained(call, [payload.text])
+    return call
 
 
 def batch_of(payloads: Iterable[Any]) -> list[Any]:

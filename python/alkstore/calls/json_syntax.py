@@ -49,14 +49,6 @@ def _refuse_constant(name: str) -> None:
 _decoder = json.JSONDecoder(parse_int=len, parse_constant=_refuse_constant, object_pairs_hook=len)
 
 
-def is_bare_json(text: str) -> bool:
-    """Whether the text is one valid value without white space around it. This is the fast check."""
-    try:
-        return _decoder.raw_decode(text)[1] == len(text)
-    except (ValueError, RecursionError, _NotFinite):
-        return False
-
-
 def syntax_problem(text: str) -> SyntaxProblem | None:
     """Return the first syntax error, or None if the text is valid or too deeply nested to check."""
     try:

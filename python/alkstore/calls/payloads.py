@@ -9,14 +9,14 @@ from typing import Any, TypeVar
 
 from ..errors import InvalidPayload
 from . import Call, Script
-from .json_syntax import is_bare_json, syntax_problem
+from .json_syntax import syntax_problem
 
 T = TypeVar("T")
 
 DEFAULT_LIMIT = 64 * 2**20  # set_payload_limit cannot go below it
 MESSAGE_LIMIT = 7999
 STATEMENT_LIMIT = 999_000_000  # SQLite takes a value of 10**9 bytes, PostgreSQL one below 2**30
-_SHORT = 200  # characters; parsing such a text costs less than running a call as a script
+_ENGINE_DEPTH = 1000  # both engines accept at least this many levels
 TOO_DEEP = "the payload is nested too deeply: use at most 500 levels of arrays and objects"
 
 
@@ -51,10 +51,8 @@ def checked(call: Call[T], text: str, limit: Callable[[], Call[int]]) -> Call[T]
 
     The database is asked for its limit only when a payload is above the default.
     """
-    if len(text) <= _SHORT and is_bare_json(text):
+    if len(text) <= _ENGINE_DEPTH:  # too short to be too large or too deep
         return call
-    if len(text) <= DEFAULT_LIMIT // 4:  # a character has at most four bytes
-        return explained(call, (text,))
     return _with_checks(call, [text], limit)
 
 

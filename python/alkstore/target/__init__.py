@@ -11,20 +11,9 @@ import re
 from ..errors import InvalidOption
 from . import postgres, sqlite
 from .mistakes import check_file_name
-from .postgres import postgres_url
-from .sqlite import MAX_BUSY_TIMEOUT_S, SqliteTarget
-
-__all__ = [
-    "MAX_BUSY_TIMEOUT_S",
-    "Target",
-    "display_name",
-    "is_postgres",
-    "path",
-    "postgres_url",
-    "sqlite_target",
-    "url",
-    "with_database",
-]
+from .postgres import postgres_url as postgres_url
+from .sqlite import MAX_BUSY_TIMEOUT_S as MAX_BUSY_TIMEOUT_S
+from .sqlite import SqliteTarget
 
 Target = str | os.PathLike[str]
 

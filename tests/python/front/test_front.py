@@ -73,22 +73,24 @@ def test_an_id_names_its_shard(pg_url: str, shards: list[str]) -> None:
             assert [store.queue(queue).enqueue(1) for queue in QUEUES] == [n, 10**14 + n]
     for shard, queue in zip(shards, QUEUES, strict=True):
         assert rows(shard, "SELECT queue, ready FROM alkstore.queue_stats") == [(queue, 2)]
-    with pytest.raises(RuntimeError, match="shard 0 has been shard 1"):
+    with pytest.raises(RuntimeError, match="shard 0 was previously shard 1"):
         front.make(pg_url, shards[::-1])
-    with pytest.raises(RuntimeError, match="names a shard twice"):
+    with pytest.raises(RuntimeError, match="lists the same shard twice"):
         front.make(pg_url, [shards[0]] * 2)
 
 
 def test_an_installation_is_not_made_a_front(shards: list[str], empty_pg_url: str) -> None:
     alkstore.install(empty_pg_url)
-    with pytest.raises(RuntimeError, match="cannot be a front: it has a schema alkstore"):
+    with pytest.raises(
+        RuntimeError, match="cannot be a router: it already has a schema named alkstore"
+    ):
         front.make(empty_pg_url, shards)
 
 
 def test_an_installation_in_use_becomes_shard_0(shards: list[str], empty_pg_url: str) -> None:
     for queue in QUEUES:
         rows(shards[0], f"SELECT alkstore.enqueue('{queue}', '1')")
-    with pytest.raises(RuntimeError, match="shard 0 holds 'a', whose calls would go to another"):
+    with pytest.raises(RuntimeError, match="shard 0 holds 'a', which would be routed to a"):
         front.make(empty_pg_url, shards)
     front.make(empty_pg_url, shards[:1])
     front.make(empty_pg_url, shards)

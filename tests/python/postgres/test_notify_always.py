@@ -81,7 +81,7 @@ def test_an_unknown_default_is_refused(pg_url):
     with connect(pg_url) as caller, pytest.raises(psycopg.Error) as error:
         caller.execute("SELECT alkstore.set_notify_default('off')")
     assert error.value.sqlstate == "AK003"
-    assert error.value.diag.message_hint.startswith("It is 'off'.")
+    assert error.value.diag.message_hint.startswith("The value is 'off'.")
 
 
 def test_a_default_enqueue_does_not_read_the_settings(pg_url):

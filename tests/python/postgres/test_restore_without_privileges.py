@@ -135,11 +135,15 @@ def test_doctor_reports_usage_granted_by_hand(restored, remedy):
     restored.run("GRANT USAGE ON SCHEMA alkstore TO watcher")
     findings = restored.findings()
     assert [row[:3] for row in findings] == [
-        ("missing grants", "watcher", "can make every call, but was never granted any"),
+        (
+            "missing grants",
+            "watcher",
+            "this role can call every function, although no grant function was run for it",
+        ),
         (
             "open to everybody",
             "functions",
-            "every role that may enter the schema has all functions, "
+            "every role with USAGE on the schema can use all functions, "
             "as after a restore without privileges",
         ),
     ]

@@ -187,7 +187,7 @@ def test_who_holds_the_lock_of_the_installers_is_named(roles: Roles) -> None:
         with pytest.raises(psycopg.errors.LockNotAvailable) as refusal:
             roles.owner.execute(text.replace("interval '60 s'", "interval '0 s'").encode())
         assert refusal.value.diag.message_primary == (
-            "waited 60 s for the lock of the installers, "
-            f"which process {stranger.info.backend_pid} of {name(url)} holds"
+            "timed out after 60 seconds waiting for the installer lock, "
+            f"which is held by process {stranger.info.backend_pid} of {name(url)}"
         )
     by_one_file(roles.pg_url)

@@ -99,7 +99,7 @@ def test_a_postgres_schema_applies_to_its_own_migration_only(empty_pg_url, pg_ur
 
 
 def test_an_unknown_engine_is_refused():
-    with pytest.raises(ValueError, match="no such engine: 'mysql'"):
+    with pytest.raises(ValueError, match="unknown engine 'mysql'"):
         alkstore.migration_statements("mysql")
 
 

@@ -80,7 +80,11 @@ REPLACEMENTS = [
     ("    pruned: int", "    deleted: int", "python alkstore:Swept.pruned: removed"),
     ("    priority: int | None  #", "    #", "python alkstore:Queue.enqueue: priority removed"),
     ("prefetch: int = 100", "prefetch: int", "python alkstore:Worker: prefetch is now required"),
-    ("sweep_s: float | None = None", "sweep_every=None", "python alkstore:Worker: sweep_s removed"),
+    (
+        "sweep_s: Duration | None = None",
+        "sweep_every=None",
+        "python alkstore:Worker: sweep_s removed",
+    ),
     (
         "def pause(self, *,",
         "def pause(self, *, reason,",
