@@ -251,7 +251,9 @@ def test_an_upgrade_says_so_and_does_not_hide_a_lost_table(
         alkstore.open(target)
     status, output, error = command("install", target, "--accept-data-loss")
     assert (status, error) == (0, "")
-    assert f"(upgraded from {release})\nWARNING" in output
+    upgraded, warning, *_ = output.splitlines()
+    assert upgraded.startswith(f"upgraded alkstore from {release} to ")
+    assert warning.startswith("WARNING")
     with alkstore.open(target) as store:
         store.queue("q").enqueue(1)
         assert drain(store) == [1]

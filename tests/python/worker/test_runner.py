@@ -125,7 +125,7 @@ def test_a_stop_given_before_means_that_it_does_nothing(store: Store, engine: st
 def test_owner_and_ttl_are_checked(store: Store) -> None:
     with pytest.raises(InvalidName):
         store.run_schedules(StopToken(), owner="")
-    for ttl_s in (0, 2**31, 1.5):
+    for ttl_s in (0, 2**31, "1"):
         with pytest.raises(InvalidOption):
             store.run_schedules(StopToken(), ttl_s=ttl_s)  # type: ignore[arg-type]
 
