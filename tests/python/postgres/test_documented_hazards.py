@@ -10,22 +10,23 @@ from typing import Any
 import psycopg
 import pytest
 
-from tests.python.documents.test_postgres import PAGE
+from tests.python.documents.test_readme import ROOT
 from tests.python.helpers.waiting import until
 
 Connection = psycopg.Connection[Any]
+PAGE = (ROOT / "docs/guides/transactions.md").read_text()
 
 # gate() returns its argument once the advisory lock 1 is free.
 SHOP = """
-    CREATE TABLE orders (id bigint);
+    CREATE TABLE account (id bigint);
     CREATE FUNCTION gate(name text) RETURNS text LANGUAGE sql
     AS 'SELECT pg_advisory_lock_shared(1); SELECT name'"""
 ORDER = """
-    INSERT INTO orders VALUES (7);
-    SELECT alkstore.enqueue('orders', '{"order_id": 7}');
-    SELECT alkstore.publish('orders', '{"order_id": 7}')"""
-CLAIM = "alkstore.claim('orders', 'worker-1', 10)"
-SOURCES = [CLAIM, "alkstore.read_stream('orders', after => 0)"]
+    INSERT INTO account VALUES (7);
+    SELECT alkstore.enqueue('emails', '{"to": 7}');
+    SELECT alkstore.publish('emails', '{"to": 7}')"""
+CLAIM = "alkstore.claim('emails', 'worker-1', 10)"
+SOURCES = [CLAIM, "alkstore.read_stream('emails', after => 0)"]
 
 
 @pytest.fixture
@@ -47,7 +48,7 @@ def during_an_order(worker: Connection, shop: Connection, query: str) -> list[An
     """The rows of a query. An order commits after its statement has begun, and before its call."""
     shop.execute("SELECT pg_advisory_lock(1)")
     with ThreadPoolExecutor(1) as pool:
-        rows = pool.submit(worker.execute, query.replace("'orders'", "gate('orders')").encode())
+        rows = pool.submit(worker.execute, query.replace("'emails'", "gate('emails')").encode())
         until_blocked(worker, shop)
         shop.execute(ORDER)
         shop.execute("SELECT pg_advisory_unlock(1)")
@@ -57,14 +58,14 @@ def during_an_order(worker: Connection, shop: Connection, query: str) -> list[An
 @pytest.mark.parametrize("source", SOURCES)
 def test_a_join_misses_the_row(sessions: tuple[Connection, Connection], source: str) -> None:
     """[tx-enqueue]"""
-    join = f"SELECT o.id FROM {source} LEFT JOIN orders o ON o.id = (payload ->> 'order_id')::int"
+    join = f"SELECT o.id FROM {source} LEFT JOIN account o ON o.id = (payload ->> 'to')::int"
     assert during_an_order(*sessions, join) == [(None,)]
 
 
 @pytest.mark.parametrize("source", SOURCES)
 def test_two_statements_find_it(sessions: tuple[Connection, Connection], source: str) -> None:
     """[tx-enqueue]"""
-    [block] = re.findall(r"```sql\n([^`]*FROM orders[^`]*)```", PAGE)
+    [block] = re.findall(r"```sql\n([^`]*FROM account[^`]*)```", PAGE)
     first, second = block.splitlines()
     if source != CLAIM:
         first = first.replace("job_id, attempt", "event_offset").replace(CLAIM, source)
@@ -75,7 +76,7 @@ def test_two_statements_find_it(sessions: tuple[Connection, Connection], source:
 
 
 def test_unique_keys_in_opposite_orders_deadlock(sessions: tuple[Connection, Connection]) -> None:
-    """[unique-key] The sorted form is tested with the recipes."""
+    """[unique-key] The sorted form is tested with the deduplication guide."""
     enqueue = "SELECT alkstore.enqueue('q', '1', unique_key => %s)"
     for session, key in zip(sessions, "ab", strict=True):
         session.execute("BEGIN")

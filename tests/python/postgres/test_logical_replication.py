@@ -11,7 +11,7 @@ import pytest
 
 import alkstore
 from tests.harness.server import Server
-from tests.python.documents.test_postgres import PAGE
+from tests.python.documents.test_readme import ROOT
 from tests.python.helpers.patient import Patient
 from tests.python.helpers.roles import Roles
 from tests.python.helpers.waiting import until
@@ -90,7 +90,8 @@ def test_without_the_step_no_event_is_lost(new: str) -> None:
 
 
 def test_the_documented_step(old: Patient, new: str) -> None:
-    [query] = re.findall(r"```sql\n([^`]*FROM pg_sequences[^`]*)```", PAGE)
+    page = (ROOT / "docs/operations/backups.md").read_text()
+    [query] = re.findall(r"```sql\n([^`]*FROM pg_sequences[^`]*)```", page)
     with psycopg.connect(new, autocommit=True) as connection:
         for (statement,) in old.run(query):
             connection.execute(statement)
