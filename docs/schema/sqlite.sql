@@ -1657,7 +1657,8 @@ SELECT
             SELECT done || '\x' || substr(rest, 1, 2), substr(rest, 3) FROM escape_bytes WHERE rest <> '')
           SELECT '$''' || done || '''' FROM escape_bytes WHERE rest = '')
         WHEN name GLOB '[A-Za-z0-9_]*' AND name NOT GLOB '*[^A-Za-z0-9_./:@=+-]*' THEN name
-        ELSE '''' || replace(name, '''', '''\''''') || ''''
+        -- The characters are quote, backslash, quote, quote. Django's RunSQL would misread a literal backslash before a quote.
+        ELSE '''' || replace(name, '''', char(39, 92, 39, 39)) || ''''
       END
       || iif(name GLOB '-*', '', iif(name = subject, '', ' --outbox') || ' --exec …'))
   ELSE

@@ -22,7 +22,7 @@ SOURCE = re.compile(r"(?<=\]\()(?!https:|#)([^)#]+)(?<!\.md)(?<!\.svg)(?<!\.png)
 
 def main() -> None:
     shutil.rmtree(BUILD, ignore_errors=True)
-    for folder in (ROOT, ROOT / "examples", *ROOT.glob("docs/**/")):
+    for folder in (ROOT, ROOT / "examples", ROOT / "bench", *ROOT.glob("docs/**/")):
         for page in folder.glob("*.md"):
             copy(page)
     shutil.copy(Path(__file__).with_name("zensical.toml"), BUILD)

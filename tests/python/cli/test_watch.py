@@ -173,7 +173,7 @@ def test_an_outage_on_a_terminal(screen: Screen, target: str) -> None:
         lines = screen.until("not currently accepting")
         assert lines[0] == whole[0]
         assert lines[1].startswith(
-            "alkstore: retrying after an error: cannot use the PostgreSQL database: "
+            "alkstore: retrying after an error: cannot use the PostgreSQL database:"
         )
         assert lines[-2:] == whole[2:]
     assert screen.until(r"every 0.05 s\x1b\[K\r\n\x1b\[K") == whole
