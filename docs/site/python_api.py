@@ -15,15 +15,15 @@ from typing import Any, NamedTuple, get_overloads
 
 WIDTH = 100
 
-# The result of a method that `@called` wraps: the caller gets the type in the brackets.
-CALL_RESULT = re.compile(r"(?:Call|Steps|UntilStopped)\[(.*)\]")
+# The result of a method that `@call_method` wraps: the caller gets the type in the brackets.
+CALL_RESULT = re.compile(r"(?:Call|Operation|UntilStopped)\[(.*)\]")
 # Internal type names, and what they mean to a caller.
 PUBLIC_TYPES = {
-    r"Opened\[Blocking\]": "Store",
-    r"Opened\[\w+\]": "Store | AsyncStore",
-    r"Jobs\[\w+\]": "Queue | Outbox",
-    r"\[(?:Tx|Blocking)\]|(?<=JobHandle)\[Any\]": "",
-    r"\bBlocking\b": "Tx",
+    r"BaseStore\[SyncTx\]": "Store",
+    r"BaseStore\[\w+\]": "Store | AsyncStore",
+    r"QueueBase\[\w+\]": "Queue | Outbox",
+    r"\[(?:Tx|SyncTx)\]|(?<=JobHandle)\[Any\]": "",
+    r"\bSyncTx\b": "Tx",
     r"\bDuration\b": "float | timedelta",
     r"\bTarget\b": "str | PathLike[str]",
     r"\bOpening\b": "Awaitable[AsyncStore]",
@@ -127,7 +127,7 @@ def public_type(annotation: str) -> str:
 
 def signature(name: str, function: Any) -> str:
     """The signature for a sync caller, with keyword options spelled out."""
-    annotations = _annotations(function, "Blocking")
+    annotations = _annotations(function, "SyncTx")
     parts: list[str] = []
     for each in inspect.signature(function).parameters.values():
         kind = annotations.get(each.name, each.annotation)
@@ -151,7 +151,7 @@ def signature(name: str, function: Any) -> str:
 
 def async_keyword(function: Any) -> str:
     """How to call a method of an async object: `await`, `async for`, `async with` or directly."""
-    result = _annotations(function, "Awaited")["return"]
+    result = _annotations(function, "AsyncTx")["return"]
     if CALL_RESULT.fullmatch(result) or result.startswith("Coroutine"):
         return "await"
     if result.startswith("AsyncIterator"):

@@ -22,9 +22,9 @@ from queue import SimpleQueue
 from threading import Thread, get_ident
 from typing import Any, TypeAlias, TypeVar
 
-from .calls import Call, Steps
+from .calls import Call, Operation
 from .calls.durations import Duration
-from .calls.transaction import AsyncTransaction, Awaited, Transaction
+from .calls.transaction import AsyncTransaction, AsyncTx, Transaction
 from .engines.engine import Engine
 from .errors import AlkstoreError, StoreClosed
 from .job import JobHandle
@@ -38,13 +38,13 @@ from .target import Target
 T = TypeVar("T")
 _END = object()
 
-AsyncJobHandle: TypeAlias = JobHandle[Awaited]
+AsyncJobHandle: TypeAlias = JobHandle[AsyncTx]
 """A `JobHandle` that was claimed through an `AsyncStore` or passed to an async handler."""
-AsyncQueue: TypeAlias = Queue[Awaited]
+AsyncQueue: TypeAlias = Queue[AsyncTx]
 """A `Queue` of an `AsyncStore`."""
-AsyncOutbox: TypeAlias = Outbox[Awaited]
+AsyncOutbox: TypeAlias = Outbox[AsyncTx]
 """An `Outbox` of an `AsyncStore`."""
-AsyncStream: TypeAlias = Stream[Awaited]
+AsyncStream: TypeAlias = Stream[AsyncTx]
 """A `Stream` of an `AsyncStore`."""
 
 
@@ -97,7 +97,7 @@ class Opening:
         return self.__aenter__().__await__()
 
 
-class AsyncStore(StoreCalls[Awaited]):
+class AsyncStore(StoreCalls[AsyncTx]):
     """An open database for asyncio, as returned by `open_async()`.
 
     It has the same methods as `Store`, and those that use the database are async. `tx` must be an
@@ -150,7 +150,7 @@ class AsyncStore(StoreCalls[Awaited]):
         return self._executors[os.getpid()]
 
     @property
-    def _blocking(self) -> Store:
+    def _sync_store(self) -> Store:
         return self._beneath
 
     @property
@@ -159,17 +159,17 @@ class AsyncStore(StoreCalls[Awaited]):
             raise StoreClosed("the store is closed")
         return self._beneath._engine
 
-    async def _make(self, describe: Callable[[], Steps[Any]]) -> Any:
+    async def _execute(self, describe: Callable[[], Operation[Any]]) -> Any:
         described = describe()
         engine = self._engine
         if isinstance(described, UntilStopped):
             return await _until_stopped(described)
         if not isinstance(described, Call) or described.tx is None:
-            return await _run(self._threads, described, engine.make, undo=self._hand_back)
+            return await _run(self._threads, described, engine.execute, undo=self._hand_back)
         if isinstance(tx := described.tx, AsyncTransaction):
             undo = partial(self._hand_back, tx=tx._transaction)
-            return await tx._run(engine.make, described.within(tx._transaction), undo=undo)
-        return await engine.make_awaited(described)
+            return await tx._run(engine.execute, described.within(tx._transaction), undo=undo)
+        return await engine.execute_async(described)
 
     async def _iterate(
         self, until_stopped: UntilStopped[Generator[Any, None, None]]
@@ -185,14 +185,14 @@ class AsyncStore(StoreCalls[Awaited]):
                 stop.set()
                 await _run(thread, found.close)
 
-    def _hold(self, block: AbstractContextManager[Any]) -> AbstractAsyncContextManager[Any]:
+    def _context(self, block: AbstractContextManager[Any]) -> AbstractAsyncContextManager[Any]:
         return _entered(self._threads, block)
 
     def _hand_back(self, answer: object, tx: Transaction | None = None) -> None:
         """Release what was claimed for somebody who has left."""
         for job in answer if isinstance(answer, list) else [answer]:
             if isinstance(job, JobHandle):
-                self._beneath._engine.make(job._call("release").within(tx))
+                self._beneath._engine.execute(job._call("release").within(tx))
 
 
 async def _until_stopped(until_stopped: UntilStopped[T]) -> T:

@@ -105,7 +105,7 @@ BY_CODE: dict[str, type[AlkstoreError]] = {
 }
 
 
-def of_driver(raised: Exception) -> Any:
+def driver_error(raised: Exception) -> Any:
     """The driver's own error, where SQLAlchemy or Django has wrapped it."""
     if type(raised).__module__ == "django.db.utils":
         return raised.__cause__ or raised

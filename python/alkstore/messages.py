@@ -9,19 +9,19 @@ from typing import Any, overload
 
 from .calls import Call
 from .calls.arguments import payload_text, public_name
-from .calls.called import called
+from .calls.methods import call_method
 from .calls.payloads import MESSAGE_LIMIT, byte_size, explained
 from .calls.rows import decoded
-from .calls.transaction import Awaited, Blocking, Tx
-from .engines.engine import Opened
+from .calls.transaction import AsyncTx, SyncTx, Tx
+from .engines.engine import BaseStore
 from .errors import AlkstoreError, InvalidPayload, Unavailable
-from .stop import Bell, StopToken, UntilStopped, token
+from .stop import StopToken, UntilStopped, Wakeup, token
 
 
-class MessageCalls(Opened[Tx]):
+class MessageCalls(BaseStore[Tx]):
     """The methods of a store for pub/sub messages."""
 
-    @called
+    @call_method
     def notify(self, channel: str, payload: Any, *, tx: Tx | None = None) -> Call[None]:
         """Send a message to the current listeners of a channel when the transaction commits.
 
@@ -46,11 +46,11 @@ class MessageCalls(Opened[Tx]):
 
     @overload
     def listen(
-        self: MessageCalls[Blocking], channel: str, *, stop: StopToken | None = ...
+        self: MessageCalls[SyncTx], channel: str, *, stop: StopToken | None = ...
     ) -> Iterator[Any]: ...
     @overload
     def listen(
-        self: MessageCalls[Awaited], channel: str, *, stop: StopToken | None = ...
+        self: MessageCalls[AsyncTx], channel: str, *, stop: StopToken | None = ...
     ) -> AsyncIterator[Any]: ...
     def listen(self, channel: str, *, stop: StopToken | None = None) -> Any:
         """Yield the payload of each message that is sent on a channel.
@@ -71,19 +71,19 @@ class MessageCalls(Opened[Tx]):
         return self._iterate(UntilStopped(listen, token(stop)))
 
 
-def _listen(store: Opened[Any], channel: str, stop: StopToken) -> Generator[Any, None, None]:
+def _listen(store: BaseStore[Any], channel: str, stop: StopToken) -> Generator[Any, None, None]:
     messages = _messages(store, channel, stop)
     next(messages, None)  # which is none, but from now on they come
     return messages
 
 
-def _messages(store: Opened[Any], channel: str, stop: StopToken) -> Generator[Any, None, None]:
-    engine, process, bell = store._engine, os.getpid(), Bell()
-    with engine.wakes.listen(channel, bell) as listener, stop._rings(bell.ring):
-        while listener.hears is None and not stop.is_set():
-            bell.wait()
+def _messages(store: BaseStore[Any], channel: str, stop: StopToken) -> Generator[Any, None, None]:
+    engine, process, wakeup = store._engine, os.getpid(), Wakeup()
+    with engine.notifier.listen(channel, wakeup) as listener, stop._on_stop(wakeup.notify):
+        while listener.is_listening is None and not stop.is_set():
+            wakeup.wait()
             _ = store._engine  # raises when it is closed
-        if listener.hears is False:
+        if listener.is_listening is False:
             raise Unavailable(
                 f"cannot listen on channel {channel!r} through a connection pooler in transaction "
                 "mode: connect directly to PostgreSQL, or use session mode"
@@ -96,12 +96,12 @@ def _messages(store: Opened[Any], channel: str, stop: StopToken) -> Generator[An
                     "call listen() again in the child process"
                 )
             if not listener.messages:
-                bell.wait()
+                wakeup.wait()
                 _ = store._engine
                 continue
             try:
                 payload = decoded(listener.messages.popleft(), "the message")
             except InvalidPayload as error:
-                engine.complain("skipped a message on channel %r: %s", channel, error)
+                engine.log_throttled("skipped a message on channel %r: %s", channel, error)
             else:
                 yield payload

@@ -18,13 +18,13 @@ T_co = TypeVar("T_co", covariant=True)
 _LONGEST_SLEEP_S = 0.5
 
 
-class Bell:
+class Wakeup:
     """May be rung by a signal handler too: put() may interrupt anything, even get()."""
 
     def __init__(self) -> None:
         self._rings: SimpleQueue[None] = SimpleQueue()
 
-    def ring(self) -> None:
+    def notify(self) -> None:
         if self._rings.empty():  # else whoever hears that ring hears this one
             self._rings.put(None)
 
@@ -89,14 +89,14 @@ class StopToken:
 
     def set(self) -> None:
         """Set the token, which starts a graceful shutdown of everything that uses it."""
-        if self._stop.given_at is None:
-            self._stop.given_at = monotonic()
-        for ring in (self._stop.bell.ring, *self._stop.rings):
-            ring()
+        if self._stop.stopped_at is None:
+            self._stop.stopped_at = monotonic()
+        for notify in (self._stop.wakeup.notify, *self._stop.rings):
+            notify()
 
     def is_set(self) -> bool:
         """Return True if the token has been set."""
-        return self._stop.given_at is not None
+        return self._stop.stopped_at is not None
 
     def wait(self, timeout_s: Duration | None = None) -> bool:
         """Block until the token is set or the timeout passes.
@@ -110,32 +110,32 @@ class StopToken:
         """
         # As with threading.Event, a negative timeout has passed, and an infinite one never does.
         timeout_s = None if timeout_s is None else any_seconds("timeout_s", timeout_s)
-        if not self.is_set() and self._stop.bell.wait(timeout_s):
-            self._stop.bell.ring()  # for the next who waits
+        if not self.is_set() and self._stop.wakeup.wait(timeout_s):
+            self._stop.wakeup.notify()  # for the next who waits
         return self.is_set()
 
     @property
-    def _given_at(self) -> float | None:
+    def _stopped_at(self) -> float | None:
         """When, by the monotonic clock."""
-        return self._stop.given_at
+        return self._stop.stopped_at
 
     @contextmanager
     def _follower(self) -> Iterator[StopToken]:
         """A token of its own stop, which is also given with this one."""
         follower = StopToken()
-        with self._rings(follower.set):
+        with self._on_stop(follower.set):
             if self.is_set():
                 follower.set()
             yield follower
 
     @contextmanager
-    def _rings(self, ring: Callable[[], None]) -> Iterator[None]:
+    def _on_stop(self, notify: Callable[[], None]) -> Iterator[None]:
         """Have the stop call that too, within the block. It may be a signal handler that does."""
-        self._stop.rings.append(ring)
+        self._stop.rings.append(notify)
         try:
             yield
         finally:
-            self._stop.rings.remove(ring)
+            self._stop.rings.remove(notify)
 
 
 class UntilStopped(NamedTuple, Generic[T_co]):
@@ -144,7 +144,7 @@ class UntilStopped(NamedTuple, Generic[T_co]):
     run: Callable[[StopToken], T_co]
     stop: StopToken
 
-    def __call__(self, make: object) -> T_co:
+    def __call__(self, execute: object) -> T_co:
         return self.run(self.stop)
 
 
@@ -163,6 +163,6 @@ class _Stop:
     """What clones share."""
 
     def __init__(self) -> None:
-        self.given_at: float | None = None
-        self.bell = Bell()
+        self.stopped_at: float | None = None
+        self.wakeup = Wakeup()
         self.rings: list[Callable[[], None]] = []

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Iterable, Iterator
 from functools import partial
 from typing import Any, Generic, overload
 
-from .calls import Call, Steps, batches
+from .calls import Call, Operation, batches
 from .calls.arguments import (
     at_least,
     batch_of,
@@ -18,13 +18,13 @@ from .calls.arguments import (
     sized_name,
     with_syntax_errors,
 )
-from .calls.called import called
 from .calls.durations import Duration, seconds
-from .calls.transaction import Awaited, Blocking, Tx
-from .engines.engine import Opened
+from .calls.methods import call_method
+from .calls.transaction import AsyncTx, SyncTx, Tx
+from .consume.stream import StreamConsumer, report_save
+from .engines.engine import BaseStore
 from .job import Event
 from .stop import StopToken, UntilStopped, token
-from .worker.reader import Reader, report_save
 
 
 class Stream(Generic[Tx]):
@@ -34,7 +34,7 @@ class Stream(Generic[Tx]):
     you delete them with `trim_to()`.
     """
 
-    def __init__(self, store: Opened[Tx], name: str) -> None:
+    def __init__(self, store: BaseStore[Tx], name: str) -> None:
         self.name = public_name("stream", name)
         """The name of the stream."""
         self._store = store
@@ -42,7 +42,7 @@ class Stream(Generic[Tx]):
     def __repr__(self) -> str:
         return f"<alkstore.Stream {self.name!r}>"
 
-    @called
+    @call_method
     def publish(self, payload: Any, *, tx: Tx | None = None) -> Call[None]:
         """Append an event. It gets its offset when the transaction commits.
 
@@ -55,7 +55,7 @@ class Stream(Generic[Tx]):
         call = self._store._calls.publish(self.name, payload_text(payload))
         return with_syntax_errors(call, payload).within(tx)
 
-    @called
+    @call_method
     def publish_batch(self, payloads: Iterable[Any], *, tx: Tx | None = None) -> Call[None]:
         """Append one event for each payload, in order and atomically.
 
@@ -67,7 +67,7 @@ class Stream(Generic[Tx]):
         """
         return self._store._calls.publish_batch(self.name, batch_of(payloads)).within(tx)
 
-    @called
+    @call_method
     def subscribe(
         self, consumer: str, after: int | None = None, *, tx: Tx | None = None
     ) -> Call[bool]:
@@ -84,7 +84,7 @@ class Stream(Generic[Tx]):
         after = integer_or_none("after", after)
         return self._of_consumer("subscribe", consumer, after=after).within(tx)
 
-    @called
+    @call_method
     def unsubscribe(self, consumer: str, *, tx: Tx | None = None) -> Call[bool]:
         """Delete a consumer and its saved offset.
 
@@ -93,7 +93,7 @@ class Stream(Generic[Tx]):
         """
         return self._of_consumer("unsubscribe", consumer).within(tx)
 
-    @called
+    @call_method
     def read(
         self, consumer: str, n: int | None = 100, *, tx: Tx | None = None
     ) -> Call[list[Event]]:
@@ -104,7 +104,7 @@ class Stream(Generic[Tx]):
         """
         return self._read(n, consumer=name_text("consumer", consumer)).within(tx)
 
-    @called
+    @call_method
     def read_after(
         self, offset: int, n: int | None = 100, *, tx: Tx | None = None
     ) -> Call[list[Event]]:
@@ -114,7 +114,7 @@ class Stream(Generic[Tx]):
         """
         return self._read(n, after=integer("offset", offset)).within(tx)
 
-    @called
+    @call_method
     def save_offset(
         self, consumer: str, offset: int, after: int | None = None, *, tx: Tx | None = None
     ) -> Call[bool]:
@@ -140,15 +140,15 @@ class Stream(Generic[Tx]):
         saved = self._of_consumer("save_offset", consumer, event_offset=offset, after=after)
         return saved.then(partial(report_save, self.name, consumer, offset)).within(tx)
 
-    @called
+    @call_method
     def last_offset(self, *, tx: Tx | None = None) -> Call[int]:
         """Return the offset of the newest event, or 0 if the stream is empty."""
         return self._store._calls.last_offset(self.name).within(tx)
 
-    @called
+    @call_method
     def trim_to(
         self, offset: int | None = None, *, n: int | None = None, tx: Tx | None = None
-    ) -> Steps[int]:
+    ) -> Operation[int]:
         """Delete old events. Events that a consumer has not read yet are never deleted.
 
         A large trim commits in batches, unless you pass `tx`.
@@ -164,11 +164,11 @@ class Stream(Generic[Tx]):
         calls, offset = self._store._calls, integer_or_none("offset", offset)
         if n is not None or tx is not None:
             return calls.trim_stream(self.name, offset, integer_or_none("n", n)).within(tx)
-        return lambda make: sum(batches.trim(calls, make, self.name, offset))
+        return lambda execute: sum(batches.trim(calls, execute, self.name, offset))
 
     @overload
     def consume(
-        self: Stream[Blocking],
+        self: Stream[SyncTx],
         consumer: str,
         *,
         batch: int = ...,
@@ -177,7 +177,7 @@ class Stream(Generic[Tx]):
     ) -> Iterator[Event]: ...
     @overload
     def consume(
-        self: Stream[Awaited],
+        self: Stream[AsyncTx],
         consumer: str,
         *,
         batch: int = ...,
@@ -219,7 +219,7 @@ class Stream(Generic[Tx]):
         sized_name("consumer", consumer)
         at_least(1, "batch", batch)
         poll_s = seconds("poll_s", poll_s)
-        reader = Reader(self._store, self.name, consumer, batch, poll_s)
+        reader = StreamConsumer(self._store, self.name, consumer, batch, poll_s)
         return self._store._iterate(UntilStopped(reader.run, token(stop)))
 
     def _read(self, n: int | None, **begin: Any) -> Call[list[Event]]:
@@ -228,4 +228,4 @@ class Stream(Generic[Tx]):
 
     def _of_consumer(self, call: str, consumer: str, **more: int | None) -> Call[bool]:
         consumer = name_text("consumer", consumer)
-        return self._store._calls.accepted(call, stream=self.name, consumer=consumer, **more)
+        return self._store._calls.boolean(call, stream=self.name, consumer=consumer, **more)

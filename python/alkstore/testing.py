@@ -16,23 +16,25 @@ from collections.abc import Coroutine, Mapping
 from typing import Any, overload
 
 from .calls.rows import decoded
-from .calls.transaction import Awaited, Blocking
-from .claims import claim_jobs
-from .engines.engine import Opened
+from .calls.transaction import AsyncTx, SyncTx
+from .consume.claimed_job import ClaimedJob
+from .consume.large_payloads import claim_jobs
+from .engines.engine import BaseStore
 from .job import JobHandle
-from .jobs import Jobs
-from .worker.claimer import Claimed
-from .worker.handlers import Handler, checked, finish, is_awaited
+from .queue_base import QueueBase
+from .worker.executors.coroutines import as_async_store
+from .worker.handlers import Handler, check_result, is_async, validate_handler
 from .worker.outcomes import Fail, Retry, outcome_of
-from .worker.tasks import awaiting
 from .worker.worker import queue_name
 
 
 @overload
-def enqueued(store: Opened[Blocking], queue: str | Jobs[Any]) -> list[Any]: ...
+def enqueued(store: BaseStore[SyncTx], queue: str | QueueBase[Any]) -> list[Any]: ...
 @overload
-def enqueued(store: Opened[Awaited], queue: str | Jobs[Any]) -> Coroutine[Any, Any, list[Any]]: ...
-def enqueued(store: Opened[Any], queue: str | Jobs[Any]) -> Any:
+def enqueued(
+    store: BaseStore[AsyncTx], queue: str | QueueBase[Any]
+) -> Coroutine[Any, Any, list[Any]]: ...
+def enqueued(store: BaseStore[Any], queue: str | QueueBase[Any]) -> Any:
     """Return the payloads of the pending jobs, including delayed ones, in the order of their IDs.
 
     Args:
@@ -40,14 +42,16 @@ def enqueued(store: Opened[Any], queue: str | Jobs[Any]) -> Any:
         queue: A queue name, a `Queue` or an `Outbox`.
     """
     waiting = store._calls.enqueued(queue_name(queue))
-    return store._make(lambda: waiting.then(lambda jobs: [decoded(*job) for job in jobs]))
+    return store._execute(lambda: waiting.then(lambda jobs: [decoded(*job) for job in jobs]))
 
 
 @overload
-def drain(store: Opened[Blocking], handlers: Mapping[Any, Handler]) -> int: ...
+def drain(store: BaseStore[SyncTx], handlers: Mapping[Any, Handler]) -> int: ...
 @overload
-def drain(store: Opened[Awaited], handlers: Mapping[Any, Handler]) -> Coroutine[Any, Any, int]: ...
-def drain(store: Opened[Any], handlers: Mapping[Any, Handler]) -> Any:
+def drain(
+    store: BaseStore[AsyncTx], handlers: Mapping[Any, Handler]
+) -> Coroutine[Any, Any, int]: ...
+def drain(store: BaseStore[Any], handlers: Mapping[Any, Handler]) -> Any:
     """Run all ready jobs in the calling thread, including the jobs that they enqueue.
 
     Delayed jobs stay in the queue, as do jobs that are waiting for a retry. `Retry` and `Fail` work
@@ -64,10 +68,12 @@ def drain(store: Opened[Any], handlers: Mapping[Any, Handler]) -> Any:
     Raises:
         TypeError: A handler is not a function or a coroutine function.
     """
-    work = _drain(store, {queue_name(queue): checked(handlers[queue]) for queue in handlers})
-    if store is not store._blocking:
+    work = _drain(
+        store, {queue_name(queue): validate_handler(handlers[queue]) for queue in handlers}
+    )
+    if store is not store._sync_store:
         return work
-    if any(is_awaited(handler) for handler in handlers.values()):
+    if any(is_async(handler) for handler in handlers.values()):
         return asyncio.run(work)
     try:
         work.send(None)  # in no event loop: functions may run one of their own
@@ -75,30 +81,30 @@ def drain(store: Opened[Any], handlers: Mapping[Any, Handler]) -> Any:
         return end.value
 
 
-async def _drain(store: Opened[Any], handlers: Mapping[str, Any]) -> int:
+async def _drain(store: BaseStore[Any], handlers: Mapping[str, Any]) -> int:
     ran, before = 0, -1
     while ran > before:  # what one queue's handlers enqueue in another is ready now
         before = ran
         for queue, handler in handlers.items():
             while job := _claim(store, queue, handler):
                 ran += 1
-                await _run(store._blocking, job, handler)
+                await _run(store._sync_store, job, handler)
     return ran
 
 
-def _claim(store: Opened[Any], queue: str, handler: Handler) -> JobHandle[Any] | None:
-    theirs = awaiting(store) if is_awaited(handler) else store._blocking
-    jobs = store._blocking._make(lambda: claim_jobs(theirs, queue, "drain", 1))
+def _claim(store: BaseStore[Any], queue: str, handler: Handler) -> JobHandle[Any] | None:
+    theirs = as_async_store(store) if is_async(handler) else store._sync_store
+    jobs = store._sync_store._execute(lambda: claim_jobs(theirs, queue, "drain", 1))
     return jobs[0] if jobs else None
 
 
-async def _run(store: Opened[Any], job: JobHandle[Any], handler: Any) -> None:
+async def _run(store: BaseStore[Any], job: JobHandle[Any], handler: Any) -> None:
     try:
         result = handler(job)
-        finish(await result if is_awaited(handler) else result)
+        check_result(await result if is_async(handler) else result)
     except BaseException as error:
-        store._make(outcome_of(Claimed(job, 0.0), error).failure)
+        store._execute(outcome_of(ClaimedJob(job, 0.0), error).failure_call)
         if not isinstance(error, Retry | Fail):
             raise
     else:
-        store._make(lambda: job._call("ack"))
+        store._execute(lambda: job._call("ack"))

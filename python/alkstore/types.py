@@ -1,6 +1,6 @@
 """The import path that version 0.1.0 used for result types. New code imports from `alkstore`."""
 
-from .calls.transaction import Blocking as Tx
+from .calls.transaction import SyncTx as Tx
 from .calls.transaction import Transaction
 from .job import Fired, Job, JobHandle, JobRecord, Swept
 

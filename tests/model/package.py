@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 import alkstore
-from alkstore.claims import claim_jobs
+from alkstore.consume.large_payloads import claim_jobs
 from tests.model.faces import CLAIM_COLUMNS, JOB_COLUMNS, OUTBOX, Face, Look, Postgres, Row, Sqlite
 
 STAMPS = ("visibility_timeout_s", "backoff_base_s", "dead_letter_retention_s")
@@ -82,7 +82,7 @@ class Package(Face):
         jobs = self._jobs(queue)
         if self.kind == "outbox":  # as Outbox.run does
             call = claim_jobs(self._store, jobs._queue, worker_id, n, self._tx)
-            handles = call(self._store._engine.make)
+            handles = call(self._store._engine.execute)
         else:
             handles = jobs.claim_batch(worker_id, n, tx=self._tx)
         self._handles.update({(handle.id, handle.attempt): handle for handle in handles})

@@ -13,8 +13,8 @@ import psycopg
 import pytest
 
 import alkstore
+from alkstore.consume import maintenance
 from alkstore.engines.installers import installer
-from alkstore.worker import chores
 from tests.harness.server import URL_VARIABLE, Server, server_url
 from tests.python.front.target import Fronts, chosen
 from tests.python.helpers.clock import Clock
@@ -195,7 +195,7 @@ def seen(monkeypatch: pytest.MonkeyPatch) -> Seen:
 @pytest.fixture
 def silent(monkeypatch: pytest.MonkeyPatch) -> None:
     """Who works tells nothing of himself before the end, and so writes nothing while idle."""
-    monkeypatch.setattr(chores, "_FIRST_S", LONG_S)
+    monkeypatch.setattr(maintenance, "_INITIAL_DELAY_S", LONG_S)
 
 
 @pytest.fixture

@@ -21,15 +21,15 @@ Script: TypeAlias = Generator["Call[Any]", Any, T]
 FETCH_BYTES = 8_000_000  # of payloads in one claim of a worker; larger ones are fetched separately
 
 
-class TakenBack(Exception):
+class ClaimRolledBack(Exception):
     """A claim was undone, and the acks that went with it: one of those was refused."""
 
 
-class TooBusy(TakenBack):
+class ClaimRefused(ClaimRolledBack):
     """Or all were good, but the claim met a job that must not come now."""
 
 
-class Beside(NamedTuple):
+class WorkerLoad(NamedTuple):
     """What a worker has as it claims. Among more jobs than handlers are free it must not get one
     that may be tried only once, or for which others of its key wait; nor one that is to be alone
     while it has others."""
@@ -38,7 +38,7 @@ class Beside(NamedTuple):
     others: bool  # jobs
 
 
-class Told(NamedTuple):
+class CheckIn(NamedTuple):
     """What a worker tells of a queue, with the attempts that have ended since the last time."""
 
     worker_id: str
@@ -52,16 +52,16 @@ class Told(NamedTuple):
     took: list[int]
 
 
-class Make(Protocol):
+class Execute(Protocol):
     """Makes a call and returns its answer."""
 
     def __call__(self, call: Call[T], /) -> T: ...
 
 
-class Steps(Protocol[T_co]):
+class Operation(Protocol[T_co]):
     """What is to be done, by one call or several, once there is somebody to make them."""
 
-    def __call__(self, make: Make, /) -> T_co: ...
+    def __call__(self, execute: Execute, /) -> T_co: ...
 
 
 class Call(NamedTuple, Generic[T]):
@@ -74,10 +74,10 @@ class Call(NamedTuple, Generic[T]):
     # For large payloads: makes the statement together with the calls that precede or follow it.
     script: Callable[[], Script[T]] | None = None
 
-    def __call__(self, make: Make, /) -> T:
+    def __call__(self, execute: Execute, /) -> T:
         if self.script is None:
-            return make(self)
-        return run_script(self.script(), make, self.tx)
+            return execute(self)
+        return run_script(self.script(), execute, self.tx)
 
     def within(self, tx: object) -> Call[T]:
         return self if tx is None else self._replace(tx=tx)
@@ -92,13 +92,13 @@ def _converted(script: Script[T], convert: Callable[[T], U]) -> Script[U]:
     return convert((yield from script))
 
 
-def run_script(script: Script[T], make: Make, tx: object = None) -> T:
+def run_script(script: Script[T], execute: Execute, tx: object = None) -> T:
     """Make the calls of a script and return its result."""
     try:
         call = next(script)
         while True:
             try:
-                answer = make(call.within(tx))
+                answer = execute(call.within(tx))
             except BaseException as error:
                 call = script.throw(error)
             else:
@@ -113,7 +113,7 @@ class Calls(Protocol):
 
     SINGLE_WRITER: bool  # whether a call that writes makes all other writers wait
 
-    def accepted(self, name: str, /, **arguments: str | int | None) -> Call[bool]: ...
+    def boolean(self, name: str, /, **arguments: str | int | None) -> Call[bool]: ...
     def each(self, name: str, queue: str, job_ids: list[int]) -> Call[list[int]]: ...
     def enqueue(self, queue: str, payload: str, **options: int | str) -> Call[int | None]: ...
     def enqueue_batch(
@@ -145,7 +145,7 @@ class Calls(Protocol):
     def notify(self, channel: str, payload: str) -> Call[None]: ...
     def payload_limit(self) -> Call[int]: ...
     def set_payload_limit(self, max_bytes: int | None) -> Call[None]: ...
-    def check_in(self, told: Told) -> Call[None]: ...
+    def check_in(self, told: CheckIn) -> Call[None]: ...
 
     # By the clock of the database, in seconds from now.
     def next_due_s(self, queue: str) -> Call[float | None]: ...
@@ -153,19 +153,19 @@ class Calls(Protocol):
     def leader_lapses_s(self) -> Call[float]: ...
 
     # What may take several calls.
-    def look(
+    def ack_and_claim(
         self,
-        make: Make,
+        execute: Execute,
         queue: str,
         worker_id: str,
         n: int,
-        beside: Beside | None = None,
+        load: WorkerLoad | None = None,
         acks: Sequence[Claim] = (),
     ) -> tuple[Rows, float | None]: ...
-    def settle(
-        self, make: Make, name: str, queue: str, claims: Sequence[Claim]
+    def update_claims(
+        self, execute: Execute, name: str, queue: str, claims: Sequence[Claim]
     ) -> dict[Claim, bool]: ...
-    def fire_schedules(self, make: Make, name: str | None, n: int | None) -> Rows: ...
+    def fire_schedules(self, execute: Execute, name: str | None, n: int | None) -> Rows: ...
 
 
 def nothing(rows: Rows) -> None:

@@ -128,7 +128,7 @@ def public_name(what: str, value: str, longest: int = 255) -> str:
     return value
 
 
-def queue_behind(outbox: str) -> str:
+def outbox_queue_name(outbox: str) -> str:
     """The name in the database of an outbox, which is a queue there."""
     return _OUTBOX + outbox
 
@@ -138,7 +138,7 @@ def stream_channel(stream: str) -> str:
     return STREAM + stream
 
 
-def addressed(queue: str) -> dict[str, str]:
+def queue_argument(queue: str) -> dict[str, str]:
     """The argument by which a call that adds, claims or withdraws jobs names their queue."""
     if queue.startswith(_OUTBOX):
         return {"outbox": queue.removeprefix(_OUTBOX)}

@@ -12,7 +12,7 @@ from itertools import islice
 from typing import TypeVar
 
 from ..errors import Busy
-from . import Calls, Make
+from . import Calls, Execute
 
 T = TypeVar("T")
 
@@ -53,17 +53,19 @@ def pause_after(calls: Calls, took_s: float) -> float:
     return min(took_s, _LONGEST_RETRY_S) + 0.002 if calls.SINGLE_WRITER else 0.0
 
 
-def sweep(calls: Calls, make: Make, queue: str) -> Iterator[tuple[int, int]]:
+def sweep(calls: Calls, execute: Execute, queue: str) -> Iterator[tuple[int, int]]:
     """Sweep a queue. Yields how many jobs each batch expired and pruned."""
-    return in_batches(calls, lambda n: make(calls.sweep_expired(queue, n)), max)
+    return in_batches(calls, lambda n: execute(calls.sweep_expired(queue, n)), max)
 
 
-def trim(calls: Calls, make: Make, stream: str, event_offset: int | None) -> Iterator[int]:
+def trim(calls: Calls, execute: Execute, stream: str, event_offset: int | None) -> Iterator[int]:
     """Trim a stream. Yields how many events each batch deleted."""
-    return in_batches(calls, lambda n: make(calls.trim_stream(stream, event_offset, n)), int)
+    return in_batches(calls, lambda n: execute(calls.trim_stream(stream, event_offset, n)), int)
 
 
-def each(calls: Calls, make: Make, name: str, queue: str, job_ids: Iterable[int]) -> Iterator[int]:
+def each(
+    calls: Calls, execute: Execute, name: str, queue: str, job_ids: Iterable[int]
+) -> Iterator[int]:
     """Revive or discard dead jobs. Yields how many jobs of each batch were still dead."""
     remaining = iter(job_ids)
     pending: list[int] = []  # kept until their batch succeeds, because it may be repeated
@@ -71,8 +73,8 @@ def each(calls: Calls, make: Make, name: str, queue: str, job_ids: Iterable[int]
     def batch(n: int) -> tuple[int, int]:
         pending.extend(islice(remaining, max(0, n - len(pending))))
         sent = pending[:n]
-        accepted = make(calls.each(name, queue, sent))
+        boolean = execute(calls.each(name, queue, sent))
         del pending[:n]
-        return len(sent), len(accepted)
+        return len(sent), len(boolean)
 
-    return (accepted for _, accepted in in_batches(calls, batch, lambda counts: counts[0]))
+    return (boolean for _, boolean in in_batches(calls, batch, lambda counts: counts[0]))

@@ -12,7 +12,7 @@ from shutil import get_terminal_size
 from textwrap import fill
 from typing import Any, TypeAlias
 
-from ..calls.arguments import addressed, name_text, queue_behind
+from ..calls.arguments import name_text, outbox_queue_name, queue_argument
 from ..errors import AlkstoreError, InvalidName
 from ..ops.reading import installed, reading
 from ..ops.text import Column, json_line, printable, table
@@ -200,8 +200,8 @@ def queue_name(options: argparse.Namespace) -> str:
     """The name that the database has for it; any name that text can be."""
     given = name_text(kind(options), options.queue)
     if options.outbox:
-        return queue_behind(given)
-    if (own := addressed(given).get("outbox")) is not None:
+        return outbox_queue_name(given)
+    if (own := queue_argument(given).get("outbox")) is not None:
         raise InvalidName(
             f"invalid_name: {given!r} is the internal name of an outbox; use {own} --outbox"
         )
@@ -210,7 +210,7 @@ def queue_name(options: argparse.Namespace) -> str:
 
 def as_given(queue: str) -> str:
     """What a queue of the database is called by the commands."""
-    [(kind, name)] = addressed(queue).items()
+    [(kind, name)] = queue_argument(queue).items()
     return f"{name} --outbox" if kind == "outbox" else name
 
 

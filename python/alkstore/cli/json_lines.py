@@ -46,7 +46,7 @@ def enqueue_lines(
 
         def enqueue(payloads: list[RawJson], tx: Transaction) -> None:
             call = store._calls.enqueue_batch(jobs._queue, payloads, **sql_options)
-            job_ids.extend(call.within(tx)(store._engine.make))
+            job_ids.extend(call.within(tx)(store._engine.execute))
 
         _send(store, argument, enqueue, partial(jobs.enqueue, **options))
         yield from job_ids

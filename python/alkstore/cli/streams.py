@@ -12,7 +12,7 @@ from ..job import Event
 from ..ops import bulk
 from ..ops.text import Column, distance, json_line, legible, printable, utc
 from ..ops.views import Row
-from ..stop import Bell
+from ..stop import Wakeup
 from .common import (
     Commands,
     add_command,
@@ -148,15 +148,15 @@ def _cells(row: Row, now: int) -> list[str]:
 
 def _tail(options: argparse.Namespace) -> Iterator[str]:
     """Once it has begun, the database may be away for a while."""
-    bell = Bell()
+    wakeup = Wakeup()
     with opened(options) as store:
         stream = store.stream(options.stream)
         offset = stream.last_offset() if options.after is None else options.after
         if is_interactive():
             warn_if_unknown_stream(options)
-        with store._engine.wakes.subscribe(stream_channel(stream.name), bell) as subscription:
+        with store._engine.notifier.subscribe(stream_channel(stream.name), wakeup) as subscription:
             while True:
-                subscription.look()
+                subscription.arm()
                 try:
                     events = stream.read_after(offset)
                 except (Busy, Unavailable) as error:
@@ -167,7 +167,7 @@ def _tail(options: argparse.Namespace) -> Iterator[str]:
                     yield _event(event, as_json=options.json)
                 if not events:
                     sys.stdout.flush()
-                    bell.wait(_LOOK_S)
+                    wakeup.wait(_LOOK_S)
 
 
 def _event(event: Event, *, as_json: bool) -> str:

@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from difflib import get_close_matches
 
-from ..calls.arguments import addressed
+from ..calls.arguments import queue_argument
 from ..ops.text import printable
 from .common import as_given, failures, queue_name, views, what
 
@@ -38,7 +38,7 @@ def warn_if_unknown_queue(options: argparse.Namespace, *, always: bool = False) 
                 return
             known.update(name for (name,) in view.rows(_QUEUES_WITH_JOBS, ()))
         # An outbox is matched by its own name, so that a forgotten --outbox is noticed too.
-        by_own_name = {own: name for name in sorted(known) for own in addressed(name).values()}
+        by_own_name = {own: name for name in sorted(known) for own in queue_argument(name).values()}
         match = _closest(options.queue, by_own_name)
         if match is not None:
             suggestion = as_given(by_own_name[match])

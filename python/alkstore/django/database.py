@@ -11,8 +11,8 @@ from typing import Any, TypeVar
 from django.core.exceptions import ImproperlyConfigured
 from django.db import connection, transaction
 
-from ..calls import Call, Calls, Steps
-from ..engines.callers import POSTGRES, SQLITE, ask
+from ..calls import Call, Calls, Operation
+from ..engines.adapters import POSTGRES, SQLITE, ask
 from ..engines.engine import Engine
 from ..engines.installers import installer
 from ..engines.migrations import split_sqlite
@@ -44,7 +44,7 @@ class DjangoStore(Store):
     def _calls(self) -> Calls:  # type: ignore[override]  # not before there are settings
         return (_postgres() if _dialect() == POSTGRES else SqliteEngine).calls
 
-    def _make(self, describe: Callable[[], Steps[Any]]) -> Any:
+    def _execute(self, describe: Callable[[], Operation[Any]]) -> Any:
         return describe()(self._ask)
 
     def _ask(self, call: Call[T]) -> T:

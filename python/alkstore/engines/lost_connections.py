@@ -10,7 +10,7 @@ from operator import attrgetter
 from typing import Any
 
 from ..calls.transaction import Transaction
-from ..errors import Unavailable, of_driver
+from ..errors import Unavailable, driver_error
 
 _PENDING_ROLLBACK_AFTER_DISCONNECT = "8s2b"  # SQLAlchemy's error code
 
@@ -23,7 +23,7 @@ def is_lost(raised: Exception, tx: object) -> bool:
 
 
 def _reports_loss(raised: Exception) -> bool:
-    cause = of_driver(raised)
+    cause = driver_error(raised)
     if getattr(raised, "connection_invalidated", False):
         return True
     if getattr(raised, "code", None) == _PENDING_ROLLBACK_AFTER_DISCONNECT:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from ..calls import batches
-from ..calls.arguments import addressed
+from ..calls.arguments import queue_argument
 from ..store import Store
 from .views import Views
 
@@ -13,18 +13,20 @@ from .views import Views
 def each(store: Store, call: str, queue: str, job_ids: Iterable[int]) -> Iterator[int]:
     """Revive or discard dead jobs. Yields how many jobs of each batch were still dead."""
     _check_name(store, queue)
-    return batches.each(store._calls, store._engine.make, call, queue, job_ids)
+    return batches.each(store._calls, store._engine.execute, call, queue, job_ids)
 
 
 def sweep(store: Store, queue: str) -> Iterator[tuple[int, int]]:
     """Sweep a queue. Yields how many jobs each batch expired and pruned."""
     _check_name(store, queue)
-    return batches.sweep(store._calls, store._engine.make, queue)
+    return batches.sweep(store._calls, store._engine.execute, queue)
 
 
 def trim(store: Store, stream: str, event_offset: int | None) -> Iterator[int]:
     """Trim a stream. Yields how many events each batch deleted."""
-    return batches.trim(store._calls, store._engine.make, store.stream(stream).name, event_offset)
+    return batches.trim(
+        store._calls, store._engine.execute, store.stream(stream).name, event_offset
+    )
 
 
 def fire(store: Store, views: Views) -> Iterator[int]:
@@ -48,5 +50,5 @@ def fire(store: Store, views: Views) -> Iterator[int]:
 
 
 def _check_name(store: Store, queue: str) -> None:
-    [(kind, name)] = addressed(queue).items()
+    [(kind, name)] = queue_argument(queue).items()
     getattr(store, kind)(name)

@@ -50,7 +50,7 @@ def _existing(path: str) -> sqlite3.Connection:
         raise NotInstalled(
             f"database file {path} does not exist: check the path, or run `alkstore install`"
         )
-    with connected(path, busy_timeout_s=5.0, make=False) as connection:
+    with connected(path, busy_timeout_s=5.0, create=False) as connection:
         connection.execute("PRAGMA query_only = ON")
         found = inspect(connection)
         _check_readable(found, "alkstore", ["trigger"])  # views name indexes in INDEXED BY

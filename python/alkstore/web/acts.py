@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from itertools import islice
 
-from ..calls.arguments import addressed, at_least, integer
+from ..calls.arguments import at_least, integer, queue_argument
 from ..errors import AlkstoreError
 from ..ops import bulk
 from ..ops.reading import installed, reading
@@ -50,7 +50,7 @@ def _batches(
             yield from bulk.fire(store, views)
         return
     queue = asked["queue"]
-    [(kind, name)] = addressed(queue).items()
+    [(kind, name)] = queue_argument(queue).items()
     jobs = getattr(store, kind)(name)
     if what == "sweep":
         yield from map(sum, bulk.sweep(store, queue))

@@ -11,7 +11,7 @@ from urllib.parse import urlencode
 from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup, escape
 
-from ..calls.arguments import addressed
+from ..calls.arguments import queue_argument
 from ..engines.installers import SCHEMA_VERSION
 from ..ops.text import distance, legible, printable, span, utc
 from ..ops.views import Row
@@ -46,7 +46,7 @@ def drawer(**settings: Any) -> Draw:
     environment.globals |= {
         **settings,
         "bars": _bars,
-        "named": addressed,
+        "named": queue_argument,
         "quantile": quantile,
         "to": to,
         "utc": utc,

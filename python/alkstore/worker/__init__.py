@@ -1,4 +1,9 @@
-"""The worker runtime. Only the names exported here are public."""
+"""The worker runtime. Only the names exported here are public.
+
+`Worker.run` calls `supervisor.run`, which starts a `Dispatcher` in its own thread. The dispatcher
+claims jobs into `InFlight` and submits them to an `Executor`. Their outcomes go to the `Completer`,
+which the dispatcher flushes to the database. `Heartbeats` extends the claims meanwhile.
+"""
 
 from .handlers import Handler
 from .worker import Worker

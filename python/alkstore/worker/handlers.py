@@ -1,64 +1,41 @@
-"""What a handler may be, and what it may return."""
+"""Checks that a handler really does its work when it is called or awaited."""
 
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable
 from functools import partial
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
-from typing import Any, Protocol, TypeAlias
+from typing import Any
 
-from ..calls.transaction import Awaited, Blocking
-from ..job import JobHandle
-from .claimer import Claimed
-
-Handler: TypeAlias = (
-    Callable[[JobHandle[Blocking]], object]
-    | Callable[[JobHandle[Awaited]], Coroutine[Any, Any, object]]
-)
-"""The type of a `Worker` handler: a function or coroutine function that takes one job.
-
-A function receives a `JobHandle`, and a coroutine function receives an `AsyncJobHandle`. The
-return value is ignored. Generator functions are not accepted.
-"""
+from ..job import Handler as Handler
 
 
-class Ended(Protocol):
-    """Told of each job when its handler is done, with what that raised.
-
-    interrupted: from outside, as by the end of its event loop.
-    """
-
-    def __call__(
-        self, claimed: Claimed, error: BaseException | None, interrupted: bool = False
-    ) -> None: ...
-
-
-def checked(handler: Handler) -> Handler:
-    """Raises TypeError for what would not do its work when it is called, or awaited."""
-    generates = (inspect.isgeneratorfunction, inspect.isasyncgenfunction)
-    if not callable(handler) or any(_is(handler, kind) for kind in generates):
+def validate_handler(handler: Handler) -> Handler:
+    """Return the handler. Raise TypeError if it is not callable, or is a generator function."""
+    generator_tests = (inspect.isgeneratorfunction, inspect.isasyncgenfunction)
+    if not callable(handler) or any(_matches(handler, test) for test in generator_tests):
         raise TypeError(f"a handler must be a function or a coroutine function, not {handler!r}")
     return handler
 
 
-def is_awaited(handler: Handler) -> bool:
-    return _is(handler, inspect.iscoroutinefunction)
+def is_async(handler: Handler) -> bool:
+    return _matches(handler, inspect.iscoroutinefunction)
 
 
-def _is(handler: Any, kind: Callable[[object], bool]) -> bool:
-    """Whether it is of that kind itself, or by its __call__."""
+def _matches(handler: Any, test: Callable[[object], bool]) -> bool:
+    """Apply an `inspect` test to a function, a partial or an object with `__call__`."""
     while isinstance(handler, partial):
         handler = handler.func
-    return kind(handler) or kind(type(handler).__call__)
+    return test(handler) or test(type(handler).__call__)
 
 
-def finish(result: object) -> None:
-    """Refuse what has done nothing yet."""
-    # By its type: a proxy may raise when it is asked for its class.
+def check_result(result: object) -> None:
+    """Raise TypeError if a handler returned a coroutine or generator, whose code has not run."""
+    # Not isinstance(): it reads __class__, which can raise on a lazy proxy object.
     if type(result) in (CoroutineType, GeneratorType, AsyncGeneratorType):
         if isinstance(result, CoroutineType):
-            result.close()  # without a warning that it was never awaited
+            result.close()  # avoids the "never awaited" warning
         raise TypeError(
             f"the handler returned an unstarted {type(result).__name__}: handlers must not yield, "
             "and a wrapper around an async handler must be `async def` and await it"

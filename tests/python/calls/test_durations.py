@@ -12,7 +12,7 @@ import pytest
 import alkstore
 from alkstore import InvalidOption, Retry, StopToken, Worker
 from alkstore.calls.durations import Duration
-from alkstore.jobs import Options
+from alkstore.queue_base import Options
 from tests.python.helpers.clock import after
 from tests.releases.surface import python as public
 

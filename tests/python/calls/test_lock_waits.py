@@ -13,7 +13,7 @@ from alkstore import Busy, LockHeld, locks
 @pytest.fixture
 def waits(store, clock, monkeypatch):
     """Functions that run after the next acquire_lock calls, each of which takes 100 seconds."""
-    pending, waited, make = [], [], store._engine.make
+    pending, waited, make = [], [], store._engine.execute
     monotonic = SimpleNamespace(monotonic=lambda: time.monotonic() + sum(waited))
     monkeypatch.setattr(locks, "time", monotonic)
 
@@ -25,7 +25,7 @@ def waits(store, clock, monkeypatch):
             pending.pop()()
         return answer
 
-    monkeypatch.setattr(store._engine, "make", slow)
+    monkeypatch.setattr(store._engine, "execute", slow)
     return pending
 
 

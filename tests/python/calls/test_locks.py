@@ -150,12 +150,12 @@ def test_the_time_of_a_lock_counts_from_before_each_call(
     store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The database may have given it at once, and its answer have been long on the way."""
-    accepted = store._calls.accepted
+    accepted = store._calls.boolean
 
     def late(call: str, **arguments: Any) -> Any:
         return accepted(call, **arguments).then(lambda answer: (time.sleep(0.5), answer)[1])
 
-    monkeypatch.setattr(store._calls, "accepted", late)
+    monkeypatch.setattr(store._calls, "boolean", late)
     with store.lock("l", 3) as lock:
         first = lock._deadline
         assert first <= time.monotonic() - 0.5 + 3

@@ -27,7 +27,7 @@ from alkstore import (
     StoreClosed,
     Worker,
 )
-from alkstore.calls.arguments import queue_behind
+from alkstore.calls.arguments import outbox_queue_name
 from tests.python.helpers.clock import Clock, after
 from tests.python.helpers.names import (
     BAD_NAMES,
@@ -109,7 +109,7 @@ def test_wrong_arguments_are_refused_and_add_nothing(store: Store, outbox: Outbo
         outbox.run(print, concurrency=0)
     with pytest.raises(InvalidName):
         outbox.run(print, worker_id="a\0b")
-    assert store._engine.make(store._calls.next_due(outbox._queue)) is None
+    assert store._engine.execute(store._calls.next_due(outbox._queue)) is None
 
 
 def test_a_queue_and_an_outbox_of_one_name_have_nothing_in_common(
@@ -156,7 +156,7 @@ def test_the_name_rule_of_the_package_is_that_of_the_engines(store: Store) -> No
     bad = ["", "n" * 238, "é" * 119, *RESERVED_NAMES, "__alkstore_outbox_mail"]
     for name in [*good, "n" * 237, "é" * 118, *bad]:
         outbox = store.outbox("mail")
-        outbox._queue = queue_behind(name)  # past the package's own check
+        outbox._queue = outbox_queue_name(name)  # past the package's own check
         by_engine = refusal(lambda outbox=outbox: outbox.enqueue(1))
         assert by_engine is (InvalidName if name in bad else None), name
         assert refusal(lambda name=name: store.outbox(name)) is by_engine, name

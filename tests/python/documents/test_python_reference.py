@@ -69,7 +69,9 @@ def test_signatures_are_those_that_users_see(reference):
         "[`AsyncStore.queue`](#storequeue)\n",
     ]:
         assert text in reference.text
-    internal = r"\b(?:Call|Steps|UntilStopped|Opened|Unpack|Jobs)\[|\b(?:Blocking|Awaited)\b"
+    internal = (
+        r"\b(?:Call|Operation|UntilStopped|BaseStore|Unpack|QueueBase)\[|\b(?:SyncTx|AsyncTx)\b"
+    )
     assert re.findall(internal, reference.text) == []
 
 

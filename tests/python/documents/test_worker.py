@@ -32,12 +32,12 @@ def test_the_settings_are_those_of_the_class() -> None:
 
 @pytest.mark.parametrize(
     ("heading", "calls"),
-    [("Warnings", ("warning", "complain", "_complain")), ("Info messages", ("info",))],
+    [("Warnings", ("warning", "log_throttled", "_log_throttled")), ("Info messages", ("info",))],
 )
 def test_every_log_message_is_listed(heading: str, calls: tuple[str, ...]) -> None:
     package = ROOT / "python/alkstore"
-    modules = {package / "claims.py", package / "engines/wakes.py", *package.glob("worker/*.py")}
-    modules.remove(package / "worker/reader.py")  # streams
+    modules = {package / "engines/notifier.py", *package.glob("worker/**/*.py")}
+    modules |= {*package.glob("consume/*.py")} - {package / "consume/stream.py"}
     formats = {
         node.args[0].value
         for module in modules

@@ -9,7 +9,7 @@ import psycopg
 import pytest
 
 import alkstore
-from alkstore.calls import Beside, TooBusy, postgres
+from alkstore.calls import ClaimRefused, WorkerLoad, postgres
 from tests.harness import front, releases
 from tests.harness.front import rows
 from tests.python.conftest import Databases
@@ -106,8 +106,10 @@ def test_no_rollback_takes_a_call_back(pg_url: str) -> None:
 def test_a_claim_that_a_worker_is_too_busy_for_spends_no_attempt(pg_url: str) -> None:
     with alkstore.open(pg_url) as store:
         store.queue("q").enqueue_batch([1, 2], max_attempts=1)
-        with pytest.raises(TooBusy):
-            postgres.look(store._engine.make, "q", "w", 2, Beside(free=1, others=False))
+        with pytest.raises(ClaimRefused):
+            postgres.ack_and_claim(
+                store._engine.execute, "q", "w", 2, WorkerLoad(free=1, others=False)
+            )
     jobs = rows(pg_url, "SELECT condition, attempts - released FROM alkstore.jobs")
     assert jobs == [("ready", 0)] * 2
 

@@ -9,7 +9,7 @@ from contextlib import AbstractAsyncContextManager, contextmanager
 from typing import Any, TypeVar
 
 import alkstore
-from alkstore.calls.called import make_awaited
+from alkstore.calls.methods import execute_async
 from alkstore.store import StoreCalls
 
 T = TypeVar("T")
@@ -40,8 +40,8 @@ class AwaitedStore(StoreCalls):
     def _engine(self) -> Any:
         return self._awaited._engine
 
-    def _make(self, describe: Any) -> Any:
-        return self._wait_for(make_awaited(self._awaited, describe))
+    def _execute(self, describe: Any) -> Any:
+        return self._wait_for(execute_async(self._awaited, describe))
 
     def _iterate(self, until_stopped: Any) -> Iterator[Any]:
         iterator = self._awaited._iterate(until_stopped)
@@ -63,8 +63,8 @@ class AwaitedStore(StoreCalls):
         else:
             self._wait_for(context.__aexit__(None, None, None))
 
-    def _hold(self, block: Any) -> Any:
-        return self._entered(self._awaited._hold(block))
+    def _context(self, block: Any) -> Any:
+        return self._entered(self._awaited._context(block))
 
     @contextmanager
     def transaction(self) -> Iterator[Any]:

@@ -16,11 +16,11 @@ import pytest
 
 from alkstore import Event, JobHandle, Queue, StopToken, Store, Stream
 from alkstore.calls import postgres, sqlite
-from alkstore.engines.postgres.wakes import _Channels
-from alkstore.engines.wakes import Wakes
-from alkstore.stop import Bell
-from alkstore.worker import claimer as _claimer
-from alkstore.worker import reader as _reader
+from alkstore.consume import queue as queue_consumer
+from alkstore.consume import stream as stream_consumer
+from alkstore.engines.notifier import Notifier
+from alkstore.engines.postgres.notifier import _Channels
+from alkstore.stop import Wakeup
 from tests.python.helpers.waiting import until
 from tests.python.helpers.working import JOBS, execute
 
@@ -111,8 +111,8 @@ class Seen:
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.looks: list[tuple[str, int]] = []  # by whom, and how many jobs were found
         self.claims: list[str] = []  # into which the engine has to take a lock
-        self._bells: set[Bell] = set()
-        self._asked: dict[Wakes, set[str]] = {}
+        self._wakeups: set[Wakeup] = set()
+        self._asked: dict[Notifier, set[str]] = {}
         self._watch_bells(monkeypatch)
         self._watch_listeners(monkeypatch)
         for calls in (sqlite, postgres):
@@ -121,7 +121,7 @@ class Seen:
 
     def waiting(self, consumers: int) -> bool:
         """Whether so many sleep, for as long as nothing comes."""
-        return sum(bell._rings.empty() for bell in list(self._bells)) == consumers
+        return sum(wakeup._rings.empty() for wakeup in list(self._wakeups)) == consumers
 
     def all_asked(self) -> bool:
         """Whether listeners have asked for all wakes, and woken whom they wake when they do."""
@@ -135,9 +135,9 @@ class Seen:
         self.claims.clear()
 
     def _watch_bells(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        bells = self._bells
+        bells = self._wakeups
 
-        class WatchedBell(Bell):
+        class WatchedBell(Wakeup):
             def wait(self, timeout_s: float | None = None) -> bool:
                 bells.add(self)
                 try:
@@ -145,29 +145,29 @@ class Seen:
                 finally:
                     bells.discard(self)
 
-        for waiting in (_claimer, _reader):
-            monkeypatch.setattr(waiting, "Bell", WatchedBell)
+        for waiting in (queue_consumer, stream_consumer):
+            monkeypatch.setattr(waiting, "Wakeup", WatchedBell)
 
     def _watch_listeners(self, monkeypatch: pytest.MonkeyPatch) -> None:
         listen = _Channels.listen
 
         def watched(channels: _Channels, wanted: set[str]) -> float:
-            self._asked[channels._wakes] = set()
+            self._asked[channels._notifier] = set()
             pause_s = listen(channels, wanted)
-            self._asked[channels._wakes] = set(channels._asked)
+            self._asked[channels._notifier] = set(channels._asked)
             return pause_s
 
         monkeypatch.setattr(_Channels, "listen", watched)
 
     def _watch_looks(self, monkeypatch: pytest.MonkeyPatch, calls: Any) -> None:
-        look = calls.look
+        look = calls.ack_and_claim
 
         def watched(make: Any, queue: str, worker_id: str, n: int, *more: Any) -> Any:
             jobs, due_s = look(make, queue, worker_id, n, *more)
             self.looks.append((worker_id, len(jobs)))
             return jobs, due_s
 
-        monkeypatch.setattr(calls, "look", watched)
+        monkeypatch.setattr(calls, "ack_and_claim", watched)
 
     def _watch_claims(self, monkeypatch: pytest.MonkeyPatch, calls: Any) -> None:
         claim = calls.claim
@@ -206,7 +206,7 @@ def until_idle(seen: Seen, target: str, consumers: int = 1, listeners: int = 1) 
 
 
 def wakes_threads() -> list[threading.Thread]:
-    return [thread for thread in threading.enumerate() if thread.name == "wakes"]
+    return [thread for thread in threading.enumerate() if thread.name == "notifier"]
 
 
 def states(store: Store, engine: str) -> list[tuple[Any, ...]]:

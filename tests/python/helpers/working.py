@@ -79,7 +79,7 @@ class Calls:
     def __init__(self, store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
         self.number: Counter[str] = Counter()
         calls: Any = store._calls
-        settle, look = calls.settle, calls.look
+        settle, look = calls.update_claims, calls.ack_and_claim
 
         def counted_settle(make: Any, name: str, queue: str, claims: Any) -> Any:
             answers = settle(make, name, queue, claims)
@@ -92,8 +92,8 @@ class Calls:
             self.number["acked with a claim"] += len(more[1])
             return answers
 
-        monkeypatch.setattr(calls, "settle", counted_settle)
-        monkeypatch.setattr(calls, "look", counted_look)
+        monkeypatch.setattr(calls, "update_claims", counted_settle)
+        monkeypatch.setattr(calls, "ack_and_claim", counted_look)
 
 
 def is_gone(queue: Queue, *job_ids: int) -> bool:
@@ -163,5 +163,5 @@ def locked(target: str) -> Iterator[None]:
 
 def is_looking(store: Store, queues: set[str], number: int = 0) -> bool:
     """Whether consumers of all these queues wait for a wake."""
-    looking = [subscription.queue for subscription in list(store._engine.wakes._looking)]
+    looking = [subscription.queue for subscription in list(store._engine.notifier._looking)]
     return set(looking) >= queues and len(looking) >= number

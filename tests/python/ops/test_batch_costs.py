@@ -65,7 +65,7 @@ def test_the_cost_of_a_batch(store, engine, target, clock, monkeypatch):
     set_batch_size(monkeypatch, BATCH)
     with reading(target, "alkstore") as views:
         measure = {"sqlite": sqlite_meter, "postgres": postgres_meter}[engine](store, views)
-        rows, make, costs, most = views.rows, store._engine.make, [], {}
+        rows, make, costs, most = views.rows, store._engine.execute, [], {}
 
         def measured(sql, values, run):
             if len(costs) == 10:
@@ -75,7 +75,7 @@ def test_the_cost_of_a_batch(store, engine, target, clock, monkeypatch):
             return result
 
         monkeypatch.setattr(views, "rows", lambda *a: measured(*a, lambda: list(rows(*a))))
-        monkeypatch.setattr(store._engine, "make", lambda c: measured(*c[:2], lambda: make(c)))
+        monkeypatch.setattr(store._engine, "execute", lambda c: measured(*c[:2], lambda: make(c)))
         for search in (
             lambda: list(views.dead_ids("dead", "a rare error", None)),
             lambda: list(views.dead_ids("a small queue", "", None)),

@@ -17,7 +17,7 @@ import pytest
 import alkstore
 from alkstore import JobHandle, Store, StoreClosed
 from alkstore.engines.postgres import connections as _postgres_connection
-from alkstore.engines.postgres import wakes as _postgres_wakes
+from alkstore.engines.postgres import notifier as _postgres_notifier
 from tests.harness import pgbouncer
 from tests.harness.pgbouncer import PgBouncer
 from tests.harness.server import Server
@@ -45,8 +45,8 @@ def store(pg_url: str) -> Iterator[Store]:
 @pytest.fixture
 def short_waits(monkeypatch: pytest.MonkeyPatch) -> None:
     """For a second what is half a minute."""
-    monkeypatch.setattr(_postgres_wakes, "_LOOK_AFTER_S", 0.5)
-    monkeypatch.setattr(_postgres_wakes, "_CHECK_S", 0.5)
+    monkeypatch.setattr(_postgres_notifier, "_LOOK_AFTER_S", 0.5)
+    monkeypatch.setattr(_postgres_notifier, "_CHECK_S", 0.5)
     monkeypatch.setattr(_postgres_connection, "_ANSWER_WITHIN_S", 1.0)
 
 
@@ -200,7 +200,9 @@ def test_without_a_listener_it_polls(
     with Proxy("127.0.0.1", server.port or 0) as proxy:
         parameters = {**store._engine._parameters, "port": proxy.port, "connect_timeout": 2}
         monkeypatch.setattr(
-            store._engine.wakes, "_connect", lambda: _postgres_connection.connect_thread(parameters)
+            store._engine.notifier,
+            "_connect",
+            lambda: _postgres_connection.connect_thread(parameters),
         )
         with Consumer(store.queue("q"), poll_s=0.2) as consumer:
             until(lambda: len(listening(pg_url)) == 1)

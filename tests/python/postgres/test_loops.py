@@ -32,7 +32,7 @@ def failed(code: str, monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
 
     def fail_at_first(connection: Any, call: Any) -> Any:
         name = call.sql.partition("alkstore.")[2].partition("(")[0]
-        ours = threading.current_thread().name.startswith(("courier", "heart", "lock", "runner"))
+        ours = threading.current_thread().name.startswith(("dispatcher", "heart", "lock", "runner"))
         if ours and failed[name] < IN_VAIN:
             failed[name] += 1
             raise psycopg.errors.lookup(code)("not now")

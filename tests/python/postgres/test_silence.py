@@ -11,7 +11,7 @@ import pytest
 
 import alkstore
 from alkstore import Store
-from alkstore.worker import run as _work
+from alkstore.worker import supervisor
 from tests.python.helpers.proxy import Proxy
 from tests.python.helpers.waiting import until
 from tests.python.helpers.working import Gate, Running, record, warnings
@@ -23,12 +23,12 @@ LET_GO_S = 1.0
 def proxy(pg_url: str) -> Iterator[Proxy]:
     with Proxy("127.0.0.1", urlsplit(pg_url).port or 0) as proxy:
         yield proxy
-    until(lambda: all(thread.name != "courier" for thread in threading.enumerate()))
+    until(lambda: all(thread.name != "dispatcher" for thread in threading.enumerate()))
 
 
 @pytest.fixture
 def through(pg_url: str, proxy: Proxy, monkeypatch: pytest.MonkeyPatch) -> Iterator[Store]:
-    monkeypatch.setattr(_work, "_LET_GO_S", LET_GO_S)
+    monkeypatch.setattr(supervisor, "_SHUTDOWN_TIMEOUT_S", LET_GO_S)
     url = urlsplit(pg_url)._replace(netloc=f"postgres@127.0.0.1:{proxy.port}").geturl()
     with alkstore.open(f"{url}?connect_timeout=2") as store:
         yield store
@@ -80,8 +80,8 @@ def test_the_drain_counts_from_the_stop_not_from_when_it_is_noticed(
     worker = Running(store, {"q": gate}, drain_s=100)
     until(lambda: gate.begun)
     worker.stop.set()
-    assert worker.stop._stop.given_at is not None
-    worker.stop._stop.given_at -= 100
+    assert worker.stop._stop.stopped_at is not None
+    worker.stop._stop.stopped_at -= 100
     worker.join()
     assert worker.error is None
     assert record(queue, job_id).state == "pending"

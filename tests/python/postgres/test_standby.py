@@ -11,9 +11,9 @@ import pytest
 
 import alkstore
 from alkstore import Event, Store, Unavailable, web
-from alkstore.engines import complaints
+from alkstore.consume import stream as stream_consumer
+from alkstore.engines import log_throttle
 from alkstore.web.pages import PAGES
-from alkstore.worker import reader
 from tests.harness.server import Server
 from tests.harness.standby import Copy, Pair, original, paired
 from tests.python.documents.test_readme import ROOT, blocks, run_python
@@ -174,8 +174,8 @@ def test_a_consumer_that_is_ahead_goes_back(
     store: Store, pair: Pair, monkeypatch: pytest.MonkeyPatch, finds_it_away: bool, new: int
 ) -> None:
     """It has read up to an offset that is now another event's, or nobody's."""
-    monkeypatch.setattr(reader, "_SAVE_S", LONG_S)
-    monkeypatch.setattr(reader, "_LOCK_S", LONG_S)
+    monkeypatch.setattr(stream_consumer, "_SAVE_S", LONG_S)
+    monkeypatch.setattr(stream_consumer, "_LOCK_S", LONG_S)
     stream, published = store.stream("s"), threading.Event()
 
     def promote() -> None:
@@ -189,13 +189,13 @@ def test_a_consumer_that_is_ahead_goes_back(
             if not finds_it_away:
                 promote()
 
-    class Pauses(complaints.Pauses):
+    class Backoff(log_throttle.Backoff):
         def next_s(self) -> float:
             if finds_it_away:
                 promote()
             return 0.0
 
-    monkeypatch.setattr(reader, "Pauses", Pauses)
+    monkeypatch.setattr(stream_consumer, "Backoff", Backoff)
     stream.publish("kept")
     lost = [*["lost"] * 50, "last"]
     with Follower(stream, work=work) as follower:

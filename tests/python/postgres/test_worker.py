@@ -17,7 +17,7 @@ from psycopg.sql import SQL, Identifier
 import alkstore
 from alkstore import JobHandle, Store, Unavailable
 from alkstore.calls import postgres as calls
-from alkstore.worker import chores
+from alkstore.consume import maintenance
 from tests.harness.server import Server
 from tests.python.helpers.roles import Roles
 from tests.python.helpers.waiting import until
@@ -86,8 +86,8 @@ def test_it_needs_three_connections_beside_the_pool(
 def test_to_check_in_it_needs_no_other(
     pg_url: str, watcher: psycopg.Connection, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(chores, "_FIRST_S", 3.0)  # it has looked for jobs by then
-    monkeypatch.setattr(chores, "_EVERY_S", 0.01)
+    monkeypatch.setattr(maintenance, "_INITIAL_DELAY_S", 3.0)  # it has looked for jobs by then
+    monkeypatch.setattr(maintenance, "_CHECK_IN_INTERVAL_S", 0.01)
     with (
         alkstore.open(pg_url + "?application_name=worker") as store,
         running(store, {f"q{n}": print for n in range(20)}, poll_s=600),
@@ -195,7 +195,7 @@ def test_an_outcome_that_arrived_unheard_is_sent_again_without_a_word(
     payloads: list[str],
 ) -> None:
     sent: Counter[str] = Counter()
-    settle, accepted, look = calls.settle, calls.accepted, calls.look
+    settle, accepted, look = calls.update_claims, calls.boolean, calls.ack_and_claim
 
     def deaf_settle(make: Any, call: str, queue: str, claims: Any) -> Any:
         answers = settle(make, call, queue, claims)
@@ -220,9 +220,9 @@ def test_an_outcome_that_arrived_unheard_is_sent_again_without_a_word(
             raise Unavailable("the connection was lost")
         return answer
 
-    monkeypatch.setattr(calls, "look", deaf_look)
-    monkeypatch.setattr(calls, "settle", deaf_settle)
-    monkeypatch.setattr(calls, "accepted", deaf_accepted)
+    monkeypatch.setattr(calls, "ack_and_claim", deaf_look)
+    monkeypatch.setattr(calls, "update_claims", deaf_settle)
+    monkeypatch.setattr(calls, "boolean", deaf_accepted)
     queue = pg_store.queue("q")
 
     def handle(job: JobHandle) -> None:
@@ -318,7 +318,7 @@ def test_a_locked_row_is_settled_when_it_is_free(
 def test_nothing_waits_for_a_check_in(
     pg_store: Store, watcher: psycopg.Connection, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(chores, "_FIRST_S", 0.0)
+    monkeypatch.setattr(maintenance, "_INITIAL_DELAY_S", 0.0)
     watcher.execute("""
         CREATE FUNCTION hang() RETURNS trigger LANGUAGE plpgsql
         AS 'BEGIN PERFORM pg_sleep(3600); RETURN NEW; END';
@@ -379,8 +379,8 @@ def test_who_may_not_check_in_works_on_and_says_it_once(
     pg_store: Store, pg_url: str, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As after an upgrade, which grants nothing new."""
-    monkeypatch.setattr(chores, "_FIRST_S", 0.0)
-    monkeypatch.setattr(chores, "_REFUSED_S", 0.01)
+    monkeypatch.setattr(maintenance, "_INITIAL_DELAY_S", 0.0)
+    monkeypatch.setattr(maintenance, "_REFUSED_INTERVAL_S", 0.01)
     queue = pg_store.queue("q")
     with closing(Roles(pg_url)) as roles:
         url = roles.create("worker")

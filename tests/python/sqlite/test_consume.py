@@ -18,12 +18,12 @@ import pytest
 import alkstore
 from alkstore import AlkstoreError, JobHandle, Store, StoreClosed
 from alkstore.calls import sqlite as calls
-from alkstore.engines.complaints import Complaints
+from alkstore.consume import maintenance
+from alkstore.engines.log_throttle import LogThrottle
 from alkstore.engines.sqlite import wakes as _sqlite_wakes
 from alkstore.engines.sqlite.engine import SqliteSession
-from alkstore.engines.sqlite.wakes import SqliteWakes
-from alkstore.stop import Bell
-from alkstore.worker import chores
+from alkstore.engines.sqlite.notifier import SqliteNotifier
+from alkstore.stop import Wakeup
 from tests.python.helpers.consuming import (
     Consumer,
     Seen,
@@ -142,8 +142,8 @@ def test_idle_consumers_write_nothing(
 def test_check_ins_make_nobody_claim(
     sqlite_path: Path, store: Store, seen: Seen, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(chores, "_FIRST_S", 0.0)
-    monkeypatch.setattr(chores, "_EVERY_S", 0.01)
+    monkeypatch.setattr(maintenance, "_INITIAL_DELAY_S", 0.0)
+    monkeypatch.setattr(maintenance, "_CHECK_IN_INTERVAL_S", 0.01)
     told: Counter[str] = Counter()
     check_in = calls.check_in
 
@@ -166,7 +166,7 @@ def test_check_ins_make_nobody_claim(
 
 WAITS = """
 import sys, alkstore
-alkstore.worker.chores._FIRST_S = 600
+alkstore.consume.maintenance._INITIAL_DELAY_S = 600
 class Told(alkstore.StopToken):
     def is_set(self):
         print("looks", flush=True)
@@ -276,18 +276,21 @@ class Watched:
     """A watcher of a database that is none, run in this thread."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        self.database, self.clock, self.bell = Database(), Clock(monkeypatch), Bell()
+        self.database, self.clock, self.wakeup = Database(), Clock(monkeypatch), Wakeup()
 
         @contextmanager
         def session() -> Iterator[Any]:
             yield self.database
 
-        self.wakes = SqliteWakes(session, Complaints())
+        self.wakes = SqliteNotifier(session, LogThrottle())
 
     def run(self, pauses: int, after_pause: Callable[[int], object] = lambda number: None) -> None:
-        with monkeypatched_thread(self.wakes), self.wakes.subscribe("q", self.bell) as subscription:
+        with (
+            monkeypatched_thread(self.wakes),
+            self.wakes.subscribe("q", self.wakeup) as subscription,
+        ):
             self.subscription = subscription
-            subscription.look()
+            subscription.arm()
 
             def step() -> None:
                 after_pause(len(self.clock.pauses))
@@ -300,7 +303,7 @@ class Watched:
 
 
 @contextmanager
-def monkeypatched_thread(wakes: SqliteWakes) -> Iterator[None]:
+def monkeypatched_thread(wakes: SqliteNotifier) -> Iterator[None]:
     """Let it have no thread of its own."""
     wakes._thread = threading.current_thread()
     yield
@@ -353,7 +356,7 @@ def test_a_job_makes_the_watcher_fast_again(monkeypatch: pytest.MonkeyPatch) -> 
 
     watched.run(11, commit)
     assert watched.clock.pauses == [0.025] * 10 + [0.0005]
-    assert watched.bell.wait(0)
+    assert watched.wakeup.wait(0)
 
 
 def test_the_watcher_rests_while_all_have_work(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -362,11 +365,11 @@ def test_the_watcher_rests_while_all_have_work(monkeypatch: pytest.MonkeyPatch) 
 
     def rest(seconds: float) -> None:
         watched.clock.sleep(seconds)
-        rung.append(Bell.wait(watched.wakes._became_idle, 0))
+        rung.append(Wakeup.wait(watched.wakes._became_idle, 0))
 
     def claim(number: int) -> None:
-        Bell.wait(watched.wakes._became_idle, 0)
-        watched.subscription.found(work=2 <= number < 5)
+        Wakeup.wait(watched.wakes._became_idle, 0)
+        watched.subscription.report_claim(work=2 <= number < 5)
 
     monkeypatch.setattr(watched.wakes._became_idle, "wait", rest)
     watched.run(7, claim)
@@ -375,7 +378,7 @@ def test_the_watcher_rests_while_all_have_work(monkeypatch: pytest.MonkeyPatch) 
 
 
 def test_a_consumer_needs_the_watcher_only_while_it_finds_nothing(store: Store) -> None:
-    queue, idle = store.queue("q"), store._engine.wakes._idle
+    queue, idle = store.queue("q"), store._engine.notifier._idle
     at_work: list[int] = []
     queue.enqueue(1)
     with Consumer(queue, work=lambda job: at_work.append(len(idle))) as consumer:
@@ -388,8 +391,8 @@ def test_the_watcher_does_not_rest_while_another_waits(monkeypatch: pytest.Monke
     watched = Watched(monkeypatch)
     watched.database.due_s = 0
     monkeypatch.setattr(watched.wakes._became_idle, "wait", watched.clock.sleep)
-    with monkeypatched_thread(watched.wakes), watched.wakes.subscribe("p", Bell()):
-        watched.run(3, lambda number: watched.subscription.found(work=True))
+    with monkeypatched_thread(watched.wakes), watched.wakes.subscribe("p", Wakeup()):
+        watched.run(3, lambda number: watched.subscription.report_claim(work=True))
     assert watched.clock.pauses == [0.0005] * 3
 
 

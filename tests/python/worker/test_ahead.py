@@ -10,9 +10,9 @@ import pytest
 
 import alkstore
 from alkstore import JobHandle, Store
-from alkstore.calls import TakenBack
-from alkstore.worker import outcomes as _outcomes
-from alkstore.worker.in_hand import InHand
+from alkstore.calls import ClaimRolledBack
+from alkstore.worker import completer
+from alkstore.worker.in_flight import InFlight
 from tests.python.helpers.consuming import alone_on_the_server
 from tests.python.helpers.waiting import until
 from tests.python.helpers.working import (
@@ -32,13 +32,13 @@ class Rounds:
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.number = 0
-        room = InHand.room
+        capacity = InFlight.capacity
 
-        def counted(in_hand: InHand) -> int:
+        def counted(in_flight: InFlight) -> int:
             self.number += 1
-            return room(in_hand)
+            return capacity(in_flight)
 
-        monkeypatch.setattr(InHand, "room", counted)
+        monkeypatch.setattr(InFlight, "capacity", counted)
 
     def pass_by(self, number: int) -> None:
         end = self.number + number
@@ -135,7 +135,9 @@ def test_acks_and_claims_go_in_groups(store: Store, monkeypatch: pytest.MonkeyPa
 
 
 def test_an_ack_goes_with_the_next_claim(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_outcomes, "_GROUP_S", LONG_S)  # else it goes alone when that comes late
+    monkeypatch.setattr(
+        completer, "_BATCH_WINDOW_S", LONG_S
+    )  # else it goes alone when that comes late
     calls = Calls(store, monkeypatch)
     queue = store.queue("q")
     jobs = queue.enqueue_batch(range(20))
@@ -148,16 +150,16 @@ def test_an_ack_that_is_overdue_after_a_wait_goes_with_the_claim_too(
     store: Store, gate: Gate, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As when many quick handlers in a row have not let it have the interpreter."""
-    hoard_s = InHand.hoard_s
+    stale_in_s = InFlight.stale_in_s
 
-    def before_a_wait(in_hand: InHand) -> float:
-        if in_hand.running():
+    def before_a_wait(in_flight: InFlight) -> float:
+        if in_flight.running():
             gate.open()
-            until(lambda: not in_hand.running())
-        return hoard_s(in_hand)
+            until(lambda: not in_flight.running())
+        return stale_in_s(in_flight)
 
-    monkeypatch.setattr(InHand, "hoard_s", before_a_wait)
-    monkeypatch.setattr(_outcomes, "_GROUP_S", 0)
+    monkeypatch.setattr(InFlight, "stale_in_s", before_a_wait)
+    monkeypatch.setattr(completer, "_BATCH_WINDOW_S", 0)
     calls = Calls(store, monkeypatch)
     queue = store.queue("q")
     job_id = queue.enqueue(1)
@@ -171,18 +173,18 @@ def test_what_a_handler_has_acked_fails_no_claim(
 ) -> None:
     """PostgreSQL would write each failure to its log."""
     calls: Any = store._calls
-    look = calls.look
+    look = calls.ack_and_claim
     failed = 0
 
     def noted(*arguments: Any) -> Any:
         nonlocal failed
         try:
             return look(*arguments)
-        except TakenBack:
+        except ClaimRolledBack:
             failed += 1
             raise
 
-    monkeypatch.setattr(calls, "look", noted)
+    monkeypatch.setattr(calls, "ack_and_claim", noted)
     queue = store.queue("q")
     jobs = queue.enqueue_batch(range(300))
     with running(store, {"q": lambda job: job.ack()}, concurrency=2):

@@ -9,7 +9,7 @@ import pytest
 import alkstore
 from alkstore import schedules
 from alkstore.calls import postgres, sqlite
-from alkstore.worker import chores
+from alkstore.consume import maintenance
 from tests.python.helpers.batching import dead_ids, record_results, set_batch_size
 from tests.python.helpers.waiting import until
 from tests.python.helpers.working import LONG_S, execute
@@ -45,7 +45,7 @@ def in_background(mode, target, run):
 
 def test_one_sweep_of_a_worker_alternates_between_queues(mode, target, store, clock, monkeypatch):
     set_batch_size(monkeypatch, 3)
-    monkeypatch.setattr(chores, "_FIRST_S", 0)
+    monkeypatch.setattr(maintenance, "_INITIAL_DELAY_S", 0)
     store.queue("a").enqueue_batch(range(8), expires_s=1)
     store.queue("b").enqueue_batch(range(4), expires_s=1)
     clock.advance(2)

@@ -12,7 +12,8 @@ import pytest
 
 import alkstore
 from alkstore import Fail, JobHandle, Retry, StopToken, Store, Worker
-from alkstore.worker import chores
+from alkstore.consume import maintenance
+from alkstore.consume.activity import QueueActivity, _histogram
 from tests.python.helpers.clock import START, Clock
 from tests.python.helpers.consuming import Consumer
 from tests.python.helpers.waiting import until
@@ -33,8 +34,8 @@ Rows = Callable[[], list[tuple[Any, ...]]]
 @pytest.fixture
 def often(monkeypatch: pytest.MonkeyPatch) -> None:
     """Without a first pause, and not every ten seconds."""
-    monkeypatch.setattr(chores, "_FIRST_S", 0.0)
-    monkeypatch.setattr(chores, "_EVERY_S", 0.05)
+    monkeypatch.setattr(maintenance, "_INITIAL_DELAY_S", 0.0)
+    monkeypatch.setattr(maintenance, "_CHECK_IN_INTERVAL_S", 0.05)
 
 
 @pytest.fixture
@@ -83,8 +84,10 @@ def test_a_worker_tells_who_is_busy_with_what(store: Store, workers: Rows, gate:
 def test_a_worker_tells_how_attempts_ended(
     store: Store, activity: Rows, when: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(chores, "_FIRST_S", 0.0 if when == "again and again" else LONG_S)
-    monkeypatch.setattr(chores, "_EVERY_S", 0.01)
+    monkeypatch.setattr(
+        maintenance, "_INITIAL_DELAY_S", 0.0 if when == "again and again" else LONG_S
+    )
+    monkeypatch.setattr(maintenance, "_CHECK_IN_INTERVAL_S", 0.01)
     ends: dict[str, Callable[[JobHandle], object]] = {
         "returns": lambda job: None,
         "acks": lambda job: job.ack(),
@@ -210,11 +213,11 @@ def test_how_long_jobs_waited(store: Store, engine: str, clock: Clock) -> None:
     [(-5000, 1), (0, 1), (0.9, 1), (1, 2), (1.9, 2), (2, 3), (3.9, 3), (4, 4), (3_600_000, 23)],
 )
 def test_the_places_of_a_histogram(ms: float, place: int) -> None:
-    tally = chores.Tally()
-    tally.begin()
-    tally.ends.append(("ack", START, START, ms))
-    tally.count()
-    assert chores._histogram(tally.took) == [0] * (place - 1) + [1]
+    counters = QueueActivity()
+    counters.enable()
+    counters.finished.append(("ack", START, START, ms))
+    counters.aggregate()
+    assert _histogram(counters.run_times) == [0] * (place - 1) + [1]
 
 
 def test_who_does_not_want_to_tell_need_not(store: Store, workers: Rows, activity: Rows) -> None:

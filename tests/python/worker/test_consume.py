@@ -18,7 +18,7 @@ import pytest
 
 import alkstore
 from alkstore import JobHandle, Queue, Store
-from alkstore.stop import Bell
+from alkstore.stop import Wakeup
 from tests.python.helpers.consuming import (
     SOON,
     Consumer,
@@ -228,7 +228,7 @@ def test_the_poll_finds_what_no_wake_told_of(
 ) -> None:
     with Consumer(queue, poll_s=0.3) as consumer:
         until_idle(seen, target)
-        monkeypatch.setattr(store._engine.wakes, "wake", lambda queue: None)
+        monkeypatch.setattr(store._engine.notifier, "wake", lambda queue: None)
         queue.enqueue(1)
         consumer.expect(1)
         began = time.monotonic()
@@ -303,9 +303,9 @@ def test_one_wake_rings_one_consumer(
 
 
 def test_who_leaves_hands_on_what_he_was_told(store: Store) -> None:
-    wakes, first, second = store._engine.wakes, Bell(), Bell()
+    wakes, first, second = store._engine.notifier, Wakeup(), Wakeup()
     wakes._thread = threading.current_thread()  # one of its own wakes all when it begins to listen
-    with wakes.subscribe("q", second) as left_behind, wakes.subscribe("p", Bell()) as other:
+    with wakes.subscribe("q", second) as left_behind, wakes.subscribe("p", Wakeup()) as other:
         other.look()
         with wakes.subscribe("q", first) as leaving:
             leaving.look()

@@ -14,7 +14,7 @@ from psycopg.conninfo import conninfo_to_dict
 
 import alkstore
 from alkstore import Fail, JobHandle, Retry, Store
-from alkstore.calls.transaction import Awaited
+from alkstore.calls.transaction import AsyncTx
 from alkstore.testing import drain, enqueued
 from tests.harness.server import URL_VARIABLE
 
@@ -97,7 +97,7 @@ def test_functions_may_run_an_event_loop_of_their_own(store: Store) -> None:
 
 
 def test_coroutine_functions_are_awaited_with_jobs_that_are(store: Store) -> None:
-    async def handle(job: JobHandle[Awaited]) -> None:
+    async def handle(job: JobHandle[AsyncTx]) -> None:
         assert await job.heartbeat()
         assert await job.ack()
 
@@ -109,7 +109,7 @@ def test_coroutine_functions_are_awaited_with_jobs_that_are(store: Store) -> Non
 def test_awaited_stores_have_the_same(target: str) -> None:
     ran: list[Any] = []
 
-    async def handle(job: JobHandle[Awaited]) -> None:
+    async def handle(job: JobHandle[AsyncTx]) -> None:
         await job.heartbeat()
         ran.append(job.payload)
 

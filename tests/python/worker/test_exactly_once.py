@@ -18,7 +18,7 @@ from sqlalchemy.pool import NullPool
 
 import alkstore
 from alkstore import AlkstoreError, StopToken
-from alkstore.worker import reader
+from alkstore.consume import stream as stream_consumer
 from tests.python.helpers.consuming import Follower
 from tests.python.helpers.waiting import until
 
@@ -37,7 +37,7 @@ def orders(store):
 
 @pytest.fixture(autouse=True)
 def no_periodic_save(monkeypatch):
-    monkeypatch.setattr(reader, "_SAVE_S", 600.0)
+    monkeypatch.setattr(stream_consumer, "_SAVE_S", 600.0)
 
 
 def to_the_end(stream, **options):
@@ -76,7 +76,7 @@ def handle(store, event, saver=save):
 def test_skipped_and_failed_events_do_not_affect_the_others(
     store, target, orders, monkeypatch, caplog, saver, batch, save_s
 ):
-    monkeypatch.setattr(reader, "_SAVE_S", save_s)
+    monkeypatch.setattr(stream_consumer, "_SAVE_S", save_s)
     delivered = []
     with alkstore.open(target) as other:
         for event in to_the_end(orders, batch=batch):
@@ -168,7 +168,7 @@ def test_an_operator_changes_the_consumer(store, orders, saver, change):
 def test_two_active_readers_that_restart(store, target, orders, monkeypatch):
     """Each reader has a lock of its own here, as when one has lost the lock without noticing."""
     names = itertools.count()
-    monkeypatch.setattr(reader, "lock_name", lambda *_: f"lock {next(names)}")
+    monkeypatch.setattr(stream_consumer, "lock_name", lambda *_: f"lock {next(names)}")
     stop, start = StopToken(), threading.Barrier(2)
 
     def run(restart_every):
@@ -223,9 +223,11 @@ def test_a_false_save_after_the_loop_has_moved_on_is_logged(orders, caplog):
 
 
 def test_a_plain_loop_makes_no_call_per_event(orders, monkeypatch):
-    calls, make = [], reader.Reader._make
+    calls, make = [], stream_consumer.StreamConsumer._execute
     monkeypatch.setattr(
-        reader.Reader, "_make", lambda self, call: calls.append(1) or make(self, call)
+        stream_consumer.StreamConsumer,
+        "_execute",
+        lambda self, call: calls.append(1) or make(self, call),
     )
     events = [event for event in to_the_end(orders) if repr(event) and event in {event}]
     assert len(calls) == 6  # lock, subscribe, read, the first save, the last save, unlock
@@ -253,11 +255,11 @@ def test_consumers_with_colons_do_not_share_a_lock(store):
 def test_lock_names_are_distinct_and_only_ambiguous_ones_are_hashed():
     names = ["".join(name) for size in (1, 2, 3) for name in itertools.product("a:", repeat=size)]
     pairs = list(itertools.product(names, names))
-    assert len({reader.lock_name(*pair) for pair in pairs}) == len(pairs)
+    assert len({stream_consumer.lock_name(*pair) for pair in pairs}) == len(pairs)
     for stream, consumer in pairs:
         joined = f"{stream}:{consumer}"
         if joined[1:-1].count(":") == 1:
-            assert reader.lock_name(stream, consumer) == f"stream:{joined}"
+            assert stream_consumer.lock_name(stream, consumer) == f"stream:{joined}"
 
 
 def test_the_longest_names_with_colons_still_work(store):

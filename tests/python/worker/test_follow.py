@@ -26,7 +26,7 @@ from alkstore import (
     StoreClosed,
     Stream,
 )
-from alkstore.worker import reader as _reader
+from alkstore.consume import stream as stream_consumer
 from tests.python.helpers.consuming import Follower, Seen, until_idle
 from tests.python.helpers.waiting import until
 from tests.python.helpers.working import execute
@@ -40,22 +40,22 @@ def orders(store: Store) -> Stream:
 @pytest.fixture(autouse=True)
 def wakes_alone(monkeypatch: pytest.MonkeyPatch) -> None:
     """It does not look again after a wake that brought nothing."""
-    monkeypatch.setattr(_reader, "_LOOK_AGAIN_S", ())
+    monkeypatch.setattr(stream_consumer, "_LOOK_AGAIN_S", ())
 
 
 @pytest.fixture
 def saves(monkeypatch: pytest.MonkeyPatch) -> list[int]:
     """The offsets that are saved, from here on; not every second."""
     saved = []
-    call = _reader.Reader._call
+    call = stream_consumer.StreamConsumer._call
 
-    def watched(reader: _reader.Reader, name: str, **offsets: int) -> Any:
+    def watched(reader: stream_consumer.StreamConsumer, name: str, **offsets: int) -> Any:
         if name == "save_offset":
             saved.append(offsets["event_offset"])
         return call(reader, name, **offsets)
 
-    monkeypatch.setattr(_reader.Reader, "_call", watched)
-    monkeypatch.setattr(_reader, "_SAVE_S", 600.0)
+    monkeypatch.setattr(stream_consumer.StreamConsumer, "_call", watched)
+    monkeypatch.setattr(stream_consumer, "_SAVE_S", 600.0)
     return saved
 
 
@@ -97,7 +97,7 @@ def test_it_saves_now_and_then_before_a_wait_and_at_the_end(
         assert saves == [offsets[0], offsets[4]]
     saves.clear()
     orders.save_offset("c", 0)
-    monkeypatch.setattr(_reader, "_SAVE_S", 0.0)
+    monkeypatch.setattr(stream_consumer, "_SAVE_S", 0.0)
     stop = StopToken()
     for number, event in enumerate(orders.consume("c", stop=stop)):
         assert event.payload == number
@@ -156,8 +156,10 @@ def test_jobs_of_a_queue_of_the_same_name_do_not_wake_it(
     store: Store, orders: Stream, target: str, seen: Seen, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     reads = []
-    read = _reader.Reader._read
-    monkeypatch.setattr(_reader.Reader, "_read", lambda self: reads.append(1) or read(self))
+    read = stream_consumer.StreamConsumer._read
+    monkeypatch.setattr(
+        stream_consumer.StreamConsumer, "_read", lambda self: reads.append(1) or read(self)
+    )
     with Follower(orders) as follower:
         orders.publish(0)
         follower.expect(0)  # from here on the watcher knows where the stream ends
@@ -175,7 +177,7 @@ def test_the_poll_finds_what_no_wake_told_of(
 ) -> None:
     with Follower(orders, poll_s=0.3) as follower:
         until_idle(seen, target)
-        monkeypatch.setattr(store._engine.wakes, "wake", lambda queue: None)
+        monkeypatch.setattr(store._engine.notifier, "wake", lambda queue: None)
         orders.publish(1)
         follower.expect(1)
 
@@ -186,7 +188,7 @@ def test_the_poll_finds_what_no_wake_told_of(
 def test_one_reads_and_another_stands_by(
     store: Store, orders: Stream, target: str, seen: Seen, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(_reader, "_LOCK_S", 3)
+    monkeypatch.setattr(stream_consumer, "_LOCK_S", 3)
     with Follower(orders) as first:
         until_idle(seen, target)
         with Follower(orders) as second:
@@ -203,7 +205,7 @@ def test_it_renews_its_lock_on_its_own_connection(
     store: Store, orders: Stream, target: str, seen: Seen, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """To make one for each time is what an idle reader would mostly do."""
-    monkeypatch.setattr(_reader, "_LOCK_S", 3)
+    monkeypatch.setattr(stream_consumer, "_LOCK_S", 3)
     made, session = [], store._engine.session
     locks = "alkstore.locks" if target.startswith("postgresql:") else "alkstore_locks"
 
@@ -270,7 +272,7 @@ def test_who_saves_in_their_own_transaction_gets_each_event_once(
     store: Store, orders: Stream, monkeypatch: pytest.MonkeyPatch, save_s: float
 ) -> None:
     """However often consume() saves by itself."""
-    monkeypatch.setattr(_reader, "_SAVE_S", save_s)
+    monkeypatch.setattr(stream_consumer, "_SAVE_S", save_s)
     orders.publish_batch(range(20))
     letters, unlucky, stop = store.queue("letters"), {0, 7, 19}, StopToken()
 
@@ -308,13 +310,13 @@ def test_interrupted_while_it_reads_it_saves_too(
 ) -> None:
     """By a ctrl-C, or a signal handler that ends the program."""
 
-    def interrupted(reader: _reader.Reader) -> None:
+    def interrupted(reader: stream_consumer.StreamConsumer) -> None:
         raise interrupt
 
     orders.publish_batch([1, 2, 3])
     events: Any = orders.consume("c", batch=2)
     assert [next(events).payload for _ in range(2)] == [1, 2]
-    monkeypatch.setattr(_reader.Reader, "_read", interrupted)
+    monkeypatch.setattr(stream_consumer.StreamConsumer, "_read", interrupted)
     with pytest.raises(interrupt):
         next(events)
     assert [event.payload for event in orders.read("c")] == [3]

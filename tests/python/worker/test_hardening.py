@@ -19,12 +19,13 @@ import alkstore
 from alkstore import Fail, JobHandle, Retry, StopToken, Store, Unavailable
 from alkstore.calls import postgres
 from alkstore.calls import sqlite as sqlite_calls
+from alkstore.consume.claimed_job import ClaimedJob
 from alkstore.engines.sqlite import engine as sqlite
 from alkstore.engines.sqlite.connections import switch_to_wal
-from alkstore.stop import Bell
-from alkstore.worker.claimer import Claimed
-from alkstore.worker.in_hand import InHand
-from alkstore.worker.outcomes import Outcome, Outcomes
+from alkstore.stop import Wakeup
+from alkstore.worker.completer import Completer
+from alkstore.worker.in_flight import InFlight
+from alkstore.worker.outcomes import Outcome
 from tests.python.helpers.consuming import Consumer, Seen, until_idle
 from tests.python.helpers.waiting import until
 from tests.python.helpers.working import (
@@ -186,7 +187,7 @@ def test_a_server_that_is_read_only_is_unavailable_and_runners_get_over_it(
 @pytest.fixture
 def claims_ahead(monkeypatch: pytest.MonkeyPatch) -> None:
     """As a worker does whose handlers have been quick so far, on a machine that never pauses."""
-    monkeypatch.setattr(InHand, "_ahead", lambda in_hand: 100)
+    monkeypatch.setattr(InFlight, "_prefetch_target", lambda in_flight: 100)
 
 
 @pytest.mark.usefixtures("claims_ahead")
@@ -196,7 +197,7 @@ def test_what_cannot_be_released_at_once_is_released_later(
 ) -> None:
     tried: list[str] = []
     calls: Any = {"sqlite": sqlite_calls, "postgres": postgres}[engine]
-    settle = calls.settle
+    settle = calls.update_claims
 
     def watched_settle(make: Any, call: str, *more: Any) -> Any:
         try:
@@ -212,7 +213,7 @@ def test_what_cannot_be_released_at_once_is_released_later(
                 until(lambda: "release" in tried)
             until(lambda: all(record(queue, job_id).released for job_id in behind))
 
-    monkeypatch.setattr(calls, "settle", watched_settle)
+    monkeypatch.setattr(calls, "update_claims", watched_settle)
     with alkstore.open(target, busy_timeout_s=0.1) as store, alkstore.open(target) as observer:
         queue = observer.queue("q")
         with running(store, {"q": handle}) as worker:
@@ -239,26 +240,26 @@ def test_what_was_not_begun_does_not_pass_for_quick(store: Store) -> None:
     queue.enqueue(1)
     job = queue.claim_one("w")
     assert job is not None
-    in_hand = InHand(1, 100, Outcomes(store._engine.complain))
-    in_hand.add([Claimed(job, time.monotonic() - 300)])
-    assert in_hand.begin() == []
-    assert in_hand.claims() == set()
-    assert in_hand._average_s is None
+    in_flight = InFlight(1, 100, Completer(store._engine.log_throttled))
+    in_flight.add([ClaimedJob(job, time.monotonic() - 300)])
+    assert in_flight.start_jobs() == []
+    assert in_flight.claims() == set()
+    assert in_flight._average_run_s is None
 
 
 def test_a_job_is_kept_until_it_is_known_that_its_handler_was_given_up(store: Store) -> None:
     store.queue("q").enqueue(1)
     job = store.queue("q").claim_one("w")
     assert job is not None
-    outcomes = Outcomes(store._engine.complain)
-    in_hand, claimed = InHand(1, 100, outcomes), Claimed(job, time.monotonic())
-    in_hand.add([claimed])
-    assert in_hand.begin() == in_hand.give_up() == [claimed]
-    assert in_hand.claims() == set()
-    outcomes.add(Outcome(claimed, "retry"))
-    assert in_hand.claims() == {claimed}
-    in_hand.end(claimed, Outcome(claimed, "ack"))  # too late
-    assert outcomes._waiting == [Outcome(claimed, "retry")]
+    completer = Completer(store._engine.log_throttled)
+    in_flight, claimed = InFlight(1, 100, completer), ClaimedJob(job, time.monotonic())
+    in_flight.add([claimed])
+    assert in_flight.start_jobs() == in_flight.abandon() == [claimed]
+    assert in_flight.claims() == set()
+    completer.add(Outcome(claimed, "retry"))
+    assert in_flight.claims() == {claimed}
+    in_flight.finish(claimed, Outcome(claimed, "ack"))  # too late
+    assert completer._pending == [Outcome(claimed, "retry")]
 
 
 # -- wakes and stops ------------------------------------------------------------------------------
@@ -266,12 +267,12 @@ def test_a_job_is_kept_until_it_is_known_that_its_handler_was_given_up(store: St
 
 def test_rings_that_nobody_waits_for_do_not_pile_up() -> None:
     """As those of wakes for a consumer who always finds a job."""
-    bell = Bell()
+    wakeup = Wakeup()
     for _ in range(1000):
-        bell.ring()
-    assert bell._rings.qsize() == 1
-    assert bell.wait(0)
-    assert not bell.wait(0)
+        wakeup.notify()
+    assert wakeup._rings.qsize() == 1
+    assert wakeup.wait(0)
+    assert not wakeup.wait(0)
 
 
 def test_after_a_thread_that_could_not_be_started_there_are_wakes(

@@ -73,7 +73,7 @@ def test_without_heartbeats_long_jobs_lapse(
 def test_what_has_lapsed_before_its_turn_is_not_begun(
     store: Store, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("alkstore.worker.in_hand._HOARD_S", 60)
+    monkeypatch.setattr("alkstore.worker.in_flight._STALE_AFTER_S", 60)
     queue = store.queue("q", visibility_timeout_s=1, max_attempts=100)
     begun: Counter[int] = Counter()
     go_on = threading.Event()
@@ -109,12 +109,12 @@ def test_heartbeats_begin_in_time_for_what_comes_later(store: Store) -> None:
     done = threading.Event()
 
     class Watched(Heartbeats):
-        def _beat(self, session: Any) -> None:
-            super()._beat(session)
-            beats.update(claimed.job.id for claimed in self._in_hand())
+        def _send_due(self, session: Any) -> None:
+            super()._send_due(session)
+            beats.update(claimed.job.id for claimed in self._claims())
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("alkstore.worker.run.Heartbeats", Watched)
+        patch.setattr("alkstore.worker.dispatcher.Heartbeats", Watched)
         with running(store, {"q": lambda job: done.wait(LONG_S)}, concurrency=2):
             first = slow.enqueue(1)
             until(lambda: record(slow, first).state == "processing")

@@ -10,12 +10,14 @@ from typing import Any
 import pytest
 
 from alkstore import StopToken, Store, Unavailable, VersionMismatch
+from alkstore.consume.claimed_job import ClaimedJob
+from alkstore.consume.claimer import Claimer
 from alkstore.engines.engine import Session
-from alkstore.stop import Bell
-from alkstore.worker.claimer import Claimed, Claimer
+from alkstore.stop import Wakeup
+from alkstore.worker.completer import Completer
 from alkstore.worker.heartbeats import Heartbeats
-from alkstore.worker.in_hand import InHand
-from alkstore.worker.outcomes import Outcome, Outcomes
+from alkstore.worker.in_flight import InFlight
+from alkstore.worker.outcomes import Outcome
 from tests.python.helpers.waiting import until
 from tests.python.helpers.working import Running, execute, warnings
 
@@ -29,46 +31,46 @@ def session(store: Store) -> Iterator[Session]:
 
 
 @pytest.fixture
-def claimed(store: Store) -> Claimed:
+def claimed(store: Store) -> ClaimedJob:
     queue = store.queue("q", visibility_timeout_s=VISIBILITY_S)
     queue.enqueue(1)
     asked_at = time.monotonic()
     job = queue.claim_one("w")
     assert job is not None
-    return Claimed(job, asked_at)
+    return ClaimedJob(job, asked_at)
 
 
 @pytest.fixture
-def outcomes(store: Store) -> Outcomes:
-    return Outcomes(store._engine.complain)
+def completer(store: Store) -> Completer:
+    return Completer(store._engine.log_throttled)
 
 
 def test_what_is_lost_while_it_waits_for_a_thread_is_not_begun(
-    store: Store, claimed: Claimed, outcomes: Outcomes
+    store: Store, claimed: ClaimedJob, completer: Completer
 ) -> None:
-    in_hand = InHand(1, 100, outcomes)
-    in_hand.add([claimed])
+    in_flight = InFlight(1, 100, completer)
+    in_flight.add([claimed])
     assert store.queue("q").cancel(claimed.job.id)
-    claimed.beat_at = 0
-    with Heartbeats(store._engine, in_hand.claims, "w"):
+    claimed.heartbeat_at = 0
+    with Heartbeats(store._engine, in_flight.claims, "w"):
         until(lambda: claimed.lost)
-    assert in_hand.begin() == []
+    assert in_flight.start_jobs() == []
 
 
-@pytest.mark.parametrize(("waiting", "room", "few"), [(51, 0, False), (50, 50, True)])
+@pytest.mark.parametrize(("waiting", "capacity", "needs_refill"), [(51, 0, False), (50, 50, True)])
 def test_more_is_claimed_when_half_of_what_was_ahead_is_left(
-    claimed: Claimed,
-    outcomes: Outcomes,
+    claimed: ClaimedJob,
+    completer: Completer,
     monkeypatch: pytest.MonkeyPatch,
     waiting: int,
-    room: int,
-    few: bool,
+    capacity: int,
+    needs_refill: bool,
 ) -> None:
-    monkeypatch.setattr(InHand, "_ahead", lambda in_hand: 100)
-    in_hand = InHand(1, 100, outcomes)
-    in_hand.add([Claimed(claimed.job, time.monotonic()) for _ in range(1 + waiting)])
-    in_hand.begin()
-    assert (in_hand.room(), in_hand.few()) == (room, few)
+    monkeypatch.setattr(InFlight, "_prefetch_target", lambda in_flight: 100)
+    in_flight = InFlight(1, 100, completer)
+    in_flight.add([ClaimedJob(claimed.job, time.monotonic()) for _ in range(1 + waiting)])
+    in_flight.start_jobs()
+    assert (in_flight.capacity(), in_flight.needs_refill()) == (capacity, needs_refill)
 
 
 def test_a_row_that_cannot_be_read_is_a_claim_that_failed(
@@ -81,7 +83,7 @@ def test_a_row_that_cannot_be_read_is_a_claim_that_failed(
     store.queue("q").enqueue("damaged")
     execute(store, damage[engine])
     store.queue("q").enqueue("good")
-    with store._engine.wakes.subscribe("q", Bell()) as subscription:
+    with store._engine.notifier.subscribe("q", Wakeup()) as subscription:
         claimer = Claimer(store, subscription, "w", 60)
         assert claimer.claim(session, 1) == []
         [good] = claimer.claim(session, 1)
@@ -104,60 +106,60 @@ def test_a_claim_counts_from_before_the_call(
 
         return answer
 
-    monkeypatch.setattr(calls, "look", late(calls.look))
-    monkeypatch.setattr(calls, "settle", late(calls.settle))
+    monkeypatch.setattr(calls, "ack_and_claim", late(calls.ack_and_claim))
+    monkeypatch.setattr(calls, "update_claims", late(calls.update_claims))
     store.queue("q", visibility_timeout_s=VISIBILITY_S).enqueue(1)
-    with store._engine.wakes.subscribe("q", Bell()) as subscription:
+    with store._engine.notifier.subscribe("q", Wakeup()) as subscription:
         [claimed] = Claimer(store, subscription, "w", 5.0).claim(session, 1)
     assert claimed.deadline <= time.monotonic() - 0.5 + VISIBILITY_S
 
-    first, claimed.beat_at = claimed.deadline, 0
-    Heartbeats(store._engine, lambda: [claimed], "w")._beat(session)
+    first, claimed.heartbeat_at = claimed.deadline, 0
+    Heartbeats(store._engine, lambda: [claimed], "w")._send_due(session)
     assert first < claimed.deadline <= time.monotonic() - 0.5 + VISIBILITY_S
 
 
 def test_what_is_being_sent_is_held(
     store: Store,
     session: Session,
-    claimed: Claimed,
-    outcomes: Outcomes,
+    claimed: ClaimedJob,
+    completer: Completer,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    held: list[list[Claimed]] = []
+    held: list[list[ClaimedJob]] = []
     calls: Any = store._calls
-    settle = calls.settle
+    settle = calls.update_claims
 
     def watched(*values: Any) -> Any:
-        held.append(outcomes.claims())
+        held.append(completer.claims())
         return settle(*values)
 
-    monkeypatch.setattr(calls, "settle", watched)
-    outcomes.add(Outcome(claimed, "ack"))
-    outcomes.settle(session)
+    monkeypatch.setattr(calls, "update_claims", watched)
+    completer.add(Outcome(claimed, "ack"))
+    completer.flush(session)
     assert held == [[claimed]]
-    assert outcomes.claims() == []
+    assert completer.claims() == []
 
 
 def test_an_outcome_is_sent_as_long_as_its_claim_may_last(
     store: Store,
     session: Session,
-    claimed: Claimed,
-    outcomes: Outcomes,
+    claimed: ClaimedJob,
+    completer: Completer,
     monkeypatch: pytest.MonkeyPatch,
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     def settle(*_: Any) -> Any:
         raise Unavailable("not now")
 
-    monkeypatch.setattr(store._calls, "settle", settle)
-    outcomes.add(Outcome(claimed, "ack"))
-    outcomes.settle(session)
-    assert outcomes.claims() == [claimed]
-    claimed.held_since(time.monotonic() - VISIBILITY_S - 10)
-    until(lambda: outcomes.pause_s() == 0)
-    outcomes.settle(session)
-    assert outcomes.claims() == []
-    assert outcomes.pause_s() == inf
+    monkeypatch.setattr(store._calls, "update_claims", settle)
+    completer.add(Outcome(claimed, "ack"))
+    completer.flush(session)
+    assert completer.claims() == [claimed]
+    claimed.renewed(time.monotonic() - VISIBILITY_S - 10)
+    until(lambda: completer.due_in_s() == 0)
+    completer.flush(session)
+    assert completer.claims() == []
+    assert completer.due_in_s() == inf
     assert (
         warnings(caplog)[-1]
         == "job 1 in queue 'q': the ack could not be sent; the job may run again"
@@ -168,7 +170,7 @@ def test_what_no_time_will_cure_ends_it(store: Store, monkeypatch: pytest.Monkey
     def mismatch(*_: Any) -> Any:
         raise VersionMismatch("another schema")
 
-    monkeypatch.setattr(store._calls, "look", mismatch)
+    monkeypatch.setattr(store._calls, "ack_and_claim", mismatch)
     monkeypatch.setattr(store._calls, "next_boundary_s", mismatch)
     worker = Running(store, {"q": print})
     worker.join()

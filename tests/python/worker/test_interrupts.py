@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from alkstore import Store, Worker
-from alkstore.worker.outcomes import Outcomes
+from alkstore.worker.completer import Completer
 from tests.python.helpers.working import count
 
 
@@ -32,7 +32,7 @@ def test_a_ctrl_c_during_a_call_strands_nothing(
 
     monkeypatch.setattr(store._calls, call, interrupted)
     if call == "settle":  # or all acks might go with claims
-        monkeypatch.setattr(Outcomes, "acks", lambda outcomes, queue: [])
+        monkeypatch.setattr(Completer, "pending_acks", lambda outcomes, queue: [])
     done: list[int] = []
     with pytest.raises(KeyboardInterrupt):
         Worker(store, {"q": lambda job: done.append(job.id)}).run()

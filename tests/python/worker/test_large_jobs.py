@@ -7,13 +7,14 @@ import weakref
 
 import pytest
 
-from alkstore import StopToken, Unavailable, claims
+from alkstore import StopToken, Unavailable
 from alkstore.calls import postgres
-from alkstore.stop import Bell
-from alkstore.worker import claimer, in_hand, run
-from alkstore.worker.claimer import Claimer
-from alkstore.worker.in_hand import InHand
-from alkstore.worker.outcomes import Outcomes
+from alkstore.consume import claimer, large_payloads
+from alkstore.consume.claimer import Claimer
+from alkstore.stop import Wakeup
+from alkstore.worker import dispatcher, in_flight
+from alkstore.worker.completer import Completer
+from alkstore.worker.in_flight import InFlight
 from tests.python.helpers.waiting import until
 from tests.python.helpers.working import LONG_S, is_gone, record, running
 
@@ -23,22 +24,22 @@ LARGE = "x" * 9_998  # an eighth of the budget, as 1 MB is of the real one
 
 @pytest.fixture
 def small_budget(monkeypatch):
-    for module in (postgres, claims, claimer, in_hand, run):
+    for module in (postgres, large_payloads, claimer, in_flight, dispatcher):
         monkeypatch.setattr(module, "FETCH_BYTES", BUDGET)
 
 
 @pytest.fixture
 def held_bytes(monkeypatch):
     """Makes workers prefetch all they may. Gives the size of the payloads that they still have."""
-    monkeypatch.setattr(InHand, "_ahead", lambda in_hand: 100)
-    monkeypatch.setattr(in_hand, "_HOARD_S", LONG_S)
-    add, added = InHand.add, []
+    monkeypatch.setattr(InFlight, "_prefetch_target", lambda in_flight: 100)
+    monkeypatch.setattr(in_flight, "_STALE_AFTER_S", LONG_S)
+    add, added = InFlight.add, []
 
-    def watched(in_hand, claims):
+    def watched(in_flight, claims):
         added.extend(map(weakref.ref, claims))
-        add(in_hand, claims)
+        add(in_flight, claims)
 
-    monkeypatch.setattr(InHand, "add", watched)
+    monkeypatch.setattr(InFlight, "add", watched)
     return lambda: sum(len(c.job.payload_text) for ref in list(added) if (c := ref()))
 
 
@@ -48,8 +49,8 @@ def test_a_worker_holds_few_large_payloads_also_behind_small_jobs(
     store, held_bytes, monkeypatch, acks
 ):
     if acks == "stuck":
-        monkeypatch.setattr(Outcomes, "acks", lambda *_: [])
-        monkeypatch.setattr(Outcomes, "_send", lambda *_: ({}, False))
+        monkeypatch.setattr(Completer, "pending_acks", lambda *_: [])
+        monkeypatch.setattr(Completer, "_send", lambda *_: ({}, False))
     payloads = [*range(150), *[LARGE] * 100, *range(10)]
     job_ids = store.queue("q").enqueue_batch(payloads)
     seen, held = [], []
@@ -77,7 +78,7 @@ def test_claims_shrink_until_the_payloads_come_with_them(store):
     store.queue("q").enqueue_batch([LARGE] * 50)
     with (
         store._engine.claiming_session("w") as session,
-        store._engine.wakes.subscribe("q", Bell()) as subscription,
+        store._engine.notifier.subscribe("q", Wakeup()) as subscription,
     ):
         claims = Claimer(store, subscription, "w", 5.0)
         sizes = [[claimed.size for claimed in claims.claim(session, 20)] for _ in range(3)]

@@ -10,7 +10,7 @@ import pytest
 
 import alkstore
 from alkstore import Busy, Store
-from alkstore.engines import complaints as _complaints
+from alkstore.engines import log_throttle
 from tests.python.helpers.waiting import until
 from tests.python.helpers.working import LONG_S, running
 
@@ -28,26 +28,26 @@ def test_what_fails_again_and_again_is_told_a_line_a_second_and_each_in_turn(
     store: Store, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     now = 1000.0
-    monkeypatch.setattr(_complaints.time, "monotonic", lambda: now)
-    complain = store._engine.complain
+    monkeypatch.setattr(log_throttle.time, "monotonic", lambda: now)
+    log_throttled = store._engine.log_throttled
     for _ in range(60):  # six seconds of two things that go wrong ten times a second
-        complain("wakes: %s", "gone")
-        complain("acks: %s", "gone")
+        log_throttled("wakes: %s", "gone")
+        log_throttled("acks: %s", "gone")
         now += 0.1
     lines = [message for _, message in told(caplog)]
     assert lines == ["wakes: gone", "acks: gone"] * 3
     now += 10  # the one has come to an end: the other does not wait for it
-    complain("acks: %s", "gone")
+    log_throttled("acks: %s", "gone")
     now += 1
-    complain("acks: %s", "still")
+    log_throttled("acks: %s", "still")
     now += 1
-    complain("acks: %s", "again")
+    log_throttled("acks: %s", "again")
     lines = [message for _, message in told(caplog)]
     assert lines[6:] == ["acks: gone", "acks: again"]
 
 
 def test_an_error_is_told_in_a_line(store: Store, caplog: pytest.LogCaptureFixture) -> None:
-    store._engine.complain("queue %r: %s", "q", ValueError("denied\nCONTEXT: a function\n"))
+    store._engine.log_throttled("queue %r: %s", "q", ValueError("denied\nCONTEXT: a function\n"))
     assert told(caplog) == [("WARNING", "queue 'q': denied")]
 
 
@@ -96,14 +96,14 @@ def test_a_stop_tells_what_it_waits_for_and_what_it_leaves(
 def test_it_tells_when_trouble_is_over(
     store: Store, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    look, failures = store._calls.look, iter([Busy("locked"), Busy("locked")])
+    look, failures = store._calls.ack_and_claim, iter([Busy("locked"), Busy("locked")])
 
     def failing(*arguments: Any) -> Any:
         for failure in failures:
             raise failure
         return look(*arguments)
 
-    monkeypatch.setattr(store._calls, "look", failing)
+    monkeypatch.setattr(store._calls, "ack_and_claim", failing)
     job_id = store.queue("q").enqueue(1)
     with running(store, {"q": lambda job: None}):
         until(lambda: store.queue("q").get_job(job_id) is None)

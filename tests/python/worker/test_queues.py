@@ -13,7 +13,7 @@ import pytest
 
 import alkstore
 from alkstore import Busy, JobHandle, Retry, Store
-from alkstore.worker import outcomes as _outcomes
+from alkstore.worker import completer
 from tests.python.helpers.waiting import until
 from tests.python.helpers.working import (
     Gate,
@@ -91,7 +91,7 @@ def test_a_queue_whose_claims_fail_stops_no_other_and_comes_back(
 def test_an_ack_that_fails_holds_up_no_other_and_is_sent_again(
     store: Store, engine: str, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(_outcomes, "_GROUP_S", 0.5)  # the bad one goes with others
+    monkeypatch.setattr(completer, "_BATCH_WINDOW_S", 0.5)  # the bad one goes with others
     queue = store.queue("q", visibility_timeout_s=60)
     execute(store, FORBID[engine].format("DELETE"))
     bad, *others = queue.enqueue_batch(["bad", *range(20)])
@@ -130,7 +130,7 @@ def test_a_job_that_is_done_is_kept_until_its_ack_arrives(
     store: Store, target: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     queue = store.queue("q", visibility_timeout_s=2)
-    settle = store._calls.settle
+    settle = store._calls.update_claims
     first_at = 0.0
 
     def late_settle(make: Any, call: str, *more: Any) -> Any:
@@ -140,7 +140,7 @@ def test_a_job_that_is_done_is_kept_until_its_ack_arrives(
             raise Busy("held by others")
         return settle(make, call, *more)
 
-    monkeypatch.setattr(store._calls, "settle", late_settle)
+    monkeypatch.setattr(store._calls, "update_claims", late_settle)
     job_id = queue.enqueue(1)
     begun: list[int] = []
     with running(store, {"q": lambda job: begun.append(job.attempt)}):

@@ -130,7 +130,7 @@ def test_owner_and_ttl_are_checked(store: Store) -> None:
             store.run_schedules(StopToken(), ttl_s=ttl_s)  # type: ignore[arg-type]
 
 
-class Pauses(StopToken):
+class Backoff(StopToken):
     """A token that does not let anybody sleep, and is set after some pauses, which it keeps."""
 
     def __init__(self, number: int) -> None:
@@ -146,7 +146,7 @@ class Pauses(StopToken):
 
 
 def pauses(store: Store, ttl_s: int, number: int = 3) -> list[float | None]:
-    stop = Pauses(number)
+    stop = Backoff(number)
     store.run_schedules(stop, owner="me", ttl_s=ttl_s)
     return stop.lengths
 

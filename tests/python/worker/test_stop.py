@@ -129,7 +129,7 @@ def test_it_can_be_run_again_and_leaves_no_threads(store: Store) -> None:
         worker.run()
         assert stop.is_set()
         assert is_gone(queue, job_id)
-        until(lambda: not handlers_alive() and "wakes" not in thread_names())
+        until(lambda: not handlers_alive() and "notifier" not in thread_names())
 
 
 def thread_names() -> list[str]:
@@ -168,4 +168,4 @@ def test_a_closed_store_ends_it(target: str, gate: Gate) -> None:
         worker.join()
         assert isinstance(worker.error, StoreClosed)
     gate.open()
-    until(lambda: not handlers_alive() and "wakes" not in thread_names())
+    until(lambda: not handlers_alive() and "notifier" not in thread_names())

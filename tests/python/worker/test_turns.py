@@ -30,7 +30,7 @@ def test_what_is_too_much_for_one_claim_is_claimed_in_parts(
     store: Store, engine: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As payloads of gigabytes are, which SQLite gives in one text."""
-    look = store._calls.look
+    look = store._calls.ack_and_claim
     asked: list[int] = []
 
     def limited(make: Any, queue: str, worker_id: str, n: int, *more: Any) -> Any:
@@ -39,7 +39,7 @@ def test_what_is_too_much_for_one_claim_is_claimed_in_parts(
             raise ValueError("too big")
         return look(make, queue, worker_id, n, *more)
 
-    monkeypatch.setattr(store._calls, "look", limited)
+    monkeypatch.setattr(store._calls, "ack_and_claim", limited)
     queue = store.queue("q")
     queue.enqueue_batch([RawJson("1")] * 20)
     stop = StopToken()

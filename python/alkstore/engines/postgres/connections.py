@@ -13,7 +13,7 @@ from psycopg import pq
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from psycopg.rows import TupleRow
 
-from ...errors import BY_CODE, AlkstoreError, Busy, TransactionAborted, Unavailable, of_driver
+from ...errors import BY_CODE, AlkstoreError, Busy, TransactionAborted, Unavailable, driver_error
 from ...target.postgres import invalid, unknown_parameter
 from ..lost_connections import is_lost, sqlstate, unavailable
 
@@ -210,7 +210,7 @@ def backend(connection: Connection) -> int:
     return int(pid)
 
 
-def shares_its_session(connection: Connection, another: Connection) -> bool:
+def shares_its_session(connection: Connection, for_other_thread: Connection) -> bool:
     """Whether a pooler gives the server's session to others between two statements.
 
     If it does, another connection gets it, or one of them changes its session, whether the pooler
@@ -219,7 +219,7 @@ def shares_its_session(connection: Connection, another: Connection) -> bool:
     ours, others = set(), set()
     for _ in range(5):
         ours.add(backend(connection))
-        others |= {backend(another), backend(another)}
+        others |= {backend(for_other_thread), backend(for_other_thread)}
     return bool(ours & others) or len(ours) > 1 or len(others) > 1
 
 
@@ -254,7 +254,7 @@ def errors_by_code(tx: object = None) -> Iterator[None]:
     except AlkstoreError:
         raise
     except Exception as raised:
-        cause = of_driver(raised) or raised
+        cause = driver_error(raised) or raised
         code = sqlstate(cause)
         if code in BY_CODE:
             raise BY_CODE[code](_refusal(cause)) from cause

@@ -13,14 +13,14 @@ from psycopg.rows import TupleRow
 
 from ...calls import Call, postgres
 from ...errors import NotInstalled, StoreClosed, Unavailable
-from ..callers import POSTGRES, ask, ask_awaited, postgres_rows
-from ..complaints import Complaints
+from ..adapters import POSTGRES, ask, execute_on_async, postgres_rows
 from ..engine import Engine, Session, check_version
 from ..inspection import Inspection, install_command
 from ..installers import SCHEMA_VERSION, installed, installer, numbers
+from ..log_throttle import LogThrottle
 from . import connections as pg
+from .notifier import PostgresNotifier
 from .pool import Pool
-from .wakes import PostgresWakes
 
 _TRUSTED_FOR_S = 1.0  # a connection for threads of ours, which try again
 
@@ -34,7 +34,7 @@ class _Postgres(Session):
     _schema: str  # quoted
     _pool: Pool
 
-    def make(self, call: Call[T]) -> T:
+    def execute(self, call: Call[T]) -> T:
         call = self._addressed(call)
         with pg.errors_by_code(call.tx):
             if call.tx is None:
@@ -60,8 +60,8 @@ class PostgresEngine(_Postgres, Engine):
         self._parameters = parameters
         self._sessions: WeakSet[PostgresSession] = WeakSet()  # which end with the store
         self._pool = Pool(partial(pg.connect, parameters), pool_size)
-        self.complain = Complaints()
-        self.wakes = PostgresWakes(self._connect, pg.prefix(schema), self.complain)
+        self.log_throttled = LogThrottle()
+        self.notifier = PostgresNotifier(self._connect, pg.prefix(schema), self.log_throttled)
 
     @staticmethod
     def inspect(url: str, schema: str) -> Inspection:
@@ -115,12 +115,12 @@ class PostgresEngine(_Postgres, Engine):
         self._pool.close()
         for session in list(self._sessions):
             session.close()
-        self.wakes.close()
+        self.notifier.close()
 
-    async def make_awaited(self, call: Call[T]) -> T:
+    async def execute_async(self, call: Call[T]) -> T:
         call = self._addressed(call)
         with pg.errors_by_code(call.tx):
-            rows = await ask_awaited(call.tx, call, POSTGRES)
+            rows = await execute_on_async(call.tx, call, POSTGRES)
         return call.read(rows)
 
     @contextmanager

@@ -9,12 +9,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from urllib.parse import quote
 
-from ...errors import BY_CODE, AlkstoreError, Busy, Unavailable, of_driver
+from ...errors import BY_CODE, AlkstoreError, Busy, Unavailable, driver_error
 from ..inspection import Inspection
 from ..installers import installer
 from ..lost_connections import is_lost, unavailable
-from .guarded import Connection
 from .objects import inspect, preparation
+from .transaction_guard import Connection
 
 _FILE_FAILS = {
     sqlite3.SQLITE_READONLY,
@@ -39,23 +39,23 @@ def has_wal_reset_bug(version: tuple[int, ...]) -> bool:
 
 
 @contextmanager
-def connected(path: str, busy_timeout_s: float, *, make: bool = True) -> Iterator[Connection]:
+def connected(path: str, busy_timeout_s: float, *, create: bool = True) -> Iterator[Connection]:
     """A new connection, closed again if anything in the block fails, with that told as one line.
 
-    make: make the file where it is not there.
+    create: create the file where it is not there.
     """
     if sqlite3.sqlite_version_info < (3, 38):
         raise Unavailable(
             f"SQLite 3.38 or later is required, but this Python uses {sqlite3.sqlite_version}"
         )
     # Never mode=ro, which would leave the files of the WAL behind.
-    file = path if make else f"file:{quote(os.fsencode(path))}?mode=rw"
+    file = path if create else f"file:{quote(os.fsencode(path))}?mode=rw"
     connection: Connection | None = None
     try:
         with errors_by_code():
             connection = sqlite3.connect(
                 file,
-                uri=not make,
+                uri=not create,
                 timeout=busy_timeout_s,
                 isolation_level=None,
                 check_same_thread=False,
@@ -143,7 +143,7 @@ def raise_by_code(raised: Exception, tx: object = None) -> None:
     """Raise the package's error for one of SQLite's; return where there is none."""
     if isinstance(raised, AlkstoreError):
         return
-    error = of_driver(raised)
+    error = driver_error(raised)
     if tx is not None and is_lost(raised, tx):
         raise unavailable(f"the SQLite connection is closed: {error}", raised) from error
     if not isinstance(error, sqlite3.Error):

@@ -15,16 +15,16 @@ from contextlib import AbstractContextManager, closing, contextmanager, nullcont
 from typing import Any, TypeVar
 from weakref import WeakSet
 
-from ...calls import Call, Rows, Steps, sqlite
+from ...calls import Call, Operation, Rows, sqlite
 from ...errors import AlkstoreError, Busy, StoreClosed, Unavailable
-from ..callers import SQLITE, ask, ask_awaited
-from ..complaints import Complaints
+from ..adapters import SQLITE, ask, execute_on_async
 from ..engine import Engine, Session, check_version
 from ..inspection import Inspection, missing_objects
+from ..log_throttle import LogThrottle
 from . import forks
 from .connections import connected, errors_by_code, install, raise_by_code, switch_to_wal
-from .guarded import Connection
-from .wakes import SqliteWakes
+from .notifier import SqliteNotifier
+from .transaction_guard import Connection
 
 T = TypeVar("T")
 
@@ -76,16 +76,16 @@ class SqliteSession(Session):
             self._opened += 1
             return connection
 
-    def make(self, call: Call[T]) -> T:
+    def execute(self, call: Call[T]) -> T:
         if call.tx is not None:
             return call.read(_rows(call.tx, call))
         with self as connection:
             rows = self._ask(connection, call)
         return call.read(rows)
 
-    def together(self, steps: Steps[T]) -> T:
+    def atomically(self, steps: Operation[T]) -> T:
         with self._transaction() as tx:
-            return steps(lambda call: self.make(call.within(tx)))
+            return steps(lambda call: self.execute(call.within(tx)))
 
     @contextmanager
     def transaction(self) -> Iterator[sqlite3.Connection]:
@@ -200,8 +200,8 @@ class SqliteEngine(SqliteSession, Engine):
     def __init__(self, path: str, busy_timeout_s: float, synchronous: str) -> None:
         super().__init__(path, busy_timeout_s, synchronous)
         self._sessions: WeakSet[SqliteSession] = WeakSet()  # which end with the store
-        self.complain = Complaints()
-        self.wakes = SqliteWakes(self.session, self.complain)
+        self.log_throttled = LogThrottle()
+        self.notifier = SqliteNotifier(self.session, self.log_throttled)
         with self._lock:
             self._connection = self._open()
 
@@ -214,11 +214,11 @@ class SqliteEngine(SqliteSession, Engine):
         super().close()
         for session in list(self._sessions):
             session.close()
-        self.wakes.close()
+        self.notifier.close()
 
-    async def make_awaited(self, call: Call[T]) -> T:
+    async def execute_async(self, call: Call[T]) -> T:
         with errors_by_code(call.tx):
-            rows = await ask_awaited(call.tx, call, SQLITE)
+            rows = await execute_on_async(call.tx, call, SQLITE)
         return call.read(rows)
 
     @contextmanager
@@ -233,7 +233,7 @@ class SqliteEngine(SqliteSession, Engine):
                 raise StoreClosed("the store is closed")
             yield session
 
-    def another(self) -> AbstractContextManager[SqliteSession]:
+    def for_other_thread(self) -> AbstractContextManager[SqliteSession]:
         return self.session()
 
     def claiming_session(self, worker_id: str) -> AbstractContextManager[SqliteSession]:

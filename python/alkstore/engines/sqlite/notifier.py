@@ -11,15 +11,15 @@ from typing import Protocol, TypeVar
 from ...calls import Call
 from ...calls.arguments import STREAM
 from ...calls.sqlite import last_offset, messages, next_due_s
-from ..complaints import Complaints
-from ..wakes import Wakes
+from ..log_throttle import LogThrottle
+from ..notifier import Notifier
 
 T = TypeVar("T")
 
 
 class Watching(Protocol):
     def data_version(self) -> tuple[int, int]: ...
-    def make(self, call: Call[T]) -> T: ...
+    def execute(self, call: Call[T]) -> T: ...
 
 
 # The pause between two looks is this part of the time since there last was work: what a job waits
@@ -29,11 +29,11 @@ _PAUSE_OF_IDLE = 1 / 1000
 _SHORTEST_S, _LONGEST_S = 0.0005, 0.025
 
 
-class SqliteWakes(Wakes):
+class SqliteNotifier(Notifier):
     def __init__(
-        self, session: Callable[[], AbstractContextManager[Watching]], complain: Complaints
+        self, session: Callable[[], AbstractContextManager[Watching]], log_throttled: LogThrottle
     ) -> None:
-        super().__init__(complain)
+        super().__init__(log_throttled)
         self._session = session
         self._ends: dict[str, int] = {}  # of streams, when somebody last looked
         self._heard: int | None = None  # the last message, as long as anybody listens
@@ -76,8 +76,8 @@ class SqliteWakes(Wakes):
     def _due_s(self, session: Watching, queue: str) -> float | None:
         """In how many seconds there is something for who waits; None: time alone brings nothing."""
         if not queue.startswith(STREAM):
-            return session.make(next_due_s(queue))
-        end = session.make(last_offset(queue.removeprefix(STREAM)))
+            return session.execute(next_due_s(queue))
+        end = session.execute(last_offset(queue.removeprefix(STREAM)))
         if queue not in self._ends:
             self.wake(queue)  # it may have come since he looked
         before, self._ends[queue] = self._ends.get(queue, end), end
@@ -90,12 +90,12 @@ class SqliteWakes(Wakes):
             self._heard = None
             return False
         before = self._heard
-        sent = session.make(messages(before)) if beginning or changed else []
+        sent = session.execute(messages(before)) if beginning or changed else []
         for self._heard, channel, message in sent:
             self.tell(channel, message)
         self._heard = self._heard or 0
         for listener in beginning:
-            listener.begin(hears=True)
+            listener.begin(is_listening=True)
         return before is not None and len(sent) > 0
 
     def _changed(self) -> None:

@@ -11,14 +11,14 @@ from typing import Any, TypeVar
 
 from ..calls import Call
 from ..calls.arguments import sized_name, stream_channel
-from ..delivery import Delivery
-from ..engines.complaints import Pauses, lasts
-from ..engines.engine import Opened
-from ..engines.wakes import Subscription
+from ..engines.engine import BaseStore
+from ..engines.log_throttle import Backoff, is_permanent
+from ..engines.notifier import Subscription
 from ..errors import AlkstoreError, Busy, InvalidOption, LockHeld, LockLost, Unavailable
+from ..event_delivery import Delivery
 from ..job import Event
 from ..locks import Lock, unique_owner
-from ..stop import Bell, StopToken
+from ..stop import StopToken, Wakeup
 
 _LOCK_S = 15  # how long others may have to wait for the place of a reader that has died
 _SAVE_S = 1.0
@@ -30,7 +30,7 @@ T = TypeVar("T")
 log = logging.getLogger("alkstore")
 
 # The readers of this process that hold their lock. A loop may save through any store.
-_active: set[Reader] = set()
+_active: set[StreamConsumer] = set()
 
 
 def lock_name(stream: str, consumer: str) -> str:
@@ -51,22 +51,22 @@ def report_save(stream: str, consumer: str, offset: int, saved: bool) -> bool:
     return saved
 
 
-class Reader:
+class StreamConsumer:
     """One who reads as a consumer, while he has its lock."""
 
     def __init__(
-        self, store: Opened[Any], stream: str, consumer: str, batch: int, poll_s: float
+        self, store: BaseStore[Any], stream: str, consumer: str, batch: int, poll_s: float
     ) -> None:
         self._store = store
-        self._complain = store._engine.complain
+        self._log_throttled = store._engine.log_throttled
         self._stream = stream
         self._consumer = consumer
         self._lock_name = lock_name(stream, consumer)
         self._batch = batch
         self._read_size = batch  # smaller after a failed read
         self._poll_s = poll_s
-        self._bell = Bell()
-        self._pauses = Pauses()
+        self._wakeup = Wakeup()
+        self._backoff = Backoff()
         self._owner = unique_owner()  # of every lock: after a failure it is still ours
         self._process = os.getpid()
         # How far we are, and where the consumer is in the database.
@@ -83,15 +83,15 @@ class Reader:
         engine = self._store._engine
         with (
             engine.claiming_session(self._consumer) as self._session,
-            engine.wakes.subscribe(stream_channel(self._stream), self._bell) as subscription,
-            stop._rings(self._bell.ring),
+            engine.notifier.subscribe(stream_channel(self._stream), self._wakeup) as subscription,
+            stop._on_stop(self._wakeup.notify),
         ):
             while not stop.is_set():
                 try:
                     yield from self._read_in_turn(subscription, stop)
                 except LockHeld:
-                    subscription.pass_on()
-                    self._bell.wait(_LOCK_S / 3)
+                    subscription.hand_off()
+                    self._wakeup.wait(_LOCK_S / 3)
                 except LockLost:
                     pass  # which was logged
                 except Exception as error:
@@ -102,19 +102,19 @@ class Reader:
                     elif isinstance(error, InvalidOption) and self._done is not None:
                         self._done = self._saved = None  # it knows of no such offset
                         self._uncommitted = False
-                    elif lasts(error):
+                    elif is_permanent(error):
                         raise
-                    pause_s = self._pauses.next_s()
+                    pause_s = self._backoff.next_s()
                     text = "stream %r: %s; trying again in %.1f s"
-                    self._complain(text, self._stream, error, pause_s)
-                    self._bell.wait(pause_s)
+                    self._log_throttled(text, self._stream, error, pause_s)
+                    self._wakeup.wait(pause_s)
 
     def _read_in_turn(
         self, subscription: Subscription, stop: StopToken
     ) -> Generator[Event, None, None]:
         """Up to the stop, or to the loss of the lock. Raises LockHeld, LockLost."""
         lock = Lock(self._store, self._lock_name, _LOCK_S, self._owner, self._session)
-        with lock._hold(self._make):
+        with lock._context(self._execute):
             try:
                 _active.add(self)
                 yield from self._events(lock, subscription, stop)
@@ -132,16 +132,16 @@ class Reader:
         while lock.held and not stop.is_set():
             if subscription.woken:
                 again = iter(_LOOK_AGAIN_S)
-            subscription.look()
+            subscription.arm()
             events = self._read()
-            self._pauses.end()
+            self._backoff.reset()
             if events:
-                subscription.pass_on()
+                subscription.hand_off()
             elif self._save():
                 pause_s = next(again, self._poll_s)
                 # Before a long one: somebody may have ended the consumer.
                 if pause_s < self._poll_s or not self._subscribe():
-                    self._bell.wait(pause_s)
+                    self._wakeup.wait(pause_s)
             for event in events:
                 in_order = yield from self._deliver(event)
                 if not in_order or stop.is_set() or not lock.held:
@@ -169,7 +169,7 @@ class Reader:
 
         The event only counts as done once that is known, so an error here delivers it again.
         """
-        following = self._make(
+        following = self._execute(
             self._store._calls.read_stream(self._stream, 1, consumer=self._consumer)
         )
         stored = Event(*following[0]).after if following else None
@@ -197,7 +197,7 @@ class Reader:
             return True
         try:  # succeeds if the loop skipped the event or rolled back
             call = self._call("save_offset", event_offset=delivery.offset, after=self._saved)
-            return self._make(call)
+            return self._execute(call)
         except Busy:
             if not delivery.saved:
                 raise
@@ -234,7 +234,7 @@ class Reader:
         begin: dict[str, Any] = {"consumer": self._consumer} if all_saved else {"after": self._done}
         read = self._store._calls.read_stream(self._stream, self._read_size, **begin)
         try:
-            events = [Event(*row) for row in self._make(read)]
+            events = [Event(*row) for row in self._execute(read)]
         except Exception:
             self._read_size = 1  # the same batch of large events would fail every time
             raise
@@ -247,7 +247,7 @@ class Reader:
         """False: somebody else has moved the consumer, so what was read is not what comes next."""
         if self._done == self._saved:
             return True
-        saved = self._make(self._call("save_offset", event_offset=self._done, after=self._saved))
+        saved = self._execute(self._call("save_offset", event_offset=self._done, after=self._saved))
         self._save_at = time.monotonic() + _SAVE_S
         if not saved and self._uncommitted:
             return True
@@ -260,7 +260,7 @@ class Reader:
 
     def _subscribe(self) -> bool:
         """Make the consumer where we are. False: nobody has ended it."""
-        return self._make(self._call("subscribe", after=self._done))
+        return self._execute(self._call("subscribe", after=self._done))
 
     def _leave(self) -> None:
         """Save for the last time. What is not saved comes again."""
@@ -269,15 +269,15 @@ class Reader:
                 self._save()
             except Exception as error:
                 text = "stream %r: saving the offset failed: %s; recent events will be redelivered"
-                self._complain(text, self._stream, error)
+                self._log_throttled(text, self._stream, error)
 
     def _call(self, name: str, **offsets: int | None) -> Call[bool]:
         names = {"stream": self._stream, "consumer": self._consumer}
-        return self._store._calls.accepted(name, **names, **offsets)
+        return self._store._calls.boolean(name, **names, **offsets)
 
-    def _make(self, call: Call[T]) -> T:
+    def _execute(self, call: Call[T]) -> T:
         self._check_process()
-        return self._session.make(call)
+        return self._session.execute(call)
 
     def _check_process(self) -> None:
         if os.getpid() != self._process:

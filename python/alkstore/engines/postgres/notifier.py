@@ -18,8 +18,8 @@ from typing import Any
 from psycopg.errors import LockNotAvailable
 from psycopg.sql import SQL, Identifier
 
-from ..complaints import Complaints
-from ..wakes import Wakes
+from ..log_throttle import LogThrottle
+from ..notifier import Notifier
 from . import connections as pg
 
 _LOOK_AFTER_S = 10.0  # of silence, whether the server is still there
@@ -34,11 +34,11 @@ _QUEUE_UP = b"""
     WHERE classid = 'pg_catalog.pg_database'::regclass AND objid = 0 AND NOT granted"""
 
 
-class PostgresWakes(Wakes):
+class PostgresNotifier(Notifier):
     def __init__(
-        self, connect: Callable[[], pg.Connection], prefix: str, complain: Complaints
+        self, connect: Callable[[], pg.Connection], prefix: str, log_throttled: LogThrottle
     ) -> None:
-        super().__init__(complain)
+        super().__init__(log_throttled)
         self._connect = connect
         self._prefix = prefix
         self._knocks: socket.socket | None = None
@@ -59,7 +59,7 @@ class PostgresWakes(Wakes):
                     pause_s = channels.listen(wanted) if listens else _LOOK_AFTER_S
                     for listener in beginning:
                         if not listens or channels.hear(listener.queue):
-                            listener.begin(hears=listens)
+                            listener.begin(is_listening=listens)
                     events = selector.select(pause_s)
                     if not events and pause_s == _LOOK_AFTER_S:
                         pg.check(connection, _CHECK_S)
@@ -70,8 +70,8 @@ class PostgresWakes(Wakes):
         """Not behind a pooler in transaction mode: others would hear it, for as long as it runs."""
         if not connection.behind_a_pooler:
             return True
-        with closing(self._connect()) as another:
-            return not pg.shares_its_session(connection, another)
+        with closing(self._connect()) as for_other_thread:
+            return not pg.shares_its_session(connection, for_other_thread)
 
     def _changed(self) -> None:
         if self._knocks is not None:
@@ -82,8 +82,8 @@ class PostgresWakes(Wakes):
 class _Channels:
     """What one connection listens to."""
 
-    def __init__(self, wakes: Wakes, connection: pg.Connection, prefix: str) -> None:
-        self._wakes = wakes
+    def __init__(self, wakes: Notifier, connection: pg.Connection, prefix: str) -> None:
+        self._notifier = wakes
         self._connection = connection
         self._prefix = prefix
         self._queues: dict[str, str] = {}  # by channel
@@ -99,7 +99,7 @@ class _Channels:
             self._leave(channel)
         for queue in wanted - self._asked:
             if now < self._heard_at.get(queue, -inf) + _MUTE_S:
-                self._wakes.wake(queue)
+                self._notifier.wake(queue)
             else:
                 self._ask(queue)
         often = self._hear(now) & self._asked
@@ -124,7 +124,7 @@ class _Channels:
         self._connection.execute(SQL("LISTEN {}").format(Identifier(channel)))
         self._queues[channel] = queue
         self._asked.add(queue)
-        self._wakes.wake_all(queue)  # for what was committed before
+        self._notifier.wake_all(queue)  # for what was committed before
 
     def _mute(self, queue: str) -> None:
         self._call("mute", queue)
@@ -143,12 +143,12 @@ class _Channels:
         for notification in self._connection.notifies(timeout=0):
             queue = self._queues.get(notification.channel)
             if queue and notification.payload:
-                self._wakes.tell(queue, notification.payload)
+                self._notifier.tell(queue, notification.payload)
             elif queue:
                 if now < self._heard_at.get(queue, -inf) + _WATCH_S:
                     often.add(queue)
                 self._heard_at[queue] = now
-                self._wakes.wake(queue)
+                self._notifier.wake(queue)
         return often
 
     def _watch(self, often: set[str]) -> None:
@@ -159,7 +159,7 @@ class _Channels:
             still = self._older & self._under_way()
             if still != self._older:
                 for queue in self._asked:
-                    self._wakes.wake(queue)
+                    self._notifier.wake(queue)
             self._older = still
 
     def _under_way(self) -> set[str]:

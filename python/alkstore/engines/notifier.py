@@ -18,8 +18,8 @@ from contextlib import AbstractContextManager, contextmanager
 from typing import TypeVar
 
 from ..errors import StoreClosed
-from ..stop import Bell
-from .complaints import Complaints, Pauses
+from ..stop import Wakeup
+from .log_throttle import Backoff, LogThrottle
 
 S = TypeVar("S", bound="Subscription")
 
@@ -27,49 +27,51 @@ S = TypeVar("S", bound="Subscription")
 class Subscription:
     """A consumer's interest in a queue."""
 
-    def __init__(self, wakes: Wakes, queue: str, bell: Bell) -> None:
+    def __init__(self, wakes: Notifier, queue: str, wakeup: Wakeup) -> None:
         self.queue = queue
         self.woken = False
-        self._wakes = wakes
-        self._bell = bell
+        self._notifier = wakes
+        self._wakeup = wakeup
 
-    def look(self) -> None:
+    def arm(self) -> None:
         """Before a claim: a wake from now on rings the bell."""
-        self._wakes.look(self)
+        self._notifier.arm(self)
 
-    def pass_on(self) -> None:
+    def hand_off(self) -> None:
         """Look no more, and wake another who does: there may be jobs for others."""
-        self._wakes.pass_on(self)
+        self._notifier.hand_off(self)
 
-    def found(self, work: bool) -> None:
+    def report_claim(self, work: bool) -> None:
         """After a claim: who has found work wakes the next, and needs no wake to claim again."""
-        self._wakes.found(self, work)
+        self._notifier.report_claim(self, work)
 
-    def ring(self) -> None:
+    def notify(self) -> None:
         self.woken = True
-        self._bell.ring()
+        self._wakeup.notify()
 
 
 class Listener(Subscription):
     """An interest in the messages of a channel."""
 
-    def __init__(self, wakes: Wakes, channel: str, bell: Bell) -> None:
-        super().__init__(wakes, channel, bell)
+    def __init__(self, wakes: Notifier, channel: str, wakeup: Wakeup) -> None:
+        super().__init__(wakes, channel, wakeup)
         self.messages: deque[str] = deque()
-        self.hears: bool | None = None  # False: nobody can, by such a connection. None: not yet
+        self.is_listening: bool | None = (
+            None  # False: nobody can, by such a connection. None: not yet
+        )
 
-    def begin(self, hears: bool) -> None:
-        self.hears = hears
-        self.ring()
+    def begin(self, is_listening: bool) -> None:
+        self.is_listening = is_listening
+        self.notify()
 
     def tell(self, message: str) -> None:
         self.messages.append(message)
-        self.ring()
+        self.notify()
 
 
-class Wakes(ABC):
-    def __init__(self, complain: Complaints) -> None:
-        self._complain = complain
+class Notifier(ABC):
+    def __init__(self, log_throttled: LogThrottle) -> None:
+        self._log_throttled = log_throttled
         self._lock = threading.RLock()  # a consumer may be collected, and leave, at any point
         self._owner = os.getpid()
         self._closed = False
@@ -77,25 +79,25 @@ class Wakes(ABC):
         self._looking: dict[Subscription, None] = {}  # who has looked for longest comes first
         # For a thread that polls, and may rest while nobody waits for it.
         self._idle: set[Subscription] = set()  # all but those whose last claim found work
-        self._became_idle = Bell()
+        self._became_idle = Wakeup()
         self._thread: threading.Thread | None = None
 
-    def subscribe(self, queue: str, bell: Bell) -> AbstractContextManager[Subscription]:
-        return self._subscribed(Subscription(self, queue, bell))
+    def subscribe(self, queue: str, wakeup: Wakeup) -> AbstractContextManager[Subscription]:
+        return self._subscribed(Subscription(self, queue, wakeup))
 
-    def listen(self, channel: str, bell: Bell) -> AbstractContextManager[Listener]:
-        return self._subscribed(Listener(self, channel, bell))
+    def listen(self, channel: str, wakeup: Wakeup) -> AbstractContextManager[Listener]:
+        return self._subscribed(Listener(self, channel, wakeup))
 
     @contextmanager
     def _subscribed(self, subscription: S) -> Iterator[S]:
         with self._lock:
             if self._thread is None:
-                thread = threading.Thread(target=self._run, name="wakes", daemon=True)
+                thread = threading.Thread(target=self._run, name="notifier", daemon=True)
                 thread.start()  # which may fail
                 self._thread = thread
             self._subscriptions.add(subscription)
         self._changed()
-        self.found(subscription, work=False)  # not yet
+        self.report_claim(subscription, work=False)  # not yet
         try:
             yield subscription
         finally:
@@ -113,23 +115,23 @@ class Wakes(ABC):
         with self._lock:
             self._closed = True
             for subscription in self._subscriptions:
-                subscription.ring()
+                subscription.notify()
         self._changed()
 
-    def look(self, subscription: Subscription) -> None:
+    def arm(self, subscription: Subscription) -> None:
         with self._lock:
             subscription.woken = False
             self._looking[subscription] = None
 
-    def found(self, subscription: Subscription, work: bool) -> None:
+    def report_claim(self, subscription: Subscription, work: bool) -> None:
         if work:
             self._idle.discard(subscription)
-            self.pass_on(subscription)
+            self.hand_off(subscription)
         else:
             self._idle.add(subscription)
-            self._became_idle.ring()
+            self._became_idle.notify()
 
-    def pass_on(self, subscription: Subscription) -> None:
+    def hand_off(self, subscription: Subscription) -> None:
         with self._lock:
             self._looking.pop(subscription, None)
             subscription.woken = False
@@ -141,7 +143,7 @@ class Wakes(ABC):
             for subscription in list(self._looking):
                 if subscription.queue == queue:
                     del self._looking[subscription]
-                    subscription.ring()
+                    subscription.notify()
                     return
 
     def wake_all(self, queue: str) -> None:
@@ -149,7 +151,7 @@ class Wakes(ABC):
         with self._lock:
             for subscription in [s for s in self._looking if s.queue == queue]:
                 del self._looking[subscription]
-                subscription.ring()
+                subscription.notify()
 
     def tell(self, channel: str, message: str) -> None:
         """All who listen on the channel."""
@@ -161,7 +163,7 @@ class Wakes(ABC):
         """Those who hear already, or who are to begin (None)."""
         with self._lock:
             listeners = [s for s in self._subscriptions if isinstance(s, Listener)]
-        return [listener for listener in listeners if listener.hears is hear]
+        return [listener for listener in listeners if listener.is_listening is hear]
 
     def _queues(self, *, looking: bool) -> set[str]:
         """The queues of all who subscribed, or of those who look for work right now."""
@@ -172,7 +174,7 @@ class Wakes(ABC):
 
     def _run(self) -> None:
         """Serve as long as there are subscriptions, whatever goes wrong."""
-        pauses = Pauses()
+        pauses = Backoff()
         while True:
             with self._lock:
                 if not self._subscriptions:
@@ -187,9 +189,11 @@ class Wakes(ABC):
                 return
             except Exception as error:
                 reason = " ".join(str(error).split())  # libpq has lines
-                self._complain("wake-up notifications failed: %s; falling back to polling", reason)
+                self._log_throttled(
+                    "wake-up notifications failed: %s; falling back to polling", reason
+                )
                 if time.monotonic() > began_at + 10:
-                    pauses.end()
+                    pauses.reset()
                 time.sleep(pauses.next_s())
 
     @abstractmethod

@@ -38,7 +38,7 @@ def ask(tx: Any, call: Call[Any], dialect: str) -> Rows:
     raise _stranger(tx, dialect, "a sync")
 
 
-async def ask_awaited(tx: Any, call: Call[Any], dialect: str) -> Rows:
+async def execute_on_async(tx: Any, call: Call[Any], dialect: str) -> Rows:
     """The same on one that is awaited."""
     if isinstance(tx, AsyncTransaction):
         rows: Rows = await tx._run(ask, tx._transaction, call, dialect)

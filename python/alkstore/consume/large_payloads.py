@@ -13,11 +13,11 @@ from contextlib import suppress
 from operator import attrgetter
 from typing import Any
 
-from .calls import FETCH_BYTES, Call, Calls, Rows, Script
-from .calls.called import Maker
-from .calls.transaction import Tx
-from .engines.complaints import lasts
-from .job import JobHandle
+from ..calls import FETCH_BYTES, Call, Calls, Rows, Script
+from ..calls.methods import CallExecutor
+from ..calls.transaction import Tx
+from ..engines.log_throttle import is_permanent
+from ..job import JobHandle
 
 log = logging.getLogger("alkstore")
 
@@ -29,13 +29,13 @@ class UnreadablePayload(Exception):
 
 
 def claim_jobs(
-    store: Maker[Tx], queue: str, worker_id: str, n: int | None, tx: object = None
+    store: CallExecutor[Tx], queue: str, worker_id: str, n: int | None, tx: object = None
 ) -> Call[list[JobHandle[Tx]]]:
     """Claim jobs with their payloads. A job whose payload cannot be read is retried later."""
     sql, values, read, *_ = store._calls.claim(queue, worker_id, n)
 
     def handles(rows: Rows) -> list[JobHandle[Tx]]:
-        return [JobHandle._of(row, store) for row in read(rows)]
+        return [JobHandle._from_row(row, store) for row in read(rows)]
 
     def script() -> Script[list[JobHandle[Tx]]]:
         seen: set[int] = set()
@@ -106,7 +106,7 @@ def fetch_payload(calls: Calls, job: JobHandle[Any], in_tx: bool = False) -> Scr
             text = yield calls.payload(job.queue, job.id)
         except Exception as error:
             # SQLite rolls back the caller's whole transaction when it runs out of memory.
-            if lasts(error) or (in_tx and isinstance(error, MemoryError)):
+            if is_permanent(error) or (in_tx and isinstance(error, MemoryError)):
                 raise
             try:
                 yield calls.next_due(job.queue)

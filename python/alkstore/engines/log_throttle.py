@@ -11,12 +11,12 @@ from ..errors import AlkstoreError, Busy, Unavailable
 log = logging.getLogger("alkstore")
 
 
-def lasts(error: Exception) -> bool:
+def is_permanent(error: Exception) -> bool:
     """Whether no time will cure it. Loops end for that, and for nothing else that a call raises."""
     return isinstance(error, AlkstoreError) and not isinstance(error, Busy | Unavailable)
 
 
-class Complaints:
+class LogThrottle:
     """Those of a store, of all its threads together: a line a second.
 
     What has not been told for longer goes first, so that no trouble hides another.
@@ -52,7 +52,7 @@ def _in_a_line(value: object) -> object:
     return value
 
 
-class Pauses:
+class Backoff:
     """How long to leave alone what has failed: a little longer each time, up to `longest_s`."""
 
     def __init__(self, longest_s: float = 2.0) -> None:
@@ -65,7 +65,7 @@ class Pauses:
         self._next_s = min(2 * pause_s, self._longest_s)
         return pause_s
 
-    def end(self) -> bool:
+    def reset(self) -> bool:
         """After a success. True when there have been failures since the last one."""
         failed = self._next_s > self._first_s
         self._next_s = self._first_s

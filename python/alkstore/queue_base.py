@@ -6,22 +6,22 @@ from collections.abc import Coroutine, Iterable, Mapping
 from datetime import datetime
 from typing import Any, Generic, TypedDict, Unpack, overload
 
-from .calls import Call, Make, Steps, batches
+from .calls import Call, Execute, Operation, batches
 from .calls.arguments import (
-    addressed,
     at_least,
     check_ids,
     given_options,
     integer,
     integer_or_none,
     payload_text,
+    queue_argument,
     unix_seconds,
     with_syntax_errors,
 )
-from .calls.called import called, make_in_tx
 from .calls.durations import Duration, whole_seconds_or_none
-from .calls.transaction import Awaited, Blocking, Tx
-from .engines.engine import Opened
+from .calls.methods import call_method, execute_in_tx
+from .calls.transaction import AsyncTx, SyncTx, Tx
+from .engines.engine import BaseStore
 from .job import JobRecord, Swept
 
 
@@ -44,10 +44,12 @@ def _in_whole_seconds(options: Mapping[str, Any]) -> dict[str, Any]:
     }
 
 
-class Jobs(Generic[Tx]):
+class QueueBase(Generic[Tx]):
     """A named queue or outbox of a store."""
 
-    def __init__(self, store: Opened[Tx], name: str, queue: str, **stamps: Duration | None) -> None:
+    def __init__(
+        self, store: BaseStore[Tx], name: str, queue: str, **stamps: Duration | None
+    ) -> None:
         self.name = name
         """The name of the queue or outbox."""
         self._store = store
@@ -60,32 +62,40 @@ class Jobs(Generic[Tx]):
 
     @overload
     def enqueue(
-        self: Jobs[Blocking], payload: Any, *, tx: Blocking | None = ..., **options: Unpack[Options]
+        self: QueueBase[SyncTx],
+        payload: Any,
+        *,
+        tx: SyncTx | None = ...,
+        **options: Unpack[Options],
     ) -> int: ...
     @overload
     def enqueue(
-        self: Jobs[Awaited], payload: Any, *, tx: Awaited | None = ..., **options: Unpack[Options]
+        self: QueueBase[AsyncTx],
+        payload: Any,
+        *,
+        tx: AsyncTx | None = ...,
+        **options: Unpack[Options],
     ) -> Coroutine[Any, Any, int]: ...
     @overload
     def enqueue(
-        self: Jobs[Blocking],
+        self: QueueBase[SyncTx],
         payload: Any,
         *,
         unique_key: str | None,
-        tx: Blocking | None = ...,
+        tx: SyncTx | None = ...,
         **options: Unpack[Options],
     ) -> int | None: ...
     @overload
     def enqueue(
-        self: Jobs[Awaited],
+        self: QueueBase[AsyncTx],
         payload: Any,
         *,
         unique_key: str | None,
-        tx: Awaited | None = ...,
+        tx: AsyncTx | None = ...,
         **options: Unpack[Options],
     ) -> Coroutine[Any, Any, int | None]: ...
     def enqueue(
-        self: Jobs[Any],
+        self: QueueBase[Any],
         payload: Any,
         *,
         unique_key: str | None = None,
@@ -125,9 +135,11 @@ class Jobs(Generic[Tx]):
             call = enqueue(self._queue, payload_text(payload), **given)
             return with_syntax_errors(call, payload).within(tx)
 
-        return self._store._make(describe) if tx is None else make_in_tx(self._store, describe)
+        return (
+            self._store._execute(describe) if tx is None else execute_in_tx(self._store, describe)
+        )
 
-    @called
+    @call_method
     def cancel(self, job_id: int, *, tx: Tx | None = None) -> Call[bool]:
         """Delete a pending or processing job.
 
@@ -137,10 +149,10 @@ class Jobs(Generic[Tx]):
             False if the queue has no live job with this ID.
         """
         job_id = integer("job_id", job_id)
-        call = self._store._calls.accepted("cancel", **addressed(self._queue), job_id=job_id)
+        call = self._store._calls.boolean("cancel", **queue_argument(self._queue), job_id=job_id)
         return call.within(tx)
 
-    @called
+    @call_method
     def get_job(self, job_id: int, *, tx: Tx | None = None) -> Call[JobRecord | None]:
         """Look up a live or dead job by its ID.
 
@@ -150,7 +162,7 @@ class Jobs(Generic[Tx]):
         found = self._store._calls.get_job(self._queue, integer("job_id", job_id))
         return found.then(lambda row: None if row is None else JobRecord(*row)).within(tx)
 
-    @called
+    @call_method
     def dead_jobs(self, n: int = 100, *, tx: Tx | None = None) -> Call[list[JobRecord]]:
         """Return up to `n` jobs from the dead-letter queue, starting with the most recent.
 
@@ -160,7 +172,7 @@ class Jobs(Generic[Tx]):
         found = self._store._calls.dead_jobs(self._queue, at_least(1, "n", n))
         return found.then(lambda rows: [JobRecord(*row) for row in rows]).within(tx)
 
-    @called
+    @call_method
     def revive(self, job_ids: Iterable[int], *, tx: Tx | None = None) -> Call[list[int]]:
         """Retry dead jobs, keeping their IDs and giving each its full `max_attempts` again.
 
@@ -171,7 +183,7 @@ class Jobs(Generic[Tx]):
         """
         return self._each("revive", job_ids).within(tx)
 
-    @called
+    @call_method
     def discard(self, job_ids: Iterable[int], *, tx: Tx | None = None) -> Call[list[int]]:
         """Permanently delete dead jobs.
 
@@ -185,7 +197,7 @@ class Jobs(Generic[Tx]):
         ids = sorted(integer("job_id", job_id) for job_id in job_ids)
         return self._store._calls.each(name, self._queue, ids)
 
-    @called
+    @call_method
     def pause(self, *, tx: Tx | None = None) -> Call[bool]:
         """Stop all workers from claiming this queue's jobs until `resume()` is called.
 
@@ -194,19 +206,19 @@ class Jobs(Generic[Tx]):
         Returns:
             False if the queue was already paused.
         """
-        return self._store._calls.accepted("pause", queue=self._queue).within(tx)
+        return self._store._calls.boolean("pause", queue=self._queue).within(tx)
 
-    @called
+    @call_method
     def resume(self, *, tx: Tx | None = None) -> Call[bool]:
         """Let workers claim jobs again after `pause()`.
 
         Returns:
             False if the queue was not paused.
         """
-        return self._store._calls.accepted("resume", queue=self._queue).within(tx)
+        return self._store._calls.boolean("resume", queue=self._queue).within(tx)
 
-    @called
-    def sweep_expired(self, *, n: int | None = None, tx: Tx | None = None) -> Steps[Swept]:
+    @call_method
+    def sweep_expired(self, *, n: int | None = None, tx: Tx | None = None) -> Operation[Swept]:
         """Move expired jobs to the dead-letter queue, and delete dead jobs past their retention.
 
         A large sweep commits in batches, unless you pass `tx`.
@@ -223,8 +235,8 @@ class Jobs(Generic[Tx]):
             swept = calls.sweep_expired(self._queue, integer_or_none("n", n))
             return swept.then(lambda counts: Swept(*counts)).within(tx)
 
-        def sweep_all(make: Make) -> Swept:
-            expired, pruned = zip(*batches.sweep(calls, make, self._queue), strict=True)
+        def sweep_all(execute: Execute) -> Swept:
+            expired, pruned = zip(*batches.sweep(calls, execute, self._queue), strict=True)
             return Swept(sum(expired), sum(pruned))
 
         return sweep_all

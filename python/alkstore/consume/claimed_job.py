@@ -1,0 +1,69 @@
+"""A claimed job, with the state that a worker or a consume() loop keeps about its lease."""
+
+from __future__ import annotations
+
+import time
+from typing import Any
+
+from ..job import JobHandle
+from .activity import QueueActivity
+from .large_payloads import without_payload
+
+# A payload of this size uses about as much memory as the job object, so dropping it gains little.
+_SMALL_PAYLOAD_BYTES = 2000
+
+
+class ClaimedJob:
+    """A job that this process has claimed. All times are `time.monotonic()` values.
+
+    `requested_at` is when the claim call was sent. Counting from then, and not from the reply,
+    keeps `deadline` from being optimistic however long the reply takes.
+    """
+
+    def __init__(
+        self, job: JobHandle[Any], requested_at: float, activity: QueueActivity | None = None
+    ) -> None:
+        self.job = job
+        self.activity = activity or QueueActivity()
+        self.key = (job.id, job.attempt)
+        self.size = len(job.payload_text)  # 0 until the payload has been fetched
+        self.visibility_s = (job.claim_expires_at - job.claimed_at).total_seconds()
+        self.lost = False  # True once the claim is known to be invalid, or has been given up
+        self.started_at = requested_at  # updated by start()
+        self.renewed(requested_at)
+
+    def __str__(self) -> str:
+        return f"job {self.job.id} in queue {self.job.queue!r}"
+
+    @property
+    def lapsed(self) -> bool:
+        """True if another worker may already have claimed the job."""
+        return self.lost or time.monotonic() >= self.deadline
+
+    def renewed(self, requested_at: float) -> None:
+        """Record that a claim or heartbeat that was sent at `requested_at` succeeded."""
+        self.deadline = requested_at + self.visibility_s
+        self.heartbeat_at = requested_at + self.visibility_s / 3
+
+    def start(self) -> None:
+        """Record that a handler or a consume() loop has started on the job."""
+        self.started_at = time.monotonic()
+        self.activity.busy += 1
+
+    def drop_payload(self) -> None:
+        """Free the payload, because the job may wait a long time for its ack during an outage."""
+        if self.size > _SMALL_PAYLOAD_BYTES:
+            self.job = without_payload(self.job)
+
+    def record_outcome(self, call: str) -> None:
+        """Count the attempt for the next check-in, even if the claim has expired.
+
+        `call` is "ack", "retry", "fail" or "release". If the handler settled the job itself and
+        raised nothing, its own call is counted instead. Releases are not counted.
+        """
+        job = self.job
+        if call in ("ack", "release"):
+            call = job._settled_by or call
+        if call != "release":
+            run_ms = 1000 * (time.monotonic() - self.started_at)
+            self.activity.finished.append((call, job.claimed_at, job.run_at, run_ms))

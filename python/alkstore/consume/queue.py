@@ -1,0 +1,99 @@
+"""The loop behind `Queue.consume`: it yields jobs as they become ready, in the caller's thread."""
+
+from __future__ import annotations
+
+import os
+from collections import deque
+from collections.abc import Generator, Iterable
+from typing import Any
+
+from ..calls import run_script
+from ..calls.transaction import Tx
+from ..engines.engine import BaseStore, Engine, Session
+from ..engines.log_throttle import is_permanent
+from ..errors import AlkstoreError
+from ..job import JobHandle
+from ..stop import StopToken, Wakeup
+from .claimed_job import ClaimedJob
+from .claimer import Claimer
+from .large_payloads import UnreadablePayload, fetch_payload, log_unreadable
+from .maintenance import Maintenance
+
+
+def consume(
+    store: BaseStore[Tx], queue: str, worker_id: str, batch: int, stop: StopToken, poll_s: float
+) -> Generator[JobHandle[Tx], None, None]:
+    """Yield jobs until `stop` is set. Jobs that were claimed but not yielded are released."""
+    engine = store._engine
+    pid = os.getpid()
+    wakeup = Wakeup()
+    prefetched: deque[ClaimedJob] = deque()
+    with (
+        engine.claiming_session(worker_id) as session,
+        engine.notifier.subscribe(queue, wakeup) as subscription,
+        stop._on_stop(wakeup.notify),
+    ):
+        claimer = Claimer(store, subscription, worker_id, poll_s)
+        with Maintenance(engine, session, worker_id, 1, {queue: claimer.activity}):
+            try:
+                while not stop.is_set():
+                    wait_s = claimer.due_in_s()
+                    if wait_s > 0:
+                        wakeup.wait(wait_s)
+                        continue
+                    prefetched.extend(claimer.claim(session, batch))
+                    while prefetched and not stop.is_set():
+                        # Fetch before popping, so that an exception still releases the job.
+                        has_payload = prefetched[0].size or _fetch(engine, session, prefetched[0])
+                        claimed = prefetched.popleft()
+                        if has_payload and not claimed.lapsed:
+                            yield from _deliver(claimed, pid)
+            finally:
+                if prefetched and os.getpid() == pid:  # a forked child must not release them
+                    _release(engine, session, queue, prefetched)
+
+
+def _fetch(engine: Engine, session: Session, claimed: ClaimedJob) -> bool:
+    """Fetch a job's payload. Return False if the job is gone, or was retried or released."""
+    job = claimed.job
+    try:
+        try:
+            return run_script(fetch_payload(session.calls, job), session.execute)
+        except UnreadablePayload as error:
+            log_unreadable(job, error)
+            claimed.record_outcome("retry")
+            session.execute(job._call("retry", error=str(error)))
+    except Exception as error:
+        if is_permanent(error):
+            raise
+        engine.log_throttled("%s: payload fetch failed: %s; releasing the job", claimed, error)
+        _release(engine, session, job.queue, [claimed])
+    return False
+
+
+def _deliver(claimed: ClaimedJob, pid: int) -> Generator[JobHandle[Any], None, None]:
+    """Yield one job, and record its outcome for check-ins. The loop body settles the job."""
+    call = "release"  # if the caller leaves the loop, the job does not count as done
+    claimed.start()
+    try:
+        yield claimed.job
+        if os.getpid() != pid:
+            raise AlkstoreError(
+                "a consume() loop cannot continue after a fork: call consume() again in the child"
+            )
+        call = "ack"
+    finally:
+        if os.getpid() == pid:
+            claimed.activity.busy -= 1
+            claimed.record_outcome(call)
+
+
+def _release(engine: Engine, session: Session, queue: str, claims: Iterable[ClaimedJob]) -> None:
+    """Release jobs. This is tried once, because the claims expire anyway."""
+    try:
+        keys = [claimed.key for claimed in claims]
+        session.calls.update_claims(session.execute, "release", queue, keys)
+    except Exception as error:
+        engine.log_throttled(
+            "queue %r: release failed: %s; the claims will expire instead", queue, error
+        )

@@ -1,0 +1,249 @@
+"""The worker's main loop, which moves jobs between the database and the executors.
+
+The dispatcher claims jobs and sends outcomes in batches, on one connection. Handlers never wait for
+it: a handler that finishes starts the next prefetched job in its own thread.
+"""
+
+from __future__ import annotations
+
+import logging
+import time
+from collections import deque
+from collections.abc import Iterable, Iterator
+from contextlib import ExitStack, contextmanager
+from math import ceil, inf
+from typing import TYPE_CHECKING
+
+from ..calls import FETCH_BYTES, ClaimRefused, run_script
+from ..consume.claimed_job import ClaimedJob
+from ..consume.claimer import Claimer
+from ..consume.large_payloads import UnreadablePayload, fetch_payload, log_unreadable
+from ..consume.maintenance import Maintenance
+from ..engines.engine import Session
+from ..engines.log_throttle import is_permanent
+from ..errors import Unavailable
+from ..stop import Wakeup
+from .completer import Completer
+from .executors import Executor, start_executors
+from .heartbeats import Heartbeats
+from .in_flight import InFlight
+from .outcomes import Outcome, outcome_of, timeout_error
+from .settings import Settings
+from .shutdown import Shutdown
+
+if TYPE_CHECKING:
+    from asyncio import AbstractEventLoop
+
+log = logging.getLogger("alkstore")
+
+_MAX_SLEEP_S = 1.0  # limits how late a handler timeout is noticed, which sends no wake-up
+_TIMEOUT_GRACE_S = 1.0  # how long a handler may clean up after its time limit
+
+
+class Dispatcher:
+    """Runs rounds of claims and completions until a shutdown is requested."""
+
+    def __init__(
+        self, settings: Settings, shutdown: Shutdown, loop: AbstractEventLoop | None
+    ) -> None:
+        self._settings = settings
+        self._shutdown = shutdown
+        self._loop = loop
+        self._engine = settings._store._engine
+        self._wakeup = Wakeup()
+        self._completer = Completer(self._engine.log_throttled)
+        self._in_flight = InFlight(settings.concurrency, settings.prefetch, self._completer)
+        self._heartbeats: Heartbeats | None = None
+        self._executors: dict[str, Executor] = {}  # by queue
+        self._claimers: deque[Claimer] = deque()  # one for each queue, least recently used first
+
+    def run(self) -> None:
+        """Process jobs, then shut down: drain the running handlers and release what is left."""
+        with self._started() as session:
+            try:
+                while not self._shutdown.is_requested():
+                    self._run_round(session)
+                self._drain(session)
+            finally:
+                self._release_all(session)
+
+    def wake(self) -> None:
+        """Interrupt the dispatcher's sleep. Safe in any thread, and in a signal handler."""
+        self._wakeup.notify()
+
+    @contextmanager
+    def _started(self) -> Iterator[Session]:
+        """Start the worker's threads and subscriptions, and yield the session for claims."""
+        settings, engine = self._settings, self._engine
+        with ExitStack() as stack:
+            session = stack.enter_context(engine.claiming_session(settings.worker_id))
+            if settings.heartbeat:
+                self._heartbeats = Heartbeats(engine, self._in_flight.claims, settings.worker_id)
+                stack.enter_context(self._heartbeats)
+            stack.enter_context(self._shutdown.stop._on_stop(self.wake))
+            self._executors = stack.enter_context(
+                start_executors(settings, self._shutdown, self._loop, self._on_outcome)
+            )
+            for queue, executor in self._executors.items():
+                subscription = stack.enter_context(engine.notifier.subscribe(queue, self._wakeup))
+                self._claimers.append(
+                    Claimer(executor.store, subscription, settings.worker_id, settings.poll_s)
+                )
+            if settings.check_in or settings.sweep_s is not None:
+                maintenance = Maintenance(
+                    engine,
+                    session,
+                    settings.worker_id,
+                    settings.concurrency,
+                    {claimer.queue: claimer.activity for claimer in self._claimers},
+                    check_in=settings.check_in,
+                    sweep_s=settings.sweep_s,
+                )
+                stack.enter_context(maintenance)
+            yield session
+
+    def _run_round(self, session: Session) -> None:
+        """Claim from every queue that is due, if there is capacity. Otherwise flush or sleep."""
+        self._retry_timed_out()
+        if self._in_flight.unfetched:
+            self._fetch_payloads(session)
+        capacity = self._in_flight.capacity()
+        due = [claimer for claimer in self._claimers if claimer.due_in_s() == 0]
+        if capacity and due:
+            self._complete_and_claim(session, due, capacity)
+            return
+        for claimer in due:
+            claimer.defer()
+        self._flush_or_sleep(session, has_capacity=capacity > 0)
+        self._release(self._in_flight.take_stale_prefetched())
+        _ = self._settings._store._engine  # raises StoreClosed if the store has been closed
+
+    def _flush_or_sleep(self, session: Session, has_capacity: bool) -> None:
+        flush_in_s = self._completer.due_in_s()
+        if flush_in_s == 0:
+            self._completer.flush(session)
+            return
+        # Do not flush after sleeping: the next round may send the acks together with a claim.
+        claims_in_s = [claimer.due_in_s() for claimer in self._claimers] if has_capacity else []
+        self._wakeup.wait(min(*claims_in_s, flush_in_s, self._in_flight.stale_in_s(), _MAX_SLEEP_S))
+
+    def _complete_and_claim(self, session: Session, due: list[Claimer], capacity: int) -> None:
+        """Send all pending outcomes, and claim up to `capacity` jobs from the queues in `due`.
+
+        Outcomes go first, because completing a job can unblock the next one of its serial_key. If
+        they are all acks for the first queue, they share that claim's transaction.
+        """
+        acks = self._completer.pending_acks(due[0].queue)
+        if not acks:
+            self._completer.flush(session)
+        for position, claimer in enumerate(due):
+            if capacity <= 0:
+                break
+            share = ceil(capacity / (len(due) - position))
+            try:
+                claims = self._claim(session, claimer, share, acks)
+            except ClaimRefused:
+                self._in_flight.claim_refused(share)
+                break
+            acks = []
+            # Rotate the queues, so that none is starved when capacity is short.
+            self._claimers.remove(claimer)
+            self._claimers.append(claimer)
+            self._in_flight.add(claims)
+            must_run_alone = bool(claims) and claims[0].job.alone
+            capacity = 0 if must_run_alone or self._in_flight.is_full() else capacity - len(claims)
+            self._start_jobs()
+            if self._heartbeats:
+                for claimed in claims:
+                    self._heartbeats.job_added(claimed)
+
+    def _claim(
+        self, session: Session, claimer: Claimer, n: int, acks: list[Outcome]
+    ) -> list[ClaimedJob]:
+        """Claim in one transaction with `acks`. If that fails, make the two calls separately."""
+        if acks:
+            acked = [outcome.claimed for outcome in acks]
+            load = self._in_flight.load(excluding=acked)
+            try:
+                claims = claimer.claim(session, n, load, [claimed.key for claimed in acked])
+            except Exception as error:
+                # The acks may have committed anyway: the reply may have been lost, and a PL/Proxy
+                # router cannot roll back.
+                if isinstance(error, Unavailable | ClaimRefused):
+                    self._completer.mark_maybe_sent(acks)
+                self._completer.flush(session)  # which attributes any error to the right job
+            else:
+                self._completer.mark_sent(acks)
+                return claims
+        return claimer.claim(session, n, self._in_flight.load())
+
+    def _fetch_payloads(self, session: Session) -> None:
+        """Fetch the large payloads that claims left out, in claim order."""
+        fetched_bytes = 0
+        while claimed := self._in_flight.next_to_fetch():
+            if fetched_bytes >= FETCH_BYTES:  # continue next round, so that acks are not delayed
+                self.wake()
+                return
+            try:
+                run_script(fetch_payload(session.calls, claimed.job), session.execute)
+            except UnreadablePayload as error:
+                log_unreadable(claimed.job, error)
+                self._completer.add(Outcome(claimed, "retry", str(error)))
+            except Exception as error:
+                if is_permanent(error):
+                    raise
+                self._engine.log_throttled(
+                    "%s: payload fetch failed: %s; releasing the job", claimed, error
+                )
+                self._release(self._in_flight.take_prefetched())
+                return
+            self._in_flight.fetched(claimed)
+            fetched_bytes += claimed.size or FETCH_BYTES
+            self._start_jobs()
+
+    def _start_jobs(self) -> None:
+        """Submit prefetched jobs to their executors while handlers are free."""
+        for claimed in self._in_flight.start_jobs():
+            self._executors[claimed.job.queue].submit(claimed)
+
+    def _on_outcome(self, outcome: Outcome) -> None:
+        """Called in an executor's thread when a handler has finished."""
+        starts_batch = self._in_flight.finish(outcome.claimed, outcome)
+        self._start_jobs()
+        if starts_batch or self._in_flight.needs_refill() or self._in_flight.unfetched:
+            self._wakeup.notify()
+
+    def _retry_timed_out(self) -> None:
+        """Retry the jobs of timed-out handlers that their executor could not interrupt."""
+        if (timeout_s := self._settings.timeout_s) is not None:
+            for claimed in self._in_flight.abandon(timeout_s + _TIMEOUT_GRACE_S):
+                self._completer.add(outcome_of(claimed, timeout_error(timeout_s)))
+
+    def _release(self, claims: Iterable[ClaimedJob]) -> None:
+        for claimed in claims:
+            self._completer.add(Outcome(claimed, "release"))
+
+    def _drain(self, session: Session) -> None:
+        """Release prefetched jobs, then wait for running handlers and send their outcomes."""
+        self._release(self._in_flight.take_prefetched())
+        log.info("shutting down; handlers still running: %d", self._in_flight.running())
+        while self._in_flight.running() or self._completer.due_in_s() < inf:
+            remaining_s = self._shutdown.drain_deadline() - time.monotonic()
+            if remaining_s <= 0:
+                break
+            self._wakeup.wait(min(self._completer.due_in_s(), remaining_s, _MAX_SLEEP_S))
+            self._retry_timed_out()
+            if self._completer.due_in_s() == 0:
+                self._completer.flush(session)
+
+    def _release_all(self, session: Session) -> None:
+        """Cancel the handlers that are still running, release their jobs and flush a last time."""
+        self._shutdown.force()  # starts the supervisor's timeout, even after an error
+        self._release(self._in_flight.take_prefetched())
+        for executor in set(self._executors.values()):
+            executor.cancel_all()
+        unfinished = self._in_flight.abandon()
+        for claimed in unfinished:
+            log.warning("%s: the handler is still running at shutdown; releasing the job", claimed)
+        self._release(unfinished)
+        self._completer.flush(session, final=True)

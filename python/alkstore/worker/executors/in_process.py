@@ -1,0 +1,60 @@
+"""What the executors that run handlers in the worker's own process have in common."""
+
+from __future__ import annotations
+
+import logging
+import os
+import sys
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from typing import Any
+
+from ...consume.claimed_job import ClaimedJob
+from ..outcomes import Outcome, outcome_of
+from ..settings import Settings
+from ..shutdown import Shutdown
+from .base import Executor
+
+log = logging.getLogger("alkstore")
+
+
+class InProcessExecutor(Executor):
+    """Converts a handler's return or exception to an outcome."""
+
+    def __init__(
+        self, settings: Settings, shutdown: Shutdown, on_outcome: Callable[[Outcome], None]
+    ) -> None:
+        self._handlers: Mapping[str, Any] = settings.handlers
+        self._shutdown = shutdown
+        self._on_outcome = on_outcome
+        self._pid = os.getpid()
+
+    def _report(
+        self, claimed: ClaimedJob, error: BaseException | None, cancelled: bool = False
+    ) -> None:
+        """Report that a handler returned, or raised `error`.
+
+        If the handler forked, its child returns here too. The job belongs to the parent, so the
+        child exits instead of reporting.
+        """
+        is_child = os.getpid() != self._pid
+        if is_child and isinstance(error, SystemExit):
+            _exit_child(error.code if isinstance(error.code, int) else int(bool(error.code)))
+        if error is None:
+            outcome = Outcome(claimed, "ack")
+        elif cancelled and self._shutdown.is_requested():
+            log.warning("%s: the handler was cancelled at shutdown; releasing the job", claimed)
+            outcome = Outcome(claimed, "release")
+        else:
+            outcome = outcome_of(claimed, error)
+        if is_child:
+            _exit_child(0 if error is None else 1)
+        self._on_outcome(outcome)
+
+
+def _exit_child(status: int) -> None:
+    """Exit without running the cleanup code that the child inherited from the worker."""
+    for stream in (sys.stdout, sys.stderr):
+        with suppress(Exception):
+            stream.flush()
+    os._exit(status)

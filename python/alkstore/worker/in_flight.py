@@ -1,0 +1,229 @@
+"""The jobs that a worker has claimed, and the prefetch policy that decides how many to claim."""
+
+from __future__ import annotations
+
+import logging
+import threading
+import time
+from collections import deque
+from collections.abc import Iterable
+from math import inf
+
+from ..calls import FETCH_BYTES, WorkerLoad
+from ..consume.claimed_job import ClaimedJob
+from .completer import Completer
+from .outcomes import Outcome
+
+log = logging.getLogger("alkstore")
+
+_PREFETCH_WINDOW_S = 0.25  # prefetch at most this much work, so that other workers get the rest
+_STALE_AFTER_S = 1.0  # release prefetched jobs that wait this long behind slow handlers
+_ALONE_WAIT_S = 10.0  # how long to wait for other jobs to finish before running an `alone` job
+
+
+class InFlight:
+    """Tracks each claimed job as prefetched, then running, and then hands it to the completer.
+
+    The dispatcher, the executors and the heartbeat thread all call this class.
+
+    A job that may be a poison job is flagged `alone`, and is only claimed by an idle worker. When
+    a claim meets one, the worker stops claiming and waits for its other jobs to finish.
+    """
+
+    def __init__(self, concurrency: int, prefetch: int, completer: Completer) -> None:
+        self._concurrency = concurrency
+        self._prefetch = prefetch
+        self._completer = completer
+        self._lock = threading.Lock()  # guards the attributes below
+        self._prefetched: deque[ClaimedJob] = deque()
+        self.unfetched: deque[ClaimedJob] = deque()  # prefetched jobs that lack their payload
+        self._running: dict[ClaimedJob, float] = {}  # start times, oldest first
+        self._abandoned: set[ClaimedJob] = set()  # running jobs whose outcome will be ignored
+        self._payload_bytes = 0  # of prefetched and running jobs
+        self._last_claim_at = -inf
+        self._average_run_s: float | None = None  # an exponential moving average
+        self._refill_level = 0  # claim again when at most this many jobs are prefetched
+        self._no_prefetch_until = -inf
+        self._idle_deadline: float | None = None  # set while waiting to claim an `alone` job
+        self._stragglers: set[ClaimedJob] = set()  # still in flight when that wait timed out
+
+    def add(self, claims: list[ClaimedJob]) -> None:
+        """Add newly claimed jobs as prefetched."""
+        with self._lock:
+            self._prefetched.extend(claims)
+            sizes = [claimed.size for claimed in claims]
+            self._payload_bytes += sum(sizes)
+            if 0 in sizes:
+                self.unfetched.extend(claimed for claimed in claims if not claimed.size)
+            if claims:
+                self._last_claim_at = time.monotonic()
+                self._idle_deadline = None
+            jobs = [claimed.job for claimed in claims]
+            if any(job.max_attempts == 1 or job.serial_key is not None for job in jobs):
+                # Such jobs must not be prefetched, and more of them are likely to follow.
+                self._no_prefetch_until = time.monotonic() + _STALE_AFTER_S
+
+    def is_full(self) -> bool:
+        """True if so many payload bytes are in memory that prefetching must pause."""
+        return self._payload_bytes >= FETCH_BYTES
+
+    def next_to_fetch(self) -> ClaimedJob | None:
+        """The first job without its payload, if there is memory for it or a handler is waiting."""
+        with self._lock:
+            if not self.unfetched:
+                return None
+            first = self.unfetched[0]
+            is_needed = first is self._prefetched[0] and len(self._running) < self._concurrency
+            return first if is_needed or not self.is_full() else None
+
+    def fetched(self, claimed: ClaimedJob) -> None:
+        """Record the end of a payload fetch. A job that still has no payload is dropped."""
+        with self._lock:
+            self.unfetched.remove(claimed)
+            claimed.size = len(claimed.job.payload_text)
+            self._payload_bytes += claimed.size
+            if not claimed.size:
+                self._prefetched.remove(claimed)
+
+    def start_jobs(self) -> list[ClaimedJob]:
+        """Mark prefetched jobs as running while handlers are free, and return them."""
+        started: list[ClaimedJob] = []
+        with self._lock:
+            while self._prefetched and len(self._running) < self._concurrency:
+                if not self._prefetched[0].size:  # later jobs wait for its payload, to keep order
+                    break
+                claimed = self._prefetched.popleft()
+                if claimed.lapsed:
+                    self._payload_bytes -= claimed.size
+                    log.warning(
+                        "%s was skipped: its claim expired before a handler was free", claimed
+                    )
+                else:
+                    started.append(claimed)
+                    claimed.start()
+                    self._running[claimed] = claimed.started_at
+        return started
+
+    def finish(self, claimed: ClaimedJob, outcome: Outcome) -> bool:
+        """Pass a running job's outcome to the completer. Return True if it starts a new batch."""
+        with self._lock:
+            run_s = time.monotonic() - self._running.pop(claimed)
+            claimed.activity.busy -= 1
+            self._payload_bytes -= claimed.size
+            claimed.drop_payload()
+            average_s = run_s if self._average_run_s is None else self._average_run_s
+            self._average_run_s = average_s + (run_s - average_s) / 10
+            if claimed in self._abandoned:
+                self._abandoned.remove(claimed)
+                return False
+            # Inside the lock, so that claims() finds the job either here or in the completer.
+            return self._completer.add(outcome)
+
+    def take_prefetched(self) -> list[ClaimedJob]:
+        """Remove and return all jobs that have not started."""
+        with self._lock:
+            prefetched = list(self._prefetched)
+            self._prefetched.clear()
+            self.unfetched.clear()
+            for claimed in prefetched:
+                self._payload_bytes -= claimed.size
+                claimed.drop_payload()
+            return prefetched
+
+    def take_stale_prefetched(self) -> list[ClaimedJob]:
+        """Remove and return the prefetched jobs if they are stuck behind slow handlers."""
+        return [] if self.stale_in_s() > 0 else self.take_prefetched()
+
+    def stale_in_s(self) -> float:
+        """Return the seconds until the prefetched jobs count as stale."""
+        with self._lock:
+            return max(0.0, self._stale_at() - time.monotonic()) if self._prefetched else inf
+
+    def abandon(self, after_s: float = 0.0) -> list[ClaimedJob]:
+        """Return the jobs that have run for `after_s` seconds, and ignore their outcomes from now.
+
+        Each of them occupies a handler until that handler returns.
+        """
+        abandoned: list[ClaimedJob] = []
+        with self._lock:
+            cutoff = time.monotonic() - after_s
+            for claimed, started_at in self._running.items():
+                if started_at > cutoff:
+                    break
+                if claimed not in self._abandoned:
+                    abandoned.append(claimed)
+            self._abandoned.update(abandoned)
+        return abandoned
+
+    def running(self) -> int:
+        """Return the number of running jobs, not counting abandoned ones."""
+        with self._lock:
+            return len(self._running) - len(self._abandoned)
+
+    def claims(self) -> set[ClaimedJob]:
+        """Return the jobs that need heartbeats: prefetched, running, or with an unsent outcome."""
+        with self._lock:
+            running = self._running.keys() - self._abandoned
+            claims = {*self._prefetched, *running, *self._completer.claims()}
+        return {claimed for claimed in claims if not claimed.lost}
+
+    def capacity(self) -> int:
+        """Return how many jobs to claim now."""
+        claims = self.claims()
+        with self._lock:
+            running = self._running.keys() - self._abandoned
+            if any(claimed.job.alone for claimed in (*self._prefetched, *running)):
+                return 0
+            if claims - self._stragglers and time.monotonic() < (self._idle_deadline or 0.0):
+                return 0
+            target = 0 if self.is_full() else self._prefetch_target()
+            self._refill_level = target // 2  # refilling at half keeps the claims large
+            held = len(self._prefetched) + len(self._running)
+            if not self.needs_refill() and held >= self._concurrency:
+                return 0
+            return max(0, self._concurrency + target - held)
+
+    def needs_refill(self) -> bool:
+        """True if the prefetched jobs are down to the level that capacity() last computed."""
+        # No lock: handlers call this after every job, and capacity() calls it with the lock held.
+        return len(self._prefetched) <= self._refill_level
+
+    def load(self, excluding: Iterable[ClaimedJob] = ()) -> WorkerLoad:
+        """Describe the worker's load for a claim. `excluding` are the jobs that it also acks."""
+        claims = self.claims().difference(excluding)
+        with self._lock:
+            if self._idle_deadline is not None and time.monotonic() >= self._idle_deadline:
+                # Stop waiting for these, or one long job would block the queue indefinitely.
+                self._idle_deadline, self._stragglers = None, claims
+            self._stragglers &= claims
+            return WorkerLoad(self._free_handlers(), claims != self._stragglers)
+
+    def claim_refused(self, n: int) -> None:
+        """Adapt after a claim of up to `n` jobs met one that does not fit the worker's load."""
+        with self._lock:
+            now = time.monotonic()
+            if n > self._free_handlers():  # the job may only be one that cannot be prefetched
+                self._no_prefetch_until = now + _STALE_AFTER_S
+            elif self._idle_deadline is None:  # the job must run alone
+                self._idle_deadline = now + _ALONE_WAIT_S
+
+    def _free_handlers(self) -> int:
+        return max(0, self._concurrency - len(self._running) - len(self._prefetched))
+
+    def _prefetch_target(self) -> int:
+        """Return how many jobs to keep prefetched, based on the handlers' recent speed."""
+        now = time.monotonic()
+        if self._average_run_s is None or now >= self._stale_at() or now < self._no_prefetch_until:
+            return 0
+        jobs = self._concurrency * _PREFETCH_WINDOW_S / max(self._average_run_s, 1e-6)
+        return min(self._prefetch, int(jobs))
+
+    def _stale_at(self) -> float:
+        """Return when prefetched jobs become stale, or infinity while a handler is free.
+
+        That is `_STALE_AFTER_S` after the last job started or after the last claim, whichever was
+        earlier.
+        """
+        if len(self._running) < self._concurrency:
+            return inf
+        return min(next(reversed(self._running.values())), self._last_claim_at) + _STALE_AFTER_S
