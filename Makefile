@@ -45,11 +45,11 @@ test: venv ## Run all tests on SQLite and a temporary PostgreSQL server (option:
 	$(MAKE) --no-print-directory --jobs=2 torture-sqlite torture-postgres
 
 # Whole directories, so that new tests are included, without their slowest files.
-SLOW_TESTS := calls/test_locks.py calls/test_payload_limits.py calls/test_releases.py \
+SLOW_TESTS := binding/test_locks.py calls/test_payload_limits.py binding/test_releases.py \
 	cli/test_dead.py cli/test_targets.py cli/test_work.py \
-	worker/test_coroutines.py worker/test_hardening.py worker/test_interrupts.py worker/test_poison.py \
-	worker/test_process.py worker/test_runner.py
-QUICK_TESTS := $(addprefix tests/python/,calls worker ops cli) $(addprefix --ignore=tests/python/,$(SLOW_TESTS))
+	worker/test_coroutines.py worker/test_rare_failures.py worker/test_interrupts.py worker/test_poison.py \
+	worker/test_process.py binding/test_scheduler.py
+QUICK_TESTS := $(addprefix tests/python/,binding calls target consume worker ops cli) $(addprefix --ignore=tests/python/,$(SLOW_TESTS))
 
 test-quick: venv ## Run the SQL suites and core Python tests on both engines (about three minutes)
 	$(PY) $(NEED) sqlite3
@@ -114,13 +114,13 @@ test-python: venv
 test-postgres: test-sql-postgres
 	$(PY) $(NEED) sqlite3
 	$(PY) $(NEED) --optional pgbouncer
-	$(PYTEST) $(addprefix tests/python/,postgres calls worker) -k 'not sqlite' \
-		$(addprefix --ignore=tests/python/,$(filter worker/%,$(SLOW_TESTS)))
+	$(PYTEST) $(addprefix tests/python/,sql/postgres engines/postgres binding calls target consume worker) -k 'not sqlite' \
+		$(addprefix --ignore=tests/python/,$(filter worker/% %scheduler.py,$(SLOW_TESTS)))
 
 # The tests shared by both engines, through a PL/Proxy router with two shards.
 test-front: venv
 	$(PY) $(NEED) plproxy
-	$(PYTEST) --front $(addprefix tests/python/,front calls worker ops cli web) --ignore tests/python/web/test_browser.py
+	$(PYTEST) --front $(addprefix tests/python/,front binding calls target consume worker ops cli web) --ignore tests/python/web/test_browser.py
 
 # Where npm has to compile better-sqlite3, -O0 makes that several times faster.
 CLIENTS_READY := build/clients/.ready

@@ -13,9 +13,9 @@ ROOT = Path(__file__).resolve().parents[1]
 sys.path.insert(0, str(ROOT))
 
 import alkstore  # noqa: E402
-from tests.python.helpers.browsing import browsing, served  # noqa: E402
+from tests.python.helpers.browser import browsing, served  # noqa: E402
 from tests.python.helpers.clock import Clock  # noqa: E402
-from tests.python.helpers.shop import bad_morning  # noqa: E402
+from tests.python.helpers.sample_data import bad_morning  # noqa: E402
 
 
 def main() -> None:

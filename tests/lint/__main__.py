@@ -1,4 +1,4 @@
-"""The linters of the SQL, and of the rooms of the package: python -m tests.lint"""
+"""Static checks of the SQL and of the Python layers: python -m tests.lint"""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pathlib import Path
 
 from alkstore.engines.installers import compose
 from tests.harness.releases import installer, releases
-from tests.lint import citus, clauses, objects, pgspot, postgres, rooms, sqlite, steps, twins
+from tests.lint import citus, clauses, layers, objects, pgspot, postgres, sqlite, steps, twins
 
 SQL = Path(__file__).resolve().parents[2] / "sql"
 
@@ -27,9 +27,9 @@ def main() -> int:
         *(f"sql/{text}" for text in twins.check(SQL)),
         *(f"sql/{text}" for text in objects.check(SQL)),
         *(f"tests/sql: {text}" for text in clauses.complaints()),
-        *(f"python/alkstore: {text}" for text in rooms.check(rooms.imports(rooms.PACKAGE))),
+        *(f"python/alkstore: {text}" for text in layers.check(layers.imports(layers.PACKAGE))),
     ]
-    print("\n".join(complaints) or "SQL and rooms: all checks passed")
+    print("\n".join(complaints) or "All lint checks passed")
     return 1 if complaints else 0
 
 

@@ -16,9 +16,9 @@ ROOT = Path(__file__).resolve().parents[2]
 # Clauses that SQL alone cannot pin on an engine, and what does.
 WITHOUT_SQL_TESTS = {
     "poll-net": "what a consumer does: tests/python",
-    "runner": "what the Python package does: tests/python/worker/test_runner.py",
-    "dump": "what other programs do: tests/python: postgres/test_dump, sqlite/test_coexistence",
-    "waits": "several sessions: tests/sql/isolation, tests/python/postgres/test_open_transactions",
+    "runner": "what the Python package does: tests/python/binding/test_scheduler.py",
+    "dump": "what other programs do: test_dump.py and test_coexistence.py in tests/python",
+    "waits": "several sessions: tests/sql/isolation, and test_open_transactions.py",
     "one-reader": "what the Python package does",
     "stream-wake": "what another session hears: tests/sql/isolation/stream_wake.spec",
     "stream-dump": "what other programs do, as under dump",
@@ -74,7 +74,7 @@ POSTGRES_TITLES = {
         "[fire] a serialization failure does not stand in last_error",
         "[fire] a serialization failure is the caller's",
     },
-    "an engine's plans are its own; SQLite's: tests/python/sqlite/test_plans.py": {
+    "an engine's plans are its own; SQLite's: tests/python/sql/sqlite/test_plans.py": {
         "[plans] a call on a job reads the primary key",
         "[plans] a claim reads the partial indexes, the statistics being those of empty tables "
         "or fresh",

@@ -1,6 +1,6 @@
 """What PostgreSQL has stored already does not change without a step in sql/postgres/upgrades.
 
-Whether the step is right, a server tells: tests/python/postgres/test_upgrade.py.
+Whether the step is right, a server tells: tests/python/sql/postgres/test_upgrade.py.
 """
 
 from __future__ import annotations

@@ -18,12 +18,12 @@ from alkstore.engines.installers import installer
 from tests.harness.server import URL_VARIABLE, Server, server_url
 from tests.python.front.target import Fronts, chosen
 from tests.python.helpers.clock import Clock
-from tests.python.helpers.coexisting import connect
 from tests.python.helpers.commands import Command, run
-from tests.python.helpers.consuming import Seen
+from tests.python.helpers.consumers import Seen
 from tests.python.helpers.roles import Roles
+from tests.python.helpers.shared_sqlite import connect
 from tests.python.helpers.waiting import until
-from tests.python.helpers.working import LONG_S, Gate
+from tests.python.helpers.workers import LONG_S, Gate
 
 # Only `make test-clients` installs what these need, and it names the directory.
 collect_ignore = ["clients"]

@@ -1,31 +1,5 @@
-"""Whatever is asked of a store is asked a third time, awaited."""
+"""These tests also run on an AsyncStore, as those of the binding do."""
 
-from __future__ import annotations
+from tests.python.binding.conftest import engine, pytest_generate_tests, store
 
-from collections.abc import Iterator
-from typing import Any
-
-import pytest
-
-import alkstore
-from tests.python.helpers.awaited import AwaitedStore
-
-
-def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    given = [mark.args[0] for mark in metafunc.definition.iter_markers("parametrize")]
-    if "engine" in metafunc.fixturenames and not any("engine" in names for names in given):
-        awaited = ["sqlite-awaited"] if "store" in metafunc.fixturenames else []
-        metafunc.parametrize("engine", ["sqlite", "postgres", *awaited], indirect=True)
-
-
-@pytest.fixture
-def engine(request: pytest.FixtureRequest) -> str:
-    return str(request.param).removesuffix("-awaited")
-
-
-@pytest.fixture
-def store(target: str, request: pytest.FixtureRequest) -> Iterator[Any]:
-    """An open store, for both engines in turn; or one that is awaited, and looks the same."""
-    awaited = request.node.callspec.params.get("engine") == "sqlite-awaited"
-    with AwaitedStore(target) if awaited else alkstore.open(target) as store:
-        yield store
+__all__ = ["engine", "pytest_generate_tests", "store"]

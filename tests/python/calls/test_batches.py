@@ -10,7 +10,7 @@ import pytest
 
 import alkstore
 from alkstore.calls import batches, postgres, sqlite
-from tests.python.helpers.batching import (
+from tests.python.helpers.batches import (
     bury,
     dead_ids,
     raise_after,

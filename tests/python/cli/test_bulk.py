@@ -9,7 +9,7 @@ import pytest
 import alkstore
 from alkstore.cli import progress
 from alkstore.ops import reading
-from tests.python.helpers.batching import (
+from tests.python.helpers.batches import (
     bury,
     dead_ids,
     raise_after,

@@ -7,11 +7,11 @@ import pytest
 import alkstore
 from alkstore import web
 from alkstore.ops import views
+from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, objects
-from tests.python.helpers.pages import client
-from tests.python.helpers.telling import check_in
-from tests.python.helpers.working import execute
+from tests.python.helpers.html import client
+from tests.python.helpers.workers import execute
 
 
 def test_all_is_well(command: Command, clock: Clock) -> None:

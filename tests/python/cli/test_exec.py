@@ -14,7 +14,7 @@ import pytest
 from alkstore import JobRecord, RawJson, Store
 from alkstore.cli.command import Command
 from tests.python.helpers.waiting import until
-from tests.python.helpers.working import is_gone, record, running
+from tests.python.helpers.workers import is_gone, record, running
 
 
 @contextmanager

@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 import pytest
 
 from alkstore.cli import encoding, parser
-from tests.python.helpers.batching import set_batch_size
+from tests.python.helpers.batches import set_batch_size
 from tests.python.helpers.commands import failure, feed, run
 
 on_sqlite = pytest.mark.parametrize("engine", ["sqlite"])

@@ -17,10 +17,10 @@ from prometheus_client.parser import text_string_to_metric_families
 
 import alkstore
 from tests.harness.server import free_port
+from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, trouble
 from tests.python.helpers.outage import outage
-from tests.python.helpers.telling import check_in
 from tests.python.helpers.waiting import until
 
 Samples = dict[tuple[str, ...], float]

@@ -18,7 +18,7 @@ from alkstore.ops.reading import reading
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import failure, run, trouble
 from tests.python.helpers.roles import Roles
-from tests.python.helpers.working import execute
+from tests.python.helpers.workers import execute
 
 QUEUES = ("emails", "reports", "texts", "keys", "paused", "__alkstore_outbox_mail")
 FIRST, LAST = datetime(1, 1, 1, tzinfo=UTC), datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC)

@@ -9,7 +9,7 @@ import pytest
 import alkstore
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, feed, objects
-from tests.python.helpers.working import record
+from tests.python.helpers.workers import record
 
 MAIL = "__alkstore_outbox_mail"
 

@@ -10,7 +10,7 @@ from alkstore.cli.command import Command
 from alkstore.engines.installers import installer
 from tests.python.cli.test_exec import working
 from tests.python.helpers.waiting import until
-from tests.python.helpers.working import record
+from tests.python.helpers.workers import record
 
 pytestmark = pytest.mark.parametrize("engine", ["sqlite"])
 

@@ -13,9 +13,9 @@ from alkstore import Store
 from alkstore.cli.main import parser
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, objects
-from tests.python.helpers.patient import behind
+from tests.python.helpers.doctor import behind
 from tests.python.helpers.waiting import until
-from tests.python.helpers.working import execute
+from tests.python.helpers.workers import execute
 
 NAMES = [
     "high priority", "Grüße", "it's", "-x", "--outbox", "$(x)", "two\nlines\n", "-\t",

@@ -12,9 +12,9 @@ import pytest
 
 from alkstore.cli import json_lines, main
 from alkstore.store import StoreCalls
-from tests.python.helpers.batching import record_results, set_batch_size
+from tests.python.helpers.batches import record_results, set_batch_size
 from tests.python.helpers.commands import failure, feed
-from tests.python.helpers.working import JOBS, execute
+from tests.python.helpers.workers import JOBS, execute
 
 MIB = 1 << 20
 

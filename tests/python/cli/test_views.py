@@ -6,9 +6,9 @@ import json
 
 import alkstore
 from alkstore import RawJson
+from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, objects, trouble
-from tests.python.helpers.telling import check_in
 
 # -- stats ----------------------------------------------------------------------------------------
 

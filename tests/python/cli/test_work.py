@@ -15,7 +15,7 @@ import pytest
 from alkstore import Store
 from tests.python.helpers.commands import failure, run
 from tests.python.helpers.waiting import until
-from tests.python.helpers.working import execute, is_gone, record
+from tests.python.helpers.workers import execute, is_gone, record
 
 Start = Callable[..., "subprocess.Popen[str]"]
 

@@ -7,7 +7,7 @@ from random import Random
 import pytest
 
 from tests.python.helpers.languages import GUIDE, output, snippet
-from tests.python.helpers.working import execute
+from tests.python.helpers.workers import execute
 
 on_postgres = pytest.mark.parametrize("engine", ["postgres"])
 on_sqlite = pytest.mark.parametrize("engine", ["sqlite"])

@@ -13,7 +13,7 @@ import pytest
 from alkstore import RawJson
 from tests.python.helpers.languages import ENVIRONMENT, GUIDE, ROOT, Receiver, output, snippet
 from tests.python.helpers.waiting import until
-from tests.python.helpers.working import execute
+from tests.python.helpers.workers import execute
 
 EXAMPLES = ROOT / "examples"
 JARS = ["postgresql", "sqlite-jdbc"]

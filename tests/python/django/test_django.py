@@ -25,7 +25,7 @@ from alkstore.testing import enqueued
 from tests.harness.pythons import ROOT, environment
 from tests.harness.releases import installer, releases
 from tests.harness.server import free_port
-from tests.python.helpers.coexisting import connect
+from tests.python.helpers.shared_sqlite import connect
 from tests.python.helpers.waiting import until
 
 EXAMPLE = ROOT / "examples" / "django"

@@ -23,7 +23,7 @@ from tests.python.documents.test_readme import (
     sessions,
 )
 from tests.python.helpers.clock import Clock
-from tests.python.helpers.working import execute
+from tests.python.helpers.workers import execute
 
 DOCS = Path(__file__).parents[3] / "docs"
 AT_ONCE = 8

@@ -15,7 +15,7 @@ from tests.harness import pgbouncer
 from tests.python.documents.test_readme import ROOT, blocks
 from tests.python.helpers import commands
 from tests.python.helpers.waiting import until
-from tests.python.helpers.working import is_gone, running
+from tests.python.helpers.workers import is_gone, running
 
 PAGE = (ROOT / "docs/operations/connections.md").read_text()
 

@@ -18,7 +18,7 @@ from tests.python.documents.guides import (
     run_twice,
 )
 from tests.python.helpers.clock import Clock
-from tests.python.helpers.working import execute
+from tests.python.helpers.workers import execute
 
 PAGE = read("guides/deduplication", "python", "sql")
 

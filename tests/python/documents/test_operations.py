@@ -14,10 +14,10 @@ from psycopg.rows import dict_row
 import alkstore
 from tests.python.cli.test_metrics import Samples, samples
 from tests.python.documents.test_readme import BLOCK, ROOT, blocks, sessions
+from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, trouble
-from tests.python.helpers.telling import check_in
-from tests.python.helpers.working import execute
+from tests.python.helpers.workers import execute
 
 PAGE = (ROOT / "docs/operations/monitoring.md").read_text()
 

@@ -7,7 +7,7 @@ from tests.python.documents.guides import (
     payloads,
     read,
 )
-from tests.python.helpers.working import JOBS, execute
+from tests.python.helpers.workers import JOBS, execute
 
 PAGE = read("guides/ordering", "python")
 

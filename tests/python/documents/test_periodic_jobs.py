@@ -30,7 +30,7 @@ from tests.python.documents.test_readme import (
 )
 from tests.python.helpers.clock import START, Clock
 from tests.python.helpers.waiting import until
-from tests.python.helpers.working import execute
+from tests.python.helpers.workers import execute
 
 __all__ = ["checkout"]  # the fixture
 

@@ -16,7 +16,7 @@ import pytest
 
 import alkstore
 from examples.stream import CUSTOMERS, Shop
-from tests.python.helpers.working import execute
+from tests.python.helpers.workers import execute
 
 SCRIPT = Path(__file__).parents[3] / "examples" / "stream.py"
 

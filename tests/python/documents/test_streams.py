@@ -15,7 +15,7 @@ from tests.python.documents.test_readme import (
     stop_when,
 )
 from tests.python.helpers.clock import Clock
-from tests.python.helpers.working import execute
+from tests.python.helpers.workers import execute
 
 __all__ = ["checkout"]  # the fixture
 

@@ -11,7 +11,7 @@ from starlette.applications import Starlette
 
 import alkstore
 from tests.python.documents.test_readme import BLOCK, ROOT, URL
-from tests.python.helpers.pages import FROM_THE_PAGE, Page, client
+from tests.python.helpers.html import FROM_THE_PAGE, Page, client
 
 PAGE = (ROOT / "docs/operations/dashboard.md").read_text(encoding="utf-8")
 STARLETTE, DJANGO, FLASK = (text for kind, text in BLOCK.findall(PAGE) if kind == "python")

@@ -16,7 +16,7 @@ from tests.python.documents.guides import (
     run_twice,
 )
 from tests.python.helpers.clock import Clock
-from tests.python.helpers.working import execute
+from tests.python.helpers.workers import execute
 
 PAGE = read("guides/workflows", "python", "sql")
 

@@ -18,7 +18,7 @@ from tests.python.helpers.clock import Clock, after
 from tests.python.helpers.every_call import make_every_call
 from tests.python.helpers.outage import outage
 from tests.python.helpers.roles import KINDS, Roles
-from tests.python.postgres.test_notify_always import is_heard
+from tests.python.sql.postgres.test_notify_always import is_heard
 
 QUEUES = ("b", "a")  # on shard 0, and on shard 1
 FACE = """

@@ -13,7 +13,7 @@ from tests.harness.front import rows, shards_of
 from tests.python.conftest import Databases
 from tests.python.documents.test_readme import ROOT, blocks, run
 from tests.python.helpers.waiting import until
-from tests.python.helpers.working import running
+from tests.python.helpers.workers import running
 
 PAGE = (ROOT / "docs/operations/scaling.md").read_text().partition("## PL/Proxy router")[2]
 RANGE = int(re.findall(r"`job_id / (\d+)`", PAGE)[0])

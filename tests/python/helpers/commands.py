@@ -14,8 +14,8 @@ import pytest
 import alkstore
 from alkstore.cli import main as cli
 from alkstore.engines.installers import SCHEMA_VERSION
+from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.clock import Clock
-from tests.python.helpers.telling import check_in
 
 Command = Callable[..., tuple[int, str, str]]
 

@@ -8,7 +8,7 @@ import pytest
 
 from alkstore.ops import bulk
 from alkstore.ops.reading import reading
-from tests.python.helpers.batching import set_batch_size
+from tests.python.helpers.batches import set_batch_size
 
 BATCH = 10
 BACKLOG = 20_000

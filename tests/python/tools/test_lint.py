@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.lint import pgspot, postgres, rooms, sqlite, steps, twins
+from tests.lint import layers, pgspot, postgres, sqlite, steps, twins
 
 # -- PostgreSQL -----------------------------------------------------------------------------------
 
@@ -285,16 +285,26 @@ def test_imports_go_one_way(tmp_path: Path) -> None:
         "web/__init__.py": "",
         "web/server.py": "from . import app",
         "sqlite_utils_plugin.py": "import sqlite_utils",
+        "worker/__init__.py": "",
+        "outbox.py": "def run():\n    from .worker import Worker",
+        "stream.py": "def run():\n    from alkstore.worker import Worker",
+        "new.py": "",
     }
     for name, text in files.items():
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).write_text(text)
-    graph = rooms.imports(tmp_path)
-    assert list(rooms.check(graph)) == [
+    graph = layers.imports(tmp_path)
+    assert list(layers.check(graph)) == [
         "modules import each other: .errors, .job, .queue",
+        ".calls.sqlite (calls) imports .stop (engines), which is above it",
+        ".errors (calls) imports .job (jobs and locks), which is above it",
+        ".job (jobs and locks) imports .queue (binding), which is above it",
+        ".new is in no layer: add it to LAYERS in tests/lint/layers.py",
+        ".stop (engines) imports .sqlite_utils_plugin (integrations), which is above it",
+        ".stop (engines) imports .web (integrations), which is above it",
+        ".stream (binding) imports .worker (runtime), which is above it",
         ".calls.postgres describes calls, and imports psycopg",
         ".calls.sqlite describes calls, and imports sqlite3",
         ".stop imports .sqlite_utils_plugin, which is an extra",
         ".stop imports .web, which is an extra",
     ]
-    assert rooms.floors(graph) == 5  # the plugin, stop, calls.sqlite, the circle, the package

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from tests.python.helpers.torture_story import NOW, Story
+from tests.python.helpers.torture_journals import NOW, Story
 from tests.torture.journal import Undone, read
 
 

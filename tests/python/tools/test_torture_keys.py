@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.python.helpers.torture_story import Story
+from tests.python.helpers.torture_journals import Story
 
 
 @pytest.fixture

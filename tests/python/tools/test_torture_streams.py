@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from tests.python.helpers.torture_story import Story
+from tests.python.helpers.torture_journals import Story
 from tests.torture.journal import Undone
 from tests.torture.streams import CONSUMERS
 

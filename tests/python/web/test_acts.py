@@ -10,7 +10,7 @@ import alkstore
 from alkstore import web
 from alkstore.ops import shared
 from tests.python.helpers.clock import Clock
-from tests.python.helpers.pages import FROM_THE_PAGE, Page, client
+from tests.python.helpers.html import FROM_THE_PAGE, Page, client
 
 Press = Callable[[str, str], str]
 

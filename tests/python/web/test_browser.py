@@ -9,10 +9,10 @@ import pytest
 from playwright.sync_api import Browser, Page
 
 import alkstore
-from tests.python.helpers.browsing import CHROMIUM, browsing, served
+from tests.python.helpers.browser import CHROMIUM, browsing, served
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.outage import outage
-from tests.python.helpers.shop import bad_morning
+from tests.python.helpers.sample_data import bad_morning
 from tests.python.helpers.waiting import until
 
 pytestmark = pytest.mark.skipif(CHROMIUM is None, reason="there is no chromium on this machine")

@@ -6,16 +6,16 @@ import pytest
 import alkstore
 from alkstore import web
 from alkstore.ops.reading import reading
-from tests.python.helpers.batching import (
+from tests.python.helpers.batches import (
     bury,
     dead_ids,
     raise_after,
     record_results,
     set_batch_size,
 )
-from tests.python.helpers.pages import FROM_THE_PAGE, Page, client
-from tests.python.helpers.scheduling import FORBID
-from tests.python.helpers.working import execute
+from tests.python.helpers.html import FROM_THE_PAGE, Page, client
+from tests.python.helpers.schedules import FORBID
+from tests.python.helpers.workers import execute
 
 
 @pytest.fixture

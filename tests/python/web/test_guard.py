@@ -14,7 +14,7 @@ from starlette.types import ASGIApp
 import alkstore
 from alkstore import web
 from alkstore.web.server import with_link
-from tests.python.helpers.pages import client
+from tests.python.helpers.html import client
 
 
 @pytest.fixture

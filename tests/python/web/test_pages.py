@@ -14,9 +14,9 @@ from alkstore.target import display_name
 from alkstore.web.hour import quantile
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import trouble
-from tests.python.helpers.pages import Page, client
+from tests.python.helpers.html import Page, client
 from tests.python.helpers.roles import PASSWORD, Roles
-from tests.python.helpers.shop import bad_morning
+from tests.python.helpers.sample_data import bad_morning
 
 EVIL = "<img src=x onerror=alert(1)>'\"&\n\u202e{{ 'a' * 9 }}"
 

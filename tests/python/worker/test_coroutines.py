@@ -16,7 +16,7 @@ import pytest
 import alkstore
 from alkstore import AsyncJobHandle, AsyncStore, Fail, JobHandle, Retry, StopToken, Store, Worker
 from tests.python.helpers.waiting import until
-from tests.python.helpers.working import (
+from tests.python.helpers.workers import (
     Gate,
     Running,
     count,

@@ -9,7 +9,7 @@ import pytest
 import alkstore
 from alkstore import Retry, Worker
 from tests.python.helpers.waiting import until
-from tests.python.helpers.working import record, running, warnings
+from tests.python.helpers.workers import record, running, warnings
 
 
 class RateLimited(Retry):

@@ -13,7 +13,7 @@ import alkstore
 from alkstore import JobHandle, Store
 from alkstore.worker.heartbeats import Heartbeats
 from tests.python.helpers.waiting import until
-from tests.python.helpers.working import LONG_S, Calls, Gate, is_gone, record, running, warnings
+from tests.python.helpers.workers import LONG_S, Calls, Gate, is_gone, record, running, warnings
 
 
 def blocked(job: JobHandle) -> None:

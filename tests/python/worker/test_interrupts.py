@@ -11,7 +11,7 @@ import pytest
 
 from alkstore import Store, Worker
 from alkstore.worker.completer import Completer
-from tests.python.helpers.working import count
+from tests.python.helpers.workers import count
 
 
 @pytest.mark.parametrize("call", ["look", "settle"])

@@ -16,7 +16,7 @@ from alkstore.worker import dispatcher, in_flight
 from alkstore.worker.completer import Completer
 from alkstore.worker.in_flight import InFlight
 from tests.python.helpers.waiting import until
-from tests.python.helpers.working import LONG_S, is_gone, record, running
+from tests.python.helpers.workers import LONG_S, is_gone, record, running
 
 BUDGET = 80_000
 LARGE = "x" * 9_998  # an eighth of the budget, as 1 MB is of the real one

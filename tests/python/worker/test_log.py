@@ -12,7 +12,7 @@ import alkstore
 from alkstore import Busy, Store
 from alkstore.engines import log_throttle
 from tests.python.helpers.waiting import until
-from tests.python.helpers.working import LONG_S, running
+from tests.python.helpers.workers import LONG_S, running
 
 
 @pytest.fixture(autouse=True)

@@ -7,7 +7,7 @@ import pytest
 from alkstore import JobHandle, Store
 from alkstore.worker import in_flight
 from tests.python.helpers.waiting import until
-from tests.python.helpers.working import LONG_S, Gate, count, is_gone, record, running
+from tests.python.helpers.workers import LONG_S, Gate, count, is_gone, record, running
 from tests.torture.poison import survivors
 
 

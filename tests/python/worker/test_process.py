@@ -15,7 +15,7 @@ import pytest
 
 from alkstore import Store
 from tests.python.helpers.waiting import until
-from tests.python.helpers.working import count, is_gone, record
+from tests.python.helpers.workers import count, is_gone, record
 
 # Writes down each job that it begins and ends, outside the database. The payload tells for how
 # many seconds it works.

@@ -15,7 +15,7 @@ import alkstore
 from alkstore import Busy, JobHandle, Retry, Store
 from alkstore.worker import completer
 from tests.python.helpers.waiting import until
-from tests.python.helpers.working import (
+from tests.python.helpers.workers import (
     Gate,
     execute,
     is_gone,

@@ -15,7 +15,7 @@ import pytest
 import alkstore
 from alkstore import Fail, InvalidName, InvalidOption, JobHandle, Retry, Store, Worker
 from tests.python.helpers.waiting import until
-from tests.python.helpers.working import Calls, Gate, is_gone, record, running, settled, warnings
+from tests.python.helpers.workers import Calls, Gate, is_gone, record, running, settled, warnings
 
 # -- how a handler ends ---------------------------------------------------------------------------
 

@@ -1,4 +1,4 @@
--- Sequences that are behind the rows. A real move: tests/python/postgres/test_logical_replication.py
+-- Sequences that are behind the rows. A real move: tests/python/sql/postgres/test_logical_replication.py
 BEGIN;
 SELECT plan(9);
 \ir ../clock.sql

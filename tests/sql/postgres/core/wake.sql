@@ -1,4 +1,4 @@
--- wake_channel and mute. What is delivered, and when, needs two sessions: tests/python/postgres/test_wake.py
+-- wake_channel and mute. What is delivered, and when, needs two sessions: tests/python/sql/postgres/test_notifications.py
 BEGIN;
 SELECT plan(13);
 

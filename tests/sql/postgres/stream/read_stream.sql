@@ -1,4 +1,4 @@
--- read_stream, last_offset. What other transactions do meanwhile: tests/sql/isolation/stream.spec, tests/python/postgres/test_streams.py
+-- read_stream, last_offset. What other transactions do meanwhile: tests/sql/isolation/stream.spec, tests/python/sql/postgres/test_streams.py
 BEGIN;
 SELECT plan(10);
 \ir ../clock.sql

@@ -1,4 +1,4 @@
--- alkstore_doctor; the clock of these tests is itself a trouble. The remedies in the shell: tests/python/sqlite/test_doctor.py
+-- alkstore_doctor; the clock of these tests is itself a trouble. The remedies in the shell: tests/python/sql/sqlite/test_doctor.py
 
 -- [doctor] the columns of doctor, in order
 SELECT group_concat(name, ', ') FROM (SELECT name FROM pragma_table_info('alkstore_doctor') ORDER BY cid);

@@ -1,0 +1,120 @@
+"""Checks that imports in the Python package point downwards through its layers, without cycles.
+
+Imports inside functions and under TYPE_CHECKING count too, because a reader has to follow them.
+"""
+
+from __future__ import annotations
+
+import ast
+import sys
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+
+PACKAGE = Path(__file__).resolve().parents[2] / "python/alkstore"
+
+# The top-level modules and packages, highest layer first. Each may import from its own layer and
+# from those below it. docs/development.md shows the same table.
+LAYERS = {
+    "integrations": "cli web ops django alembic testing pytest_plugin sqlite_utils_plugin "
+    "sqlite_utils_commands __main__",
+    "exports": "__init__",
+    "runtime": "worker",
+    "binding": "store awaited queue queue_base outbox stream schedules messages types",
+    "consumers": "consume",
+    "jobs and locks": "job event_delivery locks",
+    "engines": "engines target stop",
+    "calls": "calls errors",
+}
+
+# The only upward import. A test checks that using the binding does not execute it.
+DEFERRED = {(".outbox", "worker")}
+
+# Modules that need an optional dependency, and the only modules outside them that may import them.
+EXTRAS = {
+    ".sqlite_utils_plugin": (),
+    ".sqlite_utils_commands": (".sqlite_utils_plugin",),
+    ".django": (),
+    ".web": (".cli.web", ".django.urls"),
+}
+
+# `calls` only describes statements, so it may not import a driver, not even sqlite3.
+ALLOWED_IN_CALLS = (sys.stdlib_module_names | {"typing_extensions"}) - {"sqlite3"}
+
+Graph = Mapping[str, set[str]]  # the imports of each module; the package's own start with a dot
+
+
+def imports(package: Path) -> Graph:
+    files = {
+        ".".join(("", *file.relative_to(package).with_suffix("").parts)): file
+        for file in package.rglob("*.py")
+    }
+    return {name: set(_imported(name, file, files)) - {name} for name, file in files.items()}
+
+
+def _imported(name: str, file: Path, files: Mapping[str, Path]) -> Iterator[str]:
+    for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
+        if isinstance(node, ast.Import):
+            yield from (_relative(alias.name) for alias in node.names)
+        elif isinstance(node, ast.ImportFrom):
+            module = _relative(node.module or "")
+            if not node.level and not module.startswith("."):
+                yield module
+                continue
+            parent = name.split(".")[: -node.level] if node.level else [""]
+            source = [*parent, *filter(None, module.split("."))]
+            for alias in node.names:
+                for parts in ([*source, alias.name], source):
+                    if found := {".".join(parts), ".".join([*parts, "__init__"])} & files.keys():
+                        yield from found
+                        break
+
+
+def _relative(module: str) -> str:
+    """Write an absolute import of the package like a relative one."""
+    return module.removeprefix("alkstore") if module.startswith("alkstore.") else module
+
+
+def cycles(graph: Graph) -> set[frozenset[str]]:
+    """Return each set of modules that import one another, directly or indirectly."""
+    reachable = {name: imported & graph.keys() for name, imported in graph.items()}
+    for between in graph:
+        for name in graph:
+            if between in reachable[name]:
+                reachable[name] |= reachable[between]
+    return {
+        frozenset(other for other in reachable[name] if name in reachable[other])
+        for name in graph
+        if name in reachable[name]
+    }
+
+
+def check(graph: Graph) -> Iterator[str]:
+    for cycle in cycles(graph):
+        yield f"modules import each other: {', '.join(sorted(cycle))}"
+    yield from _check_layers(graph)
+    for name, imported in sorted(graph.items()):
+        external = {other.partition(".")[0] for other in imported if not other.startswith(".")}
+        if name.startswith(".calls.") and (drivers := external - ALLOWED_IN_CALLS):
+            yield f"{name} describes calls, and imports {', '.join(sorted(drivers))}"
+        for extra, importers in EXTRAS.items():
+            is_allowed = name in importers or _is_in(extra, name)
+            if not is_allowed and any(_is_in(extra, other) for other in imported):
+                yield f"{name} imports {extra}, which is an extra"
+
+
+def _check_layers(graph: Graph) -> Iterator[str]:
+    order = list(LAYERS)
+    layers = {member: layer for layer, members in LAYERS.items() for member in members.split()}
+    for name, imported in sorted(graph.items()):
+        layer = layers.get(name.split(".")[1])
+        if layer is None:
+            yield f"{name} is in no layer: add it to LAYERS in tests/lint/layers.py"
+            continue
+        for member in sorted({other.split(".")[1] for other in imported if other.startswith(".")}):
+            other_layer = layers.get(member, layer)
+            if order.index(other_layer) < order.index(layer) and (name, member) not in DEFERRED:
+                yield f"{name} ({layer}) imports .{member} ({other_layer}), which is above it"
+
+
+def _is_in(package: str, module: str) -> bool:
+    return f"{module}.".startswith(f"{package}.")

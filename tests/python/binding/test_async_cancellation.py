@@ -1,0 +1,252 @@
+"""Who is cancelled while a call is awaited leaves nothing behind."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import subprocess
+import sys
+from collections.abc import Callable, Coroutine
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import alkstore
+from tests.harness.front import rows, shards_of
+from tests.python.helpers.workers import locked
+
+Work = Callable[[alkstore.AsyncStore], Coroutine[Any, Any, object]]
+
+
+async def cancelled(task: asyncio.Task[Any]) -> None:
+    task.cancel()
+    with pytest.raises(asyncio.CancelledError):
+        await task
+
+
+async def until(condition: Callable[[], Coroutine[Any, Any, object]]) -> None:
+    async with asyncio.timeout(60):
+        while not await condition():
+            await asyncio.sleep(0.01)
+
+
+def waits_for_the_lock(store: alkstore.AsyncStore, engine: str, target: str) -> bool:
+    """Whether a call is under way, which the database keeps waiting."""
+    if engine == "sqlite":
+        session: Any = store._engine
+        free: bool = session._lock.acquire(blocking=False)
+        if free:
+            session._lock.release()
+        return not free
+    waiting = """
+        SELECT count(*) FROM pg_stat_activity
+        WHERE datname = current_database() AND wait_event_type = 'Lock'"""
+    return any(rows(url, waiting) != [(0,)] for url in shards_of(target) or [target])
+
+
+@pytest.mark.parametrize("claim", ["claim_one", "claim_batch", "consume"])
+def test_what_was_claimed_for_nobody_is_released(target: str, engine: str, claim: str) -> None:
+    async def main() -> None:
+        async with alkstore.open_async(target, busy_timeout_s=60) as store:
+            queue = store.queue("q")
+            job_id = await queue.enqueue(1)
+
+            async def work() -> object:
+                if claim == "consume":
+                    return await anext(queue.consume("w"))
+                return await (
+                    queue.claim_one("w") if claim == "claim_one" else queue.claim_batch("w", 9)
+                )
+
+            with locked(target):
+                task = asyncio.create_task(work())
+                while not waits_for_the_lock(store, engine, target):
+                    await asyncio.sleep(0.01)
+                task.cancel()
+                if claim != "consume":  # which ends its claim first
+                    await cancelled(task)
+            await cancelled(task)
+
+            async def released() -> bool:
+                job = await queue.get_job(job_id)
+                assert job is not None
+                return (job.state, job.attempts, job.released) == ("pending", 1, 1)
+
+            await until(released)
+
+    asyncio.run(main())
+
+
+def test_a_transaction_is_rolled_back(target: str) -> None:
+    async def main() -> None:
+        async with alkstore.open_async(target, busy_timeout_s=1) as store:
+            queue, begun = store.queue("q"), asyncio.Event()
+
+            async def work() -> None:
+                async with store.transaction() as tx:
+                    await queue.enqueue(1, tx=tx)
+                    begun.set()
+                    await asyncio.sleep(600)
+
+            task = asyncio.create_task(work())
+            await begun.wait()
+            await cancelled(task)
+            async with store.transaction() as tx:
+                assert await queue.claim_one("w", tx=tx) is None
+                await queue.enqueue(2, tx=tx)
+            jobs = await queue.claim_batch("w", 9)
+            assert [job.payload for job in jobs] == [2]
+
+    asyncio.run(main())
+
+
+def test_a_transaction_that_was_still_to_begin_ends_at_once(target: str, engine: str) -> None:
+    """On SQLite, where it waits for the others; on PostgreSQL it would wait for a connection."""
+
+    async def main() -> None:
+        async with alkstore.open_async(target, busy_timeout_s=60, pool_size=1) as store:
+
+            async def work() -> None:
+                async with store.transaction():
+                    raise AssertionError("it was cancelled before it began")
+
+            async with store.transaction():
+                task = asyncio.create_task(work())
+                await asyncio.sleep(0.1)
+                await cancelled(task)
+            async with store.transaction() as tx:
+                await store.queue("q").enqueue(1, tx=tx)
+
+    asyncio.run(main())
+
+
+def test_a_runner_resigns_and_a_lock_is_released(target: str, engine: str) -> None:
+    async def main() -> None:
+        async with alkstore.open_async(target) as store:
+            locks = {"sqlite": "alkstore_locks", "postgres": "alkstore.locks"}[engine]
+
+            async def leads() -> bool:
+                async with store.transaction() as tx:
+                    held = await tx.execute(f"SELECT name FROM {locks}")
+                return ("__alkstore_scheduler",) in held
+
+            runner = asyncio.create_task(store.run_schedules(alkstore.StopToken()))
+            held = asyncio.Event()
+
+            async def hold() -> None:
+                async with store.lock("nightly", 60):
+                    held.set()
+                    await asyncio.sleep(600)
+
+            holder = asyncio.create_task(hold())
+            await held.wait()
+            assert await store.acquire_lock("nightly", "another", 60) is False
+            await cancelled(holder)
+            assert await store.acquire_lock("nightly", "another", 60) is True
+
+            await until(leads)
+            await cancelled(runner)
+            assert await store.lead_schedules("another", 60) is True
+
+    asyncio.run(main())
+
+
+def test_a_closed_store_says_so(target: str) -> None:
+    async def main() -> None:
+        async with alkstore.open_async(target) as store:
+            queue = store.queue("q")
+            await queue.enqueue(1)
+        for call in (queue.enqueue(1), store.acquire_lock("l", "o", 1), store.close()):
+            if call.__name__ == "close":
+                assert await call is None
+            else:
+                with pytest.raises(alkstore.StoreClosed):
+                    await call
+
+    asyncio.run(main())
+
+
+def test_a_claim_in_a_transaction_that_goes_on_is_released(target: str) -> None:
+    async def main() -> None:
+        async with alkstore.open_async(target) as store:
+            queue = store.queue("q")
+            await queue.enqueue_batch(range(20))
+            async with store.transaction() as tx:
+                for _ in range(20):
+                    task = asyncio.create_task(queue.claim_one("w", tx=tx))
+                    await asyncio.sleep(0)
+                    await cancelled(task)
+            async with store.transaction() as tx:  # where those that had begun are undone
+                assert len(await queue.claim_batch("w", 99, tx=tx)) == 20
+
+    asyncio.run(main())
+
+
+def test_a_store_that_was_still_to_open_or_close_is_closed(sqlite_path: Path) -> None:
+    async def main() -> None:
+        opening = asyncio.create_task(alkstore.open_async(sqlite_path).__aenter__())
+        await asyncio.sleep(0)
+        await cancelled(opening)
+        store = await alkstore.open_async(sqlite_path)
+        await store.queue("q").enqueue(1)
+        closing = asyncio.create_task(store.close())
+        await asyncio.sleep(0)
+        await cancelled(closing)
+
+        async def closed() -> bool:  # by whom the file was open, and its WAL there
+            return not Path(f"{sqlite_path}-wal").exists()
+
+        await until(closed)
+
+    asyncio.run(main())
+
+
+DROPPED = """
+import asyncio, sys, alkstore
+
+async def main():
+    async with alkstore.open_async(sys.argv[1]) as store:
+        work = {"consume": consume, "worker": lambda s: alkstore.Worker(s, {"q": print}).run()}
+        began.set()
+        await work[sys.argv[2]](store)
+
+async def consume(store):
+    async for job in store.queue("q").consume("w"):
+        pass
+
+loop = asyncio.new_event_loop()
+began = asyncio.Event()
+task = loop.create_task(main())
+loop.run_until_complete(began.wait())
+loop.run_until_complete(asyncio.sleep(0.1))
+print("the end")
+"""
+
+
+@pytest.mark.parametrize("work", ["consume", "worker"])
+def test_a_loop_that_is_dropped_does_not_keep_the_program(target: str, work: str) -> None:
+    done = subprocess.run(
+        [sys.executable, "-c", DROPPED, target, work], capture_output=True, text=True, timeout=60
+    )
+    assert done.stdout == "the end\n"
+
+
+def test_a_store_is_good_after_a_fork(target: str) -> None:
+    async def enqueue(store: alkstore.AsyncStore, payload: int) -> None:
+        await store.queue("q").enqueue(payload)
+
+    store = asyncio.run(opened(target))
+    asyncio.run(enqueue(store, 1))
+    child = os.fork()
+    if child == 0:
+        asyncio.run(enqueue(store, 2))
+        os._exit(0)
+    assert os.waitpid(child, 0)[1] == 0
+    asyncio.run(store.close())
+    with alkstore.open(target) as other:
+        assert [job.payload for job in other.queue("q").claim_batch("w", 9)] == [1, 2]
+
+
+async def opened(target: str) -> alkstore.AsyncStore:
+    return await alkstore.open_async(target)

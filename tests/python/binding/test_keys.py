@@ -1,0 +1,128 @@
+"""unique_key, serial_key and start_at through the package, on both engines."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from datetime import datetime, timedelta
+from typing import Any
+
+import pytest
+
+from alkstore import Fired, InvalidName, InvalidOption, Outbox, Queue, RawJson, Store
+from tests.python.helpers.clock import START, Clock, after
+from tests.python.helpers.workers import record
+
+
+@pytest.fixture(params=["queue", "outbox"])
+def jobs(request: pytest.FixtureRequest, store: Store) -> Queue | Outbox:
+    jobs: Queue | Outbox = getattr(store, request.param)("mail")
+    return jobs
+
+
+def test_a_waiting_job_takes_in_requests_of_its_key(jobs: Queue | Outbox) -> None:
+    first = jobs.enqueue({"n": 1}, unique_key="report 7")
+    assert jobs.enqueue({"n": 2}, unique_key="report 7", priority=9) is None
+    assert jobs.enqueue({"n": 3}, unique_key="report 8") is not None
+    assert jobs.enqueue({"n": 4}) > 0
+    assert first is not None
+    job = record(jobs, first)
+    assert (job.payload, job.priority, job.unique_key) == ({"n": 1}, 0, "report 7")
+    assert jobs.cancel(first)
+    assert jobs.enqueue({"n": 5}, unique_key="report 7") is not None
+
+
+def test_a_job_that_has_begun_takes_in_none(store: Store) -> None:
+    queue = store.queue("q")
+    queue.enqueue(1, unique_key="k")
+    job = queue.claim_one("w")
+    assert job is not None
+    second = queue.enqueue(2, unique_key="k")
+    assert second is not None
+    assert job.release()
+    assert queue.enqueue(3, unique_key="k") is None
+
+
+def test_a_request_that_is_rolled_back_was_none(store: Store) -> None:
+    queue = store.queue("q")
+    with suppress(ZeroDivisionError), store.transaction() as tx:
+        assert queue.enqueue(1, unique_key="k", tx=tx) is not None
+        assert queue.enqueue(1, unique_key="k", tx=tx) is None
+        raise ZeroDivisionError
+    assert queue.enqueue(1, unique_key="k") is not None
+
+
+def test_of_a_serial_key_one_goes_after_the_other(store: Store) -> None:
+    queue = store.queue("q")
+    ids = [queue.enqueue(1, serial_key="account 7"), *queue.enqueue_batch([2], serial_key="b")]
+    ids += queue.enqueue_batch([3, RawJson("4")], serial_key="account 7")
+    jobs = queue.claim_batch("w", 9)
+    assert [(job.id, job.serial_key) for job in jobs] == [(ids[0], "account 7"), (ids[1], "b")]
+    assert queue.claim_one("w") is None
+    behind = record(queue, ids[2])
+    assert (behind.condition, behind.serial_key, behind.unique_key) == (
+        "waiting",
+        "account 7",
+        None,
+    )
+    for job_id in ids[2:]:
+        assert jobs[0].ack()
+        jobs = queue.claim_batch("w", 9)
+        assert [job.id for job in jobs] == [job_id]
+
+
+def test_messages_have_a_serial_key_too(jobs: Queue | Outbox) -> None:
+    assert record(jobs, jobs.enqueue(1, serial_key="k")).serial_key == "k"
+
+
+@pytest.mark.parametrize("option", ["unique_key", "serial_key"])
+@pytest.mark.parametrize("key", ["", "k" * 256, "a\0b", "\ud800", 7, b"k"])
+def test_what_is_no_key_is_refused(store: Store, option: str, key: Any) -> None:
+    options: dict[str, Any] = {option: key}
+    with pytest.raises(InvalidName, match=option):
+        store.queue("q").enqueue(1, **options)
+    with pytest.raises(InvalidName, match=option):
+        store.schedule("s", "@every 1s", "q", 1, **options)
+    assert store.queue("q").next_due() is None
+
+
+def test_what_would_hold_up_others_is_refused(store: Store) -> None:
+    late: list[dict[str, Any]] = [{"delay_s": 1}, {"run_at": START}, {"expires_s": 5}]
+    for options in late:
+        with pytest.raises(InvalidOption, match="serial_key"):
+            store.queue("q").enqueue(1, serial_key="k", **options)
+    with pytest.raises(InvalidOption, match="serial_key"):
+        store.schedule("s", "@every 1s", "q", 1, serial_key="k", expires_s=5)
+
+
+def test_start_at_gives_the_phase(store: Store, clock: Clock) -> None:
+    def starts(start_at: datetime) -> datetime:
+        store.unschedule("s")
+        return store.schedule("s", "@every 1m", "q", 1, start_at=start_at)
+
+    assert starts(after(90)) == after(90)
+    assert starts(after(-90)) == after(30)
+    assert starts(after(30) + timedelta(microseconds=999_999)) == after(30)
+    clock.advance(30)
+    assert [fired.boundary for fired in store.fire_schedules()] == [after(30)]
+    assert store.schedule("s", "@every 1m", "q", 1, start_at=after(-30)) == after(90)
+    assert store.schedule("s", "@every 1m", "q", 1, start_at=START) == after(60)
+    with pytest.raises(InvalidOption, match="start_at must be a timezone-aware datetime"):
+        store.schedule("s", "@every 1m", "q", 1, start_at=datetime(2001, 9, 9))
+
+
+def test_a_schedule_with_keys_neither_piles_up_nor_overlaps(store: Store, clock: Clock) -> None:
+    queue = store.queue("q")
+    store.schedule("s", "@every 10s", "q", 1, unique_key="u", serial_key="s")
+    clock.advance(30)
+    assert store.fire_schedules() == [Fired("s", "q", 1, after(10))]
+    job = queue.claim_one("w")
+    assert job is not None
+    assert (job.run_at, job.serial_key) == (after(10), "s")
+    clock.advance(10)
+    [second] = store.fire_schedules()
+    assert second.boundary == after(40)
+    assert queue.claim_one("w") is None
+    assert job.ack()
+    job = queue.claim_one("w")
+    assert job is not None
+    assert job.id == second.job_id

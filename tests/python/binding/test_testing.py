@@ -1,0 +1,163 @@
+"""alkstore.testing: what an application's tests use in place of a Worker."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from pathlib import Path
+from typing import Any
+from urllib.parse import quote, urlencode, urlsplit
+
+import psycopg
+import pytest
+from psycopg.conninfo import conninfo_to_dict
+
+import alkstore
+from alkstore import Fail, JobHandle, Retry, Store
+from alkstore.calls.transaction import AsyncTx
+from alkstore.testing import drain, enqueued
+from tests.harness.server import URL_VARIABLE
+
+pytestmark = pytest.mark.sync_only
+
+
+def test_enqueued_reads_what_waits(store: Store) -> None:
+    emails = store.queue("emails")
+    emails.enqueue_batch([{"to": 7}, "é", None, [1.5]])
+    emails.enqueue("later", delay_s=60, priority=9)
+    store.queue("other").enqueue("elsewhere")
+    assert enqueued(store, "emails") == [{"to": 7}, "é", None, [1.5], "later"]
+    emails.claim_one("w")
+    assert enqueued(store, emails) == ["é", None, [1.5], "later"]
+    assert enqueued(store, "empty") == []
+
+
+def test_an_outbox_is_read_and_drained(store: Store) -> None:
+    outbox = store.outbox("crm")
+    outbox.enqueue({"id": 1})
+    assert enqueued(store, outbox) == [{"id": 1}]
+    sent: list[Any] = []
+    assert drain(store, {outbox: lambda job: sent.append(job.payload)}) == 1
+    assert sent == [{"id": 1}]
+    assert enqueued(store, outbox) == []
+
+
+def test_drain_runs_what_handlers_enqueue_in_any_queue(store: Store) -> None:
+    ran: list[tuple[str, int]] = []
+
+    def handle(job: JobHandle) -> None:
+        ran.append((job.queue, job.payload))
+        if job.payload:
+            store.queue("ba"[job.queue == "b"]).enqueue(job.payload - 1)
+
+    store.queue("b").enqueue(3)
+    assert drain(store, {"a": handle, "b": handle}) == 4
+    assert ran == [("b", 3), ("a", 2), ("b", 1), ("a", 0)]
+
+
+def test_drain_waits_for_no_delay(store: Store) -> None:
+    queue = store.queue("q")
+
+    def put_off(job: JobHandle) -> None:
+        raise Retry("not now", delay_s=60)
+
+    queue.enqueue("delayed", delay_s=60)
+    queue.enqueue("put off")
+    assert drain(store, {"q": put_off}) == 1
+    assert enqueued(store, "q") == ["delayed", "put off"]
+
+
+def test_drain_raises_what_a_handler_raises(store: Store) -> None:
+    queue = store.queue("q")
+    first, second = queue.enqueue_batch([1, 2])
+
+    def fail(job: JobHandle) -> None:
+        raise ZeroDivisionError("by nought")
+
+    with pytest.raises(ZeroDivisionError, match="by nought"):
+        drain(store, {"q": fail})
+    job = queue.get_job(first)
+    assert job is not None
+    assert (job.state, job.retry_error) == ("pending", "ZeroDivisionError: by nought")
+    other = queue.get_job(second)
+    assert other is not None
+    assert other.attempts == 0
+
+
+def test_a_job_that_can_never_succeed_is_dead_and_nothing_is_raised(store: Store) -> None:
+    def give_up(job: JobHandle) -> None:
+        raise Fail("no such address")
+
+    store.queue("q").enqueue(1)
+    assert drain(store, {"q": give_up}) == 1
+    assert [job.last_error for job in store.queue("q").dead_jobs()] == ["no such address"]
+
+
+def test_functions_may_run_an_event_loop_of_their_own(store: Store) -> None:
+    store.queue("q").enqueue(1)
+    assert drain(store, {"q": lambda job: asyncio.run(asyncio.sleep(0))}) == 1
+
+
+def test_coroutine_functions_are_awaited_with_jobs_that_are(store: Store) -> None:
+    async def handle(job: JobHandle[AsyncTx]) -> None:
+        assert await job.heartbeat()
+        assert await job.ack()
+
+    store.queue("q").enqueue(1)
+    assert drain(store, {"q": handle}) == 1
+    assert enqueued(store, "q") == []
+
+
+def test_awaited_stores_have_the_same(target: str) -> None:
+    ran: list[Any] = []
+
+    async def handle(job: JobHandle[AsyncTx]) -> None:
+        await job.heartbeat()
+        ran.append(job.payload)
+
+    async def test() -> None:
+        async with alkstore.open_async(target) as store:
+            await store.queue("q").enqueue(1)
+            await store.queue("blocking").enqueue(2)
+            assert await enqueued(store, "q") == [1]
+            assert (
+                await drain(store, {"q": handle, "blocking": lambda job: ran.append(job.payload)})
+                == 2
+            )
+
+    asyncio.run(test())
+    assert ran == [1, 2]
+
+
+TEST = """
+import alkstore
+from alkstore.testing import enqueued
+
+def test_one(alkstore_url):
+    assert alkstore_url.startswith({start!r})
+    with open("urls", "a") as urls:
+        print(alkstore_url, file=urls)
+    with alkstore.open(alkstore_url) as store:
+        assert enqueued(store, "q") == []
+        store.queue("q").enqueue(1)
+
+test_two = test_one
+"""
+
+
+@pytest.mark.parametrize("engine", ["sqlite", "postgres"])
+def test_pytest_has_a_fixture_that_gives_a_new_database(
+    engine: str, pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    server = os.environ[URL_VARIABLE]
+    if engine == "postgres":
+        # Without a host in front, as for a socket; and dbname would win over a path.
+        query = urlencode(conninfo_to_dict(server), quote_via=quote)
+        monkeypatch.setenv("ALKSTORE_TEST_URL", f"postgresql://?{query}")
+    pytester.makepyfile(TEST.format(start="postgresql://" if engine == "postgres" else "/"))
+    pytester.runpytest_subprocess().assert_outcomes(passed=2)
+    one, two = (urlsplit(url).path[1:] for url in Path("urls").read_text().splitlines())
+    assert one != two
+    with psycopg.connect(server) as connection:
+        left = "SELECT datname FROM pg_database WHERE datname IN (%s, %s)"
+        assert connection.execute(left, [one, two]).fetchall() == []

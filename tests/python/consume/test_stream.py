@@ -1,0 +1,363 @@
+"""Stream.consume on both engines: what wakes it, how far it saves, and who reads.
+
+Whatever comes here within a test's time was not found by a poll: NEVER_S lies between two.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import subprocess
+import sys
+import threading
+from contextlib import ExitStack, aclosing, closing, suppress
+from typing import Any, cast
+
+import pytest
+
+import alkstore
+from alkstore import (
+    AlkstoreError,
+    Event,
+    InvalidName,
+    InvalidOption,
+    StopToken,
+    Store,
+    StoreClosed,
+    Stream,
+)
+from alkstore.consume import stream as stream_consumer
+from tests.python.helpers.consumers import Follower, Seen, until_idle
+from tests.python.helpers.waiting import until
+from tests.python.helpers.workers import execute
+
+
+@pytest.fixture
+def orders(store: Store) -> Stream:
+    return store.stream("orders")
+
+
+@pytest.fixture(autouse=True)
+def wakes_alone(monkeypatch: pytest.MonkeyPatch) -> None:
+    """It does not look again after a wake that brought nothing."""
+    monkeypatch.setattr(stream_consumer, "_LOOK_AGAIN_S", ())
+
+
+@pytest.fixture
+def saves(monkeypatch: pytest.MonkeyPatch) -> list[int]:
+    """The offsets that are saved, from here on; not every second."""
+    saved = []
+    call = stream_consumer.StreamConsumer._call
+
+    def watched(reader: stream_consumer.StreamConsumer, name: str, **offsets: int) -> Any:
+        if name == "save_offset":
+            saved.append(offsets["event_offset"])
+        return call(reader, name, **offsets)
+
+    monkeypatch.setattr(stream_consumer.StreamConsumer, "_call", watched)
+    monkeypatch.setattr(stream_consumer, "_SAVE_S", 600.0)
+    return saved
+
+
+# -- what it gives --------------------------------------------------------------------------------
+
+
+def test_it_begins_at_the_first_event_and_goes_on_from_where_it_was(orders: Stream) -> None:
+    orders.publish_batch([1, 2, 3])
+    with Follower(orders) as follower:
+        follower.expect(1, 2, 3)
+    orders.publish(4)
+    with Follower(orders) as follower:
+        follower.expect(4)
+    assert orders.read("c") == []
+
+
+@pytest.mark.parametrize("batch", [1, 3, 100])
+def test_batches_come_one_by_one(orders: Stream, batch: int) -> None:
+    orders.publish_batch(range(7))
+    with Follower(orders, batch=batch) as follower:
+        follower.expect(*range(7))
+
+
+def test_the_event_in_hand_is_not_done(orders: Stream) -> None:
+    orders.publish_batch([1, 2, 3])
+    events: Any = orders.consume("c")
+    assert [next(events).payload for _ in range(2)] == [1, 2]
+    events.close()
+    assert [event.payload for event in orders.read("c")] == [2, 3]
+
+
+def test_it_saves_now_and_then_before_a_wait_and_at_the_end(
+    orders: Stream, seen: Seen, saves: list[int], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    orders.publish_batch(range(5))
+    offsets = [event.offset for event in orders.read_after(0)]
+    with Follower(orders):
+        until(lambda: seen.waiting(1))
+        assert saves == [offsets[0], offsets[4]]
+    saves.clear()
+    orders.save_offset("c", 0)
+    monkeypatch.setattr(stream_consumer, "_SAVE_S", 0.0)
+    stop = StopToken()
+    for number, event in enumerate(orders.consume("c", stop=stop)):
+        assert event.payload == number
+        if number == 2:
+            stop.set()
+    assert saves == offsets[:3]
+
+
+# -- what wakes it --------------------------------------------------------------------------------
+
+
+def test_an_event_wakes_it_when_it_is_committed(
+    orders: Stream, target: str, store: Store, seen: Seen
+) -> None:
+    with Follower(orders) as follower:
+        for number in range(3):
+            until_idle(seen, target)
+            orders.publish(number)
+            follower.expect(*range(number + 1))
+        until_idle(seen, target)
+        with suppress(ZeroDivisionError), store.transaction() as tx:
+            orders.publish("rolled back", tx=tx)
+            raise ZeroDivisionError
+        with store.transaction() as tx:
+            orders.publish(3, tx=tx)
+            assert len(follower.jobs) == 3
+        follower.expect(0, 1, 2, 3)
+
+
+def test_an_event_of_another_process_wakes_it(orders: Stream, target: str, seen: Seen) -> None:
+    program = "import sys, alkstore\nwith alkstore.open(sys.argv[1]) as store:"
+    program += " store.stream('orders').publish_batch([1, 2])"
+    with Follower(orders) as follower:
+        until_idle(seen, target)
+        subprocess.run([sys.executable, "-c", program, target], check=True)
+        follower.expect(1, 2)
+
+
+def test_every_consumer_gets_every_event(store: Store, target: str, seen: Seen) -> None:
+    names = ["orders", "x" * 245, "é\"'%I$$;--"]
+    with ExitStack() as stack:
+        followers = {
+            (name, consumer): stack.enter_context(Follower(store.stream(name), consumer))
+            for name in names
+            for consumer in "ab"
+        }
+        for number in range(3):
+            until_idle(seen, target, 6)
+            for name in names:
+                store.stream(name).publish([name, number])
+            for (name, _), follower in followers.items():
+                follower.expect(*([name, n] for n in range(number + 1)))
+
+
+def test_jobs_of_a_queue_of_the_same_name_do_not_wake_it(
+    store: Store, orders: Stream, target: str, seen: Seen, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    reads = []
+    read = stream_consumer.StreamConsumer._read
+    monkeypatch.setattr(
+        stream_consumer.StreamConsumer, "_read", lambda self: reads.append(1) or read(self)
+    )
+    with Follower(orders) as follower:
+        orders.publish(0)
+        follower.expect(0)  # from here on the watcher knows where the stream ends
+        until_idle(seen, target)
+        reads.clear()
+        store.queue("orders").enqueue(1)
+        orders.publish(1)
+        follower.expect(0, 1)
+        until_idle(seen, target)
+        assert len(reads) <= 2 + (target.startswith("postgresql:"))
+
+
+def test_the_poll_finds_what_no_wake_told_of(
+    orders: Stream, target: str, seen: Seen, store: Store, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with Follower(orders, poll_s=0.3) as follower:
+        until_idle(seen, target)
+        monkeypatch.setattr(store._engine.notifier, "wake", lambda queue: None)
+        orders.publish(1)
+        follower.expect(1)
+
+
+# -- who reads ------------------------------------------------------------------------------------
+
+
+def test_one_reads_and_another_stands_by(
+    store: Store, orders: Stream, target: str, seen: Seen, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(stream_consumer, "_LOCK_S", 3)
+    with Follower(orders) as first:
+        until_idle(seen, target)
+        with Follower(orders) as second:
+            until_idle(seen, target, 2)
+            orders.publish_batch([1, 2])
+            first.expect(1, 2)
+            first.stop.set()
+            first.join()
+            orders.publish(3)
+            second.expect(3)
+
+
+def test_it_renews_its_lock_on_its_own_connection(
+    store: Store, orders: Stream, target: str, seen: Seen, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """To make one for each time is what an idle reader would mostly do."""
+    monkeypatch.setattr(stream_consumer, "_LOCK_S", 3)
+    made, session = [], store._engine.session
+    locks = "alkstore.locks" if target.startswith("postgresql:") else "alkstore_locks"
+
+    def expires_at() -> Any:
+        return execute(store, f"SELECT expires_at FROM {locks}")
+
+    with Follower(orders):
+        until_idle(seen, target)
+        monkeypatch.setattr(store._engine, "session", lambda: made.append(1) or session())
+        before = expires_at()
+        until(lambda: expires_at() > before)
+        assert made == []
+
+
+def test_it_goes_where_somebody_moves_it(orders: Stream, target: str, seen: Seen) -> None:
+    orders.publish_batch([1, 2])
+    with Follower(orders) as follower:
+        follower.expect(1, 2)
+        until_idle(seen, target)
+        orders.save_offset("c", 0)
+        orders.publish(3)
+        follower.expect(1, 2, 1, 2, 3)
+
+
+def test_moved_while_it_works_it_goes_there(orders: Stream, saves: list[int]) -> None:
+    def work(event: Event) -> None:
+        if len(follower.jobs) == 2:
+            orders.save_offset("c", 0)
+
+    with Follower(orders, work=work) as follower:
+        orders.publish_batch([1, 2, 3])
+        follower.expect(1, 2, 3, 1, 2, 3)
+
+
+def test_ended_while_it_works_it_goes_on(orders: Stream) -> None:
+    def work(event: Event) -> None:
+        if event.payload == 2:
+            assert orders.unsubscribe("c")
+
+    orders.publish_batch([1, 2, 3])
+    with Follower(orders, work=work) as follower:
+        follower.expect(1, 2, 3)
+        until(lambda: orders.read("c") == [])
+        orders.publish(4)
+        follower.expect(1, 2, 3, 4)
+
+
+def test_ended_while_it_waits_it_goes_on(orders: Stream, target: str, seen: Seen) -> None:
+    orders.publish(1)
+    with Follower(orders) as follower:
+        follower.expect(1)
+        until_idle(seen, target)
+        assert orders.unsubscribe("c")
+        orders.publish(2)
+        follower.expect(1, 2)
+
+
+class Unlucky(Exception):
+    """Work that fails once."""
+
+
+@pytest.mark.parametrize("save_s", [0.0, 600.0])
+def test_who_saves_in_their_own_transaction_gets_each_event_once(
+    store: Store, orders: Stream, monkeypatch: pytest.MonkeyPatch, save_s: float
+) -> None:
+    """However often consume() saves by itself."""
+    monkeypatch.setattr(stream_consumer, "_SAVE_S", save_s)
+    orders.publish_batch(range(20))
+    letters, unlucky, stop = store.queue("letters"), {0, 7, 19}, StopToken()
+
+    def work() -> None:
+        events: Any = orders.consume("c", stop=stop)
+        with closing(events):
+            for event in events:
+                with store.transaction() as tx:
+                    assert orders.save_offset("c", event.offset, after=event.after, tx=tx)
+                    letters.enqueue(event.payload, tx=tx)
+                    if event.payload in unlucky:
+                        unlucky.remove(event.payload)
+                        raise Unlucky
+                if event.payload == 19:
+                    stop.set()
+
+    while not stop.is_set():
+        with suppress(Unlucky):
+            work()
+    assert [job.payload for job in letters.claim_batch("w", 100)] == list(range(20))
+
+
+# -- how it ends ----------------------------------------------------------------------------------
+
+
+def test_a_closed_store_ends_it(store: Store, orders: Stream, target: str, seen: Seen) -> None:
+    with Follower(orders, ends_with=StoreClosed):
+        until_idle(seen, target)
+        store.close()
+
+
+@pytest.mark.parametrize("interrupt", [KeyboardInterrupt, SystemExit])
+def test_interrupted_while_it_reads_it_saves_too(
+    orders: Stream, saves: list[int], monkeypatch: pytest.MonkeyPatch, interrupt: type
+) -> None:
+    """By a ctrl-C, or a signal handler that ends the program."""
+
+    def interrupted(reader: stream_consumer.StreamConsumer) -> None:
+        raise interrupt
+
+    orders.publish_batch([1, 2, 3])
+    events: Any = orders.consume("c", batch=2)
+    assert [next(events).payload for _ in range(2)] == [1, 2]
+    monkeypatch.setattr(stream_consumer.StreamConsumer, "_read", interrupted)
+    with pytest.raises(interrupt):
+        next(events)
+    assert [event.payload for event in orders.read("c")] == [3]
+
+
+def test_arguments_are_refused(orders: Stream) -> None:
+    for name in cast("list[str]", ["", "x" * 242, None]):
+        with pytest.raises(InvalidName):
+            orders.consume(name)
+    with pytest.raises(InvalidOption):
+        orders.consume("c", batch=0)
+    with pytest.raises(InvalidOption):
+        orders.consume("c", poll_s=0)
+    with pytest.raises(TypeError):
+        orders.consume("c", stop=cast("Any", threading.Event()))
+
+
+def test_an_iteration_is_not_inherited_by_a_fork(orders: Stream) -> None:
+    orders.publish_batch([1, 2, 3])
+    events: Any = orders.consume("c")
+    with closing(events):
+        assert next(events).payload == 1
+        if (child := os.fork()) == 0:
+            try:
+                next(events)
+            except AlkstoreError as error:
+                os._exit(7 if "call consume() again" in str(error) else 8)
+            os._exit(9)
+        assert os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == 7
+        assert next(events).payload == 2
+    assert [event.payload for event in orders.read("c")] == [2, 3]
+
+
+def test_awaited(target: str) -> None:
+    async def follow() -> None:
+        async with alkstore.open_async(target) as store:
+            orders = store.stream("orders")
+            await orders.publish_batch([1, None, 2])
+            events: Any = orders.consume("c")
+            async with aclosing(events):
+                assert [(await anext(events)).payload for _ in range(3)] == [1, None, 2]
+            assert [event.payload for event in await orders.read("c")] == [2]
+
+    asyncio.run(follow())

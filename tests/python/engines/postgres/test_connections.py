@@ -1,0 +1,302 @@
+"""The connections of a store: cut, silent, refused, used up, and what each says of itself."""
+
+from __future__ import annotations
+
+import socket
+import threading
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+from urllib.parse import urlsplit
+
+import psycopg
+import pytest
+
+import alkstore
+from alkstore import Busy, Store, StoreClosed, Unavailable
+from alkstore.engines.postgres import pool
+from tests.harness.server import Server
+from tests.python.helpers.proxy import Proxy
+from tests.python.helpers.waiting import until
+from tests.python.helpers.workers import Gate, is_gone, running, until_prolonged
+
+SOON_S = 10.0  # what took 30 and more takes 1 or 2, on a machine that has nothing else to do
+
+
+@pytest.fixture
+def watcher(pg_url: str) -> Iterator[psycopg.Connection]:
+    with psycopg.connect(f"{pg_url}?application_name=watcher", autocommit=True) as connection:
+        yield connection
+
+
+@pytest.fixture
+def proxy(pg_url: str) -> Iterator[Proxy]:
+    with Proxy("127.0.0.1", urlsplit(pg_url).port or 0) as proxy:
+        yield proxy
+
+
+def through(proxy: Proxy, pg_url: str, **options: object) -> str:
+    url = urlsplit(pg_url)._replace(netloc=f"postgres@127.0.0.1:{proxy.port}").geturl()
+    return f"{url}?" + "&".join(f"{name}={value}" for name, value in options.items())
+
+
+def sessions(watcher: psycopg.Connection) -> list[str]:
+    """What the others of the database call themselves."""
+    sql = """
+        SELECT application_name FROM pg_stat_activity
+        WHERE datname = current_database() AND pid <> pg_backend_pid() ORDER BY 1"""
+    return [name for (name,) in watcher.execute(sql)]
+
+
+def fill(store: Store, size: int) -> None:
+    """Have a pool make all its connections."""
+    together = threading.Barrier(size)
+
+    def use(_: int) -> None:
+        with store.transaction():
+            together.wait(60)
+
+    with ThreadPoolExecutor(size) as threads:
+        list(threads.map(use, range(size)))
+
+
+def at_once(callers: int, call: Callable[[], object]) -> tuple[list[object], float]:
+    """What each caller gets, or the error, and how long the last of them waited."""
+
+    def caught(_: int) -> object:
+        try:
+            return call()
+        except Exception as error:
+            return error
+
+    with ThreadPoolExecutor(callers) as threads:
+        began = time.monotonic()
+        answers = list(threads.map(caught, range(callers)))
+        return answers, time.monotonic() - began
+
+
+# -- connections that are lost --------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("size", [1, 10, 32])
+@pytest.mark.parametrize("callers", [1, 30])
+@pytest.mark.parametrize("how", ["cut", "silent"])
+def test_lost_connections_cost_a_reconnect(
+    pg_url: str, proxy: Proxy, watcher: psycopg.Connection, size: int, callers: int, how: str
+) -> None:
+    with alkstore.open(through(proxy, pg_url), pool_size=size) as store:
+        queue = store.queue("q")
+        for _ in range(2):
+            fill(store, size)
+            if how == "silent":
+                proxy.silence()
+            else:
+                watcher.execute(
+                    """
+                    SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+                    WHERE datname = current_database() AND pid <> pg_backend_pid()"""
+                )
+            answers, took_s = at_once(callers, queue.next_due)
+            assert answers == [None] * callers
+            assert took_s < SOON_S
+
+
+def test_a_connection_that_its_user_has_closed_is_made_anew(pg_url: str) -> None:
+    with alkstore.open(pg_url) as store:
+        with store.transaction() as tx:
+            connection = tx.connection
+        connection.close()
+        assert store.queue("q").enqueue(1) == 1
+
+
+def test_a_producer_that_pauses_for_longer_than_sessions_live(
+    pg_url: str, watcher: psycopg.Connection
+) -> None:
+    with alkstore.open(f"{pg_url}?options=-c%20idle_session_timeout%3D300") as store:
+        for _ in range(3):
+            store.queue("q").enqueue(1)
+            until(lambda: sessions(watcher) == [])
+
+
+def test_a_worker_does_not_mind_either(pg_url: str, caplog: pytest.LogCaptureFixture) -> None:
+    with (
+        alkstore.open(f"{pg_url}?options=-c%20idle_session_timeout%3D300") as store,
+        alkstore.open(pg_url) as other,
+        running(store, {"q": print}, poll_s=0.5),
+    ):
+        for _ in range(3):
+            time.sleep(1)
+            job_id = other.queue("q").enqueue(1)
+            until(lambda job_id=job_id: is_gone(other.queue("q"), job_id))
+    assert [
+        message
+        for message in caplog.messages
+        if not message.startswith("wake-up notifications failed: ")
+    ] == []
+
+
+def test_a_silent_network_costs_no_claim(pg_url: str, proxy: Proxy, gate: Gate) -> None:
+    with alkstore.open(through(proxy, pg_url)) as store, alkstore.open(pg_url) as other:
+        queue = other.queue("q", visibility_timeout_s=9)
+        job_id = queue.enqueue(1)
+        with running(store, {"q": gate}):
+            until(lambda: gate.begun)
+            until_prolonged(queue, job_id)
+            until(proxy.rests)  # an answer that is lost would be waited for
+            proxy.silence()
+            with running(other, {"q": gate}):
+                until_prolonged(queue, job_id)
+                until_prolonged(queue, job_id)
+                gate.open()
+                until(lambda: is_gone(queue, job_id))
+    assert gate.begun == [job_id]
+
+
+# -- servers that are not there -------------------------------------------------------------------
+
+
+def test_a_server_that_is_down_is_told_at_once() -> None:
+    with Server() as server:
+        alkstore.install(server.url)
+        with alkstore.open(server.url, pool_size=2) as store:
+            fill(store, 2)
+            server.stop()
+            answers, took_s = at_once(5, store.queue("q").next_due)
+            assert took_s < SOON_S
+            for answer in answers:
+                assert isinstance(answer, Unavailable)
+                assert "Connection refused" in str(answer)
+            server.start()
+            assert store.queue("q").next_due() is None
+
+
+def test_who_waits_for_a_turn_does_not_wait_for_a_silent_server_as_well(
+    pg_url: str, proxy: Proxy
+) -> None:
+    with alkstore.open(through(proxy, pg_url, connect_timeout=2), pool_size=1) as store:
+        fill(store, 1)
+        proxy.swallows = True
+        answers, took_s = at_once(30, store.queue("q").next_due)
+        assert took_s < SOON_S
+        for answer in answers:
+            assert isinstance(answer, Unavailable)
+            assert "timeout expired" in str(answer)
+        proxy.swallows = False
+        assert store.queue("q").next_due() is None
+
+
+def tcp(store: Store) -> list[int]:
+    options = ("TCP_KEEPIDLE", "TCP_KEEPINTVL", "TCP_KEEPCNT", "TCP_USER_TIMEOUT")
+    with store.transaction() as tx, socket.socket(fileno=tx.connection.fileno()) as connected:
+        try:
+            return [
+                connected.getsockopt(socket.IPPROTO_TCP, getattr(socket, option))
+                for option in options
+            ]
+        finally:
+            connected.detach()
+
+
+@pytest.mark.skipif(not hasattr(socket, "TCP_USER_TIMEOUT"), reason="not on this system")
+def test_a_network_that_goes_away_is_noticed_in_the_middle_of_a_call(pg_url: str) -> None:
+    with alkstore.open(pg_url) as store:
+        assert tcp(store) == [5, 5, 3, 20_000]
+    with alkstore.open(f"{pg_url}?keepalives_idle=60&tcp_user_timeout=90000") as store:
+        assert tcp(store) == [60, 5, 3, 90_000]
+
+
+# -- connections that are all in use --------------------------------------------------------------
+
+
+def test_who_comes_first_is_served_first(pg_url: str) -> None:
+    served: list[int] = []
+    with alkstore.open(pg_url, pool_size=1) as store, ThreadPoolExecutor(5) as threads:
+
+        def call(number: int) -> None:
+            with store.transaction():
+                served.append(number)
+
+        with store.transaction():
+            for number in range(5):
+                threads.submit(call, number)
+                until(lambda number=number: len(waiting(store)) == number + 1)
+    assert served == [0, 1, 2, 3, 4]
+
+
+def waiting(store: Store) -> Any:
+    return store._engine._pool._waiting  # type: ignore[attr-defined]
+
+
+def test_who_waits_for_too_long_is_told(pg_url: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(pool, "_TURN_WITHIN_S", 0.1)
+    with alkstore.open(pg_url, pool_size=1) as store:
+        with store.transaction(), ThreadPoolExecutor(1) as threads:
+            waits = threads.submit(store.queue("q").next_due)
+            with pytest.raises(Busy, match=r"no pooled connection .* \(pool_size=1\)"):
+                waits.result()
+        assert store.queue("q").next_due() is None
+
+
+def test_who_waits_when_the_store_is_closed_is_told(pg_url: str) -> None:
+    store = alkstore.open(pg_url, pool_size=1)
+    with ThreadPoolExecutor(1) as threads:
+        with store.transaction() as tx:
+            waits = threads.submit(store.queue("q").next_due)
+            until(lambda: waiting(store))
+            engine = store._engine
+            store.close()
+            with pytest.raises(StoreClosed):
+                waits.result(60)
+            assert tx.connection.execute("SELECT 1").fetchone() == (1,)
+        assert engine._pool._idle == type(engine._pool._idle)()  # type: ignore[attr-defined]
+
+
+def test_what_is_not_used_any_more_is_closed(
+    pg_url: str, watcher: psycopg.Connection, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with alkstore.open(pg_url, pool_size=3) as store:
+        fill(store, 3)
+        assert len(sessions(watcher)) == 3
+        monkeypatch.setattr(pool, "_UNUSED_S", 0.0)
+        for _ in range(3):
+            store.queue("q").next_due()
+        until(lambda: len(sessions(watcher)) <= 1)
+        fill(store, 3)
+
+
+# -- what they say --------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("options", "names"),
+    [
+        ("", ["alkstore", "alkstore", "alkstore w1", "alkstore w1"]),
+        ("?application_name=shop", ["shop"] * 4),
+    ],
+)
+@pytest.mark.usefixtures("silent")  # a check-in beside a claim takes another connection
+def test_sessions_say_whose_they_are(
+    pg_url: str, watcher: psycopg.Connection, gate: Gate, options: str, names: list[str]
+) -> None:
+    with alkstore.open(pg_url + options) as store:
+        store.queue("q", visibility_timeout_s=1).enqueue(1)
+        with running(store, {"q": gate}, worker_id="w1"):
+            # The pool's, the listener's, who claims, and the heart.
+            until(lambda: sessions(watcher) == names)
+            gate.open()
+
+
+def test_every_character_arrives_whatever_encoding_others_have_chosen(
+    pg_url: str, watcher: psycopg.Connection, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    database = watcher.info.dbname
+    watcher.execute(f'ALTER DATABASE "{database}" SET client_encoding = latin1')
+    monkeypatch.setenv("PGCLIENTENCODING", "latin1")
+    done: list[object] = []
+    for options in ("", "?client_encoding=latin1", "?options=-c%20client_encoding%3Dlatin1"):
+        with alkstore.open(pg_url + options) as store:
+            watcher.execute("""SELECT alkstore.enqueue('q', '"10 €"')""")
+            with running(store, {"q": lambda job: done.append(job.payload)}):
+                until(lambda: store.queue("q").next_due() is None)
+    assert done == ["10 €"] * 3

@@ -1,0 +1,91 @@
+"""What runs for long on PostgreSQL survives every error that time may cure, and says so."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections import Counter
+from collections.abc import Iterator
+from typing import Any
+
+import psycopg
+import pytest
+
+import alkstore
+from alkstore import JobHandle, StopToken, Store
+from alkstore.engines.postgres import engine
+from tests.python.helpers.consumers import assert_no_flood
+from tests.python.helpers.waiting import until
+from tests.python.helpers.workers import is_gone, running, until_prolonged
+
+IN_VAIN = 3  # each call, before it succeeds
+
+# Cancelled; files that fail; no memory; an error of the server's own; read-only.
+pytestmark = pytest.mark.parametrize("code", ["57014", "58030", "53200", "XX000", "25006"])
+
+
+@pytest.fixture
+def failed(code: str, monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
+    """How often each call has failed."""
+    failed: Counter[str] = Counter()
+    rows = engine.postgres_rows
+
+    def fail_at_first(connection: Any, call: Any) -> Any:
+        name = call.sql.partition("alkstore.")[2].partition("(")[0]
+        ours = threading.current_thread().name.startswith(("dispatcher", "heart", "lock", "runner"))
+        if ours and failed[name] < IN_VAIN:
+            failed[name] += 1
+            raise psycopg.errors.lookup(code)("not now")
+        return rows(connection, call)
+
+    monkeypatch.setattr(engine, "postgres_rows", fail_at_first)
+    return failed
+
+
+@pytest.fixture
+def store(pg_url: str) -> Iterator[Store]:
+    with alkstore.open(pg_url) as store:
+        yield store
+
+
+def test_the_runner(store: Store, failed: Counter[str], caplog: pytest.LogCaptureFixture) -> None:
+    store.schedule("s", "@every 1s", "q", 1)
+    stop = StopToken()
+    runner = threading.Thread(target=store.run_schedules, args=(stop,), name="runner")
+    runner.start()
+    until(lambda: store.queue("q").next_due())
+    assert failed["lead_schedules"] == failed["fire_schedules"] == IN_VAIN
+    stop.set()
+    runner.join(60)
+    assert not runner.is_alive()
+    assert_no_flood(caplog)
+
+
+def test_a_lock(store: Store, failed: Counter[str], caplog: pytest.LogCaptureFixture) -> None:
+    with store.lock("l", 3) as lock:
+        time.sleep(4)
+        assert lock.held
+    assert failed["renew_lock"] == IN_VAIN
+    assert_no_flood(caplog)
+
+
+def test_a_worker_its_heart_and_an_outbox(
+    store: Store, failed: Counter[str], caplog: pytest.LogCaptureFixture
+) -> None:
+    queue, outbox = store.queue("q", visibility_timeout_s=6), store.outbox("o")
+    begun: Counter[int] = Counter()
+
+    def handle(job: JobHandle) -> None:
+        begun[job.id] += 1
+        if job.payload == "long":
+            until_prolonged(queue, job.id)
+        if job.payload == "bad":
+            raise alkstore.Fail("for good")
+
+    long, bad = queue.enqueue_batch(["long", "bad"])
+    with running(store, {queue: handle, outbox: handle}, concurrency=3):
+        with store.transaction() as tx:
+            message = outbox.enqueue("message", tx=tx)
+        until(lambda: is_gone(queue, long) and is_gone(outbox, message))
+    assert begun == {long: 1, bad: 1, message: 1}
+    assert_no_flood(caplog)

@@ -1,0 +1,135 @@
+"""[poll-net] What would be lost if the listener relied on wakes alone. Nobody polls here."""
+
+from __future__ import annotations
+
+import random
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+
+import psycopg
+import pytest
+
+import alkstore
+from alkstore import Store
+from alkstore.engines.postgres import notifier as _postgres_notifier
+from tests.harness.server import Server
+from tests.python.helpers.consumers import Consumer, Seen, observer, until_idle
+from tests.python.helpers.waiting import until
+
+ASKED = """
+    SELECT count(*) FROM pg_locks l JOIN pg_database d ON d.oid = l.database
+    WHERE d.datname = current_database() AND l.locktype = 'advisory' AND l.mode = 'ShareLock'"""
+WAITING = "SELECT pid FROM pg_stat_activity WHERE wait_event = %s"
+
+
+@pytest.fixture
+def store(pg_url: str) -> Iterator[Store]:
+    with alkstore.open(pg_url) as store:
+        yield store
+
+
+def enqueue(url: str, payload: object, queue: str = "q") -> None:
+    with psycopg.connect(url) as connection:
+        connection.execute("SELECT alkstore.enqueue(%s, %s)", [queue, str(payload)])
+
+
+def test_what_was_enqueued_before_it_asked_is_found_when_it_is_committed(
+    store: Store, pg_url: str, seen: Seen
+) -> None:
+    with psycopg.connect(pg_url) as first, psycopg.connect(pg_url) as second:
+        first.execute("SELECT alkstore.enqueue('q', '1')")
+        second.execute("SAVEPOINT s")  # from here on its rows have another transaction's id
+        second.execute("SELECT alkstore.enqueue('q', '2')")
+        with Consumer(store.queue("q")) as consumer:
+            until_idle(seen, pg_url)
+            first.commit()
+            consumer.expect(1)
+            until_idle(seen, pg_url)
+            second.commit()
+            consumer.expect(1, 2)
+
+
+def test_while_commits_queue_up_to_notify_it_looks_instead(
+    seen: Seen, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(_postgres_notifier, "_WATCH_S", 2.0)  # two wakes are many, also when slow
+    # Who waits for a standby, of which there is none, keeps its turn to notify.
+    with Server(settings={"synchronous_standby_names": "nobody"}) as server:
+        alkstore.install(server.url)
+        slow = f"{server.url}?options=-c%20synchronous_commit%3Don"
+        with (
+            observer(server.url) as watcher,
+            alkstore.open(server.url) as store,
+            Consumer(store.queue("q")) as consumer,
+            ThreadPoolExecutor(6) as producers,
+        ):
+
+            def let_one_commit() -> None:
+                (pid,) = until(lambda: watcher.execute(WAITING, ["SyncRep"]).fetchone())
+                watcher.execute("SELECT pg_cancel_backend(%s)", [pid])
+                until(lambda: (pid,) not in watcher.execute(WAITING, ["SyncRep"]).fetchall())
+
+            def asked() -> int:
+                [(count,)] = watcher.execute(ASKED)
+                return int(count)
+
+            until_idle(seen, server.url)
+            assert asked() == 1
+            for number in range(6):
+                producers.submit(enqueue, slow, number)
+            until(lambda: watcher.execute(WAITING, ["object"]).rowcount == 5)
+            for _ in range(2):
+                let_one_commit()
+            until(lambda: asked() == 0)
+            for _ in range(4):
+                let_one_commit()
+            enqueue(server.url, 6)  # of which nobody is notified
+            until(lambda: len(consumer.jobs) == 7)
+            until(lambda: asked() == 1)
+            until_idle(seen, server.url)
+            enqueue(server.url, 7)
+            until(lambda: len(consumer.jobs) == 8)
+
+
+def test_a_stranger_with_a_queue_s_lock_silences_no_queue(
+    store: Store, pg_url: str, seen: Seen
+) -> None:
+    with observer(pg_url) as stranger:
+        stranger.execute("SELECT pg_advisory_lock(alkstore._wake_key('q'))")
+        with Consumer(store.queue("q")) as consumer, ExitStack() as others:
+            # In whichever order the listener asks, some would come after q.
+            queues = [f"q{number}" for number in range(9)]
+            consumers = [others.enter_context(Consumer(store.queue(queue))) for queue in queues]
+            for payload in (1, 2):
+                until(lambda: seen.waiting(10))
+                for queue in ("q", *queues):
+                    enqueue(pg_url, payload, queue)
+                until(lambda n=payload: all(len(c.jobs) == n for c in (consumer, *consumers)))
+            stranger.execute("SELECT pg_advisory_unlock_all()")
+            until(lambda: stranger.execute(ASKED).fetchone() == (10,))
+
+
+def test_nothing_is_lost_among_many_transactions(
+    store: Store, pg_url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A listener that mutes and asks all the time. Each round ends in silence: what nobody was
+    woken for would stay."""
+    monkeypatch.setattr(_postgres_notifier, "_QUEUE_UP", b"SELECT true")
+    monkeypatch.setattr(_postgres_notifier, "_MUTE_S", 0.03)
+    chance = random.Random(1)
+
+    def produce(pauses_s: list[float]) -> None:
+        with psycopg.connect(pg_url) as connection:
+            for pause_s in pauses_s:
+                connection.execute("SELECT alkstore.enqueue('q', '1')")
+                time.sleep(pause_s)
+                connection.commit()
+
+    queue = store.queue("q")
+    with Consumer(queue) as one, Consumer(queue) as two, ThreadPoolExecutor(6) as producers:
+        for jobs in range(18, 26 * 18, 18):
+            pauses_s = [chance.choices([0, 0.02, 0.1], k=3) for _ in range(6)]
+            list(producers.map(produce, pauses_s))
+            until(lambda jobs=jobs: len(one.jobs + two.jobs) == jobs)

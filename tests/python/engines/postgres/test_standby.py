@@ -1,0 +1,236 @@
+"""What docs/operations/failover.md says, with standbys that stream and primaries that crash."""
+
+from __future__ import annotations
+
+import shlex
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+import alkstore
+from alkstore import Event, Store, Unavailable, web
+from alkstore.consume import stream as stream_consumer
+from alkstore.engines import log_throttle
+from alkstore.web.pages import PAGES
+from tests.harness.server import Server
+from tests.harness.standby import Copy, Pair, original, paired
+from tests.python.documents.test_readme import ROOT, blocks, run_python
+from tests.python.helpers.clock import Clock
+from tests.python.helpers.commands import failure, run, trouble
+from tests.python.helpers.consumers import Follower
+from tests.python.helpers.html import FROM_THE_PAGE, client
+from tests.python.helpers.waiting import until
+from tests.python.helpers.workers import LONG_S, Gate, is_gone, running
+
+PAGE = (ROOT / "docs/operations/failover.md").read_text()
+LOOKS = [
+    *(("doctor",), ("workers",), ("stats",), ("metrics",), ("jobs", "emails"), ("dead", "emails")),
+    *(("get", "emails", "1"), ("schedules",), ("locks",), ("streams",)),
+]
+
+
+@pytest.fixture(scope="module")
+def server() -> Iterator[Server]:
+    with original() as server:
+        yield server
+
+
+@pytest.fixture
+def pair(server: Server, request: pytest.FixtureRequest) -> Iterator[Pair]:
+    with paired(server, synchronous=getattr(request, "param", False)) as pair:
+        yield pair
+
+
+synchronous = pytest.mark.parametrize("pair", [True], ids=["synchronous"], indirect=True)
+
+
+@pytest.fixture
+def store(pair: Pair) -> Iterator[Store]:
+    with alkstore.open(pair.url) as store:
+        yield store
+
+
+def shown(kind: str, pair: Pair) -> str:
+    """The page's block of that kind, for these servers, however slow they are."""
+    [block] = blocks(PAGE, kind)
+    block = block.replace("connect_timeout=2", "connect_timeout=60")
+    return block.replace("postgresql://one,two/app", pair.url.partition("?")[0])
+
+
+def fill(store: Store, pair: Pair) -> None:
+    """Something for every view."""
+    clock = Clock(pair.url)
+    clock.hide()
+    trouble(store, clock)
+    store.schedule("s", "@every 1h", "fired", 1)
+    store.acquire_lock("l", "me", 60)
+    store.stream("s").publish_batch([1, 2])
+    store.stream("s").subscribe("c", after=2)
+
+
+def views(server: Copy) -> dict[str, list[str]]:
+    public = "SELECT viewname FROM pg_views WHERE schemaname = 'alkstore' AND viewname !~ '^_'"
+    names = server.sql(public).split()
+    return {name: sorted(server.sql(f"TABLE alkstore.{name}").splitlines()) for name in names}
+
+
+@synchronous
+def test_all_that_was_committed_survives(store: Store, pair: Pair) -> None:
+    fill(store, pair)
+    queue = store.queue("q")
+    queue.enqueue_batch([1, 2])
+    done, held = queue.claim_batch("w", 2)
+    assert done.ack()
+    before = views(pair.primary)
+    assert all(before.values())
+
+    pair.fall_behind()
+    with ThreadPoolExecutor(1) as pool:
+        unanswered = pool.submit(queue.enqueue, "never arrives")
+        waits = "SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND usename <> ''"
+        try:
+            until(lambda: pair.primary.sql(waits))
+        finally:
+            pair.crash()
+    assert isinstance(unanswered.exception(), Unavailable)
+    with pytest.raises(Unavailable):
+        queue.enqueue("no server takes it")
+
+    pair.promote()
+    assert views(pair.standby) == before
+    assert (done.ack(), held.ack()) == (False, True)
+    assert queue.enqueue(3) == 34  # PostgreSQL writes a sequence down 32 numbers ahead
+    store.stream("s").publish(3)
+    assert [(e.offset, e.payload) for e in store.stream("s").read("c")] == [(3, 2), (35, 3)]
+
+
+@synchronous
+def test_a_worker_goes_on(
+    store: Store, pair: Pair, gate: Gate, caplog: pytest.LogCaptureFixture
+) -> None:
+    queue = store.queue("q")
+    queue.enqueue(1)
+    with running(store, {"q": gate}, poll_s=LONG_S):
+        until(lambda: gate.begun)
+        pair.crash()
+        gate.open()
+        until(lambda: "PostgreSQL cannot be reached" in caplog.text)
+        pair.promote()
+        until(lambda: is_gone(queue, 1))
+        job_id = queue.enqueue(2)  # of which only a wake can tell
+        until(lambda: is_gone(queue, job_id))
+    assert gate.begun == [1, 34]
+
+
+def test_the_last_commits_are_lost_and_their_numbers_come_again(store: Store, pair: Pair) -> None:
+    clock, queue = Clock(pair.url), store.queue("q")
+    queue.enqueue_batch(["acked", "claimed"])
+    [acked] = queue.claim_batch("old", 1)
+    pair.fall_behind()
+    assert acked.ack()
+    assert store.acquire_lock("l", "old", 60)
+    queue.enqueue_batch(["lost"] * 32)
+    claimed, *_, lost = queue.claim_batch("old", 99)
+    pair.crash()
+    pair.promote()
+
+    assert store.acquire_lock("l", "new", 60)
+    assert queue.enqueue("new") == lost.id == 34
+    again, new = queue.claim_batch("new", 99)
+    assert (again.id, again.attempt) == (claimed.id, claimed.attempt) == (2, 1)
+    assert (claimed.ack(), again.ack()) == (True, False)
+    assert (lost.ack(), new.ack()) == (True, False)  # the harm that a gap prevents
+    clock.advance(301)
+    assert [(job.payload, job.attempt) for job in queue.claim_batch("new", 99)] == [("acked", 2)]
+
+
+def test_after_a_gap_no_number_comes_again(store: Store, pair: Pair, gate: Gate) -> None:
+    queue, stream = store.queue("q"), store.stream("s")
+    promotion, then, rest = shown("sql", pair).partition("\nSET ")
+    pair.fall_behind()
+    queue.enqueue("lost")
+    stream.publish("lost")
+    offset = stream.last_offset()
+    with running(store, {"q": gate}):
+        until(lambda: gate.begun)
+        pair.crash()
+        pair.standby.sql(promotion)
+        with pytest.raises(Unavailable, match="read-only"):
+            queue.enqueue("too early")
+        pair.standby.sql(then + rest)
+        until(lambda: pair.standby.sql("SHOW transaction_read_only") == "off")
+        queue.enqueue("new")
+        [new] = queue.claim_batch("another", 1)
+        gate.open()
+    assert (new.id, new.ack()) == (1_000_000_002, True)
+    stream.publish("new")
+    assert [event.payload for event in stream.read_after(offset)] == ["new"]
+
+
+@pytest.mark.parametrize(("finds_it_away", "new"), [(True, 99), (False, 1)])
+def test_a_consumer_that_is_ahead_goes_back(
+    store: Store, pair: Pair, monkeypatch: pytest.MonkeyPatch, finds_it_away: bool, new: int
+) -> None:
+    """It has read up to an offset that is now another event's, or nobody's."""
+    monkeypatch.setattr(stream_consumer, "_SAVE_S", LONG_S)
+    monkeypatch.setattr(stream_consumer, "_LOCK_S", LONG_S)
+    stream, published = store.stream("s"), threading.Event()
+
+    def promote() -> None:
+        pair.promote()
+        stream.publish_batch(range(new))
+
+    def work(event: Event) -> None:
+        if event.payload == "last":
+            published.wait(LONG_S)  # or the crash might swallow the answer
+            pair.crash()
+            if not finds_it_away:
+                promote()
+
+    class Backoff(log_throttle.Backoff):
+        def next_s(self) -> float:
+            if finds_it_away:
+                promote()
+            return 0.0
+
+    monkeypatch.setattr(stream_consumer, "Backoff", Backoff)
+    stream.publish("kept")
+    lost = [*["lost"] * 50, "last"]
+    with Follower(stream, work=work) as follower:
+        follower.expect("kept")
+        until(lambda: stream.read("c") == [])
+        pair.fall_behind()
+        stream.publish_batch(lost)
+        published.set()
+        follower.expect("kept", *lost, *range(new))
+
+
+def test_who_looks_sees_the_same_on_a_standby(
+    store: Store, pair: Pair, capsys: pytest.CaptureFixture[str]
+) -> None:
+    fill(store, pair)
+    pair.catch_up()
+    assert views(pair.standby) == views(pair.primary)
+    for look in LOOKS:
+        there, here = (run(capsys, *look, "--url", server.url) for server in pair)
+        assert (look, here, here[2]) == (look, there, "")
+    for name in PAGES:
+        path = f"/{name.replace('queues', '')}?queue=emails&id=1"
+        first, second = (client(web.app(server.url)).get(path) for server in pair)
+        same = first.text.replace(f".1:{pair.primary.port}", f".1:{pair.standby.port}")
+        assert (second.status_code, second.text) == (200, same)
+
+    url = pair.standby.url
+    assert "read-only" in failure(capsys, "enqueue", "q", "1", "--url", url)
+    assert "on a primary" in failure(capsys, "tail", "s", "--url", url)
+    refused = client(web.app(url, write=True)).post("/pause?queue=q", headers=FROM_THE_PAGE)
+    assert (refused.status_code, "read-only" in refused.text) == (503, True)
+
+
+def test_the_urls_of_the_page(pair: Pair, capsys: pytest.CaptureFixture[str]) -> None:
+    """Each finds its server where that is named last."""
+    pair.fall_behind()
+    run_python(shown("python", Pair(pair.standby, pair.primary)))
+    assert run(capsys, *shlex.split(shown("sh", pair))[1:]) == (0, "no jobs in any queue\n", "")

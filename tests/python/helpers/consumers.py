@@ -1,0 +1,222 @@
+"""Consumers in threads, and how to see what they are about."""
+
+from __future__ import annotations
+
+import logging
+import threading
+from collections.abc import Callable
+from contextlib import closing
+from datetime import timedelta
+from itertools import pairwise
+from types import NoneType
+from typing import Any, cast
+
+import psycopg
+import pytest
+
+from alkstore import Event, JobHandle, Queue, StopToken, Store, Stream
+from alkstore.calls import postgres, sqlite
+from alkstore.consume import queue as queue_consumer
+from alkstore.consume import stream as stream_consumer
+from alkstore.engines.notifier import Notifier
+from alkstore.engines.postgres.notifier import _Channels
+from alkstore.stop import Wakeup
+from tests.python.helpers.waiting import until
+from tests.python.helpers.workers import JOBS, execute
+
+NEVER_S = 600.0  # a poll_s that no test waits for: what comes sooner was woken, or due
+SOON = timedelta(seconds=60)  # for what is due, on a slow machine
+
+
+class Consumer:
+    """Queue.consume in a thread. It acks what it gets, unless told what to do with it instead.
+
+    It must have ended with the error that it is said to end with, or else without any.
+    """
+
+    def __init__(
+        self,
+        queue: Queue,
+        worker_id: str = "w",
+        *,
+        work: Callable[[JobHandle], object] = JobHandle.ack,
+        poll_s: float = NEVER_S,
+        ends_with: type[BaseException | None] = NoneType,
+        **options: Any,
+    ) -> None:
+        self.jobs: list[JobHandle] = []
+        self._error: BaseException | None = None
+        self._ends_with = ends_with
+        self.stop = StopToken()
+        self._work = work
+        self._iterator: Any = queue.consume(worker_id, stop=self.stop, poll_s=poll_s, **options)
+        self._thread = threading.Thread(target=self._run, name=worker_id, daemon=True)
+        self._thread.start()
+
+    def _run(self) -> None:
+        try:
+            with closing(self._iterator):
+                for job in self._iterator:
+                    self._work(job)
+                    self.jobs.append(job)
+        except BaseException as error:
+            self._error = error
+
+    @property
+    def payloads(self) -> list[Any]:
+        return [job.payload for job in self.jobs]
+
+    def expect(self, *payloads: object) -> None:
+        """Wait until these jobs are done, and no others."""
+        until(lambda: len(self.jobs) >= len(payloads))
+        assert self.payloads == list(payloads)
+
+    def join(self) -> None:
+        self._thread.join(60)
+        assert not self._thread.is_alive()
+        if type(self._error) is not self._ends_with:
+            raise AssertionError(f"it ended with {self._error!r}") from self._error
+
+    def __enter__(self) -> Consumer:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        if self._ends_with is NoneType:  # else it ends by itself
+            self.stop.set()
+        self.join()
+
+
+class Follower(Consumer):
+    """Stream.consume in a thread, which takes the same arguments; `jobs` are events."""
+
+    def __init__(
+        self,
+        stream: Stream,
+        consumer: str = "c",
+        *,
+        work: Callable[[Event], object] = lambda event: None,
+        **options: Any,
+    ) -> None:
+        super().__init__(cast("Any", stream), consumer, work=cast("Any", work), **options)
+
+
+def alone_on_the_server(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Nobody looks again when a transaction ends, as a check-in or that of another test does."""
+    monkeypatch.setattr(_Channels, "_under_way", lambda _: set())
+
+
+class Seen:
+    """What consumers in this process do: who waits, who has looked for jobs, who has claimed."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.looks: list[tuple[str, int]] = []  # by whom, and how many jobs were found
+        self.claims: list[str] = []  # into which the engine has to take a lock
+        self._wakeups: set[Wakeup] = set()
+        self._asked: dict[Notifier, set[str]] = {}
+        self._watch_bells(monkeypatch)
+        self._watch_listeners(monkeypatch)
+        for calls in (sqlite, postgres):
+            self._watch_looks(monkeypatch, calls)
+            self._watch_claims(monkeypatch, calls)
+
+    def waiting(self, consumers: int) -> bool:
+        """Whether so many sleep, for as long as nothing comes."""
+        return sum(wakeup._rings.empty() for wakeup in list(self._wakeups)) == consumers
+
+    def all_asked(self) -> bool:
+        """Whether listeners have asked for all wakes, and woken whom they wake when they do."""
+        return all(
+            {s.queue for s in list(wakes._subscriptions)} <= asked
+            for wakes, asked in list(self._asked.items())
+        )
+
+    def clear(self) -> None:
+        self.looks.clear()
+        self.claims.clear()
+
+    def _watch_bells(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        bells = self._wakeups
+
+        class WatchedBell(Wakeup):
+            def wait(self, timeout_s: float | None = None) -> bool:
+                bells.add(self)
+                try:
+                    return super().wait(timeout_s)
+                finally:
+                    bells.discard(self)
+
+        for waiting in (queue_consumer, stream_consumer):
+            monkeypatch.setattr(waiting, "Wakeup", WatchedBell)
+
+    def _watch_listeners(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        listen = _Channels.listen
+
+        def watched(channels: _Channels, wanted: set[str]) -> float:
+            self._asked[channels._notifier] = set()
+            pause_s = listen(channels, wanted)
+            self._asked[channels._notifier] = set(channels._asked)
+            return pause_s
+
+        monkeypatch.setattr(_Channels, "listen", watched)
+
+    def _watch_looks(self, monkeypatch: pytest.MonkeyPatch, calls: Any) -> None:
+        look = calls.ack_and_claim
+
+        def watched(make: Any, queue: str, worker_id: str, n: int, *more: Any) -> Any:
+            jobs, due_s = look(make, queue, worker_id, n, *more)
+            self.looks.append((worker_id, len(jobs)))
+            return jobs, due_s
+
+        monkeypatch.setattr(calls, "ack_and_claim", watched)
+
+    def _watch_claims(self, monkeypatch: pytest.MonkeyPatch, calls: Any) -> None:
+        claim = calls.claim
+
+        def watched(queue: str, worker_id: str, n: int | None) -> Any:
+            self.claims.append(worker_id)
+            return claim(queue, worker_id, n)
+
+        monkeypatch.setattr(calls, "claim", watched)
+
+
+# An observer's session lasts a moment longer than its connection, and must not be counted then.
+OBSERVED = "datname = current_database() AND application_name <> 'observer'"
+
+
+def observer(url: str) -> psycopg.Connection[Any]:
+    """A connection that is none of OBSERVED."""
+    return psycopg.connect(url, autocommit=True, application_name="observer")
+
+
+def listening(url: str) -> list[int]:
+    """The server processes of connections to the database that have asked for wakes."""
+    with observer(url) as connection:
+        rows = connection.execute(f"""
+            SELECT DISTINCT pid FROM pg_stat_activity JOIN pg_locks USING (pid)
+            WHERE {OBSERVED} AND locktype = 'advisory' AND mode = 'ShareLock' AND objsubid = 1""")
+        return [pid for (pid,) in rows]
+
+
+def until_idle(seen: Seen, target: str, consumers: int = 1, listeners: int = 1) -> None:
+    """Wait until consumers have found nothing, sleep, and would be told of a job."""
+    until(lambda: seen.waiting(consumers))
+    if target.startswith("postgresql:"):
+        until(lambda: len(listening(target)) == listeners and seen.all_asked())
+    until(lambda: seen.waiting(consumers))
+
+
+def wakes_threads() -> list[threading.Thread]:
+    return [thread for thread in threading.enumerate() if thread.name == "notifier"]
+
+
+def states(store: Store, engine: str) -> list[tuple[Any, ...]]:
+    """Of all jobs: id, state, claims that count."""
+    columns = "job_id, state, attempts - released"
+    rows = execute(store, f"SELECT {columns} FROM {JOBS[engine]} ORDER BY job_id")
+    return [tuple(row) for row in rows]
+
+
+def assert_no_flood(caplog: pytest.LogCaptureFixture) -> None:
+    """A line a second: each is told when its second is over, and written when it can be."""
+    told = [r.created for r in caplog.records if r.levelno >= logging.WARNING]
+    assert all(second - first >= 0.5 for first, second in pairwise(told)), caplog.messages

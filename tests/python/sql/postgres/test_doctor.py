@@ -1,0 +1,365 @@
+"""What the doctor finds in a server: the trouble made for real, the row, the remedy by psql.
+
+What SQLite can have as well is in tests/sql/postgres/ops/doctor.sql.
+"""
+
+from __future__ import annotations
+
+import struct
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+
+import psycopg
+import pytest
+from psycopg import pq
+
+from tests.harness.server import Server
+from tests.python.helpers.doctor import Patient, behind
+from tests.python.helpers.waiting import until
+
+
+def connect(patient: Patient, name: str = "") -> closing[psycopg.Connection]:
+    """Somebody else's session, which may be ended by others."""
+    return closing(psycopg.connect(patient.url, autocommit=True, application_name=name))
+
+
+def test_a_slow_look_is_no_wrong_clock(patient: Patient) -> None:
+    """[doctor]"""
+    patient.run("""
+        SELECT alkstore.schedule('s', '@every 1h', 'q', '1');
+        SELECT alkstore.subscribe('s', 'c'), alkstore.publish('s', '1');
+        DO $$ BEGIN
+          EXECUTE format(
+            'CREATE OR REPLACE VIEW alkstore.consumers AS
+             SELECT c.* FROM (%s) c WHERE pg_sleep(3) IS NOT NULL',
+            rtrim(pg_get_viewdef('alkstore.consumers'), ';'));
+        END $$""")
+    assert patient.run("TABLE alkstore.doctor") == []
+
+
+# -- who holds the past ---------------------------------------------------------------------------
+
+
+def test_an_old_snapshot_comes_first(patient: Patient) -> None:
+    """[doctor] And before a minute is over nothing is wrong, as during a short backup."""
+    patient.run("SELECT alkstore.enqueue('q', '1', delay_s => 300)")
+    with connect(patient, "report") as report:
+        report.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
+        report.execute("SELECT count(*) FROM alkstore.jobs")
+        pid = report.info.backend_pid
+        patient.run("SELECT alkstore.acquire_lock('l', 'o', 1)")
+        began = f"SELECT xact_start FROM pg_stat_activity WHERE pid = {pid}"
+        patient.wait(60, since=began)
+        assert patient.ill() == []
+        patient.wait(601, since=began)
+        first, *others = patient.ill()
+        patient.wait(61, since=began)
+        [row] = patient.ill()
+        assert row == (
+            "warning",
+            "old snapshot",
+            str(pid),
+            "61 seconds without cleanup: a transaction of role postgres (report, idle in "
+            "transaction) keeps VACUUM from removing dead rows",
+            f"SELECT * FROM pg_stat_activity WHERE pid = {pid};"
+            f"  -- to terminate the session: SELECT pg_terminate_backend({pid});",
+        )
+        assert first == ("critical", *row[1:3], row[3].replace("61 seconds", "10 minutes"), row[4])
+        assert [finding for _, finding, *_ in others] == ["no worker"]
+        assert f"|{pid}|" in patient.paste(row[4])
+        assert row in patient.ill()
+        patient.paste(behind(row[4]))
+        until(lambda: row not in patient.ill())
+
+
+def test_a_long_transaction_may_have_a_young_snapshot(patient: Patient) -> None:
+    """[doctor] In READ COMMITTED each query has its own."""
+    with connect(patient) as reader:
+        reader.execute("BEGIN")
+        patient.run("SELECT pg_advisory_lock(1)")
+        reader.pgconn.send_query(b"SELECT pg_advisory_lock(1)")
+        it = f"FROM pg_stat_activity WHERE pid = {reader.info.backend_pid}"
+        until(lambda: patient.run(f"SELECT 1 {it} AND wait_event = 'advisory'"))
+        patient.wait(60, since=f"SELECT query_start {it}")
+        assert patient.run(f"SELECT xact_start < query_start {it}") == [(True,)]
+        assert patient.ill() == []
+        patient.run("""
+            DO $$ BEGIN
+              FOR n IN 1..10001 LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP;
+            END $$""")
+        assert [finding for _, finding, *_ in patient.ill()] == ["old snapshot"]
+
+
+def test_a_transaction_in_another_database_holds_the_past_once_it_has_written(
+    patient: Patient,
+) -> None:
+    """[doctor]"""
+    with closing(psycopg.connect(patient.server.url)) as other:
+        other.isolation_level = psycopg.IsolationLevel.REPEATABLE_READ
+        other.execute("SELECT count(*) FROM pg_class")
+        patient.run("SELECT alkstore.acquire_lock('l', 'o', 1)")
+        patient.wait(61)
+        assert patient.ill() == []
+        other.execute("SELECT pg_current_xact_id()")
+        [(_, finding, subject, *_)] = patient.ill()
+        assert (finding, subject) == ("old snapshot", str(other.info.backend_pid))
+
+
+def test_a_prepared_transaction_holds_the_past(patient: Patient) -> None:
+    """[doctor]"""
+    patient.run("BEGIN; CREATE TABLE t (); PREPARE TRANSACTION 'forgotten'")
+    patient.wait(61, since="SELECT prepared FROM pg_prepared_xacts")
+    [row] = patient.ill()
+    assert row == (
+        "warning",
+        "old snapshot",
+        "forgotten",
+        "61 seconds without cleanup: a prepared transaction of role postgres in database "
+        f"{patient.name} keeps VACUUM from removing dead rows",
+        "SELECT * FROM pg_prepared_xacts WHERE gid = 'forgotten';"
+        "  -- to roll it back (or use COMMIT PREPARED): ROLLBACK PREPARED 'forgotten';",
+    )
+    assert "|forgotten|" in patient.paste(row[4])
+    assert patient.ill() == [row]
+    patient.paste(behind(row[4]))
+    assert patient.ill() == []
+
+
+@pytest.mark.parametrize("slot", ["", "SLOT standby_1"])
+def test_a_long_query_on_a_standby_holds_the_past(patient: Patient, slot: str) -> None:
+    """[doctor] It asks for its rows to be kept, by hot_standby_feedback."""
+    [(wal, xid)] = patient.run("""
+        SELECT pg_current_wal_flush_lsn()::text, pg_current_xact_id()::text
+        FROM pg_create_physical_replication_slot('standby_1', true)""")
+    url = f"{patient.url}?replication=true&application_name=standby_1"
+    standby = pq.PGconn.connect(url.encode())
+    standby.exec_(f"START_REPLICATION {slot} {wal}".encode())
+
+    def tell(xid: int) -> None:
+        standby.put_copy_data(b"h" + struct.pack("!qIIII", 0, xid, 0, 0, 0))
+        standby.flush()
+
+    tell(int(xid))
+    until(
+        lambda: patient.run("""
+            SELECT 1 FROM pg_replication_slots WHERE xmin IS NOT NULL
+            UNION ALL SELECT 1 FROM pg_stat_replication WHERE backend_xmin IS NOT NULL""")
+    )
+    assert patient.ill() == []
+    patient.run("""
+        CREATE TEMPORARY TABLE t (i int);
+        DO $$ BEGIN
+          FOR n IN 1..100001 LOOP
+            BEGIN INSERT INTO t VALUES (n); EXCEPTION WHEN division_by_zero THEN END;
+          END LOOP;
+        END $$""")
+    assert patient.ill() == [
+        (
+            "warning",
+            "old snapshot",
+            "standby_1",
+            "a query on this standby (with hot_standby_feedback) keeps VACUUM from removing "
+            "dead rows",
+            "-- to find the query, run this on the standby:  "
+            "SELECT * FROM pg_stat_activity ORDER BY age(backend_xmin) DESC NULLS LAST LIMIT 1;",
+        )
+    ]
+    tell(0)  # the query has ended
+    until(lambda: patient.ill() == [])
+    standby.finish()
+    until(lambda: patient.run("SELECT 1 FROM pg_replication_slots WHERE NOT active"))
+    patient.run("SELECT pg_drop_replication_slot('standby_1')")
+
+
+def test_a_standby_that_is_gone_holds_the_past(patient: Patient) -> None:
+    """[doctor] It has asked for its rows to be kept, by hot_standby_feedback."""
+    [(wal, xid)] = patient.run("""
+        SELECT pg_current_wal_flush_lsn()::text, pg_current_xact_id()::text
+        FROM pg_create_physical_replication_slot('standby_1', true)""")
+    standby = pq.PGconn.connect(f"{patient.url}?replication=true".encode())
+    assert (
+        standby.exec_(f"START_REPLICATION SLOT standby_1 {wal}".encode()).status
+        == pq.ExecStatus.COPY_BOTH
+    )
+    standby.put_copy_data(b"h" + struct.pack("!qIIII", 0, int(xid), 0, 0, 0))
+    standby.flush()
+    until(lambda: patient.run("SELECT 1 FROM pg_replication_slots WHERE xmin IS NOT NULL"))
+    assert patient.ill() == []
+    standby.finish()
+    until(lambda: patient.run("SELECT 1 FROM pg_replication_slots WHERE NOT active"))
+
+    known = patient.db.info.server_version >= 170000
+    since = "inactive_since" if known else "clock_timestamp()"
+    patient.wait(61, since=f"SELECT {since} FROM pg_replication_slots")
+    [row] = patient.ill()
+    assert row == (
+        "warning",
+        "old snapshot",
+        "standby_1",
+        f"{'61 seconds without cleanup: ' if known else ''}an inactive replication slot keeps "
+        "VACUUM from removing dead rows",
+        "SELECT * FROM pg_replication_slots WHERE slot_name = 'standby_1';"
+        "  -- to drop the slot: SELECT pg_drop_replication_slot('standby_1');",
+    )
+    assert "standby_1|" in patient.paste(row[4])
+    assert patient.ill() == [row]
+    patient.paste(behind(row[4]))
+    assert patient.ill() == []
+
+
+# -- tables, indexes, the server ------------------------------------------------------------------
+
+
+def test_dead_rows_are_told_when_nothing_holds_the_past(patient: Patient) -> None:
+    """[doctor]"""
+    with connect(patient) as holder:
+        holder.execute("BEGIN; CREATE TABLE t ()")
+        pid = holder.info.backend_pid
+        patient.run("ALTER TABLE alkstore._job SET (autovacuum_enabled = off)")
+        patient.run("""
+            BEGIN;
+            SELECT alkstore.enqueue_batch('q', ('[1' || repeat(',1', 200000) || ']')::json);
+            ROLLBACK""")  # fmt: skip
+        patient.run("ANALYZE alkstore._job")  # which counts them at once
+        patient.wait(61, since=f"SELECT xact_start FROM pg_stat_activity WHERE pid = {pid}")
+        assert [finding for _, finding, *_ in patient.ill()] == ["old snapshot", "no autovacuum"]
+    until(lambda: [row[1] for row in patient.ill()] == ["no autovacuum", "bloated table"])
+    off, bloat = patient.ill()
+    assert bloat == (
+        "warning",
+        "bloated table",
+        "_job",
+        "the table has 200001 dead rows and 0 live rows",
+        "VACUUM (ANALYZE) alkstore._job;",
+    )
+    patient.paste(bloat[4])
+    until(lambda: patient.ill() == [off])  # before PostgreSQL 15 such counts take a while
+    assert off == (
+        "critical",
+        "no autovacuum",
+        "_job",
+        "autovacuum is off for this table, so dead rows accumulate and slow down claims",
+        "ALTER TABLE alkstore._job RESET (autovacuum_enabled);",
+    )
+    patient.paste(off[4])
+    assert patient.ill() == []
+
+
+def test_a_bloated_index_is_made_anew(patient: Patient) -> None:
+    """[doctor] Of pages with little in them, as many deletions leave them."""
+    patient.run("ALTER INDEX alkstore._job_ready SET (fillfactor = 10)")
+    patient.run("""
+        SELECT alkstore.enqueue_batch(repeat('q', 255), ('[1' || repeat(',1', 39999) || ']')::json);
+        REINDEX INDEX alkstore._job_ready;
+        ALTER INDEX alkstore._job_ready RESET (fillfactor)""")  # fmt: skip
+    patient.run("ANALYZE alkstore._job")
+    [row] = until(patient.ill)
+    size = patient.run("SELECT pg_size_pretty(pg_relation_size('alkstore._job_ready'))")[0][0]
+    assert row == (
+        "warning",
+        "bloated index",
+        "_job_ready",
+        f"the index takes {size} for 40000 rows",
+        "REINDEX INDEX CONCURRENTLY alkstore._job_ready;",
+    )
+    patient.paste(row[4])
+    assert patient.ill() == []
+
+
+def test_what_an_interrupted_reindex_leaves(patient: Patient) -> None:
+    """[doctor]"""
+    interrupt = """
+        SELECT pg_cancel_backend(pid) FROM pg_stat_activity
+        WHERE datname = current_database() AND wait_event_type = 'Lock'"""
+    with ThreadPoolExecutor(1) as pool, connect(patient) as holder:
+        holder.execute("BEGIN; LOCK TABLE alkstore._lock IN ROW EXCLUSIVE MODE")
+        reindex = pool.submit(patient.run, "REINDEX INDEX CONCURRENTLY alkstore._lock_pkey")
+        until(lambda: holder.execute(interrupt).fetchall())
+        with pytest.raises(psycopg.errors.QueryCanceled):
+            reindex.result()
+    detail = (
+        "a failed CREATE INDEX or REINDEX CONCURRENTLY left this index invalid;"
+        " it slows down writes, and queries cannot use it"
+    )
+    left = (
+        "critical",
+        "broken index",
+        "_lock_pkey_ccnew",
+        detail,
+        "DROP INDEX alkstore._lock_pkey_ccnew;",
+    )
+    assert patient.ill() == [left]
+    patient.paste(left[4])
+    assert patient.ill() == []
+    # As a crash in the same command's last steps would leave it.
+    patient.run(
+        "UPDATE pg_index SET indisvalid = false WHERE indexrelid = 'alkstore._job_due'::regclass"
+    )
+    ours = (
+        "critical",
+        "broken index",
+        "_job_due",
+        detail,
+        "REINDEX INDEX CONCURRENTLY alkstore._job_due;",
+    )
+    assert patient.ill() == [ours]
+    patient.paste(ours[4])
+    assert patient.ill() == []
+
+
+def test_no_autovacuum_on_the_server(patient: Patient) -> None:
+    """[doctor]"""
+    patient.run("ALTER SYSTEM SET autovacuum = off")
+    patient.run("SELECT pg_reload_conf()")
+    until(lambda: patient.ill())
+    [row] = patient.ill()
+    assert row == (
+        "critical",
+        "no autovacuum",
+        "autovacuum",
+        "this setting is off, so dead rows accumulate and slow down claims",
+        "ALTER SYSTEM SET autovacuum = on;  -- then reload the configuration: SELECT "
+        "pg_reload_conf();",
+    )
+    patient.paste(row[4])
+    patient.paste(behind(row[4]))
+    until(lambda: not patient.ill())
+
+
+def test_a_listener_that_fills_the_notify_queue() -> None:
+    """[doctor] Of 512 kB; before PostgreSQL 17 it has 8 GB, whatever one says."""
+    with Server(18, settings={"max_notify_queue_pages": "64"}) as server:
+        patient = Patient(server)
+        with connect(patient) as listener:
+            listener.execute("LISTEN news")
+            listener.execute("BEGIN")
+            listener.execute("SELECT 1")
+            for n in range(10):
+                patient.run(f"SELECT pg_notify('news', '{n}' || repeat('x', 7000))")
+            [row] = patient.ill()
+            assert row == (
+                "warning",
+                "notify queue",
+                "the server",
+                "the NOTIFY queue is 14% full because a listening session is in a long transaction;"
+                " wake-up notifications are skipped from 90%, and notify() fails at 100%",
+                "SELECT * FROM pg_stat_activity WHERE xact_start IS NOT NULL ORDER BY xact_start;"
+                "  -- to terminate a session, replace PID with its pid: SELECT "
+                "pg_terminate_backend(PID);",
+            )
+            pid = patient.paste(row[4]).split("|")[2]
+            assert pid == str(listener.info.backend_pid)
+            for n in range(30):
+                patient.run(f"SELECT pg_notify('news', '{n}' || repeat('x', 7000))")
+            assert [severity for severity, *_ in patient.ill()] == ["critical"]
+            patient.paste(behind(row[4]).replace("PID", pid))
+            until(lambda: not patient.ill())
+        patient.db.close()
+
+
+def test_doctor_is_estimated_too_cheap_for_jit_compilation(pg_url):
+    """Compiling this query takes about 50 times as long as running it."""
+    with psycopg.connect(pg_url) as connection:
+        [([explained],)] = connection.execute("EXPLAIN (FORMAT JSON) TABLE alkstore.doctor")
+        [(threshold,)] = connection.execute("SELECT current_setting('jit_above_cost')::float8")
+    assert explained["Plan"]["Total Cost"] < threshold / 2

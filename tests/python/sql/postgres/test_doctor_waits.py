@@ -1,0 +1,131 @@
+"""[doctor] The transaction that blocks calls, or holds a stream back, is named."""
+
+from __future__ import annotations
+
+from contextlib import closing
+from typing import Any
+
+import psycopg
+import pytest
+
+from tests.python.helpers.doctor import Patient, behind
+from tests.python.helpers.roles import Roles
+from tests.python.helpers.waiting import until
+from tests.python.sql.postgres.test_doctor import connect
+
+BLOCKED = "SELECT * FROM alkstore.doctor WHERE finding LIKE 'blocked %'"
+LOCK = "SELECT alkstore.acquire_lock('l', 'o', 600)"
+KEY = "SELECT alkstore.enqueue('q', '1', unique_key => 'k')"
+FIRST_WAIT = "SELECT min(waitstart) FROM pg_locks"
+
+
+def block(patient: Patient, session: psycopg.Connection, statement: str) -> None:
+    """Send a statement that has to wait."""
+    session.pgconn.send_query(statement.encode())
+    waits = f"SELECT 1 FROM pg_locks WHERE pid = {session.info.backend_pid} AND waitstart < now()"
+    until(lambda: patient.run(waits))
+
+
+def as_viewer(patient: Patient) -> list[Any]:
+    """The findings for a role without pg_monitor."""
+    with closing(Roles(patient.url)) as roles, psycopg.connect(roles.create("viewer")) as viewer:
+        return viewer.execute(BLOCKED).fetchall()
+
+
+@pytest.mark.parametrize(
+    ("held", "waiting"),
+    [
+        (LOCK, LOCK),
+        ("SELECT alkstore.cancel('q', 1)", "SELECT alkstore.cancel('q', 1)"),
+        (KEY, KEY),
+        ("LOCK alkstore._job IN SHARE MODE", "SELECT alkstore.enqueue('q', '1')"),
+    ],
+    ids=["new lock", "row", "key", "table"],
+)
+def test_blocked_calls(patient: Patient, held: str, waiting: str) -> None:
+    patient.run("SELECT alkstore.enqueue('q', '1')")
+    with connect(patient, "shop") as shop, connect(patient) as one, connect(patient) as two:
+        shop.execute(f"BEGIN; {held}".encode())
+        pid = shop.info.backend_pid
+        block(patient, one, waiting)
+        block(patient, two, waiting)
+        patient.wait(2, since=FIRST_WAIT)
+        assert patient.run(BLOCKED) == []
+        patient.wait(61, since=FIRST_WAIT)
+        assert [severity for severity, *_ in patient.run(BLOCKED)] == ["critical"]
+        patient.wait(60, since=FIRST_WAIT)
+        [row] = patient.run(BLOCKED)
+        assert row == (
+            "warning",
+            "blocked calls",
+            str(pid),
+            f"60 seconds blocked: 2 calls are waiting for process {pid} of role postgres, shop, "
+            "idle in transaction",
+            f"SELECT pg_blocking_pids(pid) AS waits_for, * FROM pg_stat_activity WHERE pid = {pid};"
+            f"  -- to terminate the session: SELECT pg_terminate_backend({pid});",
+        )
+        assert as_viewer(patient) == [
+            (*row[:3], row[3].removesuffix(", idle in transaction"), row[4])
+        ]
+        assert f"|{pid}|" in patient.paste(row[4])
+        patient.paste(behind(row[4]))
+        until(lambda: not patient.run(BLOCKED))
+
+
+def test_the_end_of_a_chain_is_named_and_other_waits_are_not(patient: Patient) -> None:
+    patient.run("CREATE TABLE account (id int PRIMARY KEY); INSERT INTO account VALUES (1)")
+    with connect(patient) as report, connect(patient) as shop, connect(patient) as other:
+        report.execute("BEGIN; SELECT FROM account FOR UPDATE")
+        shop.execute(f"BEGIN; {KEY}".encode())
+        block(patient, shop, "UPDATE account SET id = 1")
+        patient.wait(30)
+        assert patient.run(BLOCKED) == []
+        block(patient, other, KEY)
+        patient.wait(30)
+        assert [subject for _, _, subject, *_ in patient.run(BLOCKED)] == [
+            str(report.info.backend_pid)
+        ]
+
+
+def test_a_blocked_stream(patient: Patient) -> None:
+    patient.run("SELECT alkstore.publish('s', '1')")
+    with connect(patient, "shop") as shop:
+        shop.execute("BEGIN; SELECT alkstore.publish('s', '2'); SET CONSTRAINTS ALL IMMEDIATE")
+        pid = shop.info.backend_pid
+        patient.run("SELECT alkstore.publish('other', '3')")
+        patient.wait(30)
+        assert patient.run(BLOCKED) == []  # no event is behind it yet
+        patient.run("SELECT alkstore.publish('s', '4')")
+        patient.wait(30, since="SELECT alkstore._now()")
+        [row] = patient.run(BLOCKED)
+        assert row[:4] == (
+            "warning",
+            "blocked stream",
+            "s",
+            f"30 seconds blocked: committed events are held back by process {pid} of role "
+            "postgres, shop,"
+            " idle in transaction",
+        )
+        assert [found[:3] for found in as_viewer(patient)] == [row[:3]]
+        patient.paste(behind(row[4]))
+        until(lambda: not patient.run(BLOCKED))
+        assert patient.run("SELECT payload FROM alkstore.read_stream('s', after => 0)") == [
+            (1,),
+            (4,),
+        ]
+
+
+def test_a_prepared_transaction_that_blocks_both(patient: Patient) -> None:
+    patient.run(f"BEGIN; {KEY}; SELECT alkstore.publish('s', '1'); PREPARE TRANSACTION 'left'")
+    [(xid,)] = patient.run("SELECT transaction::text FROM pg_prepared_xacts")
+    patient.run("SELECT alkstore.publish('s', '2')")
+    with connect(patient) as other:
+        block(patient, other, KEY)
+        patient.wait(30)
+        rows = patient.run(BLOCKED)
+        assert [row[1:3] for row in rows] == [("blocked calls", "left"), ("blocked stream", "s")]
+        for *_, detail, remedy in rows:
+            assert detail.endswith(f" prepared transaction {xid} of role postgres")
+            assert "|left|" in patient.paste(remedy)
+        patient.paste(behind(rows[0][4]).replace("GID", "left"))
+        until(lambda: not patient.run(BLOCKED))

@@ -1,0 +1,296 @@
+"""What claims on PostgreSQL would walk over again and again: done, held and expired jobs.
+
+A session that met a costly walk leaves a mark where it ended, and starts there for a second.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from statistics import mean
+
+import psycopg
+import pytest
+
+from alkstore.engines.installers import installer
+from tests.python.helpers.postgres_costs import (
+    CLAIM,
+    CLAIMED,
+    DELAYED,
+    EXPIRED,
+    NEXT_DUE,
+    READY,
+    Session,
+)
+
+
+@contextmanager
+def old_snapshot(url: str) -> Iterator[None]:
+    """Somebody looks at the database as it is now, for long."""
+    with psycopg.connect(url) as connection:
+        connection.isolation_level = psycopg.IsolationLevel.REPEATABLE_READ
+        connection.execute("SELECT 1")
+        yield
+
+
+# -- an old snapshot ------------------------------------------------------------------------------
+
+# One by one, each in its own transactions, 200 a second.
+DO_JOBS = """
+    DO $$
+    DECLARE
+      job alkstore.claimed_job;
+    BEGIN
+      FOR n IN 1..{count} LOOP
+        PERFORM alkstore.enqueue('q', '1');
+        COMMIT;
+        SELECT * INTO job FROM alkstore.claim('q', 'w');
+        COMMIT;
+        PERFORM alkstore.ack('q', job.job_id, job.attempt);
+        IF n % 200 = 0 THEN
+          PERFORM set_config('test.now', (current_setting('test.now')::bigint + 1)::text, false);
+        END IF;
+        COMMIT;
+      END LOOP;
+    END $$"""
+
+
+def per_claim(session: Session, seconds: int) -> float:
+    """Pages per claim, when 200 are made in each second of the clock."""
+    costs = []
+    for _ in range(seconds):
+        session.advance(1)
+        costs += session.costs(CLAIM, 200)
+    return mean(costs)
+
+
+def cost_after_5_000_jobs(url: str) -> float:
+    with Session(url) as session:
+        session.empty()
+        session.run(DO_JOBS.format(count=5_000))
+        session.now += 100
+        session.store(READY, 1_000)
+        return per_claim(session, 2)
+
+
+def test_an_old_snapshot_does_not_make_claims_dear(session: Session) -> None:
+    free = cost_after_5_000_jobs(session.url)
+    with old_snapshot(session.url):
+        held = cost_after_5_000_jobs(session.url)
+    assert held <= 2 * free
+    session.run("VACUUM alkstore._job")  # now that nobody looks back, all is as before
+    session.now += 200
+    per_claim(session, 1)
+    session.advance(1)
+    assert session.pages(CLAIM) <= 2 * free
+
+
+def clutter(session: Session, kind: dict[str, str]) -> None:
+    """20,000 jobs that are done; an old snapshot keeps them in the indexes."""
+    session.store(kind, 20_000)
+    session.run("DELETE FROM alkstore._job")
+
+
+def test_an_old_snapshot_does_not_make_claims_dear_when_its_jobs_would_lapse(
+    session: Session,
+) -> None:
+    session.store(READY, 1_000)
+    free = per_claim(session, 2)
+    session.empty()
+    with old_snapshot(session.url):
+        clutter(session, CLAIMED)
+        session.advance(302)
+        session.store(READY, 1_000)
+        assert per_claim(session, 2) <= 2 * free
+
+
+def test_an_old_snapshot_does_not_make_claims_dear_where_jobs_are_due_each_second(
+    session: Session,
+) -> None:
+    def delayed_claims() -> float:
+        costs = []
+        for _ in range(2):
+            session.store(
+                READY,
+                100,
+                run_at="now + interval '1 s'",
+                ready="false",
+                due_at="now + interval '1 s'",
+            )
+            session.advance(1)
+            costs += session.costs(CLAIM, 100)
+        return mean(costs)
+
+    delayed_claims()
+    free = delayed_claims()
+    session.empty()
+    with old_snapshot(session.url):
+        clutter(session, CLAIMED)
+        session.advance(302)
+        assert delayed_claims() <= 2 * free
+
+
+def test_a_due_job_that_somebody_holds_does_not_make_claims_dear(session: Session) -> None:
+    session.store(DELAYED, 1, due_at="now", run_at="now")
+    with old_snapshot(session.url), psycopg.connect(session.url) as holder:
+        holder.execute("SELECT FROM alkstore._job FOR UPDATE")
+        session.store(READY, 1_000)
+        free = per_claim(session, 2)
+        session.store(READY, 20_000, priority="1")
+        session.run("DELETE FROM alkstore._job WHERE priority = 1")
+        assert per_claim(session, 2) <= 2 * free
+
+
+# -- a head full of jobs that nobody can claim ----------------------------------------------------
+
+
+@pytest.mark.parametrize("ready", [True, False], ids=["ready", "due"])
+def test_expired_jobs_make_claims_dear_for_a_moment_only(session: Session, ready: bool) -> None:
+    expired = "SELECT * FROM alkstore.jobs WHERE condition = 'expired' ORDER BY job_id"
+    session.store(READY, 1_000)
+    free = per_claim(session, 2)
+    session.empty()
+    session.store(EXPIRED | {"run_at": "now - interval '1 h'", "ready": str(ready)}, 100_000)
+    session.store(READY, 2_000)
+    before = session.run(expired)
+    for _ in range(10):  # each moves 10,000
+        assert session.run(CLAIM) != []
+        session.advance(1)
+    assert per_claim(session, 5) <= 2 * free
+    assert session.run(expired) == before
+    assert session.run("SELECT expired FROM alkstore.sweep_expired('q')") == [(100_000,)]
+
+
+def test_no_claim_writes_more_than_it_has_time_for(session: Session) -> None:
+    """Or one that is cancelled would leave all to the next, which would be cancelled too."""
+    session.store(EXPIRED, 15_000)
+    session.run(CLAIM)
+    assert session.run("SELECT count(*) FROM alkstore._job WHERE ready IS NULL") == [(10_000,)]
+    session.empty()
+    session.store(DELAYED, 15_000, run_at="now", due_at="now")
+    assert len(session.run(CLAIM)) == 1
+    assert session.run("SELECT count(*) FROM alkstore._job WHERE ready") == [(9_999,)]
+
+
+def test_expired_jobs_stay_expired_once_a_claim_went_past_many(session: Session) -> None:
+    session.store(EXPIRED, 10_000)
+    assert session.run(CLAIM) == []
+    session.advance(-2)
+    assert session.run(CLAIM) == []
+    assert session.run(NEXT_DUE) == [(None,)]
+    assert session.run("SELECT ready, expired FROM alkstore.queue_stats") == [(0, 10_000)]
+
+
+def test_jobs_that_somebody_holds_make_one_claim_in_a_second_dear(session: Session) -> None:
+    session.store(READY, 1_000)
+    free = session.cost(CLAIM)
+    session.store(READY, 100_000, priority="9")
+    with psycopg.connect(session.url) as holder:
+        holder.execute("SELECT FROM alkstore._job WHERE priority = 9 FOR UPDATE")
+        session.costs(CLAIM, 2)  # plans are made
+        session.advance(1)
+        _, *others = session.costs(CLAIM, 11)
+        assert max(others) <= 2 * free
+
+
+# -- the mark: what a session may and may not pass over -------------------------------------------
+
+
+@pytest.fixture
+def marked(session: Session) -> Session:
+    """A session with costly claims, past 10,000 expired jobs. Of 1 to 5 it has claimed 1."""
+    session.store(EXPIRED, 10_000, priority="9")
+    session.run("SELECT alkstore.enqueue_batch('q', '[1, 2, 3, 4, 5]')")
+    assert claim(session) == [1]
+    assert session.run("SELECT current_setting('alkstore._claim_mark')") != [("",)]
+    return session
+
+
+def claim(session: Session, n: int = 1, queue: str = "q") -> list[int]:
+    return [
+        payload
+        for (payload,) in session.run(f"SELECT payload FROM alkstore.claim('{queue}', 'w', {n})")
+    ]
+
+
+def enqueue(session: Session, payload: int, options: str, queue: str = "q") -> None:
+    session.run(f"SELECT alkstore.enqueue('{queue}', '{payload}', {options})")
+
+
+def test_a_marked_claim_costs_as_usual(marked: Session) -> None:
+    marked.store(READY, 100)
+    assert marked.cost(CLAIM) < 30
+
+
+def test_what_came_in_front_of_the_mark_is_seen_a_second_later(marked: Session) -> None:
+    enqueue(marked, 99, "priority => 1")
+    assert claim(marked) == [2]
+    marked.advance(1)
+    assert claim(marked, 2) == [99, 3]
+
+
+def test_an_empty_answer_comes_from_a_full_scan(marked: Session) -> None:
+    assert claim(marked, 9) == [2, 3, 4, 5]
+    enqueue(marked, 99, "priority => 1")
+    assert claim(marked, 9) == [99]
+    assert claim(marked, 9) == []
+
+
+def test_behind_the_mark_the_order_holds(marked: Session) -> None:
+    enqueue(marked, 98, "run_at => to_timestamp(0), priority => -1")
+    enqueue(marked, 99, "priority => -1")
+    assert [claim(marked) for _ in range(6)] == [[2], [3], [4], [5], [98], [99]]
+
+
+def test_another_queue_does_not_know_the_mark(marked: Session) -> None:
+    enqueue(marked, 98, "priority => -1", queue="other")
+    enqueue(marked, 99, "priority => 1", queue="other")
+    assert [claim(marked, queue="other") for _ in range(2)] == [[99], [98]]
+    # One mark in a session, so this one was lost at worst: order as ever.
+    enqueue(marked, 97, "priority => 1")
+    assert claim(marked, 9) in ([2, 3, 4, 5], [97, 2, 3, 4, 5])
+
+
+def test_another_schema_does_not_know_the_mark(marked: Session) -> None:
+    marked.run("SET alkstore.schema = 'twin'")
+    marked.run(installer("postgres"))
+    marked.run(
+        "CREATE OR REPLACE FUNCTION twin._now() RETURNS timestamptz LANGUAGE sql VOLATILE "
+        "AS 'SELECT alkstore._now()'"
+    )
+    marked.run(
+        "SELECT twin.enqueue('q', '98', priority => -1), twin.enqueue('q', '99', priority => 9)"
+    )
+    assert marked.run("SELECT payload FROM twin.claim('q', 'w')") == [(99,)]
+
+
+def test_a_mark_is_undone_with_its_transaction(marked: Session) -> None:
+    marked.advance(1)
+    marked.run("BEGIN")
+    assert claim(marked, 2) == [2, 3]
+    marked.run("ROLLBACK")
+    assert claim(marked) == [2]
+    marked.run("BEGIN; SAVEPOINT here")
+    assert claim(marked, 2) == [3, 4]
+    marked.run("ROLLBACK TO here")
+    assert claim(marked, 2) == [3, 4]
+    marked.run("COMMIT")
+    assert claim(marked, 2) == [5]
+
+
+def test_a_job_given_back_in_front_of_the_mark_is_not_lost(marked: Session) -> None:
+    (((job_id,),),) = [
+        marked.run("SELECT min(job_id) FROM alkstore.jobs WHERE state = 'processing'")
+    ]
+    assert marked.run(f"SELECT alkstore.release('q', {job_id}, 1)") == [(True,)]
+    assert claim(marked) == [2]
+    marked.advance(1)
+    assert claim(marked, 9) == [1, 3, 4, 5]
+
+
+def test_jobs_that_are_due_keep_their_place_behind_a_mark(marked: Session) -> None:
+    for payload, priority in ((96, 3), (97, 2), (98, -1), (99, -2)):
+        enqueue(marked, payload, f"delay_s => 1, priority => {priority}")
+    marked.advance(1)
+    marked.run("SELECT alkstore.enqueue('q', '6', priority => -1)")
+    assert [claim(marked) for _ in range(9)] == [[96], [97], [2], [3], [4], [5], [98], [6], [99]]

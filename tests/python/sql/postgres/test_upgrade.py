@@ -1,0 +1,472 @@
+"""[version] Installing over an earlier release: nothing is lost, and nobody loses rights."""
+
+from __future__ import annotations
+
+import subprocess
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+
+import psycopg
+import pytest
+from psycopg import sql
+from psycopg.errors import DependentObjectsStillExist, LockNotAvailable
+
+import alkstore
+from alkstore.engines.installers import SCHEMA_VERSION, installer
+from tests.harness import releases
+from tests.python.conftest import Databases
+from tests.python.helpers.catalog import snapshot
+from tests.python.helpers.roles import Roles
+from tests.python.helpers.waiting import until
+from tests.python.sql.postgres.test_install import ALREADY, UNINSTALL, by_one_file, by_psql, ways
+
+VERSIONS = releases.releases()
+OLDEST = VERSIONS[0]
+
+Connection = psycopg.Connection[tuple[object, ...]]
+Install = Callable[[str], list[str]]
+
+WAITING = """
+    FROM pg_locks l JOIN pg_database d ON d.oid = l.database AND d.datname = current_database()
+    WHERE NOT l.granted"""
+
+
+def upgraded(version: str = OLDEST) -> str:
+    return f"upgrading alkstore from {version} to {SCHEMA_VERSION}"
+
+
+def install_release(version: str, url: str, schema: str = "alkstore") -> None:
+    with psycopg.connect(url, autocommit=True) as connection:
+        connection.execute("SELECT set_config('alkstore.schema', %s, false)", (schema,))
+        connection.execute(releases.installer(version, "postgres").encode())
+
+
+@pytest.fixture
+def old_url(empty_pg_url: str) -> str:
+    """A database with the first release."""
+    install_release(OLDEST, empty_pg_url)
+    return empty_pg_url
+
+
+@pytest.fixture
+def old(old_url: str) -> Iterator[Connection]:
+    with psycopg.connect(old_url, autocommit=True) as connection:
+        yield connection
+
+
+@pytest.fixture
+def roles(old_url: str) -> Iterator[Roles]:
+    roles = Roles(old_url)
+    yield roles
+    roles.close()
+
+
+def dump(url: str) -> str:
+    """The schema, without the key that pg_dump draws for each dump."""
+    pg_dump = ["pg_dump", "--schema-only", "-d", url]
+    text = subprocess.check_output(pg_dump, text=True)
+    return "".join(line for line in text.splitlines(True) if "restrict " not in line)
+
+
+# -- what it comes to -----------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+@ways
+def test_the_schema_is_that_of_a_new_installation(
+    databases: Databases, empty_pg_url: str, install: Install, version: str
+) -> None:
+    """Byte for byte. A change of a table, or of a function's arguments, without its step in
+    sql/postgres/upgrades fails here: this is the lint of the steps."""
+    install_release(version, empty_pg_url)
+    assert install(empty_pg_url) == [upgraded(version)]
+    assert dump(empty_pg_url) == dump(databases.url(databases.template))
+    assert install(empty_pg_url) == [ALREADY]
+
+
+@pytest.mark.parametrize("schema", ["Jobs-2", "q\"'%I$$;--", "_old_"])
+def test_a_schema_of_another_name(empty_pg_url: str, schema: str) -> None:
+    by_one_file(empty_pg_url)
+    install_release(OLDEST, empty_pg_url, schema)
+    assert by_one_file(empty_pg_url, schema) == [upgraded()]
+    with psycopg.connect(empty_pg_url, autocommit=True) as connection:
+        assert snapshot(connection, schema) == snapshot(connection)
+        connection.execute("SELECT set_config('alkstore.schema', %s, false)", (schema,))
+        connection.execute(UNINSTALL.encode())
+
+
+def test_the_package_says_what_it_has_done(old_url: str) -> None:
+    with pytest.raises(alkstore.VersionMismatch):
+        alkstore.open(old_url)
+    assert alkstore.install(old_url) is True
+    assert alkstore.install(old_url) is False
+    alkstore.open(old_url).close()
+
+
+def test_the_callers_settings_stay(old: Connection) -> None:
+    """It may be a part of a transaction of theirs, as a migration."""
+    settings = ("search_path", "role", "lock_timeout", "client_min_messages")
+    show = sql.SQL("SELECT {}").format(
+        sql.SQL(", ").join(sql.SQL("current_setting({})").format(name) for name in settings)
+    )
+    with old.transaction():
+        old.execute("SET LOCAL lock_timeout = '7s'")
+        before = old.execute(show).fetchall()
+        old.execute(installer("postgres").encode())
+        assert old.execute(show).fetchall() == before
+
+
+# -- what is kept ---------------------------------------------------------------------------------
+
+
+def set_clock(connection: Connection, offset_s: int) -> None:
+    connection.execute(
+        f"""
+        CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz LANGUAGE sql VOLATILE AS $$
+          SELECT pg_catalog.date_trunc('second', pg_catalog.clock_timestamp())
+            + pg_catalog.make_interval(secs => {offset_s}) $$""".encode()
+    )
+
+
+def test_jobs_in_every_state(old: Connection, old_url: str) -> None:
+    set_clock(old, -100)
+    for call in (
+        "enqueue_batch('lapses', '[1, 2]', visibility_timeout_s => 60, max_attempts => 2)",
+        "enqueue('spent', '3', visibility_timeout_s => 60, max_attempts => 1)",
+        "enqueue('due', '4', delay_s => 50)",
+        "enqueue('expires', '5', expires_s => 60)",
+        'enqueue(\'held\', \'{"b":1, "a":[1.0,1e2], "b":2}\')',
+        "claim('lapses', 'gone')",
+        "claim('spent', 'gone')",
+        "schedule('hourly', '@every 1h', 'q', '6', priority => 3)",
+    ):
+        old.execute(f"SELECT alkstore.{call}".encode())
+    set_clock(old, 0)
+    for call in (
+        "claim('held', 'worker')",
+        "enqueue('later', '7', delay_s => 3600, priority => 5)",
+        "enqueue('dead', '8')",
+        "claim('dead', 'worker')",
+        "fail('dead', 8, 1, 'no such address')",
+        "outbox_enqueue('box', '9')",
+        "acquire_lock('nightly', 'host', 3600)",
+        "enqueue('q', '10')",
+        "cancel('q', 10)",
+    ):
+        old.execute(f"SELECT alkstore.{call}".encode())
+    columns = """
+        SELECT attrelid::regclass::text, string_agg(attname, ', ' ORDER BY attnum)
+        FROM pg_attribute
+        WHERE attrelid::regclass::text ~ '^alkstore.(jobs|schedules|locks|queue_stats)$'
+        GROUP BY attrelid"""
+    state = [f"SELECT {names} FROM {view} ORDER BY 1" for view, names in old.execute(columns)]
+    before = [repr(old.execute(query.encode()).fetchall()) for query in state]
+
+    by_psql(old_url)
+    assert [repr(old.execute(query.encode()).fetchall()) for query in state] == before
+    with alkstore.open(old_url) as store:
+        assert store.queue("held").ack_batch([6]) == 1  # claimed before
+        assert store.renew_lock("nightly", "host", 60)
+        ready = {
+            queue: [(job.payload, job.attempt) for job in store.queue(queue).claim_batch("w", 9)]
+            for queue in ("lapses", "spent", "due", "expires", "later")
+        }
+        assert ready == {
+            "lapses": [(1, 2)],
+            "spent": [],
+            "due": [(4, 1)],
+            "expires": [],
+            "later": [],
+        }
+        assert store.queue("q").enqueue(11) == 11
+        set_clock(
+            old, 60
+        )  # for a moment after the upgrade it stays, as a claim of before could not
+        assert store.queue("spent").claim_one("w") is None
+        record = store.queue("spent").get_job(3)
+        assert record is not None
+        assert record.last_error == "max attempts exceeded"
+
+
+def test_dead_jobs_are_not_looked_at(old: Connection) -> None:
+    """So it takes as long with ten million of them."""
+    old.execute("SELECT alkstore.enqueue('q', '1'), alkstore.claim('q', 'w')")
+    old.execute("SELECT alkstore.fail('q', 1, 1)")
+    look = """
+        SELECT relfilenode, pg_stat_get_xact_numscans(oid) FROM pg_class
+        WHERE oid IN ('alkstore._dead_job'::regclass, 'alkstore._dead_job_pkey'::regclass)
+        ORDER BY oid"""
+    with old.transaction():  # between two, the counts may begin anew
+        before = old.execute(look).fetchall()
+        old.execute(installer("postgres").encode())
+        assert old.execute(look).fetchall() == before
+
+
+def rights(connection: Connection, url: str) -> set[str]:
+    """What the role of that URL was granted."""
+    role = psycopg.conninfo.conninfo_to_dict(url)["user"]
+    rows = connection.execute(
+        """
+        SELECT o.name || CASE WHEN a.is_grantable THEN '*' ELSE '' END FROM (
+          SELECT proname, proacl FROM pg_proc WHERE pronamespace = 'alkstore'::regnamespace
+          UNION ALL
+          SELECT relname, relacl FROM pg_class WHERE relnamespace = 'alkstore'::regnamespace
+          UNION ALL SELECT 'USAGE', nspacl FROM pg_namespace WHERE nspname = 'alkstore'
+        ) o (name, acl), aclexplode(o.acl) a WHERE a.grantee = quote_ident(%s)::regrole""",
+        (role,),
+    )
+    return {str(name) for (name,) in rows}
+
+
+def test_rights_stay_and_grow_with_the_roles(roles: Roles, old: Connection) -> None:
+    kinds = ("producer", "worker", "scheduler", "operator")
+    of_kinds = {kind: roles.create(kind) for kind in kinds}
+    single, passed_on = roles.create(), roles.create()
+    grant = "GRANT EXECUTE ON FUNCTION alkstore.claim, alkstore._now TO {} WITH GRANT OPTION"
+    names = [
+        sql.Identifier(str(psycopg.conninfo.conninfo_to_dict(url)["user"]))
+        for url in (single, passed_on)
+    ]
+    old.execute(sql.SQL(grant).format(names[0]))
+    old.execute(sql.SQL("GRANT USAGE ON SCHEMA alkstore TO {}").format(names[0]))
+    old.execute(sql.SQL("GRANT SELECT ON alkstore.jobs TO {}").format(names[0]))
+    with psycopg.connect(single, autocommit=True) as connection:
+        call = "GRANT EXECUTE ON FUNCTION alkstore.claim TO {}"
+        connection.execute(sql.SQL(call).format(names[1]))
+    # What new objects get by default is taken away again, and nothing with it.
+    by_default = "ALTER DEFAULT PRIVILEGES GRANT ALL ON FUNCTIONS TO {}"
+    old.execute(sql.SQL(by_default).format(names[0]))
+    old.execute("GRANT EXECUTE ON FUNCTION alkstore.version TO PUBLIC")
+    before = {kind: rights(old, url) for kind, url in of_kinds.items()}
+    assert "mute" not in before["worker"]
+
+    old.execute(installer("postgres").encode())
+    fresh = {kind: roles.create(kind) for kind in kinds}
+    for kind, url in of_kinds.items():
+        assert rights(old, url) == rights(old, fresh[kind])
+        assert rights(old, url) >= before[kind]
+    assert "mute" in rights(old, of_kinds["worker"])
+    assert rights(old, single) == {"USAGE", "claim*", "_now*", "jobs"}
+    assert rights(old, passed_on) == {"claim"}
+    assert old.execute("""
+        SELECT proname FROM pg_proc, aclexplode(proacl)
+        WHERE pronamespace = 'alkstore'::regnamespace AND grantee = 0""").fetchall() == [
+        ("version",)
+    ]
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+def test_who_makes_backups_can_go_on(roles: Roles, old: Connection, version: str) -> None:
+    """By the usual grants: on all that is there, and by default on what comes."""
+    old.execute(UNINSTALL.encode())
+    install_release(version, roles.pg_url)
+    backup = roles.create()
+    name = sql.Identifier(str(psycopg.conninfo.conninfo_to_dict(backup)["user"]))
+    for grant in (
+        "GRANT USAGE ON SCHEMA alkstore TO {}",
+        "GRANT SELECT ON ALL TABLES IN SCHEMA alkstore TO {}",
+        "GRANT SELECT ON ALL SEQUENCES IN SCHEMA alkstore TO {}",
+        "ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO {}",
+    ):
+        old.execute(sql.SQL(grant).format(name))
+    before = rights(old, backup)
+    assert before > {"_job", "_job_id_seq", "_dead_job", "jobs"}
+    old.execute(installer("postgres").encode())
+    assert rights(old, backup) == before
+
+
+def test_all_belongs_to_who_owned_it(roles: Roles) -> None:
+    """Also when a superuser upgrades it."""
+    owner = roles.create()
+    name = sql.Identifier(str(psycopg.conninfo.conninfo_to_dict(owner)["user"]))
+    database = sql.Identifier(roles.owner.info.dbname)
+    roles.owner.execute(UNINSTALL.encode())
+    roles.owner.execute(sql.SQL("GRANT CREATE ON DATABASE {} TO {}").format(database, name))
+    roles.owner.execute(sql.SQL("GRANT {} TO CURRENT_USER").format(name))
+    install_release(OLDEST, owner)
+    by_psql(roles.pg_url)
+    owners = roles.owner.execute("""
+        SELECT nspowner FROM pg_namespace WHERE nspname = 'alkstore'
+        UNION SELECT proowner FROM pg_proc WHERE pronamespace = 'alkstore'::regnamespace
+        UNION SELECT relowner FROM pg_class WHERE relnamespace = 'alkstore'::regnamespace""")
+    assert len(owners.fetchall()) == 1
+
+
+def test_what_others_have_built_on_it(old: Connection) -> None:
+    """On what is public it lives on; on what is private it stops the upgrade, which names it."""
+    old.execute("""
+        CREATE VIEW mine AS SELECT j.*, alkstore.version() FROM alkstore.jobs j;
+        CREATE MATERIALIZED VIEW counts AS SELECT queue, ready FROM alkstore.queue_stats;
+        CREATE FUNCTION next_one() RETURNS SETOF alkstore.claimed_job LANGUAGE sql
+          AS $$ SELECT * FROM alkstore.claim('q', 'mine') $$;
+        CREATE VIEW private AS SELECT id, alkstore._cut(retry_error) FROM alkstore._job;
+        CREATE VIEW backoff AS SELECT alkstore._pick_with_due('q', 1, now(), '{}')""")
+    before = snapshot(old)
+    with pytest.raises(DependentObjectsStillExist) as refusal:
+        old.execute(installer("postgres").encode())
+    assert refusal.value.diag.message_primary == (
+        "cannot upgrade because other objects depend on alkstore's internal objects: "
+        "view public.backoff depends on function "
+        "alkstore._pick_with_due(text,bigint,timestamp with time zone,bigint[])"
+    )
+    assert "CASCADE" not in str(refusal.value)
+    assert snapshot(old) == before
+    old.execute("DROP VIEW backoff")
+    with pytest.raises(DependentObjectsStillExist, match=r"view public\.private depends"):
+        old.execute(installer("postgres").encode())
+    old.execute("DROP VIEW private")
+    old.execute(installer("postgres").encode())
+    old.execute("SELECT alkstore.enqueue('q', '1')")
+    old.execute("REFRESH MATERIALIZED VIEW counts")
+    assert old.execute("SELECT * FROM counts").fetchall() == [("q", 1)]
+    assert old.execute("SELECT job_id, alone FROM next_one()").fetchall() == [(1, False)]
+    found = old.execute("SELECT job_id, state, version FROM mine").fetchall()
+    assert found == [(1, "processing", SCHEMA_VERSION)]
+
+
+def test_what_would_go_with_a_table(old: Connection) -> None:
+    """PostgreSQL drops it without a word, and a policy would hide jobs from who copies them."""
+    old.execute("""
+        CREATE INDEX ON alkstore._job (priority);
+        CREATE TRIGGER twice BEFORE UPDATE ON alkstore._job
+          FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger();
+        CREATE POLICY tenants ON alkstore._job USING (queue = current_setting('app.tenant'));
+        CREATE STATISTICS alkstore.related ON queue, priority FROM alkstore._job;
+        CREATE PUBLICATION copies FOR TABLE alkstore._job""")
+    before = snapshot(old)
+    with pytest.raises(DependentObjectsStillExist) as refusal:
+        old.execute(installer("postgres").encode())
+    assert refusal.value.diag.message_primary == (
+        "cannot upgrade because other objects depend on alkstore's internal objects: "
+        "index alkstore._job_priority_idx; "
+        "policy tenants on table alkstore._job; "
+        "publication of table alkstore._job in publication copies; "
+        "statistics object alkstore.related; "
+        "trigger twice on table alkstore._job"
+    )
+    assert snapshot(old) == before
+
+
+# -- at once, in the middle, in the way -----------------------------------------------------------
+
+
+def test_twenty_at_once(databases: Databases, old_url: str) -> None:
+    """One upgrades, the others find it done."""
+    with ThreadPoolExecutor(20) as pool:
+        notices = list(pool.map(lambda way: way(old_url), [by_psql, by_one_file] * 10))
+    assert sorted(notices) == [[ALREADY]] * 19 + [[upgraded()]]
+    assert dump(old_url) == dump(databases.url(databases.template))
+
+
+def test_nothing_is_locked_where_there_is_nothing_to_do(pg_url: str) -> None:
+    with psycopg.connect(pg_url) as connection:
+        connection.execute(installer("postgres").encode())
+        locks = connection.execute("""
+            SELECT l.relation::regclass FROM pg_locks l LEFT JOIN pg_class c ON c.oid = l.relation
+            WHERE l.pid = pg_backend_pid()
+              AND (c.relnamespace = 'alkstore'::regnamespace OR l.locktype = 'advisory')""")
+        assert locks.fetchall() == []
+
+
+@pytest.mark.parametrize("part", ["-- The one clock.", "-- cancel:", "-- An upgrade ends:"])
+def test_killed_in_the_middle(old_url: str, old: Connection, part: str) -> None:
+    """The old version works on, and can be upgraded."""
+    text = installer("postgres")
+    assert text.count(part) == 1
+    before = snapshot(old)
+    with psycopg.connect(old_url) as connection, ThreadPoolExecutor(1) as pool:
+        slow = text.replace(part, f"SELECT pg_sleep(1000);\n{part}")
+        upgrade = pool.submit(connection.execute, slow.encode())
+        sleeps = "SELECT wait_event FROM pg_stat_activity WHERE pid = %s"
+        pid = connection.info.backend_pid
+        until(lambda: old.execute(sleeps, (pid,)).fetchall() == [("PgSleep",)])
+        old.execute("SELECT pg_terminate_backend(%s)", (pid,))
+        with pytest.raises(psycopg.errors.AdminShutdown):
+            upgrade.result()
+    assert snapshot(old) == before
+    assert old.execute("SELECT alkstore.enqueue('q', '1')").fetchall() == [(1,)]
+    assert by_one_file(old_url) == [upgraded()]
+
+
+@pytest.mark.parametrize("held", ["alkstore._job", "alkstore.locks"])
+def test_a_long_transaction_in_the_way(old_url: str, old: Connection, held: str) -> None:
+    """Calls do not queue up behind who waits for it."""
+    with psycopg.connect(old_url) as reader, ThreadPoolExecutor(1) as pool:
+        reader.execute(f"SELECT * FROM {held}".encode())
+        upgrade = pool.submit(by_psql, old_url)
+        waits = f"SELECT count(*) > 0 {WAITING} AND mode = 'AccessExclusiveLock'"
+        for job_id in (1, 2, 3):
+            until(lambda: old.execute(waits).fetchall() == [(True,)])
+            assert old.execute("SELECT alkstore.enqueue('q', '1')").fetchall() == [(job_id,)]
+        assert not upgrade.done()
+        reader.rollback()
+        assert upgrade.result() == [upgraded()]
+
+
+def test_it_sees_all_jobs(old_url: str, old: Connection) -> None:
+    """Also those that are committed while it waits; where it could not, it refuses."""
+    name = sql.Identifier(old.info.dbname)
+    level = "ALTER DATABASE {} SET default_transaction_isolation = 'repeatable read'"
+    old.execute(sql.SQL(level).format(name))
+    with pytest.raises(psycopg.errors.ActiveSqlTransaction, match="isolation level repeatable"):
+        by_one_file(old_url)
+    with psycopg.connect(old_url) as producer, ThreadPoolExecutor(1) as pool:
+        producer.execute("SELECT alkstore.enqueue('q', '1')")
+        upgrade = pool.submit(alkstore.install, old_url)
+        waits = f"SELECT count(*) > 0 {WAITING}"
+        until(lambda: old.execute(waits).fetchall() == [(True,)])
+        producer.commit()
+        assert upgrade.result() is True
+    assert old.execute("SELECT job_id FROM alkstore.jobs").fetchall() == [(1,)]
+
+
+def test_it_gives_up_and_names_who_is_in_the_way(old_url: str, old: Connection) -> None:
+    text = installer("postgres")
+    assert text.count("interval '30 s'") == 1
+    before = snapshot(old)
+    with psycopg.connect(old_url) as reader:
+        reader.execute("SELECT * FROM alkstore.jobs")
+        with pytest.raises(LockNotAvailable) as refusal:
+            old.execute(text.replace("interval '30 s'", "interval '0 s'").encode())
+        assert refusal.value.diag.message_primary == (
+            "timed out after 30 seconds waiting for the transaction of process "
+            f"{reader.info.backend_pid}"
+            f" of {reader.info.user}, which is using alkstore"
+        )
+    assert snapshot(old) == before
+
+
+# -- later releases -------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("version", [*VERSIONS, SCHEMA_VERSION])
+def test_steps_chain(empty_pg_url: str, pg_url: str, version: str) -> None:
+    """To a later release, whose number has a greater part though not by its text."""
+    later = f"{SCHEMA_VERSION.split('.')[0]}.{SCHEMA_VERSION.split('.')[1]}0.0"
+    if version == SCHEMA_VERSION:
+        by_psql(empty_pg_url)
+    else:
+        install_release(version, empty_pg_url)
+    text = installer("postgres").replace(f"'{SCHEMA_VERSION}'", f"'{later}'").encode()
+    with psycopg.connect(empty_pg_url, autocommit=True) as connection:
+        connection.execute("SELECT alkstore.enqueue('q', '1')")
+        connection.execute(text)
+        assert connection.execute("SELECT alkstore.version()").fetchall() == [(later,)]
+        assert connection.execute("SELECT job_id FROM alkstore.jobs").fetchall() == [(1,)]
+    assert dump(empty_pg_url).replace(later, SCHEMA_VERSION) == dump(pg_url)
+
+
+def test_a_reader_of_doctor_who_was_granted_it_by_hand_keeps_it(empty_pg_url):
+    install_release("0.4.1", empty_pg_url)
+    with closing(Roles(empty_pg_url)) as roles:
+        reader = roles.create()
+        name = sql.Identifier(str(psycopg.conninfo.conninfo_to_dict(reader)["user"]))
+        grants = """
+            GRANT USAGE ON SCHEMA alkstore TO {0}; GRANT SELECT ON alkstore.doctor TO {0};
+            GRANT EXECUTE ON FUNCTION alkstore._now, alkstore._rights TO {0}"""
+        roles.owner.execute(sql.SQL(grants).format(name))
+        roles.owner.execute(installer("postgres").encode())
+        with psycopg.connect(reader) as connection:
+            findings = connection.execute("SELECT finding FROM alkstore.doctor").fetchall()
+        assert ("short sight",) in findings

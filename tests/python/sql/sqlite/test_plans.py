@@ -1,0 +1,353 @@
+"""What the calls cost on SQLite: steps of its virtual machine, which count every row looked at.
+
+Never seconds, and no version of SQLite or shape of the statistics may change the answer.
+"""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+from collections.abc import Iterator
+from contextlib import closing
+from typing import Any
+
+import apsw
+import pytest
+
+from alkstore.engines.installers import installer
+from tests.python.helpers.sqlite_costs import STATISTICS, Counting
+
+# Jobs straight into storage: `n` runs from 1, and what a kind does not say is as for a ready job.
+STORE = """
+    INSERT INTO __alkstore_job_2(
+        queue, payload, priority, attempts, max_attempts, visibility_timeout_s, backoff_base_s,
+        created_at, run_at, expires_at, worker_id, claimed_at, claim_expires_at, ready, due_at)
+    WITH RECURSIVE number(n) AS (VALUES (1) UNION ALL SELECT n + 1 FROM number WHERE n < {count})
+    SELECT
+        {queue}, '1', {priority}, 0, 3, 300, 5, 1000000000, {run_at}, {expires_at},
+        {worker_id}, {claimed_at}, {claim_expires_at}, {ready}, {due_at}
+    FROM number"""
+READY = {
+    "queue": "'q'",
+    "priority": "0",
+    "run_at": "1000000000",
+    "expires_at": "NULL",
+    "worker_id": "NULL",
+    "claimed_at": "NULL",
+    "claim_expires_at": "NULL",
+    "ready": "1",
+    "due_at": "1000000000",
+}
+DELAYED = READY | {"run_at": "1000000000 + n", "ready": "0", "due_at": "1000000000 + n"}
+CLAIMED = READY | {
+    "worker_id": "'w'",
+    "claimed_at": "1000000000",
+    "claim_expires_at": "1000000000 + n % 300",
+    "ready": "0",
+    "due_at": "1000000001 + n % 300",
+}
+
+
+class Database(Counting):
+    def store(self, kind: dict[str, str], count: int, **columns: str) -> None:
+        self.connection.execute(STORE.format(count=count, **kind | columns))
+
+    def life(self) -> dict[str, int]:
+        """The steps of each call, on the first jobs of queue q."""
+        return self.costs(LIFE)
+
+
+def by_id(call: str, job_id: int, columns: str = "", values: str = "") -> str:
+    return (
+        f"INSERT INTO alkstore_{call}(queue, job_id, attempt{columns})"
+        f" VALUES ('q', {job_id}, 1{values}) RETURNING job_id"
+    )
+
+
+CLAIM = """
+    INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', {n})
+    RETURNING (SELECT group_concat(job_id) FROM alkstore_claimed)"""
+NEXT_DUE = "SELECT next_due FROM alkstore_next_due WHERE queue = 'q'"
+SWEEP = "INSERT INTO alkstore_sweep_expired(queue) VALUES ('q') RETURNING queue"
+
+LIFE: dict[str, tuple[str, list[Any]]] = {
+    "claim": (CLAIM.format(n=1), [("1",)]),
+    "claim of nine": (CLAIM.format(n=9), [("2,3,4,5,6,7,8,9,10",)]),
+    "heartbeat": (by_id("heartbeat", 1), [(1,)]),
+    "ack": (by_id("ack", 1), [(1,)]),
+    "ack_batch": (by_id("ack_batch", 2), [(2,)]),
+    "retry": (by_id("retry", 3, ", error, delay_s", ", 'e', 60"), [(3,)]),
+    "release": (by_id("release", 4), [(4,)]),
+    "fail": (by_id("fail", 5), [(5,)]),
+    "refused ack": (by_id("ack", 5), []),
+    "cancel": (
+        "INSERT INTO alkstore_cancel(queue, job_id) VALUES ('q', 6) RETURNING job_id",
+        [(6,)],
+    ),
+    "get_job": (
+        "SELECT state, worker_id FROM alkstore_jobs WHERE queue = 'q' AND job_id = 7",
+        [("processing", "w")],
+    ),
+    "next_due": (NEXT_DUE, [(1000000000,)]),
+    "sweep": (SWEEP, [("q",)]),
+    "enqueue": (
+        "INSERT INTO alkstore_enqueue(queue, payload) VALUES ('other', '1') RETURNING queue",
+        [("other",)],
+    ),
+}
+
+
+@pytest.fixture(scope="module")
+def hundred() -> dict[str, int]:
+    database = Database()
+    database.store(READY, 100)
+    return database.life()
+
+
+@pytest.fixture(scope="module")
+def million() -> Iterator[Database]:
+    database = Database()
+    database.store(READY, 1_000_000)
+    yield database
+    database.connection.close()
+
+
+@pytest.fixture
+def database() -> Iterator[Database]:
+    database = Database()
+    yield database
+    database.connection.close()
+
+
+def test_every_call_costs_the_same_with_a_hundred_and_with_a_million_jobs(
+    hundred: dict[str, int], million: Database
+) -> None:
+    assert million.life() == hundred
+
+
+def test_what_the_calls_cost(hundred: dict[str, int]) -> None:
+    # A bound for each, so that a second look at the same row is seen. One row is some 10 steps.
+    bounds = {
+        "claim": 450,
+        "claim of nine": 1800,
+        "heartbeat": 220,
+        "ack": 125,
+        "ack_batch": 130,
+        "retry": 300,
+        "release": 200,
+        "fail": 220,
+        "refused ack": 80,
+        "cancel": 150,
+        "get_job": 70,
+        "next_due": 340,
+        "sweep": 320,
+        "enqueue": 465,
+    }
+    assert bounds.keys() == hundred.keys()
+    assert {name: steps for name, steps in hundred.items() if steps > bounds[name]} == {}
+
+
+@pytest.mark.parametrize("statistics", STATISTICS)
+def test_no_statistics_mislead_a_call(
+    statistics: str, hundred: dict[str, int], million: Database
+) -> None:
+    million.mislead(STATISTICS[statistics])
+    misled = million.life()
+    assert {name: steps for name, steps in misled.items() if steps > hundred[name] + 50} == {}
+
+
+def test_no_statistics_of_a_few_jobs_mislead_a_call(
+    hundred: dict[str, int], database: Database
+) -> None:
+    """Each index of the jobs has only some of them: then SQLite notes how many jobs there were."""
+    database.store(READY, 20)
+    database.connection.execute("ANALYZE; DELETE FROM __alkstore_job_2")
+    database.store(READY, 10_000)
+    misled = database.life()
+    assert {name: steps for name, steps in misled.items() if steps > hundred[name] + 50} == {}
+
+
+def test_the_doctor_reads_each_job_once(database: Database) -> None:
+    """And does little more with it than alkstore_queue_stats."""
+    costs = []
+    for _ in range(2):
+        for kind in (READY, DELAYED, CLAIMED):
+            database.store(kind, 10_000)
+        costs += [
+            database.steps(f"SELECT count(*) FROM alkstore_{view}")[0]
+            for view in ("queue_stats", "doctor")
+        ]
+    stats, doctor = costs[2] - costs[0], costs[3] - costs[1]
+    assert 0 < doctor < 1.3 * stats
+
+
+# -- what must not stand in the way ---------------------------------------------------------------
+
+
+def test_an_empty_claim_beside_delayed_jobs_and_claims_in_flight(database: Database) -> None:
+    empty, _ = database.steps(CLAIM.format(n=1))
+    database.store(DELAYED, 100_000)
+    database.store(CLAIMED, 100_000)
+    beside, rows = database.steps(CLAIM.format(n=1))
+    assert rows == [(None,)]
+    assert beside <= empty + 10
+
+
+def test_a_claim_behind_delayed_jobs_of_higher_priority(
+    database: Database, hundred: dict[str, int]
+) -> None:
+    database.store(DELAYED, 100_000, priority="9")
+    database.store(READY, 100)
+    behind, rows = database.steps(CLAIM.format(n=1))
+    assert rows == [("100001",)]
+    assert behind <= hundred["claim"] + 10
+
+
+def test_a_claim_beside_a_million_jobs_of_other_queues(
+    database: Database, hundred: dict[str, int]
+) -> None:
+    database.store(READY, 1_000_000, queue="'p' || n % 2", priority="9")
+    database.store(READY, 100)
+    beside, rows = database.steps(CLAIM.format(n=1))
+    assert rows == [("1000001",)]
+    assert beside == hundred["claim"]
+
+
+def test_what_has_become_due_is_moved_once(database: Database, hundred: dict[str, int]) -> None:
+    database.store(DELAYED, 1000)
+    database.connection.execute("UPDATE test_clock SET now = now + 1000")
+    database.steps(CLAIM.format(n=1))
+    second, rows = database.steps(CLAIM.format(n=1))
+    assert rows == [("2",)]
+    assert second <= hundred["claim"] + 15  # it also clears the list of the first
+
+
+def test_next_due_does_not_go_by_jobs(database: Database) -> None:
+    database.store(DELAYED, 1)
+    one, _ = database.steps(NEXT_DUE)
+    database.store(DELAYED, 1_000_000, run_at="2000000000 - n", due_at="2000000000 - n")
+    database.store(CLAIMED, 1000)
+    million, rows = database.steps(NEXT_DUE)
+    assert rows == [(1000000001,)]
+    assert million == one
+
+
+def test_next_due_makes_no_tables_of_its_own() -> None:
+    """They would cost more than all of its steps; the clock of the other tests needs none."""
+    connection = apsw.Connection("")
+    connection.execute(installer("sqlite"))
+    plan = connection.execute(f"EXPLAIN QUERY PLAN {NEXT_DUE}").fetchall()
+    assert [detail for *_, detail in plan if detail.startswith("MATERIALIZE")] == []
+
+
+def test_next_due_passes_over_other_queues_by_name(database: Database) -> None:
+    database.store(DELAYED, 1)
+    one, _ = database.steps(NEXT_DUE)
+    database.store(DELAYED, 100_000, queue="'p' || n % 100")
+    many, rows = database.steps(NEXT_DUE)
+    assert rows == [(1000000001,)]
+    assert many <= one + 100 * 70
+
+
+def test_a_sweep_looks_only_at_what_it_moves(database: Database) -> None:
+    nothing, _ = database.steps(SWEEP)
+    later = "1000000000 + n"
+    database.store(READY, 100_000, expires_at=later)
+    database.store(CLAIMED, 100_000, expires_at=later)
+    database.store(DELAYED, 100_000)
+    assert database.steps(SWEEP)[0] <= nothing + 60
+    database.connection.execute("UPDATE test_clock SET now = now + 11")
+    twenty, _ = database.steps(SWEEP)
+    assert database.connection.execute("SELECT * FROM alkstore_swept").fetchall() == [(20, 0)]
+    assert twenty <= nothing + 20 * 150
+
+
+def test_expired_jobs_that_nobody_sweeps_are_in_the_way_of_a_few_claims(
+    database: Database, hundred: dict[str, int]
+) -> None:
+    expired = {"expires_at": "999999999", "priority": "9", "due_at": "999999999"}
+    for kind in (READY, DELAYED, CLAIMED | {"claim_expires_at": "999999998"}):
+        database.store(kind, 20_000, **expired)
+    database.store(READY, 100)
+    for job_id in range(60_001, 60_005):  # each moves 10,000 from either index
+        assert database.steps(CLAIM.format(n=1))[1] == [(str(job_id),)]
+    behind, rows = database.steps(CLAIM.format(n=1))
+    assert rows == [("60005",)]
+    assert behind <= hundred["claim"] + 15  # it also clears the list of the claim before
+
+
+def test_a_claim_costs_the_same_however_many_jobs_are_due(database: Database) -> None:
+    due = {"run_at": "999999999", "due_at": "999999999"}
+    claim = {"claim": (CLAIM.format(n=1), [("1",)])}
+    database.store(DELAYED, 20_000, **due)
+    few = database.costs(claim)
+    database.store(DELAYED, 200_000, **due)
+    assert database.costs(claim) == few
+
+
+# -- plans ----------------------------------------------------------------------------------------
+
+JOB_TABLES = r"(?:SCAN|SEARCH) (?:__alkstore_(?:dead_job|job_2)|__alkstore_payload|j|p)\b.*"
+BY_ID = "USING INTEGER PRIMARY KEY (rowid=?)"
+DUE = "INDEX __alkstore_job_2_due (queue=? AND due_at<?)"
+EXPIRES = "USING COVERING INDEX __alkstore_job_2_expires (queue=? AND ready=? AND expires_at{})"
+PRUNE = "INDEX __alkstore_dead_job_prune (queue=? AND prune_at<?)"
+
+PLANS = {
+    "claim": {
+        *(
+            BY_ID,
+            f"USING {DUE}",
+            f"USING COVERING {DUE}",
+            EXPIRES.format("<?"),
+            EXPIRES.format(">?"),
+        ),
+        "USING INDEX __alkstore_job_2_ready (queue=?)",
+        "USING INDEX __alkstore_job_2_alone (queue=?)",
+    },
+    "sweep_expired": {BY_ID, EXPIRES.format("<?"), f"USING COVERING {PRUNE}"},
+    "enqueue": {BY_ID, f"EXISTS {BY_ID}"},  # one of the same unique_key
+    "ack": {BY_ID},
+    "ack_batch": {BY_ID},
+    "retry": {BY_ID},
+    "release": {BY_ID},
+    "fail": {BY_ID},
+    "heartbeat": {BY_ID},
+    "cancel": {BY_ID},
+    "revive": {BY_ID},
+    "discard": {BY_ID},
+}
+
+
+@pytest.mark.parametrize("call", PLANS)
+def test_how_each_statement_of_a_call_finds_its_jobs(call: str, database: Database) -> None:
+    database.connection.config(apsw.SQLITE_DBCONFIG_TRIGGER_EQP, 1)
+    plan = database.connection.execute(
+        f"EXPLAIN QUERY PLAN INSERT INTO alkstore_{call} DEFAULT VALUES"
+    ).fetchall()
+    steps = [detail for *_, detail in plan if re.fullmatch(JOB_TABLES, detail)]
+    assert {re.sub(r"^SEARCH \S+ ", "", step) for step in steps} == PLANS[call]
+
+
+def test_a_job_is_read_by_its_id(database: Database) -> None:
+    plan = database.connection.execute(
+        "EXPLAIN QUERY PLAN SELECT * FROM alkstore_jobs WHERE queue = 'q' AND job_id = 7"
+    ).fetchall()
+    steps = [detail for *_, detail in plan if re.fullmatch(JOB_TABLES, detail)]
+    assert steps == [f"SEARCH {table} {BY_ID}" for table in "jpjp"]
+
+
+@pytest.mark.parametrize("driver", [sqlite3, apsw])  # an older SQLite, and a new one
+def test_what_reads_no_payload_does_not_look_for_it(driver: Any) -> None:
+    with closing(driver.Connection(":memory:")) as connection:
+        getattr(connection, "executescript", connection.execute)(installer("sqlite"))
+        for view in ("alkstore_queue_stats", "(SELECT job_id, condition FROM alkstore_jobs)"):
+            plan = connection.execute(f"EXPLAIN QUERY PLAN SELECT * FROM {view}").fetchall()
+            steps = [detail for *_, detail in plan if re.fullmatch(JOB_TABLES, detail)]
+            assert steps == ["SCAN j", "SCAN j"]
+
+
+def test_dead_jobs_are_read_without_the_live_ones(database: Database) -> None:
+    plan = database.connection.execute("EXPLAIN QUERY PLAN SELECT * FROM alkstore_dead_jobs")
+    steps = [detail for *_, detail in plan if re.fullmatch(JOB_TABLES, detail)]
+    assert steps == ["SCAN j", f"SEARCH p {BY_ID}"]

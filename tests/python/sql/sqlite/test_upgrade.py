@@ -1,0 +1,420 @@
+"""An SQLite file of an earlier release, brought to this one while others have it open."""
+
+from __future__ import annotations
+
+import os
+import signal
+import sqlite3
+import subprocess
+import sys
+import threading
+from collections import Counter
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+import apsw
+import pytest
+import sqlite_utils
+
+import alkstore
+from alkstore.cli.main import main
+from alkstore.engines.installers import SCHEMA_VERSION, installer
+from alkstore.sqlite_utils_plugin import migrations
+from tests.harness import releases
+from tests.lint.sqlite import schema
+from tests.python.helpers.shared_sqlite import connect, rows
+from tests.python.helpers.waiting import until
+
+# By the calls of 0.1.0: a job in each state, and all else that there is to keep. It begins an hour
+# ago, so that a claim has lapsed and a job has expired by now.
+CLOCK = "DROP VIEW __alkstore_clock; CREATE VIEW __alkstore_clock(now) AS SELECT unixepoch() - {};"
+LONG = f"json_quote('{'long' * 1000}')"
+FILL = f"""
+{CLOCK.format(3600)}
+INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('lapsed', {LONG}, 60);
+INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES ('expired', '1', 60);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('ready', '1');
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('lapsed', 'gone');
+{CLOCK.format(0)}
+INSERT INTO alkstore_enqueue(queue, payload) VALUES
+  ('dead', {LONG}), ('retried', '1'), ('held', {LONG});
+INSERT INTO alkstore_enqueue(queue, payload, delay_s) VALUES ('delayed', '1', 3600);
+INSERT INTO alkstore_enqueue(outbox, payload) VALUES ('mail', '{{}}');
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('dead', 'w'), ('retried', 'w'), ('held', 'w');
+INSERT INTO alkstore_fail(queue, job_id, attempt, error) VALUES ('dead', 4, 1, 'no address');
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s)
+VALUES ('retried', 5, 1, 'no route', 3600);
+INSERT INTO alkstore_schedule(name, spec, queue, payload)
+VALUES ('hourly', '@every 1h', 'q', '{{}}');
+INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('nightly', 'host', 3600);
+"""
+STATES = {
+    "lapsed": "lapsed",
+    "expired": "expired",
+    "ready": "ready",
+    "dead": "dead",
+    "retried": "delayed",
+    "held": "processing",
+    "delayed": "delayed",
+    "__alkstore_outbox_mail": "ready",
+}
+
+
+@pytest.fixture(params=releases.releases())
+def former(request: pytest.FixtureRequest, sqlite_path: Path) -> Path:
+    """A file of an earlier release, in WAL mode as the package's are."""
+    with closing(connect(sqlite_path)) as connection:
+        connection.execute("PRAGMA journal_mode = WAL")
+        connection.executescript(releases.installer(request.param, "sqlite"))
+        connection.executescript(FILL)
+    return sqlite_path
+
+
+def contents(connection: sqlite3.Connection, like: dict[str, Any] | None = None) -> dict[str, Any]:
+    """What the public views show; of the columns only those that were there before."""
+    found = {}
+    for view in ("jobs", "dead_jobs", "queue_stats", "schedules", "locks"):
+        columns = like[view][0] if like else "*"
+        cursor = connection.execute(f"SELECT {columns} FROM alkstore_{view} ORDER BY 1")
+        found[view] = (", ".join(column[0] for column in cursor.description), cursor.fetchall())
+    return found
+
+
+def everything(path: Path) -> list[str]:
+    with closing(connect(path)) as connection:
+        return list(connection.iterdump())
+
+
+def statements(script: str) -> list[str]:
+    found = [""]
+    for line in script.splitlines(keepends=True):
+        found[-1] += line
+        if sqlite3.complete_statement(found[-1]):
+            found.append("")
+    return found[:-1]
+
+
+# -- every road -----------------------------------------------------------------------------------
+
+
+def by_shell(path: Path) -> None:
+    with (releases.ROOT / "sql/sqlite/install.sql").open() as script:
+        done = subprocess.run(
+            ["sqlite3", path], stdin=script, cwd=releases.ROOT, capture_output=True, text=True
+        )
+    assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
+
+
+def by_driver(path: Path) -> None:
+    with closing(connect(path)) as connection:
+        connection.executescript(installer("sqlite"))
+
+
+def by_another_library(path: Path) -> None:
+    with closing(apsw.Connection(str(path))) as connection:
+        assert connection.execute(installer("sqlite")).fetchall() == []
+
+
+def by_migration(path: Path) -> None:
+    with closing(connect(path)) as connection:
+        connection.execute("BEGIN")
+        for statement in statements(installer("sqlite", transaction=False)):
+            connection.execute(statement)
+        connection.execute("COMMIT")
+
+
+def by_sqlite_utils(path: Path) -> None:
+    with closing(sqlite_utils.Database(path).conn) as connection:
+        migrations.apply(sqlite_utils.Database(connection))
+
+
+def by_command(path: Path) -> None:
+    assert main(["install", str(path)]) == 0
+
+
+def by_package(path: Path) -> None:
+    alkstore.open(path).close()
+
+
+ROADS = [
+    by_shell,
+    by_driver,
+    by_another_library,
+    by_migration,
+    by_sqlite_utils,
+    by_command,
+    by_package,
+]
+
+
+@pytest.mark.parametrize("install", ROADS)
+def test_every_road_keeps_all_that_is_there(former: Path, install: Callable[[Path], None]) -> None:
+    with closing(connect(former)) as connection:
+        before = contents(connection)
+        install(former)
+        assert contents(connection, before) == before
+        assert rows(connection, "SELECT * FROM alkstore_version") == [(SCHEMA_VERSION,)]
+        assert dict(rows(connection, "SELECT queue, condition FROM alkstore_jobs")) == STATES
+        with closing(connect(":memory:")) as new:
+            new.executescript(installer("sqlite"))
+            ours = {row for row in schema(connection) if "_sqlite_migrations" not in row[1]}
+            assert ours == schema(new)
+        assert rows(connection, "PRAGMA integrity_check") == [("ok",)]
+
+
+def test_claims_hold_and_ids_go_on(former: Path) -> None:
+    with alkstore.open(former) as store, closing(connect(former)) as connection:
+        ack = "INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('{}', {}, 1) RETURNING 1"
+        assert rows(connection, ack.format("held", 6)) == [(1,)]
+        assert rows(connection, ack.format("lapsed", 1)) == []
+        assert store.queue("q").enqueue(1) == 9
+        lapsed = store.queue("lapsed").claim_one("w")
+        assert lapsed is not None
+        assert (lapsed.id, lapsed.attempt, lapsed.payload) == (1, 2, "long" * 1000)
+        assert store.renew_lock("nightly", "host", 60)
+
+
+def test_what_never_had_to_wait_is_ready_by_any_clock(former: Path) -> None:
+    alkstore.install(former)
+    with closing(connect(former)) as connection:
+        connection.executescript(CLOCK.format(7200))
+        claim = "INSERT INTO alkstore_claim(queue, worker_id) VALUES ('{}', 'w')"
+        claimed = "SELECT queue FROM alkstore_claimed"
+        for queue, found in {"ready": [("ready",)], "lapsed": [], "retried": []}.items():
+            rows(connection, claim.format(queue))
+            assert rows(connection, claimed) == found
+
+
+# -- at the same time -----------------------------------------------------------------------------
+
+
+def test_twenty_installers_at_once(former: Path) -> None:
+    with closing(connect(former)) as connection, ThreadPoolExecutor(20) as pool:
+        before = contents(connection)
+        together = threading.Barrier(20)
+
+        def install(_: int) -> bool:
+            together.wait()
+            return alkstore.install(former)
+
+        assert Counter(pool.map(install, range(20))) == {True: 1, False: 19}
+        assert contents(connection, before) == before
+
+
+PROGRAM = """
+import sys, alkstore
+with alkstore.open(sys.argv[1]) as store:
+    queue = store.queue("open")
+    job = queue.claim_one("package")
+    print(job.id, flush=True)
+    input()
+    print(job.ack(), queue.enqueue(1), queue.claim_one("package").ack())
+"""
+
+
+def test_processes_that_have_the_file_open_go_on(former: Path) -> None:
+    insert = "INSERT INTO alkstore_{} RETURNING job_id"
+    enqueue = insert.format("enqueue(queue, payload) VALUES ('open', '1')")
+    claim = "INSERT INTO alkstore_claim(queue, worker_id) VALUES ('open', '{}')"
+    ack = insert.format("ack(queue, job_id, attempt) VALUES ('open', {}, 1)")
+    pipes: dict[str, Any] = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
+    with closing(connect(former)) as connection:
+        [(version,)] = rows(connection, "SELECT version FROM alkstore_version")
+        package = {**os.environ, "PYTHONPATH": str(releases.unpacked(version))}
+        for job_id in (9, 10, 11):
+            assert rows(connection, enqueue) == [(job_id,)]
+        rows(connection, claim.format("driver"))  # job 9, and both statements stay prepared
+        with (
+            subprocess.Popen(["sqlite3", former], **pipes) as shell,
+            subprocess.Popen([sys.executable, "-c", PROGRAM, former], env=package, **pipes) as old,
+        ):
+            assert old.stdout is not None
+            assert old.stdout.readline() == "10\n"
+            assert shell.stdin is not None
+            shell.stdin.write(claim.format("shell") + ";\n")
+            shell.stdin.flush()
+            held = "SELECT job_id FROM alkstore_jobs WHERE worker_id = 'shell'"
+            assert until(lambda: rows(connection, held)) == [(11,)]
+
+            alkstore.install(former)
+
+            assert rows(connection, ack.format(9)) == [(9,)]
+            assert shell.communicate(f"{ack.format(11)};\n{enqueue};\n") == ("11\n12\n", None)
+            rows(connection, claim.format("driver"))
+            assert rows(connection, ack.format(12)) == [(12,)]
+            assert old.communicate("\n") == ("True 13 True\n", None)
+        assert rows(connection, "SELECT job_id FROM alkstore_jobs WHERE queue = 'open'") == []
+
+
+def test_who_meets_an_upgrade_waits_and_goes_on(sqlite_path: Path) -> None:
+    stop, handled = alkstore.StopToken(), []
+    with alkstore.open(sqlite_path) as store, closing(connect(sqlite_path)) as upgrading:
+        queue = store.queue("q")
+        worker = alkstore.Worker(store, {queue: lambda job: handled.append(job.payload)}, stop=stop)
+        with ThreadPoolExecutor() as pool:
+            running = pool.submit(worker.run)
+            queue.enqueue("before")
+            until(lambda: handled == ["before"])
+            *upgrade, commit = statements(installer("sqlite").replace(SCHEMA_VERSION, "0.99.0"))
+            until(lambda: not rows(upgrading, "SELECT 1 FROM alkstore_jobs"))
+            for statement in upgrade:
+                upgrading.execute(statement)
+            enqueued = pool.submit(queue.enqueue, "meanwhile")
+            upgrading.execute(commit)
+            assert enqueued.result() == 2
+            until(lambda: handled == ["before", "meanwhile"])
+            stop.set()
+            running.result()
+
+
+def test_killed_at_any_point_the_old_version_works_on(former: Path) -> None:
+    before = everything(former)
+    upgrade = statements(installer("sqlite"))
+    for last in [*range(1, len(upgrade) - 1, 20), len(upgrade) - 1]:
+        process = os.fork()
+        if process == 0:
+            connection = connect(former)
+            connection.execute("PRAGMA cache_size = 1")  # so that much is in the WAL already
+            for statement in upgrade[:last]:
+                connection.execute(statement)
+            os.kill(os.getpid(), signal.SIGKILL)
+        assert os.waitpid(process, 0)[1] == signal.SIGKILL
+        assert everything(former) == before
+
+
+# -- other versions, and what is not ours ---------------------------------------------------------
+
+
+def test_a_later_version_is_left_alone_by_number(sqlite_path: Path) -> None:
+    earlier, later = (installer("sqlite").replace(SCHEMA_VERSION, v) for v in ("0.9.0", "0.10.0"))
+    with closing(connect(sqlite_path)) as connection:
+        connection.executescript(earlier)
+        connection.executescript(later)
+        before = everything(sqlite_path)
+        with pytest.raises(sqlite3.OperationalError, match=r"0\.10\.0 is .* downgraded to 0\.9\.0"):
+            connection.executescript(earlier)
+        connection.execute("ROLLBACK")
+        connection.execute("BEGIN IMMEDIATE")
+        assert not alkstore.install(sqlite_path)  # and waits for nobody
+    assert everything(sqlite_path) == before
+
+
+def test_what_stands_on_alkstore_lives_on(former: Path) -> None:
+    with closing(connect(former)) as connection:
+        connection.executescript("""
+            CREATE TABLE business (id INTEGER PRIMARY KEY);
+            CREATE VIEW mine AS SELECT job_id FROM alkstore_jobs WHERE queue = 'mine';
+            CREATE VIEW my_alkstore_view AS SELECT * FROM mine;
+            CREATE TRIGGER mine INSTEAD OF INSERT ON my_alkstore_view BEGIN SELECT 1; END;
+            CREATE TRIGGER enqueue AFTER INSERT ON business BEGIN
+              INSERT INTO alkstore_enqueue(queue, payload) VALUES ('mine', NEW.id);
+            END;
+            CREATE TRIGGER died AFTER INSERT ON __alkstore_dead_job BEGIN
+              DELETE FROM business;
+            END""")
+        alkstore.install(former)
+        connection.execute("INSERT INTO business VALUES (1)")
+        assert rows(connection, "SELECT * FROM mine") == [(9,)]
+        with alkstore.open(former) as store:
+            assert store.queue("expired").sweep_expired() == (1, 0)
+        assert rows(connection, "SELECT * FROM business") == []
+
+
+def test_what_would_be_lost_is_named_and_nothing_changes(sqlite_path: Path) -> None:
+    with closing(connect(sqlite_path)) as connection:
+        connection.executescript(releases.installer("0.1.0", "sqlite"))
+        connection.executescript("""
+            CREATE TRIGGER acked INSTEAD OF INSERT ON alkstore_ack BEGIN SELECT 1; END;
+            CREATE TRIGGER my_alkstore_log AFTER INSERT ON Alkstore_Enqueue BEGIN SELECT 1; END;
+            CREATE INDEX ix___alkstore_job_payload ON __alkstore_job (payload);
+            CREATE TABLE notes (job_id REFERENCES __Alkstore_Job ON DELETE CASCADE);
+            CREATE VIEW mine AS SELECT * FROM __alkstore_job;
+            CREATE TRIGGER noted AFTER INSERT ON notes BEGIN
+              DELETE FROM "__alkstore_schedule";
+            END""")
+    before = everything(sqlite_path)
+    names = "acked, my_alkstore_log, ix___alkstore_job_payload, notes, mine, noted"
+    with pytest.raises(alkstore.Unavailable, match=f"create them again: {names}'"):
+        alkstore.install(sqlite_path)
+    assert everything(sqlite_path) == before
+
+
+@pytest.mark.parametrize("obstacle", ["0.99.0", "trigger"])
+def test_a_shell_that_goes_on_after_the_refusal_changes_nothing(
+    sqlite_path: Path, obstacle: str
+) -> None:
+    """As it does, without `.bail on`, with the text in one file."""
+    with closing(connect(sqlite_path)) as connection:
+        if obstacle == "trigger":
+            connection.executescript(releases.installer("0.1.0", "sqlite"))
+            connection.execute(
+                "CREATE TRIGGER acked INSTEAD OF INSERT ON alkstore_ack BEGIN SELECT 1; END"
+            )
+        else:
+            connection.executescript(installer("sqlite").replace(SCHEMA_VERSION, obstacle))
+    before = everything(sqlite_path)
+    shell = subprocess.run(
+        ["sqlite3", sqlite_path], input=installer("sqlite"), capture_output=True, text=True
+    )
+    assert "acked" in shell.stderr or "alkstore 0.99.0 is already installed" in shell.stderr
+    assert everything(sqlite_path) == before
+
+
+@pytest.mark.parametrize("room", [0, 20, 50, 120])  # pages: it takes about 150
+def test_a_shell_that_goes_on_when_the_disk_is_full_loses_nothing(
+    sqlite_path: Path, room: int
+) -> None:
+    with closing(connect(sqlite_path)) as connection:
+        connection.executescript(releases.installer("0.1.0", "sqlite"))
+        jobs = [(f'"{number:0200}"',) for number in range(2000)]
+        connection.executemany("INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', ?)", jobs)
+        connection.commit()
+        [(pages,)] = connection.execute("PRAGMA page_count")
+    shell = subprocess.run(
+        ["sqlite3", "-cmd", f"PRAGMA max_page_count = {pages + room}", sqlite_path],
+        input=installer("sqlite"),
+        capture_output=True,
+        text=True,
+    )
+    assert "database or disk is full" in shell.stderr
+    with closing(connect(sqlite_path)) as connection:
+        found = connection.execute("SELECT version, count(*) FROM alkstore_version, alkstore_jobs")
+        assert found.fetchall() == [("0.1.0", 2000)]
+    assert alkstore.install(sqlite_path)
+
+
+# -- what it costs --------------------------------------------------------------------------------
+
+
+def pages(path: Path, former: str, fill: str) -> int:
+    """How many pages it writes to install over a filled file of that installer."""
+    with closing(apsw.Connection(str(path))) as connection:
+        connection.execute(former)
+        connection.execute(fill)
+        connection.status(apsw.SQLITE_DBSTATUS_CACHE_WRITE, True)
+        connection.execute(installer("sqlite"))
+        return connection.status(apsw.SQLITE_DBSTATUS_CACHE_WRITE)[0]
+
+
+JOBS = """
+    INSERT INTO alkstore_enqueue(queue, payload, expires_s)
+    SELECT 'q', '1', 1 FROM json_each('[' || replace(hex(zeroblob({})), '00', '1,') || '1]')"""
+BURY = f"{CLOCK.format(-60)} INSERT INTO alkstore_sweep_expired(queue) VALUES ('q'); VACUUM"
+
+
+def test_dead_jobs_cost_an_upgrade_nothing(tmp_path: Path) -> None:
+    former = releases.installer("0.1.0", "sqlite")
+    few, many = (
+        pages(tmp_path / str(n), former, f"{JOBS.format(n)}; {BURY}") for n in (100, 10_000)
+    )
+    assert few == many
+
+
+def test_again_it_costs_the_same_with_any_number_of_jobs(tmp_path: Path) -> None:
+    few, many = (
+        pages(tmp_path / str(n), installer("sqlite"), JOBS.format(n)) for n in (100, 10_000)
+    )
+    assert few == many

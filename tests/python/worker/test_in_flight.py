@@ -1,0 +1,181 @@
+"""What a worker believes of its claims, and what becomes of outcomes that do not arrive."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator
+from math import inf
+from typing import Any
+
+import pytest
+
+from alkstore import StopToken, Store, Unavailable, VersionMismatch
+from alkstore.consume.claimed_job import ClaimedJob
+from alkstore.consume.claimer import Claimer
+from alkstore.engines.engine import Session
+from alkstore.stop import Wakeup
+from alkstore.worker.completer import Completer
+from alkstore.worker.heartbeats import Heartbeats
+from alkstore.worker.in_flight import InFlight
+from alkstore.worker.outcomes import Outcome
+from tests.python.helpers.waiting import until
+from tests.python.helpers.workers import Running, execute, warnings
+
+VISIBILITY_S = 60
+
+
+@pytest.fixture
+def session(store: Store) -> Iterator[Session]:
+    with store._engine.claiming_session("w") as session:
+        yield session
+
+
+@pytest.fixture
+def claimed(store: Store) -> ClaimedJob:
+    queue = store.queue("q", visibility_timeout_s=VISIBILITY_S)
+    queue.enqueue(1)
+    asked_at = time.monotonic()
+    job = queue.claim_one("w")
+    assert job is not None
+    return ClaimedJob(job, asked_at)
+
+
+@pytest.fixture
+def completer(store: Store) -> Completer:
+    return Completer(store._engine.log_throttled)
+
+
+def test_what_is_lost_while_it_waits_for_a_thread_is_not_begun(
+    store: Store, claimed: ClaimedJob, completer: Completer
+) -> None:
+    in_flight = InFlight(1, 100, completer)
+    in_flight.add([claimed])
+    assert store.queue("q").cancel(claimed.job.id)
+    claimed.heartbeat_at = 0
+    with Heartbeats(store._engine, in_flight.claims, "w"):
+        until(lambda: claimed.lost)
+    assert in_flight.start_jobs() == []
+
+
+@pytest.mark.parametrize(("waiting", "capacity", "needs_refill"), [(51, 0, False), (50, 50, True)])
+def test_more_is_claimed_when_half_of_what_was_ahead_is_left(
+    claimed: ClaimedJob,
+    completer: Completer,
+    monkeypatch: pytest.MonkeyPatch,
+    waiting: int,
+    capacity: int,
+    needs_refill: bool,
+) -> None:
+    monkeypatch.setattr(InFlight, "_prefetch_target", lambda in_flight: 100)
+    in_flight = InFlight(1, 100, completer)
+    in_flight.add([ClaimedJob(claimed.job, time.monotonic()) for _ in range(1 + waiting)])
+    in_flight.start_jobs()
+    assert (in_flight.capacity(), in_flight.needs_refill()) == (capacity, needs_refill)
+
+
+def test_a_row_that_cannot_be_read_is_a_claim_that_failed(
+    store: Store, engine: str, session: Session, caplog: pytest.LogCaptureFixture
+) -> None:
+    damage = {
+        "sqlite": "UPDATE __alkstore_job_2 SET created_at = created_at * 1000",
+        "postgres": "UPDATE alkstore._job SET created_at = '20000-01-01' RETURNING id",
+    }
+    store.queue("q").enqueue("damaged")
+    execute(store, damage[engine])
+    store.queue("q").enqueue("good")
+    with store._engine.notifier.subscribe("q", Wakeup()) as subscription:
+        claimer = Claimer(store, subscription, "w", 60)
+        assert claimer.claim(session, 1) == []
+        [good] = claimer.claim(session, 1)
+    assert good.job.payload == "good"
+    assert good.job.alone is False
+    assert "queue 'q': claim failed: date value out of range; trying again" in caplog.text
+
+
+def test_a_claim_counts_from_before_the_call(
+    store: Store, session: Session, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The database may have made it at once, and its answer have been long on the way."""
+    calls: Any = store._calls
+
+    def late(call: Callable[..., Any]) -> Callable[..., Any]:
+        def answer(*values: Any) -> Any:
+            answer = call(*values)
+            time.sleep(0.5)
+            return answer
+
+        return answer
+
+    monkeypatch.setattr(calls, "ack_and_claim", late(calls.ack_and_claim))
+    monkeypatch.setattr(calls, "update_claims", late(calls.update_claims))
+    store.queue("q", visibility_timeout_s=VISIBILITY_S).enqueue(1)
+    with store._engine.notifier.subscribe("q", Wakeup()) as subscription:
+        [claimed] = Claimer(store, subscription, "w", 5.0).claim(session, 1)
+    assert claimed.deadline <= time.monotonic() - 0.5 + VISIBILITY_S
+
+    first, claimed.heartbeat_at = claimed.deadline, 0
+    Heartbeats(store._engine, lambda: [claimed], "w")._send_due(session)
+    assert first < claimed.deadline <= time.monotonic() - 0.5 + VISIBILITY_S
+
+
+def test_what_is_being_sent_is_held(
+    store: Store,
+    session: Session,
+    claimed: ClaimedJob,
+    completer: Completer,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    held: list[list[ClaimedJob]] = []
+    calls: Any = store._calls
+    settle = calls.update_claims
+
+    def watched(*values: Any) -> Any:
+        held.append(completer.claims())
+        return settle(*values)
+
+    monkeypatch.setattr(calls, "update_claims", watched)
+    completer.add(Outcome(claimed, "ack"))
+    completer.flush(session)
+    assert held == [[claimed]]
+    assert completer.claims() == []
+
+
+def test_an_outcome_is_sent_as_long_as_its_claim_may_last(
+    store: Store,
+    session: Session,
+    claimed: ClaimedJob,
+    completer: Completer,
+    monkeypatch: pytest.MonkeyPatch,
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    def settle(*_: Any) -> Any:
+        raise Unavailable("not now")
+
+    monkeypatch.setattr(store._calls, "update_claims", settle)
+    completer.add(Outcome(claimed, "ack"))
+    completer.flush(session)
+    assert completer.claims() == [claimed]
+    claimed.renewed(time.monotonic() - VISIBILITY_S - 10)
+    until(lambda: completer.due_in_s() == 0)
+    completer.flush(session)
+    assert completer.claims() == []
+    assert completer.due_in_s() == inf
+    assert (
+        warnings(caplog)[-1]
+        == "job 1 in queue 'q': the ack could not be sent; the job may run again"
+    )
+
+
+def test_what_no_time_will_cure_ends_it(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
+    def mismatch(*_: Any) -> Any:
+        raise VersionMismatch("another schema")
+
+    monkeypatch.setattr(store._calls, "ack_and_claim", mismatch)
+    monkeypatch.setattr(store._calls, "next_boundary_s", mismatch)
+    worker = Running(store, {"q": print})
+    worker.join()
+    assert isinstance(worker.error, VersionMismatch)
+    with pytest.raises(VersionMismatch):
+        next(store.queue("q").consume("w"))
+    with pytest.raises(VersionMismatch):
+        store.run_schedules(StopToken())

@@ -1,0 +1,206 @@
+"""Worker: what it claims ahead and acks behind, and how many calls that takes."""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from typing import Any
+
+import pytest
+
+import alkstore
+from alkstore import JobHandle, Store
+from alkstore.calls import ClaimRolledBack
+from alkstore.worker import completer
+from alkstore.worker.in_flight import InFlight
+from tests.python.helpers.consumers import alone_on_the_server
+from tests.python.helpers.waiting import until
+from tests.python.helpers.workers import (
+    LONG_S,
+    Calls,
+    Gate,
+    count,
+    is_gone,
+    is_looking,
+    record,
+    running,
+)
+
+
+class Rounds:
+    """How often a worker has looked whether there is something to do."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.number = 0
+        capacity = InFlight.capacity
+
+        def counted(in_flight: InFlight) -> int:
+            self.number += 1
+            return capacity(in_flight)
+
+        monkeypatch.setattr(InFlight, "capacity", counted)
+
+    def pass_by(self, number: int) -> None:
+        end = self.number + number
+        until(lambda: self.number >= end)
+
+
+def test_what_waits_behind_a_long_job_is_given_back_once(
+    store: Store, target: str, gate: Gate, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    rounds = Rounds(monkeypatch)
+    queue = store.queue("q")
+
+    def handle(job: JobHandle) -> None:
+        if job.payload == "long":
+            gate(job)
+
+    with running(store, {"q": handle}, concurrency=8):
+        short = queue.enqueue_batch(range(50))
+        until(lambda: is_gone(queue, *short))
+        longs = queue.enqueue_batch(["long"] * 8, priority=1)
+        until(lambda: len(gate.begun) == 8)
+        behind = queue.enqueue_batch(range(20))
+        until(lambda: all(record(queue, job_id).released for job_id in behind))
+        rounds.pass_by(3)  # in which it could claim them again
+        assert {(record(queue, id).state, record(queue, id).released) for id in behind} == {
+            ("pending", 1)
+        }
+        with alkstore.open(target) as other, running(other, {"q": handle}):
+            until(lambda: is_gone(queue, *behind))
+        gate.open()
+        until(lambda: is_gone(queue, *longs))
+
+
+def test_without_prefetch_no_job_waits_in_a_worker(store: Store, engine: str) -> None:
+    queue = store.queue("q")
+    jobs = queue.enqueue_batch(range(30))
+    most = 0
+
+    def handle(job: JobHandle) -> None:
+        nonlocal most
+        most = max(most, count(store, engine, "state = 'processing'"))
+
+    with running(store, {"q": handle}, concurrency=1, prefetch=0):
+        until(lambda: is_gone(queue, *jobs))
+    # One that is done waits for its ack, another has begun.
+    assert most <= 2
+
+
+def test_jobs_with_a_serial_key_are_not_claimed_ahead(store: Store, engine: str) -> None:
+    """Their keys would wait for a busy worker."""
+    queue = store.queue("q")
+    jobs = [queue.enqueue(n, serial_key=f"{n}") for n in range(30)]
+    most = 0
+
+    def handle(job: JobHandle) -> None:
+        nonlocal most
+        assert job.serial_key == str(job.payload)
+        most = max(most, count(store, engine, "state = 'processing'"))
+
+    with running(store, {"q": handle}, concurrency=1):
+        until(lambda: is_gone(queue, *jobs))
+    assert most <= 2  # one that is done waits for its ack
+
+
+def test_long_jobs_are_not_claimed_ahead(store: Store, engine: str) -> None:
+    queue = store.queue("q")
+    jobs = queue.enqueue_batch(range(8))
+    most = 0
+
+    def handle(job: JobHandle) -> None:
+        nonlocal most
+        time.sleep(0.3)
+        most = max(most, count(store, engine, "state = 'processing'"))
+
+    with running(store, {"q": handle}, concurrency=2):
+        until(lambda: is_gone(queue, *jobs))
+    assert most <= 4
+
+
+def test_acks_and_claims_go_in_groups(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
+    calls = Calls(store, monkeypatch)
+    queue = store.queue("q", visibility_timeout_s=3600)
+    jobs = queue.enqueue_batch(range(1000))
+    begun: Counter[int] = Counter()
+
+    def handle(job: JobHandle) -> None:
+        begun[job.id] += 1
+
+    with running(store, {"q": handle}, concurrency=8):
+        until(lambda: queue.next_due() is None)
+    assert begun == Counter(jobs)
+    assert calls.number["ack"] <= 300
+    assert calls.number["look"] <= 300
+
+
+def test_an_ack_goes_with_the_next_claim(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(
+        completer, "_BATCH_WINDOW_S", LONG_S
+    )  # else it goes alone when that comes late
+    calls = Calls(store, monkeypatch)
+    queue = store.queue("q")
+    jobs = queue.enqueue_batch(range(20))
+    with running(store, {"q": lambda job: None}, prefetch=0):
+        until(lambda: is_gone(queue, *jobs))
+    assert (calls.number["acked with a claim"], calls.number["ack"]) == (20, 0)
+
+
+def test_an_ack_that_is_overdue_after_a_wait_goes_with_the_claim_too(
+    store: Store, gate: Gate, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """As when many quick handlers in a row have not let it have the interpreter."""
+    stale_in_s = InFlight.stale_in_s
+
+    def before_a_wait(in_flight: InFlight) -> float:
+        if in_flight.running():
+            gate.open()
+            until(lambda: not in_flight.running())
+        return stale_in_s(in_flight)
+
+    monkeypatch.setattr(InFlight, "stale_in_s", before_a_wait)
+    monkeypatch.setattr(completer, "_BATCH_WINDOW_S", 0)
+    calls = Calls(store, monkeypatch)
+    queue = store.queue("q")
+    job_id = queue.enqueue(1)
+    with running(store, {"q": gate}, prefetch=0):
+        until(lambda: is_gone(queue, job_id))
+    assert (calls.number["acked with a claim"], calls.number["ack"]) == (1, 0)
+
+
+def test_what_a_handler_has_acked_fails_no_claim(
+    store: Store, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """PostgreSQL would write each failure to its log."""
+    calls: Any = store._calls
+    look = calls.ack_and_claim
+    failed = 0
+
+    def noted(*arguments: Any) -> Any:
+        nonlocal failed
+        try:
+            return look(*arguments)
+        except ClaimRolledBack:
+            failed += 1
+            raise
+
+    monkeypatch.setattr(calls, "ack_and_claim", noted)
+    queue = store.queue("q")
+    jobs = queue.enqueue_batch(range(300))
+    with running(store, {"q": lambda job: job.ack()}, concurrency=2):
+        until(lambda: is_gone(queue, *jobs))
+    assert failed == 0
+
+
+def test_an_idle_worker_makes_no_calls(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
+    """But to check in, every ten seconds."""
+    alone_on_the_server(monkeypatch)
+    calls, rounds = Calls(store, monkeypatch), Rounds(monkeypatch)
+    queue = store.queue("q")
+    with running(store, {"q": lambda job: None}, poll_s=600):
+        job_id = queue.enqueue(1)
+        until(lambda: is_gone(queue, job_id) and is_looking(store, {"q"}))
+        rounds.pass_by(3)  # it may have been in the midst of one, after which it looks again
+        before = calls.number.total()
+        rounds.pass_by(3)
+        assert calls.number.total() == before

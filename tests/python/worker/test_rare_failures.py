@@ -1,0 +1,308 @@
+"""Worker and consume under what is rare: errors that cannot be told, disks that are full."""
+
+from __future__ import annotations
+
+import logging
+import signal
+import sqlite3
+import threading
+import time
+from collections import Counter
+from pathlib import Path
+from typing import Any
+
+import psycopg
+import pytest
+from psycopg.sql import SQL, Identifier
+
+import alkstore
+from alkstore import Fail, JobHandle, Retry, StopToken, Store, Unavailable
+from alkstore.calls import postgres
+from alkstore.calls import sqlite as sqlite_calls
+from alkstore.consume.claimed_job import ClaimedJob
+from alkstore.engines.sqlite import engine as sqlite
+from alkstore.engines.sqlite.connections import switch_to_wal
+from alkstore.stop import Wakeup
+from alkstore.worker.completer import Completer
+from alkstore.worker.in_flight import InFlight
+from alkstore.worker.outcomes import Outcome
+from tests.python.helpers.consumers import Consumer, Seen, until_idle
+from tests.python.helpers.waiting import until
+from tests.python.helpers.workers import (
+    is_gone,
+    locked,
+    record,
+    running,
+    settled,
+    until_prolonged,
+    warnings,
+)
+
+# -- what a handler raises or returns -------------------------------------------------------------
+
+
+class NotesRaise(Exception):
+    __notes__ = property(lambda self: 1 / 0)
+
+
+class FailWhoseTextExits(Fail):
+    def __str__(self) -> str:
+        raise SystemExit
+
+
+class RetryWhoseTextInterrupts(Retry):
+    def __str__(self) -> str:
+        raise KeyboardInterrupt
+
+
+UNTELLABLE: list[tuple[BaseException, str]] = [
+    (NotesRaise(), "NotesRaise"),
+    (SyntaxError("bad", ("f", 1, "no offset", "text")), "SyntaxError"),  # type: ignore[arg-type]
+    (FailWhoseTextExits(), "FailWhoseTextExits"),
+    (RetryWhoseTextInterrupts(delay_s=1000), "RetryWhoseTextInterrupts"),
+]
+
+
+def test_an_error_that_cannot_be_told_costs_no_thread(
+    store: Store, caplog: pytest.LogCaptureFixture
+) -> None:
+    queue = store.queue("q", backoff_base_s=1000)
+
+    def handle(job: JobHandle) -> None:
+        raise UNTELLABLE[job.payload][0]
+
+    with caplog.at_level(logging.INFO, "alkstore"):
+        jobs = queue.enqueue_batch(range(len(UNTELLABLE)))
+        with running(store, {"q": handle}):
+            until(lambda: all(settled(queue, job_id)() for job_id in jobs))
+    told = [(job := record(queue, job_id)).last_error or job.retry_error for job_id in jobs]
+    for text, (_, name) in zip(told, UNTELLABLE, strict=True):
+        assert name in (text or "")  # newer Pythons tell more than the name
+    states = [record(queue, job_id).state for job_id in jobs]
+    assert states == ["pending", "pending", "dead", "pending"]
+
+
+class Unbound:
+    """As a proxy for something that is not there."""
+
+    __class__ = property(lambda self: 1 / 0)
+
+
+def test_a_handler_may_return_what_cannot_be_asked_for_its_class(store: Store) -> None:
+    queue = store.queue("q")
+    job_id = queue.enqueue(1)
+    with running(store, {"q": lambda job: Unbound()}):
+        until(settled(queue, job_id))
+    assert queue.get_job(job_id) is None
+
+
+# -- databases that cannot be written for a while -------------------------------------------------
+
+
+def test_a_connection_that_was_made_while_the_file_was_read_only_is_made_anew(
+    sqlite_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    read_only = True
+
+    def switch(connection: sqlite3.Connection, busy_timeout_s: float) -> None:
+        switch_to_wal(connection, busy_timeout_s)
+        if read_only:  # root may write to any file: so SQLite refuses, with the same code
+            connection.execute("PRAGMA query_only = ON")
+
+    begun: Counter[int] = Counter()
+
+    def handle(job: JobHandle) -> None:
+        nonlocal read_only
+        begun[job.id] += 1
+        until(lambda: any("queue 'q': heartbeat failed" in text for text in warnings(caplog)))
+        read_only = False
+        until_prolonged(queue, job.id)
+
+    with alkstore.open(sqlite_path) as store:
+        queue = store.queue("q", visibility_timeout_s=10)
+        monkeypatch.setattr(sqlite, "switch_to_wal", switch)
+        job_id = queue.enqueue(1)
+        with running(store, {"q": handle}):
+            until(lambda: is_gone(queue, job_id))
+    assert begun == {job_id: 1}
+
+
+NO_SPACE = """
+    CREATE FUNCTION public.no_space() RETURNS trigger LANGUAGE plpgsql AS $$
+    BEGIN RAISE EXCEPTION 'could not extend file' USING ERRCODE = 'disk_full'; END $$;
+    CREATE TRIGGER no_space BEFORE DELETE ON alkstore._job
+    FOR EACH ROW EXECUTE FUNCTION public.no_space()"""
+
+
+def test_a_full_disk_costs_no_claim_that_heartbeats_can_hold(
+    pg_url: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    begun: Counter[int] = Counter()
+
+    def handle(job: JobHandle) -> None:
+        begun[job.id] += 1
+
+    with (
+        alkstore.open(pg_url) as store,
+        psycopg.connect(pg_url, autocommit=True) as connection,
+    ):
+        connection.execute(NO_SPACE)
+        queue = store.queue("q", visibility_timeout_s=10)
+        job_id = queue.enqueue(1)
+        with running(store, {"q": handle}):
+            until(lambda: any("queue 'q': ack failed" in text for text in warnings(caplog)))
+            until_prolonged(queue, job_id)
+            connection.execute("DROP TRIGGER no_space ON alkstore._job")
+            until(lambda: is_gone(queue, job_id))
+    assert begun == {job_id: 1}
+    assert {text for text in warnings(caplog) if "heartbeats" not in text} == {
+        "queue 'q': ack failed: PostgreSQL cannot be used: could not extend file; sending it again"
+    }
+
+
+def test_a_server_that_is_read_only_is_unavailable_and_runners_get_over_it(
+    pg_url: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    with (
+        alkstore.open(pg_url) as store,
+        psycopg.connect(pg_url, autocommit=True) as connection,
+    ):
+        store.schedule("s", "@every 1s", "q", 1)
+        database = SQL("ALTER DATABASE {} ").format(Identifier(connection.info.dbname))
+        connection.execute(database + SQL("SET default_transaction_read_only = on"))
+        refused = "PostgreSQL cannot be used: cannot execute INSERT in a read-only transaction"
+        with alkstore.open(pg_url) as later, pytest.raises(Unavailable, match=f"^{refused}$"):
+            later.queue("q").enqueue(1)
+        stop = StopToken()
+        runner = threading.Thread(target=store.run_schedules, args=(stop,))
+        runner.start()
+        until(lambda: f"scheduler: {refused}; trying again in 0.1 s" in warnings(caplog))
+        connection.execute(database + SQL("RESET default_transaction_read_only"))
+        until(lambda: store.queue("q").next_due())
+        stop.set()
+        runner.join(30)
+        assert not runner.is_alive()
+
+
+@pytest.fixture
+def claims_ahead(monkeypatch: pytest.MonkeyPatch) -> None:
+    """As a worker does whose handlers have been quick so far, on a machine that never pauses."""
+    monkeypatch.setattr(InFlight, "_prefetch_target", lambda in_flight: 100)
+
+
+@pytest.mark.usefixtures("claims_ahead")
+@pytest.mark.parametrize("stops", [False, True])
+def test_what_cannot_be_released_at_once_is_released_later(
+    target: str, engine: str, monkeypatch: pytest.MonkeyPatch, stops: bool
+) -> None:
+    tried: list[str] = []
+    calls: Any = {"sqlite": sqlite_calls, "postgres": postgres}[engine]
+    settle = calls.update_claims
+
+    def watched_settle(make: Any, call: str, *more: Any) -> Any:
+        try:
+            return settle(make, call, *more)
+        finally:
+            tried.append(call)
+
+    def handle(job: JobHandle) -> None:
+        if job.payload == "long":  # all others are claimed already
+            with locked(target):
+                if stops:
+                    worker.stop.set()
+                until(lambda: "release" in tried)
+            until(lambda: all(record(queue, job_id).released for job_id in behind))
+
+    monkeypatch.setattr(calls, "update_claims", watched_settle)
+    with alkstore.open(target, busy_timeout_s=0.1) as store, alkstore.open(target) as observer:
+        queue = observer.queue("q")
+        with running(store, {"q": handle}) as worker:
+            with observer.transaction() as tx:  # the handler needs these names
+                long, *behind = queue.enqueue_batch(["long", *range(20)], tx=tx)
+            until(lambda: is_gone(queue, long))
+
+
+# -- what is claimed ahead of handlers that turn out to be slow -----------------------------------
+
+
+@pytest.mark.usefixtures("claims_ahead")
+def test_what_has_waited_for_a_second_is_given_back_also_behind_jobs_of_less(store: Store) -> None:
+    queue = store.queue("q")
+    slow = queue.enqueue_batch(range(12))
+    with running(store, {"q": lambda job: time.sleep(0.4)}):
+        until(lambda: any((job := queue.get_job(id)) and job.released for id in slow))
+        until(lambda: is_gone(queue, *slow))
+
+
+def test_what_was_not_begun_does_not_pass_for_quick(store: Store) -> None:
+    """Else more is claimed ahead the more has lapsed, until it is dead without a single run."""
+    queue = store.queue("q")
+    queue.enqueue(1)
+    job = queue.claim_one("w")
+    assert job is not None
+    in_flight = InFlight(1, 100, Completer(store._engine.log_throttled))
+    in_flight.add([ClaimedJob(job, time.monotonic() - 300)])
+    assert in_flight.start_jobs() == []
+    assert in_flight.claims() == set()
+    assert in_flight._average_run_s is None
+
+
+def test_a_job_is_kept_until_it_is_known_that_its_handler_was_given_up(store: Store) -> None:
+    store.queue("q").enqueue(1)
+    job = store.queue("q").claim_one("w")
+    assert job is not None
+    completer = Completer(store._engine.log_throttled)
+    in_flight, claimed = InFlight(1, 100, completer), ClaimedJob(job, time.monotonic())
+    in_flight.add([claimed])
+    assert in_flight.start_jobs() == in_flight.abandon() == [claimed]
+    assert in_flight.claims() == set()
+    completer.add(Outcome(claimed, "retry"))
+    assert in_flight.claims() == {claimed}
+    in_flight.finish(claimed, Outcome(claimed, "ack"))  # too late
+    assert completer._pending == [Outcome(claimed, "retry")]
+
+
+# -- wakes and stops ------------------------------------------------------------------------------
+
+
+def test_rings_that_nobody_waits_for_do_not_pile_up() -> None:
+    """As those of wakes for a consumer who always finds a job."""
+    wakeup = Wakeup()
+    for _ in range(1000):
+        wakeup.notify()
+    assert wakeup._rings.qsize() == 1
+    assert wakeup.wait(0)
+    assert not wakeup.wait(0)
+
+
+def test_after_a_thread_that_could_not_be_started_there_are_wakes(
+    store: Store, target: str, monkeypatch: pytest.MonkeyPatch, seen: Seen
+) -> None:
+    def start(thread: threading.Thread) -> None:
+        raise RuntimeError("can't start new thread")
+
+    queue = store.queue("q")
+    with monkeypatch.context() as patch:
+        patch.setattr(threading.Thread, "start", start)
+        with pytest.raises(RuntimeError, match="can't start new thread"):
+            next(queue.consume("w"))
+    with Consumer(queue) as consumer:
+        until_idle(seen, target)
+        queue.enqueue("told by a wake")
+        consumer.expect("told by a wake")
+
+
+def test_a_signal_may_come_before_its_handler_is_known_to_be_there(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    install = signal.signal
+
+    def install_and_raise(number: int, handler: Any) -> Any:
+        before = install(number, handler)
+        if callable(handler):
+            signal.raise_signal(number)
+        return before
+
+    monkeypatch.setattr(signal, "signal", install_and_raise)
+    assert StopToken.on_signals(signal.SIGALRM).is_set()
+    assert signal.getsignal(signal.SIGALRM) is signal.SIG_DFL
