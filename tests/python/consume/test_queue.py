@@ -306,10 +306,10 @@ def test_who_leaves_hands_on_what_he_was_told(store: Store) -> None:
     wakes, first, second = store._engine.notifier, Wakeup(), Wakeup()
     wakes._thread = threading.current_thread()  # one of its own wakes all when it begins to listen
     with wakes.subscribe("q", second) as left_behind, wakes.subscribe("p", Wakeup()) as other:
-        other.look()
+        other.arm()
         with wakes.subscribe("q", first) as leaving:
-            leaving.look()
-            left_behind.look()
+            leaving.arm()
+            left_behind.arm()
             wakes.wake("q")
             assert (leaving.woken, left_behind.woken, other.woken) == (True, False, False)
         until(lambda: left_behind.woken)

@@ -88,7 +88,7 @@ class Calls:
 
         def counted_look(make: Any, queue: str, worker_id: str, n: int, *more: Any) -> Any:
             answers = look(make, queue, worker_id, n, *more)
-            self.number["look"] += 1
+            self.number["ack_and_claim"] += 1
             self.number["acked with a claim"] += len(more[1])
             return answers
 

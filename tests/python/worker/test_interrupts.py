@@ -14,7 +14,7 @@ from alkstore.worker.completer import Completer
 from tests.python.helpers.workers import count
 
 
-@pytest.mark.parametrize("call", ["look", "settle"])
+@pytest.mark.parametrize("call", ["ack_and_claim", "update_claims"])
 def test_a_ctrl_c_during_a_call_strands_nothing(
     store: Store, engine: str, monkeypatch: pytest.MonkeyPatch, call: str
 ) -> None:
@@ -25,13 +25,13 @@ def test_a_ctrl_c_during_a_call_strands_nothing(
     signals = [signal.SIGINT]
 
     def interrupted(*arguments: Any) -> Any:
-        answer = made(*arguments) if call == "look" else None
+        answer = made(*arguments) if call == "ack_and_claim" else None
         if signals:
             signal.raise_signal(signals.pop())
         return answer or made(*arguments)
 
     monkeypatch.setattr(store._calls, call, interrupted)
-    if call == "settle":  # or all acks might go with claims
+    if call == "update_claims":  # or all acks might go with claims
         monkeypatch.setattr(Completer, "pending_acks", lambda outcomes, queue: [])
     done: list[int] = []
     with pytest.raises(KeyboardInterrupt):

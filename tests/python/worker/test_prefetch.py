@@ -131,7 +131,7 @@ def test_acks_and_claims_go_in_groups(store: Store, monkeypatch: pytest.MonkeyPa
         until(lambda: queue.next_due() is None)
     assert begun == Counter(jobs)
     assert calls.number["ack"] <= 300
-    assert calls.number["look"] <= 300
+    assert calls.number["ack_and_claim"] <= 300
 
 
 def test_an_ack_goes_with_the_next_claim(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:

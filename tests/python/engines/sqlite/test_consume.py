@@ -267,7 +267,7 @@ class Database:
     def data_version(self) -> tuple[int, int]:
         return self.version
 
-    def make(self, call: object) -> float | None:  # which is next_due_s
+    def execute(self, call: object) -> float | None:  # which is next_due_s
         self.questions += 1
         return self.due_s
 
