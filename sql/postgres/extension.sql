@@ -1,6 +1,6 @@
 \echo Use "CREATE EXTENSION alkstore" to load this file. \quit
--- alkstore {version} as an extension: in the schema that CREATE EXTENSION names. The default is usually public, which is
--- everybody's: instead of it a schema alkstore is made.
+-- Installs alkstore {version} as an extension, in the schema that CREATE EXTENSION names. If that schema is public, which is the
+-- usual default and is shared with other roles, the script creates the schema alkstore instead.
 SET LOCAL search_path = pg_catalog, pg_temp;
 
 SELECT set_config('alkstore.as_extension', 'on', true),
@@ -9,7 +9,7 @@ FROM pg_catalog.pg_namespace n WHERE n.oid = '@extschema@'::regnamespace;
 
 -- {installer}
 
--- What a dump of the extension carries: the rows, for all else is CREATE EXTENSION's.
+-- Make pg_dump include the contents of the tables and sequences. CREATE EXTENSION recreates everything else.
 DO $$
 DECLARE
   data regclass;

@@ -1,20 +1,21 @@
--- Prints the script of a front: a database without jobs, whose calls and views are those of alkstore, and are carried out on
--- several servers, its shards, by PL/Proxy. docs/operations/scaling.md tells what that gives and takes.
+-- Prints the script that sets up a router: a database that stores no jobs, and uses PL/Proxy to forward alkstore's calls and
+-- views to several servers, its shards. docs/operations/scaling.md describes the trade-offs.
 --
---   psql -X -f sql/postgres/front.sql SHARD | psql -X FRONT
+--   psql -X -f sql/postgres/front.sql SHARD | psql -X ROUTER
 --
--- Names, arguments and types are read from the shard's catalog; written here is only where a call goes, and whom it wakes.
--- The front must have a server `alkstore` of PL/Proxy, whose options p0, p1, … are the shards. The script is one transaction, for
--- a superuser. Run both again for a new shard, and after an upgrade of the shards.
+-- Names, arguments and types are read from the shard's catalog. This file defines only which shard each call goes to, and which
+-- queue it notifies. The router must have a PL/Proxy foreign server named `alkstore`, whose options p0, p1 and so on are the
+-- shards. The printed script is one transaction, and must be run by a superuser. Run the pipeline again after adding a shard or
+-- upgrading the shards.
 \set QUIET on
 \set ON_ERROR_STOP on
 \pset format unaligned
 \pset tuples_only on
 SET search_path = pg_catalog, pg_temp;
 
--- Each SELECT from here on prints a part of the script; nothing is changed on the shard that is read.
+-- Each SELECT below prints a part of the script. Printing changes nothing on the shard.
 
--- What is the same for every front. The schema alkstore has what callers see, alkstore_front what leads to the shards.
+-- The part that is the same for every router. The schema alkstore has the public API, and alkstore_front the PL/Proxy functions.
 SELECT E'\\set QUIET on\n\\set ON_ERROR_STOP on' || $script$
 BEGIN;
 SET LOCAL search_path = pg_catalog, pg_temp;
@@ -52,7 +53,8 @@ AS $$
   SELECT queue FROM alkstore.queue_stats UNION SELECT queue FROM alkstore.schedules UNION SELECT stream FROM alkstore.streams;
 $$;
 
--- The last id that a shard has given. One that is still in the first range moves to its own.
+-- Returns the last job ID that a shard has assigned. Shard n uses the IDs from n * range upwards; a shard whose sequence is still
+-- in the range of shard 0 is first moved to its own.
 CREATE OR REPLACE FUNCTION alkstore_front.last_id(shard integer, range bigint) RETURNS bigint LANGUAGE plproxy
 AS $$
   CLUSTER 'alkstore'; RUN ON $1;
@@ -62,7 +64,7 @@ $$;
 
 DO $$
 DECLARE
-  range CONSTANT bigint := 1e14;  -- ids of up to 90 shards stay below 2^53, where JavaScript is exact
+  range CONSTANT bigint := 1e14;  -- keeps the IDs of up to 90 shards below 2^53, so they are exact in JavaScript
   shards text[] := ARRAY(
     SELECT o.option_value FROM pg_foreign_server s, pg_options_to_table(s.srvoptions) o
     WHERE s.srvname = 'alkstore' AND o.option_name ~ '^p(artition_)?[0-9]+$');
@@ -72,7 +74,8 @@ BEGIN
   IF cardinality(shards) > (SELECT count(DISTINCT s) FROM unnest(shards) s) THEN
     RAISE EXCEPTION 'foreign server alkstore lists the same shard twice' USING ERRCODE = 'object_not_in_prerequisite_state';
   END IF;
-  -- Only once, and the operator's from then on: a new shard must not send calls away from their jobs.
+  -- The default routing function takes the first 32 bits of the name's MD5 modulo the number of shards. It is created only once,
+  -- and the operator maintains it from then on: adding a shard must not route a queue away from its jobs.
   IF to_regproc('alkstore_front.shard') IS NULL THEN
     EXECUTE format(
       $f$CREATE FUNCTION alkstore_front.shard(name text) RETURNS bigint RETURN ('x' || left(md5(name), 8))::bit(32)::bigint %% %s$f$,
@@ -84,8 +87,8 @@ BEGIN
         USING ERRCODE = 'object_not_in_prerequisite_state', HINT = 'Start with empty shards, or with this shard as the only one.';
     END LOOP;
   END IF;
-  -- PL/Proxy would take any number modulo the number of shards, and the name would lose its jobs when that shard is added. A shard
-  -- counts only once this script has given it its ids.
+  -- Reject shard numbers that are out of range. PL/Proxy would reduce them modulo the number of shards, and the name would be
+  -- separated from its jobs when that shard is added. A shard is in range only once this script has assigned its job IDs.
   EXECUTE format(
     $f$CREATE OR REPLACE FUNCTION alkstore_front.checked_shard(name text) RETURNS bigint LANGUAGE plpgsql AS $body$
     DECLARE
@@ -114,14 +117,14 @@ BEGIN
   END LOOP;
 END $$;
 
--- Raises a refusal without the prefixes that PL/Proxy has added, and its internal_error, which is all that it has for a shard out
--- of reach, as connection_failure. For any other error it returns.
+-- Raises a shard's AK error again without the prefixes that PL/Proxy has added. PL/Proxy reports an unreachable shard only as
+-- internal_error (XX000), which is raised as connection_failure. For any other error, the function returns.
 CREATE OR REPLACE FUNCTION alkstore_front.raise_again(code text, said text, hint text) RETURNS void LANGUAGE plpgsql
 AS $$
 BEGIN
   IF code = 'XX000' THEN
     RAISE connection_failure USING MESSAGE = said;
-  ELSIF code LIKE 'AK%' AND said !~ '^invalid_' THEN  -- the router's own refusals have no prefix
+  ELSIF code LIKE 'AK%' AND said !~ '^invalid_' THEN  -- errors raised by the router itself have no prefix
     RAISE USING ERRCODE = code, MESSAGE = substring(said, '(?:\] REMOTE [^:]*: )(.*)'), HINT = regexp_replace(hint, '^Remote hint: ', '');
   END IF;
 END $$;
@@ -130,7 +133,7 @@ CREATE OR REPLACE FUNCTION alkstore_front.unschedule_elsewhere(text, text) RETUR
 AS $$ CLUSTER 'alkstore'; RUN ON ALL; SELECT alkstore.unschedule(s.name) FROM alkstore.schedules s WHERE s.name = $1 AND s.queue <> $2; $$;
 $script$;
 
--- What the front does by itself, as any installation does: wakes, messages, rights.
+-- Copy the functions that run on the router itself: wake-up notifications, pub/sub messages and grants.
 SELECT pg_get_functiondef(p.oid) || ';'
 FROM pg_catalog.pg_proc p
 WHERE p.pronamespace = 'alkstore'::regnamespace AND (p.proname ~ '^grant_' OR p.proname = ANY ('{
@@ -138,7 +141,7 @@ WHERE p.pronamespace = 'alkstore'::regnamespace AND (p.proname ~ '^grant_' OR p.
   _notify_if_always, notify_default, set_notify_default, revoke_all, _grant, _revoke_defaults, _rights}'))
 ORDER BY p.proname;
 
--- The types, and one for the rows of each view. Column by column, since an earlier front has some of them.
+-- Create the composite types, and a row type for each view. Attributes are added one by one, since an existing router has some.
 SELECT format(
   E'DO $$\nBEGIN\n  BEGIN CREATE TYPE %s AS (); EXCEPTION WHEN duplicate_object THEN END;\n%sEND $$;', t.name,
   string_agg(
@@ -152,8 +155,9 @@ CROSS JOIN format('%s.%I', CASE c.relkind WHEN 'v' THEN 'alkstore_front' ELSE 'a
 WHERE c.relnamespace = 'alkstore'::regnamespace AND c.relkind IN ('c', 'v') AND c.relname !~ '^_'
 GROUP BY t.name ORDER BY t.name;
 
--- Each view and call is two functions: one of PL/Proxy, and one around it for what that cannot do: take a payload of any type, wake,
--- and keep a refusal as it is. This is the outer one as a pattern for format(): name, arguments, result, variable, statements.
+-- Each view and call needs two functions: an inner PL/Proxy function, and a wrapper that does what PL/Proxy cannot. The wrapper
+-- accepts a payload of any type, sends wake-up notifications and preserves error messages. This is its format() template, whose
+-- arguments are the name, the parameters, the result type, a variable declaration and the statements.
 SELECT $outer$
 CREATE OR REPLACE FUNCTION %s(%s) RETURNS %s
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET bytea_output = hex SET datestyle = iso
@@ -168,7 +172,7 @@ EXCEPTION WHEN OTHERS THEN
   RAISE;
 END $$;$outer$ AS outer \gset
 
--- The views have the rows of all shards, the doctor's in its order.
+-- Each view returns the rows of all shards. The doctor view also keeps its ORDER BY.
 SELECT format(
   $view$
 CREATE OR REPLACE FUNCTION alkstore_front.%1$I() RETURNS SETOF alkstore_front.%1$I LANGUAGE plproxy
@@ -184,7 +188,8 @@ COMMENT ON VIEW alkstore.%1$I IS %4$L;$view$,
 FROM pg_catalog.pg_class v WHERE v.relnamespace = 'alkstore'::regnamespace AND v.relkind = 'v' AND v.relname !~ '^_'
 ORDER BY v.relname;
 
--- The calls. The outer function of each has up to four steps: refuse to write in a read-only transaction, call the inner one, wake, return.
+-- The calls. Each wrapper has up to four steps: reject a write in a read-only transaction, call the inner function, send a
+-- wake-up notification, and return the result.
 WITH call AS (
   SELECT
     p.proname AS name, pg_get_function_arguments(p.oid) AS arguments, pg_get_function_result(p.oid) AS result,
@@ -192,12 +197,12 @@ WITH call AS (
       AS shape,
     array_to_string(p.proargnames[p.pronargs + 1:], ', ') AS outputs,
     replace(pg_get_function_identity_arguments(p.oid), 'anycompatible', 'text') AS sent,
-    -- format() prints a payload; a cast could be the caller's own function.
+    -- A payload is converted to text with format(), because a cast could be a function that the caller defined.
     (SELECT format('alkstore_front.%I(%s)', p.proname, string_agg(
        format(CASE WHEN a.type = 'anycompatible'::regtype THEN 'CASE WHEN $%1$s IS NOT NULL THEN format(''%%s'', $%1$s) END' ELSE '$%s' END, a.n),
        ', ' ORDER BY a.n))
      FROM unnest(p.proargtypes) WITH ORDINALITY a (type, n)) AS inner_call,
-    -- The name by which it finds its shard; NULL: it goes to all. Schedules and check-ins lie with their queue.
+    -- The name that selects the shard, or NULL to run on all shards. Schedules and check-ins are stored with their queue.
     CASE
       WHEN p.proname IN ('unschedule', 'fire_schedules', 'check_out', 'payload_limit', 'set_payload_limit') THEN NULL
       WHEN p.proname IN ('schedule', 'check_in') THEN 'queue'
@@ -205,7 +210,8 @@ WITH call AS (
       WHEN p.proargnames[1] = 'outbox' THEN '''__alkstore_outbox_'' || $1'
       ELSE '$1'
     END AS route,
-    -- The queue that it wakes: listeners are here, and hear nothing of the shards. Any job that ends may have a successor of its serial_key.
+    -- The queue to notify. Listeners connect to the router and do not receive the shards' notifications. Calls that end a job
+    -- also notify, because the next job with its serial_key may have become ready.
     CASE
       WHEN p.proname IN ('enqueue', 'enqueue_batch', 'retry', 'release', 'revive', 'resume', 'ack', 'ack_batch', 'fail', 'cancel') THEN '$1'
       WHEN p.proname IN ('outbox_enqueue', 'outbox_cancel') THEN '''__alkstore_outbox_'' || $1'
@@ -219,18 +225,21 @@ SELECT
     E'\nCREATE OR REPLACE FUNCTION alkstore_front.%1$I(%2$s) RETURNS %3$s LANGUAGE plproxy\n'
     'AS $$ CLUSTER ''alkstore''; RUN ON %4$s; TARGET alkstore.%1$I; $$;',
     c.name, c.sent, CASE WHEN c.route IS NULL AND c.shape <> 'set' THEN 'SETOF ' ELSE '' END || c.result,
-    coalesce('alkstore_front.checked_shard(coalesce(' || c.route || ', ''''))', 'ALL'))  -- a NULL is for some shard to refuse
+    -- A NULL name is routed like the empty one, so that a shard rejects it with the usual error.
+    coalesce('alkstore_front.checked_shard(coalesce(' || c.route || ', ''''))', 'ALL'))
   || format(
     :'outer', 'alkstore.' || c.name, c.arguments, c.result, CASE c.shape WHEN 'value' THEN format('answer %s;', c.result) END,
     concat_ws(
       E';\n  ',
-      CASE WHEN c.name !~ 'get_job|next_due|read_stream|last_offset|^payload_limit' THEN  -- the shard knows nothing of the caller's transaction
+      -- The router checks for a read-only transaction, because the shard runs the call in a transaction of its own.
+      CASE WHEN c.name !~ 'get_job|next_due|read_stream|last_offset|^payload_limit' THEN
         $$IF current_setting('transaction_read_only')::boolean THEN
     RAISE read_only_sql_transaction USING MESSAGE = 'cannot make this call in a read-only transaction';
   END IF$$ END,
       format(
         CASE
-          -- With another queue a schedule may come to another shard. It keeps its next boundary, and leaves the old shard last.
+          -- Changing a schedule's queue may move it to another shard. It keeps its next run time, and is removed from the old
+          -- shard last. The advisory lock serializes concurrent changes to one schedule.
           WHEN c.name = 'schedule' THEN $$PERFORM pg_advisory_xact_lock(hashtextextended('alkstore.schedule ' || name, 0));
   start_at := coalesce(start_at, (
     SELECT min(s.next_run_at) FROM alkstore.schedules s WHERE (s.name, s.spec) = (schedule.name, schedule.spec)));
@@ -260,11 +269,12 @@ DECLARE
   statement text;
 BEGIN
   FOR statement IN
-    -- A view calls its function with the rights of who looks. Nobody else reaches it, in a schema that nobody may enter.
+    -- A view calls its function with the reader's privileges. The function cannot be called directly, because no other role has
+    -- USAGE on its schema.
     SELECT format('GRANT EXECUTE ON FUNCTION %s TO PUBLIC', p.oid::regprocedure)
     FROM pg_proc p WHERE p.pronamespace = 'alkstore_front'::regnamespace AND p.proname ~ '^view_'
     UNION ALL
-    -- A call that has got more optional arguments takes the place of the one before, and its grants.
+    -- A function that has gained optional arguments replaces its earlier overload and inherits its grants.
     SELECT concat(
       (SELECT string_agg(format('GRANT EXECUTE ON FUNCTION %s TO %s; ', n.oid::regprocedure, a.grantee::regrole), '')
        FROM aclexplode(o.proacl) a),

@@ -1,7 +1,7 @@
 -- alkstore {version} for PostgreSQL (14 or later), in one file. Run it with any client.
--- It installs into the schema alkstore, or into another:  SET alkstore.schema = 'jobs';
--- It upgrades what an earlier release has installed, while workers run. All or nothing; a second run only recreates missing
--- objects; any number may run at once.
+-- It installs into the schema alkstore. To use another schema, first run:  SET alkstore.schema = 'jobs';
+-- It also upgrades an earlier release, without stopping workers. The script is atomic, and concurrent runs are safe. Running it
+-- again only recreates missing objects.
 DO $alkstore_installer$
 DECLARE
   parts text[] := ARRAY[$alkstore_body$
@@ -19,13 +19,14 @@ BEGIN
   target := coalesce(nullif(current_setting('alkstore.schema', true), ''), 'alkstore');
   mark := '@' || md5(target) || '@';
   FOREACH part IN ARRAY parts LOOP
-    -- Marks and quotes become ones that the schema's name does not contain.
+    -- Substitute the schema name, inside and outside string literals. The placeholder and the dollar quotes are first replaced by
+    -- ones that contain the name's hash, so that the name itself cannot contain them.
     part := replace(part, '@alkstore@', mark);
     part := replace(part, '$$', '$alkstore_' || md5(target) || '$');
     part := replace(part, '''' || mark, '''' || replace(quote_ident(target), '''', ''''''));
     BEGIN
       EXECUTE replace(part, mark, quote_ident(target));
-    EXCEPTION WHEN OTHERS THEN  -- raised anew without its context, which is all of the above
+    EXCEPTION WHEN OTHERS THEN  -- raise it again without its context, which would quote the whole script
       GET STACKED DIAGNOSTICS hint = PG_EXCEPTION_HINT;
       IF hint = '' THEN
         RAISE EXCEPTION USING ERRCODE = SQLSTATE, MESSAGE = SQLERRM;

@@ -1,5 +1,6 @@
--- Scales throughput on a Citus cluster: every worker node has a plain alkstore, and one function on the coordinator enqueues there
--- in the caller's transaction. Workers and operators connect to the nodes. See docs/operations/scaling.md.
+-- Scales throughput on a Citus cluster. Every worker node has an ordinary alkstore installation, and this script creates a
+-- function on the coordinator that enqueues on one of the nodes in the caller's transaction. Workers and operators connect to the
+-- nodes. See docs/operations/scaling.md.
 --
 -- Install alkstore on each node first, and not on the coordinator. Then run this on the coordinator, as the same role. Running it
 -- again is harmless.
@@ -7,7 +8,7 @@
 SET client_min_messages = warning;
 CREATE SCHEMA IF NOT EXISTS alkstore_nodes;
 
--- Stays empty. Its shards decide which node a route belongs to.
+-- This table stays empty. Its shards determine which node each route belongs to.
 CREATE TABLE IF NOT EXISTS alkstore_nodes.route (route text);
 SELECT pg_catalog.create_distributed_table('alkstore_nodes.route', 'route', colocate_with => 'none')
 WHERE NOT EXISTS (SELECT 1 FROM pg_catalog.pg_dist_partition p WHERE p.logicalrelid = 'alkstore_nodes.route'::regclass);

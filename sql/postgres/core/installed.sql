@@ -1,7 +1,17 @@
--- Whether there is anything to do: alkstore.installed is true when this version is there, or a later one. An earlier one is
--- upgraded: alkstore.upgrade_from is its number. If objects of this version are missing, it is repaired by an upgrade from itself.
--- What is found is read and not called: it could be anybody's, and would run with the installer's rights. The Python package asks the
--- same query when it opens a database.
+-- First installer step: finds out what is installed, and decides whether to install, upgrade, repair or do nothing. A repair is
+-- an upgrade from the current version to itself, and runs when objects are missing.
+--
+-- The existing objects are inspected in the catalogs and never called. They could belong to any role, and would run with the
+-- installer's privileges. The Python package extracts the inner query and runs it when it opens a database.
+--
+-- Changes: no tables. To upgrade or repair, it switches to the role that owns the schema. It sets these for the later steps:
+--   alkstore.installed      true if this version is complete or a later one is installed; the other steps are then skipped
+--   alkstore.upgrade_from   the installed version as an array, such as {0,4,1}; empty for a new installation
+--   alkstore.objects        JSON: the names of all objects of this version, by kind
+--   alkstore.lost           JSON: the missing tables that held user data (upgrades and repairs only)
+--   alkstore.new_sequences  true if a sequence may be recreated and must be advanced (upgrades and repairs only)
+-- Locks: the installer lock (advisory key 7021796452613521) until commit, unless there is nothing to do. It polls for the lock
+--   every 100 ms, for up to 60 seconds.
 DO $$
 DECLARE
   brought text := '0.6.0';
@@ -20,9 +30,12 @@ BEGIN
   PERFORM set_config('alkstore.installed', 'false', true), set_config('alkstore.upgrade_from', '', true);
   LOOP
     SELECT f.version, f.stranger, f.expected, f.missing, f.lost INTO version, stranger, expected, missing, lost FROM (
-      -- A stranger is an owner other than the schema's, or one whom the current role need not trust: neither itself, nor a
-      -- role granted to it, the database's owner or a superuser. Who may grant a role could grant it to a superuser, or on
-      -- PostgreSQL 14 itself to anybody, as a trap; pg_has_role says yes to every superuser.
+      -- The column "stranger" is an owner that makes the installation unsafe to use: one that differs from the schema's owner, or
+      -- that is not the current role, a role granted to it, the database's owner or a superuser.
+      --
+      -- An attacker could appear trusted by granting a role to the victim, so two kinds of membership are ignored: those that a
+      -- role granted in itself (which PostgreSQL 14 allows), and those that a non-superuser granted to a superuser. pg_has_role
+      -- cannot be used, because it is always true for a superuser.
       WITH RECURSIVE me AS (SELECT r.oid, r.rolsuper FROM pg_catalog.pg_roles r WHERE r.rolname = current_user),
       trusted (id) AS (
         SELECT me.oid FROM me
@@ -101,7 +114,8 @@ BEGIN
     ) f;
     is_complete := string_to_array(version, '.')::int[] > string_to_array(brought, '.')::int[] OR version = brought AND missing IS NULL;
     EXIT WHEN alone OR is_complete;
-    -- One installs at a time. Anybody can take this lock, so nobody waits for it for ever, or without need.
+    -- Only one installer runs at a time. Any role can take this lock, so the wait is limited, and the loop inspects the schema
+    -- again each time in case another installer has finished the work.
     alone := pg_try_advisory_xact_lock(7021796452613521);
     CONTINUE WHEN alone;
     IF clock_timestamp() > give_up_at THEN
@@ -116,7 +130,7 @@ BEGIN
   END LOOP;
   PERFORM set_config('alkstore.objects', expected::text, true);
   IF version IS NULL THEN
-    RETURN;  -- what is there instead is judged by the next part
+    RETURN;  -- a new installation; core/schema.sql checks any existing schema
   ELSIF stranger IS NOT NULL THEN
     RAISE EXCEPTION 'alkstore in schema % belongs to %', 'alkstore', stranger
       USING ERRCODE = 'object_not_in_prerequisite_state',
@@ -163,7 +177,7 @@ BEGIN
     PERFORM set_config('alkstore.lost', coalesce(lost::text, '[]'), true),
       set_config('alkstore.new_sequences', (lost IS NOT NULL OR version = brought AND strpos(listed, 'sequence ') > 0)::text, true);
     PERFORM set_config('alkstore.upgrade_from', string_to_array(version, '.')::text, true);
-    -- All that is new belongs to who owns the rest.
+    -- Create new objects as the role that owns the existing ones.
     PERFORM set_config('role', r.rolname, true)
     FROM pg_catalog.pg_namespace n JOIN pg_catalog.pg_roles r ON r.oid = n.nspowner
     WHERE n.oid = to_regnamespace('alkstore') AND r.rolname <> current_user;

@@ -1,6 +1,8 @@
--- Names: text of 1 to 255 bytes. NUL cannot occur in PostgreSQL text.
--- A check gives its value back, to be assigned: a PERFORM would be a query, and cost several times as much. In SQL it becomes part
--- of the caller's expression, so that a good name costs no call.
+-- Checks for names, which are text of 1 to 255 bytes. PostgreSQL text cannot contain NUL, so that needs no check.
+--
+-- Each check returns its value so that the caller can use an assignment: PERFORM runs a query, which costs several times as much.
+-- The checks are SQL functions, which are inlined into the caller's expression. Only an invalid name costs a function call, to
+-- _refuse_name, which raises AK001.
 CREATE OR REPLACE FUNCTION alkstore._refuse_name(what text, name text) RETURNS text
 LANGUAGE plpgsql STABLE
 AS $$
@@ -18,7 +20,7 @@ CREATE OR REPLACE FUNCTION alkstore._check_name(what text, name text) RETURNS te
 LANGUAGE sql STABLE
 AS $$ SELECT CASE WHEN octet_length(name) BETWEEN 1 AND 255 THEN name ELSE alkstore._refuse_name(what, name) END $$;
 
--- Names that a user chooses for a shared thing; the prefix __alkstore_ is the engine's own.
+-- For the names of shared objects, such as queues, streams and locks. The prefix __alkstore_ is reserved for internal names.
 CREATE OR REPLACE FUNCTION alkstore._check_public_name(what text, name text) RETURNS text
 LANGUAGE sql STABLE
 AS $$

@@ -1,6 +1,9 @@
--- payload_limit, set_payload_limit, and the checks that every new payload passes.
+-- payload_limit and set_payload_limit read and set the maximum payload size. This file also has the checks for new payloads.
+--
+-- Changes: set_payload_limit inserts, updates or deletes one row of _setting.
+-- Locks: that row; it waits for a concurrent change.
 
--- Settings of the whole installation. A setting at its default has no row.
+-- Settings for the whole installation: payload_limit (in bytes) and notify_always (1). A setting at its default has no row.
 CREATE TABLE IF NOT EXISTS alkstore._setting (
   name  text COLLATE "C" PRIMARY KEY,
   value bigint NOT NULL
@@ -16,8 +19,9 @@ unless `set_payload_limit` has raised it.
 Example:
   SELECT alkstore.payload_limit();';
 
--- The limit cannot go below the default, so that a payload of up to 64 MiB never costs a look at the table. It cannot go above
--- 256 MiB, because SQLite returns a claim as one JSON text of at most 1 GB, in which escaping can double the payload.
+-- The limit cannot go below the default of 64 MiB (67108864), so that payloads up to that size need no lookup in _setting. It
+-- cannot go above 256 MiB (268435456), because SQLite returns a claim as one JSON text of at most 1 GB, in which escaping can
+-- double the payload.
 CREATE OR REPLACE FUNCTION alkstore.set_payload_limit(max_bytes bigint) RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
@@ -44,10 +48,11 @@ Example:
   SELECT alkstore.set_payload_limit(134217728);';
 
 -- Returns the value as JSON, or raises AK002. For a batch the limit applies to each element of the array.
--- The exception block costs only a subtransaction without an id, since it writes nothing.
--- format() prints a value of any type; a cast could be the caller's own function, run with the rights of our owner.
+-- The exception block is cheap: it writes nothing, so its subtransaction gets no transaction ID.
+-- The value is converted with format(), because a cast could be a function that the caller defined, which would then run with the
+-- privileges of alkstore's owner.
 CREATE OR REPLACE FUNCTION alkstore._check_payload(payload anycompatible, is_batch boolean DEFAULT false) RETURNS json
-LANGUAGE plpgsql STABLE SET bytea_output = hex  -- in which no blob is JSON
+LANGUAGE plpgsql STABLE SET bytea_output = hex  -- hex output is never valid JSON, so a bytea payload is always rejected
 AS $$
 DECLARE
   json_text text := format('%s', payload);
@@ -78,7 +83,7 @@ EXCEPTION
       USING ERRCODE = 'AK002', HINT = 'Use at most 500 levels of arrays and objects.';
 END $$;
 
--- The argument of enqueue_batch and publish_batch.
+-- Checks the payloads argument of enqueue_batch and publish_batch, and returns it as a JSON array.
 CREATE OR REPLACE FUNCTION alkstore._check_batch(payloads anycompatible) RETURNS json
 LANGUAGE plpgsql STABLE
 AS $$

@@ -1,11 +1,15 @@
--- Roles: what a producer, a worker, a scheduler, a viewer and an operator may call. None of them gets rights on tables.
--- These functions run with the rights of who calls them: they grant what the caller could grant by hand, and no more.
+-- The grant_* functions give a role the privileges of a producer, worker, scheduler, viewer or operator, as listed in
+-- core/rights.sql, and revoke_all takes them away. No role gets privileges on tables. These functions are not SECURITY DEFINER,
+-- so they can grant only what the caller could grant by hand.
+--
+-- Changes: privileges in the system catalogs; none of alkstore's tables.
+-- Locks: only those that GRANT and REVOKE take.
 
 CREATE OR REPLACE FUNCTION alkstore._grant(role text, kind text) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$
 DECLARE
-  -- GRANT takes even a quoted "public" for everybody; no role has that name.
+  -- The cast rejects the name "public", which no role can have. GRANT would treat it as PUBLIC even when it is quoted.
   grantee regrole := format('%I', role)::regrole;
   names text[] := alkstore._rights(kind);
   schema_id regnamespace := (
@@ -30,10 +34,11 @@ END $$;
 -- A restore without privileges leaves PostgreSQL's defaults: PUBLIC may execute every function, and ALTER DEFAULT PRIVILEGES applies.
 -- Only the missing USAGE on the schema keeps roles out, so the defaults are revoked before a grant gives a role that USAGE.
 --
--- Two privileges that are of no use to anybody but the owner serve as markers:
---   PUBLIC may execute revoke_all          the defaults are in force. Single functions granted to PUBLIC are deliberate, and stay.
---   a role may execute this function,      the role depended on PUBLIC, and keeps every call until it gets a grant of its own.
---   but not revoke_all
+-- Two privileges that only the owner has any use for serve as markers:
+-- 1. If PUBLIC may execute revoke_all, the defaults are in force. Otherwise, functions granted to PUBLIC were granted
+--    deliberately and are left alone.
+-- 2. If a role may execute this function but not revoke_all, it used to depend on the grants to PUBLIC. It keeps access to every
+--    call until a grant function is run for it.
 CREATE OR REPLACE FUNCTION alkstore._revoke_defaults(role text) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$
@@ -51,7 +56,7 @@ BEGIN
     RAISE EXCEPTION 'role % cannot grant access to schema %, which belongs to %', quote_ident(current_user), schema_id, owner
       USING ERRCODE = 'insufficient_privilege', HINT = format('Run SET ROLE %s first.', owner);
   ELSIF restored AND has_schema_privilege('public', schema_id, 'USAGE') THEN
-    -- The grant opens nothing, and there is no list of the roles that a REVOKE would lock out.
+    -- Every role has access already, and there is no way to list the roles that a REVOKE would lock out.
     RAISE WARNING 'every role, including %, can call every function in schema %', target, schema_id
       USING HINT = format('To restrict roles to their grants, run REVOKE ALL ON SCHEMA %s FROM PUBLIC and grant again.', schema_id);
     RETURN;
@@ -76,7 +81,8 @@ BEGIN
     EXECUTE format('REVOKE ALL ON ALL FUNCTIONS IN SCHEMA %s FROM PUBLIC', schema_id);
   END IF;
 
-  -- Default privileges that reach the role, directly or through a group. A grantee that has USAGE already may depend on them.
+  -- Revoke the default privileges that apply to the role, directly or through a group. Other grantees that already have USAGE on
+  -- the schema may depend on theirs, and keep them.
   FOR other IN
     SELECT DISTINCT k.objects, CASE a.grantee WHEN 0 THEN 'public' ELSE pg_get_userbyid(a.grantee) END AS grantee
     FROM pg_catalog.pg_default_acl d
@@ -181,8 +187,8 @@ roles. Only the owner of the schema can call this function.
 Example:
   SELECT alkstore.revoke_all(''example_app'');';
 
--- PostgreSQL lets everybody execute a new function and use a new type, and default privileges of the installing role may
--- have given anything to anybody; here nobody may anything until granted. An upgrade gives back what was there before.
+-- Installer step: revoke everything from everyone but the owner. PostgreSQL lets PUBLIC execute new functions and use new types,
+-- and the installing role's default privileges may grant more. In an upgrade, core/upgraded.sql then restores the earlier grants.
 DO $$
 DECLARE
   grantee text;

@@ -1,5 +1,9 @@
--- Restores what CREATE TABLE IF NOT EXISTS cannot, and makes the remaining rows consistent with tables that were recreated empty.
--- It runs before the views, which refer to the sequences.
+-- Installer step for upgrades and repairs. It restores the primary keys and identity sequences that CREATE TABLE IF NOT EXISTS
+-- cannot, and makes the remaining rows consistent with tables that were recreated empty (listed in alkstore.lost). It runs before
+-- the views are created, because they refer to the sequences.
+--
+-- Changes: _keyed_job if it or _job was lost; _place if _event was lost.
+-- Locks: ACCESS EXCLUSIVE on each table that it alters, waiting up to the lock_timeout set by core/upgrade.sql.
 DO $$
 DECLARE
   schema_id regnamespace := to_regnamespace('alkstore');
@@ -34,7 +38,8 @@ BEGIN
     DELETE FROM alkstore._keyed_job;  -- the key of a lost job would block its serial_key forever
   END IF;
   IF strpos(current_setting('alkstore.lost'), '"_keyed_job"') > 0 THEN
-    -- The jobs have their keys too. Of each serial_key, one job that has been claimed has the turn.
+    -- Rebuild the rows from the keys stored in _job. For each serial_key, at most one job that has been claimed gets turn 0
+    -- (started). Blocked jobs get turn 2, and the rest get turn 1 (not started).
     INSERT INTO alkstore._keyed_job (job_id, queue, unique_key, serial_key, turn)
     SELECT j.id, j.queue, CASE WHEN j.is_newest AND j.attempts = 0 THEN j.unique_key END, j.serial_key,
       CASE WHEN j.serial_key IS NULL THEN 1 WHEN j.ready IS NULL THEN 2 WHEN j.is_first AND j.attempts > 0 THEN 0 ELSE 1 END
@@ -47,7 +52,7 @@ BEGIN
     WHERE j.serial_key IS NOT NULL OR j.is_newest AND j.attempts = 0;
   END IF;
   IF strpos(current_setting('alkstore.lost'), '"_event"') > 0 THEN
-    -- Batch ids start again, so the offsets of lost events would point to new ones.
+    -- Batch IDs restart at 1, so the offsets of lost events would point to new events.
     DELETE FROM alkstore._place;
   END IF;
 END $$;

@@ -1,5 +1,9 @@
--- Sequences that are behind the stored rows. Logical replication copies rows but not sequences, so after such a move new ids and
--- offsets would repeat old ones. Keyed enqueues and publishes check for that once per session, and advance the sequence.
+-- Helpers that advance a sequence that is behind the stored rows. Logical replication copies rows but not sequences, so after
+-- such a move new IDs and offsets would repeat old ones. Keyed enqueues and publishes check for that once per session.
+--
+-- Changes: the sequences of job IDs, batch IDs and offsets. The session setting alkstore._checked_<sequence OID> records the
+--   sequence's value at the last check.
+-- Locks: only if a sequence is behind, an exclusive advisory lock, which it waits for and releases right after setval.
 
 -- True if this session has not compared the sequence with the rows yet, or if the sequence has gone back since.
 CREATE OR REPLACE FUNCTION alkstore._is_unchecked(sequence regclass) RETURNS boolean
@@ -18,7 +22,7 @@ BEGIN
     BEGIN
       -- One session at a time: a second setval would put the sequence back behind numbers drawn after the first.
       PERFORM pg_advisory_xact_lock(hashtextextended('alkstore._advance_sequence', 0));
-      -- The margin covers numbers that others draw meanwhile, and recent ones whose rows are already deleted.
+      -- The margin of 1000000 covers numbers that other sessions draw meanwhile, and recent ones whose rows are already deleted.
       PERFORM setval(sequence, highest + 1000000) WHERE coalesce(pg_sequence_last_value(sequence), 0) < highest;
       RAISE EXCEPTION 'release the lock';
     EXCEPTION WHEN raise_exception THEN  -- rolling back the block releases the lock, and does not undo setval
@@ -48,7 +52,8 @@ DECLARE
   newest record;
   highest bigint;
 BEGIN
-  -- The lower bound keeps the search from walking back over a large trim.
+  -- Look only from 1000 batches below the sequence's value upwards. Otherwise the search would walk back over all the index
+  -- entries that a large trim has left.
   SELECT e.batch_id, e.stream INTO newest FROM alkstore._event e WHERE e.batch_id > drawn - 1000 ORDER BY e.batch_id DESC LIMIT 1;
   PERFORM alkstore._advance_sequence('alkstore._event_batch_id_seq'::regclass, newest.batch_id);
   -- No index finds the highest offset of all streams. The stream of the newest batch shows whether that search is needed.

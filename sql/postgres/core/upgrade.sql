@@ -1,6 +1,13 @@
--- An upgrade begins; for a new installation this does nothing. Calls go on until the table of jobs is locked, then they wait for
--- the end, and finish in the functions that they began in. The sources replace functions and views in place, so that all that
--- stands on them lives on. What cannot be replaced is set aside by the steps, as _old_ and its name, and dropped at the end.
+-- Starts an upgrade or repair: locks the objects that will change and saves the current privileges. It does nothing in a new
+-- installation.
+--
+-- Calls keep running until _job is locked. They then wait for the upgrade to commit, and finish in the old version of the
+-- function that they started in. The later files replace functions and views in place, so that objects that depend on them
+-- survive. The steps in upgrades/ rename whatever cannot be replaced to _old_<name>, and core/upgraded.sql drops it.
+--
+-- Changes: no tables. It sets alkstore.grants and alkstore.callers_lock_timeout for core/upgraded.sql.
+-- Locks: SHARE UPDATE EXCLUSIVE on the tables listed below, then the views and relations in the listed order and modes. After a
+--   lock timeout it releases them all and retries, for up to 30 seconds.
 DO $$
 DECLARE
   schema_id regnamespace := to_regnamespace('alkstore');
@@ -41,7 +48,8 @@ BEGIN
 
   LOOP
     BEGIN
-      -- No call waits for this lock; it ends an autovacuum, if after the second that the server gives it, and lets none begin.
+      -- This lock does not block calls. It cancels a running autovacuum and keeps a new one from starting. The server cancels
+      -- autovacuum only after deadlock_timeout (1 second by default), so the timeout must be longer than that.
       SET LOCAL lock_timeout = '3s';
       FOREACH wanted IN ARRAY tables LOOP
         EXECUTE format('LOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE', wanted);
@@ -54,7 +62,8 @@ BEGIN
         IF wanted = ANY (tables) THEN
           EXECUTE format('LOCK TABLE %s IN %s MODE', wanted, modes ->> wanted::oid::text);
         ELSE
-          -- LOCK does not take sequences, and with a view it would lock every table that the view reads.
+          -- Lock the view or sequence with an ALTER that changes nothing. LOCK does not accept a sequence, and on a view it would
+          -- also lock every table that the view reads.
           EXECUTE format('ALTER TABLE %s OWNER TO CURRENT_USER', wanted);
         END IF;
       END LOOP;
@@ -79,7 +88,7 @@ BEGIN
   PERFORM set_config('alkstore.callers_lock_timeout', callers_timeout, true);
   SET LOCAL lock_timeout = '3s';
 
-  -- Who may what, the owner too: so every name is in it.
+  -- Save all privileges. The owner's are included, so the list also records the name of every object that existed before.
   PERFORM set_config('alkstore.grants', (
     SELECT json_agg(g)::text FROM (
       SELECT 'FUNCTION' AS kind, p.proname AS name, a.grantee, a.privilege_type AS privilege, a.is_grantable AS grantable

@@ -1,5 +1,10 @@
--- An upgrade ends: the rows of tables that were set aside go into the new ones, everybody has the rights that they had, and
--- what was set aside is dropped. Never by CASCADE: what others have built on it stops the upgrade.
+-- An upgrade ends: this step copies the rows of the tables that were renamed to _old_* into their replacements, restores the
+-- privileges that core/upgrade.sql saved, and drops the _old_* objects. It does nothing in a new installation.
+--
+-- Nothing is dropped with CASCADE, so a user's object that depends on an old one fails the upgrade instead of disappearing.
+--
+-- Changes: the replaced tables and sequences, and privileges; _setting in an upgrade from 0.1.0.
+-- Locks: relies on the table locks that core/upgrade.sql took.
 DO $$
 DECLARE
   schema_id regnamespace := to_regnamespace('alkstore');
@@ -22,7 +27,8 @@ BEGIN
     WHERE o.relnamespace = schema_id AND o.relkind IN ('r', 'S')
   LOOP
     IF old.kind = 'r' THEN
-      -- All calls wait for this, and indexes that are built at once take half the time.
+      -- Build the indexes after the copy. That takes half as long as updating them row by row, and all calls are blocked
+      -- meanwhile.
       indexes := '{}';
       FOR index IN
         SELECT
@@ -43,12 +49,13 @@ BEGIN
     ELSE
       EXECUTE format('SELECT setval(%L, s.last_value, s.is_called) FROM %s s', old.successor, old.relation);
     END IF;
-    IF current_setting('alkstore.as_extension', true) = 'on' THEN  -- which would go on to list it among what a dump carries
+    -- Remove the old object from the extension, which would otherwise keep it in its list of tables to dump.
+    IF current_setting('alkstore.as_extension', true) = 'on' THEN
       EXECUTE format('ALTER EXTENSION alkstore DROP %s %s', CASE old.kind WHEN 'r' THEN 'TABLE' ELSE 'SEQUENCE' END, old.relation);
     END IF;
   END LOOP;
 
-  -- Listeners written for 0.1.0 do not call wake_channel.
+  -- Listeners written for 0.1.0 do not call wake_channel, so they depend on unconditional notifications.
   PERFORM alkstore.set_notify_default('always') WHERE current_setting('alkstore.upgrade_from')::int[] < '{0,2,0}';
 
   -- A sequence that a repair has recreated starts at 1.
@@ -57,6 +64,7 @@ BEGIN
     PERFORM alkstore._advance_stream_sequences();
   END IF;
 
+  -- Restore the saved privileges by name, since a function may have a new signature. Grantee 0 is PUBLIC.
   FOR given IN
     SELECT g.privilege, g.kind, o.item, g.grantee, g.grantable
     FROM json_to_recordset(current_setting('alkstore.grants')::json)
@@ -84,7 +92,7 @@ BEGIN
     EXECUTE format(
       'GRANT EXECUTE ON FUNCTION %s._doctor_jobs TO %s', schema_id, CASE given.grantee WHEN 0 THEN 'PUBLIC' ELSE given.grantee::regrole::text END);
   END LOOP;
-  -- And who had all that a role of ours gave before gets what is new in it.
+  -- A role that had every privilege of a role kind (producer, worker and so on) also gets the ones that this version adds.
   FOR given IN
     WITH had AS (
       SELECT g.grantee AS id, array_agg(g.name) AS names
@@ -93,9 +101,11 @@ BEGIN
     SELECT r.rolname AS role, k.kind
     FROM had JOIN pg_catalog.pg_roles r ON r.oid = had.id, had owner, unnest('{producer,worker,scheduler,viewer,operator}'::text[]) k (kind)
     WHERE owner.id = quote_ident(current_user)::regrole AND had.id <> owner.id
-      AND has_schema_privilege(had.id, schema_id, 'USAGE')  -- _grant would let in a role that only has default privileges
+      -- Without this check, _grant would give access to the schema to a role that only has default privileges.
+      AND has_schema_privilege(had.id, schema_id, 'USAGE')
       AND had.names @> ARRAY(SELECT unnest(alkstore._rights(k.kind)) INTERSECT SELECT unnest(owner.names))
-      -- If many objects were dropped, having all that remains proves nothing. One of them must belong to this role alone.
+      -- If many objects had been dropped, holding all of the remaining ones proves nothing. The role must also hold a privilege
+      -- that is specific to this kind.
       AND had.names && ARRAY(
         SELECT unnest(alkstore._rights(k.kind))
         EXCEPT SELECT unnest(alkstore._rights(other)) FROM unnest('{producer,worker,scheduler,viewer}'::text[]) other WHERE other <> k.kind)
@@ -103,7 +113,8 @@ BEGIN
     PERFORM alkstore._grant(given.role, given.kind);
   END LOOP;
 
-  -- What would go with a table without a word: all but the indexes that the new one has, too.
+  -- DROP TABLE silently removes a table's triggers, policies, publication entries, extended statistics and indexes. Fail if an
+  -- old table has any of these, other than the indexes that its replacement also has.
   SELECT string_agg(DISTINCT pg_describe_object(d.classid, d.objid, 0), E'\n') INTO obstacles
   FROM pg_catalog.pg_class o JOIN pg_catalog.pg_depend d ON d.refclassid = 'pg_class'::regclass AND d.refobjid = o.oid
   LEFT JOIN pg_catalog.pg_class i ON d.classid = 'pg_class'::regclass AND i.oid = d.objid AND i.relkind = 'i'

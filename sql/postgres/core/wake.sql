@@ -1,32 +1,42 @@
--- Waking consumers: NOTIFY at commit, with an empty payload, where somebody asked for it.
+-- Wake-up notifications: a NOTIFY with an empty payload, sent at commit, that tells consumers to look for work. wake_channel
+-- requests them for a queue, mute withdraws the request, and the calls that make work available send them through _wake.
 --
--- PostgreSQL lets commits that notify through one at a time, in the whole server. So whoever listens holds an advisory lock,
--- shared, and a call that finds it free sends nothing. With alkstore.notify = always it notifies regardless, for clients that
--- only run LISTEN.
+-- PostgreSQL serializes all commits that send a notification, across the whole server. To avoid that cost when no consumer is
+-- listening, each listener holds a shared advisory lock, and _wake sends nothing if the lock is free.
+--
+-- The setting alkstore.notify overrides this: "always" notifies even if the lock is free, for clients that only run LISTEN, and
+-- "off" never notifies.
+--
+-- Changes: set_notify_default inserts or deletes one row of _setting. The other functions change no tables.
+-- Locks: wake_channel takes the queue's advisory lock in shared mode until mute or the end of the session, and waits up to 1
+--   second for it. _wake tries the same lock in exclusive mode without waiting, and releases it at once.
 
--- The lock's key. There are 1024 for all queues, so that no session fills the server's table of locks; queues that share one
--- share the cost of wakes and nothing else.
+-- The advisory lock key of a queue: a fixed base plus the low 10 bits of the name's hash. There are only 1024 keys, so that a
+-- session that listens to many queues cannot fill the server's lock table. Queues that share a key only cause each other unneeded
+-- NOTIFYs.
 CREATE OR REPLACE FUNCTION alkstore._wake_key(queue text) RETURNS bigint
 LANGUAGE sql IMMUTABLE
 AS $$ SELECT 7021796452614000 + (hashtext(queue) & 1023) $$;
 
+-- The NOTIFY channel of a queue. A channel name has at most 63 bytes, so a longer queue name is replaced by a hash.
 CREATE OR REPLACE FUNCTION alkstore._channel(queue text) RETURNS text
 LANGUAGE sql STABLE
 AS $$
   SELECT CASE
     WHEN octet_length(queue) <= 63 THEN queue
-    -- NOTIFY refuses longer channels and LISTEN cuts them silently.
+    -- NOTIFY rejects longer channel names, and LISTEN silently truncates them.
     ELSE 'alkstore_' || left(encode(sha256(convert_to(queue, 'UTF8')), 'hex'), 48)
   END
 $$;
 
--- The lock is busy for no longer than a call takes to look, unless a stranger holds it: hence the timeout.
+-- _wake holds the lock only for an instant. The lock_timeout guards against an unrelated session that holds the same key.
 CREATE OR REPLACE FUNCTION alkstore.wake_channel(queue text) RETURNS text
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET lock_timeout = '1s'
 AS $$
 BEGIN
   PERFORM pg_advisory_lock_shared(alkstore._wake_key(wake_channel.queue));
-  PERFORM set_config('alkstore._listens', 'on', false);  -- to this session its own lock looks free
+  -- A session's own shared lock does not block its probe in _wake, so record separately that this session listens.
+  PERFORM set_config('alkstore._listens', 'on', false);
   RETURN alkstore._channel(wake_channel.queue);
 END $$;
 COMMENT ON FUNCTION alkstore.wake_channel(text) IS
@@ -94,7 +104,7 @@ CREATE OR REPLACE FUNCTION alkstore._notify(queue text) RETURNS text
 LANGUAGE plpgsql VOLATILE
 AS $$
 BEGIN
-  -- A full notification queue fails the commit. A wake-up is only a hint, so it is skipped before that can happen.
+  -- A full notification queue fails the commit. A wake-up is only a hint, so it is skipped once the queue is 90 percent full.
   IF lower(coalesce(current_setting('alkstore.notify', true), '')) NOT IN ('off', 'false', 'no', '0')
     AND pg_notification_queue_usage() < 0.9
   THEN
@@ -103,7 +113,8 @@ BEGIN
   RETURN queue;
 END $$;
 
--- Not part of _wake, because every transaction pays to initialize all of that expression, including branches that it does not take.
+-- Notifies if alkstore.notify is "always", in the session or by default. This is separate from _wake, because every transaction
+-- pays to initialize all of that function's expression, including branches that it does not take.
 CREATE OR REPLACE FUNCTION alkstore._notify_if_always(queue text) RETURNS text
 LANGUAGE plpgsql VOLATILE
 AS $$
@@ -118,9 +129,14 @@ BEGIN
   RETURN queue;
 END $$;
 
--- To be called after the row is written, when the transaction has its id: who begins to listen looks out for those under way.
--- Gives the name back, to be assigned, as the checks of names do. The lock is taken and given back in one expression, which
--- nothing can interrupt. The table of settings is usually empty, and checking its size is much cheaper than a query.
+-- Notifies the queue's channel if a session is listening. Returns the queue name, so that callers can use an assignment instead
+-- of the slower PERFORM (see core/names.sql).
+--
+-- Call it after writing the row, when the transaction has an ID. A consumer that starts listening watches the transactions that
+-- are in progress, because they may have found the lock free.
+--
+-- The lock is taken and released within one expression, so that a cancellation cannot leave it held. _setting is usually empty,
+-- and checking its size is much cheaper than querying it.
 CREATE OR REPLACE FUNCTION alkstore._wake(queue text) RETURNS text
 LANGUAGE sql VOLATILE
 AS $$

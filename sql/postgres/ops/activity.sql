@@ -1,4 +1,5 @@
--- What was done. Most minutes are one row: then there are no histograms to add.
+-- The activity view sums the check-ins for each minute and queue. Most minutes have already been merged into a single row, whose
+-- histograms are returned as they are instead of being added element by element.
 CREATE OR REPLACE VIEW alkstore.activity AS
 SELECT
   a.minute, a.queue, sum(a.workers)::bigint AS workers, sum(a.done)::bigint AS done, sum(a.retried)::bigint AS retried,

@@ -1,6 +1,11 @@
--- check_in: a worker tells that it is there, and what it has done. Claims and acks know nothing of it.
+-- check_in records that a worker is alive, and adds its recent outcomes to the statistics. Claims and acks do not depend on it.
+--
+-- Changes: upserts the worker's row of _activity for this minute and queue, and merges old rows into totals.
+-- Locks: the worker's own row, waiting for a concurrent change. To merge, it then tries an advisory lock without waiting, locks
+--   the old rows (skipping locked ones), and upserts the rows of totals.
 
--- 64 times doubled, a millisecond is longer than anything lasts; without a bound a caller could make everybody sum up millions.
+-- Checks a histogram (see ops/tables.sql) and returns it, or an empty one for NULL. 64 buckets that double from 1 ms cover any
+-- duration. Without a limit, one caller could make every reader add up millions of elements.
 CREATE OR REPLACE FUNCTION alkstore._check_histogram(name text, histogram bigint[]) RETURNS bigint[]
 LANGUAGE plpgsql IMMUTABLE
 AS $$
@@ -18,16 +23,18 @@ CREATE OR REPLACE FUNCTION alkstore._add_histograms(a bigint[], b bigint[]) RETU
 LANGUAGE sql IMMUTABLE
 AS $$ SELECT ARRAY(SELECT coalesce(u.a, 0) + coalesce(u.b, 0) FROM unnest(a, b) WITH ORDINALITY u (a, b, n) ORDER BY u.n) $$;
 
--- Sums up what is over: the workers of a minute, and the minutes older than a day. Each row moves in one step, so the sum over all of
--- them stays. Who comes first in a minute does it, while others leave it to that one, and passes over rows that others hold: nobody waits.
+-- Merges the per-worker rows of finished minutes into one row per minute and queue, and rows older than a day into one row per
+-- queue. Rows are deleted and added to their totals in one statement, so the overall sums never change. The first caller in each
+-- minute does the work, and concurrent callers return without waiting.
 CREATE OR REPLACE FUNCTION alkstore._sum_up_activity(moment timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
   day_ago timestamptz := moment - interval '1 day';
-  last_over timestamptz := date_trunc('minute', moment) - interval '3 minutes';  -- in which nobody tells any more
+  last_over timestamptz := date_trunc('minute', moment) - interval '3 minutes';  -- the latest minute that gets no more check-ins
 BEGIN
-  -- Else each of thousands of workers would go through the rows of all.
+  -- Return if that minute has been merged or another call is merging it. Otherwise every worker would scan the rows of all
+  -- workers.
   IF EXISTS (SELECT FROM alkstore._activity a WHERE a.worker_id = '' AND a.minute = last_over)
     OR NOT pg_try_advisory_xact_lock(hashtextextended('alkstore._activity', 0))
   THEN

@@ -1,4 +1,7 @@
--- check_out: a worker ends.
+-- check_out removes a worker from the workers view when it shuts down. Its statistics are kept.
+--
+-- Changes: updates the worker's recent rows of _activity.
+-- Locks: those rows; it waits for a concurrent check_in of the same worker.
 
 CREATE OR REPLACE FUNCTION alkstore.check_out(worker_id text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -7,7 +10,7 @@ DECLARE
   moment timestamptz := alkstore._now();
 BEGIN
   worker_id := alkstore._check_name('worker_id', worker_id);
-  -- What the view workers would show, and behind it the minute before.
+  -- Clear every row in the 30-second window of the workers view. If the previous minute's row were left, the view would show it.
   UPDATE alkstore._activity a SET seen_at = NULL, handlers = NULL, busy = NULL
   WHERE a.worker_id = check_out.worker_id AND a.seen_at BETWEEN moment - interval '30 seconds' AND moment;
   RETURN FOUND;

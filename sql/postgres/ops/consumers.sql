@@ -1,4 +1,4 @@
--- How far each consumer has read, and what is before it.
+-- The consumers view shows each consumer's saved offset and its backlog of unread events.
 CREATE OR REPLACE VIEW alkstore.consumers AS
 SELECT c.stream, c.name AS consumer, c.event_offset, c.saved_at,
   (SELECT count(*) FROM alkstore._place p WHERE p.stream = c.stream AND p.event_offset > c.event_offset) AS lag,

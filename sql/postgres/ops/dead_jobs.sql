@@ -1,4 +1,4 @@
--- The dead letters: what failed for good, and why.
+-- The dead_jobs view shows the dead-letter queue. It has the same columns as the jobs view, which includes it.
 CREATE OR REPLACE VIEW alkstore.dead_jobs AS
 SELECT
   d.id AS job_id, d.queue, 'dead' AS state, d.payload, d.priority, d.attempts, d.max_attempts, d.visibility_timeout_s,

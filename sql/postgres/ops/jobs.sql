@@ -1,4 +1,5 @@
--- Every job, live and dead. condition is the state by the clock; nothing else says what is ready, lapsed or expired.
+-- The jobs view shows every live and dead job. Its condition column is the job's state at the current time; queue_stats and
+-- doctor rely on it instead of deriving that state themselves.
 CREATE OR REPLACE VIEW alkstore.jobs AS
 SELECT
   j.id AS job_id, j.queue, CASE WHEN j.claim_expires_at IS NULL THEN 'pending' ELSE 'processing' END AS state, j.payload,
@@ -6,6 +7,7 @@ SELECT
   j.worker_id, j.created_at, j.run_at, j.expires_at, j.claimed_at, j.claim_expires_at, j.retry_error,
   NULL::text AS last_error, NULL::timestamptz AS died_at, j.released,
   CASE
+    -- ready is NULL for a job that claims must skip: it is either blocked behind another job of its serial_key, or expired.
     WHEN j.ready IS NULL AND j.serial_key IS NOT NULL THEN 'waiting'
     WHEN j.expires_at < clock.now OR j.ready IS NULL THEN 'expired'
     WHEN j.claim_expires_at IS NULL AND j.due_at <= clock.now THEN 'ready'

@@ -1,4 +1,5 @@
--- One row per queue that holds anything or is paused; each job counts once.
+-- The queue_stats view counts each queue's jobs by condition. A paused queue contributes one extra row to the aggregation, so
+-- that it is listed even if it has no jobs.
 CREATE OR REPLACE VIEW alkstore.queue_stats AS
 SELECT
   j.queue,

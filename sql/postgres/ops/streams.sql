@@ -1,7 +1,7 @@
--- The streams that hold events.
+-- The streams view shows the first and last event of each stream that has events.
 CREATE OR REPLACE VIEW alkstore.streams AS
 WITH RECURSIVE name (stream) AS (
-  -- From name to name along the index: a DISTINCT would read every place.
+  -- Skip from one stream name to the next in the index. DISTINCT would read every row of _place.
   (SELECT p.stream FROM alkstore._place p ORDER BY p.stream LIMIT 1)
   UNION ALL
   SELECT (SELECT p.stream FROM alkstore._place p WHERE p.stream > n.stream ORDER BY p.stream LIMIT 1)

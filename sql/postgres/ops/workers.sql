@@ -1,4 +1,5 @@
--- Who works.
+-- The workers view shows the latest check-in of each worker and queue. Workers check in every 10 seconds, so the 30-second window
+-- tolerates a missed check-in. check_out uses the same window.
 CREATE OR REPLACE VIEW alkstore.workers AS
 SELECT DISTINCT ON (a.worker_id, a.queue) a.worker_id, a.queue, a.seen_at, a.handlers, a.busy
 FROM alkstore._activity a, (SELECT alkstore._now() AS now) clock

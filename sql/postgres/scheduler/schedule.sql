@@ -1,6 +1,10 @@
--- schedule: enqueue a job at every boundary of an interval, from now on.
+-- schedule creates or replaces a schedule, which enqueues a job at a fixed interval. A boundary is one scheduled run time.
+--
+-- Changes: inserts or updates one row of _schedule.
+-- Locks: the schedule's row, even if nothing changes; it waits for a concurrent schedule, unschedule or fire_schedules.
 
--- Seconds of '@every <n><unit>', or AK004. Ten digits of days still fit a bigint of seconds.
+-- Returns the interval of '@every <n><unit>' in seconds, or raises AK004. The number is limited to ten digits, so that even a
+-- number of days cannot overflow bigint.
 CREATE OR REPLACE FUNCTION alkstore._interval_s(spec text) RETURNS bigint
 LANGUAGE plpgsql IMMUTABLE
 AS $$
@@ -20,7 +24,7 @@ BEGIN
           END;
 END $$;
 
--- Whether a boundary is one of those that start_at sets; without start_at any is.
+-- True if the boundary is a whole number of intervals away from start_at, or if start_at is NULL.
 CREATE OR REPLACE FUNCTION alkstore._in_step(boundary timestamptz, start_at timestamptz, interval_s bigint) RETURNS boolean
 LANGUAGE sql IMMUTABLE
 AS $$ SELECT coalesce(extract(epoch FROM boundary - start_at)::bigint % interval_s = 0, true) $$;
@@ -71,7 +75,7 @@ BEGIN
     boundary, moment, schedule.unique_key, schedule.serial_key)
   ON CONFLICT ON CONSTRAINT _schedule_pkey DO UPDATE SET spec = excluded.spec WHERE false;  -- only locks an existing row
   is_new := FOUND;
-  -- That may have waited for another transaction, and an interval counts from after the wait.
+  -- The insert may have waited for another transaction, and the first interval starts after that wait.
   IF start_at IS NULL THEN
     boundary := alkstore._now() + make_interval(secs => seconds);
   END IF;
@@ -79,7 +83,8 @@ BEGIN
     UPDATE alkstore._schedule s SET next_run_at = boundary WHERE s.name = schedule.name AND s.next_run_at <> boundary;
     RETURN boundary;
   END IF;
-  -- The same spec keeps its next boundary: an application that registers at every start must still fire.
+  -- An unchanged spec keeps its next boundary. Otherwise an application that registers its schedules at every startup could
+  -- postpone them forever.
   UPDATE alkstore._schedule s SET
     spec = schedule.spec,
     interval_s = seconds,

@@ -1,4 +1,7 @@
--- notify: a message to those who listen now.
+-- notify sends a pub/sub message to the sessions that are listening on a channel. The message is not stored.
+--
+-- Changes: no tables.
+-- Locks: none during the call. At commit, PostgreSQL serializes all transactions that have sent a notification.
 
 CREATE OR REPLACE FUNCTION alkstore.notify(channel text, payload anycompatible) RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -8,6 +11,7 @@ DECLARE
 BEGIN
   channel := alkstore._check_public_name('channel', channel);
   message := alkstore._check_payload(payload)::text;
+  -- PostgreSQL requires a NOTIFY payload to be shorter than 8000 bytes.
   IF octet_length(message) > 7999 THEN
     RAISE EXCEPTION 'invalid_payload: a message must be at most 7999 bytes'
       USING ERRCODE = 'AK002', HINT = format('The message has %s bytes.', octet_length(message));

@@ -1,6 +1,12 @@
--- publish, publish_batch: append events to a stream.
+-- publish and publish_batch append events to a stream. The events get their offsets at commit; stream/tables.sql explains how.
+--
+-- Changes: inserts into _event, and at commit into _place.
+-- Locks: probes the stream's wake-up lock (core/wake.sql), and at commit takes a shared advisory lock as its mark. It waits for
+--   neither. It can wait briefly if a sequence has to be advanced (core/sequences.sql).
 
--- Checks that are too costly for every publish; a session makes them once a second. Returns a batch id drawn after them.
+-- Runs the checks that are too costly for every publish, and returns a batch ID drawn after them. A session runs them once a
+-- second: alkstore._prepared_at holds the time of the last run, and alkstore._initial_marks the value that alkstore._marks starts
+-- with in each transaction.
 CREATE OR REPLACE FUNCTION alkstore._prepare_publishing(moment timestamptz) RETURNS bigint
 LANGUAGE plpgsql VOLATILE
 AS $$
@@ -8,15 +14,15 @@ BEGIN
   IF alkstore._is_unchecked('alkstore._place_event_offset_seq'::regclass) THEN
     PERFORM alkstore._advance_stream_sequences();
   END IF;
-  -- A commit that waited in a deferred constraint while it held a mark would hold its stream back, so our trigger must run last.
-  -- That costs an extra row per batch, which a database without deferrable constraints does not pay.
+  -- A commit that waited in a deferred constraint while holding a mark would block the stream's readers, so _place_batch must run
+  -- last. That costs an extra row per batch, so it is requested only if the database has other deferrable triggers.
   PERFORM FROM pg_catalog.pg_trigger t WHERE t.tgdeferrable AND t.tgname NOT IN ('_place_batch', '_prune_locks') LIMIT 1;
   PERFORM set_config('alkstore._initial_marks', CASE WHEN FOUND THEN 'last,' ELSE ',' END, false),
     set_config('alkstore._prepared_at', moment::text, false);
   RETURN nextval('alkstore._event_batch_id_seq'::regclass);
 END $$;
 
--- Gives the name back, to be assigned, as the checks of names do.
+-- Inserts the events as one batch. Returns the stream name, so that callers can use an assignment (see core/names.sql).
 CREATE OR REPLACE FUNCTION alkstore._publish(stream text, payloads json[]) RETURNS text
 LANGUAGE plpgsql VOLATILE
 AS $$
@@ -29,12 +35,13 @@ BEGIN
     RETURN stream;
   END IF;
   batch_id := nextval('alkstore._event_batch_id_seq'::regclass);
-  -- The id 1 may mean that the sequences have been reset.
+  -- Batch ID 1 may mean that the sequences have been reset, so it forces the checks.
   IF batch_id = 1 OR current_setting('alkstore._prepared_at', true) IS DISTINCT FROM moment::text THEN
     batch_id := alkstore._prepare_publishing(moment);
   END IF;
   IF coalesce(marks, '') = '' THEN
-    marks := set_config('alkstore._marks', current_setting('alkstore._initial_marks'), true);  -- from here on the trigger gives places
+    -- A nonempty value enables the _place_batch trigger for the rest of the transaction.
+    marks := set_config('alkstore._marks', current_setting('alkstore._initial_marks'), true);
   END IF;
   INSERT INTO alkstore._event (batch_id, position, published_at, stream, payload)
   SELECT batch_id, e.position, moment, _publish.stream, e.payload FROM unnest(payloads) WITH ORDINALITY e (payload, position);

@@ -1,4 +1,8 @@
--- read_stream, last_offset: the events in their order.
+-- read_stream returns a stream's events in offset order, and last_offset returns the offset of the last readable one. Both stop
+-- before any offset that a committing transaction may still make visible (see stream/tables.sql).
+--
+-- Changes: nothing.
+-- Locks: no row or advisory locks. Publishers' marks are read from pg_locks and never waited for.
 
 DO $$
 BEGIN
@@ -9,7 +13,7 @@ BEGIN
     published_at timestamptz,
     after        bigint
   );
-EXCEPTION WHEN duplicate_object THEN  -- an upgrade: its step adds what is new
+EXCEPTION WHEN duplicate_object THEN  -- in an upgrade the type exists; the steps in upgrades/ add new attributes
 END $$;
 COMMENT ON TYPE alkstore.stream_event IS
 'An event, as returned by `read_stream`.
@@ -19,11 +23,11 @@ COMMENT ON TYPE alkstore.stream_event IS
 - `after`: the offset of the previous event or, in the first row, the offset that the read started after. Pass it to
   `save_offset`.';
 
--- The offset up to which a stream is settled: each event that ever gets one as low is there for the caller's next statement, which
--- sees what has been committed by then. It needs this order:
--- 1. The last number that was drawn. Whoever drew it, or one before it, had set a mark first.
--- 2. The marks. Where one is gone, its transaction has ended.
--- 3. The next statement: a look at the events in the same one would be as old as step 1.
+-- Returns the offset up to which the stream is settled: every event that will ever have this offset or a lower one is visible to
+-- the caller's next statement. That holds only if these steps happen in order:
+-- 1. Read the last number drawn from the sequence. Any transaction that drew an offset up to that number took its mark first.
+-- 2. Read the marks. If a mark is gone, its transaction has ended.
+-- 3. The caller reads the events in a new statement. Within the same statement, its snapshot would be as old as step 1.
 CREATE OR REPLACE FUNCTION alkstore._settled_offset(stream text, after bigint) RETURNS bigint
 LANGUAGE plpgsql VOLATILE
 AS $$
@@ -36,7 +40,7 @@ BEGIN
       USING ERRCODE = 'feature_not_supported',
             HINT = 'Otherwise events could be skipped permanently. Read the events before your transaction starts, and save the offset inside it.';
   END IF;
-  -- The marks are among all locks of the server, so they are looked at only if there is something to read.
+  -- Reading pg_locks copies the whole server's lock table, so skip it if there are no new events.
   SELECT p.event_offset INTO newest FROM alkstore._place p
   WHERE p.stream = _settled_offset.stream AND p.event_offset > after ORDER BY p.event_offset DESC LIMIT 1;
   IF NOT FOUND THEN
@@ -50,21 +54,23 @@ BEGIN
   RETURN (
     SELECT drawn - coalesce(max(mark.distance), 0)
     FROM (
+      -- A mark holds the low 31 bits of its number, so its distance behind the sequence is computed modulo 2^31.
       SELECT (drawn - l.objid::bigint) & 2147483647 AS distance
       FROM pg_catalog.pg_locks l
+      -- pg_locks shows a lock with two integer keys as objsubid 2, with the first key in classid and the second in objid.
       WHERE l.locktype = 'advisory' AND l.objsubid = 2
         AND l.classid IN (alkstore._mark_key(_settled_offset.stream)::oid, alkstore._mark_key('')::oid)
         AND l.database = (SELECT d.oid FROM pg_catalog.pg_database d WHERE d.datname = current_database())
-        AND l.pid IS DISTINCT FROM pg_backend_pid()  -- one's own events are there already
+        AND l.pid IS DISTINCT FROM pg_backend_pid()  -- a transaction already sees its own events
     ) mark
-    -- A mark has 31 bits. One that seems to be this far behind was set after step 1, and is ahead.
+    -- A mark taken after step 1 is ahead of the number read there, and its distance wraps around to just under 2^31. Ignore it.
     WHERE mark.distance < 2000000000);
 END $$;
 
 CREATE OR REPLACE FUNCTION alkstore.read_stream(stream text, consumer text DEFAULT NULL, n bigint DEFAULT 100, after bigint DEFAULT NULL)
 RETURNS SETOF alkstore.stream_event
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
--- Plans outlive the statistics that they were made on: the ordered index, whatever the server believes.
+-- A cached plan outlives the statistics that it was based on, so force the ordered index scan regardless of the estimates.
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
 DECLARE
@@ -82,7 +88,7 @@ BEGIN
   RETURN QUERY
   SELECT p.stream, p.event_offset, e.payload, e.published_at, lag(p.event_offset, 1, read_stream.after) OVER (ORDER BY p.event_offset)
   FROM alkstore._place p
-  -- Its LIMIT keeps the planner from joining the tables as wholes.
+  -- The LIMIT forces one index lookup per event, and keeps the planner from joining the whole tables.
   CROSS JOIN LATERAL (
     SELECT e.payload, e.published_at FROM alkstore._event e
     WHERE e.batch_id = p.batch_id AND e.position = p.position LIMIT 1) e
@@ -108,7 +114,7 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
 DECLARE
-  settled bigint := alkstore._settled_offset(stream, 0);  -- a statement before the look at the events
+  settled bigint := alkstore._settled_offset(stream, 0);  -- must be a separate statement from the query below
 BEGIN
   RETURN coalesce((
     SELECT max(p.event_offset) FROM alkstore._place p WHERE p.stream = last_offset.stream AND p.event_offset <= settled), 0);

@@ -1,4 +1,8 @@
--- save_offset: a consumer is done with the events up to there.
+-- save_offset records the offset up to which a consumer has processed a stream.
+--
+-- Changes: updates one row of _consumer.
+-- Locks: the consumer's row. It waits for a concurrent save, then checks `after` against the offset that was saved.
+--   Before that, _check_offset can wait briefly if the sequence has to be advanced (core/sequences.sql).
 
 CREATE OR REPLACE FUNCTION alkstore.save_offset(stream text, consumer text, event_offset bigint, after bigint DEFAULT NULL) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp

@@ -1,4 +1,8 @@
--- subscribe: a stream gets a new consumer.
+-- subscribe adds a consumer to a stream, unless it already exists.
+--
+-- Changes: inserts one row into _consumer.
+-- Locks: none if the consumer exists. Otherwise the insert waits for any open transaction that is inserting the same consumer.
+--   Before that, _check_offset can wait briefly if the sequence has to be advanced (core/sequences.sql).
 
 CREATE OR REPLACE FUNCTION alkstore.subscribe(stream text, consumer text, after bigint DEFAULT NULL) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -7,7 +11,7 @@ BEGIN
   stream := alkstore._check_public_name('stream', stream);
   consumer := alkstore._check_name('consumer', consumer);
   after := alkstore._check_offset('after', after);
-  -- Looked at first: who subscribes at each start should not write at each start.
+  -- Check first, so that an application that subscribes at every startup neither writes nor waits.
   IF EXISTS (SELECT FROM alkstore._consumer c WHERE c.stream = subscribe.stream AND c.name = subscribe.consumer) THEN
     RETURN false;
   END IF;

@@ -1,8 +1,11 @@
--- trim_stream: delete what everybody has read.
+-- trim_stream deletes a stream's oldest events, but none that one of its consumers has not read.
+--
+-- Changes: deletes from _place and _event.
+-- Locks: for each event, its row of _place and then its row of _event; it waits for a concurrent trim. Consumers are not locked.
 
 CREATE OR REPLACE FUNCTION alkstore.trim_stream(stream text, event_offset bigint DEFAULT NULL, n bigint DEFAULT NULL) RETURNS bigint
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
--- Event by event along the indexes, in one order, whatever the server believes.
+-- Force index scans and nested loops regardless of the statistics, so that every trim visits the events in the same order.
 SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off SET enable_mergejoin = off SET jit = off
 AS $$
 DECLARE
@@ -11,7 +14,7 @@ DECLARE
 BEGIN
   stream := alkstore._check_public_name('stream', stream);
   n := alkstore._check_option('n', n, 1);
-  -- least ignores NULL: no consumer, or no offset.
+  -- least ignores NULL, so either bound may be absent. With no consumers and no event_offset, nothing is deleted.
   SELECT least(trim_stream.event_offset, min(c.event_offset)) INTO up_to FROM alkstore._consumer c WHERE c.stream = trim_stream.stream;
   IF n IS NOT NULL THEN
     up_to := coalesce((

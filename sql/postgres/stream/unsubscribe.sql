@@ -1,4 +1,7 @@
--- unsubscribe: a consumer is no more; trims go past it.
+-- unsubscribe removes a consumer from a stream, so that it no longer holds back trim_stream.
+--
+-- Changes: deletes one row of _consumer.
+-- Locks: the consumer's row; it waits for a concurrent save_offset.
 
 CREATE OR REPLACE FUNCTION alkstore.unsubscribe(stream text, consumer text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp

@@ -1,4 +1,5 @@
--- From 0.1.0. The columns of jobs have another order, so their table is made anew: it is set aside, and copied at the end.
+-- Upgrade step from 0.1.0. The column order of _job has changed, so the table must be recreated. This step renames it and the
+-- obsolete functions to _old_<name>; core/upgraded.sql copies the rows and drops them. core/upgrade.sql holds the locks.
 DO $$
 DECLARE
   soon timestamptz := clock_timestamp() + interval '10 seconds';
@@ -7,9 +8,10 @@ BEGIN
   IF nullif(current_setting('alkstore.upgrade_from'), '')::int[] < '{0,2,0}' THEN
     ALTER TYPE alkstore.claimed_job ADD ATTRIBUTE alone boolean;
 
-    -- Claims that wait for this table will go on in their old function, whose helpers for what is due are gone. So nothing is
-    -- due for them: what can be claimed is ready, and what has no attempts left is buried a little later.
-    IF to_regclass('alkstore' || '._job') IS NOT NULL THEN  -- else its loss has been accepted
+    -- Claims that are waiting for this table will resume in the old claim function, whose helpers for due jobs will be gone. Make
+    -- sure that they find nothing due: mark claimable jobs as ready, and postpone jobs with no attempts left by 10 seconds, after
+    -- which the new code dead-letters them.
+    IF to_regclass('alkstore' || '._job') IS NOT NULL THEN  -- if it is missing, the user has accepted its loss
       UPDATE alkstore._job j SET
         ready = (j.claim_expires_at IS NULL OR j.attempts - j.released < j.max_attempts),
         due_at = CASE WHEN j.claim_expires_at IS NULL OR j.attempts - j.released < j.max_attempts THEN j.due_at ELSE soon END
@@ -17,7 +19,7 @@ BEGIN
     END IF;
 
     FOR old IN
-      -- These are named for the table since PostgreSQL 18, and the new ones are to get the same names.
+      -- Since PostgreSQL 18, NOT NULL constraints are named after their table. Free those names for the new table.
       SELECT format('TABLE %s RENAME CONSTRAINT %I', c.conrelid::regclass, c.conname) AS renaming, c.conname AS name
       FROM pg_catalog.pg_constraint c WHERE c.conrelid = to_regclass('alkstore' || '._job') AND c.contype = 'n'
       UNION ALL

@@ -1,4 +1,5 @@
--- Trims and firings take a batch size, and two private functions have a new argument too. A function cannot gain an argument in place.
+-- Upgrade step from versions before 0.5.0. trim_stream and fire_schedules gain a batch size, and two private functions also gain
+-- an argument. CREATE OR REPLACE cannot add an argument, so they are renamed to _old_<name>, for core/upgraded.sql to drop.
 DO $$
 DECLARE
   old record;

@@ -1,4 +1,4 @@
--- Objects that have been dropped. The list of all objects comes from core/installed.sql.
+-- Doctor's check for objects that have been dropped. The list of expected objects comes from core/installed.sql.
 DO $$
 BEGIN
   EXECUTE format(

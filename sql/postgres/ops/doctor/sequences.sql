@@ -1,5 +1,6 @@
--- Sequences that are behind the stored rows, as after a move by logical replication.
--- The highest job id is an argument, so that this query reads no table that Citus has moved.
+-- Doctor's check for sequences that are behind the stored rows, as after a move by logical replication. The remedy uses the
+-- same margin of 1000000 as core/sequences.sql. The highest job ID is an argument, so that this query reads no table that Citus
+-- has moved.
 CREATE OR REPLACE FUNCTION alkstore._doctor_sequences(highest_job_id bigint)
 RETURNS TABLE (severity text, finding text, subject text, since timestamptz, detail text, remedy text)
 LANGUAGE sql VOLATILE

@@ -1,4 +1,5 @@
--- Transactions that keep alkstore's calls or a stream's readers waiting.
+-- Doctor's checks for transactions that have blocked alkstore's calls or a stream's readers for more than 2 seconds.
+-- ops/doctor.sql explains the columns.
 CREATE OR REPLACE VIEW alkstore._doctor_waits AS
 WITH RECURSIVE clock AS (SELECT alkstore._now() AS now),
 lock AS MATERIALIZED (
@@ -29,8 +30,9 @@ holder AS (
   LEFT JOIN pg_catalog.pg_prepared_xacts p ON t.pid IS NULL AND p.transaction = t.transactionid
   WHERE t.granted AND t.mode = 'ExclusiveLock' AND (t.locktype = 'virtualxid' AND t.pid IS NOT NULL OR p.gid IS NOT NULL)
 ),
--- Sessions that wait for one of our tables, rows or unique keys. A wait for a row shows as a tuple lock. A wait for a key shows only
--- as a wait for the other transaction, so there the statement must name our schema, unless the viewer may not read it.
+-- Sessions that are waiting for one of alkstore's tables, rows or unique keys. A wait for a row shows as a tuple lock. A wait for
+-- a key shows only as a wait for the other transaction, so it counts only if the statement names alkstore's schema, or if the
+-- viewer is not allowed to see the statement.
 waiter AS (
   SELECT w.pid, w.waitstart FROM lock w, clock
   WHERE NOT w.granted AND w.waitstart < clock.now - interval '2 seconds' AND (
@@ -62,7 +64,8 @@ blocker AS (
     AND (p.transactionid = w.transactionid OR (p.database, p.relation) = (w.database, w.relation))
   WHERE 0 = ANY (pg_blocking_pids(c.pid))
 ),
--- The marks at which readers stop (stream/tables.sql). The keys are those of _mark_key, which a viewer may not call.
+-- The marks at which readers stop (stream/tables.sql), decoded from 31 bits as in _settled_offset. The join below repeats the
+-- expression of _mark_key, because a viewer may not call that function.
 mark AS MATERIALIZED (
   SELECT m.virtualtransaction, m.classid AS key, q.last_value - ((q.last_value - m.objid::bigint) & 2147483647) AS event_offset
   FROM lock m, alkstore._place_event_offset_seq q
