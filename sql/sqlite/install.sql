@@ -1,40 +1,52 @@
--- alkstore for SQLite (3.38 or later).      sqlite3 app.db < sql/sqlite/install.sql      (from the checkout's root)
+-- alkstore for SQLite (3.38 or later).      sqlite3 app.db < sql/sqlite/install.sql      (from the repository root)
 --
--- A durable job queue that is the database: every operation is one INSERT into a call object, from any client.
+-- alkstore is a durable job queue made of tables, views and triggers. It has no daemon and no timer: all work happens inside
+-- the statements that clients run. This script installs it, upgrades an earlier release while workers are running, or recreates
+-- missing objects. Several installers may run at once. The journal mode is not changed.
 --
---   enqueue ──▶ pending ──claim──▶ processing ──ack──▶ (gone)
---                  ▲                   │
---                  ├──retry, release───┤   retry: after a backoff; release: at once, not counted
---                  ├──claim expires────┤   nobody acts: the next claim may take the job
---                  │                   │
---                cancel ──▶ (gone)     └──fail, retry or lapse without attempts left──▶ dead ──retention──▶ (gone)
---                expired ──sweep_expired──▶ dead ──revive──▶ pending
+-- The life of a job
 --
---   INSERT INTO alkstore_enqueue(queue, payload) VALUES ('emails', '{"to": 7}') RETURNING job_id;
---   INSERT INTO alkstore_claim(queue, worker_id) VALUES ('emails', 'worker-1') RETURNING (SELECT jobs FROM alkstore_claimed_json);
---   INSERT INTO alkstore_heartbeat(queue, job_id, attempt) VALUES ('emails', 1, 1) RETURNING job_id;
---   INSERT INTO alkstore_ack / alkstore_retry / alkstore_release / alkstore_fail …     a row back: accepted
---   INSERT INTO alkstore_sweep_expired(queue) VALUES ('emails');
---   INSERT INTO alkstore_revive / alkstore_discard(queue, job_id) VALUES ('emails', 1); a dead job runs again, or is gone
---   INSERT INTO alkstore_pause(queue) VALUES ('emails');                               claims hand out nothing, until alkstore_resume
---   INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('digest', '@every 1h', 'emails', '{}');
---   INSERT INTO alkstore_fire_schedules DEFAULT VALUES;                                a job at each boundary
---   INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('nightly', 'host-1', 60) RETURNING name;
---   INSERT INTO alkstore_publish(stream, payload) VALUES ('orders', '{"id": 7}');      an event, for any number of readers
---   INSERT INTO alkstore_notify(channel, payload) VALUES ('prices', '{"id": 7}');      a message, to those who listen now
---   INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES ('worker-1', 'emails', 8); a worker tells of itself
+--   INSERT INTO alkstore_enqueue(queue, payload) VALUES ('emails', '{"to": 7}') RETURNING job_id
+--   INSERT INTO alkstore_claim(queue, worker_id) VALUES ('emails', 'worker-1') RETURNING (SELECT jobs FROM alkstore_claimed_json)
+--   INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('emails', 1, 1) RETURNING job_id
 --
--- A claim is named by (job_id, attempt). An attempt number is handed out once, so a worker that was slow
--- and lost its claim can do no harm: its ack, heartbeat, retry, release and fail give no row.
+-- 1. Enqueue adds a row to __alkstore_job_2 in the producer's transaction. Idle workers notice the commit by polling PRAGMA
+--    data_version. Start reading at queue/tables.sql, which explains the row.
+-- 2. Claim writes a lease into the row and increments its attempt number. The worker commits, runs the job, and extends the
+--    lease with heartbeats.
+-- 3. Ack deletes the row. Retry makes the job pending again after a backoff, and release does so immediately. Fail, or a retry
+--    with no attempts left, moves the job to __alkstore_dead_job.
+-- 4. If the worker crashes, the lease expires. A later claim takes the job as a new attempt, or dead-letters it if it has no
+--    attempts left. An attempt number is never reused, so late calls from the old worker have no effect.
 --
--- Refusals: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option, AK004 invalid_spec. They undo their own
--- statement only.
--- The engine does nothing by itself: no daemon, no timer. To look: alkstore_jobs, alkstore_dead_jobs, alkstore_queue_stats,
--- alkstore_schedules, alkstore_locks, alkstore_streams, alkstore_consumers, alkstore_workers, alkstore_activity; what is wrong:
--- alkstore_doctor.
+-- How calls work
 --
--- It upgrades what an earlier release has installed, while workers run. Installing again recreates missing objects; any number
--- may install at once. The journal mode is left alone.
+-- SQLite has no stored procedures, so a call is an INSERT into an empty view (SELECT NULL, ... WHERE 0). The view's columns are
+-- the parameters, and its INSTEAD OF INSERT trigger is the body, which reads the arguments from NEW. Views named alkstore_* are
+-- public. Objects named __alkstore_* are internal, and triggers use such views as subroutines. Triggers have no variables or
+-- loops, so a value that is needed twice is passed to a subroutine, and INSERT ... SELECT calls a subroutine once per row.
+--
+-- - RAISE(IGNORE) skips the current row, so RETURNING yields no row. A call reports "no effect" in this way.
+-- - RAISE(ABORT) rejects an invalid argument and undoes only the current statement. The message starts with AK001 invalid_name,
+--   AK002 invalid_payload, AK003 invalid_option or AK004 invalid_spec. Before SQLite 3.47 it must be a literal, which is why
+--   the checks spell out one message per argument.
+-- - RETURNING on a view only echoes the arguments. A call with a larger result stores it in a result table (__alkstore_claimed,
+--   __alkstore_fired, __alkstore_swept or __alkstore_trimmed), which the caller reads in the same transaction.
+--
+-- Locking
+--
+-- SQLite has one write lock for the whole database. Every call takes it, and holds it until the caller's transaction ends.
+-- There are therefore no row locks and no lock order, and no other connection can change a row between a check and an update,
+-- or overwrite a result table before the caller commits.
+--
+-- Performance rules
+--
+-- - A trigger's cost grows with the size of its body, even when its WHEN clause is false. Rarely needed work therefore goes
+--   into a subroutine, behind a trigger with a short body.
+-- - A call that has nothing to do must not write a page, because every write wakes all workers that watch the file.
+-- - INDEXED BY and CROSS JOIN fix the query plan. Otherwise, statistics that ANALYZE gathered while a table was small can make
+--   SQLite scan it after it has grown.
+-- - Comments inside a CREATE statement are stored in the database and parsed by every new connection. Put long ones above it.
 
 .bail on
 .timeout 10000
@@ -42,7 +54,7 @@ BEGIN IMMEDIATE;
 -- The savepoint makes the installer atomic even where no transaction is open. After an error, roll back.
 SAVEPOINT alkstore_install;
 
--- the ground: version, clock, argument checks
+-- Installation checks, the clock and argument validation
 .read sql/sqlite/core/version.sql
 .read sql/sqlite/core/lost.sql
 .read sql/sqlite/core/upgrade.sql
@@ -51,7 +63,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/core/options.sql
 .read sql/sqlite/core/payload.sql
 
--- the life of a job, and of a message in an outbox
+-- Queues and outboxes
 .read sql/sqlite/outbox/outbox.sql
 .read sql/sqlite/queue/tables.sql
 .read sql/sqlite/queue/keys.sql
@@ -71,7 +83,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/queue/sweep_expired.sql
 .read sql/sqlite/queue/next_due.sql
 
--- locks, schedules
+-- Named locks and schedules
 .read sql/sqlite/locks/tables.sql
 .read sql/sqlite/locks/acquire_lock.sql
 .read sql/sqlite/locks/renew_lock.sql
@@ -82,7 +94,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/scheduler/fire_schedules.sql
 .read sql/sqlite/scheduler/leadership.sql
 
--- streams, messages
+-- Event streams and pub/sub messages
 .read sql/sqlite/stream/tables.sql
 .read sql/sqlite/stream/publish.sql
 .read sql/sqlite/stream/subscribe.sql
@@ -92,12 +104,12 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/stream/trim_stream.sql
 .read sql/sqlite/stream/notify.sql
 
--- workers tell of themselves
+-- Worker check-ins
 .read sql/sqlite/ops/tables.sql
 .read sql/sqlite/ops/check_in.sql
 .read sql/sqlite/ops/check_out.sql
 
--- to look
+-- Monitoring views
 .read sql/sqlite/ops/dead_jobs.sql
 .read sql/sqlite/ops/jobs.sql
 .read sql/sqlite/ops/queue_stats.sql
@@ -110,11 +122,11 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/ops/doctor/objects.sql
 .read sql/sqlite/ops/doctor.sql
 
--- what is stored by earlier releases
+-- Data migrations from earlier releases
 .read sql/sqlite/upgrades/0.2.0.sql
 .read sql/sqlite/upgrades/0.3.0.sql
 
--- repairs, the version number, and the last check
+-- Repairs, the version number and the final check
 .read sql/sqlite/core/repair.sql
 .read sql/sqlite/core/upgraded.sql
 

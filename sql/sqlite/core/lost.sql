@@ -1,9 +1,12 @@
--- Refuses to recreate a table with user data that has been dropped, unless the caller has accepted the loss:
+-- Stops the installer if a table with user data has been dropped, unless the caller has accepted the loss:
 --
---   CREATE TEMP TABLE alkstore_accept_data_loss (yes);
+--   CREATE TEMP TABLE alkstore_accept_data_loss (yes)
 --
--- A table is lost only if both the version number and the remaining objects show that the file once had it. The number alone is not
--- enough: a failed installer of 0.4.1 could commit it without its schema. The Python package runs the query of `lost` too.
+-- A table counts as lost only if both the version number and the remaining objects show that the database once had it. The
+-- number alone is not enough, because a failed 0.4.1 installer could commit it without its schema. `had` is the lower of the
+-- two estimates, encoded as major * 1000 + minor. Without a version number, the objects alone decide.
+--
+-- The Python package extracts the query of `lost` by regular expression and runs it too (engines/sqlite/objects.py).
 INSERT INTO __alkstore_install_error
 WITH lost(name, holds) AS (
   -- since: the minor version that added the table. successor: the table that an upgrade moves its rows to.
@@ -37,9 +40,9 @@ SELECT 'alkstore tables are missing: ' || group_concat(name || ' (' || holds || 
   || ' CREATE TEMP TABLE alkstore_accept_data_loss (yes) on this connection and install again'
 FROM lost
 WHERE NOT EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
-GROUP BY NULL;  -- no row for none
+GROUP BY NULL;  -- yields no row if nothing is lost
 
--- SQL cannot drop an index conditionally, and rebuilding this one every time would block writers.
+-- The user has to drop a damaged index: SQL cannot drop one conditionally, and rebuilding it on every run would block writers.
 INSERT INTO __alkstore_install_error
 SELECT 'index ' || name || ' has lost its sort order, as after loading a schema.rb. Run DROP INDEX ' || name || ' and install again'
 FROM sqlite_schema WHERE name = '__alkstore_job_2_ready' AND NOT instr(upper(sql), ' DESC');

@@ -1,7 +1,12 @@
--- Whole numbers, each with its bounds; NULL is one that was not given. JavaScript binds every number as REAL, PHP and Perl as TEXT:
--- what equals its own whole part is a whole number, whatever its type. Columns and sums make integers of them later.
+-- Validation of numeric arguments. NULL means that the argument was omitted, and passes.
+--
+-- JavaScript drivers bind every number as REAL, and PHP and Perl bind it as TEXT. A value of any type is therefore accepted if
+-- it equals its own cast to INTEGER. Column affinity and arithmetic convert it later. The bound 2147483647 is the largest value
+-- of PostgreSQL's integer type, so that both engines accept the same arguments.
 
--- The number that a call has beside its names.
+-- Raises AK003 unless `value` is a whole number from `least` to `greatest`. A NULL bound is not checked. `name` selects the
+-- error message, and must be one of the cases below. Callers make an argument mandatory by replacing NULL with a value that is
+-- out of range.
 CREATE VIEW IF NOT EXISTS __alkstore_check_option(name, value, least, greatest) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_check_option_call INSTEAD OF INSERT ON __alkstore_check_option
@@ -16,7 +21,7 @@ BEGIN
   END;
 END;
 
--- Those of a job.
+-- Raises AK003 if an option of a job is invalid. The bounds of run_at are the first second of year 1 and the last of year 9999.
 CREATE VIEW IF NOT EXISTS __alkstore_check_options(
   delay_s, run_at, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;

@@ -1,4 +1,6 @@
--- The payload limit, and the check that every new payload passes.
+-- The payload limit, and the validation of new payloads.
+--
+-- Changes: __alkstore_setting (alkstore_set_payload_limit only).
 
 -- Settings of the whole installation. A setting at its default has no row.
 CREATE TABLE IF NOT EXISTS __alkstore_setting (
@@ -24,8 +26,8 @@ SELECT coalesce((SELECT value FROM __alkstore_setting WHERE name = 'payload_limi
 --   INSERT INTO alkstore_set_payload_limit(max_bytes) VALUES (134217728);
 CREATE VIEW IF NOT EXISTS alkstore_set_payload_limit(max_bytes) AS SELECT NULL WHERE 0;
 
--- The limit cannot go below the default, so that a payload of up to 64 MiB never costs a look at the table. It cannot go above
--- 256 MiB, because a claim is returned as one JSON text of at most 1 GB, in which escaping can double the payload.
+-- The limit cannot go below the default, so that checking a payload of up to 64 MiB never has to read the settings. It cannot
+-- go above 256 MiB, because a claim is returned as one JSON text of at most 1 GB, in which escaping can double the payload.
 CREATE TRIGGER IF NOT EXISTS __alkstore_set_payload_limit_call INSTEAD OF INSERT ON alkstore_set_payload_limit
 BEGIN
   SELECT RAISE(ABORT, 'AK003 invalid_option: max_bytes must be a whole number from 67108864 to 268435456')
@@ -35,13 +37,18 @@ BEGIN
   SELECT 'payload_limit', NEW.max_bytes FROM alkstore_payload_limit WHERE CAST(NEW.max_bytes AS INTEGER) <> max_bytes;
 END;
 
--- JavaScript drivers bind every number as REAL, and SQLite's own conversion to text appends '.0' and may keep only 15 digits. SQL has
--- no functions to share, so enqueue, schedule, publish and notify each print a REAL with the same expression:
---   a whole number       as an integer;
---   a short decimal      with 15 digits. Scaling by a power of ten, rounding and dividing proves that these are enough, because IEEE
---                        division is correctly rounded. Reading the text back would not: SQLite's parser can be off by one bit;
---   any other fraction   with 17 digits, which identify every double.
--- This check refuses the rest. From 2^53 on, the client may already have rounded an id, and some versions print tiny numbers wrongly.
+-- Raises AK002 unless `payload` is valid JSON within the size limit. The WHEN clause accepts the common case, and passes
+-- everything else to __alkstore_refuse_payload.
+--
+-- A REAL payload needs care. JavaScript drivers bind every number as REAL, and SQLite's own conversion to text appends '.0' and
+-- may keep only 15 digits. SQLite has no SQL-defined functions, so enqueue, schedule, publish and notify each repeat one
+-- expression, which prints:
+-- - a whole number as an integer,
+-- - a short decimal with 15 digits. Scaling by a power of ten, rounding and dividing proves that 15 are enough, because IEEE
+--   division is correctly rounded. Parsing the text would not prove it, because SQLite's parser can be off by one bit,
+-- - any other fraction with 17 digits, which identify every double.
+-- Magnitudes from 2^53 up are rejected because the client may already have rounded an ID. Those below 1e-20 are rejected
+-- because some SQLite versions print them incorrectly.
 CREATE VIEW IF NOT EXISTS __alkstore_check_payload(payload) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_check_payload_call INSTEAD OF INSERT ON __alkstore_check_payload
@@ -51,9 +58,8 @@ BEGIN
   INSERT INTO __alkstore_refuse_payload(payload) VALUES (NEW.payload);
 END;
 
--- Says what is wrong with a payload, unless it is large JSON within a raised limit or a REAL that can be printed exactly. This is a
--- trigger of its own because a trigger costs by the size of its body even when its WHEN is false.
--- Before SQLite 3.47 a message cannot contain a value.
+-- Raises the error that describes the payload's defect. Large JSON within a raised limit, and a REAL that can be printed
+-- exactly, pass. This is a separate trigger to keep the common path short (see "Performance rules" in install.sql).
 CREATE VIEW IF NOT EXISTS __alkstore_refuse_payload(payload) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_refuse_payload_call INSTEAD OF INSERT ON __alkstore_refuse_payload

@@ -1,27 +1,30 @@
--- Makes the remaining rows consistent with tables that the installer has had to recreate.
+-- Makes the remaining rows consistent with tables that the installer had to recreate.
+--
+-- Changes: sqlite_sequence and, after accepted data loss, __alkstore_key, __alkstore_job_2 and __alkstore_payload.
 
--- The id counter goes with alkstore_enqueue. The margin covers recent jobs that are already finished.
+-- Dropping alkstore_enqueue also drops the job ID counter. Restart it 1,000,000 above the highest stored ID, to avoid reusing
+-- the IDs of recent jobs that have already been acked. GROUP BY NULL yields no row if there is nothing to repair.
 INSERT INTO main.sqlite_sequence (name, seq)
 SELECT 'alkstore_enqueue', max(id) + 1000000
 FROM (SELECT max(id) AS id FROM main.__alkstore_job_2 UNION ALL SELECT max(id) FROM main.__alkstore_dead_job)
 WHERE id IS NOT NULL AND NOT EXISTS (SELECT 1 FROM main.sqlite_sequence WHERE name = 'alkstore_enqueue')
 GROUP BY NULL;
 
--- Consumers would skip new events whose offsets are below their own.
+-- Restart a lost event counter above the saved offsets, with the same margin. Otherwise consumers would skip the new events.
 INSERT INTO main.sqlite_sequence (name, seq)
 SELECT '__alkstore_event', max(event_offset) + 1000000 FROM main.__alkstore_consumer
 WHERE event_offset > 0 AND NOT EXISTS (SELECT 1 FROM main.sqlite_sequence WHERE name = '__alkstore_event')
   AND NOT EXISTS (SELECT 1 FROM main.__alkstore_event)
 GROUP BY NULL;
 
--- The rest reads all jobs, so it runs only after data loss.
+-- The remaining statements scan all jobs, so they run only after data loss.
 
 -- The key of a lost job would block its serial_key forever.
 DELETE FROM main.__alkstore_key
 WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
   AND id NOT IN (SELECT id FROM main.__alkstore_job_2) AND id NOT IN (SELECT id FROM main.__alkstore_dead_job);
 
--- A job whose key is lost would wait forever.
+-- A blocked job (ready = 2) whose key is lost would never be unblocked.
 UPDATE main.__alkstore_job_2 SET ready = 1
 WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
   AND ready = 2 AND id NOT IN (SELECT id FROM main.__alkstore_key);

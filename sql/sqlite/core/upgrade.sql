@@ -1,7 +1,10 @@
--- Code is replaced as a whole: this takes away what is there of it, from whatever release, and the other files make it anew.
--- Every view of every release is named here. Triggers go with what they are on, but for those on a table that stays.
+-- Drops all views and triggers, so that the following files can create the current ones. Tables that hold data are kept.
+--
+-- The list below must name every view of every release, except alkstore_version (see core/upgraded.sql). Dropping a view or
+-- table drops its triggers, so only the triggers on tables that are kept are listed.
 
--- What is not ours would go with it, or refer to nothing: triggers on it, and all that names a table which a step replaces.
+-- Stop if the user has objects that the installer would destroy or break: triggers on an object that is dropped here, and
+-- anything that refers to a table that a script in upgrades/ replaces.
 INSERT INTO __alkstore_install_error
 WITH replaced(name) AS (
   VALUES ('alkstore_enqueue')
@@ -13,15 +16,16 @@ WHERE name NOT GLOB '__alkstore_*' AND name NOT IN replaced AND (
   type = 'trigger' AND tbl_name COLLATE NOCASE IN replaced
   OR lower(sql) || ' ' GLOB '*__alkstore_job[^_a-z0-9]*'
   OR lower(sql) || ' ' GLOB '*__alkstore_schedule[^_a-z0-9]*')
-GROUP BY NULL;  -- no row for none
+GROUP BY NULL;  -- yields no row if there are no such objects
 
 SELECT json_extract('{}', reason) FROM __alkstore_install_error;
 
--- Where a shell has gone on after an error that ended the transaction, this begins another one, which the end rolls back. So does
--- each step before it drops what holds rows.
+-- The sqlite3 shell may have continued after an error that ended the transaction. This savepoint then opens a new one, which
+-- core/upgraded.sql rolls back. Each script in upgrades/ does the same before it drops a table.
 SAVEPOINT alkstore;
 
--- A table only for its answers; the number of the last id waits under another name.
+-- alkstore_enqueue is a table but holds no rows, so it is replaced like a view. Its AUTOINCREMENT counter issues the job IDs
+-- and must survive, so the counter is renamed here and queue/enqueue.sql renames it back.
 CREATE TABLE IF NOT EXISTS alkstore_enqueue (job_id INTEGER PRIMARY KEY AUTOINCREMENT);
 UPDATE main.sqlite_sequence SET name = '__alkstore_enqueue' WHERE name = 'alkstore_enqueue';
 DROP TABLE main.alkstore_enqueue;

@@ -1,4 +1,5 @@
--- The end of the installer. The version is written last, so that it never describes a schema that is not there.
+-- The last step of the installer: writes the version number and checks that the installation is complete. The version is
+-- written last so that it never describes a schema that does not exist. See core/upgrade.sql for the savepoint.
 SAVEPOINT alkstore;
 
 -- A failed installer of 0.4.1 or earlier could leave this table behind.
@@ -11,8 +12,9 @@ DROP TABLE IF EXISTS main.__alkstore_refusal;
 DROP VIEW main.alkstore_version;
 CREATE VIEW alkstore_version(version) AS SELECT '0.6.0';
 
--- If a shell has continued after an error, a duplicate rowid rolls everything back. The error was a refusal, or it ended the
--- transaction, or it left an object missing.
+-- Roll back everything if the sqlite3 shell has continued after an error. There are three cases: a check recorded a reason, the
+-- error ended the transaction (the error table is then gone, and is recreated with a row), or an object is missing. Copying the
+-- table into itself violates the uniqueness of rowid if it has any rows, and OR ROLLBACK then aborts the transaction.
 CREATE TABLE IF NOT EXISTS __alkstore_install_error AS SELECT 'lost' AS reason;
 INSERT INTO __alkstore_install_error SELECT 'the installer failed to create ' || kind || ' ' || name FROM main.__alkstore_missing;
 SELECT json_extract('{}', reason) FROM __alkstore_install_error;

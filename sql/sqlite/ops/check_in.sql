@@ -14,6 +14,11 @@
 -- Example:
 --   INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy, done, took)
 --   VALUES ('worker-1', 'emails', 8, 3, 21, '[0, 3, 18]');
+
+-- Changes: __alkstore_activity and __alkstore_worker.
+--
+-- Each check-in also cleans up: it merges old activity into minute 0, and deletes workers that were last seen more than 60
+-- seconds ago. Their rows are needed for that long, so that a worker is counted only once in each minute's `workers`.
 CREATE VIEW IF NOT EXISTS alkstore_check_in(worker_id, queue, handlers, busy, done, retried, failed, waited, took) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
@@ -42,6 +47,7 @@ BEGIN
   ON CONFLICT DO UPDATE SET seen_at = excluded.seen_at, handlers = excluded.handlers, busy = excluded.busy;
 END;
 
+-- Raises AK003 unless `count` is a whole number from 0 to 2147483647.
 CREATE VIEW IF NOT EXISTS __alkstore_check_count(count) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_check_count_call INSTEAD OF INSERT ON __alkstore_check_count
@@ -50,6 +56,7 @@ BEGIN
   SELECT RAISE(ABORT, 'AK003 invalid_option: handlers, busy, done, retried, failed and histogram counts must be whole numbers from 0 to 2147483647');
 END;
 
+-- Raises AK003 unless `counts` is a JSON array of at most 64 valid counts.
 CREATE VIEW IF NOT EXISTS __alkstore_check_histogram(counts) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_check_histogram_call INSTEAD OF INSERT ON __alkstore_check_histogram
@@ -61,14 +68,15 @@ BEGIN
   INSERT INTO __alkstore_check_count(count) SELECT iif(type = 'integer', value, NULL) FROM json_each(NEW.counts);
 END;
 
--- What is older than a day, and goes into the row of minute 0. Some of it at a time: after days of silence nobody has to wait for long.
+-- The activity rows that are older than a day and are merged into minute 0 next. The limit of 100 keeps the first check-in
+-- after a long outage from holding the write lock for long.
 CREATE VIEW IF NOT EXISTS __alkstore_past_activity AS
 SELECT a.* FROM __alkstore_clock c CROSS JOIN __alkstore_activity a
 WHERE a.minute > 0 AND a.minute < c.now - 86400
 ORDER BY a.minute, a.queue
 LIMIT 100;
 
--- Adds to the row of a minute and queue, which is made where there is none.
+-- Adds counts to the row of a minute and queue, creating the row if necessary. Histograms are added element by element.
 CREATE VIEW IF NOT EXISTS __alkstore_add_activity(minute, queue, workers, done, retried, failed, waited, took) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 

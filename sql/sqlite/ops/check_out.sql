@@ -7,6 +7,9 @@
 --
 -- Example:
 --   INSERT INTO alkstore_check_out(worker_id) VALUES ('worker-1') RETURNING worker_id;
+
+-- Changes: __alkstore_worker. The rows are marked instead of deleted, so that a worker that checks in again within the same
+-- minute is not counted twice in alkstore_activity.
 CREATE VIEW IF NOT EXISTS alkstore_check_out(worker_id) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_check_out_call INSTEAD OF INSERT ON alkstore_check_out

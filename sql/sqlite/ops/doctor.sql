@@ -12,18 +12,30 @@
 -- Example:
 --   SELECT * FROM alkstore_doctor;
 
--- In here a remedy is a pattern. The names, which anybody may have chosen, come into it at the end of this file and nowhere else:
--- %quoted is the subject as a literal, and %command is the arguments of `alkstore work` for that queue.
--- If a finding has a `since`, its detail continues a phrase that starts with the duration ("2 minutes").
+-- The query has these parts:
+--
+-- - `work` reads all live jobs once, and groups them by queue, condition and worker. `since` is when the group's oldest job
+--   entered that condition. `silent` is the number of claims of a suspected poison job: one that has no retry_error, and whose
+--   lease has expired at least twice. A single expired lease is not reported, because replacing the workers can cause it.
+-- - `behind` counts the claimable jobs of each queue, and names the finding that applies if they have waited too long.
+-- - `dead` groups the dead jobs by the first line of their error, cut to 100 characters. `is_over` marks those that are more
+--   than a minute past their retention period.
+-- - `found` has one branch per check. Its thresholds are in seconds, and docs/contract.md lists them. If a finding has a
+--   `since`, the final SELECT puts the elapsed time ("2 minutes") in front of its detail.
+--
+-- A remedy in `found` is a template. Names are untrusted input, so only the final SELECT inserts them, with quoting. It
+-- replaces %quoted with the subject as a SQL literal, and %command with the arguments of `alkstore work` for that queue.
+-- substr(..., 19) removes the prefix __alkstore_outbox_ from a queue name.
+--
+-- `needs_escapes` marks names with control or invisible characters, which do not survive copying and pasting and are written in
+-- hexadecimal. Its GLOB character class is built from code points, in which 45 is the hyphen that forms a range.
 CREATE VIEW IF NOT EXISTS alkstore_doctor(severity, finding, subject, detail, remedy) AS
 WITH
--- All live jobs, read once: how many each worker has, or nobody, of each condition, and since when the first of them.
 work AS MATERIALIZED (
   SELECT
     queue, condition, worker_id, count(*) AS jobs, job_id,
     min(CASE condition WHEN 'processing' THEN claimed_at WHEN 'lapsed' THEN claim_expires_at WHEN 'expired' THEN expires_at ELSE due_at END)
       AS since,
-    -- How often a job was claimed without a word. One claim that lapsed is no alarm: somebody has replaced the workers.
     CASE
       WHEN claims > CASE condition WHEN 'lapsed' THEN 1 WHEN 'processing' THEN 2 END AND retry_error IS NULL
         AND (SELECT j.lapsed FROM __alkstore_job_2 j WHERE j.id = job_id)
@@ -32,9 +44,9 @@ work AS MATERIALIZED (
   FROM (
     SELECT
       queue, condition, worker_id, job_id, claimed_at, claim_expires_at, expires_at, retry_error, attempts - released AS claims,
-      max(run_at, created_at) AS due_at  -- a job may be added with a run_at that is long past
+      max(run_at, created_at) AS due_at  -- a job can be enqueued with a run_at in the past
     FROM alkstore_jobs WHERE state <> 'dead'
-    LIMIT -1)  -- else SQLite works out the condition again for each mention
+    LIMIT -1)  -- prevents flattening, which would compute the condition again for each use
   GROUP BY queue, condition, worker_id, silent
 ),
 behind AS MATERIALIZED (
@@ -64,7 +76,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
   SELECT 'critical', 'missing objects', kind, NULL, group_concat(name, ', '), '-- run the installer again:  alkstore install'
   FROM (SELECT kind, name FROM __alkstore_missing ORDER BY kind, name) GROUP BY kind
   UNION ALL
-  -- Workers need not check in. Where none ever has, there may be one all the same.
+  -- Check-ins are optional, so a queue that has never had one may still have a worker. That is only a warning.
   SELECT
     iif(queue IN (SELECT queue FROM alkstore_activity), 'critical', 'warning'), finding, queue, since,
     'without a worker: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
@@ -89,7 +101,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
     SELECT 'warning' AS severity, 'unswept' AS finding, queue,
       sum(jobs) || iif(sum(jobs) = 1, ' expired job has', ' expired jobs have') || ' not been moved to the dead-letter queue' AS detail
     FROM work, __alkstore_clock WHERE condition = 'expired'
-    GROUP BY queue HAVING min(since) < now - 60  -- somebody may sweep each minute
+    GROUP BY queue HAVING min(since) < now - 60  -- allows for a sweep once a minute
     UNION ALL
     SELECT 'notice', 'unpruned', queue, sum(jobs) || iif(sum(jobs) = 1, ' dead job is', ' dead jobs are') || ' past the retention period'
     FROM dead WHERE is_over GROUP BY queue)
@@ -110,7 +122,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
     FROM work WHERE condition = 'lapsed' GROUP BY queue, worker_id ORDER BY queue, worker_id)
   GROUP BY queue
   UNION ALL
-  -- The worst job of each queue. When that is gone, the next one shows.
+  -- These two checks report only the worst job of each queue.
   SELECT
     severity, finding, queue, since, detail,
     'SELECT * FROM alkstore_jobs WHERE queue = %quoted AND job_id = ' || job_id || ';  -- to cancel the job: INSERT INTO alkstore_cancel'
@@ -186,7 +198,6 @@ SELECT
 FROM (
   SELECT
     f.*, c.now - f.since AS ago, iif(f.subject GLOB '__alkstore_outbox_*', substr(f.subject, 19), f.subject) AS name,
-    -- Invisible and control characters do not survive pasting.
     f.subject GLOB '*[' || char(
       1, 45, 31, 127, 45, 160, 173, 1564, 6158, 8192, 45, 8207, 8232, 45, 8239, 8287, 45, 8303, 12288, 65279, 65529, 45, 65531,
       917505, 45, 917631) || ']*' AS needs_escapes

@@ -17,8 +17,9 @@
 -- Example:
 --   SELECT condition, attempts, retry_error FROM alkstore_jobs WHERE queue = 'emails' AND job_id = 1;
 
--- NULLs are cast, and a + takes the type from what has none above: SQLite merges both halves into a query only if their columns have
--- the same types. Else it would read all that is here, payloads too, for any column.
+-- SQLite flattens a UNION ALL view into the outer query only if each column has the same affinity in both halves. Otherwise it
+-- would compute every column, including the payloads, for any query. The casts of NULL add an affinity in the first half, and
+-- the unary plus signs remove one in the second.
 CREATE VIEW IF NOT EXISTS alkstore_jobs AS
 SELECT
   j.id AS job_id, j.queue, CASE WHEN j.claim_expires_at IS NULL THEN 'pending' ELSE 'processing' END AS state,

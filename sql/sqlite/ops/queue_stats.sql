@@ -8,6 +8,9 @@
 --
 -- Example:
 --   SELECT queue, ready, processing, dead FROM alkstore_queue_stats;
+
+-- The extra row with the condition 'paused' makes a paused queue appear even if it has no jobs. LIMIT -1 (no limit) keeps
+-- SQLite from flattening the subquery, which would compute `condition` again for each count.
 CREATE VIEW IF NOT EXISTS alkstore_queue_stats AS
 SELECT
   queue,

@@ -6,8 +6,10 @@
 --
 -- Example:
 --   SELECT * FROM alkstore_streams;
+
+-- The recursive CTE lists the stream names by seeking from one name to the next in the index, because DISTINCT would read every
+-- event.
 CREATE VIEW IF NOT EXISTS alkstore_streams(stream, first_offset, last_offset, first_published_at, last_published_at) AS
--- From name to name along the index: a DISTINCT would read every event.
 WITH RECURSIVE each(stream) AS (
   SELECT min(stream) FROM alkstore_events
   UNION ALL

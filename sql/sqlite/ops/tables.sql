@@ -1,5 +1,6 @@
--- What workers tell of themselves. One row for each worker and queue, the last that it has told; handlers is NULL once it has
--- checked out.
+-- The tables that store worker check-ins.
+
+-- The latest check-in of each worker for each queue. handlers is NULL if the worker has checked out.
 CREATE TABLE IF NOT EXISTS __alkstore_worker (
   worker_id TEXT NOT NULL,
   queue     TEXT NOT NULL,
@@ -9,7 +10,8 @@ CREATE TABLE IF NOT EXISTS __alkstore_worker (
   PRIMARY KEY (worker_id, queue)
 ) WITHOUT ROWID;
 
--- The sums over all workers, a row for each minute and queue; minute 0 holds all that is older than a day.
+-- The totals of all workers for each minute and queue. `minute` is the Unix time at which the minute starts, or 0 for the row
+-- that accumulates everything older than a day. waited and took are histograms, stored as JSON arrays.
 CREATE TABLE IF NOT EXISTS __alkstore_activity (
   minute  INTEGER NOT NULL,
   queue   TEXT NOT NULL,

@@ -1,5 +1,11 @@
--- bury: the dead move of claim, retry, fail and sweep_expired, one row a job; none for an id that is NULL.
--- error is what retry was given, and stays on the row; last_error says why the job died.
+-- Moves the job `id` to the dead-letter queue. Claim, retry, fail, sweep_expired and enqueue call this. It does nothing if `id`
+-- is NULL, which lets a caller make the call conditional.
+--
+-- - `last_error`: why the job died.
+-- - `error`: the message given to alkstore_retry, stored as retry_error. NULL keeps the previous one.
+--
+-- Changes: moves a row from __alkstore_job_2 to __alkstore_dead_job, and clears the job's queue in __alkstore_key, which
+-- unblocks the next job with the same serial_key (see keys.sql). A large payload stays in __alkstore_payload.
 CREATE VIEW IF NOT EXISTS __alkstore_bury(id, last_error, died_at, error) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_bury_call INSTEAD OF INSERT ON __alkstore_bury

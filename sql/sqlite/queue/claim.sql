@@ -16,7 +16,17 @@
 --   INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('emails', 'worker-1', 10)
 --   RETURNING (SELECT jobs FROM alkstore_claimed_json);
 
--- What the last claim of this database handed out, in claim order.
+-- Changes: __alkstore_job_2 and __alkstore_claimed. Dead-lettering a job also changes __alkstore_dead_job and __alkstore_key.
+--
+-- alkstore_claim validates the arguments and calls __alkstore_claim, which reads the first n entries of the _ready index and
+-- calls __alkstore_take for each. The write lock keeps other claims out, so there are no locked rows to skip.
+--
+-- Two slow paths run only if an index probe finds work for them:
+-- 1. No background process reacts when a delay ends, a lease expires or a job expires, so the claim has to update those jobs
+--    before it chooses (see promote.sql).
+-- 2. If a possible poison job is ready, the batch is cut short so that the job is claimed alone (see __alkstore_claim).
+
+-- Result table: the jobs of the most recent claim, in claim order.
 CREATE TABLE IF NOT EXISTS __alkstore_claimed (
   position INTEGER PRIMARY KEY,
   job_id   INTEGER NOT NULL
@@ -70,6 +80,10 @@ ORDER BY c.position;
 --
 -- Example:
 --   SELECT jobs FROM alkstore_claimed_json;
+
+-- SQLite's default maximum text length is 1,000,000,000 bytes. Escaping at most doubles valid JSON, so a payload of up to
+-- 499,000,000 bytes always fits. For a larger one, the view computes the escaped length, in which each quote, backslash, tab,
+-- line feed and carriage return counts twice. LIMIT -1 (no limit) keeps SQLite from flattening the subquery.
 CREATE VIEW IF NOT EXISTS alkstore_claimed_json(jobs) AS
 SELECT json_group_array(json_object(
   'job_id', job_id, 'queue', queue, 'payload', payload, 'attempt', attempt, 'claim_expires_at', claim_expires_at,
@@ -88,7 +102,7 @@ BEGIN
   INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
   INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id);
   INSERT INTO __alkstore_check_option(name, value) VALUES ('n', NEW.n);
-  -- With a WHERE: clearing an empty table whole would write a page and wake every watcher of the file.
+  -- Without a WHERE clause, SQLite would write a page even if the table is empty, which wakes idle workers.
   DELETE FROM __alkstore_claimed WHERE position > 0;
   INSERT INTO __alkstore_claim(queue, worker_id, n, now)
   VALUES (
@@ -96,7 +110,8 @@ BEGIN
     (SELECT now FROM __alkstore_clock));
 END;
 
--- One job for one worker.
+-- Leases the job `id` to a worker and adds it to the result. The job moves to the _due index, where a later claim finds it if
+-- the lease expires. A claim_expires_at that is already set belongs to an expired lease, which is recorded in `lapsed`.
 CREATE VIEW IF NOT EXISTS __alkstore_take(id, worker_id, now) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_take_call INSTEAD OF INSERT ON __alkstore_take
@@ -113,7 +128,14 @@ BEGIN
   WHERE id = NEW.id;
 END;
 
--- The claim proper: arguments checked, the clock read once.
+-- Claims up to `n` jobs. The caller has validated the arguments and read the clock.
+--
+-- The query checks due_at although ready = 1, because the clock may have moved backward since the job was promoted. It checks
+-- expires_at because more jobs may have expired than one call of __alkstore_promote moves.
+--
+-- The LIMIT is `n` unless the _alone index contains a possible poison job. In that case the subquery looks for the first such
+-- job among the next `n`. The batch ends just before that job or, if the job comes first, consists of only that job. If it then
+-- crashes the worker, no other job of the batch loses an attempt.
 CREATE VIEW IF NOT EXISTS __alkstore_claim(queue, worker_id, n, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_claim_call INSTEAD OF INSERT ON __alkstore_claim
@@ -121,8 +143,6 @@ WHEN NEW.n > 0 AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue
 BEGIN
   INSERT INTO __alkstore_promote(queue, now) VALUES (NEW.queue, NEW.now);
 
-  -- due_at again: the clock may have stepped back since a row became ready. expires_at: there may be more expired jobs than one claim
-  -- moves.
   INSERT INTO __alkstore_take(id, worker_id, now)
   SELECT id, NEW.worker_id, NEW.now
   FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready

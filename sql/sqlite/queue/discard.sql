@@ -7,6 +7,8 @@
 -- Example:
 --   INSERT INTO alkstore_discard(queue, job_id)
 --   SELECT queue, job_id FROM alkstore_dead_jobs WHERE last_error LIKE '%timeout%';
+
+-- Changes: deletes from __alkstore_dead_job, __alkstore_payload and __alkstore_key.
 CREATE VIEW IF NOT EXISTS alkstore_discard(queue, job_id) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_discard_check INSTEAD OF INSERT ON alkstore_discard
@@ -16,7 +18,7 @@ BEGIN
   INSERT INTO __alkstore_discard(id) VALUES (NEW.job_id);
 END;
 
--- The deletion itself, here and for what a sweep finds past its retention.
+-- Deletes one dead job. A sweep also calls this for jobs that are past their retention period.
 CREATE VIEW IF NOT EXISTS __alkstore_discard(id) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_discard_call INSTEAD OF INSERT ON __alkstore_discard

@@ -27,7 +27,11 @@
 -- Example:
 --   INSERT INTO alkstore_enqueue(queue, payload, delay_s) VALUES ('emails', '{"to": 7}', 60) RETURNING job_id;
 
--- A table, not a view, so that the new id is known to the caller; it never keeps a row.
+-- Changes: __alkstore_job_2, the job ID counter in sqlite_sequence, __alkstore_payload (large payloads) and __alkstore_key
+-- (jobs with a key). An expired job with the same unique_key moves to __alkstore_dead_job (see keys.sql).
+
+-- Unlike the other calls, this is a table, because RETURNING on a view could not report a generated ID. AUTOINCREMENT ensures
+-- that IDs are never reused. The AFTER trigger deletes the row again, so the table is always empty.
 CREATE TABLE IF NOT EXISTS alkstore_enqueue (
   job_id INTEGER PRIMARY KEY AUTOINCREMENT,
   queue,
@@ -44,16 +48,17 @@ CREATE TABLE IF NOT EXISTS alkstore_enqueue (
   unique_key,
   serial_key
 );
--- Ids go on where they were before an upgrade.
+-- Restore the job ID counter that core/upgrade.sql set aside.
 UPDATE main.sqlite_sequence SET name = 'alkstore_enqueue' WHERE name = '__alkstore_enqueue';
 
+-- Validates the arguments, and skips the row if an unexpired job with the same unique_key is waiting for its first claim.
 CREATE TRIGGER IF NOT EXISTS __alkstore_enqueue_check BEFORE INSERT ON alkstore_enqueue
 BEGIN
   INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
   SELECT RAISE(ABORT, 'AK003 invalid_option: an outbox does not accept visibility_timeout_s, backoff_base_s or dead_letter_retention_s')
   WHERE NEW.outbox IS NOT NULL
     AND coalesce(NEW.visibility_timeout_s, NEW.backoff_base_s, NEW.dead_letter_retention_s) IS NOT NULL;
-  -- SQLite shows an id that it is still to choose as -1.
+  -- In a BEFORE trigger, an ID that SQLite has not assigned yet reads as -1.
   SELECT RAISE(ABORT, 'AK003 invalid_option: job_id is assigned automatically and must be omitted') WHERE NEW.job_id <> -1;
   INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
   INSERT INTO __alkstore_check_keys(unique_key, serial_key, timed)
@@ -71,11 +76,13 @@ BEGIN
       AND attempts = 0 AND (expires_at IS NULL OR expires_at >= (SELECT now FROM __alkstore_clock)));
 END;
 
+-- Stores the job. `ready` (see tables.sql) starts as 1 if the job is due and 0 if it is delayed. A job with a serial_key cannot
+-- be delayed, and starts as 2 if another live job has that key.
 CREATE TRIGGER IF NOT EXISTS __alkstore_enqueue_call AFTER INSERT ON alkstore_enqueue
 BEGIN
   -- An explicit -1 passed the check above.
   SELECT RAISE(ABORT, 'AK003 invalid_option: job_id is assigned automatically and must be omitted') WHERE NEW.job_id < 1;
-  -- First of all, so that a long payload's pages are free again when it is stored.
+  -- Delete first, so that the pages of a large payload can be reused to store it.
   DELETE FROM alkstore_enqueue WHERE job_id = NEW.job_id;
   INSERT INTO __alkstore_payload(id, payload)
   SELECT NEW.job_id, NEW.payload WHERE length(CAST(NEW.payload AS BLOB)) > 2000;

@@ -11,6 +11,8 @@
 --
 -- Example:
 --   INSERT INTO alkstore_heartbeat(queue, job_id, attempt, extend_s) VALUES ('emails', 1, 1, 60) RETURNING job_id;
+
+-- Changes: __alkstore_job_2. due_at moves with the lease, because claims use it to find expired leases (see tables.sql).
 CREATE VIEW IF NOT EXISTS alkstore_heartbeat(queue, job_id, attempt, extend_s) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_heartbeat_call INSTEAD OF INSERT ON alkstore_heartbeat

@@ -1,8 +1,13 @@
--- unique_key and serial_key of a job. They lie beside the jobs, so that those without keys are as they were.
+-- Deduplication (unique_key) and serial execution (serial_key). The keys are stored in a separate table, by job ID, so that
+-- they add no columns or indexes to jobs that do not use them.
 --
--- unique_key: one job of a key waits for its first claim. It can only be the newest: each was added when the others had begun.
--- serial_key: one live job of a key has the turn. The others wait with ready = 2, in no index that a claim reads, however many they
--- are. When it has ended, the least id of the others is next.
+-- unique_key: at most one job per key is waiting for its first claim. Enqueue checks only the newest job with the key, because
+-- a job is added only after the previous one was claimed or has expired.
+--
+-- serial_key: one live job per key is allowed to run. The others are blocked with ready = 2, which keeps them out of the
+-- indexes that a claim reads. When that job is deleted or dead-lettered, the remaining job with the lowest ID is unblocked.
+--
+-- Changes: the triggers in this file change __alkstore_key, __alkstore_job_2 and __alkstore_dead_job.
 CREATE TABLE IF NOT EXISTS __alkstore_key (
   id         INTEGER PRIMARY KEY,
   queue      TEXT, -- NULL when the job is dead
@@ -13,8 +18,12 @@ CREATE TABLE IF NOT EXISTS __alkstore_key (
 CREATE INDEX IF NOT EXISTS __alkstore_key_unique ON __alkstore_key (queue, unique_key) WHERE unique_key IS NOT NULL;
 CREATE INDEX IF NOT EXISTS __alkstore_key_serial ON __alkstore_key (queue, serial_key) WHERE serial_key IS NOT NULL;
 
--- A job ends: its key goes first, and if it had the turn, the next one is ready, since none that waits has a delay. Two triggers, as
--- SQLite has none for both ways.
+-- These two triggers unblock the next job of a serial_key when a job is deleted or dead-lettered. A SQLite trigger handles only
+-- one kind of event, so the body is repeated. The next job is ready at once, because a job with a serial_key has no initial
+-- delay.
+--
+-- Nothing is unblocked if the departing job was itself blocked. That test reads the job's row, so callers must delete or update
+-- the key before they delete the job.
 CREATE TRIGGER IF NOT EXISTS __alkstore_key_gone AFTER DELETE ON __alkstore_key
 WHEN OLD.serial_key IS NOT NULL
 BEGIN
@@ -31,21 +40,21 @@ BEGIN
     AND (SELECT ready FROM __alkstore_job_2 WHERE id = OLD.id) < 2;
 END;
 
--- What is wrong with the keys of a new job or schedule. timed: what a job with a serial_key cannot have.
+-- Validates the keys of a new job or schedule. `timed` is not NULL if delay_s, run_at or expires_s was given.
 CREATE VIEW IF NOT EXISTS __alkstore_check_keys(unique_key, serial_key, timed) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_check_keys_call INSTEAD OF INSERT ON __alkstore_check_keys
 WHEN coalesce(NEW.unique_key, NEW.serial_key) IS NOT NULL
 BEGIN
-  -- In place of none, a name that passes.
+  -- An omitted key is replaced by a valid name, so that it passes.
   INSERT INTO __alkstore_check_name(what, name) VALUES ('unique_key', coalesce(NEW.unique_key, 'none'));
   INSERT INTO __alkstore_check_name(what, name) VALUES ('serial_key', coalesce(NEW.serial_key, 'none'));
   SELECT RAISE(ABORT, 'AK003 invalid_option: serial_key cannot be combined with delay_s, run_at or expires_s')
   WHERE NEW.serial_key IS NOT NULL AND NEW.timed IS NOT NULL;
 END;
 
--- The keys of a job that was just added. A trigger costs by all that stands in it, also when its WHEN is false: so this does one thing,
--- and the next one the rest.
+-- Stores the keys of a new job. Every enqueue pays for the size of this trigger (see "Performance rules" in install.sql), so
+-- the rest of the work is in __alkstore_key_new.
 CREATE VIEW IF NOT EXISTS __alkstore_add_keys(id, unique_key, serial_key) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_add_keys_call INSTEAD OF INSERT ON __alkstore_add_keys
@@ -55,7 +64,8 @@ BEGIN
   VALUES (NEW.id, (SELECT queue FROM __alkstore_job_2 WHERE id = NEW.id), NEW.unique_key, NEW.serial_key);
 END;
 
--- Another job of that unique_key without a claim: it has expired, or there would be no new one.
+-- Dead-letters the previous job with this unique_key if it was never claimed. Such a job must have expired, because enqueue
+-- would otherwise have skipped the new one.
 CREATE TRIGGER IF NOT EXISTS __alkstore_key_new AFTER INSERT ON __alkstore_key
 WHEN NEW.unique_key IS NOT NULL
 BEGIN

@@ -6,9 +6,17 @@
 --
 -- Example:
 --   SELECT next_due FROM alkstore_next_due WHERE queue = 'emails';
+
+-- The recursive CTE lists the queue names by seeking from one name to the next in the indexes, because DISTINCT would read
+-- every job. It carries the current time as a column, because a join with the clock would need temporary tables, which cost
+-- more than the rest of the query.
+--
+-- The result is the earliest of three candidates, by the value of `ready` (see tables.sql):
+--    1  The first claimable job. Any one is enough, because its time has already come. The lowest due_at matters only if the
+--       clock has moved backward and none is claimable.
+--    0  The first delay or lease that ends before its job expires.
+--   -1  A job that was set aside as expired, but is valid again because the clock has moved backward.
 CREATE VIEW IF NOT EXISTS alkstore_next_due(queue, next_due) AS
--- Hop from name to name along the indexes: a DISTINCT would read every job. The time goes along: a join with the clock would
--- make tables of it, which cost more than all the rest.
 WITH RECURSIVE each(queue, now) AS (
   SELECT '', (SELECT now FROM __alkstore_clock)
   UNION ALL
@@ -23,7 +31,6 @@ WITH RECURSIVE each(queue, now) AS (
   FROM each e WHERE e.queue IS NOT NULL)
 SELECT e.queue, (
   SELECT min(due_at) FROM (
-    -- Any one that is ready will do: its instant has come. Only after the clock stepped back does the least one matter.
     SELECT coalesce(
       (SELECT min(j.run_at, e.now) FROM __alkstore_job_2 j
        WHERE j.queue = e.queue AND j.ready = 1 AND j.due_at <= e.now AND (j.expires_at IS NULL OR j.expires_at >= e.now)

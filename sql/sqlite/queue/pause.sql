@@ -7,6 +7,8 @@
 --
 -- Example:
 --   INSERT INTO alkstore_pause(queue) VALUES ('emails') RETURNING queue;
+
+-- Changes: pause adds a row to __alkstore_paused_queue, and resume deletes it. Every claim checks that table first.
 CREATE TABLE IF NOT EXISTS __alkstore_paused_queue (queue TEXT PRIMARY KEY) WITHOUT ROWID;
 
 CREATE VIEW IF NOT EXISTS alkstore_pause(queue) AS SELECT NULL WHERE 0;

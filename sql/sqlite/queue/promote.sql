@@ -1,7 +1,16 @@
--- Slow path of claim: jobs that have become due, delayed or lapsed, move into the ready index, and expired jobs move out of it.
+-- The slow path of a claim: updates `ready` (see tables.sql) for the jobs of `queue` that the passage of time has affected.
 --
--- Each step moves at most 10,000 jobs, so that no claim holds the write lock for long. This is a trigger of its own because a trigger
--- costs by the size of its body, and mostly there is nothing to move.
+-- Changes: __alkstore_job_2. Dead-lettering a job also changes __alkstore_dead_job and __alkstore_key.
+--
+-- Usually there is nothing to do, and the WHEN clause finds that out with three index probes. They match the three branches of
+-- the UNION ALL:
+-- 1. Jobs whose delay has ended or whose lease has expired become claimable (1). A lapsed job with no attempts left is
+--    dead-lettered instead (NULL), and a job that is past expires_at is set aside for a sweep (-1).
+-- 2. Claimable jobs that are past expires_at are set aside (-1), so that later claims do not have to skip them.
+-- 3. Jobs that were set aside become claimable again (1) if the clock has moved back to before their expiry.
+--
+-- Each branch moves at most 10,000 jobs, so that no claim holds the write lock for long. Later claims move the rest. This is a
+-- separate trigger to keep the claim's own trigger short (see "Performance rules" in install.sql).
 CREATE VIEW IF NOT EXISTS __alkstore_promote(queue, now) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_promote_call INSTEAD OF INSERT ON __alkstore_promote
@@ -15,7 +24,6 @@ WHEN EXISTS (
     SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
     WHERE queue = NEW.queue AND ready = -1 AND expires_at >= NEW.now)
 BEGIN
-  -- The last arm finds jobs only after the clock was put back.
   INSERT INTO __alkstore_move(id, ready, now)
   SELECT id, ready, NEW.now FROM (
     SELECT id, CASE
@@ -39,8 +47,8 @@ BEGIN
     LIMIT 10000);
 END;
 
--- Moves one job. A ready of NULL means that its claim has lapsed with no attempts left, so it goes to the dead-letter queue.
--- Rows are changed one by one, by id: in `UPDATE … WHERE id IN (…)` SQLite may read all jobs, if ANALYZE once saw few.
+-- Sets `ready` for one job, or dead-letters the job if `ready` is NULL. Jobs are updated one at a time because, with UPDATE ...
+-- WHERE id IN (...), SQLite may scan all jobs if ANALYZE ran while the table was small.
 CREATE VIEW IF NOT EXISTS __alkstore_move(id, ready, now) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_move_call INSTEAD OF INSERT ON __alkstore_move

@@ -8,19 +8,26 @@
 -- Example:
 --   INSERT INTO alkstore_revive(queue, job_id)
 --   SELECT queue, job_id FROM alkstore_dead_jobs WHERE last_error LIKE '%timeout%';
+
+-- Changes: moves a row from __alkstore_dead_job to __alkstore_job_2, and updates __alkstore_key.
+--
+-- Jobs with the same serial_key run in ID order. If the first live job of the key has a higher ID and has used no attempt, the
+-- first UPDATE blocks it and the revived job runs in its place. Otherwise (changes() = 0), the revived job is blocked if the
+-- key has any live job.
+--
+-- Attempt numbers identify claims and must not restart. The job gets its attempts back by counting all earlier ones as
+-- released.
 CREATE VIEW IF NOT EXISTS alkstore_revive(queue, job_id) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_revive_call INSTEAD OF INSERT ON alkstore_revive
 BEGIN
   INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_dead_job WHERE id = NEW.job_id AND queue = NEW.queue);
-  -- Of its serial_key it comes before those with greater ids that have not begun; so it takes the turn from one that has it.
   UPDATE __alkstore_job_2 SET ready = 2
   WHERE id = (
       SELECT min(id) FROM __alkstore_key
       WHERE queue = NEW.queue AND serial_key = (SELECT serial_key FROM __alkstore_key WHERE id = NEW.job_id))
     AND id > NEW.job_id AND ready < 2 AND attempts = released;
-  -- Attempt numbers go on, since they name claims. All that there were count as released, so none is missing.
   INSERT INTO __alkstore_job_2 (
     id, queue, payload, priority, attempts, released, max_attempts, visibility_timeout_s, backoff_base_s,
     dead_letter_retention_s, created_at, run_at, retry_error, ready, due_at)

@@ -1,15 +1,23 @@
--- Storage: live jobs, dead jobs. Instants are unix seconds. A table whose columns change gets a new name, and an upgrade moves
--- the rows.
+-- The tables that store jobs. Timestamps are Unix seconds. When a table's columns change, it gets a new name (hence the suffix
+-- _2) and a script in upgrades/ moves the rows.
+
+-- Pending and processing jobs. A job is processing if it has a claim_expires_at, and pending otherwise. An expired lease stays
+-- in the row until the job is claimed again.
 --
--- A live row is processing while it has a claim_expires_at, else pending. Private column lapsed tells whether a claim before
--- the last one has.
--- Private columns ready and due_at put each row into one of two partial indexes at most:
---   ready = 1  claimable as far as the clock is concerned: a claim reads its head in claim order. What never had to wait is
---              due since 0, so that it stays ready when the clock is put back
---   ready = 0  waits for due_at (a delayed job, or a claim that may lapse): a claim asks whether any is due
---   ready = -1 expired, as a claim found, and in neither: a sweep buries it, or the clock is put back
---   ready = 2  waits for another job of its serial_key, and in neither: see keys.sql
--- so neither delayed jobs nor claims in flight, expired or waiting jobs stand in the way of a claim, however many there are.
+--   payload   NULL if the payload is stored in __alkstore_payload.
+--   attempts  The number of claims so far, which is also the attempt number of the current claim. It never decreases.
+--   released  How many of those claims do not count toward max_attempts. The job has used attempts - released attempts.
+--   lapsed    1 if the lease of any claim before the most recent one expired.
+--   due_at    When the job becomes claimable: its run_at if it is delayed, or claim_expires_at + 1 if it is claimed. It is 0
+--             for a job that did not have to wait, so that the job stays claimable if the clock moves backward.
+--   ready     Selects the partial index in which a claim looks for the job:
+--                1  Claimable. The job is in the _ready index, which is sorted in claim order.
+--                0  Delayed or in flight. The job is in the _due index until a claim finds that due_at has arrived.
+--               -1  Past expires_at, as found by a claim. The job is in neither index, and waits for a sweep.
+--                2  Blocked behind another job with its serial_key (see keys.sql). The job is in neither index.
+--
+-- A claim therefore never scans delayed, in-flight, expired or blocked jobs, however many there are. In exchange, `ready`
+-- becomes stale as time passes, and each claim first brings it up to date (see promote.sql).
 CREATE TABLE IF NOT EXISTS __alkstore_job_2 (
   id                      INTEGER PRIMARY KEY,
   queue                   TEXT NOT NULL,
@@ -36,11 +44,13 @@ CREATE TABLE IF NOT EXISTS __alkstore_job_2 (
 
 CREATE INDEX IF NOT EXISTS __alkstore_job_2_ready ON __alkstore_job_2 (queue, priority DESC, run_at, id) WHERE ready = 1;
 CREATE INDEX IF NOT EXISTS __alkstore_job_2_due ON __alkstore_job_2 (queue, due_at) WHERE ready = 0;
--- What is to be handed out alone: a claim of it has lapsed, and its next attempt is its last.
+-- Possible poison jobs, which must be claimed alone: a lease on the job has expired, and its next attempt is its last.
 CREATE INDEX IF NOT EXISTS __alkstore_job_2_alone ON __alkstore_job_2 (queue)
 WHERE ready = 1 AND (lapsed = 1 OR claim_expires_at IS NOT NULL) AND attempts - released = max_attempts - 1;
+-- Lets claims and sweeps find the jobs that are past expires_at.
 CREATE INDEX IF NOT EXISTS __alkstore_job_2_expires ON __alkstore_job_2 (queue, ready, expires_at) WHERE expires_at IS NOT NULL;
 
+-- The dead-letter queue. A sweep deletes the job after prune_at, which is died_at + dead_letter_retention_s (NULL means never).
 CREATE TABLE IF NOT EXISTS __alkstore_dead_job (
   id                      INTEGER PRIMARY KEY,
   queue                   TEXT NOT NULL,
@@ -66,13 +76,14 @@ CREATE TABLE IF NOT EXISTS __alkstore_dead_job (
 
 CREATE INDEX IF NOT EXISTS __alkstore_dead_job_prune ON __alkstore_dead_job (queue, prune_at) WHERE prune_at IS NOT NULL;
 
--- The payloads of more than 2000 bytes, of live and dead jobs; the job's own payload is then NULL. SQLite writes a changed row anew
--- with all that is in it: a claim, a retry or a dead move would write a long payload again each time.
+-- Payloads of more than 2000 bytes, for both live and dead jobs, keyed by job ID. SQLite rewrites the whole row on an update,
+-- so a large payload in the job's row would be written again by every claim, retry and move to the dead-letter queue.
 CREATE TABLE IF NOT EXISTS __alkstore_payload (
   id      INTEGER PRIMARY KEY,
   payload TEXT NOT NULL
 );
 
--- The claims that are good now: what ack, retry, release, fail and heartbeat act on.
+-- The claims whose lease has not expired. Ack, retry, release, fail and heartbeat act only on these. A lease is still valid
+-- during the second claim_expires_at.
 CREATE VIEW IF NOT EXISTS __alkstore_held(id, queue, attempt) AS
 SELECT id, queue, attempts FROM __alkstore_job_2 WHERE claim_expires_at >= (SELECT now FROM __alkstore_clock);

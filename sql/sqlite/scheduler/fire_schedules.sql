@@ -15,7 +15,9 @@
 -- Example:
 --   INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
 
--- What the last firing of this database enqueued, in order.
+-- Changes: __alkstore_schedule_2, __alkstore_fired, and the tables that alkstore_enqueue changes.
+
+-- Result table: the jobs that the most recent call enqueued, in order.
 CREATE TABLE IF NOT EXISTS __alkstore_fired (
   position INTEGER PRIMARY KEY,
   name     TEXT NOT NULL,
@@ -38,10 +40,12 @@ SELECT name, queue, job_id, boundary FROM __alkstore_fired ORDER BY position;
 
 CREATE VIEW IF NOT EXISTS alkstore_fire_schedules(name, n) AS SELECT NULL, NULL WHERE 0;
 
+-- Fires the due schedules, most overdue first. `missed` is the number of a schedule's runs that are due. `boundaries_before` is
+-- the number of runs that earlier schedules fire in this call, which enforces the batch size.
 CREATE TRIGGER IF NOT EXISTS __alkstore_fire_schedules_call INSTEAD OF INSERT ON alkstore_fire_schedules
 BEGIN
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('batch size', NEW.n, 1, 2147483647);
-  -- With a WHERE: clearing an empty table whole would write a page and wake every watcher of the file.
+  -- Without a WHERE clause, SQLite would write a page even if the table is empty, which wakes idle workers.
   DELETE FROM __alkstore_fired WHERE position > 0;
   INSERT INTO __alkstore_fire_schedule(name, next_run_at, interval_s, missed)
   SELECT name, next_run_at, interval_s, missed
@@ -57,7 +61,8 @@ BEGIN
   ORDER BY next_run_at, name;
 END;
 
--- One due schedule: a job for each of the first 64 boundaries that it has missed, then it advances past all of them.
+-- Fires the first 64 due runs of one schedule, and advances next_run_at past all due runs. Without that limit, a long outage
+-- would flood the queue.
 CREATE VIEW IF NOT EXISTS __alkstore_fire_schedule(name, next_run_at, interval_s, missed) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_fire_schedule_call INSTEAD OF INSERT ON __alkstore_fire_schedule
@@ -72,12 +77,13 @@ BEGIN
   WHERE name = NEW.name;
 END;
 
--- One boundary, one job; none while a job of the schedule's unique_key waits for its first claim: then nothing is inserted.
+-- Enqueues the job for one run, and records it in __alkstore_fired. If the job is deduplicated by its unique_key, changes() is
+-- 0 and the last two statements do nothing. alkstore_enqueue rejects run_at together with serial_key, so the final UPDATE sets
+-- the run_at of such a job.
 CREATE VIEW IF NOT EXISTS __alkstore_fire(name, boundary) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_fire_call INSTEAD OF INSERT ON __alkstore_fire
 BEGIN
-  -- With a serial_key there is no run_at for a caller.
   INSERT INTO alkstore_enqueue(queue, payload, run_at, priority, expires_s, max_attempts, unique_key, serial_key)
   SELECT queue, payload, iif(serial_key IS NULL, NEW.boundary, NULL), priority, expires_s, max_attempts, unique_key, serial_key
   FROM __alkstore_schedule_2 WHERE name = NEW.name;
@@ -88,7 +94,8 @@ BEGIN
     AND id = (SELECT job_id FROM __alkstore_fired WHERE position = last_insert_rowid());
 END;
 
--- For a runner that caught the error of a firing by name: PostgreSQL does this by itself.
+-- Records why a schedule could not be fired. A trigger cannot catch errors, so the scheduler calls this after firing the
+-- schedule by name has failed. On PostgreSQL, fire_schedules records the error itself.
 CREATE VIEW IF NOT EXISTS __alkstore_schedule_failed(name, error) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_schedule_failed_call INSTEAD OF INSERT ON __alkstore_schedule_failed

@@ -18,6 +18,8 @@
 --   INSERT INTO alkstore_schedule(name, spec, queue, payload, start_at)
 --   VALUES ('digest', '@every 1d', 'emails', '{}', unixepoch('2030-01-01 03:00'))
 --   RETURNING (SELECT next_run_at FROM alkstore_schedules s WHERE s.name = alkstore_schedule.name);
+
+-- Changes: __alkstore_schedule_2.
 CREATE VIEW IF NOT EXISTS alkstore_schedule(
   name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
@@ -40,7 +42,12 @@ BEGIN
   FROM __alkstore_clock;
 END;
 
--- The upsert proper: the spec read, the defaults put in, the clock read once.
+-- Validates the remaining arguments, and inserts or updates the schedule. The caller has parsed the spec, applied the defaults
+-- and read the clock.
+--
+-- An existing schedule keeps its next_run_at if the spec is unchanged and start_at, if given, is a whole number of intervals
+-- away from it. Otherwise, an application that registers its schedules at every startup could postpone them forever. If nothing
+-- differs, the row is not written.
 CREATE VIEW IF NOT EXISTS __alkstore_schedule_set(
   name, spec, interval_s, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key, now) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
@@ -56,7 +63,6 @@ BEGIN
   WHERE NEW.start_at IS NOT NULL AND (
     CAST(NEW.start_at AS INTEGER) IS NOT NEW.start_at
     OR CAST(NEW.start_at AS INTEGER) NOT BETWEEN -62135596800 AND 253402300799);
-  -- The same spec, in step with start_at, keeps its next boundary: an application that registers at every start must still fire.
   INSERT INTO __alkstore_schedule_2(
     name, spec, interval_s, queue, payload, priority, max_attempts, expires_s, created_at, unique_key, serial_key, next_run_at)
   VALUES (

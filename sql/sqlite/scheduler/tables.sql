@@ -1,4 +1,5 @@
--- Schedules: what to enqueue, and the next boundary at which to do it.
+-- Schedules: the job to enqueue, and the time of the next run. interval_s is `spec` converted to seconds. The scheduled time of
+-- a run is called a boundary.
 CREATE TABLE IF NOT EXISTS __alkstore_schedule_2 (
   name         TEXT PRIMARY KEY,
   spec         TEXT NOT NULL,

@@ -7,6 +7,11 @@
 --
 -- Example:
 --   INSERT INTO alkstore_notify(channel, payload) VALUES ('prices', '{"id": 7}');
+
+-- Changes: __alkstore_message, and its ID counter in sqlite_sequence.
+--
+-- SQLite has no NOTIFY, so messages are stored briefly in this table and listeners poll it. The limit of 7999 bytes is that of
+-- PostgreSQL's NOTIFY.
 CREATE TABLE IF NOT EXISTS __alkstore_message (
   id      INTEGER PRIMARY KEY AUTOINCREMENT,
   channel TEXT NOT NULL,
@@ -46,7 +51,7 @@ BEGIN
     END,
     now
   FROM __alkstore_clock;
-  -- Two of the oldest for each that comes in, so they can't pile up, and no call has much to do.
+  -- Delete up to two old messages for each new one, so that a backlog shrinks and every call stays short.
   DELETE FROM __alkstore_message WHERE id IN (
     SELECT id FROM (SELECT id, sent_at FROM __alkstore_message ORDER BY id LIMIT 2)
     WHERE sent_at < (SELECT now FROM __alkstore_clock) - 300);

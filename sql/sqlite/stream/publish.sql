@@ -7,6 +7,8 @@
 --
 -- Example:
 --   INSERT INTO alkstore_publish(stream, payload) VALUES ('orders', '{"id": 7}');
+
+-- Changes: __alkstore_event, and its offset counter in sqlite_sequence.
 CREATE VIEW IF NOT EXISTS alkstore_publish(stream, payload) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_publish_call INSTEAD OF INSERT ON alkstore_publish

@@ -13,6 +13,8 @@
 --
 -- Example:
 --   INSERT INTO alkstore_save_offset(stream, consumer, event_offset, after) VALUES ('orders', 'billing', 1, 0) RETURNING consumer;
+
+-- Changes: __alkstore_consumer. event_offset is mandatory, so NULL is replaced by -1, which fails validation.
 CREATE VIEW IF NOT EXISTS alkstore_save_offset(stream, consumer, event_offset, after) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_save_offset_call INSTEAD OF INSERT ON alkstore_save_offset

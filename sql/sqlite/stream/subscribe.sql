@@ -9,6 +9,8 @@
 --
 -- Example:
 --   INSERT INTO alkstore_subscribe(stream, consumer) VALUES ('orders', 'billing') RETURNING consumer;
+
+-- Changes: __alkstore_consumer.
 CREATE VIEW IF NOT EXISTS alkstore_subscribe(stream, consumer, after) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_subscribe_call INSTEAD OF INSERT ON alkstore_subscribe

@@ -1,7 +1,8 @@
--- Streams: events, which stay until they are trimmed; consumers, each with the offset that it has come to.
---
--- SQLite has one writer at a time, so offsets ascend as the transactions commit. AUTOINCREMENT: one that was trimmed must not
--- come again.
+-- The tables that store event streams and their consumers, and the validation that the stream calls share.
+
+-- Events are kept until they are trimmed. All streams share one sequence of offsets. SQLite has one writer at a time, so
+-- offsets increase in commit order and a reader cannot miss an event. AUTOINCREMENT prevents the reuse of a trimmed event's
+-- offset.
 CREATE TABLE IF NOT EXISTS __alkstore_event (
   event_offset INTEGER PRIMARY KEY AUTOINCREMENT,
   stream       TEXT NOT NULL,
@@ -9,10 +10,11 @@ CREATE TABLE IF NOT EXISTS __alkstore_event (
   published_at INTEGER NOT NULL
 );
 
--- Ends in the offset, as every index ends in the row's id. It is named wherever a stream is read: on statistics of a moment when
--- there was little, SQLite would rather read all streams.
+-- Every index implicitly ends with the rowid, so this one is ordered by (stream, event_offset). alkstore_events forces its use,
+-- because statistics from a small table would make SQLite scan all streams.
 CREATE INDEX IF NOT EXISTS __alkstore_event_stream ON __alkstore_event (stream);
 
+-- event_offset is the offset of the last event that the consumer has processed, or 0 to start at the beginning.
 CREATE TABLE IF NOT EXISTS __alkstore_consumer (
   stream       TEXT NOT NULL,
   name         TEXT NOT NULL,
@@ -21,7 +23,8 @@ CREATE TABLE IF NOT EXISTS __alkstore_consumer (
   PRIMARY KEY (stream, name)
 ) WITHOUT ROWID;
 
--- The names of streams, consumers and channels. Not in core/names.sql: SQLite reads all of that for each call of a queue.
+-- Validates the name of a stream, consumer or channel. This is separate from __alkstore_check_name because every queue call
+-- pays for the size of that trigger.
 CREATE VIEW IF NOT EXISTS __alkstore_check_stream_name(what, name) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_check_stream_name_call INSTEAD OF INSERT ON __alkstore_check_stream_name
@@ -37,7 +40,7 @@ BEGIN
   END;
 END;
 
--- A consumer, and the offset that it is to go to; NULL passes.
+-- Validates the names of a stream and a consumer, and an offset. The offset must be NULL, or from 0 to the highest one issued.
 CREATE VIEW IF NOT EXISTS __alkstore_check_consumer(stream, name, event_offset) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_check_consumer_call INSTEAD OF INSERT ON __alkstore_check_consumer

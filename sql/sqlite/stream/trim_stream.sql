@@ -10,6 +10,10 @@
 --
 -- Example:
 --   INSERT INTO alkstore_trim_stream(stream) VALUES ('orders') RETURNING (SELECT trimmed FROM alkstore_trimmed);
+
+-- Changes: deletes from __alkstore_event, and updates __alkstore_trimmed.
+
+-- Result table: the count of the most recent trim, in at most one row.
 CREATE TABLE IF NOT EXISTS __alkstore_trimmed (id INTEGER PRIMARY KEY CHECK (id = 1), trimmed INTEGER NOT NULL);
 
 -- alkstore_trimmed: Shows the number of events (`trimmed`) that the most recent trim in this database deleted. Read it
@@ -29,19 +33,19 @@ BEGIN
   SELECT RAISE(ABORT, 'AK003 invalid_option: event_offset must be a whole number')
   WHERE CAST(NEW.event_offset AS INTEGER) IS NOT NEW.event_offset;
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('batch size', NEW.n, 1, 2147483647);
-  -- The lesser of the two, NULL being none.
+  -- Stop at the lowest of the requested offset and the consumers' offsets. min() ignores NULL.
   INSERT INTO __alkstore_trim_stream(stream, last, n)
   SELECT NEW.stream, min(last), coalesce(CAST(NEW.n AS INTEGER), -1) FROM (
     SELECT CAST(NEW.event_offset AS INTEGER) AS last UNION ALL
     SELECT event_offset FROM __alkstore_consumer WHERE stream = NEW.stream);
 END;
 
--- The trim proper, up to and with last; none when that is NULL. An n of -1 is no limit.
+-- Deletes the oldest `n` events whose offset is at most `last`, or none if `last` is NULL. An `n` of -1 means no limit. The
+-- count is stored only if it differs from the stored one, so that repeated idle trims write nothing.
 CREATE VIEW IF NOT EXISTS __alkstore_trim_stream(stream, last, n) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_trim_stream_call INSTEAD OF INSERT ON __alkstore_trim_stream
 BEGIN
-  -- Only when it differs: a trim with nothing to do must not write.
   INSERT INTO __alkstore_trimmed(id, trimmed)
   SELECT 1, t.n
   FROM (SELECT count(*) AS n FROM (SELECT 1 FROM alkstore_events WHERE stream = NEW.stream AND event_offset <= NEW.last LIMIT NEW.n)) t
@@ -51,7 +55,8 @@ BEGIN
   SELECT event_offset FROM alkstore_events WHERE stream = NEW.stream AND event_offset <= NEW.last ORDER BY event_offset LIMIT NEW.n;
 END;
 
--- One by one: a DELETE can't name its index here, and would read all streams on the statistics of a small table.
+-- Deletes one event. A DELETE in a trigger cannot use INDEXED BY, so deleting the whole range in one statement could scan all
+-- streams if ANALYZE ran while the table was small.
 CREATE VIEW IF NOT EXISTS __alkstore_forget_event(event_offset) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_forget_event_call INSTEAD OF INSERT ON __alkstore_forget_event

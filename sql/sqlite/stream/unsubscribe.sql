@@ -7,6 +7,8 @@
 --
 -- Example:
 --   INSERT INTO alkstore_unsubscribe(stream, consumer) VALUES ('orders', 'billing') RETURNING consumer;
+
+-- Changes: deletes from __alkstore_consumer.
 CREATE VIEW IF NOT EXISTS alkstore_unsubscribe(stream, consumer) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_unsubscribe_call INSTEAD OF INSERT ON alkstore_unsubscribe

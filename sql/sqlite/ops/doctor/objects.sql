@@ -1,5 +1,6 @@
--- The objects of this version that the file lacks. The doctor view and the end of the installer read this view. The Python package
--- runs its query from this file, since the view itself may be gone. `make lint` compares the list with a new installation.
+-- Lists the objects of this version that are missing from the database. alkstore_doctor and core/upgraded.sql read this view.
+-- Because the view itself may be missing, the Python package extracts the query from this file by regular expression
+-- (engines/sqlite/objects.py). `make lint` compares the list with a new installation.
 CREATE VIEW IF NOT EXISTS __alkstore_missing(kind, name) AS
 SELECT kind.key, name.value
 FROM json_each('{
