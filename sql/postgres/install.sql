@@ -1,38 +1,40 @@
--- alkstore for PostgreSQL (14 or later).      psql -f sql/postgres/install.sql
+-- Installs or upgrades alkstore on PostgreSQL 14 or later:  psql -f sql/postgres/install.sql
 --
--- A durable job queue that is the database: every operation is one function call, from any client.
+-- Changes: the alkstore schema, in one transaction. Running the script again recreates missing objects. For another schema name,
+--   use the one-file installer that `make build` writes.
+-- Locks: an advisory lock makes concurrent installers run one at a time (core/installed.sql). Workers can keep running during an
+--   upgrade, although their calls may wait for its table locks (core/upgrade.sql).
 --
---   enqueue ──▶ pending ──claim──▶ processing ──ack──▶ (gone)
+-- alkstore is a durable job queue inside the database. Every operation is one function call, from any client. There is no
+-- background process or timer. To read the source, start with queue/tables.sql and queue/claim.sql.
+--
+--   enqueue ──▶ pending ──claim──▶ processing ──ack──▶ (deleted)
 --                  ▲                   │
---                  ├──retry, release───┤   retry: after a backoff; release: at once, not counted
---                  ├──claim expires────┤   nobody acts: the next claim may take the job
---                  │                   │
---                cancel ──▶ (gone)     └──fail, retry or lapse without attempts left──▶ dead ──retention──▶ (gone)
---                expired ──sweep_expired──▶ dead ──revive──▶ pending
+--                  ├──retry, release───┤   retry waits for a backoff; release is immediate and uses no attempt
+--                  └──claim lapses─────┤   the next claim may take the job
+--                                      └──fail, or no attempts left──▶ dead ──discard, or retention ends──▶ (deleted)
 --
---   alkstore.enqueue('emails', '{"to": 7}')            → job id, in the caller's transaction
---   alkstore.claim('emails', 'worker-1')               → the job, this worker's for its visibility timeout
---   alkstore.heartbeat('emails', job_id, attempt)      → the claim runs on
---   alkstore.ack / retry / release / fail(…)           → true, or false when the claim is no longer that worker's
---   alkstore.sweep_expired('emails')                   → bury what expired, prune old dead jobs
---   alkstore.revive / discard('emails', job_id)        → a dead job runs again, or is gone
---   alkstore.pause / resume('emails')                  → no job is handed out for a while
---   alkstore.schedule('digest', '@every 1h', 'emails', '{}'), fire_schedules()     → a job at each boundary
---   alkstore.acquire_lock('nightly', 'host-1', 60)     → true for one owner at a time
---   alkstore.publish('orders', '{"id": 7}')            → an event, in the caller's transaction, for any number of readers
---   alkstore.read_stream('orders', 'billing'), save_offset(…)                      → each event once, in order
---   alkstore.notify('prices', '{"gold": 9}')           → a message to those who listen now
---   alkstore.check_in('worker-1', 'emails', 8), check_out('worker-1')              → a worker tells of itself
+--   cancel deletes a pending or processing job, sweep_expired makes an expired job dead, and revive makes a dead job pending.
 --
--- A claim is named by (job_id, attempt). An attempt number is handed out once, so a worker that was slow
--- and lost its claim can do no harm: its ack, heartbeat, retry, release and fail are false.
+--   alkstore.enqueue('emails', '{"to": 7}')            adds a job in the caller's transaction and returns its ID
+--   alkstore.claim('emails', 'worker-1')               leases a job to the worker for its visibility timeout
+--   alkstore.heartbeat('emails', job_id, attempt)      extends the lease
+--   alkstore.ack / retry / release / fail(…)           settles the claim, or returns false if it is no longer valid
+--   alkstore.sweep_expired('emails')                   dead-letters expired jobs and deletes old dead jobs
+--   alkstore.revive / discard('emails', job_id)        retries or deletes a dead job
+--   alkstore.pause / resume('emails')                  stops or resumes claims on the queue
+--   alkstore.schedule('digest', '@every 1h', 'emails', '{}'), fire_schedules()     enqueues a job periodically
+--   alkstore.acquire_lock('nightly', 'host-1', 60)     returns true for one owner at a time
+--   alkstore.publish('orders', '{"id": 7}')            appends an event to a stream in the caller's transaction
+--   alkstore.read_stream('orders', 'billing'), save_offset(…)                      reads each event once, in order
+--   alkstore.notify('prices', '{"gold": 9}')           sends a message to the sessions that are listening
+--   alkstore.check_in('worker-1', 'emails', 8), check_out('worker-1')              reports a worker's status
 --
--- Refusals: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option, AK004 invalid_spec.
--- The engine does nothing by itself: no daemon, no timer. To look: the views jobs, dead_jobs, queue_stats,
--- schedules, locks, streams, consumers, workers, activity; what is wrong: TABLE alkstore.doctor.
+-- A claim is identified by (job_id, attempt). Attempt numbers are never reused, so a slow worker that has lost its claim cannot
+-- change the job: its ack, heartbeat, retry, release and fail return false.
 --
--- It upgrades what an earlier release has installed, while workers run. Installing again recreates missing objects; any
--- number may install at once. For another schema name use the one-file installer that `make build` writes.
+-- Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option, AK004 invalid_spec.
+-- Views: jobs, dead_jobs, queue_stats, schedules, locks, streams, consumers, workers, activity, and doctor for health checks.
 
 \set ON_ERROR_STOP on
 BEGIN ISOLATION LEVEL READ COMMITTED;
@@ -43,14 +45,14 @@ SELECT pg_catalog.current_setting('alkstore.installed') AS installed \gset
 \else
 SET LOCAL client_min_messages = warning;
 
--- where it goes, and what an earlier release has there
+-- The schema, and the upgrade steps for earlier releases
 \ir core/schema.sql
 \ir core/upgrade.sql
 \ir upgrades/0.2.0.sql
 \ir upgrades/0.3.0.sql
 \ir upgrades/0.5.0.sql
 
--- the ground: clock, argument checks, wakes
+-- Shared helpers: the clock, argument validation, wake-up notifications
 \ir core/clock.sql
 \ir core/names.sql
 \ir core/options.sql
@@ -60,7 +62,7 @@ SET LOCAL client_min_messages = warning;
 \ir core/version.sql
 \ir core/rights.sql
 
--- the life of a job
+-- The job queue
 \ir queue/tables.sql
 \ir queue/pause.sql
 \ir queue/bury.sql
@@ -82,7 +84,7 @@ SET LOCAL client_min_messages = warning;
 \ir queue/sweep_expired.sql
 \ir queue/next_due.sql
 
--- locks, schedules
+-- Locks and schedules
 \ir locks/tables.sql
 \ir locks/acquire_lock.sql
 \ir locks/renew_lock.sql
@@ -93,7 +95,7 @@ SET LOCAL client_min_messages = warning;
 \ir scheduler/fire_schedules.sql
 \ir scheduler/leadership.sql
 
--- streams, messages
+-- Streams and messages
 \ir stream/tables.sql
 \ir stream/publish.sql
 \ir stream/subscribe.sql
@@ -103,15 +105,15 @@ SET LOCAL client_min_messages = warning;
 \ir stream/trim_stream.sql
 \ir stream/notify.sql
 
--- who works, and what was done
+-- Worker check-ins and activity
 \ir ops/tables.sql
 \ir ops/check_in.sql
 \ir ops/check_out.sql
 
--- repairs of the tables above
+-- Repairs of the tables above
 \ir core/repair.sql
 
--- to look
+-- Views and health checks. get_job is here because it returns a row of the jobs view.
 \ir ops/dead_jobs.sql
 \ir ops/jobs.sql
 \ir ops/queue_stats.sql
@@ -129,10 +131,10 @@ SET LOCAL client_min_messages = warning;
 \ir ops/doctor.sql
 \ir queue/get_job.sql
 
--- the outbox
+-- The outbox
 \ir outbox/outbox.sql
 
--- last, since they speak of everything above
+-- These come last because they refer to all of the objects above.
 \ir core/privileges.sql
 \ir core/upgraded.sql
 

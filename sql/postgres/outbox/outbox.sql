@@ -1,6 +1,13 @@
--- outbox_enqueue, outbox_claim, outbox_get_job, outbox_cancel, outbox_sweep_expired: the calls on an outbox, which is a queue
--- with a reserved name, reached only through them. A claim is settled by the queue's calls.
+-- The outbox calls: outbox_enqueue, outbox_claim, outbox_get_job, outbox_cancel and outbox_sweep_expired.
+--
+-- Changes: the same tables as the queue call of the same name (see the queue directory).
+-- Locks: the same as that call.
+--
+-- An outbox is a queue whose name has a reserved prefix. enqueue, claim, cancel and sweep_expired reject such names, so these
+-- functions add the prefix and call the same internal functions. ack, retry, release, fail and heartbeat accept the prefixed name
+-- that outbox_claim returns.
 
+-- Validates an outbox name and returns the name of its queue. 237 is the 255 bytes of a queue name minus the 18 of the prefix.
 CREATE OR REPLACE FUNCTION alkstore._outbox_queue(outbox text) RETURNS text
 LANGUAGE plpgsql STABLE
 AS $$
@@ -47,7 +54,7 @@ Example:
 
 CREATE OR REPLACE FUNCTION alkstore.outbox_claim(outbox text, worker_id text, n bigint DEFAULT 1) RETURNS SETOF alkstore.claimed_job
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
--- Plans outlive the statistics that they were made on: the ordered index, whatever the server believes.
+-- These planner settings must match those of claim. queue/claim.sql explains them.
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
 BEGIN
@@ -112,6 +119,7 @@ Errors: AK001 invalid_name, AK003 invalid_option.
 Example:
   SELECT * FROM alkstore.outbox_sweep_expired(''webhooks'', 1000);';
 
+-- queue/sweep_expired.sql explains why this is an overload instead of a default argument.
 CREATE OR REPLACE FUNCTION alkstore.outbox_sweep_expired(outbox text, OUT expired bigint, OUT pruned bigint)
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$ SELECT s.expired, s.pruned FROM alkstore.outbox_sweep_expired(outbox, NULL) s $$;

@@ -1,4 +1,8 @@
--- ack, ack_batch: the work is done, the job is gone.
+-- ack and ack_batch delete completed jobs, provided that their claims are still valid.
+--
+-- Changes: _job. For a job with a serial_key, also _keyed_job and the next job of that key.
+-- Locks: the job's row in _job, then for a serial_key its row in _keyed_job and the next job (keys.sql). Waits for each.
+--   ack_batch locks the jobs without a serial_key in ID order, then the others in ID order.
 
 CREATE OR REPLACE FUNCTION alkstore.ack(queue text, job_id bigint, attempt bigint) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -8,6 +12,7 @@ DECLARE
   moment timestamptz := alkstore._now();
 BEGIN
   queue := alkstore._check_name('queue', queue);
+  -- A unique_key needs no cleanup here, because the first claim removed it from _keyed_job.
   DELETE FROM alkstore._job j
   WHERE j.id = ack.job_id AND j.queue = ack.queue AND j.attempts = ack.attempt AND j.claim_expires_at >= moment
     AND j.serial_key IS NULL;
@@ -31,13 +36,14 @@ Example:
 
 CREATE OR REPLACE FUNCTION alkstore.ack_batch(queue text, job_ids bigint[], attempts bigint[] DEFAULT NULL) RETURNS bigint
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
--- Any number of ids: a plan for these very arrays would not hash long ones, nor a bitmap beyond work_mem be exact, and each
--- row would be compared with every id. A range is taken for a share of all jobs, and among millions compiled at each call.
+-- These settings keep large batches from comparing every row with every ID. A custom plan would not hash a very long array, and
+-- a bitmap scan becomes lossy beyond work_mem. JIT is off because the planner estimates an ID range as a fraction of the table,
+-- so with millions of jobs it would compile the statement in every call.
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
 DECLARE
   moment timestamptz := alkstore._now();
-  -- Mostly all claims have one attempt, the first: then none needs looking up.
+  -- Usually all jobs have the same attempt number, 1. Then the attempt does not have to be looked up for each job.
   common_attempt bigint := CASE WHEN attempts[1] = ALL (attempts) THEN attempts[1] END;
   first_id bigint := job_ids[1];
   last_id bigint := job_ids[cardinality(job_ids)];
@@ -54,12 +60,13 @@ BEGIN
       USING ERRCODE = 'AK003',
             HINT = format('Their lengths are %s and %s.', cardinality(ack_batch.job_ids), cardinality(ack_batch.attempts));
   END IF;
-  -- The primary key is read in the order of the ids, waiting: two batches over the same rows never deadlock.
-  IF common_attempt IS NOT NULL AND last_id::numeric - first_id < least(cardinality(job_ids), 1000)  -- bigint might overflow
+  -- Both statements scan the primary key in ID order, so two batches with the same jobs cannot deadlock.
+  IF common_attempt IS NOT NULL AND last_id::numeric - first_id < least(cardinality(job_ids), 1000)  -- bigint could overflow
     AND first_id <= ALL (job_ids) AND last_id >= ALL (job_ids)
   THEN
-    -- A range no wider than the list, as from a backlog, is one walk: before PostgreSQL 17 each id of a list is sought from the root.
-    -- Ids given twice leave gaps, so each row must be named: mostly at its place, else anywhere, which is why 1000 are the most.
+    -- The IDs are consecutive, as is typical with a backlog, so one range scan finds them. Before PostgreSQL 17, = ANY descends
+    -- the index once for each ID. Repeated IDs can leave gaps in the range, so each row must still be found in the list. It is
+    -- usually at its expected position. Otherwise the list is searched, and the limit of 1000 IDs bounds that quadratic cost.
     DELETE FROM alkstore._job j
     WHERE j.id BETWEEN first_id AND last_id AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
       AND j.serial_key IS NULL AND j.attempts = common_attempt
@@ -76,10 +83,11 @@ BEGIN
           WHERE g.attempt IS NULL));
   END IF;
   GET DIAGNOSTICS accepted = ROW_COUNT;
+  -- The remaining IDs are invalid claims or jobs with a serial_key.
   IF accepted < cardinality(ack_batch.job_ids) THEN
     FOR keyed IN
       SELECT g.id, g.attempt FROM unnest(ack_batch.job_ids, ack_batch.attempts) g (id, attempt)
-      WHERE (SELECT true FROM alkstore._keyed_job k WHERE k.job_id = g.id)  -- one by one: a join might read them all
+      WHERE (SELECT true FROM alkstore._keyed_job k WHERE k.job_id = g.id)  -- a join might read the whole table
       ORDER BY g.id
     LOOP
       accepted := accepted + alkstore._end_keyed(ack_batch.queue, keyed.id, keyed.attempt, moment)::int;

@@ -1,5 +1,11 @@
--- bury: the dead move of claim, retry, fail and sweep_expired. One statement, so a job is in exactly one table at every instant.
--- error is what retry was given, and stays on the row; last_error says why the job died.
+-- _bury moves jobs to the dead-letter queue, for claim, retry, fail, sweep_expired and an enqueue with a unique_key.
+--
+-- Changes: _job and _dead_job. For jobs with keys, also _keyed_job and the next job of each serial_key.
+-- Locks: the caller has already locked the rows in _job. _leave (keys.sql) then locks their rows in _keyed_job and the next job of
+--   each serial_key, and waits for them.
+
+-- Returns the number of jobs moved. One statement deletes and inserts them, so a job is always in exactly one of the two tables.
+-- `last_error` is the reason that the job died. `error` is the message that was passed to retry, and is stored as retry_error.
 CREATE OR REPLACE FUNCTION alkstore._bury(ids bigint[], last_error text, moment timestamptz, error text DEFAULT NULL) RETURNS bigint
 LANGUAGE plpgsql VOLATILE
 AS $$
@@ -12,8 +18,8 @@ BEGIN
   IF cardinality(ids) = 0 THEN
     RETURN 0::bigint;
   END IF;
-  -- A sequence that was behind may have given a job the id of a dead one. Such a job gets a new id here, since an error would fail
-  -- every claim of its queue. The subquery hides the array's size, so that one cached plan serves all calls.
+  -- If the sequence was behind (core/sequences.sql), a job may have the same ID as a dead job. It gets a new ID here, because a
+  -- unique violation would fail every claim on its queue. The subquery hides the array's size, so one cached plan serves all calls.
   taken := ARRAY(SELECT d.id FROM alkstore._dead_job d WHERE d.id = ANY ((SELECT ids)::bigint[]));
   IF cardinality(taken) > 0 THEN
     PERFORM alkstore._advance_job_ids();
@@ -42,7 +48,7 @@ BEGIN
   RETURN buried;
 END $$;
 
--- An error text never stops a transition: it is cut, not refused.
+-- Truncates an error message to 65,536 characters. Rejecting a long message would prevent the retry or fail itself.
 CREATE OR REPLACE FUNCTION alkstore._cut(error text) RETURNS text
 LANGUAGE sql IMMUTABLE
 AS $$ SELECT left(error, 65536) $$;

@@ -1,6 +1,9 @@
--- cancel: a live job is no longer wanted; whoever holds it loses it.
+-- cancel deletes a pending or processing job. A worker that has claimed the job loses its claim.
+--
+-- Changes: _job. For a job with keys, also _keyed_job and the next job of its serial_key.
+-- Locks: the job's row in _job, then its row in _keyed_job and the next job of its serial_key (keys.sql). Waits for each.
 
--- The cancel proper; the queue's name is checked, and may be a reserved one.
+-- Implements cancel and outbox_cancel. The caller validates the queue name.
 CREATE OR REPLACE FUNCTION alkstore._cancel(queue text, job_id bigint) RETURNS boolean
 LANGUAGE plpgsql VOLATILE
 AS $$

@@ -1,27 +1,41 @@
--- Slow path of claim: which of the picked jobs may start, given their keys (keys.sql) and whether one must run alone.
+-- Slow path of claim: decides which of the picked jobs may start. claim.sql has the overview, and keys.sql explains `turn`.
 --
--- Changes _job and _keyed_job. Locks rows of _job first, and skips those that others have locked.
+-- Changes: _job (ready) and _keyed_job.
+-- Locks: the picked rows of _job FOR UPDATE. Then, for each serial_key, its head FOR KEY SHARE and the jobs to block, each in _job
+--   before _keyed_job. Locked rows are skipped. _begin waits for at most 1 ms at a time.
+--
+-- Problem: a job in the ready index cannot always start. Another job may be the head of its serial_key (the job that has started,
+--   or else the unblocked job with the lowest ID). An uncommitted enqueue may have been deduplicated against the job, and its
+--   writes must be visible to the handler. Or the job may be a poison job, which must run alone.
+-- Approach: such jobs are dropped from the picked set. Jobs behind the head of a serial_key are also blocked, which removes them
+--   from the ready index so that later claims do not meet them again.
+-- Bound: a claim has a budget of 10,000. Blocking a job costs 1 and each key costs 20, so that is about 10,000 jobs or 500 keys.
 
--- Jobs with keys begin. Returned are those that may not: two claims can each find another job of a key to be the first, when neither
--- saw the other's committed. The index tells the second one, but only when the first has committed, which may take long.
+-- Marks jobs with keys as started, which also frees their unique_key. Returns the IDs of the jobs that could not start.
+--
+-- Two concurrent claims can each see a different job as the head of one serial_key. The unique index _keyed_job_begun rejects
+-- the second claim, but only after the first has committed, which may take long. A lock timeout therefore counts as a conflict
+-- too. After a conflict, each half of the list is tried separately until the conflicting jobs are isolated.
 CREATE OR REPLACE FUNCTION alkstore._begin(job_ids bigint[]) RETURNS bigint[]
 LANGUAGE plpgsql VOLATILE SET lock_timeout = '1ms'
 AS $$
 DECLARE
   half int := cardinality(job_ids) / 2;
 BEGIN
-  SET LOCAL lock_timeout = '1ms';  -- Citus sends a SET statement to its node, but not the function's setting
+  SET LOCAL lock_timeout = '1ms';  -- Citus forwards a SET statement to the worker node, but not a function's SET clause
   DELETE FROM alkstore._keyed_job k WHERE k.job_id = ANY (job_ids) AND k.serial_key IS NULL;
   UPDATE alkstore._keyed_job k SET turn = 0, unique_key = NULL WHERE k.job_id = ANY (job_ids);
-  SET LOCAL lock_timeout TO DEFAULT;  -- for the node; here the caller's value returns when the function ends
+  SET LOCAL lock_timeout TO DEFAULT;  -- for the Citus node; locally, the caller's value is restored on return
   RETURN '{}'::bigint[];
 EXCEPTION WHEN unique_violation OR lock_not_available THEN
   RETURN CASE WHEN half = 0 THEN job_ids ELSE alkstore._begin(job_ids[1:half]) || alkstore._begin(job_ids[half + 1:]) END;
 END $$;
 
--- What a claim hands out of the jobs that it has picked, some of which may have to stay: in claim order.
--- NULL: it is to pick again, without the serial_keys that were passed over, since that was nothing or fewer than wanted.
--- budget: how many more jobs the claim may make wait, over all keys. Once it is used up, only picked jobs are made to wait.
+-- Filters the picked jobs.
+--   picked  Returns the IDs of the jobs to claim, in claim order. NULL tells the caller to pick again, because jobs were
+--           rejected and others may be able to take their place.
+--   budget  How many more jobs the claim may block, over all keys. Once it is spent, only picked jobs are blocked.
+--   passed  The serial keys that the next round should leave out.
 CREATE OR REPLACE FUNCTION alkstore._choose(
   queue text, moment timestamptz, wanted bigint, INOUT picked bigint[], INOUT budget bigint DEFAULT 10000, OUT passed text[])
 LANGUAGE plpgsql VOLATILE
@@ -34,9 +48,11 @@ DECLARE
   moved bigint;
 BEGIN
   picked := ARRAY(SELECT abs(p.id) FROM unnest(picked) p (id));
+  -- An enqueue that was deduplicated holds FOR KEY SHARE on the existing job until it commits (_add_keyed). That lock does not
+  -- conflict with the one that the fast path took, but it does conflict with FOR UPDATE.
   free := ARRAY(SELECT j.id FROM alkstore._job j WHERE j.id = ANY (picked) FOR UPDATE SKIP LOCKED);
   IF cardinality(free) < cardinality(picked) THEN
-    -- The others were found by requests that are still open. They take in no more of them: there might always be another.
+    -- The locked jobs cannot start yet. Clear their unique_key, or a series of overlapping enqueues could delay them forever.
     UPDATE alkstore._keyed_job k SET unique_key = NULL
     WHERE k.job_id = ANY (ARRAY(
       SELECT o.job_id FROM alkstore._keyed_job o
@@ -46,6 +62,7 @@ BEGIN
     passed := '{}';
     RETURN;
   END IF;
+  -- One iteration for each serial_key among the picked jobs. Nothing needs to be done if only its head was picked.
   FOR line IN
     SELECT l.serial_key, l.job_ids, (
       SELECT h.job_id FROM alkstore._keyed_job h
@@ -60,15 +77,17 @@ BEGIN
     CONTINUE WHEN line.job_ids = ARRAY[line.head];
     picked := ARRAY(SELECT p.id FROM unnest(picked) p (id) WHERE p.id = line.head OR p.id <> ALL (line.job_ids));
     passed := passed || ARRAY[line.serial_key];
-    -- The others are to wait, if the first can't end without seeing them. Where it is just being claimed or ending, they stay.
+    -- The other jobs may be blocked only if the head is certain to unblock one when it ends. This lock makes the deletion of the
+    -- head wait for this transaction. If the head is being claimed or deleted right now, the other jobs stay ready.
     PERFORM FROM alkstore._job j WHERE j.id = line.head FOR KEY SHARE SKIP LOCKED;
     CONTINUE WHEN NOT FOUND;
-    -- Written, so that one who ends it and has an older picture of the database fails.
+    -- This update changes no value. It gives a transaction that ends the head with an older snapshot a serialization failure,
+    -- since that transaction would not see the blocked jobs.
     UPDATE alkstore._keyed_job k SET turn = k.turn
     WHERE k.job_id = (SELECT h.job_id FROM alkstore._keyed_job h WHERE h.job_id = line.head FOR UPDATE SKIP LOCKED);
     CONTINUE WHEN NOT FOUND;
-    -- Not only those that were picked, or each claim would meet the next ones; nor all, which may be very many. coalesce keeps the
-    -- look at them to the primary key.
+    -- Block the picked jobs, and as many further jobs of the key as the budget allows. If only the picked jobs were blocked,
+    -- every claim would meet the next ones. coalesce hides the predicate of the ready index, so that the primary key is used.
     WITH waiting AS (
       UPDATE alkstore._job j SET ready = NULL
       WHERE j.id = ANY (ARRAY(
@@ -86,16 +105,16 @@ BEGIN
     )
     UPDATE alkstore._keyed_job k SET turn = 2 FROM waiting w WHERE k.job_id = w.id;
     GET DIAGNOSTICS moved = ROW_COUNT;
-    budget := budget - moved - 20;  -- the queries for one key take as long as moving 20 jobs
+    budget := budget - moved - 20;  -- the queries for one key take as long as blocking 20 jobs
     IF budget > 0 AND EXISTS (SELECT FROM alkstore._job j WHERE j.id = line.head AND j.due_at <= moment) THEN
-      passed := trim_array(passed, 1);  -- it may be picked yet
+      passed := trim_array(passed, 1);  -- the head is claimable, so the next round may still pick it
     END IF;
   END LOOP;
   IF cardinality(picked) < wanted AND passed IS NOT NULL AND (budget > 0 OR picked = '{}') THEN
     picked := NULL;
     RETURN;
   END IF;
-  -- One that is to be alone is the first and only one, or left to a later claim.
+  -- A job that must run alone is claimed by itself if it comes first. Otherwise the batch ends just before that job.
   picked := ARRAY(
     SELECT p.id FROM (
       SELECT j.id, row_number() OVER line AS position, count(*) FILTER (

@@ -1,11 +1,31 @@
--- claim: hand out ready jobs, each to exactly one claimer, for the visibility timeout stamped on the job.
+-- claim leases up to n ready jobs to a worker, each for its own visibility timeout.
 --
--- The main path locks the first jobs of the ready index, skipping rows that others have locked, and updates them in _job. A claim
--- never waits for a row. Everything else is a slow path:
---   promote.sql  delayed jobs have become due, or claims have lapsed
---   choose.sql   a picked job has a key, or must run alone
---   walk.sql     the index is full of dead entries or expired jobs, so the session marks where to start next time
---   pick.sql     picks the jobs in these cases
+-- Changes: _job. The slow paths can also change _keyed_job and _dead_job.
+-- Locks: rows of _job in claim order, then rows of _keyed_job. Locked rows are skipped, so claims do not wait for each other,
+--   except for 1 ms at a time when two of them start the same serial_key (choose.sql).
+--
+-- Between enqueue and ack (tables.sql explains the columns and indexes):
+--   1. enqueue inserts the job into the ready index, or into the due index if it is delayed.
+--   2. claim increments attempts, sets claim_expires_at, and moves the job to the due index, due when the claim lapses.
+--   3. heartbeat postpones that time, and ack deletes the job. retry and release make it pending again. All of them require
+--      the current attempt number and a valid lease.
+--   4. If the worker crashes, the job becomes due and a later claim takes it. There is no background process.
+--
+-- The fast path has two statements. The first checks that nothing in the due index is due, and "picks" the first n jobs of the
+-- ready index, which means that it locks them and collects their IDs. The second writes the leases. Claim order is priority
+-- (highest first), run_at, ID.
+--
+-- The slow paths handle the cases in which the first n entries are the wrong answer, or are expensive to reach:
+--   promote.sql  Delayed jobs or lapsed claims are due. They are not in the ready index, but may come first in claim order.
+--   choose.sql   A picked job has a unique_key or serial_key, or must run alone, so it may not be allowed to start.
+--   walk.sql     The scan passed many dead index entries or expired jobs, which every later claim would have to pass too.
+--   pick.sql     Calls the other three, and picks again when jobs were rejected.
+-- Each slow path limits its work. Otherwise a claim could exceed statement_timeout, be rolled back, and leave the same work to
+-- the next claim forever.
+--
+-- Negated IDs: in an array of picked jobs, a negative ID marks a job that _choose must examine. The job has a key, or it must
+-- run alone because one of its claims lapsed and it has one attempt left. The sign lets the fast path detect such jobs without
+-- a second query. pick.sql and choose.sql repeat the condition.
 
 DO $$
 BEGIN
@@ -25,7 +45,7 @@ BEGIN
     alone            boolean,
     serial_key       text
   );
-EXCEPTION WHEN duplicate_object THEN  -- an upgrade: its step adds what is new
+EXCEPTION WHEN duplicate_object THEN  -- in an upgrade the type exists, and the upgrade step adds new fields
 END $$;
 COMMENT ON TYPE alkstore.claimed_job IS
 'A claimed job, as returned by `claim` and `outbox_claim`.
@@ -39,7 +59,8 @@ COMMENT ON TYPE alkstore.claimed_job IS
 - `alone`: true if an earlier lease on the job expired and this is its last attempt. The job may be crashing its
   workers, so the worker should run no other job at the same time.';
 
--- Claims that wait while a release before 0.4.0 is upgraded go on with these two; nothing else calls them.
+-- The current code does not call _alone or _pick. A claim that is blocked during an upgrade from a release before 0.4.0 resumes
+-- with its old function body, which calls them.
 CREATE OR REPLACE FUNCTION alkstore._alone(j alkstore._job) RETURNS boolean
 LANGUAGE sql IMMUTABLE
 AS $$ SELECT (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1 $$;
@@ -49,34 +70,35 @@ AS $$
   SELECT CASE WHEN alkstore._alone(j) OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL THEN -j.id ELSE j.id END
 $$;
 
--- The claim proper; the queue's name is checked, and may be a reserved one. It runs with the settings of claim, which also sorts
--- the rows.
+-- Implements claim and outbox_claim. The caller validates the queue name, sets the planner settings and sorts the result.
 CREATE OR REPLACE FUNCTION alkstore._claim(queue text, worker_id text, n bigint) RETURNS SETOF alkstore.claimed_job
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
   moment timestamptz := alkstore._now();
   wanted bigint := coalesce(_claim.n, 1);
+  -- The starting values of the counters that measure the length of the scan (walk.sql).
   pages bigint := alkstore._pages_read();
   rows_read bigint := alkstore._rows_read();
   picked bigint[];
   epoch_s float8;
 BEGIN
   worker_id := alkstore._check_name('worker_id', worker_id);
-  -- Nested, so that the common case evaluates no subquery.
+  -- The size check is explained in pause.sql. The conditions are nested so that the common case evaluates no subquery.
   IF wanted <= 0 OR pg_relation_size('alkstore._paused_queue'::regclass, 'main') > 0 THEN
     IF wanted <= 0 OR EXISTS (SELECT FROM alkstore._paused_queue p WHERE p.queue = _claim.queue) THEN
       RETURN;
     END IF;
   END IF;
+  -- After a long scan, the session has a mark that says where to start (walk.sql).
   IF current_setting('alkstore._claim_mark', true) <> '' THEN
     picked := alkstore._pick_from_mark(queue, moment, wanted, pages);
   END IF;
 
   IF picked IS NULL THEN
-    -- The ids go into an array first: a semi-join could run the locking subquery again and hand out more than n.
-    -- An id is negated if its job has a key, or must run alone because a claim of it has lapsed and its next attempt is its last.
-    -- The result is NULL if jobs outside the ready index are due.
+    -- The fast path. The result is NULL if jobs outside the ready index are due.
+    -- The IDs are collected in an array, because a semi-join could run the locking subquery again and claim more than n jobs.
+    -- FOR NO KEY UPDATE does not skip a job that is only locked by a foreign key check.
     picked := CASE
       WHEN NOT EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _claim.queue AND NOT j.ready AND j.due_at <= moment)
       THEN ARRAY(
@@ -93,7 +115,7 @@ BEGIN
     END;
     IF picked IS NULL OR 0 > ANY (picked) THEN
       picked := alkstore._pick_slowly(queue, moment, wanted, picked, NULL, pages, rows_read);
-    ELSIF alkstore._pages_read() - pages > 25 + 3 * cardinality(picked) THEN
+    ELSIF alkstore._pages_read() - pages > 25 + 3 * cardinality(picked) THEN  -- a long scan; see _shorten_walk
       PERFORM alkstore._shorten_walk(queue, moment, picked, '{}', alkstore._pages_read() - pages, alkstore._rows_read() - rows_read);
     END IF;
     IF picked = '{}' THEN
@@ -101,9 +123,10 @@ BEGIN
     END IF;
   END IF;
 
-  -- Picking may have waited for a lock on the table, as during an upgrade, and a deadline from before that could be past already.
+  -- Read the clock again. Picking may have waited for a table lock, for example during an upgrade, and a lease that counted from
+  -- before the wait could already have expired.
   moment := alkstore._now();
-  epoch_s := date_part('epoch', moment);  -- Citus takes no sum of an interval and a column in an UPDATE
+  epoch_s := date_part('epoch', moment);  -- Citus rejects the sum of an interval and a column in an UPDATE
   RETURN QUERY
   UPDATE alkstore._job j SET
     worker_id = _claim.worker_id,
@@ -117,14 +140,15 @@ BEGIN
   RETURNING
     j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
     j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key;
-  IF NOT FOUND THEN  -- all of them have expired since they were picked
+  IF NOT FOUND THEN  -- every picked job has expired in the meantime, so start over
     RETURN QUERY SELECT * FROM alkstore._claim(queue, worker_id, n);
   END IF;
 END $$;
 
 CREATE OR REPLACE FUNCTION alkstore.claim(queue text, worker_id text, n bigint DEFAULT 1) RETURNS SETOF alkstore.claimed_job
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
--- Plans outlive the statistics that they were made on: the ordered index, whatever the server believes.
+-- A cached plan outlives the statistics that it was based on. These settings make every plan scan the index in order and stop
+-- after n jobs, whatever the statistics say, and keep a high cost estimate from triggering JIT compilation in every call.
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
 BEGIN

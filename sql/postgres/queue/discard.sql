@@ -1,4 +1,7 @@
--- discard: a dead job is no longer wanted.
+-- discard deletes a job from the dead-letter queue.
+--
+-- Changes: _dead_job.
+-- Locks: the job's row in _dead_job. If the row is already locked, the call returns false without waiting.
 
 CREATE OR REPLACE FUNCTION alkstore.discard(queue text, job_id bigint) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp

@@ -1,6 +1,13 @@
--- enqueue, enqueue_batch: all options are resolved here, once, onto the row.
+-- enqueue and enqueue_batch add jobs to a queue. Options and their defaults are resolved here and stored in the job's row.
+--
+-- Changes: _job. For jobs with keys, also _keyed_job, and _dead_job if an expired job holds the unique_key (keys.sql).
+-- Locks: no existing rows, unless there is a unique_key. Then the call waits for transactions that use the same key, and locks the
+--   job that already has it. _wake tests an advisory lock without waiting (core/wake.sql).
+--
+-- The defaults are priority 0, max_attempts 3, visibility_timeout_s 300 and backoff_base_s 5. They appear in each INSERT in this
+-- file, and in _add_keyed.
 
--- AK003 unless all options are in range; else what they come to for a job added at that moment.
+-- Raises AK003 if an option is out of range. Otherwise returns run_at, due_at and expires_at for a job enqueued at `moment`.
 CREATE OR REPLACE FUNCTION alkstore._check_options(
   moment timestamptz, delay_s bigint, INOUT run_at timestamptz, priority bigint, expires_s bigint, max_attempts bigint,
   visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint,
@@ -8,7 +15,7 @@ CREATE OR REPLACE FUNCTION alkstore._check_options(
 LANGUAGE plpgsql STABLE
 AS $$
 BEGIN
-  -- From 1 on each is good; only where one is not, or too great, it matters which it is.
+  -- Values from 1 to 2147483647 are valid for every option, so the individual checks run only if a value is outside that range.
   IF least(delay_s, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s) < 1
     OR greatest(
       delay_s, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s) > 2147483647
@@ -34,7 +41,7 @@ BEGIN
   expires_at := moment + make_interval(secs => expires_s);
 END $$;
 
--- A job without keys, also into an outbox or by a schedule.
+-- Inserts a job without keys and returns its ID. Outboxes and schedules use it too. The caller validates the queue and payload.
 CREATE OR REPLACE FUNCTION alkstore._enqueue(
   queue text, payload json, delay_s bigint, run_at timestamptz, priority bigint, expires_s bigint,
   max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint)
@@ -93,7 +100,7 @@ BEGIN
       alkstore._check_public_name('queue', queue), alkstore._check_payload(payload), delay_s, run_at, priority, expires_s,
       max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s);
   END IF;
-  -- Most jobs come without any: nothing is to be worked out, and to call another function would cost 3 %.
+  -- Most jobs have no options. They are inserted here, because calling _enqueue would make the enqueue 3% slower.
   queue := alkstore._check_public_name('queue', queue);
   checked := alkstore._check_payload(payload);
   moment := alkstore._now();

@@ -1,4 +1,7 @@
--- heartbeat: the worker is alive; the claim runs on.
+-- heartbeat extends the lease on a claimed job.
+--
+-- Changes: _job.
+-- Locks: the job's row in _job. Waits for it.
 
 CREATE OR REPLACE FUNCTION alkstore.heartbeat(queue text, job_id bigint, attempt bigint, extend_s bigint DEFAULT NULL) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -12,13 +15,14 @@ BEGIN
   IF extend_s IS NOT NULL THEN
     extend_s := alkstore._check_option('extend_s', extend_s, 1);
   END IF;
+  -- ready is reset because a claim may have promoted the job after this call read the clock. tables.sql explains due_at.
   UPDATE alkstore._job j SET
     claim_expires_at = to_timestamp(date_part('epoch', moment) + coalesce(heartbeat.extend_s, j.visibility_timeout_s)),
     ready = false,
     due_at = to_timestamp(date_part('epoch', moment) + coalesce(heartbeat.extend_s, j.visibility_timeout_s) + 1)
   WHERE j.id = heartbeat.job_id AND j.queue = heartbeat.queue AND j.attempts = heartbeat.attempt
     AND j.claim_expires_at >= moment;
-  -- The update may have waited for the row, and a deadline from before that could be past already.
+  -- If the update waited for the row, the new lease could already have expired. Extend it by the length of the wait.
   waited_s := date_part('epoch', alkstore._now() - moment);
   IF FOUND AND waited_s > 0 THEN
     UPDATE alkstore._job j SET

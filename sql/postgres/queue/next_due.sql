@@ -1,4 +1,7 @@
--- next_due: when is it worth claiming again?
+-- next_due returns the earliest time at which a claim would find a job, so that an idle worker knows how long to sleep.
+--
+-- Changes: nothing.
+-- Locks: no rows. Jobs that other transactions have locked are included, although a claim would skip them.
 
 CREATE OR REPLACE FUNCTION alkstore.next_due(queue text) RETURNS timestamptz
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -8,18 +11,19 @@ DECLARE
   moment timestamptz := alkstore._now();
   ready_since timestamptz;
 BEGIN
+  -- The size check is explained in pause.sql.
   IF pg_relation_size('alkstore._paused_queue'::regclass, 'main') > 0 THEN
     IF EXISTS (SELECT FROM alkstore._paused_queue p WHERE p.queue = next_due.queue) THEN
       RETURN NULL;
     END IF;
   END IF;
-  -- Any one that is ready will do: its instant has come.
+  -- The first ready job is enough, because any time that is not in the future tells the worker to claim now.
   ready_since := (
     SELECT greatest(j.due_at, least(j.run_at, moment)) FROM alkstore._job j
     WHERE j.queue = next_due.queue AND j.ready AND (j.expires_at IS NULL OR j.expires_at >= greatest(j.due_at, moment))
     ORDER BY -j.priority, j.run_at, j.id
     LIMIT 1);
-  -- Unless the clock stepped back: then the least one matters.
+  -- A ready job is due in the future only if the clock was set back. In that case, find the earliest of all ready jobs.
   IF ready_since > moment THEN
     ready_since := (
       SELECT min(greatest(j.due_at, least(j.run_at, moment))) FROM alkstore._job j

@@ -1,6 +1,11 @@
--- pause, resume: for a while no claim hands out jobs of the queue; all else goes on.
+-- pause makes claims on a queue return no jobs until resume is called. All other calls work as usual.
+--
+-- Changes: _paused_queue.
+-- Locks: the queue's row in _paused_queue. Waits for another transaction that is changing the same row. Claims only read the table,
+--   so they do not wait, and a pause takes effect when it commits.
 
--- Where no queue was ever paused it has no page, and nobody pays for more than a look at its size.
+-- One row for each paused queue. If no queue was ever paused, the table has no pages. claim and next_due therefore check its size
+-- first, which is cheaper than a query.
 CREATE TABLE IF NOT EXISTS alkstore._paused_queue (
   queue text COLLATE "C" PRIMARY KEY
 );

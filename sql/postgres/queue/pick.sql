@@ -1,27 +1,39 @@
--- Slow path of claim: picking jobs when the head of the ready index is not the whole answer.
+-- Slow path of claim: picks jobs when the first entries of the ready index are not enough. claim.sql has the overview.
 --
--- Locks rows of _job, then of _keyed_job, and skips those that others have locked. Picked ids are negated as in claim.sql.
+-- Changes: only the session's mark (walk.sql). The functions that it calls change _job, _keyed_job and _dead_job.
+-- Locks: rows of _job in claim order, then rows of _keyed_job through _choose. Locked rows are skipped.
+--
+-- Problem: due jobs outside the ready index may come first in claim order, and _choose may reject picked jobs. The claim must
+--   still return the best jobs that can start.
+-- Approach: _pick_slowly gets the due jobs from _promote, merges them with the ready index, and passes the result to _choose.
+--   If _choose asks for another round, it picks again and leaves out the serial keys that have no job to start.
+-- Bound: all rounds share a budget of 10,000 jobs that _choose may block. When the budget is spent, one last round reads at most
+--   100,000 entries of the ready index.
 
--- Locks the next jobs in claim order, from the ready index (behind the mark, if there is one) and from `due`, without those of the
--- serial keys in `passed`. It reads at most max_rows of the index; NULL is no limit.
+-- Locks the next `wanted` jobs in claim order and returns their IDs, negated as described in claim.sql. The candidates are the
+-- jobs in `due` and those in the ready index, after `mark` if one is given. Jobs whose serial_key is in `passed` are left out.
+-- At most max_rows entries of the index are read; NULL means no limit.
+--
+-- Unlike the fast path, this locks FOR UPDATE, so it skips the jobs that _choose rejected because of a FOR KEY SHARE lock.
 CREATE OR REPLACE FUNCTION alkstore._pick_merged(
   queue text, moment timestamptz, wanted bigint, mark bigint[], due bigint[], passed text[], max_rows bigint)
 RETURNS bigint[]
 LANGUAGE plpgsql VOLATILE
 AS $$
 BEGIN
-  -- The sorted arms are merged lazily, so the index is read and rows are locked only as far as needed.
+  -- The two sorted branches are merged lazily, so the scan and the locking stop as soon as enough jobs are found.
   RETURN ARRAY(
     SELECT l.id
     FROM (
       (SELECT j.id, -j.priority AS rank, j.run_at, j.serial_key, j.expires_at FROM alkstore._job j
        WHERE j.queue = _pick_merged.queue AND j.ready
+         -- Without a mark, the scan starts at the beginning: -2147483648 is less than any negated priority.
          AND (-j.priority, j.run_at, j.id) > (
            coalesce(mark[3], -2147483648), coalesce(to_timestamp(mark[4]), '-infinity'), coalesce(mark[5], 0))
        ORDER BY -j.priority, j.run_at, j.id
        LIMIT max_rows)
       UNION ALL
-      -- IS NOT TRUE keeps this arm to the primary key; NOT would allow the index of all jobs that are not ready.
+      -- IS NOT TRUE makes this branch use the primary key. With NOT ready, the planner could scan all of _job_due instead.
       (SELECT j.id, -j.priority, j.run_at, j.serial_key, j.expires_at FROM alkstore._job j
        WHERE j.id = ANY (due) AND j.ready IS NOT TRUE
        ORDER BY -j.priority, j.run_at, j.id OFFSET 0)
@@ -41,8 +53,8 @@ BEGIN
     LIMIT wanted);
 END $$;
 
--- Returns the locked ids of the jobs to hand out. `picked` is what the main path has found, or NULL if it could not tell.
--- pages and rows_read are the counters of walk.sql as they stood when the claim began.
+-- Returns the IDs of the jobs to claim, locked and no longer negated. `picked` is the result of the fast path, or NULL if jobs
+-- outside the ready index are due. `pages` and `rows_read` are the values of the counters in walk.sql at the start of the claim.
 CREATE OR REPLACE FUNCTION alkstore._pick_slowly(
   queue text, moment timestamptz, wanted bigint, picked bigint[], mark bigint[], pages bigint, rows_read bigint)
 RETURNS bigint[]
@@ -50,8 +62,8 @@ LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
   due bigint[];
-  passed text[];  -- serial keys that have nothing to hand out
-  budget bigint := 10000::bigint;  -- how many jobs this claim may still make wait for their serial_key
+  passed text[];  -- serial keys that have no job to start
+  budget bigint := 10000::bigint;  -- how many more jobs this claim may block behind their serial_key
   chosen record;
   is_last_round boolean;
   pages_per_row int := 1;
@@ -60,12 +72,14 @@ BEGIN
     is_last_round := budget <= 0;
     IF picked IS NULL THEN
       IF mark IS NULL AND due IS NULL THEN
+        -- Up to 100 due jobs stay in the due index. Adding `written` to the starting count excludes those pages from the scan.
         SELECT p.due, pages + p.written INTO due, pages FROM alkstore._promote(queue, moment, 100) p;
       END IF;
       picked := alkstore._pick_merged(queue, moment, wanted, mark, due, passed, CASE WHEN is_last_round THEN 100000 END);
-      pages_per_row := 2;  -- it looks each row up again before it locks it
+      pages_per_row := 2;  -- _pick_merged fetches each row a second time to lock it
     END IF;
     IF 0 > ANY (picked) THEN
+      -- The pages that _choose reads are not part of the scan either.
       pages := pages - alkstore._pages_read();
       SELECT * INTO chosen FROM alkstore._choose(queue, moment, wanted, picked, budget);
       picked := chosen.picked;
@@ -78,15 +92,17 @@ BEGIN
 
   pages := alkstore._pages_read() - pages;
   IF is_last_round AND coalesce(picked, '{}') = '{}' THEN
-    queue := alkstore._wake(queue);  -- jobs may be ready beyond what this claim has read, and consumers must not go to sleep
-  ELSIF mark IS NULL AND pages > 25 + 3 * cardinality(due || picked) THEN
+    queue := alkstore._wake(queue);  -- jobs may be ready beyond the entries that were read, so keep workers awake
+  ELSIF mark IS NULL AND pages > 25 + 3 * cardinality(due || picked) THEN  -- a long scan; see _shorten_walk
     PERFORM alkstore._shorten_walk(queue, moment, picked, due, pages, pages_per_row * (alkstore._rows_read() - rows_read));
   END IF;
   RETURN coalesce(picked, '{}');
 END $$;
 
--- Like the main path, but starting at the session's mark (walk.sql). The claim that set the mark has promoted the jobs that are due
--- in this second. Returns NULL if the mark does not apply or leads to nothing: an empty answer has to come from the whole index.
+-- Picks like the fast path, but starts after the session's mark (walk.sql). It does not check the due index, because the claim
+-- that set the mark promoted the jobs that are due in this second.
+-- Returns NULL if the mark is from another second or queue, or if no job follows it. The caller then scans from the beginning,
+-- since only that can show that the queue is empty.
 CREATE OR REPLACE FUNCTION alkstore._pick_from_mark(queue text, moment timestamptz, wanted bigint, pages bigint) RETURNS bigint[]
 LANGUAGE plpgsql VOLATILE
 AS $$
@@ -115,7 +131,7 @@ BEGIN
   IF 0 > ANY (picked) THEN
     picked := alkstore._pick_slowly(queue, moment, wanted, picked, mark, pages, NULL);
   END IF;
-  -- Moving the mark costs about as much as walking over a few pages.
+  -- Moving the mark costs about as much as reading a few pages, so it moves only after 8 pages more than the 2 for each job.
   IF picked <> '{}' AND alkstore._pages_read() - pages > 8 + 2 * cardinality(picked) THEN
     PERFORM alkstore._set_mark(queue, moment, picked[cardinality(picked)]);
   END IF;

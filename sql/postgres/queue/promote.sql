@@ -1,9 +1,15 @@
--- Slow path of claim: delayed jobs that have become due, and claims that have lapsed.
+-- Slow path of claim: handles delayed jobs that have become due and claims that have lapsed. claim.sql has the overview.
 --
--- Changes _job, and through _bury also _dead_job and _keyed_job. Rows that others have locked are skipped.
--- Each step has a limit. A claim that exceeded its statement_timeout would be rolled back and leave the same work to the next one.
+-- Changes: _job, and through _bury also _dead_job and _keyed_job.
+-- Locks: first the exhausted jobs in ID order, each followed by the next job of its serial_key, then the jobs to promote in
+--   due_at order. Locked rows are skipped.
+--
+-- Problem: no background process acts when a job becomes due. Such jobs are still in the due index, which is not in claim order.
+-- Approach: a few due jobs are returned to the caller, which merges them with the ready index. Many are promoted, that is, moved
+--   into the ready index. Exhausted jobs (lapsed, with no attempts left) are dead-lettered.
+-- Bound: a call promotes at most 10,000 jobs and dead-letters at most 1000. Later claims do the rest.
 
--- Moves lapsed jobs that have no attempts left to the dead-letter queue.
+-- Dead-letters up to 1000 of the given jobs. Whether a job is exhausted is checked again when its row is locked.
 CREATE OR REPLACE FUNCTION alkstore._bury_exhausted(job_ids bigint[], moment timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE
 AS $$
@@ -19,8 +25,8 @@ BEGIN
     LIMIT 1000
     FOR UPDATE SKIP LOCKED
   LOOP
-    -- The end of a job updates the next one of its serial_key, which an open cancel may have locked. A claim must not wait for
-    -- that, so it leaves the job to a later claim.
+    -- Removing the job updates the next job of its serial_key, which an uncommitted cancel may have locked. A claim must not
+    -- wait for that lock, so it leaves the exhausted job to a later claim.
     IF job.serial_key IS NOT NULL THEN
       successor := alkstore._successor(job.queue, job.serial_key);
       PERFORM FROM alkstore._job j WHERE j.id = successor FOR NO KEY UPDATE SKIP LOCKED;
@@ -31,10 +37,13 @@ BEGIN
   PERFORM alkstore._bury(locked, 'max attempts exceeded', moment);
 END $$;
 
--- Looks at the 10,000 jobs that have been due longest. If at most `few` of them can be claimed, they stay where they are and are
--- returned in `due`, so that a claim in a long transaction locks only the jobs that it takes. More would be sorted again by every
--- claim, so they move into the ready index instead.
--- written: the pages that it has read if it had jobs to bury or move. That work is done once, so walk.sql must not count it.
+-- Examines the 10,000 jobs that have been due longest. If at most `few` of them are claimable, they stay in the due index and are
+-- returned in `due`, so that a claim in a long transaction locks only the jobs that it takes. A larger number would be sorted
+-- again by every claim, so they are promoted and `due` is empty. They are also promoted if the limit of 10,000 was reached.
+--
+-- `written` is the number of pages read if there were jobs to promote or dead-letter, and 0 otherwise. That work is not repeated,
+-- so the caller does not count it as part of a long scan (walk.sql).
+-- enable_sort = off makes the queries read the due index in order and stop at their limit.
 CREATE OR REPLACE FUNCTION alkstore._promote(queue text, moment timestamptz, few bigint, OUT due bigint[], OUT written bigint)
 LANGUAGE plpgsql VOLATILE SET enable_sort = off
 AS $$
@@ -62,7 +71,8 @@ BEGIN
     PERFORM alkstore._bury_exhausted(exhausted, moment);
   END IF;
   IF cardinality(due) > few OR is_backlog THEN
-    -- Read from the index again: if an open transaction is moving the first 10,000, this takes the next ones.
+    -- The index is scanned again so that, if an open transaction is promoting the first 10,000 jobs, this call takes the next
+    -- ones. Expired jobs get ready = NULL, which removes them from both indexes.
     UPDATE alkstore._job j SET ready = CASE WHEN j.expires_at IS NULL OR j.expires_at >= moment THEN true END
     WHERE j.id = ANY (ARRAY(
         SELECT d.id FROM alkstore._job d
@@ -73,7 +83,7 @@ BEGIN
       AND (j.claim_expires_at IS NULL OR j.attempts - j.released < j.max_attempts);
     due := '{}';
     IF is_backlog AND (FOUND OR exhausted IS NOT NULL) THEN
-      queue := alkstore._wake(queue);  -- this claim may find nothing although jobs are due, and consumers must not go to sleep
+      queue := alkstore._wake(queue);  -- this claim may return nothing although more jobs are due, so keep workers awake
     END IF;
   END IF;
   written := alkstore._pages_read() - pages_before;

@@ -1,4 +1,10 @@
--- release: the worker gives a claim back unused; it does not count as an attempt.
+-- release makes a claimed job ready again without counting the attempt toward max_attempts.
+--
+-- Changes: _job.
+-- Locks: the job's row in _job. Waits for it.
+--
+-- Attempt numbers are fencing tokens and must not be reused, so release increments `released` instead of decrementing `attempts`.
+-- The number of attempts that a job has used is attempts - released.
 
 CREATE OR REPLACE FUNCTION alkstore.release(queue text, job_id bigint, attempt bigint) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp

@@ -1,7 +1,10 @@
--- retry: the attempt failed, try again later; dead when no attempts are left.
+-- retry records a failed attempt and makes the job pending again after a delay. A job with no attempts left is dead-lettered.
+--
+-- Changes: _job. If the job is dead-lettered, also the tables that _bury changes (bury.sql).
+-- Locks: the job's row in _job, then the locks of _bury if the job is dead-lettered. Waits for each.
 
--- Seconds to wait before attempt a + 1: half to all of min(3600, base * 2^(a-1)).
--- 2^12 exceeds the cap for any base, so the exponent stops there and nothing overflows.
+-- Returns the backoff in seconds after a failed attempt: a random value from half to all of min(3600, base * 2^(attempt - 1)).
+-- The exponent stops at 12 to prevent overflow. 2^12 already exceeds 3600, so this does not change the result.
 CREATE OR REPLACE FUNCTION alkstore._backoff_s(base bigint, attempt bigint) RETURNS bigint
 LANGUAGE plpgsql VOLATILE
 AS $$
@@ -33,7 +36,7 @@ BEGIN
   IF NOT FOUND THEN
     RETURN false;
   END IF;
-  moment := alkstore._now();  -- the delay counts from the end of any wait for the row
+  moment := alkstore._now();  -- the lock may have involved a wait, and the delay starts after it
   IF job.used >= job.max_attempts THEN
     PERFORM alkstore._bury(ARRAY[job.id], coalesce(cut_error, 'max attempts exceeded'), moment, cut_error);
     RETURN true;

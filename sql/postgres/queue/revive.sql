@@ -1,4 +1,8 @@
--- revive: a dead job runs again, as itself.
+-- revive moves a job from the dead-letter queue back to its queue, with the same ID.
+--
+-- Changes: _dead_job and _job. For a job with a serial_key, also _keyed_job.
+-- Locks: the job's row in _dead_job. If the row is already locked, the call returns false without waiting. For a serial_key,
+--   _rejoin (keys.sql) may then lock the started job's row in _keyed_job, and skips it if it is locked.
 
 CREATE OR REPLACE FUNCTION alkstore.revive(queue text, job_id bigint) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -15,7 +19,7 @@ BEGIN
       SELECT l.id FROM alkstore._dead_job l WHERE l.id = revive.job_id AND l.queue = revive.queue FOR UPDATE SKIP LOCKED)
     RETURNING d.*
   )
-  -- Attempt numbers name claims, so they go on. All count as released, which leaves the job as many as it ever had.
+  -- Attempt numbers must not be reused, so `attempts` is kept. Setting `released` to the same value restores all max_attempts.
   INSERT INTO alkstore._job (
     id, queue, payload, priority, attempts, released, max_attempts, visibility_timeout_s, backoff_base_s,
     dead_letter_retention_s, created_at, run_at, retry_error, ready, due_at, serial_key)

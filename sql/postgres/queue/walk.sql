@@ -1,14 +1,19 @@
--- Slow path of claim: the walk along the ready index was long, and the next one should be shorter.
+-- Slow path of claim: after a long scan ("walk") of the ready index, makes the next one shorter. claim.sql has the overview.
 --
--- A walk passes over three kinds of entries before it reaches a job:
---   dead     finished and claimed jobs. They stay until a vacuum, and an old snapshot keeps any vacuum from removing them.
---   expired  jobs that no sweep has buried yet. The claim takes them out of the index.
---   locked   jobs that other claims are taking. A few for each client are normal, and they are gone in a moment.
--- After a long walk the session keeps a mark of where it ended, and starts there for the rest of that second of the clock. The price
--- is that a job which becomes ready in front of the mark may be passed over until then.
--- The length of a walk comes from the server's own counters, so it needs no clock and does not depend on the machine's load.
+-- Changes: _job (ready), the session setting that holds the mark, and whatever _promote changes.
+-- Locks: expired rows of _job in ID order, then the locks of _promote. Locked rows are skipped.
+--
+-- Problem: a scan passes three kinds of entries before it reaches a claimable job.
+--   dead     Old row versions of claimed or deleted jobs. They stay until a vacuum, and an old snapshot prevents their removal.
+--   expired  Jobs past expires_at that have not been swept yet.
+--   locked   Jobs that concurrent claims are taking. A few for each client are normal and need no action.
+-- Approach: the claim measures its scan with the server's page and row counters, which unlike a timer do not depend on load.
+--   After a long scan, it removes the expired jobs from the index and saves its position in a mark. The session's claims start
+--   at the mark for the rest of the current second.
+-- Bound: a claim removes at most 10,000 expired jobs. While its claims find jobs after the mark, a session passes the dead entries
+--   only once a second. In exchange, it may overlook a job that becomes ready before the mark until the second ends.
 
--- Pages of the job table and its two partial indexes that this session has read. Only differences mean anything.
+-- Counts the pages of _job and its ready and due indexes that this session has read. Only differences are meaningful.
 CREATE OR REPLACE FUNCTION alkstore._pages_read() RETURNS bigint
 LANGUAGE sql VOLATILE
 AS $$
@@ -17,13 +22,15 @@ AS $$
     + pg_stat_get_xact_blocks_fetched('alkstore._job_due'::regclass)
 $$;
 
--- Likewise the rows that it has found through the ready index. Dead entries do not count.
+-- Counts the rows that this session has fetched through the ready index, in the same way. Dead entries are not counted.
 CREATE OR REPLACE FUNCTION alkstore._rows_read() RETURNS bigint
 LANGUAGE sql VOLATILE
 AS $$ SELECT pg_stat_get_xact_tuples_fetched('alkstore._job_ready'::regclass) $$;
 
--- A mark is the array {second, scope, -priority, run_at, id}, times in unix seconds, in the setting alkstore._claim_mark. The scope
--- ties it to one queue of one job table, since two schemas may have queues of the same name.
+-- The mark is a bigint array, stored as text in the session setting alkstore._claim_mark. An empty setting means no mark.
+--   [1]       the second in which the mark is valid, as Unix time
+--   [2]       the scope: a hash of the queue name and the OID of _job, since two schemas may have queues of the same name
+--   [3 to 5]  the index key of the last picked job: negated priority, run_at as Unix time, and ID
 CREATE OR REPLACE FUNCTION alkstore._mark_scope(queue text) RETURNS bigint
 LANGUAGE sql STABLE
 AS $$ SELECT hashtextextended(queue, 'alkstore._job'::regclass::oid::bigint) $$;
@@ -40,8 +47,9 @@ BEGIN
   mark := set_config('alkstore._claim_mark', mark, false);
 END $$;
 
--- Takes the expired jobs that a claim has met, due or ready before the last job that it picked, out of both indexes: at most 10,000
--- of the first 20,000 entries of each.
+-- Sets ready = NULL on the expired jobs that a claim had to pass, which removes them from both indexes until they are swept. These
+-- are the due jobs and the ready jobs before last_picked.
+-- Reads at most 20,000 entries of each index and changes at most 10,000 jobs.
 CREATE OR REPLACE FUNCTION alkstore._put_aside(queue text, moment timestamptz, last_picked bigint) RETURNS void
 LANGUAGE plpgsql VOLATILE
 AS $$
@@ -61,7 +69,8 @@ BEGIN
           UNION ALL
           (SELECT r.id, r.expires_at FROM alkstore._job r
            WHERE r.queue = _put_aside.queue AND r.ready
-             -- 2147483649 is greater than any negated priority.
+             -- If nothing was picked, there is no upper bound. The lowest priority is -2147483648, so 2147483649 is greater
+             -- than any negated priority.
              AND (-r.priority, r.run_at, r.id) < (
                coalesce(-last.priority, 2147483649), coalesce(last.run_at, 'infinity'), coalesce(last.id, 0))
            ORDER BY -r.priority, r.run_at, r.id
@@ -73,8 +82,9 @@ BEGIN
     FOR UPDATE SKIP LOCKED));
 END $$;
 
--- Called when a walk from the head of the index has read more pages than its jobs account for: 3 for each, and 25 to spare.
--- `due` are the jobs that _promote has left where they were.
+-- Removes expired jobs from the indexes and sets the mark, unless the scan was long only because of concurrent claims.
+-- Callers use it when a scan from the beginning of the index read more than 3 pages for each job plus a margin of 25. Shorter
+-- scans do not pay for this call. `due` holds the jobs that _promote left in the due index.
 CREATE OR REPLACE FUNCTION alkstore._shorten_walk(
   queue text, moment timestamptz, picked bigint[], due bigint[], pages bigint, rows_read bigint)
 RETURNS void
@@ -83,14 +93,15 @@ AS $$
 DECLARE
   n int := cardinality(due || picked);
 BEGIN
-  -- Trying to lock a row reads one page. So if pages and rows agree, the walk has only met rows that other claims have locked, and
-  -- that is normal up to about 100 clients. Dead entries add pages without rows, and expired jobs add rows with few pages.
+  -- Dead entries add pages without rows, and expired jobs add rows with few pages. An attempt to lock a row reads one page, so
+  -- if the two counts roughly agree, the scan only met rows that other claims had locked. The second condition accepts as many
+  -- such rows as about 100 clients would lock with batches of this size, plus a margin of 1000.
   IF abs(pages - rows_read) <= 25 + 2 * n AND rows_read <= 1000 + 100 * n THEN
     RETURN;
   END IF;
   PERFORM alkstore._put_aside(queue, moment, picked[cardinality(picked)]);
   IF picked <> '{}' THEN
-    IF due <> '{}' THEN  -- a claim that starts at a mark reads only the ready index
+    IF due <> '{}' THEN  -- claims that start at a mark read only the ready index, so promote all due jobs
       PERFORM alkstore._promote(queue, moment, 0);
     END IF;
     PERFORM alkstore._set_mark(queue, moment, picked[cardinality(picked)]);

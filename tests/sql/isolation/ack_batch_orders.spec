@@ -1,5 +1,5 @@
-# Two ack_batch calls that name the same jobs in opposite orders, both stopped half-way by a third session: they
-# take locks in id order, so neither ever sees a deadlock, and each job is counted once.
+# Two ack_batch calls list the same jobs in opposite orders, and a third session blocks both halfway. They lock in ID order,
+# so they do not deadlock, and each job is counted once.
 
 setup { CALL reset(); }
 setup { DO $$ BEGIN

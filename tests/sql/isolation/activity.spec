@@ -1,4 +1,4 @@
-# Workers that check in at once, when there are past minutes to sum up: nobody waits, and nothing is lost or counted twice.
+# Workers check in concurrently while past minutes are due to be aggregated. No call waits, and no count is lost or doubled.
 
 setup { CALL reset(); }
 
@@ -21,11 +21,11 @@ step day       { CALL advance(86520); }
 step seen      { SELECT extract(epoch FROM minute) AS minute, queue, workers, done, took FROM alkstore.activity ORDER BY minute, queue; }
 step rows      { SELECT count(*) FROM alkstore._activity; }
 
-# Both find the same to sum up, for queues in another order.
+# Both sessions find the same rows to aggregate, and check in for the queues in opposite orders.
 permutation q r q2 r2 later begin begin2 q r2 r q2 seen commit seen commit2 seen rows
 permutation q r q2 r2 day begin begin2 q r2 r q2 seen commit seen commit2 seen rows
-# Who sums up changes their mind.
+# The session that aggregates rolls back.
 permutation q q2 day begin q q2 rollback seen q2 seen rows
-# What somebody has told in a transaction that stays open is summed up when it has ended.
+# A check-in from a long transaction is aggregated after that transaction ends.
 permutation begin q later q2 later q2 commit seen q2 seen rows
 permutation q begin q later q2 commit seen q2 seen rows

@@ -1,4 +1,4 @@
-# Ack against claim, about a job whose claim lapses: whatever the order, the job is done once.
+# An ack races with a claim for a job whose lease expires. In every order, the job is completed at most once.
 
 setup { CALL reset(); }
 setup { DO $$ BEGIN
@@ -28,12 +28,12 @@ step go       { DO $$ BEGIN PERFORM pg_advisory_unlock(1); END $$; }
 session look
 step jobs     { SELECT job_id, state, attempts, worker_id FROM alkstore.jobs; }
 
-# Acked in time, the commit comes after the lapse: nobody gets the job meanwhile.
+# The ack is in time but commits after the lease expires. No claim gets the job in between.
 permutation begin ack lapse claim2 commit claim2 jobs
 permutation begin ack lapse claim2 rollback claim2 jobs
-# Too late: false at once, whether the reclaim is open, committed or rolled back.
+# A late ack returns false without waiting, whether the new claim is uncommitted, committed or rolled back.
 permutation lapse begin2 claim2 ack batch hole commit2 ack batch jobs
 permutation lapse begin2 claim2 ack rollback2 ack jobs
-# An ack in time that is stopped before it locks the job, until another has it.
+# The ack is in time, but is paused before it locks the job until another worker has claimed it.
 permutation pause ack lapse claim2 go jobs
 permutation pause batch lapse claim2 go jobs

@@ -1,4 +1,4 @@
-# Cancel against claim: whoever locks the job first decides; the other finds it gone or leaves it alone.
+# A cancel races with a claim. The call that locks the job first takes effect first, and the other waits or skips the job.
 
 setup { CALL reset(); }
 setup { DO $$ BEGIN PERFORM alkstore.enqueue_batch('q', '["first", "second"]'); END $$; }
@@ -16,13 +16,13 @@ step cancel     { SELECT alkstore.cancel('q', 1); }
 step ccommit    { COMMIT; }
 step crollback  { ROLLBACK; }
 
-# A claim in an open transaction: the cancel waits for it, and takes the job from its holder.
+# The cancel waits for an uncommitted claim, and then deletes the job.
 permutation begin claim cancel commit ack
 permutation begin claim cancel rollback claim
-# A cancel in an open transaction: the claim passes over the job; it is claimable again after a rollback.
+# A claim skips a job with an uncommitted cancel. After a rollback, the job is claimable again.
 permutation cbegin cancel claim ccommit claim
 permutation cbegin cancel claim crollback claim
-# The holder acks first, or second.
+# The worker acks before or after the cancel.
 permutation claim begin ack cancel commit
 permutation claim cbegin cancel ack ccommit
 permutation claim cbegin cancel ack crollback

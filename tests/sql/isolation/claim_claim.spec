@@ -1,5 +1,5 @@
-# Two claimers never get the same job and never wait for each other; what the first one holds in an open
-# transaction is passed over, and comes back with its attempt when that transaction is rolled back.
+# Two claims never get the same job and never wait for each other. A job with an uncommitted claim is skipped. If that claim
+# is rolled back, the job is claimable again with the same attempt number.
 
 setup { CALL reset(); }
 setup { DO $$ BEGIN PERFORM alkstore.enqueue_batch('q', '["first", "second"]'); END $$; }
@@ -19,8 +19,8 @@ step commit2  { COMMIT; }
 session look
 step jobs     { SELECT job_id, state, attempts, worker_id FROM alkstore.jobs ORDER BY job_id; }
 
-# The second claimer gets the second job, then none, and sees no more after the commit.
+# The second worker gets the second job and then nothing, even after the first worker commits.
 permutation begin claim claim2 claim2 commit claim2 jobs
 permutation begin claim begin2 both2 both2 commit commit2 jobs
-# Rolled back: the job is back, and the attempt was never handed out.
+# After a rollback, the job is ready again and no attempt has been used.
 permutation begin claim both2 rollback both2 jobs

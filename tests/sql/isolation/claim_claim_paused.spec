@@ -1,5 +1,5 @@
-# A claimer that is stopped between its look at a job and its lock on it does not hand out what another
-# claimer took meanwhile.
+# A claim is paused between reading a job and locking it. It does not return a job that another session has claimed or
+# cancelled in the meantime.
 
 setup { CALL reset(); }
 setup { DO $$ BEGIN PERFORM alkstore.enqueue_batch('q', '["first", "second"]'); END $$; }

@@ -1,4 +1,4 @@
-# Heartbeat against claim: a deadline that an open transaction moves is not overtaken by a claim.
+# A heartbeat races with a claim. The claim does not take a job whose lease an open transaction is extending.
 
 setup { CALL reset(); }
 setup { DO $$ BEGIN
@@ -26,10 +26,10 @@ step go        { DO $$ BEGIN PERFORM pg_advisory_unlock(1); END $$; }
 session look
 step jobs      { SELECT job_id, state, attempts, worker_id, extract(epoch FROM claim_expires_at)::bigint - 1000000000 AS deadline FROM alkstore.jobs; }
 
-# In time, committed after the lapse: the new deadline holds from the moment of the call.
+# The heartbeat is in time but commits after the old lease expires. The new lease counts from the time of the call.
 permutation begin heartbeat lapse claim2 commit jobs claim2
 permutation begin heartbeat lapse claim2 rollback claim2 jobs
-# Too late: false at once.
+# A late heartbeat returns false without waiting.
 permutation lapse begin2 claim2 heartbeat commit2 heartbeat ack jobs
-# In time, but stopped before it locks the job, until another has it.
+# The heartbeat is in time, but is paused before it locks the job until another worker has claimed it.
 permutation pause heartbeat lapse claim2 go jobs

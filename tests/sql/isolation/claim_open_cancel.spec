@@ -1,5 +1,5 @@
 # [claim-once] The last attempt of a job with a serial_key has lapsed, and an open transaction has cancelled its successor.
-# Claims do not wait. They hand out other jobs, and bury the lapsed one when that transaction has ended.
+# Claims do not wait. They return other jobs, and dead-letter the lapsed job after that transaction has ended.
 
 setup { CALL reset(); }
 setup { DO $$ BEGIN

@@ -1,4 +1,4 @@
-# Sweep against the rest: an expired job moves to the dead ones once, and never from under an open transaction.
+# A sweep races with the other calls. An expired job is dead-lettered once, and never while an open transaction has it locked.
 
 setup { CALL reset(); }
 setup { DO $$ BEGIN
@@ -27,18 +27,18 @@ step srollback { ROLLBACK; }
 session look
 step jobs      { SELECT job_id, state, attempts, last_error FROM alkstore.jobs ORDER BY job_id; }
 
-# The sweep passes over a job that is being claimed or settled, and takes it the next time.
+# The sweep skips a job that is being claimed or settled. The next sweep takes it if it still exists.
 permutation begin claim expire sweep commit sweep jobs
 permutation begin claim expire sweep rollback claim sweep jobs
 permutation claim begin ack expire sweep commit sweep jobs
 permutation claim begin fail expire sweep commit sweep jobs
 permutation claim begin retry expire sweep commit claim sweep jobs
-# A claim passes over what a sweep is taking, expired anyway; the holder's calls wait for it and then do nothing.
+# A claim skips the jobs that are being swept. The calls of the worker that holds the lease wait, and then have no effect.
 permutation claim expire sbegin sweep claim ack scommit jobs
 permutation claim expire sbegin sweep heartbeat scommit jobs
 permutation claim expire sbegin sweep retry scommit jobs
 permutation claim expire sbegin sweep fail scommit jobs
 permutation claim expire sbegin sweep release scommit jobs
-# Rolled back, the sweep never was.
+# A sweep that is rolled back has no effect.
 permutation claim expire sbegin sweep fail srollback jobs
 permutation claim expire sbegin sweep ack srollback sweep jobs

@@ -34,9 +34,9 @@ step keyed      {
 permutation cancel heartbeat later rollback held
 permutation cancel retry later rollback held
 permutation cancel fail later rollback held
-# The job that expired during the wait is not handed out.
+# A job that expired during the wait is not claimed.
 permutation lock_table claim later rollback
-# The new job is not born expired.
+# The expiry of the new job counts from the end of the wait.
 permutation add_new new later rollback keyed
-# A job that expired during the wait does not absorb the request.
+# A job that expired during the wait does not deduplicate the enqueue.
 permutation cancel_old old later rollback keyed

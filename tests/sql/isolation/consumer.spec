@@ -1,5 +1,5 @@
-# [exactly-once] [save-offset] [trim] Two readers of one name, a trim beside them: each event takes effect once, and nobody waits but for
-# who has moved the same consumer.
+# [exactly-once] [save-offset] [trim] Two readers share a consumer name while the stream is trimmed. Each event takes effect
+# once, and a call waits only for a transaction that has saved an offset for the same consumer.
 
 setup { CALL reset(); SELECT alkstore.subscribe('s', 'c'); SELECT alkstore.publish_batch('s', '[1, 2]'); }
 
@@ -22,6 +22,6 @@ step commit3  { COMMIT; }
 permutation begin save save2 commit read2
 permutation begin save save2 rollback read2
 permutation begin save read2 sub2 commit read2
-# A trim goes by what is committed, and keeps nobody from reading, saving and publishing.
+# A trim uses committed offsets only, and does not block reading, saving or subscribing.
 permutation begin save trim commit trim read2
 permutation save begin3 trim read2 save2 sub2 commit3

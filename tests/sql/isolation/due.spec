@@ -1,5 +1,5 @@
-# Lapsed claims, and delayed jobs that have become due: a claimer in an open transaction holds the one that it
-# took, and the next claimer gets the next one.
+# Concurrent claims of lapsed jobs and of delayed jobs that have become due. An uncommitted claim locks the job that it took,
+# and the next claim gets the next job.
 
 setup { CALL reset(); }
 setup { DO $$ BEGIN
@@ -30,9 +30,9 @@ permutation due begin lapsed lapsed2 lapsed2 commit lapsed2
 permutation due begin lapsed lapsed2 rollback lapsed2
 permutation due begin delayed delayed2 delayed2 commit delayed2
 permutation due begin delayed delayed2 rollback delayed2
-# It holds no other that it has looked at.
+# The claim does not lock a due job that it examined but did not take.
 permutation due begin mixed mixed2 commit
-# Many due ones are made ready by the first claimer, in its transaction: until then others have to leave them.
+# With many due jobs, the first claim promotes them all. Other claims skip them until its transaction ends.
 permutation due begin many many2 commit many2
 permutation due begin many many2 rollback many2
 permutation due many begin many many2 commit

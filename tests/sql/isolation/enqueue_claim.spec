@@ -1,4 +1,4 @@
-# A job exists for others from the commit of its enqueue on, in claim order.
+# Other sessions can claim a job only after its enqueue has committed. The job then takes its place in claim order.
 
 setup { CALL reset(); }
 

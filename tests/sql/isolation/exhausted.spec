@@ -1,5 +1,5 @@
-# Two claimers meet a lapsed job that has no attempts left: one buries it, the other passes over it; both go on to
-# the next job at once.
+# Two claims find a lapsed job that has no attempts left. One dead-letters it and the other skips it. Both go on to the next
+# job without waiting.
 
 setup { CALL reset(); }
 setup { DO $$ BEGIN

@@ -1,4 +1,4 @@
-# Firing while the schedule is fired, set or removed by another: no boundary fires twice, none is lost.
+# fire_schedules races with a session that fires, changes or removes the schedule. No boundary fires twice, and none is lost.
 
 setup { CALL reset(); }
 setup { DO $$ BEGIN
@@ -28,22 +28,22 @@ step later    { CALL advance(10); }
 step jobs     { SELECT job_id, extract(epoch FROM run_at) AS run_at FROM alkstore.jobs ORDER BY job_id; }
 step left     { SELECT name, extract(epoch FROM next_run_at) AS next FROM alkstore.schedules ORDER BY name; }
 
-# What another is firing is passed over without waiting, and fires later if that one rolls back.
+# A schedule that another session is firing is skipped without waiting. It fires later if that session rolls back.
 permutation due begin fire fire2 commit fire2 jobs
 permutation due begin fire fire2 rollback fire2 jobs left
-# Other schedules fire meanwhile.
+# Other schedules still fire in the meantime.
 permutation due begin fire later fire2 commit fire2 jobs left
 
-# To remove or set a schedule waits for the firing, and then meets the advanced row.
+# unschedule and schedule wait for the firing transaction, and then see the row as it left it.
 permutation due begin fire unset2 commit fire2 jobs left
 permutation due begin fire unset2 rollback fire2 jobs left
 permutation due begin fire again2 commit fire2 jobs left
 permutation due begin fire again2 rollback fire2 jobs left
 
-# While a schedule is removed or set anew it does not fire.
+# A schedule does not fire while it is being removed or changed.
 permutation due begin unset fire2 commit fire2 jobs left
 permutation due begin unset fire2 rollback fire2 jobs left
 permutation due begin anew fire2 commit fire2 jobs left
 
-# Under a stricter isolation level a boundary that fired meanwhile is an error to repeat, not a second job.
+# In REPEATABLE READ, a boundary that fired after the snapshot causes a serialization failure instead of a second job.
 permutation due strict2 look2 fire fire2 commit2 jobs

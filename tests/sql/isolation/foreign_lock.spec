@@ -1,5 +1,5 @@
-# A stranger's lock on the first job, FOR UPDATE or (a foreign key) FOR KEY SHARE, delays no claim, no sweep and no
-# look: the next job is handed out at once, and the first one after the stranger has gone, or at once beside a foreign key.
+# Another application locks the first job. Claims, sweeps and next_due do not wait. With FOR UPDATE, claims skip the job until
+# the lock is released. With FOR KEY SHARE, which a foreign key check takes, the job can still be claimed.
 
 setup { CALL reset(); }
 setup { DO $$ BEGIN

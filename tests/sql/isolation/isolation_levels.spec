@@ -1,4 +1,4 @@
-# Callers in REPEATABLE READ and SERIALIZABLE: one gets the job, the other none, or 40001 to try again.
+# Claims in REPEATABLE READ and SERIALIZABLE. One gets the job, and the other gets nothing or a serialization failure (40001).
 
 setup { CALL reset(); }
 setup { DO $$ BEGIN PERFORM alkstore.enqueue('q', '"job"'); END $$; }
@@ -23,17 +23,17 @@ step commit2  { COMMIT; }
 session after
 step jobs     { SELECT job_id, state, attempts, worker_id FROM alkstore.jobs ORDER BY job_id; }
 
-# Both at once.
+# Both sessions claim concurrently.
 permutation rr rr2 claim claim2 commit commit2 jobs
 permutation ser ser2 claim claim2 commit commit2 jobs
-# An old picture of a job that somebody has claimed, or cancelled, since.
+# The snapshot shows a job that another session has since claimed or cancelled.
 permutation rr look claim2 claim commit jobs
 permutation ser look claim2 claim commit jobs
 permutation rr look cancel2 claim commit jobs
-# A job that came after the picture was taken is not there yet.
+# A job that was enqueued after the snapshot is not visible.
 permutation rr look claim2 ack2 another2 claim commit claim
-# Claim and ack in one such transaction.
+# A claim and its ack run in the same transaction.
 permutation rr claim ack commit jobs
 permutation ser claim ack claim2 commit jobs
-# The same job acked twice.
+# Two sessions ack the same job.
 permutation claim rr look ack2 ack commit jobs

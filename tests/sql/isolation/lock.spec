@@ -1,4 +1,4 @@
-# Two that want one lock: one has it, at every moment.
+# Two owners compete for a lock. At most one of them holds it at any time.
 
 setup { CALL reset(); }
 
@@ -19,17 +19,17 @@ session look
 step lapse     { CALL advance(61); }
 step held      { SELECT owner, extract(epoch FROM acquired_at) AS acquired_at FROM alkstore.locks; }
 
-# A free lock that another has just taken: the answer waits until that is sure.
+# Another transaction has just acquired the free lock. The call waits until that transaction commits or rolls back.
 permutation begin acquire acquire2 commit held
 permutation begin acquire acquire2 rollback held
-# A lapsed one likewise.
+# The same applies to an expired lock.
 permutation acquire lapse begin acquire acquire2 commit held
 permutation acquire lapse begin acquire acquire2 rollback held
-# One that is being released, too: until then it is held.
+# A lock that is being released counts as held until the release commits.
 permutation acquire begin release acquire2 commit acquire2 held
 permutation acquire begin release acquire2 rollback acquire2 held
-# Who asks in vain holds nobody up.
+# A failed acquire_lock does not block the owner.
 permutation acquire begin2 acquire2 renew commit2 held
 permutation acquire begin2 acquire2 release commit2 held
-# Who has lapsed loses to the one who takes it, whichever is first.
+# An owner whose lock has expired cannot renew it while another owner is acquiring it.
 permutation acquire lapse begin2 acquire2 renew commit2 held

@@ -31,19 +31,19 @@ step rows      {
 }
 step next      { SELECT extract(epoch FROM next_run_at)::int - 1000000000 AS boundary FROM alkstore.schedules; }
 
-# True means held for ttl_s from the end of the wait.
+# A result of true means that the lock is held for ttl_s from the end of the wait.
 permutation begin acquire acquire2 wait10 rollback rows
 permutation begin lead lead2 wait10 rollback rows
 permutation acquire begin renew again2 wait10 commit rows
 permutation acquire begin renew renew2 wait10 commit rows
-# The other's lock is still held after the wait, or has lapsed by then.
+# After the wait, the other owner's lock is either still held or has expired.
 permutation begin acquire acquire2 wait10 commit rows
 permutation begin acquire acquire2 wait61 commit rows
-# A renewal or release that waited past the deadline is false.
+# A renewal or release that waited past the expiry returns false.
 permutation acquire begin renew renew2 wait61 rollback rows
 permutation acquire begin renew release2 wait61 rollback rows
 
-# Lapsed rows are deleted at commit, so an open transaction delays no locker of another name, and a commit waits for none.
+# Expired rows are deleted at commit, so an open transaction does not block a lock with another name. The commit does not wait.
 permutation acquire wait61 begin other acquire2 commit rows
 permutation acquire wait61 begin2 acquire2 other commit2 rows
 permutation acquire wait61 begin other rows commit rows

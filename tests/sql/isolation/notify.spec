@@ -1,4 +1,4 @@
-# [notify] [listen] A message reaches who listens, when its transaction commits; a wake of the same name has no payload.
+# [notify] [listen] Listeners receive a message when its transaction commits. A wake-up on the same channel has no payload.
 
 setup { CALL reset(); }
 
@@ -23,10 +23,10 @@ teardown      { RESET alkstore.notify; }
 session other
 step quick    { SELECT alkstore.notify('c', '"quick"'); }
 
-# Not what was sent before; in the order of the commits, and of the calls.
+# Messages sent before LISTEN are not delivered. The others arrive in commit order, and in call order within a transaction.
 permutation quick listen hear send hear
 permutation listen begin send quick hear commit hear
 permutation listen begin send rollback hear
 permutation listen begin save send back commit hear
-# The setting is for wakes, which somebody has to ask for.
+# Wake-up notifications are sent only on request. The alkstore.notify setting turns them off, but does not affect messages.
 permutation listen enqueue hear ask enqueue hear mute silence enqueue send hear

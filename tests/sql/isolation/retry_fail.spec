@@ -1,4 +1,4 @@
-# Two calls that settle the same claim, the second while the first one's transaction is open: exactly one is true.
+# Two calls act on the same claim, the second while the transaction of the first is open. Exactly one returns true.
 
 setup { CALL reset(); }
 setup { DO $$ BEGIN

@@ -1,4 +1,4 @@
-# [serial-key] Jobs of one key that come, begin and end at once: never two in hand, and the next one is always found.
+# [serial-key] Jobs of one key are enqueued, claimed and acked concurrently. Two are never in flight, and none is stranded.
 
 setup { CALL reset(); }
 setup { DO $$ BEGIN PERFORM alkstore.enqueue('q', '1', serial_key => 'k'); END $$; }
@@ -34,18 +34,19 @@ step claim3    { SELECT payload, attempt FROM alkstore.claim('q', 'w3'); }
 session canceller
 step cancel    { SELECT alkstore.cancel('q', 1); }
 
-# Nobody who enqueues waits. One that is committed while the first ends is not stranded.
+# Producers never wait. A job that commits while the first job is being acked can still be claimed.
 permutation claim begin enqueue enqueue2 ack commit claim
 permutation claim begin enqueue beginw ack commit claim2 commitw claim2
 permutation claim begin enqueue ack rollback enqueue2 claim
-# Found while the end of the first is open: left alone, until that is committed or rolled back.
+# A claim finds the next job while the ack of the first is uncommitted. It skips the job without blocking it.
 permutation claim enqueue2 beginw ack claim2 commitw claim2
 permutation claim enqueue2 beginw ack claim2 rollbackw claim2 ack claim2
-# Told to wait by a claim that is open: the end of the first waits for it, and lets the next one in.
+# An uncommitted claim has blocked the next job. The ack of the first job waits for that claim, and then unblocks the job.
 permutation claim enqueue2 begin2 claim2 ack commit2 claim
-# Two claims at once: the second passes the key over, and hands out another.
+# Of two concurrent claims, the second skips the key and returns a job with another key.
 permutation enqueue2 another beginw claim claim2 claim2 commitw claim2
-# The first one comes late: not while one of a greater id is in hand, or just being claimed. (*): a claim waits 1 ms to learn that.
+# The job with the lowest ID commits late. It does not start while a job with a greater ID is in flight or being claimed.
+# The claims are marked (*) because they wait 1 ms to detect the conflict.
 permutation cancel begin enqueue enqueue2 begin2 claim2 commit claim(*) lookw another claim(*) lookw commit2 claim3 ack2 claim3
-# Ended with a picture from before the next one was told to wait: 40001, to be tried again.
+# An ack whose snapshot is from before the next job was blocked fails with 40001, and succeeds when it is repeated.
 permutation claim rrw lookw enqueue2 claim2 ack rollbackw ack claim2

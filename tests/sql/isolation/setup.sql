@@ -1,7 +1,7 @@
--- What the isolation specs stand on: a clock that all sessions share, a fresh start, and a way to
--- stop a call in its middle. Loaded once, after alkstore; see tests/harness/isolation.py.
+-- Fixtures for the isolation specs: a clock that all sessions share, a reset procedure, and ways to pause a call or a commit.
+-- tests/harness/isolation.py loads this file once, after installing alkstore.
 
--- A sequence, since any session can move it at once, whatever snapshot or transaction the others are in.
+-- The clock is a sequence because sequences are not transactional: every session sees a change at once, whatever its snapshot.
 CREATE SEQUENCE public.clock;
 GRANT SELECT ON SEQUENCE public.clock TO PUBLIC;
 
@@ -9,7 +9,7 @@ CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz
 LANGUAGE sql VOLATILE
 AS $$ SELECT to_timestamp(pg_sequence_last_value('public.clock')) $$;
 
--- Empty storage, ids from 1, the clock at 1000000000.
+-- Empties the tables, restarts IDs at 1, and sets the clock to Unix time 1000000000.
 CREATE PROCEDURE public.reset()
 LANGUAGE sql
 AS $$
@@ -18,7 +18,7 @@ AS $$
   SELECT setval('public.clock', 1000000000);
 $$;
 
--- Moves the clock for everybody.
+-- Advances the clock for all sessions.
 CREATE PROCEDURE public.advance(seconds bigint)
 LANGUAGE plpgsql
 AS $$
@@ -26,7 +26,8 @@ BEGIN
   PERFORM setval('public.clock', pg_sequence_last_value('public.clock') + seconds);
 END $$;
 
--- A transaction that has called this stops in its commit while another session holds the advisory lock 1.
+-- A transaction that has called stop_in_commit pauses during its commit for as long as another session holds advisory lock 1.
+-- The deferred trigger queues itself again until the value in column a has counted down to 1, and then waits for the lock.
 CREATE TABLE public.stop (a int);
 CREATE FUNCTION public.stop() RETURNS trigger
 LANGUAGE plpgsql
@@ -43,13 +44,13 @@ CREATE CONSTRAINT TRIGGER stop AFTER INSERT ON public.stop DEFERRABLE INITIALLY 
 CREATE PROCEDURE public.stop_in_commit()
 LANGUAGE sql
 AS $$ INSERT INTO public.stop VALUES (1) $$;
--- Likewise, but in a trigger that is queued during the commit, and so after the events have their offsets.
+-- Like stop_in_commit, but pauses in a trigger that is queued during the commit, which runs after events get their offsets.
 CREATE PROCEDURE public.stop_late_in_commit()
 LANGUAGE sql
 AS $$ INSERT INTO public.stop VALUES (2) $$;
 
--- A call of a session with test.pause = n stops at the nth job that it reads from then on, before it locks it, while
--- another session holds the advisory lock 1. The means is a row security policy, so alkstore itself stays as it is.
+-- After SET test.pause = n, a session pauses at the nth job row that it reads, before locking it, for as long as another session
+-- holds advisory lock 1. The pause is a row security policy, so the functions under test run unmodified.
 CREATE FUNCTION public.pass() RETURNS boolean
 LANGUAGE plpgsql VOLATILE
 AS $$

@@ -1,5 +1,5 @@
-# [stream-complete] [stream-order] A reader that goes on from its last offset gets every event once, in the order of the commits, and
-# waits for no transaction; only one that is in its commit holds later events of its stream back.
+# [stream-complete] [stream-order] A reader that resumes from its last offset gets every event once, in commit order, and never
+# waits. A transaction holds back later events of its stream only while it is committing.
 
 setup { CALL reset(); SELECT alkstore.subscribe('s', 'c'); }
 
@@ -29,7 +29,7 @@ session door
 step close     { SELECT pg_advisory_lock(1); }
 step open      { SELECT pg_advisory_unlock(1); }
 
-# Who publishes first and commits last comes last, and holds nobody up.
+# A transaction that publishes first but commits last is read last, and does not delay other events.
 permutation begin publish quick read commit read
 permutation begin publish quick read again quick2 read commit read
 permutation begin publish quick read rollback quick2 read
@@ -39,13 +39,13 @@ permutation begin save publish back again quick read commit read
 permutation close begin publish check again commit quick read open read
 permutation close begin check publish save again back commit quick read open read
 
-# Later in its commit it holds back what comes after it, and not what came before.
+# Later in its commit, a transaction holds back the events after its own, but not those before.
 permutation close begin publish quick stop commit quick2 read last open read last
-# But for other streams, unless there are many of them.
+# Other streams are not held back, unless the transaction published to many streams.
 permutation close begin elsewhere stop commit quick read open
 permutation close begin everywhere stop commit quick read open read
 
-# With its constraints immediate it is in its commit early.
+# After SET CONSTRAINTS ALL IMMEDIATE, a transaction holds back events as if it were already committing.
 permutation begin publish immediate quick read commit read
 permutation begin publish immediate again quick read commit read
 permutation begin publish immediate quick read rollback read

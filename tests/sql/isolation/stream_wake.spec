@@ -1,4 +1,4 @@
-# [stream-wake] A committed publish wakes who asked for it: once for a transaction and a stream.
+# [stream-wake] A committed publish notifies the sessions that requested wake-ups, once for each transaction and stream.
 
 setup { CALL reset(); }
 

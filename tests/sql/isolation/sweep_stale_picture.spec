@@ -1,5 +1,5 @@
-# A sweep, or a claim that buries and reclaims, read that a job has lapsed or expired, and is stopped there.
-# Meanwhile the job is claimed anew, settled or cancelled. Going on, it leaves the job alone.
+# A sweep or claim reads that a job has expired or lapsed, and is paused. Meanwhile, another session claims, settles or cancels
+# the job. When the paused call resumes, it leaves the job unchanged.
 
 setup { CALL reset(); }
 setup { DO $$ BEGIN
@@ -35,15 +35,15 @@ step cancel_expired { SELECT alkstore.cancel('q', 2); }
 session look
 step jobs     { SELECT job_id, state, attempts, worker_id, last_error FROM alkstore.jobs ORDER BY job_id; }
 
-# Lapsed: claimed anew, with a fresh deadline; the stale claim finds nothing.
+# The lapsed job is claimed again or cancelled, so the paused claim finds nothing.
 permutation lapse pause claim reclaim go jobs
 permutation lapse pause claim cancel go jobs
-# The same, stopped later: when it has made its list of what it may take.
+# The same, but the claim is paused later, after it has listed the due jobs.
 permutation lapse third pause claim reclaim go jobs
-# Lapsed without attempts left: about to be buried, but the other one buried it.
+# The lapsed job has no attempts left, and the other session dead-letters it first.
 permutation lapse reclaim lapse reclaim lapse pause claim reclaim go jobs
-# Held and extended in time, but committed after the look at it.
+# A heartbeat was in time, but commits after the paused claim has read the job.
 permutation lapse reclaim lapse reclaim begin beat lapse second pause claim commit go jobs
-# Expired while held.
+# The job expired while it was claimed.
 permutation expiring expire pause sweep ack go jobs
 permutation expiring expire pause sweep cancel_expired go jobs

@@ -1,4 +1,4 @@
-# Two sweeps at once: each row is buried, and each dead row deleted, by one of them; neither waits.
+# Two sweeps run concurrently. Exactly one of them dead-letters each expired job or deletes each dead job, and neither waits.
 
 setup { CALL reset(); }
 setup { DO $$ BEGIN
@@ -27,5 +27,5 @@ step jobs     { SELECT job_id, state, last_error FROM alkstore.jobs; }
 
 permutation expire begin sweep sweep2 commit sweep2 jobs
 permutation expire begin sweep sweep2 rollback sweep2 jobs
-# Stopped between look and lock, while the other sweeps.
+# One sweep is paused between reading a job and locking it, while the other runs.
 permutation expire pause sweep2 sweep go jobs

@@ -1,4 +1,4 @@
-# [unique-key] Requests of one key that meet: whoever commits or rolls back when, a job begins after each of them.
+# [unique-key] Concurrent enqueues with one key. In every order of commits and rollbacks, a job starts after each committed enqueue.
 
 setup { CALL reset(); }
 
@@ -26,20 +26,20 @@ session look
 step another   { SELECT alkstore.enqueue('q', '"another"'); }
 step jobs      { SELECT payload, state FROM alkstore.jobs ORDER BY job_id; }
 
-# Beside one that is being added.
+# The enqueue races with an uncommitted enqueue.
 permutation begin enqueue enqueue2 commit jobs
 permutation begin enqueue enqueue2 rollback jobs
-# Beside a claim or a cancel of the one that waits.
+# The enqueue races with a claim or cancel of the pending job.
 permutation enqueue beginw claim enqueue2 commitw jobs
 permutation enqueue beginw claim enqueue2 rollbackw jobs
 permutation enqueue beginw cancel enqueue2 commitw jobs
 permutation enqueue beginw cancel enqueue2 rollbackw jobs
-# The one that waits is not handed out before whoever found it has committed.
+# The pending job is not claimed until the enqueue that it deduplicated has committed.
 permutation enqueue2 begin enqueue claim commit claim
-# A claim that comes meanwhile hands out the next one, and later requests of the key are no longer taken in: they can't hold it up for ever.
+# A claim in the meantime returns the next job and stops further deduplication, so enqueues cannot delay the job forever.
 permutation enqueue2 begin enqueue another claim1 enqueue2 claim1 commit claim1
-# An old picture of it: added, claimed since.
+# The job was enqueued or claimed after the snapshot was taken.
 permutation rr2 look2 enqueue enqueue2 commit2 jobs
 permutation enqueue rr2 look2 claim enqueue2 commit2 jobs
-# The second request finds the old one in the picture beside its own.
+# The snapshot of the second enqueue shows both the old job and the one that its own transaction added.
 permutation enqueue rr2 look2 claim enqueue2 enqueue2 commit2 jobs

@@ -1,5 +1,6 @@
-# [wake] Who is notified: by each enqueue that looks after somebody asked and is committed, whatever others do meanwhile.
-# An enqueue that looked before is silent; who asks then looks out for its transaction (python/alkstore/engines/postgres/wakes.py).
+# [wake] An enqueue notifies at commit if a session had requested wake-ups when the enqueue checked, whatever other sessions do.
+# An enqueue that checked earlier is silent, so a new listener watches for its transaction
+# (python/alkstore/engines/postgres/wakes.py).
 
 setup { CALL reset(); }
 
@@ -35,21 +36,21 @@ step revive   { SELECT alkstore.revive('q', job_id) FROM alkstore.dead_jobs; }
 step pause    { SELECT alkstore.pause('q'); }
 step resume   { SELECT alkstore.resume('q'); }
 
-# Nobody has asked, then somebody does, then no more.
+# Before, during and after a request for wake-ups.
 permutation listen enqueue hear ask quick hear mute enqueue hear mute
-# For another listener, as often as it asked.
+# Another session's requests count too, and each of them needs its own mute.
 permutation listen other_ask other_ask other_mute enqueue hear other_mute quick hear
-# The listener's own.
+# The listener is notified of its own enqueue.
 permutation listen ask own
-# At the commit, also beside one that is open, and not after a rollback.
+# The notification is sent at commit, even while another producer's transaction is open, and not after a rollback.
 permutation listen ask begin enqueue quick hear commit hear
 permutation listen ask begin enqueue quick hear rollback hear
-# Who looked before somebody asked is silent, and does not silence who looks later.
+# An enqueue that checked before the request is silent, but does not suppress the notifications of later enqueues.
 permutation listen begin enqueue ask commit hear
 permutation listen begin enqueue ask quick hear commit hear
 permutation listen begin enqueue ask enqueue commit hear
 permutation listen begin save enqueue ask back enqueue commit hear
-# Whatever may let a claim find something: a request that found its job waiting, the end of one with a serial_key, revive, resume.
+# Other calls that may make a job claimable also notify: a deduplicated enqueue, an ack with a serial_key, revive and resume.
 permutation listen unique ask hear unique hear
 permutation listen serial claim ask hear ack hear
 permutation listen quick claim fail ask hear revive hear
