@@ -88,7 +88,8 @@ class Cast:
 
     def _is_at_work(self, member: Member) -> bool:
         with suppress(FileNotFoundError):
-            return "at work" in (self.folder / f"{member.name}.log").read_text(errors="replace")
+            log = (self.folder / f"{member.name}.log").read_text(errors="replace")
+            return f"worker {member.name}: processing" in log
         return False
 
     def terminate(self, member: Member) -> None:

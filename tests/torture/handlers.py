@@ -167,7 +167,7 @@ class Handlers:
     def work(self, role: str) -> None:
         if role == "command":
             self.command()
-        logging.info("at work")
+        logging.info("worker %s: processing", self.name)
         with self.open() as self.store:
             getattr(self, role)()
 
