@@ -1,1 +1,35 @@
-"""The contract as a small model, and a machine that drives it in lock step with the engines."""
+"""Model-based tests: a reference implementation of the contract, compared with both engines.
+
+A state machine draws a random step, such as an enqueue, a claim, a clock change or a rollback. It
+applies the step to an in-memory model, and through a driver to each database. It then checks that
+the results and all observable state are equal. The database clock is frozen, so runs are
+repeatable. tests/python/tools/test_model.py runs the machine under Hypothesis, which shrinks a
+failure to a short sequence of steps.
+
+The model:
+
+    reference       queues and the job life cycle
+    job             one job and its derived properties
+    schedules       schedules, with their part of the SQL drivers
+    streams         streams, with their part of the SQL drivers
+
+Drivers, which give every implementation the same interface:
+
+    drivers         raw SQL on PostgreSQL and SQLite
+    binding_driver  the Python binding
+
+The state machine:
+
+    state_machine   chooses steps; enqueue, schedule, clock and transaction steps
+    machine_base    shared state, ID mapping and the step log
+    claim_steps     claim, ack, retry, release, fail and heartbeat
+    admin_steps     cancel, sweep, revive, discard, pause and resume
+    stream_steps    publish, subscribe, read and trim
+    comparison      the comparison of job state after every step
+
+Related tools:
+
+    faults          mutations of the SQL that the state machine must detect
+    fuzzer          calls every SQL operation with invalid arguments
+    __main__        command line for longer, randomized runs
+"""

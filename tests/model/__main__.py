@@ -1,7 +1,7 @@
-"""What the tests do with the same steps and inputs each time, with new ones, and as many as wanted.
+"""Run the model-based test or the fuzzer with a random seed and a chosen length.
 
-python -m tests.model steps 100000     engines and reference model in lock step
-python -m tests.model inputs 100000    arbitrary values for every argument of every call
+python -m tests.model steps 100000     compare both engines with the reference model
+python -m tests.model inputs 100000    fuzz every argument of every call
 """
 
 from __future__ import annotations
@@ -22,11 +22,11 @@ def main() -> int:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("what", choices=TESTS)
-    parser.add_argument("number", type=int)
+    parser.add_argument("mode", choices=TESTS, help="the test to run")
+    parser.add_argument("number", type=int, help="how many steps or inputs to generate")
     options = parser.parse_args()
-    os.environ[options.what.upper()] = str(options.number)
-    return pytest.main(["-s", *TESTS[options.what]])
+    os.environ[options.mode.upper()] = str(options.number)
+    return pytest.main(["-s", *TESTS[options.mode]])
 
 
 if __name__ == "__main__":

@@ -1,4 +1,8 @@
-"""Faults to put into a copy of the SQL, to see that the model finds them: (right, wrong) texts."""
+"""Mutations of the SQL that the model-based test must detect.
+
+Each entry maps the name of a bug to (original text, replacement). The original text must occur
+exactly once in the engine's installer, and both engines must list the same names in the same order.
+"""
 
 POSTGRES = {
     "lost fence": ("j.queue = ack.queue AND j.attempts = ack.attempt", "j.queue = ack.queue"),
@@ -6,7 +10,7 @@ POSTGRES = {
         "j.attempts = retry.attempt AND j.claim_expires_at >= moment",
         "j.attempts = retry.attempt AND j.claim_expires_at > moment",
     ),
-    "dead move without delete": (
+    "dead-lettering keeps the live row": (
         "DELETE FROM alkstore._job j WHERE j.id = ANY (ids) RETURNING j.*",
         "SELECT j.* FROM alkstore._job j WHERE j.id = ANY (ids)",
     ),
@@ -19,11 +23,14 @@ POSTGRES = {
         "j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment)",
         "j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at > moment)",
     ),
-    "heartbeat adds": (
+    "heartbeat extends from the old deadline": (
         "claim_expires_at = to_timestamp(date_part('epoch', moment)",
         "claim_expires_at = to_timestamp(date_part('epoch', claim_expires_at)",
     ),
-    "not alone": ("WHERE p.alone = 0 OR p.position = 1", "WHERE true"),
+    "a suspected poison job is claimed with others": (
+        "WHERE p.alone = 0 OR p.position = 1",
+        "WHERE true",
+    ),
     "retention a second short": ("p.prune_at < moment", "p.prune_at <= moment"),
     "release costs an attempt": ("released = j.released + 1", "released = j.released"),
     "backoff from zero": ("RETURN low + floor(random()", "RETURN floor(random()"),
@@ -31,7 +38,7 @@ POSTGRES = {
         "retry_error = coalesce(cut_error, j.retry_error)",
         "retry_error = cut_error",
     ),
-    "lapsed and spent not buried": (
+    "a lapsed last attempt is not dead-lettered": (
         "    locked := locked || job.id;\n",
         "",
     ),
@@ -39,7 +46,7 @@ POSTGRES = {
         "RETURN '__alkstore_outbox_' || outbox;",
         "RETURN outbox;",
     ),
-    "messages with a stamp of their own": (
+    "messages get a different visibility timeout": (
         "\n    max_attempts, NULL, NULL, NULL)",
         "\n    max_attempts, 60, NULL, NULL)",
     ),
@@ -59,12 +66,12 @@ POSTGRES = {
         "_sweep_expired(alkstore._outbox_queue(outbox_sweep_expired.outbox),",
         "_sweep_expired(outbox_sweep_expired.outbox,",
     ),
-    "messages open to the calls of queues": (
+    "queue calls accept reserved names": (
         "AND NOT starts_with(name, '__alkstore_') THEN",
         "AND (what = 'queue' OR NOT starts_with(name, '__alkstore_')) THEN",
     ),
     "a boundary fires a second late": ("s.next_run_at <= moment", "s.next_run_at < moment"),
-    "of missed boundaries only one fires": ("least(missed, 64) - 1)", "0)"),
+    "only one missed boundary fires": ("least(missed, 64) - 1)", "0)"),
     "boundaries drift": (
         "next_run_at = due.next_run_at + make_interval(secs => due.interval_s * missed)",
         "next_run_at = moment + make_interval(secs => due.interval_s)",
@@ -81,7 +88,7 @@ POSTGRES = {
         "WHERE l.id = discard.job_id AND l.queue = discard.queue",
         "WHERE l.id = discard.job_id",
     ),
-    "a paused queue hands out jobs": (
+    "a paused queue can be claimed from": (
         "IF wanted <= 0 OR EXISTS (SELECT FROM alkstore._paused_queue",
         "IF wanted <= 0 OR NOT EXISTS (SELECT FROM alkstore._paused_queue",
     ),
@@ -89,15 +96,15 @@ POSTGRES = {
         "WHERE p.queue = next_due.queue) THEN",
         "WHERE p.queue = next_due.queue AND false) THEN",
     ),
-    "an expired job takes in requests": (
+    "an expired job deduplicates enqueues": (
         "PERFORM alkstore._bury(ARRAY[twin], 'expired', judged_at);",
         "RETURN NULL;",
     ),
-    "the last of a serial_key is the next": (
+    "the newest job of a serial_key runs next": (
         "n.turn = 2\n    ORDER BY n.job_id\n",
         "n.turn = 2\n    ORDER BY n.job_id DESC\n",
     ),
-    "the end of a job lets none of its serial_key in": (
+    "a finished job does not unblock its serial_key": (
         "CONTINUE WHEN ended.serial_key IS NULL OR ended.turn = 2;",
         "CONTINUE WHEN true;",
     ),
@@ -114,7 +121,7 @@ POSTGRES = {
         "AND c.event_offset = coalesce(save_offset.after, c.event_offset);",
         ";",
     ),
-    "a trim takes what is still to be read": (
+    "a trim deletes unread events": (
         "least(trim_stream.event_offset, min(",
         "coalesce(trim_stream.event_offset, min(",
     ),
@@ -133,7 +140,7 @@ SQLITE = {
         "WHERE claim_expires_at >= (SELECT now FROM __alkstore_clock);",
         "WHERE claim_expires_at > (SELECT now FROM __alkstore_clock);",
     ),
-    "dead move without delete": (
+    "dead-lettering keeps the live row": (
         "SET queue = NULL WHERE id = NEW.id;\n  DELETE FROM __alkstore_job_2 WHERE id = NEW.id;",
         "SET queue = NULL WHERE id = NEW.id;",
     ),
@@ -146,11 +153,11 @@ SQLITE = {
         "expires_at >= NEW.now)\n  ORDER BY priority",
         "expires_at > NEW.now)\n  ORDER BY priority",
     ),
-    "heartbeat adds": (
+    "heartbeat extends from the old deadline": (
         "claim_expires_at = (SELECT now FROM __alkstore_clock) + coalesce(NEW.extend_s",
         "claim_expires_at = claim_expires_at + coalesce(NEW.extend_s",
     ),
-    "not alone": ("min(max(position - 1, 1))", "NEW.n"),
+    "a suspected poison job is claimed with others": ("min(max(position - 1, 1))", "NEW.n"),
     "retention a second short": (
         "prune_at < NEW.now\n  LIMIT",
         "prune_at <= NEW.now\n  LIMIT",
@@ -161,7 +168,7 @@ SQLITE = {
         "retry_error = coalesce(NEW.error, retry_error)",
         "retry_error = NEW.error",
     ),
-    "lapsed and spent not buried": (
+    "a lapsed last attempt is not dead-lettered": (
         "AND attempts - released >= max_attempts THEN NULL",
         "AND false THEN NULL",
     ),
@@ -169,7 +176,7 @@ SQLITE = {
         "coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue) AS queue, c.now",
         "coalesce(NEW.outbox, NEW.queue) AS queue, c.now",
     ),
-    "messages with a stamp of their own": (
+    "messages get a different visibility timeout": (
         "coalesce(NEW.visibility_timeout_s, 300)",
         "coalesce(NEW.visibility_timeout_s, iif(NEW.outbox IS NULL, 300, 60))",
     ),
@@ -189,7 +196,7 @@ SQLITE = {
         "SELECT coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue), coalesce(CAST(NEW.n",
         "SELECT coalesce(NEW.outbox, NEW.queue), coalesce(CAST(NEW.n",
     ),
-    "messages open to the calls of queues": (
+    "queue calls accept reserved names": (
         "WHERE substr(NEW.name, 1, 11) = '__alkstore_';",
         "WHERE substr(NEW.name, 1, 11) = '__alkstore_' AND NEW.what <> 'queue';",
     ),
@@ -197,7 +204,7 @@ SQLITE = {
         "ON s.next_run_at <= c.now",
         "ON s.next_run_at < c.now",
     ),
-    "of missed boundaries only one fires": (
+    "only one missed boundary fires": (
         "WHERE step + 1 < min(NEW.missed, 64))",
         "WHERE false)",
     ),
@@ -217,7 +224,7 @@ SQLITE = {
         "WHERE id = NEW.job_id AND queue = NEW.queue);\n  INSERT INTO __alkstore_discard(id)",
         "WHERE id = NEW.job_id);\n  INSERT INTO __alkstore_discard(id)",
     ),
-    "a paused queue hands out jobs": (
+    "a paused queue can be claimed from": (
         "WHEN NEW.n > 0 AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue",
         "WHEN NEW.n > 0 AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE 0 AND queue",
     ),
@@ -225,17 +232,17 @@ SQLITE = {
         "AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.queue);",
         ";",
     ),
-    "an expired job takes in requests": (
+    "an expired job deduplicates enqueues": (
         "AND attempts = 0 AND (expires_at IS NULL OR expires_at >= (SELECT now",
         "AND attempts = 0 AND (1 OR expires_at >= (SELECT now",
     ),
-    "the last of a serial_key is the next": (
+    "the newest job of a serial_key runs next": (
         "AFTER DELETE ON __alkstore_key\nWHEN OLD.serial_key IS NOT NULL\nBEGIN\n"
         "  UPDATE __alkstore_job_2 SET ready = 1\n  WHERE id = (SELECT min(id)",
         "AFTER DELETE ON __alkstore_key\nWHEN OLD.serial_key IS NOT NULL\nBEGIN\n"
         "  UPDATE __alkstore_job_2 SET ready = 1\n  WHERE id = (SELECT max(id)",
     ),
-    "the end of a job lets none of its serial_key in": (
+    "a finished job does not unblock its serial_key": (
         "AFTER DELETE ON __alkstore_key\nWHEN OLD.serial_key IS NOT NULL",
         "AFTER DELETE ON __alkstore_key\nWHEN 0",
     ),
@@ -252,7 +259,7 @@ SQLITE = {
         "AND name = NEW.consumer AND event_offset = coalesce(NEW.after, event_offset));",
         "AND name = NEW.consumer);",
     ),
-    "a trim takes what is still to be read": (
+    "a trim deletes unread events": (
         "SELECT NEW.stream, min(last),",
         "SELECT NEW.stream, coalesce(NEW.event_offset, min(last)),",
     ),

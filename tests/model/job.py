@@ -1,4 +1,4 @@
-"""A job in the reference model: what it is by itself, and by the clock."""
+"""A job in the reference model, and the properties derived from its fields and the clock."""
 
 from __future__ import annotations
 
@@ -30,9 +30,9 @@ class Job:
     retry_error: str | None = None
     last_error: str | None = None
     died_at: int | None = None
-    has_lapsed: bool = False  # a claim of it, and was followed by another
-    at_once: bool = False  # pending without a delay: ready whatever the clock does afterwards
-    behind: bool = False  # another of its serial_key, which has not ended
+    has_lapsed: bool = False  # A claim lapsed and the job was claimed again.
+    immediate: bool = False  # Has no delay, so it stays ready even if the clock goes back.
+    blocked: bool = False  # Waits for another job of its serial_key to finish.
 
     @property
     def state(self) -> str:
@@ -42,7 +42,7 @@ class Job:
 
     @property
     def claim(self) -> tuple[str, int, int]:
-        """What names the last claim on it for ever."""
+        """The (queue, job ID, attempt) that identifies the latest claim."""
         return self.queue, self.id, self.attempts
 
     @property
@@ -58,8 +58,8 @@ class Job:
     def exhausted(self, now: int) -> bool:
         return self.lapsed(now) and self.attempts_used >= self.max_attempts
 
-    def risky(self, now: int) -> bool:
-        """It may be what ended its workers, and has one attempt left."""
+    def suspected_poison(self, now: int) -> bool:
+        """Return True if a claim has lapsed and exactly one attempt is left."""
         return (self.has_lapsed or self.lapsed(now)) and self.attempts_used == self.max_attempts - 1
 
     @property
@@ -71,21 +71,21 @@ class Job:
             return "dead"
         if self.expired(now):
             return "expired"
-        if self.behind:
+        if self.blocked:
             return "waiting"
         if self.state == "pending":
-            return "delayed" if self.waits(now) else "ready"
+            return "delayed" if self.unavailable(now) else "ready"
         return "lapsed" if self.lapsed(now) else "processing"
 
     @property
-    def waits_until(self) -> int | None:
-        """The last instant at which no claim takes it."""
+    def unavailable_until(self) -> int | None:
+        """The last second in which a delay or a lease prevents a claim, if any."""
         if self.claim_expires_at is not None:
             return self.claim_expires_at
-        return None if self.at_once else self.run_at - 1
+        return None if self.immediate else self.run_at - 1
 
-    def waits(self, now: int) -> bool:
-        return self.waits_until is not None and self.waits_until >= now
+    def unavailable(self, now: int) -> bool:
+        return self.unavailable_until is not None and self.unavailable_until >= now
 
     @property
     def pruned_after(self) -> int | None:

@@ -1,7 +1,7 @@
-"""The contract in plain Python: a dict of live jobs, a dict of dead ones, and a clock.
+"""The reference model: the contract's job operations in plain Python.
 
-Read it as the contract's second text. Names and instants are those of the SQL; instants are
-unix seconds. A refused operation is False, and has changed nothing.
+Names match the SQL interface, and timestamps are Unix seconds. An operation that is rejected
+returns False and changes nothing.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ class Model(Streams):
         self.paused: set[str] = set()
         self.last_id = 0
 
-    # -- a job comes to be
+    # -- Enqueuing
 
     def enqueue(
         self,
@@ -38,17 +38,17 @@ class Model(Streams):
         unique_key: str | None = None,
         serial_key: str | None = None,
     ) -> int | None:
-        """None: one of the unique_key waits for its first claim."""
+        """Return the new job's ID, or None if a job with the unique_key awaits its first claim."""
         for job in self.queued(queue) if unique_key is not None else ():
             if job.unique_key == unique_key and job.attempts == 0:
                 if not job.expired(self.now):
                     return None
-                self.bury(job, "expired")
+                self.dead_letter(job, "expired")
         due = self.now if run_at is None else run_at
         if delay_s is not None:
             due = self.now + delay_s
         self.last_id += 1
-        self.join(
+        self.add_live(
             Job(
                 id=self.last_id,
                 queue=queue,
@@ -61,52 +61,57 @@ class Model(Streams):
                 created_at=self.now,
                 run_at=due,
                 expires_at=None if expires_s is None else self.now + expires_s,
-                at_once=due <= self.now,
+                immediate=due <= self.now,
                 unique_key=unique_key,
                 serial_key=serial_key,
             )
         )
         return self.last_id
 
-    def join(self, job: Job) -> None:
-        """It is live now. Of a serial_key one has the turn: the least id, unless another had begun
-        before that one came."""
-        if line := self.of_its_key(job):
-            first = min(line, key=lambda other: other.id)
-            job.behind = first.behind or first.id < job.id or first.attempts > first.released
-            first.behind = first.behind or not job.behind
+    def add_live(self, job: Job) -> None:
+        """Add a live job.
+
+        Only one job of a serial_key is unblocked: the one with the lowest ID, unless another had
+        already started when that job was added.
+        """
+        if same_key := self.same_serial_key(job):
+            first = min(same_key, key=lambda other: other.id)
+            job.blocked = first.blocked or first.id < job.id or first.attempts > first.released
+            first.blocked = first.blocked or not job.blocked
         self.live[job.id] = job
 
-    def leave(self, job: Job) -> None:
-        """It is live no more, and the next of its key has the turn."""
+    def remove_live(self, job: Job) -> None:
+        """Remove a live job, and unblock the next job of its serial_key."""
         del self.live[job.id]
-        if not job.behind and (rest := self.of_its_key(job)):
-            min(rest, key=lambda other: other.id).behind = False
+        if not job.blocked and (rest := self.same_serial_key(job)):
+            min(rest, key=lambda other: other.id).blocked = False
 
-    def of_its_key(self, job: Job) -> list[Job]:
+    def same_serial_key(self, job: Job) -> list[Job]:
         if job.serial_key is None:
             return []
         return [other for other in self.queued(job.queue) if other.serial_key == job.serial_key]
 
-    # -- is handed out
+    # -- Claiming
 
     def claim(
         self, queue: str, worker_id: str, n: int | None, ids: list[int] | None = None
     ) -> list[Job]:
-        """`ids`: take these of the ready ones, where an engine may pass over others."""
+        """Claim up to `n` jobs. For an engine that may skip jobs, `ids` lists those it took."""
         n = 1 if n is None else n
         if n <= 0 or queue in self.paused:
             return []
         for job in self.queued(queue):
             if job.exhausted(self.now):
-                self.bury(job, "max attempts exceeded")
+                self.dead_letter(job, "max attempts exceeded")
         ready = [job for job in self.queued(queue) if self.ready(job)]
         if ids is not None:
-            assert bool(ids) == bool(ready), "a claim came back empty, or with jobs out of nowhere"
+            assert bool(ids) == bool(ready), "a claim must return jobs exactly when some are ready"
             ready = [job for job in ready if job.id in ids]
         taken = sorted(ready, key=lambda job: (-job.priority, job.run_at, job.id))[:n]
-        if ids is None and (risky := [i for i, job in enumerate(taken) if job.risky(self.now)]):
-            taken = taken[: max(risky[0], 1)]
+        if ids is None and (
+            suspected_poison := [i for i, job in enumerate(taken) if job.suspected_poison(self.now)]
+        ):
+            taken = taken[: max(suspected_poison[0], 1)]
         for job in taken:
             job.has_lapsed = job.has_lapsed or job.claim_expires_at is not None
             job.worker_id = worker_id
@@ -116,12 +121,12 @@ class Model(Streams):
         return taken
 
     def ready(self, job: Job) -> bool:
-        return not job.behind and not job.waits(self.now) and not job.expired(self.now)
+        return not job.blocked and not job.unavailable(self.now) and not job.expired(self.now)
 
-    # -- and settled
+    # -- Settling
 
     def held(self, queue: str, id: int, attempt: int | None) -> Job | None:
-        """The job, if this very claim on it is good now."""
+        """Return the job if this attempt holds a valid lease on it, and None otherwise."""
         job = self.live.get(id)
         if job is None or job.queue != queue or job.claim_expires_at is None:
             return None
@@ -130,11 +135,11 @@ class Model(Streams):
     def ack(self, queue: str, id: int, attempt: int | None) -> bool:
         job = self.held(queue, id, attempt)
         if job is not None:
-            self.leave(job)
+            self.remove_live(job)
         return job is not None
 
     def ack_batch(self, queue: str, pairs: Iterable[tuple[int, int | None]]) -> int:
-        """An attempt of None is not checked."""
+        """Ack (job ID, attempt) pairs. An attempt of None matches the job's current attempt."""
         accepted = 0
         for id, attempt in pairs:
             if attempt is None and id in self.live:
@@ -149,18 +154,18 @@ class Model(Streams):
     def retry(
         self, queue: str, id: int, attempt: int | None, error: str | None, delay_s: int
     ) -> bool:
-        """`delay_s` is given always; that a drawn one lies in backoff() is the caller's check."""
+        """Retry after `delay_s`. For a random delay, the caller checks it against backoff()."""
         job = self.held(queue, id, attempt)
         if job is None:
             return False
         if error is not None:
             job.retry_error = error
         if job.attempts_used >= job.max_attempts:
-            self.bury(job, "max attempts exceeded" if error is None else error)
+            self.dead_letter(job, "max attempts exceeded" if error is None else error)
         else:
             job.unclaim()
             job.run_at = self.now + delay_s
-            job.at_once = delay_s == 0
+            job.immediate = delay_s == 0
         return True
 
     def release(self, queue: str, id: int, attempt: int | None) -> bool:
@@ -168,13 +173,13 @@ class Model(Streams):
         if job is not None:
             job.unclaim()
             job.released += 1
-            job.at_once = True
+            job.immediate = True
         return job is not None
 
     def fail(self, queue: str, id: int, attempt: int | None, error: str | None) -> bool:
         job = self.held(queue, id, attempt)
         if job is not None:
-            self.bury(job, "failed" if error is None else error)
+            self.dead_letter(job, "failed" if error is None else error)
         return job is not None
 
     def heartbeat(self, queue: str, id: int, attempt: int | None, extend_s: int | None) -> bool:
@@ -188,13 +193,13 @@ class Model(Streams):
         job = self.live.get(id)
         if job is None or job.queue != queue:
             return False
-        self.leave(job)
+        self.remove_live(job)
         return True
 
-    # -- or ends otherwise
+    # -- Dead-lettering and expiry
 
-    def bury(self, job: Job, last_error: str) -> None:
-        self.leave(job)
+    def dead_letter(self, job: Job, last_error: str) -> None:
+        self.remove_live(job)
         job.last_error = last_error
         job.died_at = self.now
         self.dead[job.id] = job
@@ -202,7 +207,7 @@ class Model(Streams):
     def sweep_expired(self, queue: str) -> tuple[int, int]:
         expired = [job for job in self.queued(queue) if job.expired(self.now)]
         for job in expired:
-            self.bury(job, "expired")
+            self.dead_letter(job, "expired")
         old = [job for job in self.dead.values() if job.queue == queue and self.prunable(job)]
         for job in old:
             del self.dead[job.id]
@@ -211,7 +216,7 @@ class Model(Streams):
     def prunable(self, job: Job) -> bool:
         return job.pruned_after is not None and job.pruned_after < self.now
 
-    # -- or begins anew
+    # -- Dead jobs
 
     def revive(self, queue: str, id: int) -> bool:
         job = self.dead.get(id)
@@ -220,10 +225,10 @@ class Model(Streams):
         del self.dead[id]
         job.unclaim()
         job.released = job.attempts
-        job.run_at, job.at_once, job.has_lapsed = self.now, True, False
+        job.run_at, job.immediate, job.has_lapsed = self.now, True, False
         job.retry_error, job.last_error = job.last_error, None
         job.expires_at = job.unique_key = job.died_at = None
-        self.join(job)
+        self.add_live(job)
         return True
 
     def discard(self, queue: str, id: int) -> bool:
@@ -233,7 +238,7 @@ class Model(Streams):
         del self.dead[id]
         return True
 
-    # -- a queue as a whole
+    # -- Pausing
 
     def pause(self, queue: str) -> bool:
         changed = queue not in self.paused
@@ -245,19 +250,19 @@ class Model(Streams):
         self.paused.discard(queue)
         return changed
 
-    # -- reading
+    # -- Inspection
 
     def queued(self, queue: str) -> list[Job]:
         return [job for job in self.live.values() if job.queue == queue]
 
     def next_due(self, queue: str) -> int | None:
-        """What lies in the past counts as now: an engine may tell either."""
-        instants: list[int] = []
+        """Return when a job can next be claimed. Times in the past are reported as now."""
+        timestamps: list[int] = []
         for job in self.queued(queue) if queue not in self.paused else ():
-            instant = max(self.now, (job.waits_until or 0) + 1)
-            if not job.expired(instant) and not job.behind:
-                instants.append(instant)
-        return min(instants, default=None)
+            timestamp = max(self.now, (job.unavailable_until or 0) + 1)
+            if not job.expired(timestamp) and not job.blocked:
+                timestamps.append(timestamp)
+        return min(timestamps, default=None)
 
     def queue_stats(self, queue: str) -> dict[str, int]:
         stats = dict.fromkeys(CONDITIONS, 0)

@@ -1,4 +1,4 @@
-"""Schedules, in the model and on the faces: a part of each that goes by itself."""
+"""Schedules in the reference model, and the schedule methods of the SQL drivers."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class Schedule:
 
 
 class Schedules:
-    """Those of the model."""
+    """The part of the model that implements schedules."""
 
     def __init__(self, now: int) -> None:
         self.now = now
@@ -91,7 +91,7 @@ class Schedules:
         return self.schedules.pop(name, None) is not None
 
     def fire_schedules(self, name: str | None) -> list[tuple[int, str, str, int]]:
-        """The jobs: id, schedule, queue, boundary."""
+        """Enqueue the due jobs, and return (job ID, schedule, queue, boundary) for each."""
         fired = []
         due = [s for s in self.schedules.values() if name in (None, s.name)]
         for s in sorted(due, key=lambda s: (s.next_run_at, s.name)):
@@ -113,12 +113,12 @@ class Schedules:
         return fired
 
 
-class Face:
+class Driver:
     @abstractmethod
     def run(self, sql: str, *values: Any) -> list[Row]: ...
 
 
-class Postgres(Face):
+class Postgres(Driver):
     def schedule(self, name: str, spec: str, queue: str, payload: str, *options: Any) -> int:
         sql = """
             SELECT extract(epoch FROM alkstore.schedule(
@@ -136,12 +136,12 @@ class Postgres(Face):
         return self.run(sql, name)
 
     def schedules(self) -> list[Row]:
-        instants = {c: f"extract(epoch FROM {c})::bigint" for c in COLUMNS if c.endswith("_at")}
-        columns = ", ".join({**instants, "payload": "payload::text"}.get(c, c) for c in COLUMNS)
+        timestamps = {c: f"extract(epoch FROM {c})::bigint" for c in COLUMNS if c.endswith("_at")}
+        columns = ", ".join({**timestamps, "payload": "payload::text"}.get(c, c) for c in COLUMNS)
         return self.run(f"SELECT {columns} FROM alkstore.schedules ORDER BY name")
 
 
-class Sqlite(Face):
+class Sqlite(Driver):
     def schedule(self, name: str, spec: str, queue: str, payload: str, *options: Any) -> int:
         sql = """
             INSERT INTO alkstore_schedule(

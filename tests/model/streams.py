@@ -1,4 +1,4 @@
-"""Streams, in the model and on the faces: a part of each that goes by itself."""
+"""Streams in the reference model, and the stream methods of the SQL drivers."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class Consumer:
 
 
 class Streams(schedules.Schedules):
-    """Those of the model."""
+    """The part of the model that implements streams."""
 
     def __init__(self, now: int) -> None:
         super().__init__(now)
@@ -59,14 +59,14 @@ class Streams(schedules.Schedules):
         return rows[:n]
 
     def save_offset(self, stream: str, consumer: str, offset: int, after: int | None) -> bool:
-        there = self.consumers.get((stream, consumer))
-        if there is None or after not in (None, there.offset):
+        state = self.consumers.get((stream, consumer))
+        if state is None or after not in (None, state.offset):
             return False
-        there.offset, there.saved_at = offset, self.now
+        state.offset, state.saved_at = offset, self.now
         return True
 
     def trim_stream(self, stream: str, offset: int | None) -> int:
-        limits = [c.offset for (of, _), c in self.consumers.items() if of == stream]
+        limits = [c.offset for (name, _), c in self.consumers.items() if name == stream]
         limits += [] if offset is None else [offset]
         last, before = min(limits, default=0), len(self.events)
         self.events = [e for e in self.events if e.stream != stream or e.offset > last]
@@ -86,7 +86,7 @@ class Postgres(schedules.Postgres):
         return bool(self.run(sql, stream, consumer, after)[0][0])
 
     def read_stream(self, stream: str, consumer: str, n: int) -> list[Row]:
-        """Offset, payload, and the offset before."""
+        """Return (offset, payload, previous offset) for each unread event."""
         sql = """
             SELECT event_offset, payload::text, after
             FROM alkstore.read_stream(%s, %s, n => %s::bigint)"""
@@ -102,8 +102,8 @@ class Postgres(schedules.Postgres):
     def trim_stream(self, stream: str, offset: int | None) -> int:
         return int(self.run("SELECT alkstore.trim_stream(%s, %s::bigint)", stream, offset)[0][0])
 
-    def place_events(self) -> None:
-        """Those of the open transaction, which get their offsets at its end otherwise."""
+    def assign_offsets(self) -> None:
+        """Assign offsets to this transaction's events now, instead of at commit."""
         self.run("SET CONSTRAINTS ALL IMMEDIATE")
 
     def events(self, stream: str) -> list[Row]:
@@ -135,7 +135,7 @@ class Sqlite(schedules.Sqlite):
         return bool(self.run(sql, stream, consumer, after))
 
     def read_stream(self, stream: str, consumer: str, n: int) -> list[Row]:
-        """Offset, payload, and the offset before."""
+        """Return (offset, payload, previous offset) for each unread event."""
         sql = """
             SELECT event_offset, payload, after FROM alkstore_unread
             WHERE stream = ? AND consumer = ? LIMIT ?"""
@@ -159,8 +159,8 @@ class Sqlite(schedules.Sqlite):
         )
         return int(self.run(sql, stream, offset)[0][0])
 
-    def place_events(self) -> None:
-        """They have their offsets."""
+    def assign_offsets(self) -> None:
+        """Do nothing: SQLite assigns offsets when events are published."""
 
     def events(self, stream: str) -> list[Row]:
         sql = """

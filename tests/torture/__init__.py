@@ -1,1 +1,42 @@
-"""Many processes at work on one database that is being abused, and an audit of what they saw."""
+"""The torture test: a concurrent workload under fault injection, followed by an audit.
+
+The test runs in rounds. In each round, workload processes enqueue, claim and settle jobs and
+publish and consume events. Meanwhile the fault injector kills and suspends processes, holds locks,
+restarts the server and advances the database clock. Every process records each call in a journal
+file outside the database, both before the call and after it returns.
+
+At the end of a round the queues are drained and the final database state is saved. The audit merges
+the journals into a history of each job and reports anything that the contract forbids as a finding.
+A call that never returned may or may not have taken effect, so the audit reports only what is wrong
+in both cases.
+
+Running a round:
+
+    __main__          command line; runs and audits the rounds
+    fault_injector    one round: injects the faults, then drains the queues
+    supervisor        starts, kills and replaces the workload processes
+    database          test tables, connections and error classification
+    journal           writes and reads the journals
+
+Workload:
+
+    base_actor        base class of the processes that use raw SQL
+    sql_workload      producers, workers and janitors
+    stream_workload   publishers and stream readers
+    binding_workload  Worker, Outbox.run, Queue.consume and `alkstore work`
+    exec_handler      the program that `alkstore work --exec` runs
+
+Audit:
+
+    history           groups the journaled calls by job
+    audit             entry point, and the checks on individual jobs
+    audit_handlers    handler runs and process exits
+    audit_keys        unique_key, serial_key and paused queues
+    audit_order       claim order
+    audit_streams     event delivery and order
+
+Two standalone scenarios use neither the journals nor the audit:
+
+    poison            jobs that kill their worker
+    upgrade           a schema upgrade while older workers are running
+"""

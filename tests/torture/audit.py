@@ -1,7 +1,7 @@
-"""Goes through each job's history, and says what cannot have been.
+"""The audit's entry point, and the checks on the history of each job.
 
-Of a call without an answer nobody knows whether it happened: wherever that would excuse what is
-seen, nothing is said. Instants are the machine's, except those that the database gave.
+A call with no recorded result may or may not have taken effect. The audit reports nothing that
+either outcome would explain. Times are system times, except those in rows from the database.
 """
 
 from __future__ import annotations
@@ -12,13 +12,14 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from tests.torture import keys, order, runs, streams
-from tests.torture.database import HANDLED, is_crowding
-from tests.torture.history import SETTLING, Claim, History, Job, Row, Settling
+from tests.torture import audit_handlers, audit_keys, audit_order, audit_streams
+from tests.torture.database import BINDING_QUEUES, is_contention
+from tests.torture.history import CLAIM_OPERATIONS, Claim, History, Job, Operation, Row
 from tests.torture.journal import Call
 
-ENDS = ("ack", "ack_batch", "fail", "cancel", "discard")  # nobody has it then, unless revived
-OF_CHAOS = ("move_clock", "hold", "look", "terminate", "ended", "wait_for_workers")
+# After one of these calls, a job cannot be claimed unless it is revived.
+TERMINAL_CALLS = ("ack", "ack_batch", "fail", "cancel", "discard")
+INJECTOR_CALLS = ("move_clock", "hold", "find_duplicates", "terminate", "ended", "wait_for_workers")
 DEFAULTS = {
     "priority": 0, "max_attempts": 3, "visibility_timeout_s": 300, "backoff_base_s": 5,
     "dead_letter_retention_s": None,
@@ -28,63 +29,66 @@ DEFAULTS = {
 @dataclass
 class Report:
     findings: list[str] = field(default_factory=list)
-    figures: Counter[str] = field(default_factory=Counter)
+    stats: Counter[str] = field(default_factory=Counter)
 
 
 def audit(calls: list[Call], final: dict[str, Any]) -> Report:
     history = History(calls, final)
-    report = Report(figures=figures(history))
-    report.findings += history.wrong
-    report.findings += failures(history)
-    report.findings += runs.findings(history, final)
+    report = Report(stats=count_stats(history))
+    report.findings += history.inconsistencies
+    report.findings += check_errors(history)
+    report.findings += audit_handlers.findings(history, final)
     for job in history.jobs.values():
-        report.findings += JobAudit(history, job, report.figures).findings()
-    report.findings += prunings(history)
-    report.findings += order.findings(history, report.figures)
-    report.findings += keys.findings(history)
-    report.findings += streams.findings(history, final["effects"], report.figures)
+        report.findings += JobAudit(history, job, report.stats).findings()
+    report.findings += check_pruning(history)
+    report.findings += audit_order.findings(history, report.stats)
+    report.findings += audit_keys.findings(history)
+    report.findings += audit_streams.findings(history, final["effects"], report.stats)
     return report
 
 
-def figures(history: History) -> Counter[str]:
+def count_stats(history: History) -> Counter[str]:
     calls, jobs = history.calls, history.jobs.values()
-    settlings = [settling for job in jobs for settling in job.settlings]
+    operations = [operation for job in jobs for operation in job.operations]
     return Counter(
         {
             "jobs": sum(history.existed(job) is True for job in jobs),
             "jobs rolled back": sum(history.existed(job) is False for job in jobs),
             "jobs dead at the end": sum(bool(job.final) for job in jobs),
-            "jobs revived": sum(s.name == "revive" and bool(s.accepted) for s in settlings),
-            "requests taken in": sum(job.taken_in for job in jobs),
-            "calls": sum(c.name not in OF_CHAOS for c in calls),
-            "calls undone": sum(call.happened is False for call in calls),
-            "runs of handlers": sum(call.name == "run" for call in calls),
+            "jobs revived": sum(op.name == "revive" and bool(op.accepted) for op in operations),
+            "enqueues deduplicated": sum(job.deduplicated for job in jobs),
+            "calls": sum(c.name not in INJECTOR_CALLS for c in calls),
+            "calls aborted": sum(call.happened is False for call in calls),
+            "handler runs": sum(call.name == "run" for call in calls),
             "calls of unknown outcome": sum(call.happened is None for call in calls),
             "claims": sum(bool(claim.call.happened) for job in jobs for claim in job.claims),
-            "settlings accepted": sum(bool(s.accepted) for s in settlings),
-            "settlings refused": sum(s.call.result is False for s in settlings),
+            "operations accepted": sum(bool(op.accepted) for op in operations),
+            "operations refused": sum(op.call.result is False for op in operations),
         }
     )
 
 
-def failures(history: History) -> Iterator[str]:
+def check_errors(history: History) -> Iterator[str]:
     for call in history.calls:
-        if call.error and not (is_crowding(call.error) or is_deadlock(history, call)):
+        if call.error and not (is_contention(call.error) or is_deadlock(history, call)):
             yield f"{call.name} of {call.actor} failed: {call.error}"
-        if call.name == "look" and call.result:
+        if call.name == "find_duplicates" and call.result:
             yield f"{call.actor} saw jobs {call.result} in two places"
 
 
 def is_deadlock(history: History, call: Call) -> bool:
-    """With a transaction of many calls, this one's or another's; alone, calls never have one."""
+    """Return True for a deadlock that overlaps an explicit transaction, which excuses it.
+
+    Calls that each run in their own transaction must never deadlock.
+    """
     return bool(call.error and call.error.startswith("40P01")) and any(
         other.transaction is not None and other.start < call.done and other.end > call.start
         for other in history.calls
     )
 
 
-def prunings(history: History) -> Iterator[str]:
-    """Sweeps count what they prune: no more may be gone without another reason."""
+def check_pruning(history: History) -> Iterator[str]:
+    """Check that the sweeps' prune counts cover all jobs that vanished for no other reason."""
     for queue in {job.queue for job in history.jobs.values()}:
         sweeps = [c for c in history.named("sweep_expired") if c.arguments["queue"] == queue]
         if any(sweep.happened is None for sweep in sweeps):
@@ -93,7 +97,7 @@ def prunings(history: History) -> Iterator[str]:
         gone = sum(
             history.existed(job) is True
             and not job.final
-            and not any(settling.possible_end for settling in job.settlings)
+            and not any(operation.may_have_removed for operation in job.operations)
             for job in history.jobs.values()
             if job.queue == queue and job.options["dead_letter_retention_s"] is not None
         )
@@ -102,18 +106,18 @@ def prunings(history: History) -> Iterator[str]:
 
 
 class JobAudit:
-    def __init__(self, history: History, job: Job, figures: Counter[str]) -> None:
-        self.history, self.job, self.figures = history, job, figures
+    def __init__(self, history: History, job: Job, stats: Counter[str]) -> None:
+        self.history, self.job, self.stats = history, job, stats
         self.clock = history.clock
         self.claims = {c.attempt: c for c in job.claims if c.call.happened}
-        self.revivals = [s.call for s in job.settlings if s.name == "revive" and s.possible]
+        self.revivals = [op.call for op in job.operations if op.name == "revive" and op.possible]
 
     def findings(self) -> Iterator[str]:
         job, existed = self.job, self.history.existed(self.job)
         if existed is False:
-            left = not job.taken_in and job.token in self.history.business
-            if job.final or job.claims or left:
-                yield f"{job} was rolled back, and left a trace"
+            has_business_row = not job.deduplicated and job.token in self.history.business
+            if job.final or job.claims or has_business_row:
+                yield f"{job} was rolled back but left a trace"
             return
         if job.enqueue.arguments["business"] and job.token not in self.history.business:
             yield f"{job} was committed without its business row"
@@ -122,29 +126,29 @@ class JobAudit:
         if len(job.final) > 1:
             yield f"{job} is in two places at the end"
         for claim in job.claims:
-            yield from self.claim(claim)
-        yield from self.attempts()
-        yield from self.leases()
-        for settling in job.settlings:
-            yield from self.settling(settling)
+            yield from self.check_claim(claim)
+        yield from self.check_attempts()
+        yield from self.check_leases()
+        for operation in job.operations:
+            yield from self.check_operation(operation)
         for row in job.final:
-            yield from self.final(row)
+            yield from self.check_final_row(row)
 
     def may_be_gone(self) -> bool:
-        """Settled or cancelled; or dead, and old enough to be pruned."""
-        return any(settling.possible_end for settling in self.job.settlings) or (
+        """Return True if the job may have been deleted by a call, or pruned after it died."""
+        return any(operation.may_have_removed for operation in self.job.operations) or (
             self.job.options["dead_letter_retention_s"] is not None and self.may_have_died()
         )
 
-    def revived(self, after: Call, before: Call) -> bool:
-        """Whether it may have been between the two."""
+    def maybe_revived(self, after: Call, before: Call) -> bool:
+        """Return True if the job may have been revived between the two calls."""
         return any(r.end > after.start and r.start < before.done for r in self.revivals)
 
     def may_have_died(self) -> bool:
-        """By a fail, by its expiry, or when all its attempts had been handed out."""
-        if self.job.options["expires_s"] is not None or self.errors("fail"):
+        """Return True if the job may have failed, expired or used all its attempts."""
+        if self.job.options["expires_s"] is not None or self.error_messages("fail"):
             return True
-        if self.job.queue in HANDLED:  # by claims of which nobody tells
+        if self.job.queue in BINDING_QUEUES:  # The binding's own claims are not journaled.
             return True
         known = {claim.attempt for claim in self.job.claims if claim.call.possible}
         unknown = self.history.unknown_claims[self.job.queue]
@@ -152,13 +156,13 @@ class JobAudit:
 
     # -- claims
 
-    def claim(self, claim: Claim) -> Iterator[str]:
+    def check_claim(self, claim: Claim) -> Iterator[str]:
         row, call = claim.row, claim.call
-        if "claimed_at" not in row:  # what a command is told
+        if "claimed_at" not in row:  # An --exec handler receives only part of the row.
             return
         now = row["claimed_at"]
         if not (
-            self.clock.least(call.start) <= now <= self.clock.most(call.done)
+            self.clock.lower_bound(call.start) <= now <= self.clock.upper_bound(call.done)
             and row["claim_expires_at"] == now + self.job.options["visibility_timeout_s"]
             and row["run_at"] <= now
             and (row["expires_at"] is None or now <= row["expires_at"])
@@ -168,153 +172,165 @@ class JobAudit:
         ):
             yield f"{self.job} was claimed by {call.actor} as {row}"
 
-    def attempts(self) -> Iterator[str]:
-        handed_out = [claim for claim in self.job.claims if claim.call.happened]
-        for attempt, times in Counter(claim.attempt for claim in handed_out).items():
+    def check_attempts(self) -> Iterator[str]:
+        committed = [claim for claim in self.job.claims if claim.call.happened]
+        for attempt, times in Counter(claim.attempt for claim in committed).items():
             if times > 1:
-                yield f"attempt {attempt} of {self.job} was handed out {times} times"
-        released = {s.attempt for s in self.job.settlings if s.name == "release" and s.possible}
+                yield f"attempt {attempt} of {self.job} was claimed {times} times"
+        released = {
+            op.attempt for op in self.job.operations if op.name == "release" and op.possible
+        }
         runs = len(self.claims.keys() - released)
         if runs > self.job.max_attempts * (1 + len(self.revivals)):
             yield f"{self.job} ran {runs} times, with max_attempts {self.job.max_attempts}"
-        if self.job.queue in HANDLED:  # by claims of which nobody tells
+        if self.job.queue in BINDING_QUEUES:  # The binding's own claims are not journaled.
             return
-        # An attempt of which nobody tells was handed out by a claim of which nobody tells.
+        # Each unrecorded attempt must be explained by a claim whose result is unknown.
         last = max([*self.claims, *(row["attempts"] for row in self.job.final)], default=0)
         known = {claim.attempt for claim in self.job.claims if claim.call.possible}
         missing = sorted(set(range(1, last + 1)) - known)
         unknown = self.history.unknown_claims[self.job.queue]
         if len(missing) > sum(call.done > self.job.enqueue.start for call in unknown):
-            yield f"attempts {missing} of {self.job} were handed out to nobody"
+            yield f"attempts {missing} of {self.job} have no recorded claim"
 
-    def leases(self) -> Iterator[str]:
-        """Nobody gets a job that somebody holds."""
+    def check_leases(self) -> Iterator[str]:
+        """Check that the job was never claimed while an earlier lease was still valid."""
         for attempt, claim in self.claims.items():
             after = self.claims.get(attempt + 1)
-            given_back = any(
-                s.name in ("release", "retry") and s.attempt == attempt and s.possible
-                for s in self.job.settlings
+            requeued = any(
+                op.name in ("release", "retry") and op.attempt == attempt and op.possible
+                for op in self.job.operations
             )
-            if not after or given_back or self.revived(claim.call, after.call):
+            if not after or requeued or self.maybe_revived(claim.call, after.call):
                 continue
             if "claimed_at" not in after.row.keys() & claim.row.keys():
                 continue
-            if after.row["claimed_at"] <= self.held_until(claim):
+            if after.row["claimed_at"] <= self.earliest_deadline(claim):
                 yield f"attempt {attempt + 1} of {self.job} began while {attempt} was held"
 
-    # -- deadlines: a heartbeat may put them off, and also bring them forward
+    # -- Lease deadlines, which a heartbeat can either extend or shorten
 
     def heartbeats(self, attempt: int) -> Iterator[tuple[Call, int]]:
-        """With the seconds that each asked for."""
-        for settling in self.job.settlings:
-            if settling.name == "heartbeat" and settling.attempt == attempt and settling.possible:
-                [extend_s] = settling.call.arguments["more"]
-                yield settling.call, extend_s or self.job.options["visibility_timeout_s"]
+        """Yield each heartbeat that may have taken effect, with its lease length in seconds."""
+        for operation in self.job.operations:
+            if (
+                operation.name == "heartbeat"
+                and operation.attempt == attempt
+                and operation.possible
+            ):
+                [extend_s] = operation.call.arguments["more"]
+                yield operation.call, extend_s or self.job.options["visibility_timeout_s"]
 
-    def held_until(self, claim: Claim) -> float:
-        """At least."""
+    def earliest_deadline(self, claim: Claim) -> float:
+        """Return the earliest database time at which the lease may have ended."""
         beats = self.heartbeats(claim.attempt)
-        deadlines = [self.clock.least(beat.start) + seconds for beat, seconds in beats]
+        deadlines = [self.clock.lower_bound(beat.start) + seconds for beat, seconds in beats]
         return min([float(claim.row["claim_expires_at"]), *deadlines])
 
-    def held_until_at_most(self, attempt: int) -> float:
+    def latest_deadline(self, attempt: int) -> float:
+        """Return the latest database time at which the lease may have ended."""
         beats = self.heartbeats(attempt)
-        deadlines = [self.clock.most(beat.done) + seconds for beat, seconds in beats]
+        deadlines = [self.clock.upper_bound(beat.done) + seconds for beat, seconds in beats]
         for claim in self.job.claims:
             if claim.attempt == attempt and claim.call.possible:
-                deadlines.append(math.inf if claim.kept else claim.row["claim_expires_at"])
+                deadlines.append(
+                    math.inf if claim.auto_heartbeat else claim.row["claim_expires_at"]
+                )
         return max(deadlines, default=math.inf)
 
     # -- ack, retry, release, fail, heartbeat, cancel
 
-    def settling(self, settling: Settling) -> Iterator[str]:
-        call, attempt = settling.call, settling.attempt
-        what = f"{call.name} of attempt {attempt} of {self.job} by {call.actor}"
-        if self.must_be_accepted(settling):
-            self.figures["settlings that had to be accepted"] += 1
+    def check_operation(self, operation: Operation) -> Iterator[str]:
+        call, attempt = operation.call, operation.attempt
+        description = f"{call.name} of attempt {attempt} of {self.job} by {call.actor}"
+        if self.must_be_accepted(operation):
+            self.stats["operations that had to be accepted"] += 1
             if call.result is False:
-                yield f"{what} was refused"
-        if not settling.accepted:
+                yield f"{description} was refused"
+        if not operation.accepted:
             return
-        for other in self.job.settlings:
+        for other in self.job.operations:
             if other.name == "fail" and call.name in ("revive", "discard"):
-                continue  # which are for the dead
-            over = other.name in ENDS or (other.attempt == attempt and other.name != "heartbeat")
-            over = over and bool(other.accepted) and not self.revived(other.call, call)
-            if over and other.call.end < call.start:
-                yield f"{what} was accepted after {other.name} by {other.call.actor}"
-        if call.name in ENDS:
+                continue  # These calls apply to dead jobs.
+            ended = other.name in TERMINAL_CALLS or (
+                other.attempt == attempt and other.name != "heartbeat"
+            )
+            ended = ended and bool(other.accepted) and not self.maybe_revived(other.call, call)
+            if ended and other.call.end < call.start:
+                yield f"{description} was accepted after {other.name} by {other.call.actor}"
+        if call.name in TERMINAL_CALLS:
             for claim in self.job.claims:
-                if claim.call.start > call.end and not self.revived(call, claim.call):
-                    yield f"{self.job} was claimed by {claim.call.actor} after {what}"
-            if self.job.final and settling.possible_end:
-                yield f"{self.job} is there after {what}"
+                if claim.call.start > call.end and not self.maybe_revived(call, claim.call):
+                    yield f"{self.job} was claimed by {claim.call.actor} after {description}"
+            if self.job.final and operation.may_have_removed:
+                yield f"{self.job} still exists after {description}"
         if attempt is not None:
-            yield from self.fence(what, call, attempt)
+            yield from self.check_fencing(description, call, attempt)
 
-    def fence(self, what: str, call: Call, attempt: int) -> Iterator[str]:
+    def check_fencing(self, description: str, call: Call, attempt: int) -> Iterator[str]:
+        """Check that an accepted call came from the current attempt, within its lease."""
         for later in self.claims.values():
             if later.attempt > attempt and later.call.end < call.start:
-                yield f"{what} was accepted after attempt {later.attempt} had begun"
-        if self.clock.least(call.start) > self.held_until_at_most(attempt):
-            yield f"{what} was accepted after its deadline"
+                yield f"{description} was accepted after attempt {later.attempt} had begun"
+        if self.clock.lower_bound(call.start) > self.latest_deadline(attempt):
+            yield f"{description} was accepted after its deadline"
 
-    def must_be_accepted(self, settling: Settling) -> bool:
-        """Whether the claim certainly was good, and nothing can have been in the way."""
-        call = settling.call
-        claims = [claim for claim in self.job.claims if claim.attempt == settling.attempt]
-        if call.name not in SETTLING or len(claims) != 1 or call.result is None:
+    def must_be_accepted(self, operation: Operation) -> bool:
+        """Return True if the claim was certainly valid and no other call can have interfered."""
+        call = operation.call
+        claims = [claim for claim in self.job.claims if claim.attempt == operation.attempt]
+        if call.name not in CLAIM_OPERATIONS or len(claims) != 1 or call.result is None:
             return False
         [claim] = claims
         visible = claim.call.happened and claim.call.end < call.start
-        if not visible and not claim.call.is_in_one_with(call):
+        if not visible and not claim.call.same_transaction(call):
             return False
         if self.job.options["expires_s"] is not None:
-            return False  # a sweep may have taken it
-        return self.clock.most(call.done) <= self.held_until(claim) and not any(
+            return False  # A sweep may have expired the job.
+        return self.clock.upper_bound(call.done) <= self.earliest_deadline(claim) and not any(
             other.name != "heartbeat"
             and other.call is not call
             and other.call.result is not False
             and other.call.start < call.done
             and other.call.end > claim.call.start
-            for other in self.job.settlings
+            for other in self.job.operations
         )
 
-    # -- what is left
+    # -- Final state
 
-    def final(self, row: Row) -> Iterator[str]:
+    def check_final_row(self, row: Row) -> Iterator[str]:
         job = self.job
         if row["state"] != "dead":
-            yield f"{job} is {row['state']} after all were drained"
+            yield f"{job} is {row['state']} after the queues were drained"
             return
         for name, default in DEFAULTS.items():
             given = job.options[name]
             if row[name] != (default if given is None else given):
-                yield f"{job} has {name} {row[name]}, and was given {given}"
+                yield f"{job} has {name} {row[name]}, but was given {given}"
         used = row["attempts"] - row["released"]
         if used > job.max_attempts:
             yield f"{job} has used {used} attempts of {job.max_attempts}"
         match row["last_error"]:
             case "expired":
-                right = row["expires_at"] is not None and row["died_at"] > row["expires_at"]
+                justified = row["expires_at"] is not None and row["died_at"] > row["expires_at"]
             case "max attempts exceeded":
-                right = used == job.max_attempts
+                justified = used == job.max_attempts
             case "failed":
-                right = None in self.errors("fail")
+                justified = None in self.error_messages("fail")
             case error:
-                right = error in self.errors("fail", "retry")
-        if not right:
-            yield f"{job} is dead of {row['last_error']!r} for no reason"
-        given = self.errors("retry")
-        if self.revivals:  # what it had died of
-            given |= {"expired", "failed", "max attempts exceeded"} | self.errors("fail")
+                justified = error in self.error_messages("fail", "retry")
+        if not justified:
+            yield f"{job} died with error {row['last_error']!r} for no reason"
+        given = self.error_messages("retry")
+        if self.revivals:  # Reviving a job moves its last_error to retry_error.
+            given |= {"expired", "failed", "max attempts exceeded"} | self.error_messages("fail")
         if row["retry_error"] is not None and row["retry_error"] not in given:
-            yield f"{job} has the retry_error {row['retry_error']!r}, which nobody gave"
+            yield f"{job} has the retry_error {row['retry_error']!r}, which no call set"
 
-    def errors(self, *names: str) -> set[str | None]:
-        """Those given to the job."""
+    def error_messages(self, *names: str) -> set[str | None]:
+        """Return the error messages that the named calls may have set on the job."""
         return {
-            s.call.arguments["more"][0]
-            for s in self.job.settlings
-            if s.name in names and s.possible
+            op.call.arguments["more"][0]
+            for op in self.job.operations
+            if op.name in names and op.possible
         }

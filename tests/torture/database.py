@@ -1,4 +1,4 @@
-"""A connection to the tortured database, and which of its errors say that nothing happened."""
+"""Test tables, connections and error classification for the database under test."""
 
 from __future__ import annotations
 
@@ -10,11 +10,13 @@ import psycopg
 
 import alkstore
 from alkstore.engines.installers import installer
-from tests.model.faces import OUTBOX, Postgres, Sqlite
-from tests.torture.journal import Undone
+from tests.model.drivers import OUTBOX, Postgres, Sqlite
+from tests.torture.journal import Aborted
 
-# Now is the machine's time and an offset. It is only ever raised: so the time before a call and
-# the time after it bound the now that the call has read, without asking the database.
+# The database clock is the system time plus an offset that only increases. The system times before
+# and after a call therefore bound the database time that the call saw. `business` has a marker row
+# for each job or event created in a transaction, `booked` has the results that handlers commit with
+# their acks, and `effects` has the consumed events.
 SETUP = {
     "postgres": """
         CREATE TABLE business (token text PRIMARY KEY);
@@ -42,51 +44,51 @@ STATS_VIEW = {"postgres": "alkstore.queue_stats", "sqlite": "alkstore_queue_stat
 JOBS_VIEW = {"postgres": "alkstore.jobs", "sqlite": "alkstore_jobs"}
 DEAD_JOBS_VIEW = {"postgres": "alkstore.dead_jobs", "sqlite": "alkstore_dead_jobs"}
 
-QUEUES = ("a", "b", "c", "d")  # of raw calls
-SENT = OUTBOX + "sent"
-HANDLED = ("served", "busy", "consumed", "commanded", SENT)  # by the package
+QUEUES = ("a", "b", "c", "d")  # Served by the SQL workload.
+OUTBOX_QUEUE = OUTBOX + "sent"
+BINDING_QUEUES = ("served", "busy", "consumed", "commanded", OUTBOX_QUEUE)
 
-Face = Postgres | Sqlite
+Driver = Postgres | Sqlite
 
 
 def set_up(url: str, engine: str) -> None:
-    face = open_face(url, engine)
-    face.script(installer(engine))
-    face.script(SETUP[engine])
-    face.close()
+    driver = open_driver(url, engine)
+    driver.script(installer(engine))
+    driver.script(SETUP[engine])
+    driver.close()
 
 
-def open_face(url: str, engine: str) -> Face:
+def open_driver(url: str, engine: str) -> Driver:
     if engine == "sqlite":
         return Sqlite(url, timeout=2)
     options = "-c lock_timeout=10s"
-    face = Postgres(url, application_name="torture", options=options, connect_timeout=10)
-    face.run("RESET alkstore.notify")
-    return face
+    driver = Postgres(url, application_name="torture", options=options, connect_timeout=10)
+    driver.run("RESET alkstore.notify")
+    return driver
 
 
 @contextmanager
-def errors() -> Iterator[None]:
-    """Raise Undone for an error that leaves nothing of the call; let the others pass."""
+def classify_errors() -> Iterator[None]:
+    """Raise Aborted for errors that guarantee the call had no effect. Others propagate."""
     try:
         yield
     except psycopg.Error as error:
         # Classes 08 and 57P: the connection is gone, perhaps after the call was committed.
         if error.sqlstate is None or error.sqlstate.startswith(("08", "57P")):
             raise
-        raise Undone(f"{error.sqlstate} {error}") from error
+        raise Aborted(f"{error.sqlstate} {error}") from error
     except sqlite3.Error as error:
-        raise Undone(str(error)) from error
+        raise Aborted(str(error)) from error
     except alkstore.Busy as error:
-        raise Undone(f"{getattr(error.__cause__, 'sqlstate', '')} {error}".strip()) from error
+        raise Aborted(f"{getattr(error.__cause__, 'sqlstate', '')} {error}".strip()) from error
 
 
-def is_lost(error: Exception) -> bool:
-    """Whether the connection is gone, which happens here."""
+def is_disconnect(error: Exception) -> bool:
+    """Return True if the connection was lost, which is expected under fault injection."""
     lost = psycopg.OperationalError | psycopg.InterfaceError | alkstore.Unavailable
     return isinstance(error, lost)
 
 
-def is_crowding(error: str) -> bool:
-    """A lock timeout, a busy file, a store that another thread keeps."""
+def is_contention(error: str) -> bool:
+    """Return True for a lock timeout, a busy SQLite file, or a store held by another thread."""
     return error.startswith(("55P03", "database is locked", "another thread has had"))

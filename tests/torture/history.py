@@ -1,4 +1,4 @@
-"""What the journals tell of each job, and what they tell of the clock."""
+"""Reconstructs the history of each job, and bounds on the database clock, from the journals."""
 
 from __future__ import annotations
 
@@ -10,23 +10,23 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from tests.model.faces import CLAIM_COLUMNS, JOB_COLUMNS
-from tests.torture import runs
-from tests.torture.actors import payload
+from tests.model.drivers import CLAIM_COLUMNS, JOB_COLUMNS
+from tests.torture import audit_handlers
 from tests.torture.journal import Call
+from tests.torture.sql_workload import payload
 
-SETTLING = ("ack", "release", "fail", "retry", "heartbeat")
+CLAIM_OPERATIONS = ("ack", "release", "fail", "retry", "heartbeat")
 
 Row = dict[str, Any]
 
 
 @dataclass
 class Claim:
-    """One job in the answer of a claim; `kept`: by heartbeats, of which nobody tells."""
+    """One job returned by a claim. `auto_heartbeat` means that unjournaled heartbeats extend it."""
 
     call: Call
     row: Row
-    kept: bool = False
+    auto_heartbeat: bool = False
 
     @property
     def attempt(self) -> int:
@@ -34,12 +34,12 @@ class Claim:
 
 
 @dataclass
-class Settling:
-    """What one call wanted of one job."""
+class Operation:
+    """The part of a call, such as an ack, heartbeat, cancel or revive, that affects one job."""
 
     call: Call
-    attempt: int | None  # None: of none in particular, as of a cancel
-    accepted: bool | None  # None: not known
+    attempt: int | None  # None for calls that name no attempt, such as cancel.
+    accepted: bool | None  # None if unknown.
 
     @property
     def name(self) -> str:
@@ -50,8 +50,8 @@ class Settling:
         return self.accepted is not False
 
     @property
-    def possible_end(self) -> bool:
-        """Whether the job may have gone by it without a trace."""
+    def may_have_removed(self) -> bool:
+        """True if this operation may have deleted the job."""
         return self.possible and self.name in ("ack", "ack_batch", "cancel", "discard")
 
 
@@ -59,11 +59,11 @@ class Settling:
 class Job:
     token: str
     enqueue: Call
-    taken_in: bool = False  # by another of its unique_key: there is no such job
+    deduplicated: bool = False  # Its unique_key matched a waiting job, so no job was created.
     id: int | None = None
     claims: list[Claim] = field(default_factory=list)
-    settlings: list[Settling] = field(default_factory=list)
-    final: list[Row] = field(default_factory=list)  # its rows at the end
+    operations: list[Operation] = field(default_factory=list)
+    final: list[Row] = field(default_factory=list)  # Its rows in the final database state.
 
     @property
     def options(self) -> dict[str, Any]:
@@ -83,49 +83,49 @@ class Job:
 
 
 class Clock:
-    """Bounds for the database's now: the machine's time and an offset, which only ever rises."""
+    """Bounds the database time at a given system time, from the journaled clock changes."""
 
     def __init__(self, moves: list[Call]) -> None:
-        self._asked = self._steps((move.start, move) for move in moves)
+        self._requested = self._steps((move.start, move) for move in moves)
         self._done = self._steps((move.done, move) for move in moves if move.happened)
 
     @staticmethod
     def _steps(moves: Iterable[tuple[float, Call]]) -> list[tuple[float, int]]:
         steps = [(-math.inf, 0)]
-        for instant, move in sorted(moves, key=lambda step: step[0]):
-            steps.append((instant, steps[-1][1] + move.arguments["seconds"]))
+        for timestamp, move in sorted(moves, key=lambda step: step[0]):
+            steps.append((timestamp, steps[-1][1] + move.arguments["seconds"]))
         return steps
 
-    def least(self, instant: float) -> float:
-        return self._at(self._done, instant)
+    def lower_bound(self, timestamp: float) -> float:
+        return self._at(self._done, timestamp)
 
-    def most(self, instant: float) -> float:
-        return self._at(self._asked, instant)
+    def upper_bound(self, timestamp: float) -> float:
+        return self._at(self._requested, timestamp)
 
     @staticmethod
-    def _at(steps: list[tuple[float, int]], instant: float) -> float:
-        if instant == math.inf:
+    def _at(steps: list[tuple[float, int]], timestamp: float) -> float:
+        if timestamp == math.inf:
             return math.inf
-        return math.floor(instant + steps[bisect_right(steps, (instant, math.inf)) - 1][1])
+        return math.floor(timestamp + steps[bisect_right(steps, (timestamp, math.inf)) - 1][1])
 
 
 class History:
-    """All calls, sorted by job. What does not fit together at all is in `wrong`."""
+    """The calls of a round, grouped by job. Contradictory records go to `inconsistencies`."""
 
     def __init__(self, calls: list[Call], final: dict[str, Any]) -> None:
         self.calls = calls
         self.clock = Clock(list(self.named("move_clock")))
         self.business = set(final["business"])
         self.booked = [tuple(row) for row in final["booked"]]
-        self.wrong: list[str] = []
+        self.inconsistencies: list[str] = []
         self.jobs: dict[str, Job] = {}
         self.by_id: dict[int, Job] = {}
         self._collect_enqueued()
         self._collect_final([dict(zip(JOB_COLUMNS, row, strict=True)) for row in final["jobs"]])
         self._collect_claims()
         self._collect_runs()
-        self._collect_settlings()
-        # By queue, those of which not even the answer is known.
+        self._collect_operations()
+        # Claims that may have taken effect but have no recorded result, by queue.
         self.unknown_claims: dict[str, list[Call]] = defaultdict(list)
         for call in self.named("claim"):
             if call.possible and call.result is None:
@@ -135,88 +135,104 @@ class History:
         return (call for call in self.calls if call.name in names)
 
     def existed(self, job: Job) -> bool | None:
-        """A commit of which nobody knows is told by the business row that was in it."""
-        if job.taken_in:
+        """Return whether the job was created, or None if that is unknown.
+
+        If the outcome of the commit was not journaled, the job's business row decides.
+        """
+        if job.deduplicated:
             return False
         if job.enqueue.happened is None and job.enqueue.arguments["business"]:
             if job.enqueue.result is None and job.options.get("unique_key") is not None:
-                return None if job.token in self.business else False  # it may have been taken in
+                # It may have been deduplicated.
+                return None if job.token in self.business else False
             return job.token in self.business
         return job.enqueue.happened
 
     def _collect_enqueued(self) -> None:
         for call in self.named("enqueue"):
             for position, token in enumerate(call.arguments["tokens"]):
-                taken_in = call.result is not None and call.result[position] is None
-                self.jobs[token] = job = Job(token, call, taken_in)
+                deduplicated = call.result is not None and call.result[position] is None
+                self.jobs[token] = job = Job(token, call, deduplicated)
                 if self.existed(job) and call.result is not None:
-                    self._know(job, call.result[position])
+                    self._record_id(job, call.result[position])
 
-    def _know(self, job: Job, id: int) -> None:
+    def _record_id(self, job: Job, id: int) -> None:
         job.id = job.id or id
         if job.id != id:
-            self.wrong.append(f"{job} has the id {id} too")
+            self.inconsistencies.append(f"{job} has the id {id} too")
         elif (other := self.by_id.setdefault(id, job)) is not job:
-            self.wrong.append(f"{job} has the id of {other}")
+            self.inconsistencies.append(f"{job} has the id of {other}")
 
-    def _seen(self, id: int, text: str) -> Job | None:
-        """The job of a row, by which its id is known too."""
+    def _identify(self, id: int, text: str) -> Job | None:
+        """Return the job that a payload belongs to, and record its ID."""
         job = self.jobs.get(json.loads(text)["token"])
         if job is not None:
             if text != payload(job.token):
-                self.wrong.append(f"{job} has the payload {text}")
-            self._know(job, id)
+                self.inconsistencies.append(f"{job} has the payload {text}")
+            self._record_id(job, id)
         return job
 
     def _collect_final(self, rows: list[Row]) -> None:
         for row in rows:
-            job = self._seen(row["job_id"], row["payload"])
-            if job is not None:  # else it died in a round before
+            job = self._identify(row["job_id"], row["payload"])
+            if job is not None:  # Otherwise it died in an earlier round.
                 job.final.append(row)
             elif row["state"] != "dead":
-                self.wrong.append(f"job {row['job_id']} is {row['state']}, of nobody in this round")
+                self.inconsistencies.append(
+                    f"job {row['job_id']} is {row['state']}, but not from this round"
+                )
 
     def _collect_claims(self) -> None:
         for call in self.named("claim"):
             for values in call.result or ():
                 row = dict(zip(CLAIM_COLUMNS, values, strict=True))
-                job = self._seen(row["job_id"], row["payload"])
+                job = self._identify(row["job_id"], row["payload"])
                 if job is None:
-                    self.wrong.append(f"job {row['job_id']}, of nobody in this round, was claimed")
+                    self.inconsistencies.append(
+                        f"job {row['job_id']}, not enqueued in this round, was claimed"
+                    )
                 else:
                     job.claims.append(Claim(call, row))
 
     def _collect_runs(self) -> None:
-        stopped = runs.stopped(self)
+        stopped = audit_handlers.sigterm_times(self)
         for run in self.named("run"):
             row = run.arguments["row"]
-            job = self._seen(row["job_id"], row["payload"])
+            job = self._identify(row["job_id"], row["payload"])
             if job is None:
-                self.wrong.append(f"job {row['job_id']}, of nobody in this round, was run")
+                self.inconsistencies.append(
+                    f"job {row['job_id']}, not enqueued in this round, was run"
+                )
                 continue
-            job.claims.append(Claim(runs.claim(self, run), row, row["queue"] != "consumed"))
-            for call in runs.settlings(run, stopped):
-                job.settlings.append(Settling(call, row["attempt"], None))
+            job.claims.append(
+                Claim(audit_handlers.implied_claim(self, run), row, row["queue"] != "consumed")
+            )
+            for call in audit_handlers.implied_operations(run, stopped):
+                job.operations.append(Operation(call, row["attempt"], None))
 
-    def _collect_settlings(self) -> None:
-        for call in self.named(*SETTLING):
+    def _collect_operations(self) -> None:
+        for call in self.named(*CLAIM_OPERATIONS):
             id, attempt = call.arguments["claim"]
-            self._settled(call, id, attempt, call.result)
+            self._add_operation(call, id, attempt, call.result)
         for call in self.named("ack_batch"):
             claims = call.arguments["claims"]
             for id, attempt in claims:
-                # A count tells who was accepted only when it is all or none.
-                self._settled(call, id, attempt, {len(claims): True, 0: False}.get(call.result))
+                # The count identifies the accepted claims only if it is all or none.
+                self._add_operation(
+                    call, id, attempt, {len(claims): True, 0: False}.get(call.result)
+                )
         for call in self.named("cancel", "revive", "discard"):
-            self._settled(call, call.arguments["id"], None, call.result)
+            self._add_operation(call, call.arguments["id"], None, call.result)
         for call in self.named("book"):
             id, attempt = call.arguments["claim"]
             job = self.by_id[id]
             accepted = (job.token, attempt) in self.booked
-            job.settlings.append(Settling(replace(call, name="ack"), attempt, accepted))
+            job.operations.append(Operation(replace(call, name="ack"), attempt, accepted))
 
-    def _settled(self, call: Call, id: int, attempt: int | None, accepted: bool | None) -> None:
+    def _add_operation(
+        self, call: Call, id: int, attempt: int | None, accepted: bool | None
+    ) -> None:
         if id in self.by_id:
             if accepted is not False and not call.happened:
                 accepted = call.happened
-            self.by_id[id].settlings.append(Settling(call, attempt, accepted))
+            self.by_id[id].operations.append(Operation(call, attempt, accepted))

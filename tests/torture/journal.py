@@ -1,7 +1,8 @@
-"""What each process did, written down outside the database: before a call, and when it is answered.
+"""Writes and reads the journals, in which each process records its calls and their results.
 
-A process may be killed at any point: of a call without an answer nobody knows whether it happened.
-A file is appended to by single writes of whole lines, and needs no fsync: the machine goes on.
+A process can be killed at any point, so a call with no recorded result has an unknown outcome. Each
+entry is appended as a whole line in a single write. No fsync is needed, because the test crashes
+only processes, never the machine.
 """
 
 from __future__ import annotations
@@ -18,17 +19,17 @@ from pathlib import Path
 from typing import Any
 
 
-class Undone(Exception):
-    """The database has refused a call, and certainly nothing is left of it."""
+class Aborted(Exception):
+    """The database rejected a call, and the call certainly had no effect."""
 
 
 class Journal:
-    """One process's file."""
+    """The journal file of one process, in JSON Lines format."""
 
     def __init__(self, folder: Path, actor: str) -> None:
         self.actor = actor
         self.calls = 0
-        self._numbers = itertools.count(1)  # which threads may share
+        self._numbers = itertools.count(1)  # Safe to share between threads.
         self.transactions = 0
         self.transaction: int | None = None
         self._file = os.open(folder / f"{actor}.jsonl", os.O_WRONLY | os.O_APPEND | os.O_CREAT)
@@ -38,16 +39,16 @@ class Journal:
 
     @contextmanager
     def call(self, name: str, **arguments: Any) -> Iterator[dict[str, Any]]:
-        """Around one call, which puts its result into the dict."""
+        """Record a call around the block, which must store its result in `outcome["result"]`."""
         self.calls = number = next(self._numbers)
         self.write(call=number, name=name, arguments=arguments, transaction=self.transaction)
         outcome: dict[str, Any] = {}
         try:
             yield outcome
-        except Undone as error:
-            self.write(done=number, undone=str(error))
+        except Aborted as error:
+            self.write(done=number, aborted=str(error))
             raise
-        # After any other error nothing is written, for nothing is known.
+        # Any other exception leaves no entry, because the outcome is unknown.
         self.write(done=number, result=outcome["result"])
 
     def begin(self) -> None:
@@ -55,15 +56,16 @@ class Journal:
         self.transaction = self.transactions
 
     def roll_back_to(self, number: int) -> None:
-        """To a savepoint, set when that was the last call."""
+        """Record a rollback to a savepoint that was set after call `number`."""
         self.write(rolled_back_to=number, transaction=self.transaction)
 
     @contextmanager
     def end(self, *, keep: bool) -> Iterator[None]:
+        """Record a commit (`keep=True`) or a rollback around the block."""
         self.write(ending=self.transaction, keep=keep)
         try:
             yield
-        except Undone:
+        except Aborted:
             self.write(ended=self.transaction, keep=False)
             raise
         else:
@@ -74,17 +76,17 @@ class Journal:
 
 @dataclass
 class Call:
-    """One call, as far as it is known."""
+    """One call, as reconstructed from a journal. Times are system times, or inf if unknown."""
 
     actor: str
     name: str
     arguments: dict[str, Any]
-    start: float  # by the machine's clock
-    done: float = math.inf  # when its answer was there
-    end: float = math.inf  # when others could see its effect: at the end of its transaction
-    closing: float = math.inf  # before which nobody could: when that end was asked for
-    result: Any = None  # None: not known
-    happened: bool | None = None  # None: not known
+    start: float
+    done: float = math.inf  # When the call returned.
+    end: float = math.inf  # When its transaction had ended and its effect was visible.
+    closing: float = math.inf  # When COMMIT or ROLLBACK was sent. No effect was visible earlier.
+    result: Any = None  # None if unknown.
+    happened: bool | None = None  # None if unknown.
     error: str | None = None
     transaction: int | None = None
 
@@ -92,14 +94,13 @@ class Call:
     def possible(self) -> bool:
         return self.happened is not False
 
-    def is_in_one_with(self, other: Call) -> bool:
-        """In one transaction."""
-        here, there = ((c.actor, c.transaction) for c in (self, other))
-        return here == there and self.transaction is not None
+    def same_transaction(self, other: Call) -> bool:
+        own, others = ((c.actor, c.transaction) for c in (self, other))
+        return own == others and self.transaction is not None
 
 
 def read(folder: Path) -> list[Call]:
-    """All calls of all processes, by their start."""
+    """Return the calls of all processes, ordered by start time."""
     calls = [call for file in folder.glob("*.jsonl") for call in _read(file)]
     return sorted(calls, key=lambda call: call.start)
 
@@ -107,13 +108,13 @@ def read(folder: Path) -> list[Call]:
 def _read(file: Path) -> list[Call]:
     actor = file.stem
     calls: dict[Any, Call] = {}
-    undone: set[Any] = set()
-    kept: dict[int, bool | None] = {}  # of each transaction whose end was asked for
+    rolled_back: set[Any] = set()
+    kept: dict[int, bool | None] = {}  # Whether each transaction committed; None if unknown.
     ended: dict[int, float] = {}
     ending: dict[int, float] = {}
     for line in file.read_text().splitlines(keepends=True):
         if not line.endswith("\n"):
-            break  # killed while it wrote: before the call, or before its answer counted
+            break  # The process was killed in mid-write, so the entry does not count.
         entry = json.loads(line)
         t, transaction = entry["t"], entry.get("transaction")
         match entry:
@@ -123,14 +124,14 @@ def _read(file: Path) -> list[Call]:
                 call = calls[number]
                 call.done = t
                 call.result = entry.get("result")
-                call.error = entry.get("undone")
+                call.error = entry.get("aborted")
                 call.happened = call.error is None
             case {"rolled_back_to": last}:
-                undone |= {
+                rolled_back |= {
                     n for n, call in calls.items() if n > last and call.transaction == transaction
                 }
             case {"ending": number, "keep": keep}:
-                # To be rolled back is as good as done: without an answer, the connection is gone.
+                # A ROLLBACK with no reply still counts: a lost connection also rolls back.
                 kept[number] = None if keep else False
                 ending[number] = t
             case {"ended": number, "keep": keep}:
@@ -144,8 +145,8 @@ def _read(file: Path) -> list[Call]:
             continue
         call.closing = ending.get(call.transaction, math.inf)
         call.end = ended.get(call.transaction, math.inf)
-        keep = kept.get(call.transaction, False)  # never asked to commit: never committed
-        if number in undone or keep is False:
+        keep = kept.get(call.transaction, False)  # No COMMIT was sent.
+        if number in rolled_back or keep is False:
             call.happened = False
         elif keep is None and call.happened:
             call.happened = None

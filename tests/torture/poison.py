@@ -1,8 +1,9 @@
-"""Jobs that kill their process, among others that nobody may lose by it.
+"""Check that poison jobs, which kill their worker, do not take healthy jobs with them.
 
     python -m tests.torture.poison sqlite|postgres [--jobs 4000] [--poison 3] [--processes 1]
 
-Workers are started again whenever they die, until no job is left. Exactly the poison must be dead.
+Workers are restarted whenever they die, until the queue is empty. All poison jobs, and no others,
+should end up in the dead-letter queue.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from contextlib import ExitStack
 import alkstore
 from tests.harness.server import Server
 
-WORK = """
+WORKER_SCRIPT = """
 import os, signal, sys, time
 import alkstore
 
@@ -33,7 +34,7 @@ with alkstore.open(sys.argv[1], busy_timeout_s=30) as store:
 
 
 def survivors(url: str, jobs: int, poison: int, processes: int, visibility_timeout_s: int) -> str:
-    """What became of the jobs: `3 of 3 poison jobs dead, 0 others`, if all is well."""
+    """Run the scenario and return a summary such as "3 of 3 poison jobs dead, 0 others"."""
     with alkstore.open(url) as store, ExitStack() as stack:
         queue = store.queue("q", visibility_timeout_s=visibility_timeout_s)
         payloads = [*["poison"] * poison, *["harmless"] * (jobs - poison)]
@@ -43,7 +44,7 @@ def survivors(url: str, jobs: int, poison: int, processes: int, visibility_timeo
         while queue.next_due() is not None:
             running = [process for process in running if process.poll() is None]
             while len(running) < processes:
-                running.append(subprocess.Popen([sys.executable, "-c", WORK, url]))
+                running.append(subprocess.Popen([sys.executable, "-c", WORKER_SCRIPT, url]))
                 stack.callback(running[-1].wait)
                 stack.callback(running[-1].kill)
             time.sleep(0.05)

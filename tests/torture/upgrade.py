@@ -1,10 +1,11 @@
-"""A database full of jobs, upgraded while processes of an earlier release work on it.
+"""Upgrade a database full of jobs while workers from an earlier release are using it.
 
     python -m tests.torture.upgrade sqlite|postgres [--from 0.1.0] [--jobs 100000] [--processes 8]
 
-From each release in turn. Each process enqueues, claims and acks by that release's own package, and
-has claims in hand when the upgrade comes; after it they are replaced one by one. Each job must be
-acked once, no call may fail, and what nobody works on must stay as it was.
+By default every earlier release is tested in turn. Each worker enqueues, claims and acks with that
+release's binding, and has jobs in flight during the upgrade. Afterward the workers are replaced one
+at a time. No job may be lost or acked twice, no call may fail, and rows that no worker touches must
+not change.
 """
 
 from __future__ import annotations
@@ -24,10 +25,11 @@ import alkstore
 from alkstore.target import is_postgres
 from tests.harness.releases import ROOT, releases, unpacked
 from tests.harness.server import Server
-from tests.model.faces import JOB_COLUMNS, Postgres, Sqlite
+from tests.model.drivers import JOB_COLUMNS, Postgres, Sqlite
 
-# As many live jobs as told, a fifth in each state; dead ones, schedules and locks.
-FILL = """
+# Creates the requested number of live jobs, a fifth in each of five conditions, as well as dead
+# jobs, schedules and locks.
+FILL_SCRIPT = """
 import sys, alkstore
 payloads = ["x" * 100] * (int(sys.argv[2]) // 5)
 with alkstore.open(sys.argv[1]) as store:
@@ -49,8 +51,8 @@ with alkstore.open(sys.argv[1]) as store:
         store.acquire_lock(name, "host", 9999)
 """
 
-# It works until its standard input ends, and then tells what came of it.
-WORK = """
+# Processes jobs until stdin is closed, then prints its results as JSON.
+WORKER_SCRIPT = """
 import json, sys, threading, time
 import alkstore
 
@@ -58,7 +60,7 @@ enqueued, held, acked, refused, errors, calls = [], [], [], [], [], []
 ended = threading.Event()
 threading.Thread(target=lambda: (sys.stdin.read(), ended.set())).start()
 
-def made(call, *arguments):
+def timed(call, *arguments):
     begin = time.time()
     try:
         return call(*arguments)
@@ -68,22 +70,22 @@ def made(call, *arguments):
         calls.append((time.time() - begin, begin))
 
 def settle(job):
-    accepted = made(job.ack)
+    accepted = timed(job.ack)
     if accepted is not None:
         (acked if accepted else refused).append(job.id)
 
 with alkstore.open(sys.argv[1]) as store:
     queue = store.queue("work")
     while not ended.is_set():
-        if job_id := made(queue.enqueue, 1):
+        if job_id := timed(queue.enqueue, 1):
             enqueued.append(job_id)
-        if job := made(queue.claim_one, "worker"):
+        if job := timed(queue.claim_one, "worker"):
             held.append(job)
         if len(held) > 5:
             settle(held.pop(0))
         if len(enqueued) == 1:
-            print("works", flush=True)
-        time.sleep(0.03)  # else 0.1.0 lets some wait for long on SQLite, upgrade or not
+            print("started", flush=True)
+        time.sleep(0.03)  # Without this, 0.1.0 starves some SQLite writers even with no upgrade.
     for job in held:
         settle(job)
 print(json.dumps([enqueued, acked, refused, errors, calls]))
@@ -91,9 +93,9 @@ print(json.dumps([enqueued, acked, refused, errors, calls]))
 
 
 class Outcome(NamedTuple):
-    """What there is of each; all but the first two should be 0."""
+    """The result of one upgrade. Every field after `acked` must be zero or empty."""
 
-    kept: int  # of what nobody worked on
+    kept: int  # Untouched rows that stayed the same.
     acked: int
     changed: int
     lost: int
@@ -102,13 +104,13 @@ class Outcome(NamedTuple):
     errors: list[str]
 
 
-class Process:
-    """One that works by the package in a folder."""
+class WorkerProcess:
+    """A worker process that imports alkstore from the directory `package`."""
 
     def __init__(self, package: Path, url: str, stack: ExitStack) -> None:
         self._process = subprocess.Popen(
-            [sys.executable, "-c", WORK, url],
-            env=by(package),
+            [sys.executable, "-c", WORKER_SCRIPT, url],
+            env=environment_for(package),
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             text=True,
@@ -116,22 +118,22 @@ class Process:
         stack.enter_context(self._process)
         stack.callback(self._process.kill)
         assert self._process.stdout is not None
-        assert self._process.stdout.readline() == "works\n"
+        assert self._process.stdout.readline() == "started\n"
 
-    def end(self) -> list[list[Any]]:
-        told: list[list[Any]] = json.loads(self._process.communicate()[0])
-        return told
+    def stop(self) -> list[list[Any]]:
+        results: list[list[Any]] = json.loads(self._process.communicate()[0])
+        return results
 
 
-def by(package: Path) -> dict[str, str]:
+def environment_for(package: Path) -> dict[str, str]:
     return {**os.environ, "PYTHONPATH": str(package)}
 
 
-def untouched(url: str) -> set[tuple[Any, ...]]:
-    """What nobody works on, by the columns that all releases have."""
+def untouched_rows(url: str) -> set[tuple[Any, ...]]:
+    """Return the rows that no worker touches, using only columns that every release has."""
     columns = ", ".join(JOB_COLUMNS[: JOB_COLUMNS.index("condition")])
-    face, views = (Postgres, "alkstore.") if is_postgres(url) else (Sqlite, "alkstore_")
-    with closing(face(url)) as connection:
+    driver_class, views = (Postgres, "alkstore.") if is_postgres(url) else (Sqlite, "alkstore_")
+    with closing(driver_class(url)) as connection:
         return {
             *connection.run(f"SELECT {columns} FROM {views}jobs WHERE queue <> 'work'"),
             *connection.run(f"SELECT name, queue, next_run_at FROM {views}schedules"),
@@ -140,27 +142,32 @@ def untouched(url: str) -> set[tuple[Any, ...]]:
 
 
 def upgrade(url: str, release: str, jobs: int, processes: int) -> tuple[Outcome, float]:
-    """What became of jobs and calls; the seconds of the longest call that met the upgrade."""
-    former = unpacked(release)
-    for command in (["-m", "alkstore", "install", url], ["-c", FILL, url, str(jobs)]):
-        subprocess.run([sys.executable, *command], env=by(former), check=True, capture_output=True)
-    before = untouched(url)
+    """Run the scenario. Return its outcome and the seconds of the slowest call during install."""
+    old_package = unpacked(release)
+    for command in (["-m", "alkstore", "install", url], ["-c", FILL_SCRIPT, url, str(jobs)]):
+        subprocess.run(
+            [sys.executable, *command],
+            env=environment_for(old_package),
+            check=True,
+            capture_output=True,
+        )
+    before = untouched_rows(url)
     with ExitStack() as stack:
-        old = [Process(former, url, stack) for _ in range(processes)]
+        old = [WorkerProcess(old_package, url, stack) for _ in range(processes)]
         begin = time.time()
         assert alkstore.install(url)
         end = time.time()
-        new, told = [], []
+        new, results = [], []
         for process in old:
-            new.append(Process(ROOT / "python", url, stack))
-            told.append(process.end())
-        told += [process.end() for process in new]
+            new.append(WorkerProcess(ROOT / "python", url, stack))
+            results.append(process.stop())
+        results += [process.stop() for process in new]
     enqueued, acked, refused, errors, calls = (
-        [one for found in lists for one in found] for lists in zip(*told, strict=True)
+        [item for items in lists for item in items] for lists in zip(*results, strict=True)
     )
     with alkstore.open(url) as store:
         left = [job.id for job in store.queue("work").claim_batch("last", len(enqueued))]
-    after = untouched(url)
+    after = untouched_rows(url)
     outcome = Outcome(
         kept=len(before & after),
         acked=len(acked),
@@ -170,7 +177,14 @@ def upgrade(url: str, release: str, jobs: int, processes: int) -> tuple[Outcome,
         refused=len(refused),
         errors=errors,
     )
-    return outcome, max((took for took, at in calls if at < end and at + took > begin), default=0.0)
+    return outcome, max(
+        (
+            duration_s
+            for duration_s, started_at in calls
+            if started_at < end and started_at + duration_s > begin
+        ),
+        default=0.0,
+    )
 
 
 def main() -> int:
@@ -180,17 +194,17 @@ def main() -> int:
     parser.add_argument("--jobs", type=int, default=100_000)
     parser.add_argument("--processes", type=int, default=8)
     options = parser.parse_args()
-    good = True
+    passed = True
     for release in options.releases or releases():
         with ExitStack() as stack:
             url = f"{stack.enter_context(tempfile.TemporaryDirectory())}/app.db"
             if options.engine == "postgres":
                 url = stack.enter_context(Server(durable=True)).url
             outcome, longest_s = upgrade(url, release, options.jobs, options.processes)
-        good &= not any(outcome[2:])
-        print(f"from {release}: the longest call that met the upgrade took {longest_s:.2f} s")
+        passed &= not any(outcome[2:])
+        print(f"from {release}: the longest call during the upgrade took {longest_s:.2f} s")
         print(f"  {outcome}", flush=True)
-    return 0 if good else 1
+    return 0 if passed else 1
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Journals and what is left in the end, written by hand, to see what the audit says of them."""
+"""Builds synthetic journals and a final database state for testing the torture audit."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from tests.model.faces import CLAIM_COLUMNS, JOB_COLUMNS
-from tests.torture.actors import payload
+from tests.model.drivers import CLAIM_COLUMNS, JOB_COLUMNS
 from tests.torture.audit import Report, audit
-from tests.torture.journal import Journal, Undone, read
+from tests.torture.journal import Aborted, Journal, read
+from tests.torture.sql_workload import payload
 
 NOW = 1_000_000_000
 OPTIONS = {
@@ -20,8 +20,8 @@ OPTIONS = {
 }  # fmt: skip
 
 
-class Story:
-    """Journals written by hand. Time moves a second with each call, unless told otherwise."""
+class Scenario:
+    """A scripted round. Each call advances the clock by one second."""
 
     def __init__(self, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         self.folder = folder
@@ -33,23 +33,23 @@ class Story:
         self.business: list[str] = []
         self.booked: list[list[Any]] = []
         self.effects: list[list[Any]] = []
-        self.panics: list[str] = []
+        self.thread_errors: list[str] = []
         monkeypatch.setattr("tests.torture.journal.time.time", lambda: self.now)
 
     def journal(self, actor: str) -> Journal:
         return self.journals.setdefault(actor, Journal(self.folder, actor))
 
     def call(self, actor: str, name: str, result: Any, **arguments: Any) -> None:
-        """A result of ... is none: the process was killed. Undone: the call was refused."""
+        """Journal a call. A result of `...` means the process was killed, and Aborted an error."""
         try:
             with self.journal(actor).call(name, **arguments) as outcome:
                 self.now += 0.25
                 if result is ...:
                     raise KeyboardInterrupt
-                if isinstance(result, Undone):
+                if isinstance(result, Aborted):
                     raise result
                 outcome["result"] = result
-        except (KeyboardInterrupt, Undone):
+        except (KeyboardInterrupt, Aborted):
             pass
         self.now += 0.75
 
@@ -84,7 +84,7 @@ class Story:
         self.call(actor, "claim", list(rows), queue="q", worker="w", n=n)
 
     def run(self, id: int, attempt: int, *result: Any, actor: str = "serve1") -> None:
-        """Of a handler; the result as told by handlers.py, without one it has no end."""
+        """Journal a handler run. Without a result, the run never finishes."""
         self.call(actor, "run", list(result) or ..., worker="w", row=self.row(id, attempt))
 
     def row(self, id: int, attempt: int = 1) -> dict[str, Any]:
@@ -105,7 +105,10 @@ class Story:
     def report(self) -> Report:
         jobs = [[row[column] for column in JOB_COLUMNS] for row in self.final]
         final = {"jobs": jobs, "business": self.business, "booked": self.booked}
-        return audit(read(self.folder), final | {"effects": self.effects, "panics": self.panics})
+        return audit(
+            read(self.folder),
+            final | {"effects": self.effects, "thread_errors": self.thread_errors},
+        )
 
     def findings(self) -> list[str]:
         return self.report().findings

@@ -1,4 +1,4 @@
-"""Arbitrary values of arbitrary types: a code of ours or the engine's own error, and no change."""
+"""Fuzzes the SQL interface: invalid input must raise an expected error and change nothing."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ import psycopg
 import pytest
 
 from alkstore.engines.installers import installer
-from tests.model.bad_input import Engine, PostgresEngine, SqliteEngine, prepare
-from tests.model.faces import Postgres, Sqlite
+from tests.model.drivers import Postgres, Sqlite
+from tests.model.fuzzer import Fuzzer, PostgresFuzzer, SqliteFuzzer, prepare
 
 INPUTS = int(os.environ.get("INPUTS", "2000"))
 
@@ -20,52 +20,52 @@ INPUTS = int(os.environ.get("INPUTS", "2000"))
 def postgres(url: str, sql: str) -> Postgres:
     with psycopg.connect(url, autocommit=True) as connection:
         connection.execute(sql.encode())
-    face = Postgres(url)
-    face.script(face.STOPPED_CLOCK)
-    prepare(face)
-    return face
+    driver = Postgres(url)
+    driver.script(driver.FROZEN_CLOCK)
+    prepare(driver)
+    return driver
 
 
 def sqlite(sql: str) -> Sqlite:
-    face = Sqlite(":memory:")
-    face.connection.text_factory = lambda text: text.decode("utf-8", "surrogateescape")
-    face.script(sql)
-    face.script(face.STOPPED_CLOCK)
-    prepare(face)
-    return face
+    driver = Sqlite(":memory:")
+    driver.connection.text_factory = lambda text: text.decode("utf-8", "surrogateescape")
+    driver.script(sql)
+    driver.script(driver.FROZEN_CLOCK)
+    prepare(driver)
+    return driver
 
 
-def complaints(engine: Engine, seed: str | None, inputs: int = INPUTS) -> Iterator[str]:
+def problems(fuzzer: Fuzzer, seed: str | None, inputs: int = INPUTS) -> Iterator[str]:
     rng = Random(seed)
-    return (text for _ in range(inputs) if (text := engine.try_one(rng)))
+    return (text for _ in range(inputs) if (text := fuzzer.fuzz_once(rng)))
 
 
-def check(engine: Engine) -> None:
-    """The same inputs each time, unless asked for more."""
-    wrong = list(complaints(engine, None if "INPUTS" in os.environ else "the same"))
-    print(f"{INPUTS} inputs on {engine.name}: {dict(engine.outcomes)}")
-    assert not wrong, "\n".join([f"{len(wrong)} of {INPUTS}:", *wrong[:50]])
-    assert {"AK001", "AK002", "AK003", "AK004", "native", "accepted"} <= engine.outcomes.keys()
+def check(fuzzer: Fuzzer) -> None:
+    """Run the fuzzer. It is deterministic unless INPUTS is set."""
+    failures = list(problems(fuzzer, None if "INPUTS" in os.environ else "the same"))
+    print(f"{INPUTS} inputs on {fuzzer.name}: {dict(fuzzer.outcomes)}")
+    assert not failures, "\n".join([f"{len(failures)} of {INPUTS}:", *failures[:50]])
+    assert {"AK001", "AK002", "AK003", "AK004", "native", "accepted"} <= fuzzer.outcomes.keys()
 
 
 def test_postgres(empty_pg_url: str) -> None:
-    with closing(postgres(empty_pg_url, installer("postgres"))) as face:
-        check(PostgresEngine(face))
+    with closing(postgres(empty_pg_url, installer("postgres"))) as driver:
+        check(PostgresFuzzer(driver))
 
 
 def test_sqlite() -> None:
-    with closing(sqlite(installer("sqlite"))) as face:
-        check(SqliteEngine(face))
+    with closing(sqlite(installer("sqlite"))) as driver:
+        check(SqliteFuzzer(driver))
 
 
 def test_a_missing_check_on_postgres_is_found(empty_pg_url: str) -> None:
-    sql = without(installer("postgres"), "value NOT BETWEEN minimum AND 2147483647", "false")
-    with closing(postgres(empty_pg_url, sql)) as face:
-        assert found("has max_attempts 4294967297", PostgresEngine(face), "enqueue")
+    sql = mutate(installer("postgres"), "value NOT BETWEEN minimum AND 2147483647", "false")
+    with closing(postgres(empty_pg_url, sql)) as driver:
+        assert detects("has max_attempts 4294967297", PostgresFuzzer(driver), "enqueue")
 
 
 @pytest.mark.parametrize(
-    ("call", "right", "wrong", "complaint"),
+    ("call", "original", "mutated", "expected"),
     [
         (
             "fail",
@@ -77,22 +77,22 @@ def test_a_missing_check_on_postgres_is_found(empty_pg_url: str) -> None:
             "enqueue",
             "RAISE(ABORT, 'AK001 invalid_name: queue must be",
             "RAISE(FAIL, 'AK001 ",
-            "the change",
+            "unexpected change",
         ),
     ],
 )
 def test_a_missing_check_on_sqlite_is_found(
-    call: str, right: str, wrong: str, complaint: str
+    call: str, original: str, mutated: str, expected: str
 ) -> None:
-    with closing(sqlite(without(installer("sqlite"), right, wrong))) as face:
-        assert found(complaint, SqliteEngine(face), call)
+    with closing(sqlite(mutate(installer("sqlite"), original, mutated))) as driver:
+        assert detects(expected, SqliteFuzzer(driver), call)
 
 
-def found(complaint: str, engine: Engine, call: str) -> bool:
-    engine.calls = {call: engine.calls[call]}
-    return any(complaint in text for text in complaints(engine, "the same", 30_000))
+def detects(expected: str, fuzzer: Fuzzer, call: str) -> bool:
+    fuzzer.calls = {call: fuzzer.calls[call]}
+    return any(expected in text for text in problems(fuzzer, "the same", 30_000))
 
 
-def without(sql: str, right: str, wrong: str) -> str:
-    assert sql.count(right) == 1, "the fault no longer fits the SQL"
-    return sql.replace(right, wrong)
+def mutate(sql: str, original: str, mutated: str) -> str:
+    assert sql.count(original) == 1, "the mutation no longer matches the SQL"
+    return sql.replace(original, mutated)

@@ -1,4 +1,4 @@
-"""The audit finds what is wrong with keys, pauses and revivals, in journals written by hand."""
+"""Tests the torture audit's checks of keys, paused queues and revived jobs."""
 
 from __future__ import annotations
 
@@ -6,214 +6,220 @@ from pathlib import Path
 
 import pytest
 
-from tests.python.helpers.torture_journals import Story
+from tests.python.helpers.torture_journals import Scenario
 
 
 @pytest.fixture
-def story(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Story:
-    return Story(tmp_path, monkeypatch)
+def scenario(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Scenario:
+    return Scenario(tmp_path, monkeypatch)
 
 
-def finish(story: Story, id: int, attempt: int = 1) -> None:
-    story.claim(story.claimed(id, attempt))
-    story.settle("ack", id, attempt)
+def finish(scenario: Scenario, id: int, attempt: int = 1) -> None:
+    scenario.claim(scenario.claimed(id, attempt))
+    scenario.settle("ack", id, attempt)
 
 
 # -- unique_key -----------------------------------------------------------------------------------
 
 
-def test_a_request_that_a_waiting_job_takes_in(story: Story) -> None:
-    id = story.enqueue(unique_key="k")
-    story.enqueue([None], unique_key="k", business=True)
-    story.business.append("t2")
-    finish(story, id)
-    finish(story, story.enqueue(unique_key="k"))
-    report = story.report()
+def test_a_request_that_a_waiting_job_takes_in(scenario: Scenario) -> None:
+    id = scenario.enqueue(unique_key="k")
+    scenario.enqueue([None], unique_key="k", business=True)
+    scenario.business.append("t2")
+    finish(scenario, id)
+    finish(scenario, scenario.enqueue(unique_key="k"))
+    report = scenario.report()
     assert report.findings == []
-    assert report.figures["requests taken in"] == 1
+    assert report.stats["enqueues deduplicated"] == 1
 
 
-def test_two_jobs_of_a_key_that_wait_at_once(story: Story) -> None:
-    ids = [story.enqueue(unique_key="k"), story.enqueue(unique_key="k")]
-    story.enqueue(unique_key="l")
-    story.call("janitor", "cancel", True, queue="q", id=3)
+def test_two_jobs_of_a_key_that_wait_at_once(scenario: Scenario) -> None:
+    ids = [scenario.enqueue(unique_key="k"), scenario.enqueue(unique_key="k")]
+    scenario.enqueue(unique_key="l")
+    scenario.call("janitor", "cancel", True, queue="q", id=3)
     for id in ids:
-        finish(story, id)
-    assert story.findings() == [
-        "job 1 (t1) and job 2 (t2) waited at once, of queue q and unique_key k"
+        finish(scenario, id)
+    assert scenario.findings() == [
+        "job 1 (t1) and job 2 (t2) were both pending in queue q with unique_key k"
     ]
 
 
-def test_a_second_job_of_a_key_when_the_first_may_have_begun(story: Story) -> None:
-    story.enqueue(unique_key="k")
-    story.call("other", "claim", ..., queue="q", worker="w", n=1)
-    finish(story, story.enqueue(unique_key="k"))
-    story.now += 20
-    finish(story, 1, 2)
-    assert story.findings() == []
+def test_a_second_job_of_a_key_when_the_first_may_have_begun(scenario: Scenario) -> None:
+    scenario.enqueue(unique_key="k")
+    scenario.call("other", "claim", ..., queue="q", worker="w", n=1)
+    finish(scenario, scenario.enqueue(unique_key="k"))
+    scenario.now += 20
+    finish(scenario, 1, 2)
+    assert scenario.findings() == []
 
 
-def test_a_second_job_of_a_key_when_a_claim_may_have_met_an_open_request(story: Story) -> None:
-    first = story.enqueue(unique_key="k")
-    story.enqueue([None], unique_key="k")
-    for id in (first, story.enqueue(unique_key="k")):
-        finish(story, id)
-    assert story.findings() == []
+def test_a_second_job_of_a_key_when_a_claim_may_have_met_an_open_request(
+    scenario: Scenario,
+) -> None:
+    first = scenario.enqueue(unique_key="k")
+    scenario.enqueue([None], unique_key="k")
+    for id in (first, scenario.enqueue(unique_key="k")):
+        finish(scenario, id)
+    assert scenario.findings() == []
 
 
 @pytest.mark.parametrize("begun", [True, False])
 def test_a_request_swallowed_by_a_job_that_began_before_its_commit(
-    story: Story, begun: bool
+    scenario: Scenario, begun: bool
 ) -> None:
-    id = story.enqueue(unique_key="k")
-    story.journal("producer").begin()
-    story.enqueue([None], unique_key="k")
+    id = scenario.enqueue(unique_key="k")
+    scenario.journal("producer").begin()
+    scenario.enqueue([None], unique_key="k")
     if begun:
-        finish(story, id)
-    with story.journal("producer").end(keep=True):
+        finish(scenario, id)
+    with scenario.journal("producer").end(keep=True):
         pass
     if not begun:
-        finish(story, id)
-    found = ["the request t2 was taken in by no job that ran after it"]
-    assert story.findings() == (found if begun else [])
+        finish(scenario, id)
+    found = ["enqueue t2 was deduplicated, but no job ran after it"]
+    assert scenario.findings() == (found if begun else [])
 
 
-def test_a_request_swallowed_by_nothing(story: Story) -> None:
-    story.enqueue([None], unique_key="k")
-    assert story.findings() == ["the request t1 was taken in by no job that ran after it"]
+def test_a_request_swallowed_by_nothing(scenario: Scenario) -> None:
+    scenario.enqueue([None], unique_key="k")
+    assert scenario.findings() == ["enqueue t1 was deduplicated, but no job ran after it"]
 
 
 # -- serial_key -----------------------------------------------------------------------------------
 
 
-def test_jobs_of_a_key_one_after_the_other(story: Story) -> None:
-    for id in [story.enqueue(serial_key="k", max_attempts=9) for _ in range(3)]:
-        story.claim(story.claimed(id))
-        story.settle("retry", id, 1, True, None, 0)
-        finish(story, id, 2)
-    assert story.findings() == []
+def test_jobs_of_a_key_one_after_the_other(scenario: Scenario) -> None:
+    for id in [scenario.enqueue(serial_key="k", max_attempts=9) for _ in range(3)]:
+        scenario.claim(scenario.claimed(id))
+        scenario.settle("retry", id, 1, True, None, 0)
+        finish(scenario, id, 2)
+    assert scenario.findings() == []
 
 
-def test_two_jobs_of_a_key_at_work_at_once(story: Story) -> None:
-    ids = [story.enqueue(serial_key="k", max_attempts=9) for _ in range(2)]
+def test_two_jobs_of_a_key_at_work_at_once(scenario: Scenario) -> None:
+    ids = [scenario.enqueue(serial_key="k", max_attempts=9) for _ in range(2)]
     for id in ids:
-        story.claim(story.claimed(id))
+        scenario.claim(scenario.claimed(id))
     for id in ids:
-        story.settle("ack", id, 1)
-    assert story.findings() == [
-        "job 1 (t1) and job 2 (t2) were at work at once, of queue q and serial_key k"
+        scenario.settle("ack", id, 1)
+    assert scenario.findings() == [
+        "job 1 (t1) and job 2 (t2) overlapped in queue q with serial_key k"
     ]
 
 
-def test_a_job_at_work_while_the_one_before_it_waits_to_be_tried_again(story: Story) -> None:
-    ids = [story.enqueue(serial_key="k", max_attempts=9) for _ in range(2)]
-    story.claim(story.claimed(ids[0]))
-    story.settle("retry", ids[0], 1, True, None, 0)
-    finish(story, ids[1])
-    finish(story, ids[0], 2)
-    assert story.findings() == [
-        "job 1 (t1) and job 2 (t2) were at work at once, of queue q and serial_key k"
+def test_a_job_at_work_while_the_one_before_it_waits_to_be_tried_again(scenario: Scenario) -> None:
+    ids = [scenario.enqueue(serial_key="k", max_attempts=9) for _ in range(2)]
+    scenario.claim(scenario.claimed(ids[0]))
+    scenario.settle("retry", ids[0], 1, True, None, 0)
+    finish(scenario, ids[1])
+    finish(scenario, ids[0], 2)
+    assert scenario.findings() == [
+        "job 1 (t1) and job 2 (t2) overlapped in queue q with serial_key k"
     ]
 
 
-def test_runs_of_a_key_at_once(story: Story) -> None:
-    """By handlers, whose ack cannot have come before their end."""
-    ids = [story.enqueue(serial_key="k", max_attempts=9, queue="served") for _ in range(2)]
-    with story.journal("serve1").call("run", worker="w", row=story.row(ids[0])) as outcome:
-        story.run(ids[1], 1, "ack", actor="serve2")
+def test_runs_of_a_key_at_once(scenario: Scenario) -> None:
+    """A worker cannot ack before its handler returns, so overlapping runs are a violation."""
+    ids = [scenario.enqueue(serial_key="k", max_attempts=9, queue="served") for _ in range(2)]
+    with scenario.journal("serve1").call("run", worker="w", row=scenario.row(ids[0])) as outcome:
+        scenario.run(ids[1], 1, "ack", actor="serve2")
         outcome["result"] = ["ack"]
-    assert story.findings() == [
-        "job 1 (t1) and job 2 (t2) were at work at once, of queue served and serial_key k"
+    assert scenario.findings() == [
+        "job 1 (t1) and job 2 (t2) overlapped in queue served with serial_key k"
     ]
 
 
-def test_jobs_of_a_key_out_of_order(story: Story) -> None:
-    ids = [story.enqueue(serial_key="k", max_attempts=9) for _ in range(2)]
+def test_jobs_of_a_key_out_of_order(scenario: Scenario) -> None:
+    ids = [scenario.enqueue(serial_key="k", max_attempts=9) for _ in range(2)]
     for id in reversed(ids):
-        finish(story, id)
-    assert story.findings() == ["job 2 (t2) was claimed before job 1 (t1), of the same serial_key"]
+        finish(scenario, id)
+    assert scenario.findings() == [
+        "job 2 (t2) was claimed before job 1 (t1) with the same serial_key"
+    ]
 
 
 # -- pause ----------------------------------------------------------------------------------------
 
 
-def test_a_claim_that_finds_nothing_in_a_paused_queue(story: Story) -> None:
-    id = story.enqueue()
-    since = story.now
-    story.journal("janitor").write(call=1, name="pause", arguments={"queue": "q"}, transaction=None)
-    story.now += 1
-    story.claim()
-    story.journal("janitor").write(done=1, result=[since, story.now])
-    story.now += 1
-    finish(story, id)
-    assert story.findings() == []
+def test_a_claim_that_finds_nothing_in_a_paused_queue(scenario: Scenario) -> None:
+    id = scenario.enqueue()
+    since = scenario.now
+    scenario.journal("janitor").write(
+        call=1, name="pause", arguments={"queue": "q"}, transaction=None
+    )
+    scenario.now += 1
+    scenario.claim()
+    scenario.journal("janitor").write(done=1, result=[since, scenario.now])
+    scenario.now += 1
+    finish(scenario, id)
+    assert scenario.findings() == []
 
 
-def test_a_claim_of_a_paused_queue(story: Story) -> None:
-    id = story.enqueue()
-    since = story.now
-    with story.journal("janitor").call("pause", queue="q") as outcome:
-        story.now += 1
-        finish(story, id)
-        outcome["result"] = [since, story.now]
-    assert story.findings() == ["a claim by worker got jobs of queue q, which was paused"]
+def test_a_claim_of_a_paused_queue(scenario: Scenario) -> None:
+    id = scenario.enqueue()
+    since = scenario.now
+    with scenario.journal("janitor").call("pause", queue="q") as outcome:
+        scenario.now += 1
+        finish(scenario, id)
+        outcome["result"] = [since, scenario.now]
+    assert scenario.findings() == ["a claim by worker got jobs of queue q, which was paused"]
 
 
 # -- revive, discard ------------------------------------------------------------------------------
 
 
-def test_a_second_life(story: Story) -> None:
-    id = story.enqueue(max_attempts=1)
-    story.claim(story.claimed(id))
-    story.settle("fail", id, 1, True, "boom")
-    story.call("janitor", "revive", True, queue="q", id=id)
-    story.claim(story.claimed(id, 2, run_at=int(story.now)))
-    story.settle("fail", id, 2, True, "again")
-    story.dead(id, "again", attempts=2, released=1, retry_error="boom")
-    report = story.report()
+def test_a_second_life(scenario: Scenario) -> None:
+    id = scenario.enqueue(max_attempts=1)
+    scenario.claim(scenario.claimed(id))
+    scenario.settle("fail", id, 1, True, "boom")
+    scenario.call("janitor", "revive", True, queue="q", id=id)
+    scenario.claim(scenario.claimed(id, 2, run_at=int(scenario.now)))
+    scenario.settle("fail", id, 2, True, "again")
+    scenario.dead(id, "again", attempts=2, released=1, retry_error="boom")
+    report = scenario.report()
     assert report.findings == []
-    assert report.figures["jobs revived"] == 1
+    assert report.stats["jobs revived"] == 1
 
 
-def test_nobody_passed_over_a_job_between_its_lives(story: Story) -> None:
-    id = story.enqueue(max_attempts=1)
-    story.claim(story.claimed(id))
-    story.settle("retry", id, 1, True, "boom", 0)  # its last attempt
-    story.now += 5
-    story.claim()
-    story.call("janitor", "revive", True, queue="q", id=id)
-    story.claim(story.claimed(id, 2, run_at=int(story.now)))
-    story.settle("ack", id, 2)
-    assert story.findings() == []
+def test_nobody_passed_over_a_job_between_its_lives(scenario: Scenario) -> None:
+    id = scenario.enqueue(max_attempts=1)
+    scenario.claim(scenario.claimed(id))
+    scenario.settle("retry", id, 1, True, "boom", 0)  # its last attempt
+    scenario.now += 5
+    scenario.claim()
+    scenario.call("janitor", "revive", True, queue="q", id=id)
+    scenario.claim(scenario.claimed(id, 2, run_at=int(scenario.now)))
+    scenario.settle("ack", id, 2)
+    assert scenario.findings() == []
 
 
-def test_a_second_life_that_nobody_gave(story: Story) -> None:
-    id = story.enqueue(max_attempts=9)
-    story.claim(story.claimed(id))
-    story.settle("fail", id, 1, True, "boom")
-    story.call("janitor", "revive", False, queue="q", id=id)
-    story.now += 20
-    finish(story, id, 2)
+def test_a_second_life_that_nobody_gave(scenario: Scenario) -> None:
+    id = scenario.enqueue(max_attempts=9)
+    scenario.claim(scenario.claimed(id))
+    scenario.settle("fail", id, 1, True, "boom")
+    scenario.call("janitor", "revive", False, queue="q", id=id)
+    scenario.now += 20
+    finish(scenario, id, 2)
     assert "job 1 (t1) was claimed by worker after fail of attempt 1 of job 1 (t1) by worker" in (
-        story.findings()
+        scenario.findings()
     )
 
 
 @pytest.mark.parametrize("discarded", [True, False])
-def test_a_dead_job_is_gone_when_it_was_discarded(story: Story, discarded: bool) -> None:
-    id = story.enqueue()
-    story.claim(story.claimed(id))
-    story.settle("fail", id, 1, True, "boom")
-    story.call("janitor", "discard", discarded, queue="q", id=id)
-    assert story.findings() == ([] if discarded else ["job 1 (t1) is lost"])
+def test_a_dead_job_is_gone_when_it_was_discarded(scenario: Scenario, discarded: bool) -> None:
+    id = scenario.enqueue()
+    scenario.claim(scenario.claimed(id))
+    scenario.settle("fail", id, 1, True, "boom")
+    scenario.call("janitor", "discard", discarded, queue="q", id=id)
+    assert scenario.findings() == ([] if discarded else ["job 1 (t1) is lost"])
 
 
-def test_a_discarded_job_that_is_there(story: Story) -> None:
-    id = story.enqueue()
-    story.claim(story.claimed(id))
-    story.settle("fail", id, 1, True, "boom")
-    story.call("janitor", "discard", True, queue="q", id=id)
-    story.dead(id, "boom")
-    assert story.findings() == [
-        "job 1 (t1) is there after discard of attempt None of job 1 (t1) by janitor"
+def test_a_discarded_job_that_is_there(scenario: Scenario) -> None:
+    id = scenario.enqueue()
+    scenario.claim(scenario.claimed(id))
+    scenario.settle("fail", id, 1, True, "boom")
+    scenario.call("janitor", "discard", True, queue="q", id=id)
+    scenario.dead(id, "boom")
+    assert scenario.findings() == [
+        "job 1 (t1) still exists after discard of attempt None of job 1 (t1) by janitor"
     ]

@@ -1,6 +1,8 @@
-"""Statements that call with arbitrary values, and what may come of them: all of it, on each engine.
+"""A fuzzer that calls every SQL operation with valid and invalid arguments.
 
-Values are SQL expressions, so that types can be wrong too.
+A call may succeed, raise one of AK001 to AK004, or raise a type error of the engine itself. A call
+that fails or reports no effect must change nothing, and no call may store an invalid job. Values
+are SQL expressions, so that their types can be wrong too.
 """
 
 from __future__ import annotations
@@ -14,13 +16,14 @@ from typing import Any
 
 import psycopg
 
-from tests.model.faces import JOB_COLUMNS, Postgres, Row, Sqlite
+from tests.model.drivers import JOB_COLUMNS, Postgres, Row, Sqlite
 
 NOW = 1_000_000_000
 
 # -- values
 
-GOOD: dict[str, tuple[str, ...]] = {
+# Valid values by argument name. "{n}" stands for the timestamp of n Unix seconds.
+VALID_VALUES: dict[str, tuple[str, ...]] = {
     "queue": ("'q'", "'q'", "'q'", "'other'", "'Grüße 日本 😀'"),
     "outbox": ("'o'", "NULL"),
     "name": ("'s'", "'l'", "'new'"),
@@ -43,7 +46,7 @@ GOOD: dict[str, tuple[str, ...]] = {
     "job_ids": ("ARRAY[2, 2, 9]", "ARRAY[]::bigint[]", "ARRAY[2, NULL]"),
     "attempts": ("ARRAY[1, 1, 1]", "NULL", "ARRAY[1, NULL]"),
     **dict.fromkeys(("handlers", "busy", "done", "retried", "failed"), ("0", "8", "2147483647")),
-    **dict.fromkeys(("waited", "took"), ("'{0,3}'", "'[0, 3]'")),  # each engine takes one of them
+    **dict.fromkeys(("waited", "took"), ("'{0,3}'", "'[0, 3]'")),  # one syntax for each engine
     **dict.fromkeys(
         ("expires_s", "max_attempts", "visibility_timeout_s", "extend_s", "ttl_s"),
         ("1", "2147483647"),
@@ -63,7 +66,7 @@ TEXTS = (
     "'@every 2147483648s'", "'@every 99999999999999999999d'", "'@EVERY 1s'", "'@every 1s '",
     "'* * * * *'", "'q''; DROP TABLE x; --'", "'a\tb\nc'", "'%s %'", "'\u202e'", "'2001-01-01'",
 )  # fmt: skip
-POSTGRES = (
+POSTGRES_VALUES = (
     "NULL", "NULL::integer", "NULL::text", "NULL::jsonb", "NULL::bytea", "true", "1::smallint",
     "1::numeric", "1.5::numeric", "'NaN'::numeric", "'NaN'::float8", "'Infinity'::float8",
     "1::money", "'1'::text", "'q'::varchar", "'q'::name", "'q'::\"char\"", "'{}'::json",
@@ -77,7 +80,7 @@ POSTGRES = (
     "repeat('é', 128)", "repeat('[', 999) || repeat(']', 999)", "repeat('[', 100000)",
     "(SELECT 'q' WHERE false)", "(SELECT 1)", "pg_typeof(1)", "'alkstore._job'::regclass",
 )  # fmt: skip
-SQLITE = (
+SQLITE_VALUES = (
     "NULL", "TRUE", "x''", "x'00'", "x'71'", "x'7b7d'", "x'ff'", "char(0)", "'q' || char(0)",
     "'{}' || char(0)", "char(0) || '1'", "CAST(x'EDA080' AS TEXT)", "CAST(x'22ff22' AS TEXT)",
     "CAST(x'22EDA08022' AS TEXT)", "CAST('q' AS BLOB)", "CAST('1' AS NUMERIC)", "CAST(1 AS TEXT)",
@@ -102,7 +105,7 @@ OPTIONS = (
     "backoff_base_s", "dead_letter_retention_s", "unique_key", "serial_key",
 )  # fmt: skip
 COUNTS = ("busy", "done", "retried", "failed", "waited", "took")
-BOTH: dict[str, tuple[str, ...]] = {
+COMMON_CALLS: dict[str, tuple[str, ...]] = {
     "enqueue": ("queue", "payload", *OPTIONS),
     "claim": ("queue", "worker_id", "n"),
     "ack": ("queue", "job_id", "attempt"),
@@ -132,7 +135,7 @@ BOTH: dict[str, tuple[str, ...]] = {
 }
 OUTBOX_OPTIONS = (*OPTIONS[:5], *OPTIONS[-2:])
 CALLS: dict[str, dict[str, tuple[str, ...]]] = {
-    "postgres": BOTH
+    "postgres": COMMON_CALLS
     | {
         "enqueue_batch": ("queue", "payloads", *OPTIONS[:-2], "serial_key"),
         "ack_batch": ("queue", "job_ids", "attempts"),
@@ -146,7 +149,7 @@ CALLS: dict[str, dict[str, tuple[str, ...]]] = {
         "outbox_cancel": ("outbox", "job_id"),
         "outbox_sweep_expired": ("outbox",),
     },
-    "sqlite": BOTH
+    "sqlite": COMMON_CALLS
     | {
         "enqueue": ("queue", "payload", *OPTIONS, "outbox", "job_id"),
         "claim": ("queue", "worker_id", "n", "outbox"),
@@ -155,26 +158,26 @@ CALLS: dict[str, dict[str, tuple[str, ...]]] = {
         "sweep_expired": ("queue", "outbox"),
     },
 }
-# Left out now and then: the others, mostly.
+# Arguments that are usually omitted. Any other argument is omitted in 1% of calls.
 OPTIONAL = {*OPTIONS, *COUNTS, "n", "extend_s", "attempts", "start_at"}
 
 
-class Engine:
-    """Makes statements, runs them, and looks at what they did. Each is undone again."""
+class Fuzzer:
+    """Generates statements, runs them, checks their effects, and rolls each one back."""
 
     name: str
     values: tuple[str, ...]
     optional: frozenset[tuple[str, str]]
-    native: re.Pattern[str]  # errors of the engine itself that may come of wrong values
+    native_errors: re.Pattern[str]  # The engine's own errors that invalid values may cause.
 
-    def __init__(self, face: Any) -> None:
-        self.face = face
+    def __init__(self, driver: Any) -> None:
+        self.driver = driver
         self.calls = CALLS[self.name]
         self.outcomes: Counter[str] = Counter()
         self.before = self.state()
 
-    def call(self, rng: Random) -> tuple[str, list[str]]:
-        """A call, and which of its arguments to give."""
+    def choose_call(self, rng: Random) -> tuple[str, list[str]]:
+        """Return a random operation and the names of the arguments to pass."""
         call = rng.choice(list(self.calls))
         given = []
         for argument in self.calls[call]:
@@ -184,84 +187,90 @@ class Engine:
         return call, given
 
     def arguments(self, rng: Random, names: list[str]) -> list[str]:
-        """Their values: one of them wrong, mostly, or any."""
+        """Return a value for each argument. Usually exactly one of them is invalid."""
         bad = rng.sample(names, min(1, len(names)))
         if rng.random() < 0.4:
             bad = [name for name in names if rng.random() < 0.3]
-        return [self.value(rng, name, good=name not in bad) for name in names]
+        return [self.value(rng, name, valid=name not in bad) for name in names]
 
-    def value(self, rng: Random, argument: str, *, good: bool) -> str:
-        if good:
-            text = rng.choice(GOOD[argument])
-            return self.instant(text[1:-1]) if text.startswith("{") else text
+    def value(self, rng: Random, argument: str, *, valid: bool) -> str:
+        if valid:
+            text = rng.choice(VALID_VALUES[argument])
+            return self.timestamp(text[1:-1]) if text.startswith("{") else text
         if rng.random() < 0.003:
             return rng.choice(HUGE[self.name])
-        # Of the right type, mostly, and wrong only by its value.
-        near = NUMBERS if re.search(NUMERIC, argument) else TEXTS
-        return rng.choice(rng.choice((near, near, NUMBERS, TEXTS, self.values)))
+        # Prefer values of the right type, which get past the engine's type checks.
+        same_type = NUMBERS if re.search(NUMERIC, argument) else TEXTS
+        return rng.choice(rng.choice((same_type, same_type, NUMBERS, TEXTS, self.values)))
 
-    def instant(self, seconds: str) -> str:
+    def timestamp(self, seconds: str) -> str:
         raise NotImplementedError
 
-    def try_one(self, rng: Random) -> str:
-        """Run a statement, and say what is wrong with what came of it."""
+    def fuzz_once(self, rng: Random) -> str:
+        """Run one random statement. Return a description of its problems, or "" if none."""
         statement = self.statement(rng)
-        answer, error, after, jobs = self.run(statement)
-        wrong = list(unsound(jobs))
+        had_effect, error, after, jobs = self.run(statement)
+        problems = list(invariant_violations(jobs))
         code = error and re.match(r"AK00[1-4]", error)
-        if error and not code and not self.native.match(error):
-            wrong.append(f"the error {error}")
-        if not answer and after != self.before:
-            wrong += [f"the change {row:.300}" for row in sorted(after ^ self.before)]
-        outcome = code[0] if code else "native" if error else "accepted" if answer else "no effect"
+        if error and not code and not self.native_errors.match(error):
+            problems.append(f"unexpected error {error}")
+        if not had_effect and after != self.before:
+            problems += [f"unexpected change {row:.300}" for row in sorted(after ^ self.before)]
+        outcome = (
+            code[0] if code else "native" if error else "accepted" if had_effect else "no effect"
+        )
         self.outcomes[outcome] += 1
-        return "\n  ".join([f"{statement:.2000}", *wrong]) if wrong else ""
+        return "\n  ".join([f"{statement:.2000}", *problems]) if problems else ""
 
     def statement(self, rng: Random) -> str:
         raise NotImplementedError
 
     def run(self, statement: str) -> tuple[bool, str | None, set[str], list[Row]]:
-        """Whether it did anything, or its error; all rows and the jobs after it. Then undo it."""
+        """Run a statement and roll it back.
+
+        Return whether it had an effect, its error if any, and all rows and all jobs as they were
+        after the statement.
+        """
         raise NotImplementedError
 
     def state(self) -> set[str]:
-        """All rows of all tables, with the types of their values."""
+        """Return the rows of the tables as strings, in a form that preserves value types."""
         raise NotImplementedError
 
 
-class PostgresEngine(Engine):
+class PostgresFuzzer(Fuzzer):
     name = "postgres"
-    values = POSTGRES
+    values = POSTGRES_VALUES
     optional = frozenset({("fire_schedules", "name")})
-    native = re.compile(
-        r"42883|"  # no function takes such a type
-        r"42804|42846|42P18|42725|"  # types that do not go together, or tell too little
-        r"22003|22P02|22007|22008|22021|22P05|22023|"  # no value of the type
-        r"54000|42601"  # no text
+    native_errors = re.compile(
+        r"42883|"  # no function accepts these types
+        r"42804|42846|42P18|42725|"  # mismatched or ambiguous types
+        r"22003|22P02|22007|22008|22021|22P05|22023|"  # invalid value for the type
+        r"54000|42601"  # invalid string literal or character
     )
 
-    def instant(self, seconds: str) -> str:
+    def timestamp(self, seconds: str) -> str:
         return f"to_timestamp({seconds})"
 
     def statement(self, rng: Random) -> str:
-        call, names = self.call(rng)
+        call, names = self.choose_call(rng)
         values = self.arguments(rng, names)
         named = ", ".join(f"{n} => {value}" for n, value in zip(names, values, strict=True))
         return f"SELECT * FROM alkstore.{call}({named})"
 
     def run(self, statement: str) -> tuple[bool, str | None, set[str], list[Row]]:
-        connection = self.face.connection
+        connection = self.driver.connection
         connection.execute("BEGIN")
         try:
             rows = connection.execute(statement.encode()).fetchall()
-            answer = any(any(row) for row in rows) and not re.search(READS, statement)
-            answer |= "alkstore.check_in(" in statement  # which says nothing
-            after, jobs = self.state(), self.face.jobs()
+            had_effect = any(any(row) for row in rows) and not re.search(READ_ONLY_CALLS, statement)
+            had_effect |= "alkstore.check_in(" in statement  # check_in returns no result.
+            after, jobs = self.state(), self.driver.jobs()
         except psycopg.Error as error:
             connection.execute("ROLLBACK")
             return False, f"{error.sqlstate} {error}", self.state(), []
         connection.execute("ROLLBACK")
-        return answer, None, after, jobs
+        return had_effect, None, after, jobs
 
     def state(self) -> set[str]:
         tables = [
@@ -274,26 +283,26 @@ class PostgresEngine(Engine):
             "_activity",
         ]
         rows = (f"SELECT '{table}' || t::text FROM alkstore.{table} t" for table in tables)
-        return {text for (text,) in self.face.run(" UNION ALL ".join(rows))}
+        return {text for (text,) in self.driver.run(" UNION ALL ".join(rows))}
 
 
-READS = r"^SELECT \* FROM alkstore\.(get_job|next_due|wake_channel|mute|outbox_get_job)\("
+READ_ONLY_CALLS = r"^SELECT \* FROM alkstore\.(get_job|next_due|wake_channel|mute|outbox_get_job)\("
 
 
-class SqliteEngine(Engine):
+class SqliteFuzzer(Fuzzer):
     name = "sqlite"
-    values = SQLITE
+    values = SQLITE_VALUES
     optional = frozenset(
         {("fire_schedules", "name"), ("enqueue", "job_id")}
         | {(call, "outbox") for call in ("enqueue", "claim", "cancel", "sweep_expired")}
     )
-    native = re.compile("datatype mismatch")  # a job_id that is no number
+    native_errors = re.compile("datatype mismatch")  # a non-numeric job_id
 
-    def instant(self, seconds: str) -> str:
+    def timestamp(self, seconds: str) -> str:
         return seconds
 
     def statement(self, rng: Random) -> str:
-        call, names = self.call(rng)
+        call, names = self.choose_call(rng)
         conflict = rng.choice(("", "", "", " OR IGNORE", " OR REPLACE", " OR FAIL", " OR ABORT"))
         insert = f"INSERT{conflict} INTO alkstore_{call}"
         if not names:
@@ -303,18 +312,18 @@ class SqliteEngine(Engine):
         return f"{insert}({', '.join(names)}) VALUES {values} RETURNING *"
 
     def run(self, statement: str) -> tuple[bool, str | None, set[str], list[Row]]:
-        connection = self.face.connection
+        connection = self.driver.connection
         connection.execute("SAVEPOINT one")
         try:
-            answer, error = bool(connection.execute(statement).fetchall()), None
+            had_effect, error = bool(connection.execute(statement).fetchall()), None
         except sqlite3.Error as caught:
-            answer, error = False, str(caught)
-        after, jobs = self.state(), self.face.jobs()
+            had_effect, error = False, str(caught)
+        after, jobs = self.state(), self.driver.jobs()
         connection.execute("ROLLBACK TO one")
         connection.execute("RELEASE one")
         if re.search(r"alkstore_(claim|sweep_expired|fire_schedules)\b", statement) and not error:
-            answer = after != self.before  # a row back says nothing
-        return answer, error, after, jobs
+            had_effect = after != self.before  # These calls return a row even when they do nothing.
+        return had_effect, error, after, jobs
 
     def state(self) -> set[str]:
         tables = [
@@ -331,17 +340,17 @@ class SqliteEngine(Engine):
         return {
             table + repr(row)
             for table in tables
-            for row in self.face.run(f"SELECT * FROM __alkstore_{table}")
+            for row in self.driver.run(f"SELECT * FROM __alkstore_{table}")
         }
 
 
-def unsound(jobs: list[Row]) -> Iterator[str]:
-    """What no job may be, whatever was asked for."""
+def invariant_violations(jobs: list[Row]) -> Iterator[str]:
+    """Yield a message for each stored value that no job may have."""
     for row in jobs:
         job = dict(zip(JOB_COLUMNS, row, strict=True))
-        for name, least in LEAST.items():
+        for name, minimum in MINIMUMS.items():
             value = job[name]
-            if value is not None and not (type(value) is int and least <= value < 2**31):
+            if value is not None and not (type(value) is int and minimum <= value < 2**31):
                 yield f"job {job['job_id']} has {name} {value!r:.100}"
         for name in ("queue", "payload", "worker_id", "retry_error", "last_error"):
             if not isinstance(job[name], str | None):
@@ -350,32 +359,36 @@ def unsound(jobs: list[Row]) -> Iterator[str]:
             yield f"job {job['job_id']} is in queue {job['queue']!r:.300}"
 
 
-LEAST = {
+MINIMUMS = {
     "priority": -(2**31), "max_attempts": 1, "visibility_timeout_s": 1, "backoff_base_s": 0,
     "dead_letter_retention_s": 0,
 }  # fmt: skip
 
 
-def prepare(face: Postgres | Sqlite) -> None:
-    """Jobs 1 to 9: pending, held, lapsed, two dead, expired, delayed, of another queue, of o."""
-    face.set_now(NOW)
+def prepare(driver: Postgres | Sqlite) -> None:
+    """Create the jobs, schedule and lock that VALID_VALUES refers to.
+
+    Job 1 is pending, 2 processing, 3 lapsed, 4 and 5 dead, 6 expired and 7 delayed. Job 8 is in
+    another queue, and job 9 is in the outbox "o".
+    """
+    driver.set_now(NOW)
     options: dict[str, int | None] = {"visibility_timeout_s": 1000, "max_attempts": 1}
     for more in ({}, {}, {"visibility_timeout_s": 1}, {}, {"dead_letter_retention_s": 0}):
-        face.enqueue("q", "1", {**options, **more})
-    face.claim("q", "w", 5)
-    face.settle("release", "q", 1, 1)
-    face.settle("fail", "q", 4, 1, "boom")
-    face.settle("fail", "q", 5, 1, "boom")
-    face.enqueue("q", "6", {"expires_s": 1})
-    face.enqueue("q", "7", {"delay_s": 2_000_000})
-    face.enqueue("other", "8", options)
-    if isinstance(face, Postgres):
-        face.run("SELECT alkstore.outbox_enqueue('o', '9')")
-        face.run("SELECT alkstore.schedule('s', '@every 5s', 'q', '8')")
-        face.run("SELECT alkstore.acquire_lock('l', 'w', 1000)")
+        driver.enqueue("q", "1", {**options, **more})
+    driver.claim("q", "w", 5)
+    driver.settle("release", "q", 1, 1)
+    driver.settle("fail", "q", 4, 1, "boom")
+    driver.settle("fail", "q", 5, 1, "boom")
+    driver.enqueue("q", "6", {"expires_s": 1})
+    driver.enqueue("q", "7", {"delay_s": 2_000_000})
+    driver.enqueue("other", "8", options)
+    if isinstance(driver, Postgres):
+        driver.run("SELECT alkstore.outbox_enqueue('o', '9')")
+        driver.run("SELECT alkstore.schedule('s', '@every 5s', 'q', '8')")
+        driver.run("SELECT alkstore.acquire_lock('l', 'w', 1000)")
     else:
-        face.run("INSERT INTO alkstore_enqueue(outbox, payload) VALUES ('o', '9')")
+        driver.run("INSERT INTO alkstore_enqueue(outbox, payload) VALUES ('o', '9')")
         columns, values = "name, spec, queue, payload", "'s', '@every 5s', 'q', '8'"
-        face.run(f"INSERT INTO alkstore_schedule({columns}) VALUES ({values})")
-        face.run("INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'w', 1000)")
-    face.set_now(NOW + 10)
+        driver.run(f"INSERT INTO alkstore_schedule({columns}) VALUES ({values})")
+        driver.run("INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'w', 1000)")
+    driver.set_now(NOW + 10)

@@ -1,4 +1,4 @@
-"""The processes at work: producers, workers, janitors. Each does random things until its time."""
+"""The job workload in raw SQL: producers, workers and janitors that make random calls."""
 
 from __future__ import annotations
 
@@ -11,13 +11,20 @@ from typing import Any
 
 import alkstore
 from alkstore import Store
-from tests.model.faces import reach
-from tests.torture.actor import Actor
-from tests.torture.database import DEAD_JOBS_VIEW, HANDLED, JOBS_VIEW, QUEUES, SENT, errors
-from tests.torture.streams import Publisher, Reader
+from tests.model.drivers import dispatch
+from tests.torture.base_actor import Actor
+from tests.torture.database import (
+    BINDING_QUEUES,
+    DEAD_JOBS_VIEW,
+    JOBS_VIEW,
+    OUTBOX_QUEUE,
+    QUEUES,
+    classify_errors,
+)
+from tests.torture.stream_workload import Publisher, Reader
 
-ENOUGH = 600  # live jobs, after which producers wait
-MESSAGE_STAMPS = {
+MAX_LIVE_JOBS = 600  # Producers wait while there are more live jobs than this.
+OUTBOX_DEFAULTS = {
     "visibility_timeout_s": 300, "backoff_base_s": 5, "dead_letter_retention_s": None,
 }  # fmt: skip
 
@@ -27,18 +34,18 @@ def payload(token: str) -> str:
 
 
 class Producer(Actor):
-    """Enqueues, mostly in transactions with a row of business of its own for each job."""
+    """Enqueues jobs, usually in a transaction that also inserts a business row for each job."""
 
     store: Store | None = None
 
     def step(self) -> None:
-        if self.store is None and SENT in self.queues:
-            with errors():
+        if self.store is None and OUTBOX_QUEUE in self.queues:
+            with classify_errors():
                 self.store = alkstore.open(self.url)
         queue = self.rng.choice(self.queues)
         if queue == "commanded" and self.rng.random() < 0.7:
-            return  # a process for each takes its time
-        if len(self.live()) > ENOUGH:
+            return  # This queue is slow, because each job starts a process.
+        if len(self.live_job_ids()) > MAX_LIVE_JOBS:
             time.sleep(0.2)
             return
         if self.rng.random() < 0.3:
@@ -53,10 +60,10 @@ class Producer(Actor):
 
     def enqueue(self, queue: str, *, business: bool) -> None:
         choice = self.rng.choice
-        # Unlike those of all other rounds, whose dead jobs are there still.
-        stem = f"{self.round} {self.journal.actor} {self.journal.calls}"
-        tokens = [f"{stem} {n}" for n in range(choice((1, 1, 1, 2, 7)))]
-        o: dict[str, Any] = {
+        # Tokens include the round, because dead jobs from earlier rounds remain.
+        prefix = f"{self.round} {self.journal.actor} {self.journal.calls}"
+        tokens = [f"{prefix} {n}" for n in range(choice((1, 1, 1, 2, 7)))]
+        options: dict[str, Any] = {
             "delay_s": choice((None, None, None, 0, 1, 5)),
             "run_at": choice((None, None, None, int(time.time()) - 100)),
             "priority": choice((None, None, -1, 1, 2)),
@@ -67,46 +74,51 @@ class Producer(Actor):
             "dead_letter_retention_s": choice((None, None, 0, 10)),
         }
         if choice((False, False, True)):
-            # What would end it without a trace is left out, so that its turn can be told.
-            o |= dict.fromkeys(("delay_s", "run_at", "expires_s", "dead_letter_retention_s"))
-            o |= {"serial_key": choice(("s", "t")), "max_attempts": 9}
+            # Omit options that could delay or remove the job without a journal entry, so that the
+            # audit can work out which job of the key may run.
+            options |= dict.fromkeys(("delay_s", "run_at", "expires_s", "dead_letter_retention_s"))
+            options |= {"serial_key": choice(("s", "t")), "max_attempts": 9}
         if choice((False, False, False, True)):
             tokens = tokens[:1]
-            o["unique_key"] = choice(("u", "v"))
-        given = dict(o)
-        if queue == SENT:
+            options["unique_key"] = choice(("u", "v"))
+        outbox_options = dict(options)
+        if queue == OUTBOX_QUEUE:
             tokens = tokens[:1]
-            for name, stamp in MESSAGE_STAMPS.items():
-                o[name] = stamp
-                del given[name]
+            for name, default in OUTBOX_DEFAULTS.items():
+                options[name] = default
+                del outbox_options[name]
         payloads = [payload(token) for token in tokens]
-        arguments = {"queue": queue, "tokens": tokens, "options": o, "business": business}
-        if queue == SENT:
-            self.call("enqueue", lambda: [self.send(payloads[0], given)], **arguments)
+        arguments = {"queue": queue, "tokens": tokens, "options": options, "business": business}
+        if queue == OUTBOX_QUEUE:
+            self.call("enqueue", lambda: [self.send(payloads[0], outbox_options)], **arguments)
         elif len(tokens) == 1:
-            self.call("enqueue", lambda: [self.face.enqueue(queue, payloads[0], o)], **arguments)
+            self.call(
+                "enqueue", lambda: [self.driver.enqueue(queue, payloads[0], options)], **arguments
+            )
         else:
-            self.call("enqueue", lambda: self.face.enqueue_batch(queue, payloads, o), **arguments)
+            self.call(
+                "enqueue", lambda: self.driver.enqueue_batch(queue, payloads, options), **arguments
+            )
         if business:
-            self.do_business(tokens)
+            self.insert_business_rows(tokens)
 
-    def send(self, text: str, o: dict[str, Any]) -> int | None:
-        """A message, through the package, in the transaction that there is, or none."""
+    def send(self, text: str, options: dict[str, Any]) -> int | None:
+        """Enqueue an outbox message through the binding, in the current transaction if any."""
         assert self.store is not None
-        at = o["run_at"] and datetime.fromtimestamp(o["run_at"], UTC)
-        options: dict[str, Any] = o | {"run_at": at}
+        run_at = options["run_at"] and datetime.fromtimestamp(options["run_at"], UTC)
+        options = options | {"run_at": run_at}
         outbox = self.store.outbox("sent")
         raw = alkstore.RawJson(text)
-        message: int | None = outbox.enqueue(raw, **options, tx=self.face.connection)
+        message: int | None = outbox.enqueue(raw, **options, tx=self.driver.connection)
         return message
 
 
 class Worker(Actor):
-    """Claims, settles, forgets, comes too late; some of it in transactions that may roll back."""
+    """Claims jobs and settles them on time, late or never, sometimes inside a transaction."""
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
-        self.handles: list[tuple[str, int, int]] = []  # all that it ever had, good or not
+        self.handles: list[tuple[str, int, int]] = []  # Recent claims, including stale ones.
 
     def step(self) -> None:
         if self.rng.random() < 0.15:
@@ -123,11 +135,11 @@ class Worker(Actor):
             self.settle()
 
     def claim(self, queue: str, n: int | None) -> int:
-        # Two processes may use one name: it must not matter.
+        # Sharing a worker ID between processes must be harmless.
         worker = self.rng.choice((self.journal.actor, "worker"))
         rows = self.call(
             "claim",
-            lambda: reach(self.face, queue, "claim", worker, n),
+            lambda: dispatch(self.driver, queue, "claim", worker, n),
             queue=queue,
             worker=worker,
             n=n,
@@ -136,7 +148,7 @@ class Worker(Actor):
         return len(rows)
 
     def settle(self) -> None:
-        # The newest is the likeliest to be good still; any one else is good for a refusal.
+        # The newest claim is the most likely to be valid. Older ones test rejection.
         position = -1 if self.rng.random() < 0.7 else self.rng.randrange(len(self.handles))
         handle = self.handles[position]
         queue = handle[0]
@@ -153,7 +165,7 @@ class Worker(Actor):
             pairs = [(id, attempt) for _, id, attempt in batch]
             self.call(
                 "ack_batch",
-                lambda: self.face.ack_batch(queue, [p[0] for p in pairs], [p[1] for p in pairs]),
+                lambda: self.driver.ack_batch(queue, [p[0] for p in pairs], [p[1] for p in pairs]),
                 queue=queue,
                 claims=pairs,
             )
@@ -167,7 +179,7 @@ class Worker(Actor):
     def settle_one(self, call: str, queue: str, id: int, attempt: int, *more: Any) -> None:
         self.call(
             call,
-            lambda: self.face.settle(call, queue, id, attempt, *more),
+            lambda: self.driver.settle(call, queue, id, attempt, *more),
             queue=queue,
             claim=(id, attempt),
             more=more,
@@ -175,56 +187,63 @@ class Worker(Actor):
 
 
 class Janitor(Actor):
-    """Sweeps, cancels, revives, discards, pauses, and looks whether a job is anywhere twice."""
+    """Sweeps, cancels, revives, discards and pauses, and checks for duplicate job IDs."""
 
     def step(self) -> None:
         queue = self.rng.choice(self.queues)
-        what = self.rng.random()
-        if what < 0.4:
+        roll = self.rng.random()
+        if roll < 0.4:
             self.sweep(queue)
-        elif what < 0.5:
+        elif roll < 0.5:
             self.cancel(queue)
-        elif what < 0.7:
-            self.of_dead(self.rng.choice(("revive", "revive", "discard")), queue)
-        elif what < 0.8:
+        elif roll < 0.7:
+            self.revive_or_discard(self.rng.choice(("revive", "revive", "discard")), queue)
+        elif roll < 0.8:
             self.pause_and_resume(queue)
         else:
-            twice = "SELECT job_id FROM {} GROUP BY job_id HAVING count(*) > 1"
-            self.call("look", lambda: self.face.run(twice.format(JOBS_VIEW[self.engine])))
+            duplicates = "SELECT job_id FROM {} GROUP BY job_id HAVING count(*) > 1"
+            self.call(
+                "find_duplicates",
+                lambda: self.driver.run(duplicates.format(JOBS_VIEW[self.engine])),
+            )
         self.pause(0.3)
 
     def sweep(self, queue: str) -> tuple[int, int]:
         expired, pruned = self.call(
-            "sweep_expired", lambda: reach(self.face, queue, "sweep_expired"), queue=queue
+            "sweep_expired", lambda: dispatch(self.driver, queue, "sweep_expired"), queue=queue
         )
         return expired, pruned
 
     def cancel(self, queue: str) -> None:
-        if ids := self.live():
+        if ids := self.live_job_ids():
             id = self.rng.choice(ids)
-            self.call("cancel", lambda: reach(self.face, queue, "cancel", id), queue=queue, id=id)
+            self.call(
+                "cancel", lambda: dispatch(self.driver, queue, "cancel", id), queue=queue, id=id
+            )
 
-    def of_dead(self, call: str, queue: str) -> None:
-        """One that died in this round."""
+    def revive_or_discard(self, call: str, queue: str) -> None:
+        """Revive or discard a random job that died in this round."""
         sql = f"SELECT job_id, CAST(payload AS text) FROM {DEAD_JOBS_VIEW[self.engine]}"
-        with errors():
-            rows = self.face.run(f"{sql} WHERE queue = '{queue}'")
+        with classify_errors():
+            rows = self.driver.run(f"{sql} WHERE queue = '{queue}'")
         if ids := [id for id, text in rows if f'"{self.round} ' in text]:
             id = self.rng.choice(ids)
-            self.call(call, lambda: self.face.of_dead(call, queue, id), queue=queue, id=id)
+            self.call(
+                call, lambda: self.driver.revive_or_discard(call, queue, id), queue=queue, id=id
+            )
 
     def pause_and_resume(self, queue: str) -> None:
-        """The answer is since when and until when it was paused for certain."""
+        """Pause a queue briefly, and journal the interval in which it was certainly paused."""
 
-        def do() -> list[float]:
-            self.face.switch("pause", queue)
+        def action() -> list[float]:
+            self.driver.set_paused("pause", queue)
             since = time.time()
             self.pause(1)
             until = time.time()
-            self.face.switch("resume", queue)
+            self.driver.set_paused("resume", queue)
             return [since, until]
 
-        self.call("pause", do, queue=queue)
+        self.call("pause", action, queue=queue)
 
 
 ROLES = {
@@ -234,11 +253,11 @@ ROLES = {
 
 
 def run(
-    role: str, engine: str, url: str, folder: Path, name: str, until: float, package: bool
+    role: str, engine: str, url: str, folder: Path, name: str, until: float, use_binding: bool
 ) -> None:
-    """The whole life of a process."""
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the one that started us ends us
-    queues = QUEUES if role == "worker" or not package else QUEUES + HANDLED
+    """Run one workload process until the timestamp `until`."""
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # The parent process handles shutdown.
+    queues = QUEUES if role == "worker" or not use_binding else QUEUES + BINDING_QUEUES
     actor = ROLES[role](engine, url, folder, name, queues)
     try:
         actor.work(until)

@@ -1,4 +1,4 @@
-"""The Python package as a face: calls go by it, the looking by a raw face."""
+"""A driver that makes its calls through the Python binding."""
 
 from __future__ import annotations
 
@@ -9,29 +9,38 @@ from typing import Any
 
 import alkstore
 from alkstore.consume.large_payloads import claim_jobs
-from tests.model.faces import CLAIM_COLUMNS, JOB_COLUMNS, OUTBOX, Face, Look, Postgres, Row, Sqlite
+from tests.model.drivers import (
+    CLAIM_COLUMNS,
+    JOB_COLUMNS,
+    OUTBOX,
+    Driver,
+    Postgres,
+    Row,
+    Snapshot,
+    Sqlite,
+)
 
-STAMPS = ("visibility_timeout_s", "backoff_base_s", "dead_letter_retention_s")
+QUEUE_OPTIONS = ("visibility_timeout_s", "backoff_base_s", "dead_letter_retention_s")
 
 
-class Package(Face):
-    """The Python package over a raw face, which goes on to do the looking."""
+class BindingDriver(Driver):
+    """Calls the binding where it can, and delegates everything else to a raw SQL driver."""
 
     def __init__(self, raw: Postgres | Sqlite, target: str) -> None:
         self._raw = raw
         self._own_connection = raw.connection
         self._store = alkstore.open(target)
         self._tx: alkstore.Transaction | None = None
-        self._block: AbstractContextManager[alkstore.Transaction] | None = None
+        self._tx_context: AbstractContextManager[alkstore.Transaction] | None = None
         self._handles: dict[tuple[int, int], alkstore.JobHandle] = {}
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._raw, name)
 
-    def _jobs(self, name: str, **stamps: int | None) -> Any:
+    def _jobs(self, name: str, **queue_options: int | None) -> Any:
         if self.kind == "outbox":
             return self._store.outbox(name)
-        return self._store.queue(name, max_attempts=None, **stamps)
+        return self._store.queue(name, max_attempts=None, **queue_options)
 
     def close(self) -> None:
         self._store.close()
@@ -42,23 +51,26 @@ class Package(Face):
         self._raw.reset()
 
     def run(self, sql: str, *values: Any) -> list[Row]:
-        """Transactions go by the package; in one, the looking must see what it did."""
+        """Run SQL, mapping BEGIN, COMMIT and ROLLBACK to the binding's transactions.
+
+        During a transaction the raw driver shares its connection, to see uncommitted changes.
+        """
         if sql == "BEGIN":
-            self._block = self._store.transaction()
-            self._tx = self._block.__enter__()
+            self._tx_context = self._store.transaction()
+            self._tx = self._tx_context.__enter__()
             self._raw.connection = self._tx.connection
-        elif sql in ("COMMIT", "ROLLBACK") and self._block is not None:
+        elif sql in ("COMMIT", "ROLLBACK") and self._tx_context is not None:
             self._raw.connection = self._own_connection
-            block, self._block, self._tx = self._block, None, None
-            undo = _Undo() if sql == "ROLLBACK" else None
-            with suppress(_Undo):
-                block.__exit__(type(undo) if undo else None, undo, None)
+            context, self._tx_context, self._tx = self._tx_context, None, None
+            rollback = _Rollback() if sql == "ROLLBACK" else None
+            with suppress(_Rollback):
+                context.__exit__(type(rollback) if rollback else None, rollback, None)
         else:
             return self._raw.run(sql, *values)
         return []
 
-    def refusal(self, call: Callable[[], Any]) -> str | None:
-        """The code of its error, which is raised before any SQL is; None: there was none."""
+    def error_code(self, call: Callable[[], Any]) -> str | None:
+        """Return "AK001" if the binding rejects a name, which it does before running any SQL."""
         try:
             call()
         except alkstore.InvalidName:
@@ -69,24 +81,24 @@ class Package(Face):
         return self.enqueue_batch(queue, [payload], options)[0]
 
     def enqueue_batch(self, queue: str, payloads: list[str], options: dict[str, Any]) -> Any:
-        stamps = {name: options[name] for name in STAMPS if name in options}
-        here = self._jobs(queue, **stamps)
-        options = {name: value for name, value in options.items() if name not in stamps}
-        options["run_at"] = _instant(options["run_at"])
+        queue_options = {name: options[name] for name in QUEUE_OPTIONS if name in options}
+        target = self._jobs(queue, **queue_options)
+        options = {name: value for name, value in options.items() if name not in queue_options}
+        options["run_at"] = _to_datetime(options["run_at"])
         texts = [alkstore.RawJson(payload) for payload in payloads]
         if len(texts) == 1:
-            return [here.enqueue(texts[0], **options, tx=self._tx)]
-        return here.enqueue_batch(texts, **options, tx=self._tx)
+            return [target.enqueue(texts[0], **options, tx=self._tx)]
+        return target.enqueue_batch(texts, **options, tx=self._tx)
 
     def claim(self, queue: str, worker_id: str, n: int | None) -> list[Row]:
         jobs = self._jobs(queue)
-        if self.kind == "outbox":  # as Outbox.run does
+        if self.kind == "outbox":  # An outbox has no public claim method.
             call = claim_jobs(self._store, jobs._queue, worker_id, n, self._tx)
             handles = call(self._store._engine.execute)
         else:
             handles = jobs.claim_batch(worker_id, n, tx=self._tx)
         self._handles.update({(handle.id, handle.attempt): handle for handle in handles})
-        return [row(handle) for handle in handles]
+        return [job_row(handle) for handle in handles]
 
     def settle(self, call: str, queue: str, id: int, attempt: int | None, *more: Any) -> bool:
         handle = self._handles.get((id, attempt or 0))
@@ -108,14 +120,14 @@ class Package(Face):
     def cancel(self, queue: str, id: int) -> bool:
         return bool(self._jobs(queue).cancel(id, tx=self._tx))
 
-    def of_dead(self, call: str, queue: str, id: int) -> bool:
-        return bool(getattr(self._named(queue), call)([id], tx=self._tx))
+    def revive_or_discard(self, call: str, queue: str, id: int) -> bool:
+        return bool(getattr(self._by_stored_name(queue), call)([id], tx=self._tx))
 
-    def switch(self, call: str, queue: str) -> bool:
-        return bool(getattr(self._named(queue), call)(tx=self._tx))
+    def set_paused(self, call: str, queue: str) -> bool:
+        return bool(getattr(self._by_stored_name(queue), call)(tx=self._tx))
 
-    def _named(self, queue: str) -> Any:
-        """By its name in the database."""
+    def _by_stored_name(self, queue: str) -> Any:
+        """Return the Queue or Outbox for a queue name as the database stores it."""
         if queue.startswith(OUTBOX):
             return self._store.outbox(queue.removeprefix(OUTBOX))
         return self._store.queue(queue)
@@ -126,7 +138,7 @@ class Package(Face):
     def schedule(self, name: str, spec: str, queue: str, payload: str, *options: Any) -> Any:
         names = ("priority", "max_attempts", "expires_s", "start_at", "unique_key", "serial_key")
         named = dict(zip(names, options, strict=True))
-        named["start_at"] = _instant(named["start_at"])
+        named["start_at"] = _to_datetime(named["start_at"])
         text = alkstore.RawJson(payload)
         boundary = self._store.schedule(name, spec, queue, text, **named, tx=self._tx)
         return _unix_seconds(boundary)
@@ -135,32 +147,32 @@ class Package(Face):
         return self._store.unschedule(name, tx=self._tx)
 
     def fire_schedules(self, name: str | None) -> list[Row]:
-        if self._tx is not None:  # of which the package's knows nothing
+        if self._tx is not None:  # Store.fire_schedules takes no transaction.
             return self._raw.fire_schedules(name)
         fired = self._store.fire_schedules(name)
         return [(f.job_id, f.name, f.queue, _unix_seconds(f.boundary)) for f in fired]
 
-    def look(self, queue: str, id: int, queues: Sequence[str]) -> Look:
-        jobs, _, stats, due = self._raw.look(queue, id, queues)
+    def snapshot(self, queue: str, id: int, queues: Sequence[str]) -> Snapshot:
+        jobs, _, stats, due = self._raw.snapshot(queue, id, queues)
         job = self._jobs(queue).get_job(id, tx=self._tx)
         for position, q in enumerate(queues):
             if not q.startswith(OUTBOX):
                 due[position] = _unix_seconds(self._store.queue(q).next_due(tx=self._tx))
-        return jobs, [row(job, JOB_COLUMNS)] if job else [], stats, due
+        return jobs, [job_row(job, JOB_COLUMNS)] if job else [], stats, due
 
 
 def _unix_seconds(value: Any) -> Any:
     return int(value.timestamp()) if isinstance(value, datetime) else value
 
 
-def row(job: alkstore.Job, columns: list[str] = CLAIM_COLUMNS) -> Row:
+def job_row(job: alkstore.Job, columns: list[str] = CLAIM_COLUMNS) -> Row:
     renamed = {"job_id": "id", "payload": "payload_text"}
     return tuple(_unix_seconds(getattr(job, renamed.get(column, column))) for column in columns)
 
 
-class _Undo(Exception):
+class _Rollback(Exception):
     pass
 
 
-def _instant(unix_seconds: int | None) -> datetime | None:
+def _to_datetime(unix_seconds: int | None) -> datetime | None:
     return None if unix_seconds is None else datetime.fromtimestamp(unix_seconds, UTC)

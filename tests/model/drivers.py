@@ -1,6 +1,6 @@
-"""One way of speaking for both engines, by raw SQL; package.py speaks it through the package.
+"""Drivers that give PostgreSQL and SQLite the same Python interface, using raw SQL.
 
-Rows and instants come back alike: instants as unix seconds, jobs with the columns of the view jobs.
+Both return timestamps as Unix seconds, and jobs as tuples with the columns of the `jobs` view.
 """
 
 from __future__ import annotations
@@ -26,37 +26,39 @@ JOB_COLUMNS = [
     "run_at", "expires_at", "claimed_at", "claim_expires_at", "retry_error", "last_error",
     "died_at", "released", "condition", "unique_key", "serial_key",
 ]  # fmt: skip
-OUTBOX = "__alkstore_outbox_"  # and the name of an outbox: the queue of its messages
+OUTBOX = "__alkstore_outbox_"  # Prefix of the reserved queue that stores an outbox's messages.
 STATS = (*CONDITIONS, "paused")
 
 Row = tuple[Any, ...]
-Look = tuple[list[Row], list[Row], list[Row], list[int | None]]  # jobs, one job, stats, next due
+# All jobs, the requested job, queue statistics, and each queue's next due time.
+Snapshot = tuple[list[Row], list[Row], list[Row], list[int | None]]
 
 
-class Face:
+class Driver:
     kind = "queue"
 
     @property
     def outbox(self) -> Self:
-        """The same calls, on outboxes."""
-        twin = object.__new__(type(self))
-        vars(twin).update(vars(self), kind="outbox")
-        return twin
+        """A copy of this driver whose calls address outboxes instead of queues."""
+        clone = object.__new__(type(self))
+        vars(clone).update(vars(self), kind="outbox")
+        return clone
 
 
-def reach(face: Any, queue: str, call: str, *arguments: Any) -> Any:
-    """Call on a queue or, given its reserved name, on an outbox."""
+def dispatch(driver: Any, queue: str, call: str, *arguments: Any) -> Any:
+    """Call a driver method on a queue, or on an outbox if `queue` has the reserved prefix."""
     if queue.startswith(OUTBOX):
-        face, queue = face.outbox, queue.removeprefix(OUTBOX)
-    return getattr(face, call)(queue, *arguments)
+        driver, queue = driver.outbox, queue.removeprefix(OUTBOX)
+    return getattr(driver, call)(queue, *arguments)
 
 
-class Postgres(Face, streams.Postgres):
-    """Raw SQL."""
+class Postgres(Driver, streams.Postgres):
+    """The raw SQL driver for PostgreSQL."""
 
-    turns_late = True  # a job behind another of its key is ready until a claim has met it
+    # A job blocked by its serial_key is reported as ready until a claim reaches it.
+    blocks_lazily = True
 
-    STOPPED_CLOCK = """
+    FROZEN_CLOCK = """
         CREATE TABLE test_clock (now timestamptz NOT NULL);
         INSERT INTO test_clock VALUES (now());
         CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz
@@ -90,8 +92,8 @@ class Postgres(Face, streams.Postgres):
     def set_now(self, now: int) -> None:
         self.run("UPDATE test_clock SET now = to_timestamp(%s)", now)
 
-    def refusal(self, call: Callable[[], Any]) -> str | None:
-        """The code of its error; None: there was none."""
+    def error_code(self, call: Callable[[], Any]) -> str | None:
+        """Run `call` and return the code of its error, or None if it succeeds."""
         try:
             with self.connection.transaction():
                 call()
@@ -142,12 +144,11 @@ class Postgres(Face, streams.Postgres):
         sql = f"SELECT expired, pruned FROM {self._function('sweep_expired')}(%s)"
         return self.run(sql, queue)[0]
 
-    def of_dead(self, call: str, queue: str, id: int) -> bool:
-        """revive or discard."""
+    def revive_or_discard(self, call: str, queue: str, id: int) -> bool:
         return bool(self.run(f"SELECT alkstore.{call}(%s, %s::bigint)", queue, id)[0][0])
 
-    def switch(self, call: str, queue: str) -> bool:
-        """pause or resume."""
+    def set_paused(self, call: str, queue: str) -> bool:
+        """Pause or resume a queue, depending on `call`."""
         return bool(self.run(f"SELECT alkstore.{call}(%s)", queue)[0][0])
 
     def jobs(self) -> list[Row]:
@@ -158,7 +159,7 @@ class Postgres(Face, streams.Postgres):
         sql = f"SELECT {_as_numbers(JOB_COLUMNS)} FROM {get_job}(%s, %s::bigint)"
         return self.run(sql, queue, id)
 
-    def look(self, queue: str, id: int, queues: Sequence[str]) -> Look:
+    def snapshot(self, queue: str, id: int, queues: Sequence[str]) -> Snapshot:
         jobs = f"json_agg(json_build_array({_as_numbers(JOB_COLUMNS)})"
         sql = f"""
             SELECT
@@ -168,11 +169,11 @@ class Postgres(Face, streams.Postgres):
                FROM alkstore.queue_stats),
               (SELECT json_agg(extract(epoch FROM alkstore.next_due(q))::bigint ORDER BY position)
                FROM unnest(%s::text[]) WITH ORDINALITY u (q, position))"""
-        [(all_jobs, one, stats, due)] = self.run(sql, queue, id, list(queues))
-        return _rows(all_jobs), _rows(one), _rows(stats), due
+        [(all_jobs, job_rows, stats, due)] = self.run(sql, queue, id, list(queues))
+        return _rows(all_jobs), _rows(job_rows), _rows(stats), due
 
     def set_run_at(self, id: int, run_at: int) -> None:
-        """For the one thing that engines draw each for itself: the backoff."""
+        """Overwrite a job's run_at, to align the backoffs that the engines draw independently."""
         sql = (
             "UPDATE alkstore._job SET run_at = at, ready = at <= alkstore._now(), "
             "due_at = CASE WHEN at > alkstore._now() THEN at ELSE '-infinity' END "
@@ -181,12 +182,12 @@ class Postgres(Face, streams.Postgres):
         self.run(sql, run_at, id)
 
 
-class Sqlite(Face, streams.Sqlite):
-    """Raw SQL."""
+class Sqlite(Driver, streams.Sqlite):
+    """The raw SQL driver for SQLite."""
 
-    turns_late = False
+    blocks_lazily = False
 
-    STOPPED_CLOCK = """
+    FROZEN_CLOCK = """
         CREATE TABLE test_clock (now INTEGER NOT NULL);
         INSERT INTO test_clock VALUES (0);
         DROP VIEW __alkstore_clock;
@@ -213,8 +214,8 @@ class Sqlite(Face, streams.Sqlite):
     def set_now(self, now: int) -> None:
         self.run("UPDATE test_clock SET now = ?", now)
 
-    def refusal(self, call: Callable[[], Any]) -> str | None:
-        """The code of its error; None: there was none."""
+    def error_code(self, call: Callable[[], Any]) -> str | None:
+        """Run `call` and return the code of its error, or None if it succeeds."""
         try:
             call()
         except sqlite3.Error as error:
@@ -269,13 +270,12 @@ class Sqlite(Face, streams.Sqlite):
         )
         return self.run(sql, queue)[0]
 
-    def of_dead(self, call: str, queue: str, id: int) -> bool:
-        """revive or discard."""
+    def revive_or_discard(self, call: str, queue: str, id: int) -> bool:
         sql = f"INSERT INTO alkstore_{call}(queue, job_id) VALUES (?, ?) RETURNING job_id"
         return bool(self.run(sql, queue, id))
 
-    def switch(self, call: str, queue: str) -> bool:
-        """pause or resume."""
+    def set_paused(self, call: str, queue: str) -> bool:
+        """Pause or resume a queue, depending on `call`."""
         return bool(self.run(f"INSERT INTO alkstore_{call}(queue) VALUES (?) RETURNING 1", queue))
 
     def jobs(self) -> list[Row]:
@@ -285,15 +285,17 @@ class Sqlite(Face, streams.Sqlite):
         sql = f"SELECT {', '.join(JOB_COLUMNS)} FROM alkstore_jobs WHERE queue = ? AND job_id = ?"
         return self.run(sql, OUTBOX + queue if self.kind == "outbox" else queue, id)
 
-    def look(self, queue: str, id: int, queues: Sequence[str]) -> Look:
+    def snapshot(self, queue: str, id: int, queues: Sequence[str]) -> Snapshot:
         stats = self.run(f"SELECT queue, {', '.join(STATS)} FROM alkstore_queue_stats")
         due = {row[0]: row[1] for row in self.run("SELECT * FROM alkstore_next_due")}
-        kept = self.run("SELECT id FROM __alkstore_payload EXCEPT SELECT job_id FROM alkstore_jobs")
-        assert not kept, f"long payloads of jobs that are gone: {kept}"
+        orphans = self.run(
+            "SELECT id FROM __alkstore_payload EXCEPT SELECT job_id FROM alkstore_jobs"
+        )
+        assert not orphans, f"orphaned large payloads: {orphans}"
         return self.jobs(), self.get_job(queue, id), stats, [due.get(q) for q in queues]
 
     def set_run_at(self, id: int, run_at: int) -> None:
-        """For the one thing that engines draw each for itself: the backoff."""
+        """Overwrite a job's run_at, to align the backoffs that the engines draw independently."""
         sql = (
             "UPDATE __alkstore_job_2 SET run_at = ?1, ready = ?1 <= now, "
             "due_at = iif(?1 > now, ?1, 0) FROM __alkstore_clock WHERE id = ?2"

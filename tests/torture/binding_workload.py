@@ -1,6 +1,6 @@
-"""The processes that work through the package: Worker, Outbox.run, consume, `alkstore work`.
+"""The workload that uses the binding: Worker, Outbox.run, Queue.consume and `alkstore work`.
 
-Each writes down each run of a handler, before it and after it. How a run ends is left to chance.
+Each handler run is journaled when it starts and when it ends. Its behavior is chosen at random.
 """
 
 from __future__ import annotations
@@ -20,21 +20,21 @@ from typing import Any
 
 import alkstore
 from alkstore import JobHandle, StopToken, Store
-from tests.model.faces import CLAIM_COLUMNS
-from tests.model.package import row
-from tests.torture.database import SENT, errors
-from tests.torture.journal import Journal, Undone
+from tests.model.binding_driver import job_row
+from tests.model.drivers import CLAIM_COLUMNS
+from tests.torture.database import OUTBOX_QUEUE, classify_errors
+from tests.torture.journal import Aborted, Journal
 
 DRAIN_S = 1
-CRASHED = 77  # the status of a process that a handler has ended
-ENDINGS = {
-    "succeed": 60, "book": 12, "settle": 8, "stumble": 6, "retry": 8, "fail": 4, "block": 2,
+CRASHED = 77  # The exit status of a process whose handler crashed on purpose.
+BEHAVIOR_WEIGHTS = {
+    "succeed": 60, "book": 12, "settle": 8, "raise": 6, "retry": 8, "fail": 4, "block": 2,
     "hang": 1, "crash": 0.3,
 }  # fmt: skip
 
 
-class Handlers:
-    """Handlers of one process, and its journal."""
+class BindingProcess:
+    """One workload process. Its role is the name of the method that runs its consumer loop."""
 
     def __init__(self, url: str, folder: Path, name: str) -> None:
         self.url = url
@@ -42,52 +42,57 @@ class Handlers:
         self.name = name
         self.journal = Journal(folder, name)
         self.rng = random.Random(f"{folder.name} {name}")
-        self.may_hang = threading.Semaphore(2)  # so that others go on
+        self.hang_slots = threading.Semaphore(2)  # Limited, so that other handlers keep running.
         self.poll_s = self.rng.choice((0.5, 5))
         self.stop = StopToken.on_signals(signal.SIGTERM)
-        signal.signal(signal.SIGINT, signal.SIG_IGN)  # the one that started us ends us
+        signal.signal(signal.SIGINT, signal.SIG_IGN)  # The parent process handles shutdown.
 
     def open(self) -> Store:
-        """The server may be recovering still."""
+        """Open the store, retrying while the server recovers."""
         while True:
             try:
                 return alkstore.open(self.url, busy_timeout_s=self.rng.choice((0.5, 5)))
             except (alkstore.Unavailable, alkstore.Busy):
                 time.sleep(0.1)
 
-    def call(self, name: str, do: Callable[[], Any], job: JobHandle, *more: Any) -> Any:
+    def call(self, name: str, action: Callable[[], Any], job: JobHandle, *more: Any) -> Any:
         arguments = {"queue": job.queue, "claim": (job.id, job.attempt), "more": more}
-        with self.journal.call(name, **arguments) as outcome, errors():
-            outcome["result"] = result = do()
+        with self.journal.call(name, **arguments) as outcome, classify_errors():
+            outcome["result"] = result = action()
         return result
 
-    # -- a handler
+    # -- The handler
 
     def handle(self, job: JobHandle) -> None:
-        """Of a Worker, who settles the job by how this ends; a job that we have settled is held."""
+        """Run a job and journal how the worker is expected to settle it.
+
+        The result "held" means that the handler has made the settling call itself.
+        """
         raised: Exception | None = None
         with self.journal.call("run", worker=self.name, row=as_row(job)) as outcome:
             try:
                 outcome["result"] = self.act(job)
             except Exception as error:
-                outcome["result"], raised = told(error), error
+                outcome["result"], raised = expected_settlement(error), error
         if raised is not None:
             raise raised
 
     def act(self, job: JobHandle) -> list[Any]:
         time.sleep(self.rng.choice((0, 0, 0, 0.01, 0.1, 0.4)))
         text = f"{self.name}-{job.id}-{job.attempt}"
-        [ending] = self.rng.choices(list(ENDINGS), list(ENDINGS.values()))
-        match ending:
+        [behavior] = self.rng.choices(list(BEHAVIOR_WEIGHTS), list(BEHAVIOR_WEIGHTS.values()))
+        match behavior:
             case "book":
-                # The work becomes true with its ack.
+                # Commit a row in `booked` atomically with the ack.
                 with self.store.transaction() as tx:
-                    if not self.call("book", lambda: self.book(job, tx.connection, tx), job):
+                    if not self.call(
+                        "book", lambda: self.ack_with_result(job, tx.connection, tx), job
+                    ):
                         raise alkstore.Fail(text)
             case "settle":
                 self.settle(job, text)
                 return ["held"]
-            case "stumble":
+            case "raise":
                 raise ValueError(text)
             case "retry":
                 raise alkstore.Retry(
@@ -95,17 +100,18 @@ class Handlers:
                 )
             case "fail":
                 raise alkstore.Fail(self.rng.choice((None, text)))
-            case "block" | "hang" if job.queue == SENT:
-                time.sleep(0.5)  # who runs an outbox waits for longer than we do
+            case "block" | "hang" if job.queue == OUTBOX_QUEUE:
+                # Keep it short: Outbox.run waits for handlers longer than this test does.
+                time.sleep(0.5)
             case "block":
                 time.sleep(3 * DRAIN_S)
-            case "hang" if self.may_hang.acquire(blocking=False):
-                time.sleep(200)  # longer than anybody has the patience for
+            case "hang" if self.hang_slots.acquire(blocking=False):
+                time.sleep(200)  # Longer than any timeout in this test.
             case "crash":
                 os._exit(CRASHED)
         return ["ack"]
 
-    def book(self, job: JobHandle, connection: Any, tx: alkstore.Transaction) -> bool:
+    def ack_with_result(self, job: JobHandle, connection: Any, tx: alkstore.Transaction) -> bool:
         token = job.payload["token"]
         connection.execute(f"INSERT INTO booked VALUES ('{token}', {job.attempt})")
         return job.ack(tx=tx)
@@ -121,10 +127,10 @@ class Handlers:
         if call == "heartbeat":
             self.call("ack", job.ack, job)
 
-    # -- what runs it
+    # -- Roles
 
     def serve(self) -> None:
-        """Two queues and an outbox by one Worker."""
+        """Serve two queues and an outbox with one Worker."""
         alkstore.Worker(
             self.store,
             {"served": self.handle, "busy": self.handle, self.store.outbox("sent"): self.handle},
@@ -140,7 +146,7 @@ class Handlers:
         outbox.run(self.handle, stop=self.stop, concurrency=2, worker_id=self.name)
 
     def consume(self) -> None:
-        """Nobody but us settles these."""
+        """Iterate over Queue.consume, which leaves settling to the caller."""
         queue = self.store.queue("consumed")
         batch = self.rng.choice((1, 4))
         for job in queue.consume(self.name, batch=batch, stop=self.stop, poll_s=self.poll_s):
@@ -149,14 +155,14 @@ class Handlers:
                 if self.rng.random() < 0.003:
                     os._exit(CRASHED)
                 outcome["result"] = ["held"]
-            with suppress(Undone, alkstore.Unavailable):  # it lapses
+            with suppress(Aborted, alkstore.Unavailable):  # On an error the claim lapses.
                 self.settle(job, f"{self.name}-{job.id}-{job.attempt}")
 
     def command(self) -> None:
-        """`alkstore work` in our place."""
+        """Replace this process with `alkstore work`."""
         os.environ["TORTURE_JOURNAL"] = str(self.folder / f"{self.name}.jsonl")
         os.environ["TORTURE_WORKER"] = self.name
-        command = f"exec {sys.executable} -I -S {Path(__file__).with_name('command.py')}"
+        command = f"exec {sys.executable} -I -S {Path(__file__).with_name('exec_handler.py')}"
         arguments = {
             "exec": command, "concurrency": 3, "poll-s": self.poll_s, "drain-s": DRAIN_S,
             "worker-id": self.name, "url": self.url,
@@ -167,17 +173,18 @@ class Handlers:
     def work(self, role: str) -> None:
         if role == "command":
             self.command()
+        # The supervisor waits for this line, which `alkstore work` logs too.
         logging.info("worker %s: processing", self.name)
         with self.open() as self.store:
             getattr(self, role)()
 
 
 def as_row(job: JobHandle) -> dict[str, Any]:
-    return dict(zip(CLAIM_COLUMNS, row(job), strict=True))
+    return dict(zip(CLAIM_COLUMNS, job_row(job), strict=True))
 
 
-def told(error: Exception) -> list[Any]:
-    """How a Worker settles the job of a handler that raises this."""
+def expected_settlement(error: Exception) -> list[Any]:
+    """Return the call that a Worker makes when a handler raises `error`."""
     if isinstance(error, alkstore.Fail):
         return ["fail", str(error) or None]
     if isinstance(error, alkstore.Retry):
@@ -186,9 +193,9 @@ def told(error: Exception) -> list[Any]:
 
 
 def run(role: str, url: str, folder: Path, name: str) -> None:
-    """The whole life of a process, until SIGTERM. What it logs tells when it is at work."""
+    """Run one workload process until SIGTERM, with stderr redirected to its log file."""
     log = os.open(folder / f"{name}.log", os.O_WRONLY | os.O_APPEND | os.O_CREAT)
     os.dup2(log, sys.stderr.fileno())
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
     os.environ["PGAPPNAME"] = "torture"
-    Handlers(url, folder, name).work(role)
+    BindingProcess(url, folder, name).work(role)

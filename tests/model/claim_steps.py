@@ -1,0 +1,126 @@
+"""State machine steps that claim jobs and settle or extend the claims."""
+
+from __future__ import annotations
+
+from random import Random
+from typing import Any
+
+from tests.model.drivers import JOB_COLUMNS, dispatch
+from tests.model.job import Job
+from tests.model.machine_base import Handle, MachineBase
+
+
+class ClaimSteps(MachineBase):
+    def claim(self, rng: Random, queue: str | None = None) -> None:
+        queue = queue or self.choose_queue(rng)
+        worker = rng.choice(("w1", "w2"))
+        n = rng.choice((None, 1, 1, 2, 2, 3, 9, 2**63 - 1, 0, -1))
+        self.log_step(f"claim {n} of {queue} by {worker}")
+        results = [
+            self.in_model_ids(driver, dispatch(driver, queue, "claim", worker, n))
+            for driver in self.drivers
+        ]
+        chosen = [row[0] for row in results[0]] if self.may_skip_jobs else None
+        taken = self.model.claim(queue, worker, n, chosen)
+        expected = [self.claim_row(job) for job in taken]
+        for driver, result in zip(self.drivers, results, strict=True):
+            assert result == expected, (
+                f"{type(driver).__name__}: {result}, but the model has {expected}"
+            )
+        self.claims += [(queue, job.id, job.attempts) for job in taken]
+
+    @staticmethod
+    def claim_row(job: Job) -> tuple[Any, ...]:
+        return (
+            job.id, job.queue, job.payload, job.attempts, job.claim_expires_at, job.priority,
+            job.max_attempts, job.worker_id, job.claimed_at, job.run_at, job.expires_at,
+            job.created_at, job.alone, job.serial_key,
+        )  # fmt: skip
+
+    def valid_claims(self) -> list[Handle]:
+        return [job.claim for job in self.model.live.values() if self.model.held(*job.claim)]
+
+    # -- Settling
+
+    def choose_handle(self, rng: Random) -> Handle:
+        """Return a valid, lapsed or superseded claim, or occasionally one that never existed."""
+        if not self.valid_claims() and rng.random() < 0.7:
+            self.claim(rng)
+        live = [claim for claim in self.claims if claim[1] in self.model.live]
+        held = self.valid_claims()
+        superseded = [(q, id, a) for q, id, a in live if a < self.model.live[id].attempts]
+        for pool in rng.choice(
+            ((held,), (held,), (superseded, held), (superseded, live), (self.claims,), ())
+        ):
+            if pool and rng.random() < 0.5:
+                # Jobs with many attempts behind them expose more bugs.
+                return max(pool, key=lambda claim: claim[2])
+            if pool:
+                return rng.choice(pool)
+        return self.choose_queue(rng), rng.randint(0, len(self.ids) + 1), rng.randint(0, 2)
+
+    def settle(self, call: str, handle: Handle, *more: Any) -> None:
+        queue, id, attempt = handle
+        self.log_step(f"{call} attempt {attempt} of {id} in {queue} {more or ''}")
+        expected = getattr(self.model, call)(queue, id, attempt, *more)
+        self.assert_agree(
+            expected,
+            lambda driver: driver.settle(call, queue, self.engine_id(driver, id), attempt, *more),
+        )
+
+    def ack(self, rng: Random, handle: Handle | None = None) -> None:
+        self.settle("ack", handle or self.choose_handle(rng))
+
+    def release(self, rng: Random, handle: Handle | None = None) -> None:
+        self.settle("release", handle or self.choose_handle(rng))
+
+    def fail(self, rng: Random, handle: Handle | None = None) -> None:
+        self.settle("fail", handle or self.choose_handle(rng), rng.choice((None, "", "Grüße")))
+
+    def heartbeat(self, rng: Random, handle: Handle | None = None) -> None:
+        self.settle("heartbeat", handle or self.choose_handle(rng), rng.choice((None, 1, 2, 6)))
+
+    def retry(self, rng: Random, handle: Handle | None = None) -> None:
+        handle, error = handle or self.choose_handle(rng), rng.choice((None, None, "", "boom"))
+        if rng.random() < 0.7:
+            self.settle("retry", handle, error, rng.choice((0, 0, 0, 3)))
+        else:
+            self.retry_by_backoff(*handle, error)
+
+    def retry_by_backoff(self, queue: str, id: int, attempt: int, error: str | None) -> None:
+        """Retry without a delay, check each engine's random backoff, then make them all equal."""
+        self.log_step(f"retry attempt {attempt} of {id} in {queue} by backoff, {error!r}")
+        job = self.model.held(queue, id, attempt)
+        allowed = self.model.backoff(job) if job else range(0)
+        results = self.on_each_driver(
+            lambda driver: driver.settle(
+                "retry", queue, self.engine_id(driver, id), attempt, error, None
+            )
+        )
+        run_at = self.model.now
+        for driver in self.drivers if job and job.attempts_used < job.max_attempts else []:
+            [row] = driver.get_job(queue, self.engine_id(driver, id))
+            run_at = row[JOB_COLUMNS.index("run_at")]
+            assert run_at - self.model.now in allowed, (
+                f"{type(driver).__name__}: {run_at}, {allowed}"
+            )
+        expected = self.model.retry(queue, id, attempt, error, run_at - self.model.now)
+        assert results == [expected] * len(self.drivers)
+        if expected and id in self.model.live:
+            self.on_each_driver(
+                lambda driver: driver.set_run_at(self.engine_id(driver, id), run_at)
+            )
+
+    def ack_batch(self, rng: Random) -> None:
+        queue = self.choose_queue(rng)
+        handles = [self.choose_handle(rng) for _ in range(rng.randint(0, 4))]
+        fenced = rng.random() < 0.5
+        pairs = [(id, attempt if fenced else None) for _, id, attempt in handles]
+        self.log_step(f"ack_batch of {pairs} in {queue}")
+        expected = self.model.ack_batch(queue, pairs)
+        self.assert_agree(
+            expected,
+            lambda driver: driver.ack_batch(
+                queue, [self.engine_id(driver, id) for id, _ in pairs], [a for _, a in pairs]
+            ),
+        )

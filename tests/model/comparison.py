@@ -1,0 +1,64 @@
+"""Compares the observable job state of each engine with the model after every step."""
+
+from __future__ import annotations
+
+from random import Random
+from typing import Any
+
+from tests.model.drivers import JOB_COLUMNS, STATS, Row, dispatch
+from tests.model.job import Job
+from tests.model.machine_base import QUEUES, MachineBase
+
+CONDITION = JOB_COLUMNS.index("condition")
+
+
+class Comparison(MachineBase):
+    def compare_jobs(self, rng: Random) -> None:
+        jobs = sorted((*self.model.live.values(), *self.model.dead.values()), key=lambda j: j.id)
+        rows = [self.expected_row(job) for job in jobs]
+        # Also fetch one job by ID. It may not exist, or may belong to another queue.
+        id, queue = rng.randint(0, len(self.ids) + 1), self.choose_queue(rng)
+        requested = [row for row in rows if row[:2] == (id, queue)]
+        stats = {q: self.model.queue_stats(q) for q in QUEUES}
+        due = {q: self.model.next_due(q) for q in QUEUES}
+
+        def observe(driver: Any) -> Any:
+            jobs, requested, counts, timestamps = dispatch(
+                driver, queue, "snapshot", self.engine_id(driver, id), QUEUES
+            )
+            seen = {q: dict.fromkeys(STATS, 0) for q in QUEUES}
+            seen |= {q: dict(zip(STATS, row, strict=True)) for q, *row in counts}
+            # For a job that is already due, an engine may report now or any earlier time.
+            seen_due = {
+                q: None if timestamp is None else max(timestamp, self.model.now)
+                for q, timestamp in zip(QUEUES, timestamps, strict=True)
+            }
+            jobs, requested = self.in_model_ids(driver, jobs), self.in_model_ids(driver, requested)
+            for row in filter(self.is_unmarked_blocked, jobs if driver.blocks_lazily else ()):
+                seen[row[1]]["ready"] -= 1
+                seen[row[1]]["waiting"] += 1
+                if seen_due[row[1]] == self.model.now:
+                    seen_due[row[1]] = due[row[1]]
+            if driver.blocks_lazily:
+                jobs, requested = (
+                    [*map(self.normalize_blocked, jobs)],
+                    [*map(self.normalize_blocked, requested)],
+                )
+            return jobs, requested, seen, seen_due
+
+        self.assert_agree((rows, requested, stats, due), observe)
+
+    def is_unmarked_blocked(self, row: Row) -> bool:
+        """Return True for a blocked job that shows as ready because no claim has reached it."""
+        job = self.model.live.get(row[0])
+        return job is not None and job.blocked and row[CONDITION] == "ready"
+
+    def normalize_blocked(self, row: Row) -> Row:
+        """Show an unmarked blocked job as "waiting", as the model does."""
+        if self.is_unmarked_blocked(row):
+            return (*row[:CONDITION], "waiting", *row[CONDITION + 1 :])
+        return row
+
+    def expected_row(self, job: Job) -> Row:
+        stored = {"job_id": job.id, "condition": job.condition(self.model.now)}
+        return tuple(stored.get(column) or getattr(job, column) for column in JOB_COLUMNS)

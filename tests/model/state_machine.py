@@ -1,0 +1,261 @@
+"""The state machine that applies random steps to the model and the engines, and compares them."""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Callable
+from dataclasses import astuple
+from random import Random
+from typing import Any
+
+from tests.model.admin_steps import AdminSteps
+from tests.model.claim_steps import ClaimSteps
+from tests.model.comparison import Comparison
+from tests.model.drivers import dispatch
+from tests.model.machine_base import OUTBOX_QUEUE
+from tests.model.stream_steps import StreamSteps
+
+CLAIM_OPERATIONS = ("ack", "release", "fail", "heartbeat", "retry")
+SCHEDULES = ("s1", "s2")
+KEYS = ("k", "l")
+# Includes two spellings of one interval, and an interval short enough to miss more than the 64
+# boundaries that fire at once.
+SPECS = ("@every 60s", "@every 1m", "@every 1m", "@every 100s", "@every 2s")
+
+# The relative frequency of each step. Keys are method names of StateMachine.
+WEIGHTS = {
+    "enqueue": 12, "enqueue_batch": 3, "claim": 8, "ack": 4, "ack_batch": 3, "release": 3,
+    "fail": 2, "heartbeat": 4, "retry": 12, "cancel": 2, "sweep_expired": 3, "move_clock": 3,
+    "jump_to_deadline": 20, "begin_or_savepoint": 2, "commit_or_rollback": 4,
+    "use_reserved_name": 1, "schedule": 4, "unschedule": 1, "fire_schedules": 2, "revive": 6,
+    "discard": 1, "pause_or_resume": 1,
+}  # fmt: skip
+STREAM_WEIGHTS = {
+    "publish": 6, "subscribe": 3, "unsubscribe": 1, "read_stream": 6, "save_offset": 6,
+    "trim_stream": 2, "move_clock": 2, "begin_or_savepoint": 2, "commit_or_rollback": 4,
+}  # fmt: skip
+
+
+class StateMachine(ClaimSteps, AdminSteps, StreamSteps, Comparison):
+    """One test run, starting from an empty database.
+
+    With `may_skip_jobs`, there must be only one engine, and its claims may skip ready jobs until
+    the clock advances.
+    """
+
+    def step(self, rng: Random, weights: dict[str, int] = WEIGHTS) -> None:
+        [name] = rng.choices(list(weights), list(weights.values()))
+        try:
+            getattr(self, name)(rng)
+            self.compare_jobs(rng)
+        except Exception as error:
+            error.add_note("\n".join(["Steps so far:", *self.step_log]))
+            raise
+
+    # -- Enqueuing
+
+    def choose_options(self, rng: Random, queue: str) -> dict[str, Any]:
+        run_at = rng.choice((None, None, None, None, -3, 0, 2))
+        options: dict[str, Any] = {
+            "delay_s": rng.choice((None, None, None, None, None, 0, 1, 4)),
+            "run_at": None if run_at is None else self.model.now + run_at,
+            "priority": rng.choice((None, None, -1, 1, 2)),
+            "expires_s": rng.choice((None, None, None, 1, 5, 8)),
+            "max_attempts": rng.choice((None, 1, 2, 9, 9)),
+        }
+        queue_options = {
+            "visibility_timeout_s": rng.choice((None, None, 1, 5)),
+            "backoff_base_s": rng.choice((None, 0, 1, 2, 2**31 - 1)),
+            "dead_letter_retention_s": rng.choice((None, 0, 1, 5)),
+        }
+        if rng.random() < 0.4:
+            options |= {"serial_key": rng.choice("kkkl"), "delay_s": None, "run_at": None}
+            options["expires_s"] = None
+        return options if queue == OUTBOX_QUEUE else options | queue_options
+
+    def enqueue(self, rng: Random, target: tuple[str, str] | None = None) -> None:
+        """Enqueue one job. `target` is the (queue, unique_key) of a job to collide with."""
+        queue, key = target or (self.choose_queue(rng), rng.choice((None, None, None, None, *KEYS)))
+        self.add_jobs(
+            rng,
+            queue,
+            1,
+            lambda driver, queue, texts, options: [
+                dispatch(driver, queue, "enqueue", texts[0], options)
+            ],
+            {} if key is None else {"unique_key": key},
+        )
+
+    def enqueue_batch(self, rng: Random) -> None:
+        self.add_jobs(
+            rng,
+            rng.choice("aaaaaB"),
+            rng.randint(0, 4),
+            lambda driver, queue, texts, options: driver.enqueue_batch(queue, texts, options),
+            {},
+        )
+
+    def add_jobs(
+        self,
+        rng: Random,
+        queue: str,
+        n: int,
+        call: Callable[..., list[int | None]],
+        key: dict[str, str],
+    ) -> None:
+        """Enqueue `n` jobs in the model, and through `call` in each engine."""
+        if self.is_full():
+            return
+        options: dict[str, Any] = self.choose_options(rng, queue) | key
+        padding = " " * rng.choice((2, 2, 2500))  # Large payloads are stored separately.
+        texts = [f'{{"n": {len(self.ids) + i},{padding}"x": 1.0}}' for i in range(n)]
+        self.log_step(f"enqueue {n} into {queue}, {options}")
+        added = self.on_each_driver(lambda driver: call(driver, queue, texts, options))
+        for position, text in enumerate(texts):
+            id = self.model.enqueue(queue, text, **options)
+            engine_ids = [ids[position] for ids in added]
+            if id is None:
+                assert engine_ids == [None] * len(self.drivers), (
+                    f"{engine_ids} were added, but the model deduplicated the job"
+                )
+            else:
+                self.map_ids(id, engine_ids)
+
+    # -- Invalid calls
+
+    def use_reserved_name(self, rng: Random) -> None:
+        """Check that queue operations reject the reserved queue name of an outbox."""
+        options = self.choose_options(rng, "a")
+        name, *arguments = rng.choice(
+            (
+                ("enqueue", "1", options), ("enqueue_batch", ["1", "2"], options),
+                ("claim", "w1", 1), ("cancel", 1), ("sweep_expired",),
+            )
+        )  # fmt: skip
+        self.log_step(f"{name} of {OUTBOX_QUEUE}, which must be rejected")
+        self.assert_agree(
+            "AK001",
+            lambda driver: driver.error_code(
+                lambda: getattr(driver, name)(OUTBOX_QUEUE, *arguments)
+            ),
+        )
+
+    # -- Schedules
+
+    def schedule(self, rng: Random) -> None:
+        start = rng.choice((None, None, None, None, None, 0, 7, 60, -60, -100))
+        serial_key = rng.choice((None, None, *KEYS))
+        options = {
+            "priority": rng.choice((None, 1)),
+            "max_attempts": rng.choice((None, 1, 9)),
+            "expires_s": None if serial_key else rng.choice((None, 1, 100)),
+            "start_at": None if start is None else self.model.now + start,
+            "unique_key": rng.choice((None, None, *KEYS)),
+            "serial_key": serial_key,
+        }
+        payload = rng.choice(("1", '{"n":  1.0}'))
+        definition = (rng.choice(SCHEDULES), rng.choice(SPECS), rng.choice("aB"), payload)
+        arguments: Any = (*definition, *options.values())
+        self.log_step(f"schedule {arguments}")
+        expected = self.model.schedule(*arguments)
+        self.assert_agree(expected, lambda driver: driver.schedule(*arguments))
+        self.compare_schedules()
+
+    def unschedule(self, rng: Random) -> None:
+        name = rng.choice(SCHEDULES)
+        self.log_step(f"unschedule {name}")
+        expected = self.model.unschedule(name)
+        self.assert_agree(expected, lambda driver: driver.unschedule(name))
+        self.compare_schedules()
+
+    def fire_schedules(self, rng: Random, name: str | None = None) -> None:
+        if self.is_full():
+            return
+        name = name or rng.choice((None, None, *SCHEDULES))
+        self.log_step(f"fire {name or 'all'}")
+        expected = self.model.fire_schedules(name)
+        fired = [driver.fire_schedules(name) for driver in self.drivers]
+        for position, row in enumerate(expected):
+            self.map_ids(row[0], [rows[position][0] for rows in fired if position < len(rows)])
+        for driver, rows in zip(self.drivers, fired, strict=True):
+            actual = self.in_model_ids(driver, rows)
+            assert actual == expected, (
+                f"{type(driver).__name__}: {actual}, but the model has {expected}"
+            )
+        self.compare_schedules()
+
+    def compare_schedules(self) -> None:
+        schedules = sorted(self.model.schedules.values(), key=lambda schedule: schedule.name)
+        self.assert_agree(
+            [astuple(schedule) for schedule in schedules], lambda driver: driver.schedules()
+        )
+
+    # -- The clock
+
+    def move_clock(self, rng: Random) -> None:
+        self.set_now(self.model.now + rng.choice((1, 1, 1, 5, 301, -1, -5)))
+
+    def jump_to_deadline(self, rng: Random) -> None:
+        """Move the clock to the last second before a deadline or the first after it, and act."""
+        deadlines: list[tuple[int, str, Any]] = []  # (last second, step to run, its target)
+
+        def add(until: int | None, calls: tuple[str, ...], target: Any) -> None:
+            deadlines.extend((until, call, target) for call in calls if until is not None)
+
+        for job in self.model.live.values():
+            add(job.unavailable_until, ("claim",), job.queue)
+            add(job.expires_at, ("claim", "sweep_expired"), job.queue)
+            if job.unique_key is not None and job.attempts == 0:
+                add(job.expires_at, ("enqueue", "enqueue"), (job.queue, job.unique_key))
+            add(job.claim_expires_at, CLAIM_OPERATIONS, job.claim)
+        for job in self.model.dead.values():
+            add(job.pruned_after, ("sweep_expired",), job.queue)
+        for schedule in self.model.schedules.values():
+            add(schedule.next_run_at - 1, ("fire_schedules",), schedule.name)
+        upcoming = [deadline for deadline in deadlines if deadline[0] >= self.model.now]
+        if deadlines:
+            last, call, target = rng.choice(
+                upcoming if upcoming and rng.random() < 0.8 else deadlines
+            )
+            self.set_now(last + rng.randint(0, 1))
+            getattr(self, call)(rng, target)
+
+    def set_now(self, now: int) -> None:
+        if self.may_skip_jobs:
+            # Going back would repeat a second in which jobs may be skipped.
+            now = max(now, self.model.now)
+        self.model.now = now
+        self.on_each_driver(lambda driver: driver.set_now(now))
+
+    # -- Transactions
+
+    def begin_or_savepoint(self, _: Random) -> None:
+        if len(self.saved) == 3:
+            return
+        sql = f"SAVEPOINT s{len(self.saved)}" if self.saved else "BEGIN"
+        self.log_step(sql)
+        self.on_each_driver(lambda driver: driver.run(sql))
+        self.saved.append((copy.deepcopy(self.model), list(self.claims), dict(self.ids)))
+
+    def commit_or_rollback(self, rng: Random) -> None:
+        if not self.saved:
+            return
+        keep = rng.random() < 0.5
+        before = self.saved.pop()
+        self.log_step(
+            ("commit " if keep else "roll back ") + (f"s{len(self.saved)}" if self.saved else "all")
+        )
+        now, last_id, last_event = self.model.now, self.model.last_id, self.model.last_event
+        if not keep:
+            self.model, self.claims, self.ids = before
+            # Never reuse the IDs of rolled-back jobs or the payloads of rolled-back events.
+            self.model.last_id, self.model.last_event = last_id, last_event
+        if self.saved:
+            name = f"s{len(self.saved)}"
+            if not keep:
+                self.on_each_driver(lambda driver: driver.run(f"ROLLBACK TO SAVEPOINT {name}"))
+            self.on_each_driver(lambda driver: driver.run(f"RELEASE SAVEPOINT {name}"))
+        else:
+            self.on_each_driver(lambda driver: driver.run("COMMIT" if keep else "ROLLBACK"))
+        self.set_now(now)  # The rollback also reverted the clock table.
+        self.compare_streams()

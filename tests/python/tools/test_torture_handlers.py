@@ -1,0 +1,175 @@
+"""Tests the torture audit's checks of handler runs and process exits."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.python.helpers.torture_journals import Scenario
+from tests.torture.database import OUTBOX_QUEUE
+
+
+@pytest.fixture
+def scenario(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Scenario:
+    return Scenario(tmp_path, monkeypatch)
+
+
+@pytest.mark.parametrize("queue", ["served", OUTBOX_QUEUE])
+def test_a_good_life_has_no_findings(scenario: Scenario, queue: str) -> None:
+    id = scenario.enqueue(queue=queue)
+    scenario.run(id, 1, "retry", "boom", 0)
+    scenario.run(id, 2, "ack")
+    report = scenario.report()
+    assert report.findings == []
+    assert report.stats["jobs"] == 1
+    assert report.stats["handler runs"] == 2
+
+
+def test_a_message_that_nobody_delivered(scenario: Scenario) -> None:
+    scenario.enqueue(queue=OUTBOX_QUEUE)
+    assert scenario.findings() == ["job 1 (t1) is lost"]
+
+
+def test_an_ack_before_the_end_of_the_run(scenario: Scenario) -> None:
+    scenario.run(scenario.enqueue(queue="served"), 1)
+    assert scenario.findings() == ["job 1 (t1) is lost"]
+
+
+def test_an_ack_of_a_run_that_failed(scenario: Scenario) -> None:
+    scenario.run(scenario.enqueue(queue="served"), 1, "retry", "boom", 0)
+    assert scenario.findings() == ["job 1 (t1) is lost"]
+
+
+def test_a_delivery_of_what_was_rolled_back(scenario: Scenario) -> None:
+    scenario.journal("producer").begin()
+    id = scenario.enqueue(queue=OUTBOX_QUEUE)
+    with scenario.journal("producer").end(keep=False):
+        pass
+    scenario.run(id, 1, "ack")
+    assert scenario.findings() == ["job 1 (t1) was rolled back but left a trace"]
+
+
+def test_a_run_of_a_job_of_nobody(scenario: Scenario) -> None:
+    id = scenario.enqueue(queue="served")
+    scenario.run(id, 1, "ack")
+    scenario.jobs[9] = scenario.jobs[id] | {"token": "t9"}
+    scenario.run(9, 1, "ack")
+    assert scenario.findings() == ["job 9, not enqueued in this round, was run"]
+
+
+def test_an_attempt_that_is_run_twice(scenario: Scenario) -> None:
+    id = scenario.enqueue(queue="served")
+    scenario.run(id, 1, "ack")
+    scenario.run(id, 1, "ack", actor="serve2")
+    assert scenario.findings() == ["attempt 1 of job 1 (t1) was claimed 2 times"]
+
+
+def test_two_that_run_a_job_at_once(scenario: Scenario) -> None:
+    id = scenario.enqueue(queue="served")
+    scenario.run(id, 1)
+    scenario.run(id, 2, "ack", actor="serve2")
+    assert scenario.findings() == ["attempt 2 of job 1 (t1) began while 1 was held"]
+
+
+def test_a_run_of_a_job_in_another_queue(scenario: Scenario) -> None:
+    id = scenario.enqueue(queue="served")
+    scenario.jobs[id]["queue"] = "busy"
+    scenario.run(id, 1, "ack")
+    [finding] = scenario.findings()
+    assert finding.startswith("job 1 (t1) was claimed by serve1 as {")
+
+
+def test_a_run_too_many(scenario: Scenario) -> None:
+    id = scenario.enqueue(queue="served", max_attempts=1)
+    scenario.run(id, 1)
+    scenario.now += 20
+    scenario.run(id, 2, "ack")
+    assert scenario.findings() == ["job 1 (t1) ran 2 times, with max_attempts 1"]
+
+
+@pytest.mark.parametrize("status", [0, 77])
+def test_a_run_handed_back_at_a_stop_counts_for_nothing(scenario: Scenario, status: int) -> None:
+    id = scenario.enqueue(queue="served", max_attempts=1)
+    scenario.run(id, 1)
+    scenario.call("injector", "terminate", status, process="serve1")
+    scenario.run(id, 2, "ack", actor="serve2")
+    assert scenario.findings() == []
+
+
+def test_a_run_that_had_ended_before_the_stop_counts(scenario: Scenario) -> None:
+    id = scenario.enqueue(queue="served", max_attempts=1)
+    scenario.run(id, 1, "retry", "boom", 0)
+    scenario.call("injector", "terminate", 0, process="serve1")
+    scenario.run(id, 2, "ack", actor="serve2")
+    assert scenario.findings() == ["job 1 (t1) ran 2 times, with max_attempts 1"]
+
+
+def test_a_job_that_is_dead_of_a_stop(scenario: Scenario) -> None:
+    id = scenario.enqueue(queue="served")
+    scenario.run(id, 1)
+    scenario.call("injector", "terminate", 0, process="serve1")
+    scenario.dead(id, "interrupted")
+    assert scenario.findings() == ["job 1 (t1) died with error 'interrupted' for no reason"]
+
+
+def test_a_job_with_the_error_of_a_stop(scenario: Scenario) -> None:
+    id = scenario.enqueue(queue="served")
+    scenario.run(id, 1)
+    scenario.call("injector", "terminate", 0, process="serve1")
+    scenario.run(id, 2, "fail", "boom", actor="serve2")
+    scenario.dead(id, "boom", attempts=2, released=1, retry_error="interrupted")
+    assert scenario.findings() == [
+        "job 1 (t1) has the retry_error 'interrupted', which no call set"
+    ]
+
+
+def test_a_process_that_ends_badly_at_sigterm(scenario: Scenario) -> None:
+    scenario.call("injector", "terminate", 1, process="serve1")
+    scenario.call("injector", "terminate", -15, process="send2")
+    scenario.call("injector", "terminate", None, process="command3")
+    assert scenario.findings() == [
+        "serve1 exited with status 1 after SIGTERM",
+        "send2 exited with status -15 after SIGTERM",
+        "command3 did not exit within 60 s of SIGTERM",
+    ]
+
+
+def test_a_process_that_ends_by_itself(scenario: Scenario) -> None:
+    scenario.call("injector", "ended", 77, process="serve1", started=True)  # a deliberate crash
+    scenario.call("injector", "ended", 1, process="command2", started=False)  # database down
+    scenario.call("injector", "ended", 1, process="serve3", started=True)
+    scenario.call("injector", "ended", 2, process="command4", started=False)
+    assert scenario.findings() == [
+        "serve3 exited unexpectedly with status 1",
+        "command4 exited unexpectedly with status 2",
+    ]
+
+
+def test_workers_that_do_not_work_any_more(scenario: Scenario) -> None:
+    scenario.call("injector", "wait_for_workers", {"served": 3})
+    assert scenario.findings() == ["3 ready jobs of queue served were never claimed"]
+
+
+def test_a_job_that_is_booked_twice(scenario: Scenario) -> None:
+    id = scenario.enqueue(queue="served")
+    scenario.run(id, 1, "ack")
+    scenario.booked = [["t1", 1], ["t1", 1]]
+    assert scenario.findings() == ["job (t1) committed its result 2 times"]
+
+
+@pytest.mark.parametrize("booked", [True, False])
+def test_a_job_that_is_there_though_it_was_booked(scenario: Scenario, booked: bool) -> None:
+    id = scenario.enqueue(queue="served")
+    scenario.run(id, 1, "retry", "boom", 0)
+    scenario.call("serve1", "book", True, queue="served", claim=[id, 1], more=[])
+    if booked:
+        scenario.booked = [["t1", 1]]
+    scenario.dead(id, "boom")
+    found = "job 1 (t1) still exists after ack of attempt 1 of job 1 (t1) by serve1"
+    assert scenario.findings() == ([found] if booked else [])
+
+
+def test_a_thread_that_died(scenario: Scenario) -> None:
+    scenario.thread_errors = ["serve1: Exception in thread heartbeats:"]
+    assert scenario.findings() == ["serve1: Exception in thread heartbeats:"]

@@ -1,0 +1,68 @@
+"""Audit support for the binding workload: calls implied by handler runs, and process exits.
+
+A Worker does not journal its own claims and acks. Each handler run implies a claim before it, and
+possibly a settling call after it, whose outcome is unknown.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+
+from tests.torture.binding_workload import CRASHED
+from tests.torture.journal import Call
+
+if TYPE_CHECKING:
+    from tests.torture.history import History
+
+# How long a process may take to exit after SIGTERM. This is far longer than its drain timeout, so
+# that a busy machine causes no false findings.
+TIMEOUT_S = 60
+
+
+def implied_claim(history: History, run: Call) -> Call:
+    """Return the claim that must have preceded a handler run."""
+    arguments = {"queue": run.arguments["row"]["queue"], "worker": run.arguments["worker"]}
+    began = history.calls[0].start
+    return replace(
+        run, name="claim", arguments=arguments, start=began, done=run.start, end=run.start,
+        result=None, happened=True,
+    )  # fmt: skip
+
+
+def implied_operations(run: Call, stopped: dict[str, float]) -> Iterator[Call]:
+    """Yield the calls that the worker may have made after the run or during shutdown."""
+    name, *more = run.result or ["held"]
+    unknown = replace(run, done=math.inf, end=math.inf, result=None, happened=None)
+    if name != "held":
+        yield replace(unknown, name=name, arguments={"more": more}, start=run.done)
+    if (stopped_at := stopped.get(run.actor, math.inf)) < run.done:
+        yield replace(unknown, name="release", arguments={"more": []}, start=stopped_at)
+
+
+def sigterm_times(history: History) -> dict[str, float]:
+    """Return the time at which each process was sent SIGTERM."""
+    return {call.arguments["process"]: call.start for call in history.named("terminate")}
+
+
+def findings(history: History, final: dict[str, Any]) -> Iterator[str]:
+    for call in history.named("terminate"):
+        process, status = call.arguments["process"], call.result
+        if status is None:
+            yield f"{process} did not exit within {TIMEOUT_S} s of SIGTERM"
+        elif status not in (0, CRASHED):
+            yield f"{process} exited with status {status} after SIGTERM"
+    for call in history.named("ended"):
+        # During start-up, a process may exit with status 1 because the database is down.
+        if call.result != (CRASHED if call.arguments["started"] else 1):
+            yield f"{call.arguments['process']} exited unexpectedly with status {call.result}"
+    for call in history.named("wait_for_workers"):
+        for queue, jobs in (call.result or {}).items():
+            yield f"{jobs} ready jobs of queue {queue} were never claimed"
+    for token, times in Counter(token for token, _ in final["booked"]).items():
+        if times > 1:
+            yield f"job ({token}) committed its result {times} times"
+    yield from final["thread_errors"]
