@@ -145,7 +145,7 @@ def _read(file: Path) -> list[Call]:
             continue
         call.closing = ending.get(call.transaction, math.inf)
         call.end = ended.get(call.transaction, math.inf)
-        keep = kept.get(call.transaction, False)  # No COMMIT was sent.
+        keep = kept.get(call.transaction, False)  # False if no COMMIT was ever sent.
         if number in rolled_back or keep is False:
             call.happened = False
         elif keep is None and call.happened:
