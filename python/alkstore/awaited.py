@@ -1,8 +1,8 @@
-"""AsyncStore: an open database for asyncio.
+"""AsyncStore and open_async(), the asyncio interface.
 
-In a transaction of the caller's, a call is awaited on its connection. Otherwise a thread makes it
-by the store beneath, so that both kinds of callers have the same connections, with all that these
-have learned of forks, poolers and silent networks.
+A call whose `tx` is the caller's own async connection is awaited on that connection. Every other
+call runs in a thread, on a wrapped `Store`. Sync and async callers therefore share one
+implementation of connections, including its handling of forks, poolers and network failures.
 """
 
 from __future__ import annotations
@@ -10,23 +10,21 @@ from __future__ import annotations
 import asyncio
 import os
 from collections.abc import AsyncIterator, Callable, Generator
-from concurrent.futures import Executor, Future, ThreadPoolExecutor
+from concurrent.futures import Executor, ThreadPoolExecutor
 from contextlib import (
     AbstractAsyncContextManager,
     AbstractContextManager,
     asynccontextmanager,
-    suppress,
 )
 from functools import partial
-from queue import SimpleQueue
-from threading import Thread, get_ident
-from typing import Any, TypeAlias, TypeVar
+from typing import Any, TypeAlias
 
 from .calls import Call, Operation
 from .calls.durations import Duration
 from .calls.transaction import AsyncTransaction, AsyncTx, Transaction
+from .engines.async_bridge import DedicatedThread, enter_in_thread, run_in_thread, run_until_stopped
 from .engines.engine import Engine
-from .errors import AlkstoreError, StoreClosed
+from .errors import StoreClosed
 from .job import JobHandle
 from .outbox import Outbox
 from .queue import Queue
@@ -35,8 +33,7 @@ from .store import DEFAULT_BUSY_TIMEOUT_S, Store, StoreCalls, open
 from .stream import Stream
 from .target import Target
 
-T = TypeVar("T")
-_END = object()
+_END = object()  # marks the end of an iterator, because a future cannot carry StopIteration
 
 AsyncJobHandle: TypeAlias = JobHandle[AsyncTx]
 """A `JobHandle` that was claimed through an `AsyncStore` or passed to an async handler."""
@@ -78,15 +75,15 @@ def open_async(
 
 
 class Opening:
-    """A store that is still to be opened, by `async with` or by `await`."""
+    """The result of `open_async()`. It opens the store on `async with` or `await`."""
 
     def __init__(self, open: Callable[[], Store], threads: int) -> None:
         self._open = open
         self._threads = threads
 
     async def __aenter__(self) -> AsyncStore:
-        with _Thread() as thread:
-            store = await _run(thread, self._open, undo=Store.close)
+        with DedicatedThread() as thread:
+            store = await run_in_thread(thread, self._open, undo=Store.close)
         self._store = AsyncStore(store, self._threads)
         return self._store
 
@@ -109,10 +106,11 @@ class AsyncStore(StoreCalls[AsyncTx]):
     """
 
     def __init__(self, store: Store, threads: int = 10) -> None:
-        self._beneath = store
+        self._wrapped = store
         self._calls = store._calls
-        self._number = threads
-        self._executors: dict[int, Executor] = {}  # by process: a fork inherits no threads
+        self._thread_count = threads
+        # One pool for each process ID, because threads do not survive a fork.
+        self._executors: dict[int, Executor] = {}
         self._closed = False
 
     @asynccontextmanager
@@ -129,16 +127,16 @@ class AsyncStore(StoreCalls[AsyncTx]):
         Raises:
             TransactionAborted: See `Store.transaction()`.
         """
-        with _Thread() as thread:
-            async with _entered(thread, self._beneath.transaction()) as tx:
-                yield AsyncTransaction(tx, partial(_run, thread))
+        with DedicatedThread() as thread:
+            async with enter_in_thread(thread, self._wrapped.transaction()) as tx:
+                yield AsyncTransaction(tx, partial(run_in_thread, thread))
 
     async def close(self) -> None:
         """Wait for calls in progress, then close the connections. Closing again has no effect."""
 
         def close() -> None:
             self._threads.shutdown()
-            self._beneath.close()
+            self._wrapped.close()
 
         self._closed = True
         await asyncio.to_thread(close)
@@ -146,136 +144,54 @@ class AsyncStore(StoreCalls[AsyncTx]):
     @property
     def _threads(self) -> Executor:
         if os.getpid() not in self._executors:
-            self._executors[os.getpid()] = ThreadPoolExecutor(self._number, "alkstore")
+            self._executors[os.getpid()] = ThreadPoolExecutor(self._thread_count, "alkstore")
         return self._executors[os.getpid()]
 
     @property
     def _sync_store(self) -> Store:
-        return self._beneath
+        return self._wrapped
 
     @property
     def _engine(self) -> Engine:
         if self._closed:
             raise StoreClosed("the store is closed")
-        return self._beneath._engine
+        return self._wrapped._engine
 
     async def _execute(self, describe: Callable[[], Operation[Any]]) -> Any:
-        described = describe()
+        operation = describe()
         engine = self._engine
-        if isinstance(described, UntilStopped):
-            return await _until_stopped(described)
-        if not isinstance(described, Call) or described.tx is None:
-            return await _run(self._threads, described, engine.execute, undo=self._hand_back)
-        if isinstance(tx := described.tx, AsyncTransaction):
-            undo = partial(self._hand_back, tx=tx._transaction)
-            return await tx._run(engine.execute, described.within(tx._transaction), undo=undo)
-        return await engine.execute_async(described)
+        if isinstance(operation, UntilStopped):
+            return await run_until_stopped(operation)
+        if not isinstance(operation, Call) or operation.tx is None:
+            return await run_in_thread(
+                self._threads, operation, engine.execute, undo=self._release_abandoned
+            )
+        if isinstance(tx := operation.tx, AsyncTransaction):
+            undo = partial(self._release_abandoned, tx=tx._transaction)
+            return await tx._run(engine.execute, operation.within(tx._transaction), undo=undo)
+        return await engine.execute_async(operation)
 
     async def _iterate(
         self, until_stopped: UntilStopped[Generator[Any, None, None]]
     ) -> AsyncIterator[Any]:
-        with until_stopped.stop._follower() as stop, _Thread() as thread:
-            found = await _run(thread, until_stopped.run, stop, undo=Generator.close)
+        with until_stopped.stop._follower() as stop, DedicatedThread() as thread:
+            iterator = await run_in_thread(thread, until_stopped.run, stop, undo=Generator.close)
             try:
                 while (
-                    one := await _run(thread, next, found, _END, undo=self._hand_back)
+                    item := await run_in_thread(
+                        thread, next, iterator, _END, undo=self._release_abandoned
+                    )
                 ) is not _END:
-                    yield one
+                    yield item
             finally:
                 stop.set()
-                await _run(thread, found.close)
+                await run_in_thread(thread, iterator.close)
 
     def _context(self, block: AbstractContextManager[Any]) -> AbstractAsyncContextManager[Any]:
-        return _entered(self._threads, block)
+        return enter_in_thread(self._threads, block)
 
-    def _hand_back(self, answer: object, tx: Transaction | None = None) -> None:
-        """Release what was claimed for somebody who has left."""
-        for job in answer if isinstance(answer, list) else [answer]:
+    def _release_abandoned(self, result: object, tx: Transaction | None = None) -> None:
+        """Release any jobs in the result of a call whose task was cancelled."""
+        for job in result if isinstance(result, list) else [result]:
             if isinstance(job, JobHandle):
-                self._beneath._engine.execute(job._call("release").within(tx))
-
-
-async def _until_stopped(until_stopped: UntilStopped[T]) -> T:
-    """In a thread of its own. To cancel it is to give the stop, and wait for an orderly end."""
-    with until_stopped.stop._follower() as stop, _Thread() as thread:
-        end = asyncio.wrap_future(thread.submit(until_stopped.run, stop))
-        try:
-            return await asyncio.shield(end)
-        except asyncio.CancelledError:
-            stop.set()
-            await end
-            raise
-
-
-async def _run(
-    thread: Executor,
-    function: Callable[..., T],
-    *values: object,
-    undo: Callable[[T], object] | None = None,
-) -> T:
-    """The answer of a function that blocks; `undo` gets it there when the task was cancelled."""
-    try:
-        future = thread.submit(function, *values)
-    except RuntimeError as error:
-        raise StoreClosed("the store is closed") from error
-    loops_thread = get_ident()
-
-    def leave(done: Future[T]) -> None:
-        if undo is not None and not done.cancelled() and done.exception() is None:
-            with suppress(AlkstoreError, RuntimeError):  # as when the store is being closed
-                if get_ident() == loops_thread:  # it was done just before
-                    thread.submit(undo, done.result())
-                else:
-                    undo(done.result())
-
-    try:
-        return await asyncio.wrap_future(future)
-    except asyncio.CancelledError:
-        future.add_done_callback(leave)
-        raise
-
-
-class _Thread(Executor):
-    """For what must stay in one thread, which does not keep a program from ending."""
-
-    def __init__(self) -> None:
-        self._work: SimpleQueue[Callable[[], object] | None] = SimpleQueue()
-        Thread(target=self._run, name="alkstore", daemon=True).start()
-
-    def _run(self) -> None:
-        while work := self._work.get():
-            work()
-
-    def submit(self, function: Callable[..., T], /, *values: Any, **options: Any) -> Future[T]:
-        future: Future[T] = Future()
-
-        def work() -> None:
-            if future.set_running_or_notify_cancel():
-                try:
-                    future.set_result(function(*values, **options))
-                except BaseException as error:
-                    future.set_exception(error)
-
-        self._work.put(work)
-        return future
-
-    def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
-        self._work.put(None)
-
-
-@asynccontextmanager
-async def _entered(thread: Executor, context: AbstractContextManager[T]) -> AsyncIterator[T]:
-    """A block of those that block, for one that awaits."""
-
-    def leave(_: T) -> None:
-        error = asyncio.CancelledError()
-        context.__exit__(type(error), error, None)
-
-    value = await _run(thread, context.__enter__, undo=leave)
-    try:
-        yield value
-    except BaseException as error:
-        if not await _run(thread, context.__exit__, type(error), error, error.__traceback__):
-            raise
-    else:
-        await _run(thread, context.__exit__, None, None, None)
+                self._wrapped._engine.execute(job._call("release").within(tx))

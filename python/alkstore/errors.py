@@ -106,7 +106,7 @@ BY_CODE: dict[str, type[AlkstoreError]] = {
 
 
 def driver_error(raised: Exception) -> Any:
-    """The driver's own error, where SQLAlchemy or Django has wrapped it."""
+    """Return the driver's own error, unwrapping one from SQLAlchemy or Django."""
     if type(raised).__module__ == "django.db.utils":
         return raised.__cause__ or raised
     return getattr(raised, "orig", raised)

@@ -1,9 +1,9 @@
 """Tracks whether the body of a Stream.consume loop saves the offset of an event itself.
 
-The reader saves offsets lazily, so after a skipped event the consumer's stored offset is behind
+StreamConsumer saves offsets lazily, so after a skipped event the consumer's stored offset is behind
 the previous event. A conditional save_offset only succeeds with the stored offset, so that is what
-`event.after` returns inside the loop. Reading the attribute also shows the reader that the loop may
-have moved the consumer, on any connection. Other loops need no database call per event.
+`event.after` returns inside the loop. Reading the attribute also shows StreamConsumer that the loop
+may have moved the consumer, on any connection. Other loops need no database call per event.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ class Delivery:
     """One event, from when consume() yields it until the loop asks for the next one."""
 
     offset: int
-    stored_offset: int  # the consumer's offset in the database, as far as the reader knows
+    stored_offset: int  # the consumer's last known offset in the database
     after_was_read: bool = False
     saved: bool | None = None  # the result of Stream.save_offset for the event, if it was called
 

@@ -10,8 +10,8 @@ from typing import Any, overload
 from .calls import Call
 from .calls.arguments import payload_text, public_name
 from .calls.methods import call_method
-from .calls.payloads import MESSAGE_LIMIT, byte_size, explained
-from .calls.rows import decoded
+from .calls.payloads import MESSAGE_LIMIT, byte_size, with_explanation
+from .calls.rows import decode_payload
 from .calls.transaction import AsyncTx, SyncTx, Tx
 from .engines.engine import BaseStore
 from .errors import AlkstoreError, InvalidPayload, Unavailable
@@ -42,7 +42,7 @@ class MessageCalls(BaseStore[Tx]):
                 f"invalid_payload: a message can have at most {MESSAGE_LIMIT} bytes, and this one "
                 f"has {size}. Send a reference to the data, or publish it in a stream."
             )
-        return explained(self._calls.notify(channel, text), [text]).within(tx)
+        return with_explanation(self._calls.notify(channel, text), [text]).within(tx)
 
     @overload
     def listen(
@@ -73,16 +73,18 @@ class MessageCalls(BaseStore[Tx]):
 
 def _listen(store: BaseStore[Any], channel: str, stop: StopToken) -> Generator[Any, None, None]:
     messages = _messages(store, channel, stop)
-    next(messages, None)  # which is none, but from now on they come
+    # Run to the first yield, which produces no message. Listening has started by then.
+    next(messages, None)
     return messages
 
 
 def _messages(store: BaseStore[Any], channel: str, stop: StopToken) -> Generator[Any, None, None]:
-    engine, process, wakeup = store._engine, os.getpid(), Wakeup()
+    """Yield None once listening has started, and then the payload of each message."""
+    engine, pid, wakeup = store._engine, os.getpid(), Wakeup()
     with engine.notifier.listen(channel, wakeup) as listener, stop._on_stop(wakeup.notify):
         while listener.is_listening is None and not stop.is_set():
             wakeup.wait()
-            _ = store._engine  # raises when it is closed
+            _ = store._engine  # raises StoreClosed if the store was closed
         if listener.is_listening is False:
             raise Unavailable(
                 f"cannot listen on channel {channel!r} through a connection pooler in transaction "
@@ -90,7 +92,7 @@ def _messages(store: BaseStore[Any], channel: str, stop: StopToken) -> Generator
             )
         yield None
         while not stop.is_set():
-            if os.getpid() != process:
+            if os.getpid() != pid:
                 raise AlkstoreError(
                     "this iterator was created before the process forked: "
                     "call listen() again in the child process"
@@ -100,7 +102,7 @@ def _messages(store: BaseStore[Any], channel: str, stop: StopToken) -> Generator
                 _ = store._engine
                 continue
             try:
-                payload = decoded(listener.messages.popleft(), "the message")
+                payload = decode_payload(listener.messages.popleft(), "the message")
             except InvalidPayload as error:
                 engine.log_throttled("skipped a message on channel %r: %s", channel, error)
             else:

@@ -18,7 +18,7 @@ def alkstore_url(tmp_path: Path) -> Iterator[str]:
     the environment variable `ALKSTORE_TEST_URL` holds a PostgreSQL URL, the fixture creates a
     database on that server and drops it after the test. The role needs the `CREATEDB` privilege.
     """
-    import alkstore  # not before it is wanted: pytest loads this module in every run
+    import alkstore  # imported late, because pytest loads this plugin in every run
 
     server = os.environ.get("ALKSTORE_TEST_URL")
     if server is None:

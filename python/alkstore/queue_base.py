@@ -26,14 +26,14 @@ from .job import JobRecord, Swept
 
 
 class Options(TypedDict, total=False):
-    """The options of a new job. `Jobs.enqueue` describes them, and None selects the default."""
+    """The options of a new job. `QueueBase.enqueue` describes them; None selects the default."""
 
-    delay_s: Duration | None  # seconds before it may be claimed; wins over run_at
-    run_at: datetime | None  # not claimed before; aware, cut to whole seconds
-    priority: int | None  # higher first
-    expires_s: Duration | None  # seconds from now, after which it is not handed out any more
-    max_attempts: int | None  # in place of the queue's; an outbox's are 3
-    serial_key: str | None  # jobs of one key go one at a time, in the order of their ids
+    delay_s: Duration | None
+    run_at: datetime | None
+    priority: int | None
+    expires_s: Duration | None
+    max_attempts: int | None
+    serial_key: str | None
 
 
 def _in_whole_seconds(options: Mapping[str, Any]) -> dict[str, Any]:
@@ -48,14 +48,14 @@ class QueueBase(Generic[Tx]):
     """A named queue or outbox of a store."""
 
     def __init__(
-        self, store: BaseStore[Tx], name: str, queue: str, **stamps: Duration | None
+        self, store: BaseStore[Tx], name: str, queue: str, **queue_options: Duration | None
     ) -> None:
         self.name = name
         """The name of the queue or outbox."""
         self._store = store
-        self._queue = queue  # the name in the database
-        # The options that are not given with each job.
-        self._stamps = given_options(_in_whole_seconds(stamps))
+        self._queue = queue  # the name in the database, which has a prefix for an outbox
+        # These are stored with every job that is enqueued through this object.
+        self._queue_options = given_options(_in_whole_seconds(queue_options))
 
     def __repr__(self) -> str:
         return f"<alkstore.{type(self).__name__} {self.name!r}>"
@@ -130,9 +130,9 @@ class QueueBase(Generic[Tx]):
         """
 
         def describe() -> Call[int | None]:
-            given = self._options(unique_key=unique_key, **options)
+            job_options = self._options(unique_key=unique_key, **options)
             enqueue = self._store._calls.enqueue
-            call = enqueue(self._queue, payload_text(payload), **given)
+            call = enqueue(self._queue, payload_text(payload), **job_options)
             return with_syntax_errors(call, payload).within(tx)
 
         return (
@@ -159,8 +159,8 @@ class QueueBase(Generic[Tx]):
         Returns:
             The job, or None if it was acked, cancelled or deleted, or was never in this queue.
         """
-        found = self._store._calls.get_job(self._queue, integer("job_id", job_id))
-        return found.then(lambda row: None if row is None else JobRecord(*row)).within(tx)
+        call = self._store._calls.get_job(self._queue, integer("job_id", job_id))
+        return call.then(lambda row: None if row is None else JobRecord(*row)).within(tx)
 
     @call_method
     def dead_jobs(self, n: int = 100, *, tx: Tx | None = None) -> Call[list[JobRecord]]:
@@ -169,8 +169,8 @@ class QueueBase(Generic[Tx]):
         Raises:
             InvalidOption: `n` is less than 1.
         """
-        found = self._store._calls.dead_jobs(self._queue, at_least(1, "n", n))
-        return found.then(lambda rows: [JobRecord(*row) for row in rows]).within(tx)
+        call = self._store._calls.dead_jobs(self._queue, at_least(1, "n", n))
+        return call.then(lambda rows: [JobRecord(*row) for row in rows]).within(tx)
 
     @call_method
     def revive(self, job_ids: Iterable[int], *, tx: Tx | None = None) -> Call[list[int]]:
@@ -252,6 +252,7 @@ class QueueBase(Generic[Tx]):
         unique_key: str | None = None,
         serial_key: str | None = None,
     ) -> dict[str, int | str]:
+        """Validate the options of a job, and merge them over the queue's options."""
         numbers = {
             "delay_s": whole_seconds_or_none("delay_s", delay_s),
             "run_at": unix_seconds("run_at", run_at),
@@ -260,4 +261,4 @@ class QueueBase(Generic[Tx]):
             "max_attempts": max_attempts,
         }
         keys = {"unique_key": unique_key, "serial_key": serial_key}
-        return self._stamps | given_options(numbers, **keys)
+        return self._queue_options | given_options(numbers, **keys)

@@ -4,49 +4,15 @@ from __future__ import annotations
 
 import signal
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
-from math import inf
-from queue import Empty, SimpleQueue
+from contextlib import contextmanager
 from time import monotonic
 from types import FrameType
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from .calls.durations import Duration, any_seconds
+from .engines.wakeup import Wakeup as Wakeup
 
 T_co = TypeVar("T_co", covariant=True)
-
-_LONGEST_SLEEP_S = 0.5
-
-
-class Wakeup:
-    """May be rung by a signal handler too: put() may interrupt anything, even get()."""
-
-    def __init__(self) -> None:
-        self._rings: SimpleQueue[None] = SimpleQueue()
-
-    def notify(self) -> None:
-        if self._rings.empty():  # else whoever hears that ring hears this one
-            self._rings.put(None)
-
-    def wait(self, timeout_s: float | None = None) -> bool:
-        """Sleep up to the next ring, at most `timeout_s` seconds. True when it was rung."""
-        end = inf if timeout_s is None else monotonic() + timeout_s
-        # Not in one sleep: a signal that comes just before it, or to another thread, does not end
-        # it, and Python runs the handler, which may ring, only between sleeps.
-        while not self._rung(min(max(0.0, end - monotonic()), _LONGEST_SLEEP_S)):
-            if monotonic() >= end:
-                return False
-        return True
-
-    def _rung(self, timeout_s: float) -> bool:
-        try:
-            self._rings.get(timeout=timeout_s)
-        except Empty:
-            return False
-        with suppress(Empty):
-            while True:  # many rings are one
-                self._rings.get_nowait()
-        return True
 
 
 class StopToken:
@@ -57,7 +23,7 @@ class StopToken:
     """
 
     def __init__(self) -> None:
-        self._stop = _Stop()
+        self._stop = _SharedState()
 
     @classmethod
     def on_signals(cls, *signals: int) -> StopToken:
@@ -70,28 +36,29 @@ class StopToken:
         program that handles these signals itself, because that program would miss the signal.
         """
         token = cls()
-        before: dict[int, Any] = {}
+        previous: dict[int, Any] = {}
 
-        def stop(number: int, frame: FrameType | None) -> None:
-            signal.signal(number, before[number] or signal.SIG_DFL)
+        def handle(number: int, frame: FrameType | None) -> None:
+            signal.signal(number, previous[number] or signal.SIG_DFL)
             token.set()
 
         for number in signals or (signal.SIGTERM, signal.SIGINT):
-            before[number] = signal.getsignal(number)  # first: the signal may come at once
-            signal.signal(number, stop)
+            # Save the previous handler first, because the signal can arrive immediately.
+            previous[number] = signal.getsignal(number)
+            signal.signal(number, handle)
         return token
 
     def clone(self) -> StopToken:
         """Return another token that shares this token's state. Setting either one sets both."""
-        twin = StopToken()
-        twin._stop = self._stop
-        return twin
+        clone = StopToken()
+        clone._stop = self._stop
+        return clone
 
     def set(self) -> None:
         """Set the token, which starts a graceful shutdown of everything that uses it."""
         if self._stop.stopped_at is None:
             self._stop.stopped_at = monotonic()
-        for notify in (self._stop.wakeup.notify, *self._stop.rings):
+        for notify in (self._stop.wakeup.notify, *self._stop.callbacks):
             notify()
 
     def is_set(self) -> bool:
@@ -111,17 +78,17 @@ class StopToken:
         # As with threading.Event, a negative timeout has passed, and an infinite one never does.
         timeout_s = None if timeout_s is None else any_seconds("timeout_s", timeout_s)
         if not self.is_set() and self._stop.wakeup.wait(timeout_s):
-            self._stop.wakeup.notify()  # for the next who waits
+            self._stop.wakeup.notify()  # pass the wake-up on to the next waiting thread
         return self.is_set()
 
     @property
     def _stopped_at(self) -> float | None:
-        """When, by the monotonic clock."""
+        """The monotonic time at which the token was set, or None."""
         return self._stop.stopped_at
 
     @contextmanager
     def _follower(self) -> Iterator[StopToken]:
-        """A token of its own stop, which is also given with this one."""
+        """Yield a new token that is set with this one, but can also be set by itself."""
         follower = StopToken()
         with self._on_stop(follower.set):
             if self.is_set():
@@ -130,16 +97,20 @@ class StopToken:
 
     @contextmanager
     def _on_stop(self, notify: Callable[[], None]) -> Iterator[None]:
-        """Have the stop call that too, within the block. It may be a signal handler that does."""
-        self._stop.rings.append(notify)
+        """Call `notify` if the token is set during the block. It may run in a signal handler."""
+        self._stop.callbacks.append(notify)
         try:
             yield
         finally:
-            self._stop.rings.remove(notify)
+            self._stop.callbacks.remove(notify)
 
 
 class UntilStopped(NamedTuple, Generic[T_co]):
-    """What goes on until a stop is given."""
+    """An `Operation` that runs until `stop` is set, such as a worker or a consume() loop.
+
+    It opens its own connections and ignores `execute`. An async store recognizes this type, runs it
+    in a dedicated thread, and turns cancellation into a graceful shutdown.
+    """
 
     run: Callable[[StopToken], T_co]
     stop: StopToken
@@ -149,20 +120,20 @@ class UntilStopped(NamedTuple, Generic[T_co]):
 
 
 def token(stop: StopToken | None) -> StopToken:
-    """The token, or without one a token that nobody sets. Raises TypeError."""
+    """Validate a `stop` argument. None becomes a token that is never set."""
     if stop is None:
         return StopToken()
-    if not isinstance(stop, StopToken):  # as a threading.Event, which rings no bells
+    if not isinstance(stop, StopToken):  # a threading.Event cannot wake a waiting loop
         raise TypeError(
             f"stop must be a StopToken, not {stop!r}: create one with alkstore.StopToken()"
         )
     return stop
 
 
-class _Stop:
-    """What clones share."""
+class _SharedState:
+    """The state that a token shares with its clones."""
 
     def __init__(self) -> None:
         self.stopped_at: float | None = None
         self.wakeup = Wakeup()
-        self.rings: list[Callable[[], None]] = []
+        self.callbacks: list[Callable[[], None]] = []

@@ -82,7 +82,7 @@ class Stream(Generic[Tx]):
             False if the consumer already exists. Its offset is unchanged in that case.
         """
         after = integer_or_none("after", after)
-        return self._of_consumer("subscribe", consumer, after=after).within(tx)
+        return self._consumer_call("subscribe", consumer, after=after).within(tx)
 
     @call_method
     def unsubscribe(self, consumer: str, *, tx: Tx | None = None) -> Call[bool]:
@@ -91,7 +91,7 @@ class Stream(Generic[Tx]):
         Returns:
             False if the consumer does not exist.
         """
-        return self._of_consumer("unsubscribe", consumer).within(tx)
+        return self._consumer_call("unsubscribe", consumer).within(tx)
 
     @call_method
     def read(
@@ -137,7 +137,7 @@ class Stream(Generic[Tx]):
             InvalidOption: `offset` is negative or greater than any offset assigned so far.
         """
         offset, after = integer("offset", offset), integer_or_none("after", after)
-        saved = self._of_consumer("save_offset", consumer, event_offset=offset, after=after)
+        saved = self._consumer_call("save_offset", consumer, event_offset=offset, after=after)
         return saved.then(partial(report_save, self.name, consumer, offset)).within(tx)
 
     @call_method
@@ -222,10 +222,10 @@ class Stream(Generic[Tx]):
         reader = StreamConsumer(self._store, self.name, consumer, batch, poll_s)
         return self._store._iterate(UntilStopped(reader.run, token(stop)))
 
-    def _read(self, n: int | None, **begin: Any) -> Call[list[Event]]:
-        read = self._store._calls.read_stream(self.name, integer_or_none("n", n), **begin)
+    def _read(self, n: int | None, **position: Any) -> Call[list[Event]]:
+        read = self._store._calls.read_stream(self.name, integer_or_none("n", n), **position)
         return read.then(lambda rows: [Event(*row) for row in rows])
 
-    def _of_consumer(self, call: str, consumer: str, **more: int | None) -> Call[bool]:
+    def _consumer_call(self, call: str, consumer: str, **offsets: int | None) -> Call[bool]:
         consumer = name_text("consumer", consumer)
-        return self._store._calls.boolean(call, stream=self.name, consumer=consumer, **more)
+        return self._store._calls.boolean(call, stream=self.name, consumer=consumer, **offsets)

@@ -15,7 +15,7 @@ import asyncio
 from collections.abc import Coroutine, Mapping
 from typing import Any, overload
 
-from .calls.rows import decoded
+from .calls.rows import decode_payload
 from .calls.transaction import AsyncTx, SyncTx
 from .consume.claimed_job import ClaimedJob
 from .consume.large_payloads import claim_jobs
@@ -41,8 +41,8 @@ def enqueued(store: BaseStore[Any], queue: str | QueueBase[Any]) -> Any:
         store: A `Store`, or an `AsyncStore`, in which case you await the result.
         queue: A queue name, a `Queue` or an `Outbox`.
     """
-    waiting = store._calls.enqueued(queue_name(queue))
-    return store._execute(lambda: waiting.then(lambda jobs: [decoded(*job) for job in jobs]))
+    call = store._calls.enqueued(queue_name(queue))
+    return store._execute(lambda: call.then(lambda jobs: [decode_payload(*job) for job in jobs]))
 
 
 @overload
@@ -76,29 +76,31 @@ def drain(store: BaseStore[Any], handlers: Mapping[Any, Handler]) -> Any:
     if any(is_async(handler) for handler in handlers.values()):
         return asyncio.run(work)
     try:
-        work.send(None)  # in no event loop: functions may run one of their own
+        # No handler awaits anything, so one step runs the coroutine to its end. An event loop would
+        # prevent sync handlers from starting their own.
+        work.send(None)
     except StopIteration as end:
         return end.value
 
 
 async def _drain(store: BaseStore[Any], handlers: Mapping[str, Any]) -> int:
-    ran, before = 0, -1
-    while ran > before:  # what one queue's handlers enqueue in another is ready now
-        before = ran
+    count, previous = 0, -1
+    while count > previous:  # repeat, because handlers may have enqueued jobs in other queues
+        previous = count
         for queue, handler in handlers.items():
             while job := _claim(store, queue, handler):
-                ran += 1
-                await _run(store._sync_store, job, handler)
-    return ran
+                count += 1
+                await _run_handler(store._sync_store, job, handler)
+    return count
 
 
 def _claim(store: BaseStore[Any], queue: str, handler: Handler) -> JobHandle[Any] | None:
-    theirs = as_async_store(store) if is_async(handler) else store._sync_store
-    jobs = store._sync_store._execute(lambda: claim_jobs(theirs, queue, "drain", 1))
+    handler_store = as_async_store(store) if is_async(handler) else store._sync_store
+    jobs = store._sync_store._execute(lambda: claim_jobs(handler_store, queue, "drain", 1))
     return jobs[0] if jobs else None
 
 
-async def _run(store: BaseStore[Any], job: JobHandle[Any], handler: Any) -> None:
+async def _run_handler(store: BaseStore[Any], job: JobHandle[Any], handler: Any) -> None:
     try:
         result = handler(job)
         check_result(await result if is_async(handler) else result)

@@ -1,6 +1,21 @@
-"""The calls as data: what to ask a database, and how to read its answer.
+"""Descriptions of database calls, which a sync or an async store then executes.
 
-`postgres` and `sqlite` are twins, as is the SQL that they call. Nothing here talks to a database.
+A public method such as `JobHandle.ack` does not talk to the database. It validates its arguments
+and returns a `Call`: the SQL text, its parameters, and a function that converts the result rows.
+The `@call_method` decorator in `methods` passes that `Call` to the store. `Store` executes it
+immediately, and `AsyncStore` returns a coroutine that executes it. Each method is therefore written
+once for both engines, and for both sync and async callers.
+
+Work that needs several statements takes one of two forms:
+
+- An `Operation` is a function that receives `execute` and calls it for each statement. It
+  blocks, so an async store runs it in a thread.
+- A `Script` is a generator that yields each `Call` and is sent the result. It never blocks, so
+  it can also run on the caller's async connection.
+
+The `postgres` and `sqlite` modules build the calls for their engine, and both implement the `Calls`
+protocol. The other modules validate arguments and convert rows. Nothing in this package imports a
+database driver.
 """
 
 from __future__ import annotations
@@ -9,69 +24,79 @@ from collections.abc import Callable, Generator, Sequence
 from typing import Any, Generic, NamedTuple, Protocol, TypeAlias, TypeVar
 
 Rows: TypeAlias = Sequence[Sequence[Any]]
-Claim: TypeAlias = tuple[int, int]  # by (job_id, attempt)
+Claim: TypeAlias = tuple[int, int]  # (job_id, attempt)
 
 T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
 U = TypeVar("U")
 
-# Yields calls and is sent their answers or errors, so that sync and async callers can both run it.
+# A generator that yields calls. The result of each call is sent back into it, and an error is
+# thrown into it.
 Script: TypeAlias = Generator["Call[Any]", Any, T]
 
-FETCH_BYTES = 8_000_000  # of payloads in one claim of a worker; larger ones are fetched separately
+# The payload bytes that one claim may return. A worker divides them among the jobs that it
+# requests. Larger payloads are fetched separately; consume/large_payloads.py explains why.
+FETCH_BYTES = 8_000_000
 
 
 class ClaimRolledBack(Exception):
-    """A claim was undone, and the acks that went with it: one of those was refused."""
+    """`ack_and_claim` was rolled back, with all of its acks, because one ack was rejected."""
 
 
 class ClaimRefused(ClaimRolledBack):
-    """Or all were good, but the claim met a job that must not come now."""
+    """`ack_and_claim` was rolled back because a claimed job did not fit the `WorkerLoad`."""
 
 
 class WorkerLoad(NamedTuple):
-    """What a worker has as it claims. Among more jobs than handlers are free it must not get one
-    that may be tried only once, or for which others of its key wait; nor one that is to be alone
-    while it has others."""
+    """How busy a worker is when it claims, which limits the jobs that it can accept.
 
-    free: int  # handlers
-    others: bool  # jobs
+    If a claim returns more jobs than there are idle handlers, some of them have to wait. Such a
+    claim must not include a job that has only one attempt, or one with a `serial_key`, which would
+    delay the other jobs of its key. A job that must run alone is refused while the worker has other
+    jobs.
+    """
+
+    free: int  # the number of idle handlers
+    others: bool  # True if the worker has jobs in flight
 
 
 class CheckIn(NamedTuple):
-    """What a worker tells of a queue, with the attempts that have ended since the last time."""
+    """A worker's report on one queue. It counts the attempts that ended since the last report."""
 
     worker_id: str
     queue: str
     handlers: int
-    busy: int
+    busy: int  # handlers that are running a job
     done: int
     retried: int
     failed: int
-    waited: list[int]
-    took: list[int]
+    waited: list[int]  # a histogram of the time from run_at to the claim
+    took: list[int]  # a histogram of the time in the handler
 
 
 class Execute(Protocol):
-    """Makes a call and returns its answer."""
+    """A function that executes one call and returns its result. Engines and sessions have one."""
 
     def __call__(self, call: Call[T], /) -> T: ...
 
 
 class Operation(Protocol[T_co]):
-    """What is to be done, by one call or several, once there is somebody to make them."""
+    """Database work of one or more calls, as a function that is given `execute`."""
 
     def __call__(self, execute: Execute, /) -> T_co: ...
 
 
 class Call(NamedTuple, Generic[T]):
-    """One statement, and the plainest Steps."""
+    """One SQL statement with its parameters. It is also the simplest `Operation`."""
 
-    sql: str  # with `?` for the values on SQLite; with `$1` and the schema as `alkstore.` else
+    # Placeholders are `?` on SQLite and `$1` on PostgreSQL, where the engine also replaces
+    # `alkstore.` with the actual schema.
+    sql: str
     values: Sequence[Any]
-    read: Callable[[Rows], T]
-    tx: Any = None  # the caller's transaction to make it in; None: one of its own
-    # For large payloads: makes the statement together with the calls that precede or follow it.
+    read: Callable[[Rows], T]  # converts the result rows
+    tx: Any = None  # the caller's transaction; with None, the statement commits by itself
+    # If set, the script runs in place of the statement. It wraps the statement in other steps, such
+    # as checking the payload limit, fetching large payloads or improving an error message.
     script: Callable[[], Script[T]] | None = None
 
     def __call__(self, execute: Execute, /) -> T:
@@ -80,9 +105,11 @@ class Call(NamedTuple, Generic[T]):
         return run_script(self.script(), execute, self.tx)
 
     def within(self, tx: object) -> Call[T]:
+        """Return this call, set to run in the caller's transaction if `tx` is not None."""
         return self if tx is None else self._replace(tx=tx)
 
     def then(self, convert: Callable[[T], U]) -> Call[U]:
+        """Return this call with `convert` applied to its result."""
         read, script = self.read, self.script
         converted = None if script is None else lambda: _converted(script(), convert)
         return Call(self.sql, self.values, lambda rows: convert(read(rows)), self.tx, converted)
@@ -93,66 +120,105 @@ def _converted(script: Script[T], convert: Callable[[T], U]) -> Script[U]:
 
 
 def run_script(script: Script[T], execute: Execute, tx: object = None) -> T:
-    """Make the calls of a script and return its result."""
+    """Execute the calls of a script and return its result."""
     try:
         call = next(script)
         while True:
             try:
-                answer = execute(call.within(tx))
+                reply = execute(call.within(tx))
             except BaseException as error:
                 call = script.throw(error)
             else:
-                call = script.send(answer)
+                call = script.send(reply)
     except StopIteration as end:
         result: T = end.value
         return result
 
 
 class Calls(Protocol):
-    """What both twins describe, by the contract's names and units; jobs as `rows` has them."""
+    """The calls that the `postgres` and `sqlite` modules both implement.
 
-    SINGLE_WRITER: bool  # whether a call that writes makes all other writers wait
+    Names and units follow docs/contract.md, so a method without a docstring is the SQL call of the
+    same name. Timestamp arguments are Unix seconds. The `rows` module lists the columns of jobs and
+    events.
+    """
 
-    def boolean(self, name: str, /, **arguments: str | int | None) -> Call[bool]: ...
-    def each(self, name: str, queue: str, job_ids: list[int]) -> Call[list[int]]: ...
-    def enqueue(self, queue: str, payload: str, **options: int | str) -> Call[int | None]: ...
+    SINGLE_WRITER: bool  # True if a write blocks all other writers, as on SQLite
+
+    def boolean(self, name: str, /, **arguments: str | int | None) -> Call[bool]:
+        """Describe the SQL call `name`, which returns true or false, such as `ack` or `cancel`."""
+
+    def each(self, name: str, queue: str, job_ids: list[int]) -> Call[list[int]]:
+        """Run `revive` or `discard` on each job, and return the IDs for which it succeeded."""
+
+    def enqueue(self, queue: str, payload: str, **options: int | str) -> Call[int | None]:
+        """Return the new job ID, or None for a duplicate `unique_key`. `payload` is JSON text."""
+
     def enqueue_batch(
         self, queue: str, payloads: Sequence[Any], **options: int | str
-    ) -> Call[list[int]]: ...
-    def claim(self, queue: str, worker_id: str, n: int | None) -> Call[Rows]: ...
-    def payload(self, queue: str, job_id: int) -> Call[str | None]: ...
-    def medium_payloads(
-        self, job_ids: list[int], max_bytes: int
-    ) -> Call[dict[int, str]] | None: ...
+    ) -> Call[list[int]]:
+        """Return the new job IDs in order. Unlike in `enqueue`, payloads are not encoded yet."""
+
+    def claim(self, queue: str, worker_id: str, n: int | None) -> Call[Rows]:
+        """Return rows of CLAIM_COLUMNS. A large payload is replaced with an empty string."""
+
+    def payload(self, queue: str, job_id: int) -> Call[str | None]:
+        """Fetch one job's payload text, or None if the job no longer exists."""
+
+    def medium_payloads(self, job_ids: list[int], max_bytes: int) -> Call[dict[int, str]] | None:
+        """Fetch the payloads of up to `max_bytes` that a claim left out, by job ID.
+
+        Returns None instead of a call if claims on this engine already include such payloads.
+        """
+
     def ack_batch(
         self, queue: str, job_ids: list[int], attempts: list[int | None]
     ) -> Call[int]: ...
     def get_job(self, queue: str, job_id: int) -> Call[list[Any] | None]: ...
     def dead_jobs(self, queue: str, n: int) -> Call[list[list[Any]]]: ...
-    def enqueued(self, queue: str) -> Call[Rows]: ...
-    def sweep_expired(self, queue: str, n: int | None) -> Call[tuple[int, int]]: ...
-    def next_due(self, queue: str) -> Call[int | None]: ...
+    def enqueued(self, queue: str) -> Call[Rows]:
+        """List the pending jobs for `alkstore.testing`, as (payload text, "job ID") rows."""
+
+    def sweep_expired(self, queue: str, n: int | None) -> Call[tuple[int, int]]:
+        """Return the numbers of expired and pruned jobs."""
+
+    def next_due(self, queue: str) -> Call[int | None]:
+        """Return the Unix time at which a claim will next find a job, or None."""
+
     def schedule(
         self, name: str, spec: str, queue: str, payload: str, **options: int | str
-    ) -> Call[int]: ...
+    ) -> Call[int]:
+        """Create or update a schedule, and return the Unix time of its next run."""
+
     def publish(self, stream: str, payload: str) -> Call[None]: ...
     def publish_batch(self, stream: str, payloads: Sequence[Any]) -> Call[None]: ...
     def read_stream(
         self, stream: str, n: int | None, *, consumer: str | None = None, after: int | None = None
-    ) -> Call[list[list[Any]]]: ...
+    ) -> Call[list[list[Any]]]:
+        """Return rows of EVENT_COLUMNS after the consumer's saved offset, or after `after`."""
+
     def last_offset(self, stream: str) -> Call[int]: ...
     def trim_stream(self, stream: str, event_offset: int | None, n: int | None) -> Call[int]: ...
     def notify(self, channel: str, payload: str) -> Call[None]: ...
     def payload_limit(self) -> Call[int]: ...
     def set_payload_limit(self, max_bytes: int | None) -> Call[None]: ...
-    def check_in(self, told: CheckIn) -> Call[None]: ...
+    def check_in(self, report: CheckIn) -> Call[None]: ...
 
-    # By the clock of the database, in seconds from now.
-    def next_due_s(self, queue: str) -> Call[float | None]: ...
-    def next_boundary_s(self) -> Call[float | None]: ...
-    def leader_lapses_s(self) -> Call[float]: ...
+    def next_due_s(self, queue: str) -> Call[float | None]:
+        """Return the seconds until `next_due`, by the database's clock."""
 
-    # What may take several calls.
+    def next_boundary_s(self) -> Call[float | None]:
+        """Return the seconds until the next schedule is due, or None without schedules.
+
+        A schedule that failed to fire counts as at least one second away, which spaces out its
+        retries.
+        """
+
+    def leader_expires_s(self) -> Call[float]:
+        """Return the seconds until the leader's lease expires and another scheduler can lead."""
+
+    # The remaining methods may need several statements, so they take `execute` and run them.
+
     def ack_and_claim(
         self,
         execute: Execute,
@@ -161,17 +227,33 @@ class Calls(Protocol):
         n: int,
         load: WorkerLoad | None = None,
         acks: Sequence[Claim] = (),
-    ) -> tuple[Rows, float | None]: ...
+    ) -> tuple[Rows, float | None]:
+        """Ack finished jobs and claim up to `n` new ones.
+
+        Returns rows as `claim` does, and the seconds until the next claim is due, which matter only
+        if there are no rows. With `acks`, run this method through `Session.atomically`.
+
+        Raises:
+            ClaimRolledBack: An ack was rejected.
+            ClaimRefused: A claimed job does not fit `load`.
+        """
+
     def update_claims(
         self, execute: Execute, name: str, queue: str, claims: Sequence[Claim]
-    ) -> dict[Claim, bool]: ...
-    def fire_schedules(self, execute: Execute, name: str | None, n: int | None) -> Rows: ...
+    ) -> dict[Claim, bool]:
+        """Ack, release or heartbeat several claims, and return whether each one was valid.
+
+        A claim whose row is locked by another transaction is missing from the result.
+        """
+
+    def fire_schedules(self, execute: Execute, name: str | None, n: int | None) -> Rows:
+        """Fire due schedules, and return a (name, queue, job_id, boundary) row for each job."""
 
 
 def nothing(rows: Rows) -> None:
-    """What a call answers that has no answer."""
+    """The `read` function of a call that has no result."""
 
 
 def value(rows: Rows) -> Any:
-    """The one value of the one row; None without a row."""
+    """The `read` function of a call that returns a single value. It is None without a row."""
     return rows[0][0] if rows else None

@@ -1,7 +1,8 @@
-"""Guards for values that cannot reach SQL; whatever can, SQL judges.
+"""Validation and conversion of arguments before they are sent to the database.
 
-A driver would turn True into 1 or fail in its own way on 2**70, on a lone surrogate, on a NUL.
-Refused here, they give the same class on both engines.
+SQL validates every value that can reach it, so this module mostly rejects those that cannot. A
+driver would turn True into 1, and would raise its own error for 2**70, an unpaired surrogate or a
+NUL character. Rejecting these here gives the same exception on both engines.
 """
 
 from __future__ import annotations
@@ -15,33 +16,36 @@ from typing import Any, TypeVar
 
 from ..errors import InvalidName, InvalidOption, InvalidPayload
 from . import Call
-from .payloads import TOO_DEEP, explained, on_empty_stack
+from .payloads import TOO_DEEP, on_empty_stack, with_explanation
 from .rows import EPOCH
 from .specs import invalid_spec
 
 T = TypeVar("T")
 
-_OUTBOX = "__alkstore_outbox_"
+_OUTBOX_PREFIX = "__alkstore_outbox_"
 STREAM = "__alkstore_stream_"
-_ERROR_CHARACTERS = 65536  # the databases keep no more of an error text
-_json_text = json.JSONEncoder(allow_nan=False).encode  # json.dumps would make an encoder each time
-_SHORT = reprlib.Repr()
-_SHORT.maxstring = _SHORT.maxother = 80
+_MAX_ERROR_CHARACTERS = 65536  # both engines truncate error texts to this length
+# json.dumps with options would build a new encoder on every call.
+_encode_json = json.JSONEncoder(allow_nan=False).encode
+_SHORT_REPR = reprlib.Repr()
+_SHORT_REPR.maxstring = _SHORT_REPR.maxother = 80
 
 
 def integer(option: str, value: int) -> int:
-    """A whole number that fits 64 bits."""
+    """Check that the value is an integer that fits in 64 bits, and return it as a plain int."""
     if isinstance(value, bool) or not isinstance(value, int):
-        raise InvalidOption(f"invalid_option: {option} must be an integer, not {shown(value)}")
+        raise InvalidOption(f"invalid_option: {option} must be an integer, not {short_repr(value)}")
     if not -(2**63) <= value < 2**63:
-        number = shown(value) if value.bit_length() <= 256 else "a number of more than 75 digits"
+        number = (
+            short_repr(value) if value.bit_length() <= 256 else "a number of more than 75 digits"
+        )
         raise InvalidOption(f"invalid_option: {option} must fit in 64 bits, not {number}")
-    return int(value)  # an IntEnum becomes plain: a driver may have its own idea of enums
+    return int(value)  # a driver might adapt an IntEnum as an enum, not as a number
 
 
-def at_least(least: int, option: str, value: int) -> int:
-    if integer(option, value) < least:
-        raise InvalidOption(f"invalid_option: {option} must be at least {least}, not {value}")
+def at_least(minimum: int, option: str, value: int) -> int:
+    if integer(option, value) < minimum:
+        raise InvalidOption(f"invalid_option: {option} must be at least {minimum}, not {value}")
     return value
 
 
@@ -50,7 +54,7 @@ def integer_or_none(option: str, value: int | None) -> int | None:
 
 
 def given_options(numbers: Mapping[str, int | None], **keys: str | None) -> dict[str, int | str]:
-    """The options that have a value; SQL has the defaults."""
+    """Validate the options and drop those that are None, so that SQL applies its defaults."""
     return {
         **{name: integer(name, number) for name, number in numbers.items() if number is not None},
         **{name: name_text(name, key) for name, key in keys.items() if key is not None},
@@ -63,7 +67,7 @@ def unix_seconds(option: str, value: datetime | None) -> int | None:
         return None
     if not isinstance(value, datetime) or value.utcoffset() is None:
         raise InvalidOption(
-            f"invalid_option: {option} must be a timezone-aware datetime, not {shown(value)}."
+            f"invalid_option: {option} must be a timezone-aware datetime, not {short_repr(value)}."
             f"{_time_advice(option, value)}"
         )
     return (value - EPOCH) // timedelta(seconds=1)
@@ -86,62 +90,62 @@ def _time_advice(option: str, value: object) -> str:
     return ""
 
 
-def shown(value: object) -> str:
-    """The repr of a value, shortened for an error message."""
-    return _SHORT.repr(value)
+def short_repr(value: object) -> str:
+    """Return the repr of a value, shortened for an error message."""
+    return _SHORT_REPR.repr(value)
 
 
-def name_text(what: str, value: str) -> str:
-    """Text that both databases can store."""
+def name_text(label: str, value: str) -> str:
+    """Check that a name is text that both engines can store. `label` is used in the error."""
     if not isinstance(value, str):
-        raise InvalidName(f"invalid_name: {what} must be a string, not {shown(value)}")
+        raise InvalidName(f"invalid_name: {label} must be a string, not {short_repr(value)}")
     if not _is_storable(value):
         raise InvalidName(
-            f"invalid_name: {what} must be text without NUL characters or unpaired surrogates, "
-            f"not {shown(value)}"
+            f"invalid_name: {label} must be text without NUL characters or unpaired surrogates, "
+            f"not {short_repr(value)}"
         )
     return value
 
 
-def sized_name(what: str, value: str, longest: int = 255) -> str:
-    """A name that the engines accept, as far as it may be one of theirs: the rule said twice.
+def sized_name(label: str, value: str, longest: int = 255) -> str:
+    """Check a name's length as well, for names that are not sent to the database right away.
 
-    Asking SQL is not possible: no call is open to producers and workers alike, and a write lock is
-    too much for a name.
+    This repeats the rule in SQL. The database cannot be asked instead: no call is granted to both
+    producers and workers, and checking a name does not justify SQLite's write lock.
     """
-    size = len(name_text(what, value).encode())
+    size = len(name_text(label, value).encode())
     if not 1 <= size <= longest:
         raise InvalidName(
-            f"invalid_name: {what} must be 1 to {longest} bytes long in UTF-8, "
-            f"but {shown(value)} has {size} bytes"
+            f"invalid_name: {label} must be 1 to {longest} bytes long in UTF-8, "
+            f"but {short_repr(value)} has {size} bytes"
         )
     return value
 
 
-def public_name(what: str, value: str, longest: int = 255) -> str:
-    """A name that callers may give."""
-    if sized_name(what, value, longest).startswith("__alkstore_"):
+def public_name(label: str, value: str, longest: int = 255) -> str:
+    """Check a name as `sized_name` does, and also reject the reserved prefix."""
+    if sized_name(label, value, longest).startswith("__alkstore_"):
         raise InvalidName(
-            f"invalid_name: {what} must not start with the reserved prefix __alkstore_, "
-            f"as {shown(value)} does"
+            f"invalid_name: {label} must not start with the reserved prefix __alkstore_, "
+            f"as {short_repr(value)} does"
         )
     return value
 
 
 def outbox_queue_name(outbox: str) -> str:
-    """The name in the database of an outbox, which is a queue there."""
-    return _OUTBOX + outbox
+    """Return the name of the queue that stores an outbox."""
+    return _OUTBOX_PREFIX + outbox
 
 
 def stream_channel(stream: str) -> str:
-    """The name under which a stream's wakes come, as if it were a queue's."""
+    """Return the name that a stream's wake-up notifications carry in place of a queue name."""
     return STREAM + stream
 
 
 def queue_argument(queue: str) -> dict[str, str]:
-    """The argument by which a call that adds, claims or withdraws jobs names their queue."""
-    if queue.startswith(_OUTBOX):
-        return {"outbox": queue.removeprefix(_OUTBOX)}
+    """Return the SQL argument that names a queue: `outbox` for an outbox, or else `queue`."""
+    if queue.startswith(_OUTBOX_PREFIX):
+        return {"outbox": queue.removeprefix(_OUTBOX_PREFIX)}
     return {"queue": queue}
 
 
@@ -167,22 +171,22 @@ _NOT_A_BATCH = (Mapping, str, bytes, bytearray, RawJson)
 
 
 def payload_text(payload: Any) -> str:
-    """The JSON text of a payload: RawJson as it is, anything else encoded in plain ASCII.
+    """Encode a payload as ASCII-only JSON text. RawJson is returned unchanged.
 
-    ASCII, because a lone surrogate, which JSON allows, only survives as its escape.
+    JSON allows unpaired surrogates, but they can be stored only as ASCII escapes.
     """
     if isinstance(payload, RawJson):
         if not isinstance(payload.text, str) or not _is_storable(payload.text):
             raise InvalidPayload(
                 "invalid_payload: RawJson takes a string without NUL characters or unpaired "
-                f"surrogates, not {shown(payload.text)}"
+                f"surrogates, not {short_repr(payload.text)}"
             )
         return payload.text
     try:
         try:
-            return _json_text(payload)
+            return _encode_json(payload)
         except RecursionError:
-            return on_empty_stack(_json_text, payload)
+            return on_empty_stack(_encode_json, payload)
     except RecursionError:
         raise InvalidPayload(f"invalid_payload: {TOO_DEEP}") from None
     except (TypeError, ValueError) as error:
@@ -193,17 +197,18 @@ def payload_text(payload: Any) -> str:
 
 
 def with_syntax_errors(call: Call[T], payload: Any) -> Call[T]:
-    """The call that stores `payload`, with the position of any JSON syntax error in its error.
+    """Add the position of a JSON syntax error in `payload` to the call's error.
 
-    Only RawJson can have one, so other payloads skip the cost. A script reports it already.
+    Only RawJson can have a syntax error, so other payloads skip the cost. A call that has a script
+    already reports the position.
     """
     if isinstance(payload, RawJson) and call.script is None:
-        return explained(call, [payload.text])
+        return with_explanation(call, [payload.text])
     return call
 
 
 def batch_of(payloads: Iterable[Any]) -> list[Any]:
-    """The payloads of a batch. A single payload is refused, even if it is iterable."""
+    """Return the payloads as a list. A single payload is rejected, even if it is iterable."""
     if isinstance(payloads, _NOT_A_BATCH):
         raise InvalidPayload(
             f"invalid_payload: payloads must be a list or another iterable of payloads, not a "
@@ -213,7 +218,7 @@ def batch_of(payloads: Iterable[Any]) -> list[Any]:
 
 
 def check_ids(option: str, job_ids: object) -> None:
-    """Refuse an iterable whose items would be mistaken for job ids."""
+    """Reject an iterable whose items would be mistaken for job IDs."""
     if isinstance(job_ids, _NOT_A_BATCH):
         advice = " To use its keys, pass .keys()." if isinstance(job_ids, Mapping) else ""
         raise InvalidOption(
@@ -223,14 +228,17 @@ def check_ids(option: str, job_ids: object) -> None:
 
 
 def error_text(error: str | BaseException | None) -> str | None:
-    """An error as text that both databases can store: a failing job must always be told."""
+    """Convert an error to text that both engines can store.
+
+    Invalid text is cut or replaced instead of rejected, so that a failure is always recorded.
+    """
     if error is None:
         return None
-    return str(error)[:_ERROR_CHARACTERS].split("\0", 1)[0].encode("utf-8", "replace").decode()
+    return str(error)[:_MAX_ERROR_CHARACTERS].split("\0", 1)[0].encode("utf-8", "replace").decode()
 
 
 def _is_storable(text: str) -> bool:
-    if text.isascii():  # known without reading the text, and saves a copy of it
+    if text.isascii():  # isascii() takes constant time, and this avoids encoding a copy
         return "\0" not in text
     try:
         return b"\0" not in text.encode()

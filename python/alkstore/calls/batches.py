@@ -17,7 +17,7 @@ from . import Calls, Execute
 T = TypeVar("T")
 
 BATCH_SIZE = 1000
-_CANCELLED = "57014"  # PostgreSQL's code for a statement that has run out of time
+_QUERY_CANCELED = "57014"  # the SQLSTATE that a statement_timeout raises
 _LONGEST_RETRY_S = 0.1  # a writer that waits for SQLite's lock tries at least this often
 
 
@@ -25,7 +25,7 @@ def in_batches(calls: Calls, batch: Callable[[int], T], size: Callable[[T], int]
     """Call `batch(n)` and yield its result, until `size` says that a batch was smaller than n."""
     n = BATCH_SIZE
     while True:
-        began = time.monotonic()
+        started_at = time.monotonic()
         try:
             result = batch(n)
         except Busy as error:
@@ -33,24 +33,25 @@ def in_batches(calls: Calls, batch: Callable[[int], T], size: Callable[[T], int]
                 raise
             n = max(1, n // 10)  # the rows may be large, or the timeout short
             continue
-        took_s = time.monotonic() - began
+        elapsed_s = time.monotonic() - started_at
         yield result
         if size(result) < n:
             return
-        time.sleep(pause_after(calls, took_s))
+        time.sleep(pause_after(calls, elapsed_s))
 
 
 def timed_out(error: Busy) -> bool:
     """True if PostgreSQL cancelled the statement, as it does at the statement_timeout."""
-    return getattr(error.__cause__, "sqlstate", None) == _CANCELLED
+    return getattr(error.__cause__, "sqlstate", None) == _QUERY_CANCELED
 
 
-def pause_after(calls: Calls, took_s: float) -> float:
-    """Seconds to wait after a batch that took `took_s`, so that other writers get a turn.
+def pause_after(calls: Calls, elapsed_s: float) -> float:
+    """Return the seconds to wait after a batch, so that other writers get a turn.
 
-    SQLite does not queue its writers. They poll, at intervals no longer than they have waited.
+    SQLite does not queue its writers. A blocked writer polls, and its interval is no longer than
+    the time it has already waited, so a pause as long as the batch lets it in.
     """
-    return min(took_s, _LONGEST_RETRY_S) + 0.002 if calls.SINGLE_WRITER else 0.0
+    return min(elapsed_s, _LONGEST_RETRY_S) + 0.002 if calls.SINGLE_WRITER else 0.0
 
 
 def sweep(calls: Calls, execute: Execute, queue: str) -> Iterator[tuple[int, int]]:
@@ -73,8 +74,8 @@ def each(
     def batch(n: int) -> tuple[int, int]:
         pending.extend(islice(remaining, max(0, n - len(pending))))
         sent = pending[:n]
-        boolean = execute(calls.each(name, queue, sent))
+        changed = execute(calls.each(name, queue, sent))
         del pending[:n]
-        return len(sent), len(boolean)
+        return len(sent), len(changed)
 
-    return (boolean for _, boolean in in_batches(calls, batch, lambda counts: counts[0]))
+    return (count for _, count in in_batches(calls, batch, lambda counts: counts[0]))

@@ -77,5 +77,5 @@ def any_seconds(name: str, value: object) -> float:
 def _invalid(name: str, rule: str, value: object) -> InvalidOption:
     # Python refuses to format an int of thousands of digits.
     is_huge = isinstance(value, int) and value.bit_length() > 256
-    shown = "a number of more than 75 digits" if is_huge else repr(value)
-    return InvalidOption(f"invalid_option: {name} {rule}, not {shown}")
+    quoted = "a number of more than 75 digits" if is_huge else repr(value)
+    return InvalidOption(f"invalid_option: {name} {rule}, not {quoted}")

@@ -69,7 +69,7 @@ def syntax_problem(text: str) -> SyntaxProblem | None:
 def _cause(text: str, message: str, position: int) -> tuple[str, int]:
     if message.startswith("Illegal trailing comma"):  # Python 3.13 and later
         return "trailing comma", position
-    cause = next((ours for start, ours in _CAUSES.items() if message.startswith(start)), message)
+    cause = next((_CAUSES[prefix] for prefix in _CAUSES if message.startswith(prefix)), message)
     if not message.startswith(("Expecting", "Extra")):
         return cause, position
     before, found = text[:position].rstrip(_WHITESPACE), text[position : position + 6]

@@ -1,10 +1,16 @@
-"""One signature for those who block and those who await.
+"""The `@call_method` decorator, which lets one method serve both sync and async callers.
+
+A decorated method only describes its database work, usually as a `Call`:
 
     @call_method
     def ack(self, *, tx: Tx | None = None) -> Call[bool]: ...
 
-tells which call it is. The method of a `JobHandle` makes the call and returns the bool; that of an
-`AsyncJobHandle`, which is a `JobHandle[AsyncTx]`, returns a coroutine that does.
+The decorator passes the description to the object's `_store`. A `Store` executes it and returns the
+bool. An `AsyncStore` returns a coroutine that does the same.
+
+The type parameter `Tx` tells a type checker which of the two happens. `JobHandle` means
+`JobHandle[SyncTx]`, `AsyncJobHandle` is an alias of `JobHandle[AsyncTx]`, and the overloads of
+`CallMethod` select the return type for each.
 """
 
 from __future__ import annotations
@@ -24,22 +30,29 @@ T_co = TypeVar("T_co", covariant=True)
 
 
 class CallExecutor(ABC, Generic[Tx]):
-    """What a job knows of its store: it makes calls, in its own way."""
+    """The part of a store that builds and executes calls. A job handle needs nothing more."""
 
     _calls: Calls
 
     @abstractmethod
-    def _execute(self, describe: Callable[[], Operation[Any]]) -> Any: ...
+    def _execute(self, describe: Callable[[], Operation[Any]]) -> Any:
+        """Execute the operation that `describe` returns. On an async store this is a coroutine.
+
+        The argument is a function, so that an async store validates arguments and raises their
+        errors only when the coroutine is awaited.
+        """
 
 
 class HasStore(Protocol[Tx]):
-    """Whatever has methods that are calls."""
+    """An object that can have `@call_method` methods, such as a queue, a job or a store."""
 
     @property
     def _store(self) -> CallExecutor[Tx]: ...
 
 
 class CallMethod(Protocol[P, T_co]):
+    """The static type of a decorated method. It returns a coroutine if the store is async."""
+
     @overload
     def __get__(self, caller: HasStore[SyncTx], owner: object) -> Callable[P, T_co]: ...
     @overload
@@ -49,42 +62,50 @@ class CallMethod(Protocol[P, T_co]):
 
 
 def call_method(describe: Callable[Concatenate[Any, P], Operation[T]]) -> CallMethod[P, T]:
-    @wraps(describe)
-    def call(caller: HasStore[Any], *values: P.args, **options: P.kwargs) -> Any:
-        described = partial(describe, caller, *values, **options)
-        if options.get("tx") is None:
-            return caller._store._execute(described)
-        return execute_in_tx(caller._store, described)
+    """Turn a method that returns an `Operation` into one that has its store execute it."""
 
-    return cast(CallMethod[P, T], call)  # whose own type does not tell callers apart
+    @wraps(describe)
+    def call(caller: HasStore[Any], *args: P.args, **kwargs: P.kwargs) -> Any:
+        bound = partial(describe, caller, *args, **kwargs)
+        if kwargs.get("tx") is None:
+            return caller._store._execute(bound)
+        return execute_in_tx(caller._store, bound)
+
+    # The cast adds the overloads that distinguish sync callers from async ones.
+    return cast(CallMethod[P, T], call)
 
 
 def execute_in_tx(store: CallExecutor[Any], describe: Callable[[], Operation[Any]]) -> Any:
-    """Make a call in the caller's transaction, where an async store awaits single statements."""
-    kind: type = type(store)
-    return execute_async(store, describe) if _is_async(kind) else store._execute(describe)
+    """Execute an operation that has a `tx`. An async store needs `execute_async` for that."""
+    store_class: type = type(store)
+    return execute_async(store, describe) if _is_async(store_class) else store._execute(describe)
 
 
 @cache
-def _is_async(kind: type[CallExecutor[Any]]) -> bool:
-    return iscoroutinefunction(kind._execute)
+def _is_async(store_class: type[CallExecutor[Any]]) -> bool:
+    return iscoroutinefunction(store_class._execute)
 
 
 async def execute_async(store: CallExecutor[Any], describe: Callable[[], Operation[Any]]) -> Any:
-    steps = describe()
-    if not isinstance(steps, Call) or steps.script is None or steps.tx is None:
-        return await store._execute(lambda: steps)
-    script = steps.script()
+    """Execute an operation on an async store, awaiting each call of a script separately.
+
+    A script in the caller's transaction cannot run in a thread, because the transaction may be on
+    an async connection. This is the async counterpart of `run_script`.
+    """
+    operation = describe()
+    if not isinstance(operation, Call) or operation.script is None or operation.tx is None:
+        return await store._execute(lambda: operation)
+    script = operation.script()
     try:
         call = next(script)
         while True:
             try:
-                answer = await store._execute(partial(call.within, steps.tx))
+                reply = await store._execute(partial(call.within, operation.tx))
             except GeneratorExit:
                 raise
             except BaseException as error:
                 call = script.throw(error)
             else:
-                call = script.send(answer)
+                call = script.send(reply)
     except StopIteration as end:
         return end.value

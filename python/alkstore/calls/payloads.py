@@ -14,16 +14,18 @@ from .json_syntax import syntax_problem
 T = TypeVar("T")
 
 DEFAULT_LIMIT = 64 * 2**20  # set_payload_limit cannot go below it
-MESSAGE_LIMIT = 7999
-STATEMENT_LIMIT = 999_000_000  # SQLite takes a value of 10**9 bytes, PostgreSQL one below 2**30
+MESSAGE_LIMIT = 7999  # the largest payload of PostgreSQL's NOTIFY, in bytes
+# The most bytes that a batch may send. SQLite limits a value to 10**9 bytes, and PostgreSQL to less
+# than 2**30.
+STATEMENT_LIMIT = 999_000_000
 _ENGINE_DEPTH = 1000  # both engines accept at least this many levels
 TOO_DEEP = "the payload is nested too deeply: use at most 500 levels of arrays and objects"
 
 
 def on_empty_stack(convert: Callable[[Any], T], value: Any) -> T:
-    """Call `convert(value)` in a new thread.
+    """Call `convert(value)` in a new thread, where the whole recursion limit is available.
 
-    In Python 3.11 each level of JSON counts toward the recursion limit, as do the caller's frames.
+    In Python 3.11 each level of JSON counts toward that limit, as do the caller's frames.
     """
     results: list[T] = []
     errors: list[BaseException] = []
@@ -46,55 +48,57 @@ def byte_size(text: str) -> int:
     return len(text) if text.isascii() else len(text.encode())
 
 
-def checked(call: Call[T], text: str, limit: Callable[[], Call[int]]) -> Call[T]:
-    """The call that stores this payload, refused before it is sent if that is above the limit.
+def with_payload_checks(call: Call[T], text: str, limit: Callable[[], Call[int]]) -> Call[T]:
+    """Make a call reject an oversized payload before sending it, and explain invalid JSON.
 
-    The database is asked for its limit only when a payload is above the default.
+    `limit` describes the call that reads the database's limit. It is executed only for a payload
+    above the default limit.
     """
     if len(text) <= _ENGINE_DEPTH:  # too short to be too large or too deep
         return call
     return _with_checks(call, [text], limit)
 
 
-def explained(call: Call[T], texts: Sequence[str]) -> Call[T]:
-    """The same call, with the cause, line and column in its error if a text is not valid JSON."""
-    return Call(call.sql, call.values, call.read, call.tx, partial(_explaining, call, texts))
+def with_explanation(call: Call[T], texts: Sequence[str]) -> Call[T]:
+    """Add the cause, line and column to the call's error if one of `texts` is not valid JSON."""
+    return Call(call.sql, call.values, call.read, call.tx, partial(_explain_errors, call, texts))
 
 
-def _explaining(call: Call[T], texts: Sequence[str]) -> Script[T]:
+def _explain_errors(call: Call[T], texts: Sequence[str]) -> Script[T]:
     try:
-        answer: T = yield call
+        result: T = yield call
     except InvalidPayload as error:
         if (explanation := _explanation(texts, error)) is None:
             raise
         raise InvalidPayload(f"invalid_payload: {explanation}") from error.__cause__
-    return answer
+    return result
 
 
 def _with_checks(call: Call[T], texts: Sequence[str], limit: Callable[[], Call[int]]) -> Call[T]:
     def script() -> Script[T]:
         if (size := max(map(byte_size, texts))) > DEFAULT_LIMIT:
             _check_size(size, (yield limit()))
-        return (yield from _explaining(call, texts))
+        return (yield from _explain_errors(call, texts))
 
     return call._replace(script=script)
 
 
-def checked_batch(
+def with_batch_checks(
     describe: Callable[[], Call[T]],
     texts: Sequence[str],
     limit: Callable[[], Call[int]],
     escaped: bool,
 ) -> Call[T]:
-    """The same for a batch, which must also fit into one statement.
+    """Like `with_payload_checks`, for a batch, which must also fit into one statement.
 
-    escaped: whether the statement carries each text as a quoted string.
+    `describe` builds the call, and is skipped if the batch is too large. `escaped` is true if the
+    statement carries each text as a quoted string.
     """
     longest = max(texts, key=len, default="")
     # Escaping at most doubles a text, and a character has at most four bytes.
     if 4 * (len(longest) + 1) * len(texts) <= STATEMENT_LIMIT:
         if len(longest) <= DEFAULT_LIMIT // 4:
-            return explained(describe(), texts)
+            return with_explanation(describe(), texts)
         return _with_checks(describe(), texts, limit)
     total = sum(_escaped_size(text) if escaped else byte_size(text) + 2 for text in texts)
     if total <= STATEMENT_LIMIT:
@@ -125,7 +129,7 @@ def _check_size(size: int, limit: int) -> None:
 
 
 def _explanation(texts: Sequence[str], error: InvalidPayload) -> str | None:
-    """Why the database refused one of these texts, or None if its own message says so already."""
+    """Return why the database rejected one of the texts, or None to keep its own message."""
     for number, text in enumerate(texts, 1):
         if problem := syntax_problem(text):
             which = "the payload" if len(texts) == 1 else f"payload {number} of {len(texts)}"

@@ -1,4 +1,7 @@
-"""Rows to values. Both engines select these columns, instants as unix seconds."""
+"""The columns that both engines select for jobs and events, and their conversion to Python.
+
+Timestamps are selected as Unix seconds.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,8 @@ from .payloads import TOO_DEEP, on_empty_stack
 
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
-# In the order of the fields of Job and JobRecord; JobHandle._of takes each by its place.
+# The columns are in the order of the fields of Job and JobRecord. JobHandle._from_row reads
+# CLAIM_COLUMNS by position.
 _SHARED_COLUMNS = (
     "max_attempts",
     "created_at",
@@ -52,34 +56,38 @@ JOB_COLUMNS = (
 EVENT_COLUMNS = ("stream", "event_offset", "payload", "published_at", "after")
 
 
-@lru_cache  # of a job's instants several are the same, and those of its neighbours too
-def instant(unix_seconds: int) -> datetime:
+# Cached because timestamps repeat, both within a job and among the jobs of a batch.
+@lru_cache
+def to_datetime(unix_seconds: int) -> datetime:
     return EPOCH + timedelta(seconds=unix_seconds)
 
 
-_INSTANTS: dict[tuple[str, ...], list[int]] = {
-    columns: [place for place, column in enumerate(columns) if column.endswith("_at")]
+_TIMESTAMP_INDEXES: dict[tuple[str, ...], list[int]] = {
+    columns: [index for index, column in enumerate(columns) if column.endswith("_at")]
     for columns in (JOB_COLUMNS, EVENT_COLUMNS)
 }
 
 
 def values(columns: tuple[str, ...], row: Sequence[Any]) -> list[Any]:
-    """The row's values, with the columns named `…_at` as datetimes."""
-    values = list(row)
-    for place in _INSTANTS[columns]:
-        if values[place] is not None:
-            values[place] = instant(values[place])
-    return values
+    """Return the row as a list, with the columns that end in `_at` converted to datetimes."""
+    converted = list(row)
+    for index in _TIMESTAMP_INDEXES[columns]:
+        if converted[index] is not None:
+            converted[index] = to_datetime(converted[index])
+    return converted
 
 
-def decoded(payload_text: str, whose: str) -> Any:
-    """The payload. Raises InvalidPayload where Python cannot read what the database can."""
+def decode_payload(payload_text: str, source: str) -> Any:
+    """Decode JSON text. `source` names the job, event or message in the error.
+
+    Raises InvalidPayload for text that the database accepts but Python cannot decode.
+    """
     try:
         try:
             return json.loads(payload_text)
         except RecursionError:
             return on_empty_stack(json.loads, payload_text)
     except RecursionError:
-        raise InvalidPayload(f"cannot decode the payload of {whose}: {TOO_DEEP}") from None
+        raise InvalidPayload(f"cannot decode the payload of {source}: {TOO_DEEP}") from None
     except ValueError as error:
-        raise InvalidPayload(f"cannot decode the payload of {whose}: {error}") from error
+        raise InvalidPayload(f"cannot decode the payload of {source}: {error}") from error

@@ -55,10 +55,10 @@ def with_spec_advice(call: Call[T], spec: str) -> Call[T]:
 
     def script() -> Script[T]:
         try:
-            answer: T = (yield call) if call.script is None else (yield from call.script())
+            result: T = (yield call) if call.script is None else (yield from call.script())
         except InvalidSpec as error:
             raise invalid_spec(spec) from error.__cause__
-        return answer
+        return result
 
     return call._replace(script=script)
 

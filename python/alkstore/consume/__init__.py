@@ -1,4 +1,4 @@
-"""The loops behind `Queue.consume` and `Stream.consume`, and the parts that `Worker` shares.
+"""The `consume()` loops, the scheduler loop, and the parts that they share with `Worker`.
 
 This package is below the classes that users hold, and never imports `worker`.
 """

@@ -2,7 +2,7 @@
 
 A claim that fails while its result is read can be rolled back. No attempt is counted then, and the
 same job makes the next claim fail. So a claim leaves large payloads out: `payload_text` is empty,
-which no JSON text is. They are fetched afterwards, when a failure concerns only one job.
+which is never valid JSON. They are fetched afterward, when a failure affects only one job.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _payload_text = attrgetter("payload_text")
 
 
 class UnreadablePayload(Exception):
-    """The database answers, but this process cannot read the payload of a job."""
+    """The database is reachable, but this process cannot read a job's payload."""
 
 
 def claim_jobs(
@@ -44,8 +44,9 @@ def claim_jobs(
             if all(map(_payload_text, jobs)):
                 return jobs
             readable = yield from _with_payloads(store._calls, jobs, in_tx=tx is not None)
-            # An empty result would mean that no job is ready. Without a backoff the same job
-            # comes again at once, which must not go on for all of its attempts.
+            # If no payload was readable, claim again, because an empty result would mean that no
+            # job is ready. Stop when the same jobs come back: without a backoff they are ready
+            # immediately, and this loop would use up all of their attempts.
             if readable or seen.issuperset(job.id for job in jobs):
                 return readable
             seen.update(job.id for job in jobs)
@@ -56,7 +57,7 @@ def claim_jobs(
 def _with_payloads(
     calls: Calls, jobs: list[JobHandle[Tx]], in_tx: bool
 ) -> Script[list[JobHandle[Tx]]]:
-    """The jobs whose payloads could be fetched. The others are retried or released."""
+    """Return the jobs whose payloads could be fetched. Retry or release the others."""
     readable: list[JobHandle[Tx]] = []
     try:
         if len(jobs) > 1 and not in_tx:
@@ -95,7 +96,7 @@ def fetch_medium_payloads(calls: Calls, jobs: Sequence[JobHandle[Any]]) -> Scrip
 
 
 def fetch_payload(calls: Calls, job: JobHandle[Any], in_tx: bool = False) -> Script[bool]:
-    """Fetch the payload that the claim left out. False: the job no longer exists.
+    """Fetch the payload that the claim left out. Return False if the job no longer exists.
 
     Raises UnreadablePayload, or the call's own error if other calls fail as well.
     """
@@ -125,7 +126,7 @@ def log_unreadable(job: JobHandle[Any], error: UnreadablePayload) -> None:
 
 
 def without_payload(job: JobHandle[Tx]) -> JobHandle[Tx]:
-    """A copy that can settle the claim, but does not keep the payload in memory."""
+    """Return a copy that can settle the claim, but does not keep the payload in memory."""
     copy = object.__new__(type(job))
     vars(copy).update(vars(job), payload_text="", payload=None)
     return copy

@@ -1,4 +1,4 @@
-"""When to read on in a stream, and when to save how far: Stream.consume does nothing else."""
+"""The loop behind `Stream.consume`: it reads events in order and saves the consumer's offset."""
 
 from __future__ import annotations
 
@@ -20,21 +20,23 @@ from ..job import Event
 from ..locks import Lock, unique_owner
 from ..stop import StopToken, Wakeup
 
-_LOCK_S = 15  # how long others may have to wait for the place of a reader that has died
-_SAVE_S = 1.0
-# After a wake that brought nothing: on PostgreSQL the event may wait for another's commit.
-_LOOK_AGAIN_S = (0.05, 0.2, 1.0)
+_LOCK_S = 15  # the lock's ttl_s, which is how long a standby waits after a reader crashes
+_SAVE_S = 1.0  # how often the offset is saved while events keep arriving
+# The delays between reads after a wake-up notification that brought no event. On PostgreSQL, an
+# event may not be readable until another transaction commits.
+_RECHECK_DELAYS_S = (0.05, 0.2, 1.0)
 
 T = TypeVar("T")
 
 log = logging.getLogger("alkstore")
 
-# The readers of this process that hold their lock. A loop may save through any store.
+# The readers in this process that hold their lock. The set is global because the body of a loop may
+# call save_offset through any store.
 _active: set[StreamConsumer] = set()
 
 
 def lock_name(stream: str, consumer: str) -> str:
-    """The name of a consumer's lock, which no other consumer shares. Raises InvalidName."""
+    """Return the name of the lock that is unique to this consumer. Raises InvalidName."""
     name = sized_name("the consumer's lock name", f"stream:{stream}:{consumer}")
     # ("a:b", "c") and ("a", "b:c") give the same name. The pair with the longest stream keeps it.
     if ":" not in consumer[:-1]:
@@ -47,12 +49,16 @@ def report_save(stream: str, consumer: str, offset: int, saved: bool) -> bool:
     """Pass the result of Stream.save_offset to the consumer's reader, and return it."""
     for reader in _active.copy():
         if (reader._stream, reader._consumer) == (stream, consumer):
-            reader._note_save(offset, saved)
+            reader._record_save(offset, saved)
     return saved
 
 
 class StreamConsumer:
-    """One who reads as a consumer, while he has its lock."""
+    """One reader of a named consumer. It delivers events only while it holds the consumer's lock.
+
+    Offsets are saved lazily. Each save is conditional on the previously saved offset, so the reader
+    notices when another client has moved the consumer.
+    """
 
     def __init__(
         self, store: BaseStore[Any], stream: str, consumer: str, batch: int, poll_s: float
@@ -67,14 +73,15 @@ class StreamConsumer:
         self._poll_s = poll_s
         self._wakeup = Wakeup()
         self._backoff = Backoff()
-        self._owner = unique_owner()  # of every lock: after a failure it is still ours
-        self._process = os.getpid()
-        # How far we are, and where the consumer is in the database.
-        self._done: int | None = None
+        self._owner = unique_owner()  # reused for each lock, so it can be retaken after an error
+        self._pid = os.getpid()
+        # The offset of the last processed event, and the consumer's offset in the database. None
+        # means unknown, until the next read.
+        self._processed: int | None = None
         self._saved: int | None = None
         self._save_at = 0.0
-        # _saved is an offset that the loop saved in a transaction that may still be open. If that
-        # rolls back, every save fails, and reading restarts at the consumer's stored offset.
+        # True if the loop body saved `_saved` in a transaction that may still be open. If that
+        # rolls back, every save fails, and reading restarts at the stored offset.
         self._uncommitted = False
         self._delivery: Delivery | None = None
         self._redelivered: int | None = None  # the offset of the last event that was repeated
@@ -88,19 +95,20 @@ class StreamConsumer:
         ):
             while not stop.is_set():
                 try:
-                    yield from self._read_in_turn(subscription, stop)
+                    yield from self._read_with_lock(subscription, stop)
                 except LockHeld:
                     subscription.hand_off()
                     self._wakeup.wait(_LOCK_S / 3)
                 except LockLost:
-                    pass  # which was logged
+                    pass  # the lock has already logged this
                 except Exception as error:
-                    # A failover may lose events that we have read, and give their offsets to
-                    # others: only what the database has saved is sure.
+                    # A failover can lose events that were already read, and reuse their offsets for
+                    # new events. Only the saved offset is reliable then.
                     if isinstance(error, Unavailable):
-                        self._done = self._saved
-                    elif isinstance(error, InvalidOption) and self._done is not None:
-                        self._done = self._saved = None  # it knows of no such offset
+                        self._processed = self._saved
+                    elif isinstance(error, InvalidOption) and self._processed is not None:
+                        # The database does not know this offset.
+                        self._processed = self._saved = None
                         self._uncommitted = False
                     elif is_permanent(error):
                         raise
@@ -109,17 +117,18 @@ class StreamConsumer:
                     self._log_throttled(text, self._stream, error, pause_s)
                     self._wakeup.wait(pause_s)
 
-    def _read_in_turn(
+    def _read_with_lock(
         self, subscription: Subscription, stop: StopToken
     ) -> Generator[Event, None, None]:
-        """Up to the stop, or to the loss of the lock. Raises LockHeld, LockLost."""
+        """Yield events until `stop` is set. Raises LockHeld or LockLost."""
         lock = Lock(self._store, self._lock_name, _LOCK_S, self._owner, self._session)
         with lock._context(self._execute):
             try:
                 _active.add(self)
                 yield from self._events(lock, subscription, stop)
-            except (GeneratorExit, KeyboardInterrupt, SystemExit):  # as of a signal handler
-                self._leave()
+            except (GeneratorExit, KeyboardInterrupt, SystemExit):
+                # The caller left the loop, or a signal handler raised an exception.
+                self._final_save()
                 raise
             finally:
                 _active.discard(self)
@@ -128,18 +137,19 @@ class StreamConsumer:
         self, lock: Lock, subscription: Subscription, stop: StopToken
     ) -> Generator[Event, None, None]:
         self._subscribe()
-        again = iter(_LOOK_AGAIN_S)
+        recheck_delays = iter(_RECHECK_DELAYS_S)
         while lock.held and not stop.is_set():
             if subscription.woken:
-                again = iter(_LOOK_AGAIN_S)
+                recheck_delays = iter(_RECHECK_DELAYS_S)
             subscription.arm()
             events = self._read()
             self._backoff.reset()
             if events:
                 subscription.hand_off()
             elif self._save():
-                pause_s = next(again, self._poll_s)
-                # Before a long one: somebody may have ended the consumer.
+                pause_s = next(recheck_delays, self._poll_s)
+                # Before a long wait, recreate the consumer in case it was unsubscribed. If it was,
+                # read again immediately.
                 if pause_s < self._poll_s or not self._subscribe():
                     self._wakeup.wait(pause_s)
             for event in events:
@@ -149,7 +159,7 @@ class StreamConsumer:
         self._save()
 
     def _deliver(self, event: Event) -> Generator[Event, None, bool]:
-        """Yield one event. False if the rest of its batch is not what comes next."""
+        """Yield one event. Return False if the rest of its batch must be discarded."""
         self._delivery = delivery = Delivery(event.offset, self._saved or 0)
         event._track(delivery)
         try:
@@ -161,36 +171,37 @@ class StreamConsumer:
         self._check_process()
         if delivery.after_was_read or delivery.saved is not None:
             return self._reconcile(delivery)
-        self._done = event.offset
+        self._processed = event.offset
         return time.monotonic() < self._save_at or self._save()
 
     def _reconcile(self, delivery: Delivery) -> bool:
-        """Find out what became of an event whose offset the loop may have saved itself.
+        """Check the stored offset after an event that the loop body may have saved itself.
 
-        The event only counts as done once that is known, so an error here delivers it again.
+        The event counts as processed only after this check, so an error here delivers it again.
+        Returns False if the rest of the batch must be discarded.
         """
-        following = self._execute(
+        upcoming = self._execute(
             self._store._calls.read_stream(self._stream, 1, consumer=self._consumer)
         )
-        stored = Event(*following[0]).after if following else None
+        stored = Event(*upcoming[0]).after if upcoming else None
         if delivery.saved is False and stored == self._saved:
             self._prepare_redelivery(delivery.offset)
             return False
         if stored == delivery.offset:
             self._uncommitted = False
-        elif not self._pass_unsaved(delivery):
+        elif not self._advance_past(delivery):
             if delivery.saved:
-                self._done = delivery.offset
+                self._processed = delivery.offset
             self._subscribe()
-            self._done = self._saved = None
+            self._processed = self._saved = None
             self._uncommitted = False
             return False
-        self._done = self._saved = delivery.offset
+        self._processed = self._saved = delivery.offset
         self._redelivered = None
         return True
 
-    def _pass_unsaved(self, delivery: Delivery) -> bool:
-        """Go past an event without a committed save. False if the consumer has moved elsewhere."""
+    def _advance_past(self, delivery: Delivery) -> bool:
+        """Move past an event that has no committed save. Return False if the consumer was moved."""
         if delivery.saved is False:
             return False
         if delivery.saved and self._uncommitted:
@@ -216,12 +227,12 @@ class StreamConsumer:
         log.warning("%s; delivering the event again", problem)
         self._save()
 
-    def _note_save(self, offset: int, saved: bool) -> None:
-        """Called by the thread that called Stream.save_offset."""
+    def _record_save(self, offset: int, saved: bool) -> None:
+        """Record the result of Stream.save_offset. This runs in the thread that called it."""
         delivery = self._delivery
         if delivery is not None and delivery.offset == offset:
             delivery.saved = delivery.saved or saved
-        elif not saved and offset <= (self._done or 0):
+        elif not saved and offset <= (self._processed or 0):
             text = (
                 "stream %r: save_offset returned False for event %d, which consume() has already "
                 "passed for consumer %r; save each offset before the next iteration, or use read()"
@@ -229,10 +240,16 @@ class StreamConsumer:
             log.warning(text, self._stream, offset, self._consumer)
 
     def _read(self) -> list[Event]:
-        """The next events. When all is saved: from where the consumer is, whoever put it there."""
-        all_saved = self._done == self._saved and not self._uncommitted
-        begin: dict[str, Any] = {"consumer": self._consumer} if all_saved else {"after": self._done}
-        read = self._store._calls.read_stream(self._stream, self._read_size, **begin)
+        """Read the next batch.
+
+        If nothing is unsaved, the read starts at the stored offset, so it follows a consumer that
+        another client has moved.
+        """
+        all_saved = self._processed == self._saved and not self._uncommitted
+        position: dict[str, Any] = (
+            {"consumer": self._consumer} if all_saved else {"after": self._processed}
+        )
+        read = self._store._calls.read_stream(self._stream, self._read_size, **position)
         try:
             events = [Event(*row) for row in self._execute(read)]
         except Exception:
@@ -240,31 +257,36 @@ class StreamConsumer:
             raise
         self._read_size = min(2 * self._read_size, self._batch)
         if events and all_saved:
-            self._done = self._saved = events[0].after
+            self._processed = self._saved = events[0].after
         return events
 
     def _save(self) -> bool:
-        """False: somebody else has moved the consumer, so what was read is not what comes next."""
-        if self._done == self._saved:
+        """Save the offset. Return False if another client has moved the consumer.
+
+        The events that were already read are stale in that case.
+        """
+        if self._processed == self._saved:
             return True
-        saved = self._execute(self._call("save_offset", event_offset=self._done, after=self._saved))
+        saved = self._execute(
+            self._call("save_offset", event_offset=self._processed, after=self._saved)
+        )
         self._save_at = time.monotonic() + _SAVE_S
         if not saved and self._uncommitted:
             return True
         self._uncommitted = False
         if not saved:
             self._subscribe()
-            self._done = None
-        self._saved = self._done
+            self._processed = None
+        self._saved = self._processed
         return saved
 
     def _subscribe(self) -> bool:
-        """Make the consumer where we are. False: nobody has ended it."""
-        return self._execute(self._call("subscribe", after=self._done))
+        """Create the consumer at the current position. Return False if it already exists."""
+        return self._execute(self._call("subscribe", after=self._processed))
 
-    def _leave(self) -> None:
-        """Save for the last time. What is not saved comes again."""
-        if os.getpid() == self._process:
+    def _final_save(self) -> None:
+        """Save the offset on exit. If that fails, the unsaved events are delivered again."""
+        if os.getpid() == self._pid:
             try:
                 self._save()
             except Exception as error:
@@ -280,7 +302,7 @@ class StreamConsumer:
         return self._session.execute(call)
 
     def _check_process(self) -> None:
-        if os.getpid() != self._process:
+        if os.getpid() != self._pid:
             raise AlkstoreError(
                 "a consume() loop cannot continue after a fork: call consume() again in the child"
             )

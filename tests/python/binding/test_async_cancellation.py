@@ -1,4 +1,4 @@
-"""Who is cancelled while a call is awaited leaves nothing behind."""
+"""Cancelling a task during an async call leaves no claim, lock or transaction behind."""
 
 from __future__ import annotations
 

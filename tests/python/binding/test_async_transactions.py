@@ -1,4 +1,4 @@
-"""Calls in transactions that are awaited, on the caller's own connections of every driver."""
+"""Async calls in the caller's own transaction, with each supported driver."""
 
 from __future__ import annotations
 

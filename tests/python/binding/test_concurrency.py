@@ -1,4 +1,4 @@
-"""Many processes and threads at once: every job to exactly one of them, none left."""
+"""With many processes and threads, each job goes to exactly one worker and none is left over."""
 
 from __future__ import annotations
 

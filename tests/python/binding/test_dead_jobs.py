@@ -1,4 +1,4 @@
-"""Dead jobs and paused queues through the package, on both engines, queues and outboxes alike."""
+"""Listing, reviving and discarding dead jobs, and pausing, for queues and outboxes."""
 
 from __future__ import annotations
 

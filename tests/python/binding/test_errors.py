@@ -1,4 +1,4 @@
-"""Refusals and failures: the same class on both engines, and nothing changed."""
+"""Invalid arguments and failures raise the same exception on both engines and change nothing."""
 
 from __future__ import annotations
 

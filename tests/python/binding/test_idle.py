@@ -1,4 +1,4 @@
-"""[idle] A call that changes nothing writes nothing, so that idle consumers wake nobody."""
+"""[idle] A call that changes nothing writes nothing, so idle consumers do not wake each other."""
 
 from __future__ import annotations
 

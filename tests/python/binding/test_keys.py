@@ -1,4 +1,4 @@
-"""unique_key, serial_key and start_at through the package, on both engines."""
+"""The unique_key, serial_key and start_at options in Python, on both engines."""
 
 from __future__ import annotations
 

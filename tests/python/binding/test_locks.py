@@ -1,4 +1,4 @@
-"""Locks through the package, on both engines."""
+"""Store.lock() and the methods that acquire, renew and release locks, on both engines."""
 
 from __future__ import annotations
 

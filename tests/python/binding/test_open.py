@@ -1,4 +1,4 @@
-"""What open and install take as a database, and what they say of one that cannot be used."""
+"""The targets that open() and install() accept, and their errors for unusable databases."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Store.outbox(): messages that go out if, and only if, a transaction commits."""
+"""Store.outbox(): a message is delivered if and only if its transaction commits."""
 
 from __future__ import annotations
 

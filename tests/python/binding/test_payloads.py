@@ -1,4 +1,4 @@
-"""Payloads and error texts: the same comes back, or both engines refuse it alike."""
+"""Payloads and error texts round-trip unchanged, or both engines reject them in the same way."""
 
 from __future__ import annotations
 

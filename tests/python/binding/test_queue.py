@@ -1,4 +1,4 @@
-"""Every call of the package, on both engines: what it gives back and what it leaves behind."""
+"""The results and effects of the Queue and JobHandle methods, on both engines."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The packages of the releases before this one, on its schema."""
+"""Compatibility between this release and the packages and schemas of earlier releases."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The runner: it leads or waits, fires and sleeps, stops and comes back, on both engines."""
+"""Store.run_schedules(): leader election, firing, shutdown and recovery, on both engines."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Schedules through the package: the calls, and many callers at once, on both engines."""
+"""Creating, deleting and firing schedules, including concurrent calls, on both engines."""
 
 from __future__ import annotations
 

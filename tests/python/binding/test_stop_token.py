@@ -1,4 +1,4 @@
-"""The token that ends loops: shared by threads, cloned, set by signals."""
+"""StopToken: sharing it between threads, cloning it, and setting it from signals."""
 
 from __future__ import annotations
 

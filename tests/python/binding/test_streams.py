@@ -1,4 +1,4 @@
-"""Streams through the package, on both engines: publish, read, save the offset, trim."""
+"""Publishing, reading, saving offsets and trimming streams, on both engines."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""alkstore.testing: what an application's tests use in place of a Worker."""
+"""The helpers in alkstore.testing, which replace a Worker in an application's tests."""
 
 from __future__ import annotations
 

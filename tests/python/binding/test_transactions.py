@@ -1,4 +1,4 @@
-"""Calls inside the caller's transaction, a store's or the caller's own connection."""
+"""Calls with `tx`, which is either a Store.transaction() or the caller's own connection."""
 
 from __future__ import annotations
 

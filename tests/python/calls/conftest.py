@@ -1,4 +1,4 @@
-"""These tests also run on an AsyncStore, as those of the binding do."""
+"""Reuses the fixtures of the binding tests, so that these tests also run on an AsyncStore."""
 
 from tests.python.binding.conftest import engine, pytest_generate_tests, store
 

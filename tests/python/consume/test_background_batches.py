@@ -1,4 +1,4 @@
-"""The worker's sweep and the schedule runner's catch-up work in batches, sync and async."""
+"""The worker's sweep and the scheduler's catch-up run in batches, sync and async."""
 
 import asyncio
 from concurrent.futures import ThreadPoolExecutor
@@ -7,9 +7,8 @@ from contextlib import contextmanager
 import pytest
 
 import alkstore
-from alkstore import schedules
 from alkstore.calls import postgres, sqlite
-from alkstore.consume import maintenance
+from alkstore.consume import maintenance, scheduler
 from tests.python.binding.test_scheduler import LONG_AGO
 from tests.python.helpers.batches import dead_ids, record_results, set_batch_size
 from tests.python.helpers.waiting import until
@@ -62,8 +61,8 @@ def test_one_sweep_of_a_worker_alternates_between_queues(mode, target, store, cl
 
 
 def test_the_runner_catches_up_without_sleeping(mode, engine, target, store, monkeypatch):
-    monkeypatch.setattr(schedules, "BATCH_SIZE", 3)
-    monkeypatch.setattr(schedules, "_SHORTEST_SLEEP_S", LONG_S)
+    monkeypatch.setattr(scheduler, "BATCH_SIZE", 3)
+    monkeypatch.setattr(scheduler, "_SHORTEST_SLEEP_S", LONG_S)
     for number in range(7):
         store.schedule(f"s{number}", "@every 1h", "q", number)
     execute(store, LONG_AGO[engine])

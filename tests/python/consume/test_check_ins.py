@@ -1,4 +1,4 @@
-"""What Worker and Queue.consume tell of themselves, and that no work waits for it."""
+"""Worker and Queue.consume report their activity in check-ins, which never delay a job."""
 
 from __future__ import annotations
 

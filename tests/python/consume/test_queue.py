@@ -1,6 +1,6 @@
-"""Queue.consume on both engines: what wakes it, what it gives, and how it ends.
+"""Queue.consume on both engines: the jobs that it yields, and when it wakes up.
 
-Whatever comes here within a test's time was not found by a poll: NEVER_S lies between two.
+The poll interval is NEVER_S, so a job that arrives during a test was not found by polling.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Queue.consume on both engines: how it ends, and what becomes of jobs that it has not given."""
+"""Queue.consume on both engines: how it stops, and what happens to its prefetched jobs."""
 
 from __future__ import annotations
 

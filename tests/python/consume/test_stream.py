@@ -1,6 +1,6 @@
-"""Stream.consume on both engines: what wakes it, how far it saves, and who reads.
+"""Stream.consume on both engines: wake-ups, saved offsets and standby readers.
 
-Whatever comes here within a test's time was not found by a poll: NEVER_S lies between two.
+The poll interval is NEVER_S, so an event that arrives during a test was not found by polling.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ def orders(store: Store) -> Stream:
 @pytest.fixture(autouse=True)
 def wakes_alone(monkeypatch: pytest.MonkeyPatch) -> None:
     """It does not look again after a wake that brought nothing."""
-    monkeypatch.setattr(stream_consumer, "_LOOK_AGAIN_S", ())
+    monkeypatch.setattr(stream_consumer, "_RECHECK_DELAYS_S", ())
 
 
 @pytest.fixture

@@ -1,0 +1,44 @@
+"""Wakeup, which lets one thread sleep until another thread or a signal handler notifies it."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from math import inf
+from queue import Empty, SimpleQueue
+from time import monotonic
+
+# Python runs signal handlers only between sleeps. A signal that arrives just before a sleep, or in
+# another thread, does not interrupt it, so this is the longest that its handler can be delayed.
+_LONGEST_SLEEP_S = 0.5
+
+
+class Wakeup:
+    """An event that resets itself when a wait returns, and is safe to notify in a signal handler.
+
+    It is built on SimpleQueue, whose put() can safely interrupt any other call, including get().
+    """
+
+    def __init__(self) -> None:
+        self._rings: SimpleQueue[None] = SimpleQueue()
+
+    def notify(self) -> None:
+        if self._rings.empty():  # otherwise the pending notification covers this one too
+            self._rings.put(None)
+
+    def wait(self, timeout_s: float | None = None) -> bool:
+        """Sleep until notified, for at most `timeout_s` seconds. Return True if notified."""
+        deadline = inf if timeout_s is None else monotonic() + timeout_s
+        while not self._receive(min(max(0.0, deadline - monotonic()), _LONGEST_SLEEP_S)):
+            if monotonic() >= deadline:
+                return False
+        return True
+
+    def _receive(self, timeout_s: float) -> bool:
+        try:
+            self._rings.get(timeout=timeout_s)
+        except Empty:
+            return False
+        with suppress(Empty):
+            while True:  # several notifications count as one
+                self._rings.get_nowait()
+        return True
