@@ -10,7 +10,7 @@ PY := $(VENV)/bin/python
 # Fail early with a clear message on an old Python.
 CHECK_PYTHON := $(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11) and \
 	"alkstore needs Python 3.11 or later; select one with: make PYTHON=python3.12 ...")'
-NEED := -m tests.harness.need
+INSTALL_PACKAGES := -m tests.harness.system_packages
 
 export PIP_DISABLE_PIP_VERSION_CHECK := 1
 # With this set, each of the hundreds of processes that the tests start would compile the package again.
@@ -31,7 +31,7 @@ DEMO_READY := $(DEMO_VENV)/.ready-$(DEMO_EXTRAS)
 
 $(DEMO_READY): pyproject.toml $(shell find python sql -name '*.py' -o -name '*.sql')
 	@$(CHECK_PYTHON)
-	$(PYTHON) $(NEED) venv
+	$(PYTHON) $(INSTALL_PACKAGES) venv
 	test -x $(DEMO_VENV)/bin/python || $(PYTHON) -m venv $(DEMO_VENV)
 	$(DEMO_VENV)/bin/python -m pip install --quiet '.[$(DEMO_EXTRAS)]'
 	touch $@
@@ -40,7 +40,7 @@ demo: $(DEMO_READY) ## Run the demo on SQLite (options: DIR=folder, ALKSTORE_URL
 	$(DEMO_VENV)/bin/python examples/demo.py
 
 test: venv ## Run all tests on SQLite and a temporary PostgreSQL server (option: PG=14 to 18)
-	$(PY) $(NEED) sqlite3 cc pgtap
+	$(PY) $(INSTALL_PACKAGES) sqlite3 cc pgtap
 	$(MAKE) --no-print-directory test-sql-sqlite test-sql-postgres test-python
 	$(MAKE) --no-print-directory --jobs=2 torture-sqlite torture-postgres
 
@@ -52,7 +52,7 @@ SLOW_TESTS := binding/test_locks.py calls/test_payload_limits.py binding/test_re
 QUICK_TESTS := $(addprefix tests/python/,binding calls target consume worker ops cli) $(addprefix --ignore=tests/python/,$(SLOW_TESTS))
 
 test-quick: venv ## Run the SQL suites and core Python tests on both engines (about three minutes)
-	$(PY) $(NEED) sqlite3
+	$(PY) $(INSTALL_PACKAGES) sqlite3
 	$(PY) -m tests.harness.sqlite_tap
 	$(PY) -m tests.harness.sqlite_tap --skip-large --pragma reverse_unordered_selects=ON
 	$(PY) -m tests.harness.sqlite_coverage
@@ -83,22 +83,22 @@ venv: $(VENV_READY)
 # The install is editable, so it is rebuilt only when the dependencies or the version change.
 $(VENV_READY): pyproject.toml sql/postgres/core/version.sql
 	@$(CHECK_PYTHON)
-	$(PYTHON) $(NEED) venv
+	$(PYTHON) $(INSTALL_PACKAGES) venv
 	rm -rf $(VENV)
 	$(PYTHON) -m venv $(VENV)
 	$(PY) -m pip install --quiet --editable '.[dev]'
 	touch $@
 
 test-sql-sqlite: venv
-	$(PY) $(NEED) sqlite3 cc
+	$(PY) $(INSTALL_PACKAGES) sqlite3 cc
 	$(PY) -m tests.harness.sqlite_tap
 	$(PY) -m tests.harness.sqlite_tap --shell --pragma synchronous=OFF
 	$(PY) -m tests.harness.sqlite_matrix --quick
 	$(PY) -m tests.harness.sqlite_coverage
 
 test-sql-postgres: venv
-	$(PY) $(NEED) pgtap
-	$(PY) $(NEED) --optional plpgsql_check
+	$(PY) $(INSTALL_PACKAGES) pgtap
+	$(PY) $(INSTALL_PACKAGES) --optional plpgsql_check
 	$(PY) -m tests.harness.pgtap
 	$(PY) -m tests.harness.isolation
 
@@ -106,26 +106,26 @@ test-sql-postgres: venv
 PYTEST := $(PY) -m pytest -n 4 --dist loadfile
 
 test-python: venv
-	$(PY) $(NEED) sqlite3
-	$(PY) $(NEED) --optional pgbouncer chromium
+	$(PY) $(INSTALL_PACKAGES) sqlite3
+	$(PY) $(INSTALL_PACKAGES) --optional pgbouncer chromium
 	$(PYTEST)
 
 # The tests that depend on the server's version. The slow worker tests are left out, because they are about processes and signals.
 test-postgres: test-sql-postgres
-	$(PY) $(NEED) sqlite3
-	$(PY) $(NEED) --optional pgbouncer
+	$(PY) $(INSTALL_PACKAGES) sqlite3
+	$(PY) $(INSTALL_PACKAGES) --optional pgbouncer
 	$(PYTEST) $(addprefix tests/python/,sql/postgres engines/postgres binding calls target consume worker) -k 'not sqlite' \
 		$(addprefix --ignore=tests/python/,$(filter worker/% %scheduler.py,$(SLOW_TESTS)))
 
 # The tests shared by both engines, through a PL/Proxy router with two shards.
 test-front: venv
-	$(PY) $(NEED) plproxy
+	$(PY) $(INSTALL_PACKAGES) plproxy
 	$(PYTEST) --front $(addprefix tests/python/,front binding calls target consume worker ops cli web) --ignore tests/python/web/test_browser.py
 
 # Where npm has to compile better-sqlite3, -O0 makes that several times faster.
 CLIENTS_READY := build/clients/.ready
-$(CLIENTS_READY): tests/python/clients/package.json tests/harness/need.py | venv
-	$(PY) $(NEED) sqlite3 cc clients
+$(CLIENTS_READY): tests/python/clients/package.json tests/harness/system_packages.py | venv
+	$(PY) $(INSTALL_PACKAGES) sqlite3 cc clients
 	mkdir -p $(@D)
 	cp $< $(@D)
 	cd $(@D) && CFLAGS=-O0 CXXFLAGS=-O0 JOBS=max npm install --no-audit --no-fund --no-package-lock
@@ -144,7 +144,7 @@ matrix: venv
 	for major in 14 15 16 17 18; do \
 		$(MAKE) --no-print-directory test-sql-postgres PG=$$major || exit 1; \
 	done
-	$(PY) $(NEED) cc
+	$(PY) $(INSTALL_PACKAGES) cc
 	$(PY) -m tests.harness.sqlite_matrix
 
 # Regenerates the reference pages and builds the manual as build/site/site/index.html.
@@ -177,6 +177,6 @@ torture-sqlite torture-postgres: torture-%:
 
 # The result is committed, so that a diff shows any change in cost. It is reproducible to within 2%.
 instructions: venv
-	$(PY) $(NEED) valgrind
+	$(PY) $(INSTALL_PACKAGES) valgrind
 	$(PY) bench/instructions.py > bench/instructions.md
 	cat bench/instructions.md

@@ -26,7 +26,7 @@ sys.path[:0] = [str(ROOT), str(ROOT / "python")]
 import alkstore  # noqa: E402
 from bench.databases import Postgres  # noqa: E402
 from bench.figures import short  # noqa: E402
-from tests.harness import front, need  # noqa: E402
+from tests.harness import front, system_packages  # noqa: E402
 from tests.harness.server import Server  # noqa: E402
 
 PAYLOAD = {"to": "somebody@example.org"}
@@ -92,7 +92,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=7)
     parser.add_argument("--citus", metavar="URL")
     options = parser.parse_args()
-    if need.main(["plproxy"]):
+    if system_packages.main(["plproxy"]):
         sys.exit(1)
     with Server(durable=True) as ahead, Server(durable=True) as one, Server(durable=True) as other:
         for shard in (one, other):

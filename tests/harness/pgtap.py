@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from tests.harness.need import pgtap_sql
+from tests.harness.system_packages import pgtap_sql
 from tests.harness.server import server_url
 
 ROOT = Path(__file__).resolve().parents[2]

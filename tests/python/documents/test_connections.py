@@ -20,7 +20,7 @@ from tests.python.helpers.workers import is_gone, running
 PAGE = (ROOT / "docs/operations/connections.md").read_text()
 
 pytestmark = pytest.mark.skipif(
-    pgbouncer.program() is None, reason="no pgbouncer: python3 -m tests.harness.need pgbouncer"
+    pgbouncer.program() is None, reason="no pgbouncer: python3 -m tests.harness.system_packages pgbouncer"
 )
 
 

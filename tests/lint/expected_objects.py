@@ -8,7 +8,7 @@ from pathlib import Path
 
 from alkstore.engines.installers import compose
 from tests.lint.sqlite import after
-from tests.lint.steps import without_comments
+from tests.lint.upgrade_steps import without_comments
 
 _CREATE = re.compile(
     r"^ *'?CREATE (?:OR REPLACE |UNIQUE |CONSTRAINT )?(TABLE|INDEX|TYPE|VIEW|TRIGGER|FUNCTION) "

@@ -1,6 +1,6 @@
 """What the tests need from the system: installed by apt-get as root, else named with the command.
 
-Type: python3 -m tests.harness.need venv pgtap sqlite3 pgbouncer
+Type: python3 -m tests.harness.system_packages venv pgtap sqlite3 pgbouncer
 
 With --optional nothing is said of what cannot be installed: the tests leave out what needs it.
 """
