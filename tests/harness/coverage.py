@@ -18,12 +18,12 @@ from typing import NamedTuple
 
 import psycopg
 
-from tests.harness import need, pgtap, probes
+from tests.harness import pgtap, probes, system_packages
 from tests.harness.server import Server
 
-LEAST = 98.0
+MIN_PERCENT = 98.0
 
-# One line of log for each probe, and no vacuum that could change what a test sees.
+# Log one line per probe, and delay autovacuum so that it cannot change what a test sees.
 SETTINGS = {
     "log_error_verbosity": "terse",
     "log_min_error_statement": "panic",
@@ -48,7 +48,7 @@ class Statement(NamedTuple):
 
 
 def instrument(url: str) -> tuple[str, list[Statement]]:
-    """SQL that adds probes to the functions of a database, and its statements by probe number."""
+    """Return SQL that adds probes to the functions, and their statements by probe number."""
     with psycopg.connect(url) as connection:
         functions = connection.execute(FUNCTIONS).fetchall()
     script = ""
@@ -68,7 +68,7 @@ def instrument(url: str) -> tuple[str, list[Statement]]:
 
 
 def measure(server: Server) -> tuple[int, list[Statement], set[int]]:
-    """Run both suites: their exit status, all statements, and the numbers of those that ran."""
+    """Run both suites. Return the exit status, all statements, and the probes that ran."""
     server.psql(probes.SETUP, database="template1")
     with pgtap.database(server.url) as url:
         script, statements = instrument(url)
@@ -84,7 +84,7 @@ def measure(server: Server) -> tuple[int, list[Statement], set[int]]:
 
 
 def report(statements: list[Statement], ran: set[int]) -> int:
-    """Print the coverage and what is not covered; the exit status."""
+    """Print the coverage and the statements that did not run. Return the exit status."""
     for number, statement in enumerate(statements):
         if number not in ran:
             print(f"not run: {statement.function}, line {statement.line}: {statement.text}")
@@ -93,14 +93,16 @@ def report(statements: list[Statement], ran: set[int]) -> int:
     print(
         f"{len(ran)} of {len(statements)} statements of {functions} functions ran: {percent:.1f} %"
     )
-    if percent < LEAST:
-        print(f"Coverage is below {LEAST:.0f} %: add pgTAP tests or isolation specs for these.")
+    if percent < MIN_PERCENT:
+        print(
+            f"Coverage is below {MIN_PERCENT:.0f} %: add pgTAP tests or isolation specs for these."
+        )
         return 1
     return 0
 
 
 def main() -> int:
-    if need.main(["pgtap"]):
+    if system_packages.main(["pgtap"]):
         return 1
     with Server(settings=SETTINGS) as server:
         os.environ.update(server.environment)

@@ -1,4 +1,4 @@
-"""A front of PL/Proxy, made as docs/operations/scaling.md says."""
+"""Sets up a PL/Proxy router over several shards, as docs/operations/scaling.md describes."""
 
 from __future__ import annotations
 
@@ -17,18 +17,18 @@ SHARDS = """
 
 
 def psql(url: str, script: str) -> str:
-    """What it prints. Raises RuntimeError with what it complains of."""
+    """Run a script and return its output. Raise RuntimeError on any error or warning."""
     command = ["psql", "-X", "-v", "ON_ERROR_STOP=1", url]
-    done = subprocess.run(command, input=script, text=True, capture_output=True)
-    if done.returncode or done.stderr:
-        raise RuntimeError(done.stderr)
-    return done.stdout
+    result = subprocess.run(command, input=script, text=True, capture_output=True)
+    if result.returncode or result.stderr:
+        raise RuntimeError(result.stderr)
+    return result.stdout
 
 
-def name_shards(front: str, shards: Sequence[str]) -> None:
-    """Tell PL/Proxy on the front where its shards are. All are URLs."""
-    places = (make_conninfo(url, application_name="front") for url in shards)
-    options = ", ".join(f"p{n} '{place}'" for n, place in enumerate(places))
+def configure_shards(front: str, shards: Sequence[str]) -> None:
+    """Configure the router at the URL `front` with the URLs of its shards."""
+    conninfos = (make_conninfo(url, application_name="front") for url in shards)
+    options = ", ".join(f"p{n} '{conninfo}'" for n, conninfo in enumerate(conninfos))
     with psycopg.connect(front) as connection:
         connection.execute(f"""
             CREATE EXTENSION IF NOT EXISTS plproxy;
@@ -38,14 +38,17 @@ def name_shards(front: str, shards: Sequence[str]) -> None:
 
 
 def make(front: str, shards: Sequence[str]) -> None:
-    name_shards(front, shards)
+    """Turn the database at `front` into a router, using SQL generated on the first shard."""
+    configure_shards(front, shards)
     psql(front, psql(shards[0], GENERATOR.read_text()))
 
 
 def shards_of(url: str) -> list[str]:
-    """Their URLs; none, if that is no front."""
-    places = (conninfo_to_dict(place) for (place,) in rows(url, SHARDS))
-    return ["postgresql://{user}@{host}:{port}/{dbname}".format_map(place) for place in places]
+    """Return the URLs of a router's shards, or an empty list if the database is not a router."""
+    conninfos = (conninfo_to_dict(conninfo) for (conninfo,) in rows(url, SHARDS))
+    return [
+        "postgresql://{user}@{host}:{port}/{dbname}".format_map(conninfo) for conninfo in conninfos
+    ]
 
 
 def rows(url: str, sql: str) -> list[Any]:

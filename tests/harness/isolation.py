@@ -1,8 +1,9 @@
-"""Runs the isolation specs: steps of several sessions in a given order, by isolationtester.
+"""Runs the PostgreSQL isolation specs, which interleave the steps of concurrent sessions.
 
-    python -m tests.harness.isolation [--accept] [SPEC…]
+    python -m tests.harness.isolation [--accept] [SPEC...]
 
-Each spec's output is compared with expected/<spec>.out beside it; --accept writes that file.
+PostgreSQL's isolationtester runs each spec in tests/sql/isolation. The output is compared with
+expected/<spec>.out, which --accept overwrites.
 """
 
 from __future__ import annotations
@@ -19,38 +20,40 @@ from tests.harness.server import server_url, system_servers
 
 SUITE = ROOT / "tests/sql/isolation"
 DATABASE = "alkstore_isolation"
-# Not a superuser: row security, by which setup.sql stops a call, does not bind those.
+# Not a superuser, because setup.sql pauses calls with row security, which superusers bypass.
 OWNER = "alkstore_isolation_owner"
 
 
 def isolationtester() -> Path:
-    """It comes with a server, or with Debian's client package; any version does for any server."""
+    """Find isolationtester. Any version of it works with any server."""
     for _, bin_dir in sorted(system_servers().items(), reverse=True):
         program = bin_dir.parent / "lib/pgxs/src/test/isolation/isolationtester"
         if program.exists():
             return program
-    sys.exit("no isolationtester beside the programs of any PostgreSQL server")
+    sys.exit("isolationtester was not found in any PostgreSQL installation")
 
 
 def check(program: Path, url: str, spec: Path, *, accept: bool) -> list[str]:
-    """Run a spec; the difference to what is expected, if any."""
-    # A step that waits when no step is left to end that is given up after 30 s, not six minutes.
+    """Run a spec and return its error output and its differences from the expected output."""
+    # Cancel a step that stays blocked after 30 seconds instead of the default six minutes.
     env = os.environ | {"PGISOLATIONTIMEOUT": "30"}
     with spec.open() as script:
-        done = subprocess.run([program, url], stdin=script, capture_output=True, text=True, env=env)
+        result = subprocess.run(
+            [program, url], stdin=script, capture_output=True, text=True, env=env
+        )
     expected = spec.parent / "expected" / f"{spec.stem}.out"
-    if accept and done.returncode == 0:
-        expected.write_text(done.stdout)
-    wanted = expected.read_text() if expected.exists() else ""
+    if accept and result.returncode == 0:
+        expected.write_text(result.stdout)
+    expected_text = expected.read_text() if expected.exists() else ""
     difference = difflib.unified_diff(
-        wanted.splitlines(), done.stdout.splitlines(), str(expected), "output", lineterm=""
+        expected_text.splitlines(), result.stdout.splitlines(), str(expected), "output", lineterm=""
     )
-    return [*done.stderr.splitlines(), *difference]
+    return [*result.stderr.splitlines(), *difference]
 
 
 def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--accept", action="store_true", help="take the output as the expected one")
+    parser.add_argument("--accept", action="store_true", help="overwrite the expected output")
     parser.add_argument("specs", nargs="*", type=Path)
     options = parser.parse_args(arguments)
     specs = options.specs or sorted(SUITE.glob("*.spec"))
@@ -59,7 +62,7 @@ def main(arguments: list[str]) -> int:
 
 
 def check_all(server: str, specs: list[Path], *, accept: bool) -> int:
-    """Run specs on a database of their own; the exit status."""
+    """Run the specs in a temporary database and return the exit status."""
     program = isolationtester()
     url = server.rpartition("/")[0] + "/" + DATABASE
     drop = f"DROP DATABASE IF EXISTS {DATABASE} WITH (FORCE)"
@@ -72,10 +75,10 @@ def check_all(server: str, specs: list[Path], *, accept: bool) -> int:
 
     failed = 0
     for number, spec in enumerate(specs, start=1):
-        wrong = check(program, url, spec, accept=accept)
-        failed += bool(wrong)
-        print(f"{'not ok' if wrong else 'ok'} {number} - {spec.stem}", flush=True)
-        for line in wrong:
+        differences = check(program, url, spec, accept=accept)
+        failed += bool(differences)
+        print(f"{'not ok' if differences else 'ok'} {number} - {spec.stem}", flush=True)
+        for line in differences:
             print(f"#   {line}")
     print(f"1..{len(specs)}")
     for statement in (drop, drop_role):

@@ -1,7 +1,8 @@
-"""A private PgBouncer in front of a server, for the length of a with block.
+"""A context manager that runs a temporary PgBouncer in front of a PostgreSQL server.
 
-Its pool has several server sessions and takes them in turn, so that whatever a client leaves behind
-in one is missed, or found by another client, at once. Without `in_turn` it gives the last used one.
+The pool uses its server connections round-robin, so a test fails promptly if a client relies on
+session state or leaks it to another client. With `in_turn=False`, the pool reuses the most recently
+used connection.
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ def program() -> str | None:
 
 
 def knows_prepared_statements() -> bool:
-    """From 1.21 on."""
+    """Return True if PgBouncer supports prepared statements, which were added in 1.21."""
     text = subprocess.check_output([str(program()), "--version"], text=True)
     found = re.search(r"PgBouncer (\d+)\.(\d+)", text)
     return found is not None and (int(found[1]), int(found[2])) >= (1, 21)
@@ -60,14 +61,15 @@ class PgBouncer:
     def __enter__(self) -> PgBouncer:
         self.port = free_port()
         self._folder = Path(tempfile.mkdtemp(prefix="alkstore-pgbouncer-"))
-        user = unprivileged_user()  # it refuses to run as root
+        user = unprivileged_user()  # PgBouncer refuses to run as root
         if user:
             shutil.chown(self._folder, user["user"], user["group"])
         text = CONFIGURATION.format(
             server_port=self.server_port,
             port=self.port,
             pool_mode=self.pool_mode,
-            pool_size=20 if self.pool_mode == "session" else 4,  # there a client keeps what it has
+            # In session mode, each client holds a server connection until it disconnects.
+            pool_size=20 if self.pool_mode == "session" else 4,
             in_turn=self.in_turn,
             folder=self._folder,
         )
@@ -80,7 +82,7 @@ class PgBouncer:
             [str(program()), "-q", str(ini)], stdin=subprocess.DEVNULL, cwd=self._folder, **user
         )
         try:
-            self._wait_until_it_listens()
+            self._wait_until_listening()
         except BaseException:
             self.__exit__()
             raise
@@ -91,7 +93,7 @@ class PgBouncer:
         self._process.wait()
         shutil.rmtree(self._folder)
 
-    def _wait_until_it_listens(self) -> None:
+    def _wait_until_listening(self) -> None:
         deadline = time.monotonic() + 60
         while True:
             try:
@@ -99,6 +101,6 @@ class PgBouncer:
             except ConnectionRefusedError:
                 if self._process.poll() is not None or time.monotonic() > deadline:
                     log = self._folder / "log"
-                    said = log.read_text() if log.exists() else ""
-                    raise RuntimeError(f"PgBouncer did not start: {said}") from None
+                    log_text = log.read_text() if log.exists() else ""
+                    raise RuntimeError(f"PgBouncer did not start: {log_text}") from None
                 time.sleep(0.02)

@@ -1,6 +1,8 @@
-"""Runs the pgTAP suite: one new database, alkstore installed by psql, pgTAP, then pg_prove.
+"""Runs the pgTAP suite in tests/sql/postgres with pg_prove.
 
-python -m tests.harness.pgtap [FILE …]
+    python -m tests.harness.pgtap [FILE...]
+
+The tests run in a temporary database, in which psql has installed alkstore and pgTAP.
 """
 
 from __future__ import annotations
@@ -12,8 +14,8 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from tests.harness.system_packages import pgtap_sql
 from tests.harness.server import server_url
+from tests.harness.system_packages import pgtap_sql
 
 ROOT = Path(__file__).resolve().parents[2]
 SUITE = ROOT / "tests/sql/postgres"
@@ -24,7 +26,7 @@ DATABASE = "alkstore_pgtap"
 
 
 def suite() -> list[Path]:
-    """Every test file. The tests' clock and files starting with _ are included by others."""
+    """Return the test files. clock.sql and files starting with _ are includes, not tests."""
     files = sorted(SUITE.rglob("*.sql"))
     return [f for f in files if f != SUITE / "clock.sql" and not f.name.startswith("_")]
 
@@ -36,8 +38,11 @@ def psql(*arguments: str | Path, database: str = DATABASE, script: str | None = 
 
 
 def load_pgtap() -> str:
-    """Away from public, so that a test can look whether anything was made there, and last on the
-    path, so that the callers' usual path is in force."""
+    """Return a psql script that loads pgTAP into the schema `tap`.
+
+    Keeping pgTAP out of `public` lets tests check that alkstore creates nothing there. The schema
+    comes last in search_path, so tests resolve names as a normal caller would.
+    """
     return f"""
         CREATE SCHEMA tap;
         GRANT USAGE ON SCHEMA tap TO PUBLIC;
@@ -49,7 +54,7 @@ def load_pgtap() -> str:
 
 @contextmanager
 def database(server: str) -> Iterator[str]:
-    """The URL of a new database of a server with alkstore and pgTAP in it."""
+    """Create a temporary database with alkstore and pgTAP, and yield its URL."""
     drop = ["-c", f"DROP DATABASE IF EXISTS {DATABASE} WITH (FORCE)"]
     psql(*drop, "-c", f"CREATE DATABASE {DATABASE}", database=server)
     url = server.rpartition("/")[0] + "/" + DATABASE
@@ -60,7 +65,7 @@ def database(server: str) -> Iterator[str]:
 
 
 def prove(url: str, files: Sequence[Path]) -> int:
-    """Run test files; the exit status."""
+    """Run test files and return the exit status."""
     return subprocess.run(["pg_prove", "--dbname", url, *files]).returncode
 
 

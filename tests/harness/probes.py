@@ -18,8 +18,8 @@ SETUP = f"""
     LANGUAGE plpgsql AS $$ BEGIN {PLPGSQL_PROBE.format("number")}END $$;
 """
 
-# For a construct that starts with the key, the token after which the next statement can start.
-# None is the key itself. All other constructs end with a semicolon.
+# Maps the first token of a construct to the token after which the next statement can start. None
+# means that it can start immediately. All other constructs end with a semicolon.
 _ENDS = {
     **dict.fromkeys(("begin", "else", "exception", "loop")),
     **dict.fromkeys(("if", "elsif", "elseif", "case", "when"), "then"),
@@ -31,7 +31,7 @@ _NOT_STATEMENTS = {"declare", "begin", "else", "elsif", "elseif", "when", "excep
 
 
 def statement_offsets(body: str) -> list[int]:
-    """Where each statement of a PL/pgSQL body starts. Blocks count only by their contents."""
+    """Return the offset of each statement in a PL/pgSQL body. A block is not itself counted."""
     tokens = _tokens(body)
     _skip_past("begin", tokens)
     offsets = []

@@ -1,4 +1,4 @@
-"""Earlier releases, as the wheels that users have of them: what they upgrade from."""
+"""Provides the earlier releases in tests/releases/*.whl to upgrade and compatibility tests."""
 
 from __future__ import annotations
 
@@ -17,28 +17,28 @@ _UNPACKED = ROOT / "build/releases"
 
 
 def releases() -> list[str]:
-    """Their versions, the oldest first."""
+    """Return the version numbers, oldest first."""
     versions = [wheel.name.split("-")[1] for wheel in _WHEELS.glob("*.whl")]
     return sorted(versions, key=lambda version: [int(part) for part in version.split(".")])
 
 
 def unpacked(version: str) -> Path:
-    """A folder with the package of that release, for PYTHONPATH."""
+    """Return a directory that contains the release's package, for use in PYTHONPATH."""
     folder = _UNPACKED / version
     if not folder.exists():
         _UNPACKED.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=_UNPACKED) as fresh:
-            whole = Path(fresh) / version
+        with tempfile.TemporaryDirectory(dir=_UNPACKED) as staging:
+            extracted = Path(staging) / version
             with zipfile.ZipFile(_WHEELS / f"alkstore-{version}-py3-none-any.whl") as wheel:
-                wheel.extractall(whole)
-            with suppress(OSError):  # another process was first
-                whole.rename(folder)
+                wheel.extractall(extracted)
+            with suppress(OSError):  # another process unpacked it first
+                extracted.rename(folder)
     return folder
 
 
 @cache
 def installer(version: str, engine: str) -> str:
-    """The installer of that release in one file, for "postgres" or "sqlite"."""
+    """Return the release's single-file installer for "postgres" or "sqlite"."""
     return subprocess.run(
         [sys.executable, "-m", "alkstore", "sql", engine],
         env={**os.environ, "PYTHONPATH": str(unpacked(version))},

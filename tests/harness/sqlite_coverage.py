@@ -1,9 +1,9 @@
-"""Which statements of the SQLite triggers the SQL suite runs, and which of their refusals it meets.
+"""Measures which trigger statements and RAISE(ABORT) errors the SQLite SQL suite reaches.
 
     python -m tests.harness.sqlite_coverage
 
-SQLite traces a trigger's statements as comments, each with its text as EXPLAIN shows it.
-Fails when one that did not run, or was not met, has no reason below.
+SQLite's trace reports each statement of a trigger with the same text that EXPLAIN shows. The check
+fails if a statement or error is neither reached nor listed in EXEMPTIONS.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ from alkstore.engines.installers import compose
 from tests.harness.sqlite_tap import CLOCK, ROOT, Case, apsw_driver, load, suite
 from tests.lint.sqlite import statement
 
-# Why the suite cannot run a statement or meet a refusal, by its trigger and its text.
-REASONS: dict[tuple[str, str], str] = {}
+# Maps (trigger, statement or error message) to the reason why the suite cannot reach it.
+EXEMPTIONS: dict[tuple[str, str], str] = {}
 
 TRIGGER = "-- TRIGGER "
-REFUSAL = re.compile(r"RAISE\(ABORT, '((?:[^']|'')*)'\)")
+RAISE_ABORT = re.compile(r"RAISE\(ABORT, '((?:[^']|'')*)'\)")
 
 
 def bodies(connection: Any) -> dict[str, list[str]]:
@@ -35,9 +35,9 @@ def bodies(connection: Any) -> dict[str, list[str]]:
     found: dict[str, list[str]] = {name: [] for _, name, *_ in triggers}
     for kind, name, table, sql in triggers:
         body: list[str] = []
-        fires = statement(connection, kind, name, table, sql)
-        for _, opcode, _, _, _, text, *_ in connection.execute(f"EXPLAIN {fires}"):
-            if opcode == "Init":  # of the statement, then of each trigger that it may fire
+        firing_sql = statement(connection, kind, name, table, sql)
+        for _, opcode, _, _, _, text, *_ in connection.execute(f"EXPLAIN {firing_sql}"):
+            if opcode == "Init":  # starts the outer statement or a trigger's program
                 body = found[name] if text == TRIGGER + name else []
             elif opcode == "Trace":
                 body.append(text.removeprefix("-- "))
@@ -45,12 +45,12 @@ def bodies(connection: Any) -> dict[str, list[str]]:
 
 
 class Tracer:
-    """Follows a connection's trace: which statement of which trigger is running."""
+    """A trace callback that tracks which statement of which trigger is running."""
 
     def __init__(self, bodies: dict[str, list[str]]) -> None:
         self.bodies = bodies
         self.ran: set[tuple[str, str]] = set()
-        # Triggers within one another, each with how many of its statements have begun.
+        # The active nested triggers, each with the number of its statements that have started.
         self.stack: list[tuple[str, int]] = []
 
     def __call__(self, event: dict[str, Any]) -> None:
@@ -64,24 +64,24 @@ class Tracer:
 
     def begin(self, sql: str) -> None:
         while self.stack:
-            name, begun = self.stack.pop()
-            if self.bodies.get(name, [])[begun : begun + 1] == [sql]:
-                self.stack.append((name, begun + 1))
+            name, started = self.stack.pop()
+            if self.bodies.get(name, [])[started : started + 1] == [sql]:
+                self.stack.append((name, started + 1))
                 self.ran.add((name, sql))
                 return
             # That trigger has ended, or RAISE(IGNORE) left it.
 
-    def refused(self, message: str) -> None:
-        """The statement that is running raised this."""
+    def record_error(self, message: str) -> None:
+        """Record that the current statement raised this error."""
         if self.stack:
             self.ran.add((self.stack[-1][0], message))
 
 
-Item = tuple[str, str]  # a trigger and one of its statements, or of its refusals
+Item = tuple[str, str]  # a trigger's name, and one of its statements or error messages
 
 
 def measure(setup: str, tests: Iterable[Case]) -> tuple[list[Item], list[Item], set[Item]]:
-    """All statements and all refusals of the triggers, and those that ran."""
+    """Return the triggers' statements, their errors, and the items that the tests reached."""
     driver = apsw_driver()
     with closing(driver.open(setup)) as template:
         tracer = Tracer(bodies(template))
@@ -90,30 +90,30 @@ def measure(setup: str, tests: Iterable[Case]) -> tuple[list[Item], list[Item], 
                 connection.trace_v2(apsw.SQLITE_TRACE_STMT, tracer)
                 for step in test.steps:
                     if message := driver.run(connection, step.sql).error:
-                        tracer.refused(message)
+                        tracer.record_error(message)
     statements = [(name, text) for name, body in tracer.bodies.items() for text in body]
-    refusals = [(name, m) for name, text in statements for m in REFUSAL.findall(text)]
-    return statements, refusals, tracer.ran
+    errors = [(name, m) for name, text in statements for m in RAISE_ABORT.findall(text)]
+    return statements, errors, tracer.ran
 
 
-def tell(what: str, wanted: list[Item], ran: set[Item]) -> bool:
-    gaps = [item for item in wanted if item not in ran]
-    share = 100 * (len(wanted) - len(gaps)) / len(wanted)
-    print(f"{share:.1f} % of {len(wanted)} {what}")
+def report(label: str, items: list[Item], ran: set[Item]) -> bool:
+    gaps = [item for item in items if item not in ran]
+    percent = 100 * (len(items) - len(gaps)) / len(items)
+    print(f"{percent:.1f} % of {len(items)} {label}")
     for name, text in gaps:
-        print(f"  {name}: {text}\n    {REASONS.get((name, text), 'no reason is known')}")
-    return all(gap in REASONS for gap in gaps)
+        print(f"  {name}: {text}\n    {EXEMPTIONS.get((name, text), 'not listed in EXEMPTIONS')}")
+    return all(gap in EXEMPTIONS for gap in gaps)
 
 
 def main() -> int:
     setup = compose("sqlite", ROOT / "sql") + CLOCK.read_text()
-    statements, refusals, ran = measure(setup, (test for _, test in load(suite())))
-    complete = tell("statements of triggers are run by the SQLite SQL suite", statements, ran)
-    met = tell("refusals of triggers are met by the SQLite SQL suite", refusals, ran)
-    stale = [item for item in REASONS if item in ran or item not in {*statements, *refusals}]
+    statements, errors, ran = measure(setup, (test for _, test in load(suite())))
+    statements_complete = report("trigger statements are covered", statements, ran)
+    errors_complete = report("trigger errors are covered", errors, ran)
+    stale = [item for item in EXEMPTIONS if item in ran or item not in {*statements, *errors}]
     for name, text in stale:
-        print(f"a reason for what runs or is not there: {name}: {text}")
-    return 0 if complete and met and not stale else 1
+        print(f"stale entry in EXEMPTIONS: {name}: {text}")
+    return 0 if statements_complete and errors_complete and not stale else 1
 
 
 if __name__ == "__main__":

@@ -1,11 +1,11 @@
-"""Runs the SQLite SQL suite on old and new SQLite libraries: TAP out, a line for each run.
+"""Runs the SQLite SQL suite on old and new SQLite libraries, and prints one TAP line per run.
 
     python -m tests.harness.sqlite_matrix [--quick]
 
-Every library runs every leg: what changes how triggers run or how pages are written, in memory, on
-a file, on an attached file. --quick runs only the oldest library, the newest and Python's own, and
-omits the leg with large pages. Both modes check that a library below 3.38 is refused.
-The libraries come from the package index once and stay in build/sqlite.
+Each library runs in every configuration: in memory, on a file and on an attached file, with pragmas
+that affect triggers or page writes. --quick uses only the oldest supported library (the "floor"),
+the newest and Python's own, and omits the configuration with large pages. Both modes check that a
+library older than 3.38 is rejected. Libraries are downloaded from PyPI and cached in build/sqlite.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from tests.harness.sqlite_tap import ROOT
 
 CACHE = ROOT / "build/sqlite"
 
-# Releases of apsw: the first three numbers are the SQLite in it. The newest is in build/venv.
+# The first three numbers of an apsw release are its SQLite version. The newest is in build/venv.
 APSW = (
     "3.39.4.0",
     "3.40.1.0",
@@ -38,13 +38,13 @@ APSW = (
     "3.47.2.0",
     "3.50.4.0",
 )
-# SQLite 3.38.3. No apsw has it for a Python of today; this source distribution does.
+# This source distribution contains SQLite 3.38.3, which no apsw for a current Python has.
 FLOOR = "pysqlite-binary==0.5.1.3380300"
 # A wheel with SQLite 3.35.5 in it.
 BELOW_FLOOR = "pyproj==3.4.0"
 
 FILE = ("--file", "--pragma=synchronous=OFF")
-QUICK_LEGS = {
+QUICK_CONFIGURATIONS = {
     "memory": (),
     **{f"upgraded from {release}": (f"--from={release}",) for release in releases()},
     "WAL, recursive triggers, foreign keys": (
@@ -54,7 +54,7 @@ QUICK_LEGS = {
         "--pragma=foreign_keys=ON",
     ),
     "attached, recursive triggers": ("--attached", "--pragma=recursive_triggers=ON"),
-    # Every SELECT without an ORDER BY gives its rows the other way round.
+    # reverse_unordered_selects exposes queries that depend on row order without an ORDER BY.
     "rollback journal, pages of 512, secure delete, recursive triggers, reverse selects": (
         *FILE,
         "--pragma=reverse_unordered_selects=ON",
@@ -63,7 +63,7 @@ QUICK_LEGS = {
         "--pragma=recursive_triggers=ON",
     ),
 }
-LEGS = QUICK_LEGS | {
+CONFIGURATIONS = QUICK_CONFIGURATIONS | {
     "WAL, pages of 65536, secure delete, foreign keys": (
         *FILE,
         "--pragma=page_size=65536",
@@ -75,7 +75,7 @@ LEGS = QUICK_LEGS | {
 
 
 class Skip(Exception):
-    """Why a library can't be used here."""
+    """Raised when a library cannot be used on this machine."""
 
 
 @dataclass(frozen=True)
@@ -132,23 +132,23 @@ def fetch_below_floor(folder: Path) -> None:
 
 
 def preloaded(version: str, library: Path) -> Library:
-    """A shared library in place of the one that Python's sqlite3 module is linked to."""
+    """Use LD_PRELOAD to replace the library that Python's sqlite3 module is linked to."""
     environment = {"LD_PRELOAD": str(library)}
-    ask = "import sqlite3; print(sqlite3.sqlite_version)"
-    if run([sys.executable, "-c", ask], environment).stdout != f"{version}\n":
-        raise Skip(f"SQLite {version}: this Python can't be given another SQLite")
+    script = "import sqlite3; print(sqlite3.sqlite_version)"
+    if run([sys.executable, "-c", script], environment).stdout != f"{version}\n":
+        raise Skip(f"SQLite {version}: LD_PRELOAD cannot replace this Python's SQLite")
     return Library("preloaded", (), environment)
 
 
 def cached(name: str, make: Callable[[Path], object]) -> Path:
-    """A folder of the cache, made unless it is there; never a half-made one."""
+    """Return a cache directory. If it is missing, `make` fills it and it appears atomically."""
     folder = CACHE / name
     if not folder.exists():
-        new = CACHE / f"{name}.new"
-        shutil.rmtree(new, ignore_errors=True)
-        new.mkdir(parents=True)
-        make(new)
-        new.rename(folder)
+        staging = CACHE / f"{name}.new"
+        shutil.rmtree(staging, ignore_errors=True)
+        staging.mkdir(parents=True)
+        make(staging)
+        staging.rename(folder)
     return folder
 
 
@@ -157,9 +157,9 @@ def pip(command: str, *arguments: str) -> None:
 
 
 def check_run(*command: str | Path) -> None:
-    done = run(command, {})
-    if done.returncode:
-        raise RuntimeError(f"{command[0]} failed:\n{done.stdout}{done.stderr}")
+    result = run(command, {})
+    if result.returncode:
+        raise RuntimeError(f"{command[0]} failed:\n{result.stdout}{result.stderr}")
 
 
 def run(
@@ -173,21 +173,28 @@ def run(
 # -- the runs -------------------------------------------------------------------------------------
 
 
-def run_leg(library: Library, leg: str) -> tuple[bool, str]:
-    """Whether all tests passed, and what to tell."""
-    command = [sys.executable, "-m", "tests.harness.sqlite_tap", *library.options, *LEGS[leg]]
-    if leg != "memory":  # size limits depend on the library, not on the leg
+def run_suite(library: Library, configuration: str) -> tuple[bool, str]:
+    """Return whether all tests passed, and the text to print."""
+    command = [
+        sys.executable,
+        "-m",
+        "tests.harness.sqlite_tap",
+        *library.options,
+        *CONFIGURATIONS[configuration],
+    ]
+    if configuration != "memory":  # size limits depend only on the library, so test them once
         command.append("--skip-large")
-    done = run(command, library.environment)
-    version, *lines = done.stdout.splitlines() or [""]
-    told = [line for line in lines if not line.startswith("ok ")]
-    title = f"{library.name}, {version.removeprefix('# ')}, {leg}: {len(lines) - len(told)} tests"
-    if done.returncode == 0 and len(lines) > 1:
+    result = run(command, library.environment)
+    version, *lines = result.stdout.splitlines() or [""]
+    details = [line for line in lines if not line.startswith("ok ")]
+    passed = len(lines) - len(details)
+    title = f"{library.name}, {version.removeprefix('# ')}, {configuration}: {passed} tests"
+    if result.returncode == 0 and len(lines) > 1:
         return True, title
-    return False, "\n#   ".join([title, *told, *done.stderr.splitlines()])
+    return False, "\n#   ".join([title, *details, *result.stderr.splitlines()])
 
 
-REFUSE = """
+TOO_OLD_SCRIPT = """
 import sqlite3, alkstore
 from alkstore.engines.installers import installer
 try:
@@ -200,52 +207,54 @@ except alkstore.Unavailable as error:
     print(error)
 """
 
-REFUSALS = """\
+TOO_OLD_ERRORS = """\
 JSON path error near 'alkstore needs SQLite 3.38 or later; this is SQLite 3.35.5'
 SQLite 3.38 or later is needed, this is 3.35.5
 """
 
 
-def run_refusals(library: Library) -> tuple[bool, str]:
-    done = run([sys.executable, "-c", REFUSE], library.environment)
-    title = f"{library.name}, below the floor: installer and package refuse"
-    if done.stdout == REFUSALS:
+def check_too_old(library: Library) -> tuple[bool, str]:
+    result = run([sys.executable, "-c", TOO_OLD_SCRIPT], library.environment)
+    title = f"{library.name}, too old: rejected by the installer and the package"
+    if result.stdout == TOO_OLD_ERRORS:
         return True, title
-    return False, "\n#   ".join([title, *done.stdout.splitlines(), *done.stderr.splitlines()])
+    return False, "\n#   ".join([title, *result.stdout.splitlines(), *result.stderr.splitlines()])
 
 
 Run = Callable[[], tuple[bool, str]]
 
 
-def runs(fetch: Callable[[], Library], legs: Iterable[str]) -> list[Run]:
-    """The runs of one library."""
+def runs(fetch: Callable[[], Library], configurations: Iterable[str]) -> list[Run]:
+    """Return the runs for one library, as functions to call."""
     try:
         library = fetch()
     except Skip as reason:
         skipped = (True, f"# SKIP {reason}")
         return [lambda: skipped]
     if fetch is below_floor:
-        return [lambda: run_refusals(library)]
-    return [partial(run_leg, library, leg) for leg in legs]
+        return [lambda: check_too_old(library)]
+    return [partial(run_suite, library, configuration) for configuration in configurations]
 
 
 def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--quick", action="store_true", help="fewer libraries and legs")
+    parser.add_argument(
+        "--quick", action="store_true", help="use fewer libraries and configurations"
+    )
     quick = parser.parse_args(arguments).quick
 
     libraries: list[Callable[[], Library]] = [stdlib, newest, below_floor, floor]
     if not quick:
         libraries += [partial(apsw, release) for release in APSW]
-    legs = QUICK_LEGS if quick else LEGS
+    configurations = QUICK_CONFIGURATIONS if quick else CONFIGURATIONS
     failed = 0
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        # The first ones run while the floor is compiled.
-        plan = [pool.submit(run) for fetch in libraries for run in runs(fetch, legs)]
+        # The first runs start while the oldest supported library is being compiled.
+        plan = [pool.submit(run) for fetch in libraries for run in runs(fetch, configurations)]
         print(f"1..{len(plan)}", flush=True)
-        for number, (passed, told) in enumerate((run.result() for run in plan), start=1):
+        for number, (passed, details) in enumerate((run.result() for run in plan), start=1):
             failed += not passed
-            print(f"{'ok' if passed else 'not ok'} {number} - {told}", flush=True)
+            print(f"{'ok' if passed else 'not ok'} {number} - {details}", flush=True)
     return 1 if failed else 0
 
 

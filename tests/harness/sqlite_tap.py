@@ -1,10 +1,10 @@
-"""Runs the SQLite SQL suite, without the Python package at work: TAP out, exit status 1 on failure.
+"""Runs the SQL suite in tests/sql/sqlite directly on SQLite, and prints the results as TAP.
 
     python -m tests.harness.sqlite_tap
         [--apsw] [--file | --attached | --shell] [--pragma NAME=VALUE]… [--from RELEASE]
         [--skip-large] [FILE…]
 
-A test file is a script for the sqlite3 shell, with what each statement must give in comments:
+A test file is a script for the sqlite3 shell, with each statement's expected result in comments:
 
     -- [clause-id] title             starts a test, on a fresh database with the clock stopped
     SELECT 1, NULL;
@@ -12,15 +12,15 @@ A test file is a script for the sqlite3 shell, with what each statement must giv
     SELECT 1 WHERE 0;
     --> (no rows)
     SELECT missing;
-    --! no such column               the statement fails, with a message that starts so
+    --! no such column               the statement fails, with a message that has this prefix
 
-A statement with no such comment must succeed and give no rows. A test that expects nothing at all,
-a file without tests and a title given twice are refused.
+A statement with no such comment must succeed and return no rows. A test without expectations,
+a file without tests and a duplicate title are errors.
 
 Each test runs through the standard library's sqlite3, or with --apsw through apsw: in memory; with
 --file on a database file; with --attached on a file attached to an empty database. With --shell it
-runs on a file through the sqlite3 shell, installed there by sql/sqlite/install.sql. With --from
-that release is installed first, and upgraded.
+runs on a file through the sqlite3 shell, installed there by sql/sqlite/install.sql. With --from,
+the given release is installed first and then upgraded. The exit status is 1 if a test fails.
 """
 
 from __future__ import annotations
@@ -48,12 +48,12 @@ NO_ROWS = "(no rows)"
 
 
 class BadTest(Exception):
-    """A test file that does not say what it tests."""
+    """Raised for a malformed test file."""
 
 
 @dataclass
 class Step:
-    """One statement and what it must give: lines of output, or an error."""
+    """A statement and its expected result: lines of output, or an error."""
 
     sql: str
     line: int
@@ -63,7 +63,7 @@ class Step:
 
     def expect(self, mark: str, text: str) -> None:
         if self.error is not None or (self.expects and mark == "!"):
-            raise BadTest(f"line {self.line}: an error is the only thing a statement can give")
+            raise BadTest(f"line {self.line}: --! cannot be combined with other expectations")
         if self.expects and (text == NO_ROWS or not self.rows):
             raise BadTest(f"line {self.line}: {NO_ROWS} together with a row")
         if mark == "!":
@@ -81,26 +81,26 @@ class Case:
 
 @dataclass(frozen=True)
 class Outcome:
-    """What a statement gave."""
+    """The actual result of a statement."""
 
     rows: list[str]
     error: str | None = None
 
 
 def parse(text: str) -> list[Case]:
-    """Read a test file. BadTest where it is not one."""
+    """Parse a test file. Raise BadTest if it is malformed."""
     tests: list[Case] = []
     statement: list[str] = []
     for number, line in enumerate(text.split("\n"), start=1):
         mark = re.match(r"--([>!])(?: (.*))?$", line)
         starts_test = line.startswith("-- [")
         if (mark or starts_test) and statement:
-            raise BadTest(f"line {number}: the statement before it has not ended")
+            raise BadTest(f"line {number}: the previous statement is incomplete")
         if starts_test:
             tests.append(Case(line.removeprefix("-- ").rstrip()))
         elif mark:
             if not tests or not tests[-1].steps:
-                raise BadTest(f"line {number}: no statement to expect this of")
+                raise BadTest(f"line {number}: an expectation without a statement")
             tests[-1].steps[-1].expect(mark[1], mark[2] or "")
         elif statement or not re.match(r"\s*(--.*)?$", line):
             if not tests:
@@ -111,7 +111,7 @@ def parse(text: str) -> list[Case]:
                 tests[-1].steps.append(Step(sql, number - len(statement) + 1))
                 statement = []
     if statement:
-        raise BadTest("the last statement has not ended")
+        raise BadTest("the last statement is incomplete")
     if not tests:
         raise BadTest("no test")
     for test in tests:
@@ -125,7 +125,7 @@ def parse(text: str) -> list[Case]:
 
 @dataclass(frozen=True)
 class Driver:
-    """How Python runs SQL: the standard library's sqlite3, or apsw, which brings its own SQLite."""
+    """A common interface to the standard library's sqlite3 and to apsw, which bundles SQLite."""
 
     connect: Callable[[str], Any]
     errors: tuple[type[Exception], ...]
@@ -139,7 +139,7 @@ class Driver:
         return connection
 
     def copy(self, template: Any, pragmas: str, database: str | Path) -> Any:
-        """Open a new database with all that the template has: faster than to install again."""
+        """Open a copy of the template database, which is faster than installing again."""
         connection = self.open(pragmas, database)
         if self is STDLIB:
             template.backup(connection)
@@ -152,10 +152,12 @@ class Driver:
         try:
             rows = connection.execute(sql).fetchall()
         except self.errors as error:
-            # apsw once put the class of the error before the message.
+            # Older versions of apsw prefix the message with the exception's class name.
             return Outcome([], str(error).removeprefix(f"{type(error).__name__}: "))
-        # Lines, not rows: a text with a newline in it takes two, as in the shell.
-        return Outcome([line for row in rows for line in "|".join(map(show, row)).split("\n")])
+        # Split values at newlines, so that the output matches the shell's.
+        return Outcome(
+            [line for row in rows for line in "|".join(map(format_value, row)).split("\n")]
+        )
 
 
 STDLIB = Driver(
@@ -178,8 +180,8 @@ def run(driver: Driver, steps: list[Step], connection: Any) -> list[Outcome]:
         return [driver.run(connection, step.sql) for step in steps]
 
 
-def show(value: object) -> str:
-    """A value as the shell shows it."""
+def format_value(value: object) -> str:
+    """Format a value as the sqlite3 shell does."""
     if value is None:
         return "NULL"
     return value.decode(errors="replace") if isinstance(value, bytes) else str(value)
@@ -193,7 +195,7 @@ SHELL_ERROR = re.compile(r"(?:Runtime error|Parse error|Error:?) near line (\d+)
 
 
 def run_shell(steps: list[Step], setup: str, database: str | Path) -> list[Outcome]:
-    # The shell says on standard error which line of the script failed, and goes on after it.
+    # The shell reports the line number of a failed statement on standard error and continues.
     script = [".bail on", ".mode list", ".nullvalue NULL", setup, ".bail off", f".print {BOUNDARY}"]
     line = sum(part.count("\n") + 1 for part in script) + 1
     spans = []
@@ -201,14 +203,14 @@ def run_shell(steps: list[Step], setup: str, database: str | Path) -> list[Outco
         spans.append(range(line, line + step.sql.count("\n") + 1))
         script += [step.sql, f".print {BOUNDARY}"]
         line = spans[-1].stop + 1
-    done = subprocess.run(
+    result = subprocess.run(
         ["sqlite3", "-batch", "-init", "/dev/null", database],
         input=("\n".join(script) + "\n").encode(),
         capture_output=True,
         cwd=ROOT,
     )
-    stderr = done.stderr.decode()
-    outputs = done.stdout.decode().split(BOUNDARY + "\n")
+    stderr = result.stderr.decode()
+    outputs = result.stdout.decode().split(BOUNDARY + "\n")
     if outputs[0] or len(outputs) != len(steps) + 2:
         return [Outcome([], f"the shell's setup failed: {outputs[0]}{stderr}")] * len(steps)
     errors = shell_errors(stderr)
@@ -219,21 +221,21 @@ def run_shell(steps: list[Step], setup: str, database: str | Path) -> list[Outco
 
 
 def shell_errors(text: str) -> dict[int, str]:
-    """The messages on the shell's standard error, by line of the script."""
+    """Parse the shell's standard error into messages by line number of the script."""
     errors = {}
     for line in text.splitlines():
         if match := SHELL_ERROR.fullmatch(line):
             errors[int(match[1])] = match[2]
-        elif not line.startswith("  "):  # it shows the statement indented
+        elif not line.startswith("  "):  # indented lines quote the failed statement
             raise RuntimeError(f"an unknown message of the sqlite3 shell: {line}")
     return errors
 
 
-# -- judging and telling --------------------------------------------------------------------------
+# -- checking and reporting ------------------------------------------------------------------------
 
 
-def complaint(step: Step, outcome: Outcome) -> list[str]:
-    """What is wrong with an outcome; nothing when it is as the step expects."""
+def mismatch(step: Step, outcome: Outcome) -> list[str]:
+    """Describe how an outcome differs from the expected one. Return [] if they match."""
     if step.error is not None:
         got = outcome.error or "success"
         right = outcome.error is not None and outcome.error.startswith(step.error)
@@ -243,15 +245,15 @@ def complaint(step: Step, outcome: Outcome) -> list[str]:
     if outcome.rows == step.rows:
         return []
     if not step.expects:
-        return ["rows that nothing expects:", *outcome.rows]
+        return ["unexpected rows:", *outcome.rows]
     return ["expected:", *(step.rows or [NO_ROWS]), "got:", *(outcome.rows or [NO_ROWS])]
 
 
-def judge(test: Case, outcomes: Iterable[Outcome]) -> list[str]:
-    """The first complaint about a test, with its statement."""
+def first_failure(test: Case, outcomes: Iterable[Outcome]) -> list[str]:
+    """Describe the first failed statement of a test. Return [] if the test passed."""
     for step, outcome in zip(test.steps, outcomes, strict=True):
-        if wrong := complaint(step, outcome):
-            return [f"line {step.line}:", *step.sql.splitlines(), *wrong]
+        if failure := mismatch(step, outcome):
+            return [f"line {step.line}:", *step.sql.splitlines(), *failure]
     return []
 
 
@@ -278,27 +280,32 @@ def suite() -> list[Path]:
 
 def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--apsw", action="store_true", help="run by apsw, on its own SQLite")
+    parser.add_argument("--apsw", action="store_true", help="use apsw and its bundled SQLite")
     where = parser.add_mutually_exclusive_group()
-    where.add_argument("--file", action="store_true", help="a database file, not memory")
-    where.add_argument("--attached", action="store_true", help="a file, attached to another")
-    where.add_argument("--shell", action="store_true", help="run by the sqlite3 shell")
+    where.add_argument("--file", action="store_true", help="use a database file")
+    where.add_argument("--attached", action="store_true", help="use an attached database file")
+    where.add_argument("--shell", action="store_true", help="use the sqlite3 shell")
     parser.add_argument("--pragma", action="append", default=[], metavar="NAME=VALUE")
-    parser.add_argument("--from", dest="former", metavar="RELEASE", help="upgrade from 0.1.0, say")
-    parser.add_argument("--skip-large", action="store_true", help="without large_payloads.sql")
+    parser.add_argument(
+        "--from",
+        dest="old_release",
+        metavar="RELEASE",
+        help="install this release first, then upgrade",
+    )
+    parser.add_argument("--skip-large", action="store_true", help="skip large_payloads.sql")
     parser.add_argument("files", nargs="*", type=Path)
     options = parser.parse_args(arguments)
 
     driver = apsw_driver() if options.apsw else STDLIB
     pragmas = "\n".join(f"PRAGMA {pragma};" for pragma in options.pragma)
-    former = installer(options.former, "sqlite") if options.former else ""
-    setup = "\n".join([pragmas, former, compose("sqlite", ROOT / "sql"), CLOCK.read_text()])
-    # .output: a pragma such as journal_mode answers.
+    old_release = installer(options.old_release, "sqlite") if options.old_release else ""
+    setup = "\n".join([pragmas, old_release, compose("sqlite", ROOT / "sql"), CLOCK.read_text()])
+    # Discard the output of pragmas such as journal_mode, which return a row.
     shell_setup = f"""\
 .output /dev/null
 {pragmas}
 .output stdout
-{former}
+{old_release}
 .read sql/sqlite/install.sql
 .read {CLOCK}"""
 
@@ -326,10 +333,10 @@ def main(arguments: list[str]) -> int:
                     template, pragmas, database if options.file else ":memory:"
                 )
                 outcomes = run(driver, test.steps, connection)
-            wrong = judge(test, outcomes)
-            failed += bool(wrong)
-            print(f"{'not ok' if wrong else 'ok'} {number} - {file.stem}: {test.title}")
-            for line in [str(file), *wrong] if wrong else []:
+            failure = first_failure(test, outcomes)
+            failed += bool(failure)
+            print(f"{'not ok' if failure else 'ok'} {number} - {file.stem}: {test.title}")
+            for line in [str(file), *failure] if failure else []:
                 print(f"#   {line}")
     print(f"1..{len(tests)}")
     if failed:

@@ -1,4 +1,4 @@
-"""A primary, and a standby that streams from it: copies of a server that was stopped."""
+"""Runs a PostgreSQL primary with a streaming standby, both copied from a stopped server."""
 
 from __future__ import annotations
 
@@ -12,13 +12,14 @@ import alkstore
 from tests.harness.server import Server
 from tests.python.helpers.waiting import until
 
-# No other server has it: one of them may get the port of a primary that has died.
+# Other test servers have no database of this name. One of them may reuse the port of a crashed
+# primary, and clients must then fail to connect to it.
 DATABASE = "replicated"
 
 
 @contextmanager
 def original(*, durable: bool = False) -> Iterator[Server]:
-    """What pairs are copied from, with alkstore installed."""
+    """Yield a stopped server with alkstore installed, for `paired` to copy."""
     with Server(durable=durable, settings={"synchronous_commit": "on"}) as server:
         server.psql(f"CREATE DATABASE {DATABASE}")
         alkstore.install(server.database_url(DATABASE))
@@ -27,6 +28,8 @@ def original(*, durable: bool = False) -> Iterator[Server]:
 
 
 class Copy(Server):
+    """A server that starts from a copy of a stopped server's data directory."""
+
     def __init__(self, of: Server, **settings: str) -> None:
         super().__init__(of.major)
         self.settings = of.settings | settings
@@ -54,17 +57,17 @@ class Pair(NamedTuple):
 
     @property
     def url(self) -> str:
-        """Of whichever takes writes."""
+        """A multi-host URL that connects to whichever server accepts writes."""
         hosts = ",".join(f"127.0.0.1:{server.port}" for server in self)
         return f"postgresql://postgres@{hosts}/{DATABASE}?target_session_attrs=read-write"
 
     def catch_up(self) -> None:
-        """Wait until the standby shows all that was committed."""
+        """Wait until the standby has replayed every committed transaction."""
         end = self.primary.sql("SELECT pg_current_wal_flush_lsn()")
         until(lambda: self.standby.sql(f"SELECT pg_last_wal_replay_lsn() >= '{end}'") == "t")
 
     def fall_behind(self) -> None:
-        """The standby has all that was committed, and gets nothing more."""
+        """Let the standby catch up, then stop replication."""
         self.catch_up()
         self.standby.sql("ALTER SYSTEM SET primary_conninfo = ''; SELECT pg_reload_conf()")
         until(lambda: not self.primary.sql("SELECT pid FROM pg_stat_replication"))
@@ -80,7 +83,7 @@ class Pair(NamedTuple):
 def paired(of: Server, *, synchronous: bool) -> Iterator[Pair]:
     with Copy(of, synchronous_standby_names="*" if synchronous else "") as primary:
         source = f"host=127.0.0.1 port={primary.port} user=postgres"
-        # A promotion may sit out this pause, which is 5 s unless set.
+        # A promotion may wait for wal_retrieve_retry_interval, which defaults to 5 seconds.
         with Copy(of, primary_conninfo=source, wal_retrieve_retry_interval="100ms") as standby:
             until(lambda: primary.sql("SELECT state FROM pg_stat_replication") == "streaming")
             yield Pair(primary, standby)

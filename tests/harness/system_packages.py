@@ -1,8 +1,13 @@
-"""What the tests need from the system: installed by apt-get as root, else named with the command.
+"""Installs the Debian packages that the tests depend on.
 
-Type: python3 -m tests.harness.system_packages venv pgtap sqlite3 pgbouncer
+    python3 -m tests.harness.system_packages [--optional] venv pgtap sqlite3 pgbouncer
 
-With --optional nothing is said of what cannot be installed: the tests leave out what needs it.
+The arguments are the dependency names in `missing_packages`. As root, the tool runs apt-get.
+Otherwise it prints the command to run and fails. With --optional it succeeds silently instead, and
+the tests that use the dependency are skipped.
+
+The Makefile runs this module before a virtual environment exists, so it and its imports may use
+only the standard library.
 """
 
 from __future__ import annotations
@@ -19,7 +24,7 @@ from tests.harness.server import system_servers
 
 
 def pgtap_sql() -> Path | None:
-    """The newest pgtap.sql on this system. It loads into a server of any supported major."""
+    """Return the newest installed pgtap.sql, which works on every supported server version."""
     found = Path("/usr/share/postgresql").glob("*/extension/pgtap.sql")
     return max(found, key=lambda path: int(path.parts[-3]), default=None)
 
@@ -44,9 +49,9 @@ def is_installed(package: str) -> bool:
     return subprocess.run(query, capture_output=True, text=True).stdout == "installed"
 
 
-def missing(need: str) -> list[str]:
-    """The Debian packages still missing for a need."""
-    match need:
+def missing_packages(dependency: str) -> list[str]:
+    """Return the Debian packages that must be installed to provide a dependency."""
+    match dependency:
         case "venv":
             return [] if importlib.util.find_spec("ensurepip") else ["python3-venv"]
         case "sqlite3":
@@ -54,7 +59,7 @@ def missing(need: str) -> list[str]:
         case "cc":
             return [] if shutil.which("cc") else ["gcc", "libc6-dev"]
         case "pgtap":
-            # The package of one server version depends on that server: name the one that is there.
+            # Each pgTAP package depends on its server version, so choose the installed version.
             major = max(system_servers(), default=None)
             packages = [] if pgtap_sql() else [f"postgresql-{major}-pgtap" if major else "pgtap"]
             if not shutil.which("pg_prove"):
@@ -67,18 +72,18 @@ def missing(need: str) -> list[str]:
         case "chromium":
             return [] if shutil.which("chromium") else ["chromium"]
         case "clients":
-            # These two are often installed from elsewhere.
+            # Look for the programs, because npm and the JDK are often installed without apt.
             programs = {"npm": "npm", "javac": "default-jdk-headless"}
             packages = [package for name, package in programs.items() if not shutil.which(name)]
             return packages + [package for package in CLIENT_PACKAGES if not is_installed(package)]
         case "plpgsql_check" | "plproxy":
-            # For Debian's own servers alone: those of PyPI cannot load their libraries.
+            # Only Debian's servers can load these extensions; the servers from PyPI cannot.
             major = int(os.environ.get("PG") or max(system_servers(), default=0))
             debian = Path(f"/usr/lib/postgresql/{major}/bin/postgres").exists()
-            control = Path(f"/usr/share/postgresql/{major}/extension/{need}.control")
-            packages = [f"postgresql-{major}-{need.replace('_', '-')}"]
+            control = Path(f"/usr/share/postgresql/{major}/extension/{dependency}.control")
+            packages = [f"postgresql-{major}-{dependency.replace('_', '-')}"]
             return packages if debian and not control.exists() else []
-    raise SystemExit(f"unknown need: {need}")
+    raise SystemExit(f"unknown dependency: {dependency}")
 
 
 def install(packages: list[str]) -> bool:
@@ -88,17 +93,22 @@ def install(packages: list[str]) -> bool:
     command = ["apt-get", "install", "-qq", "-y", "--no-install-recommends", *packages]
     if subprocess.run(command, env=env).returncode == 0:
         return True
-    # No package lists yet, or old ones.
+    # The package lists may be missing or outdated.
     subprocess.run(["apt-get", "update", "-qq"], env=env)
     return subprocess.run(command, env=env).returncode == 0
 
 
-def main(needs: list[str]) -> int:
-    optional = "--optional" in needs
-    packages = [package for need in needs if need != "--optional" for package in missing(need)]
+def main(arguments: list[str]) -> int:
+    optional = "--optional" in arguments
+    packages = [
+        package
+        for dependency in arguments
+        if dependency != "--optional"
+        for package in missing_packages(dependency)
+    ]
     if packages and not install(packages) and not optional:
         names = " ".join(packages)
-        print(f"The tests need these packages. Type: sudo apt-get install {names}", file=sys.stderr)
+        print(f"The tests need more packages. Run: sudo apt-get install {names}", file=sys.stderr)
         return 1
     return 0
 

@@ -1,4 +1,9 @@
-"""Static checks of the SQL and of the Python layers: python -m tests.lint"""
+"""Runs all static checks of the SQL sources and the Python layers.
+
+    python -m tests.lint
+
+Each check is a module in this directory. `make lint` also runs this command.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +12,17 @@ from pathlib import Path
 
 from alkstore.engines.installers import compose
 from tests.harness.releases import installer, releases
-from tests.lint import citus, clauses, layers, objects, pgspot, postgres, sqlite, steps, twins
+from tests.lint import (
+    citus,
+    contract_coverage,
+    engine_parity,
+    expected_objects,
+    layers,
+    pgspot,
+    postgres,
+    sqlite,
+    upgrade_steps,
+)
 
 SQL = Path(__file__).resolve().parents[2] / "sql"
 
@@ -16,39 +31,40 @@ def main() -> int:
     files = {
         str(file.relative_to(SQL.parent)): file.read_text(encoding="utf-8")
         for file in sorted((SQL / "postgres").rglob("*.sql"))
-        if file.name != "per_node.sql"  # it makes a schema of its own, beside no installation
+        # per_node.sql creates its own schema and is not part of an installation.
+        if file.name != "per_node.sql"
     }
-    complaints = [
+    problems = [
         *(postgres.check(files) or citus.check(files)),
         *pgspot.check(SQL),
         *(f"sql/postgres: {text}" for text in missing_steps()),
         *(f"sql/sqlite: {text}" for text in sqlite.check(compose("sqlite", SQL))),
-        *(f"sql/sqlite: {text}" for text in upgrades()),
-        *(f"sql/{text}" for text in twins.check(SQL)),
-        *(f"sql/{text}" for text in objects.check(SQL)),
-        *(f"tests/sql: {text}" for text in clauses.complaints()),
+        *(f"sql/sqlite: {text}" for text in sqlite_upgrade_problems()),
+        *(f"sql/{text}" for text in engine_parity.check(SQL)),
+        *(f"sql/{text}" for text in expected_objects.check(SQL)),
+        *(f"tests/sql: {text}" for text in contract_coverage.problems()),
         *(f"python/alkstore: {text}" for text in layers.check(layers.imports(layers.PACKAGE))),
     ]
-    print("\n".join(complaints) or "All lint checks passed")
-    return 1 if complaints else 0
+    print("\n".join(problems) or "All lint checks passed")
+    return 1 if problems else 0
 
 
-def former(engine: str) -> dict[str, str]:
+def released_installers(engine: str) -> dict[str, str]:
     return {version: installer(version, engine) for version in releases()}
 
 
 def missing_steps() -> list[str]:
     files = (SQL / "postgres/upgrades").glob("*.sql")
-    there = {file.stem: file.read_text(encoding="utf-8") for file in files}
-    return steps.check(compose("postgres", SQL), there, former("postgres"))
+    steps = {file.stem: file.read_text(encoding="utf-8") for file in files}
+    return upgrade_steps.check(compose("postgres", SQL), steps, released_installers("postgres"))
 
 
-def upgrades() -> list[str]:
+def sqlite_upgrade_problems() -> list[str]:
     code = "".join(
         (SQL / "sqlite/core" / part).read_text(encoding="utf-8")
         for part in ("version.sql", "upgrade.sql")
     )
-    return sqlite.check_upgrades(compose("sqlite", SQL), code, former("sqlite"))
+    return sqlite.check_upgrades(compose("sqlite", SQL), code, released_installers("sqlite"))
 
 
 if __name__ == "__main__":

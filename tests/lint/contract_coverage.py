@@ -1,7 +1,9 @@
-"""The map of the contract: python -m tests.lint.clauses prints which SQL tests pin each clause.
+"""Checks that every clause of docs/contract.md has the same SQL tests on both engines.
 
-A test's title starts with the clause's id and is the same on both engines; what one engine alone
-can be asked is listed here, with the reason.
+    python -m tests.lint.contract_coverage
+
+This command also lists the tests of each clause. A test's title starts with the clause's ID and is
+identical on both engines. The exceptions are listed below, each with its reason.
 """
 
 from __future__ import annotations
@@ -13,31 +15,33 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 
-# Clauses that SQL alone cannot pin on an engine, and what does.
+# Clauses that a single SQL session cannot test, with the reason or the location of their tests.
 WITHOUT_SQL_TESTS = {
-    "poll-net": "what a consumer does: tests/python",
-    "runner": "what the Python package does: tests/python/binding/test_scheduler.py",
-    "dump": "what other programs do: test_dump.py and test_coexistence.py in tests/python",
+    "poll-net": "consumer behavior: tests/python",
+    "runner": "implemented in Python: tests/python/binding/test_scheduler.py",
+    "dump": "needs external programs: test_dump.py and test_coexistence.py in tests/python",
     "waits": "several sessions: tests/sql/isolation, and test_open_transactions.py",
-    "one-reader": "what the Python package does",
-    "stream-wake": "what another session hears: tests/sql/isolation/stream_wake.spec",
-    "stream-dump": "what other programs do, as under dump",
-    "listen": "on PostgreSQL another session's doing: tests/sql/isolation/notify.spec",
+    "one-reader": "implemented in Python",
+    "stream-wake": "needs a listening session: tests/sql/isolation/stream_wake.spec",
+    "stream-dump": "needs external programs, like [dump]",
+    "listen": "needs a second session on PostgreSQL: tests/sql/isolation/notify.spec",
 }
-POSTGRES_CLAUSES = {
+POSTGRES_ONLY_CLAUSES = {
     "privileges": "SQLite has no roles",
-    "viewer": "likewise",
+    "viewer": "SQLite has no roles",
     "sequences": "SQLite's counters are rows, and are copied with the others",
     "wake": "SQLite consumers watch PRAGMA data_version",
     "stream-complete": "SQLite has one writer at a time",
     "snapshot": "on SQLite no event becomes visible before one that was published earlier",
 }
+# IDs that test titles may use although they are not clauses.
 OTHER_IDS = {
     "lint": "rules for the SQL itself",
     "queue-stats": "a view, which the contract describes among the columns",
-    "streams": "two views, likewise",
+    "streams": "two views, which the contract describes among the columns",
 }
-POSTGRES_TITLES = {
+# Tests that exist on only one engine, grouped by reason.
+POSTGRES_ONLY_TITLES = {
     "SQLite's call takes rows, not arrays": {
         "[ack-batch] PostgreSQL: NULL for the ids and arrays of two lengths are AK003",
         "[ack-batch] PostgreSQL: ids may be of any size, in an array of any shape",
@@ -52,7 +56,7 @@ POSTGRES_TITLES = {
         "[payload] a json, a jsonb and a number are taken as their text",
         "[payload] schedule: json and jsonb are taken as well as text",
     },
-    "only PostgreSQL notes where a costly walk ended": {
+    "only PostgreSQL remembers where an expensive index scan ended": {
         "[claim-order] a claim may go on from where a costly walk ended, and finds the rest all "
         "the same",
         "[claim-order] a claim that goes on from a mark respects serial keys",
@@ -74,19 +78,19 @@ POSTGRES_TITLES = {
         "[fire] a serialization failure does not stand in last_error",
         "[fire] a serialization failure is the caller's",
     },
-    "an engine's plans are its own; SQLite's: tests/python/sql/sqlite/test_plans.py": {
+    "plans differ by engine; for SQLite see tests/python/sql/sqlite/test_plans.py": {
         "[plans] a call on a job reads the primary key",
         "[plans] a claim reads the partial indexes, the statistics being those of empty tables "
         "or fresh",
         "[plans] get_job reads the primary keys",
     },
-    "SQLite tells at enqueue whose turn it is, PostgreSQL when a claim meets the job": {
+    "SQLite blocks a job behind its serial key at enqueue time, PostgreSQL at claim time": {
         "[plans] a claim that meets a job which has to wait moves it out of the way, with others "
         "of its key",
         "[serial-key] PostgreSQL: two of one key never begin, and others do all the same",
         "[serial-key] jobs that wait hide no other",
     },
-    "SQLite's histograms are JSON, and it has one writer who sums up at once": {
+    "SQLite's histograms are JSON, and its single writer aggregates immediately": {
         "[activity] PostgreSQL: the workers of a past minute become one row of the table, and the "
         "view stays the same",
         "[refusals] PostgreSQL: a histogram has one dimension, and begins with element 1",
@@ -97,7 +101,7 @@ POSTGRES_TITLES = {
     },
     "SQLite's messages are literals": {"[refusals] schedule: the message quotes the spec"},
 }
-SQLITE_TITLES = {
+SQLITE_ONLY_TITLES = {
     "PostgreSQL's text holds neither NUL nor bytes that are no UTF-8, and takes no bytea": {
         "[error-text] an error given to fail as bytes becomes text, cut at the first NUL",
         "[error-text] an error given to retry as bytes becomes text, cut at the first NUL",
@@ -111,10 +115,10 @@ SQLITE_TITLES = {
         "[notify] each message is there for those who listen, in order, once its transaction "
         "commits",
     },
-    "on PostgreSQL nobody waits for who folds": {
+    "on PostgreSQL, aggregating old activity blocks no other session": {
         "[activity] after days of silence each check-in folds a hundred rows",
     },
-    "PostgreSQL puts long values aside by itself": {
+    "PostgreSQL stores long values out of line automatically": {
         "[payload] what is long is told by its bytes",
     },
     "PostgreSQL's functions have no such argument": {
@@ -122,7 +126,7 @@ SQLITE_TITLES = {
         "[outbox] queue and outbox together are refused",
         "[outbox] stamps cannot be given with an outbox",
     },
-    "a matter of SQLite's types and statements": {
+    "specific to SQLite's types and statements": {
         "[refusals] an offset that is no whole number is refused",
         "[options] a whole number may be bound as REAL, as JavaScript does",
         "[options] a whole number may be bound as TEXT, as PHP and Perl do",
@@ -140,7 +144,7 @@ SQLITE_TITLES = {
 }
 
 
-def clauses(contract: Path) -> list[str]:
+def clause_ids(contract: Path) -> list[str]:
     return re.findall(r"^### \[([a-z-]+)\]", contract.read_text(encoding="utf-8"), re.MULTILINE)
 
 
@@ -161,7 +165,7 @@ def sqlite_titles(root: Path) -> list[str]:
     return titles(root / "tests/sql/sqlite", r"^-- (\[[a-z-]+\] .*)$")
 
 
-def clause(title: str) -> str:
+def clause_id(title: str) -> str:
     return title[1 : title.index("]")]
 
 
@@ -169,54 +173,54 @@ def check(
     ids: Iterable[str],
     postgres: Iterable[str],
     sqlite: Iterable[str],
-    postgres_alone: Mapping[str, set[str]] = POSTGRES_TITLES,
-    sqlite_alone: Mapping[str, set[str]] = SQLITE_TITLES,
+    postgres_only: Mapping[str, set[str]] = POSTGRES_ONLY_TITLES,
+    sqlite_only: Mapping[str, set[str]] = SQLITE_ONLY_TITLES,
 ) -> Iterator[str]:
-    """The complaints about two suites."""
+    """Yield the problems found by comparing the clause IDs with both suites' test titles."""
     ids, postgres, sqlite = set(ids), set(postgres), set(sqlite)
     for title in sorted(postgres | sqlite):
-        if clause(title) not in ids | OTHER_IDS.keys():
+        if clause_id(title) not in ids | OTHER_IDS.keys():
             yield f"{title}: the contract has no such clause"
-    for engine, here, there, alone in (
-        ("PostgreSQL", postgres, sqlite, postgres_alone),
-        ("SQLite", sqlite, postgres, sqlite_alone),
+    for engine, own, other, exceptions in (
+        ("PostgreSQL", postgres, sqlite, postgres_only),
+        ("SQLite", sqlite, postgres, sqlite_only),
     ):
-        excused = set().union(*alone.values())
-        for title in sorted(here - there - excused):
-            if engine != "PostgreSQL" or clause(title) not in {*POSTGRES_CLAUSES, "lint"}:
-                yield f"{title}: on {engine} alone"
-        for title in sorted(excused - (here - there)):
-            yield f"{title}: is listed as on {engine} alone, and is not"
+        exempt = set().union(*exceptions.values())
+        for title in sorted(own - other - exempt):
+            if engine != "PostgreSQL" or clause_id(title) not in {*POSTGRES_ONLY_CLAUSES, "lint"}:
+                yield f"{title}: tested only on {engine}"
+        for title in sorted(exempt - (own - other)):
+            yield f"{title}: is listed as {engine}-only, but is missing or on both engines"
     for id in sorted(ids - WITHOUT_SQL_TESTS.keys()):
         for engine, suite in (("PostgreSQL", postgres), ("SQLite", sqlite)):
-            pinned = any(clause(title) == id for title in suite)
-            if not pinned and not (engine == "SQLite" and id in POSTGRES_CLAUSES):
-                yield f"[{id}] is pinned by no test on {engine}"
+            covering = any(clause_id(title) == id for title in suite)
+            if not covering and not (engine == "SQLite" and id in POSTGRES_ONLY_CLAUSES):
+                yield f"[{id}] has no test on {engine}"
 
 
 def table(ids: list[str], postgres: list[str], sqlite: list[str]) -> Iterator[str]:
     for id in ids:
-        pinned = [title for title in dict.fromkeys(postgres + sqlite) if clause(title) == id]
+        covering = [title for title in dict.fromkeys(postgres + sqlite) if clause_id(title) == id]
         yield f"[{id}]" + (f" {WITHOUT_SQL_TESTS[id]}" if id in WITHOUT_SQL_TESTS else "")
-        for title in pinned:
+        for title in covering:
             engines = {(True, True): "both", (True, False): "PostgreSQL", (False, True): "SQLite"}
             where = engines[title in postgres, title in sqlite]
             yield f"  {where:10}  {title.removeprefix(f'[{id}] ')}"
 
 
-def complaints(root: Path = ROOT) -> list[str]:
-    """The complaints about a checkout."""
-    ids = clauses(root / "docs/contract.md")
+def problems(root: Path = ROOT) -> list[str]:
+    """Return the problems in the checkout at `root`."""
+    ids = clause_ids(root / "docs/contract.md")
     return list(check(ids, postgres_titles(root), sqlite_titles(root)))
 
 
 def main() -> int:
-    ids = clauses(ROOT / "docs/contract.md")
+    ids = clause_ids(ROOT / "docs/contract.md")
     postgres, sqlite = postgres_titles(ROOT), sqlite_titles(ROOT)
     counts = f"{len(ids)} clauses, {len(postgres)} tests on PostgreSQL, {len(sqlite)} on SQLite"
-    wrong = complaints()
-    print("\n".join([*table(ids, postgres, sqlite), counts, *wrong]))
-    return 1 if wrong else 0
+    found = problems()
+    print("\n".join([*table(ids, postgres, sqlite), counts, *found]))
+    return 1 if found else 0
 
 
 if __name__ == "__main__":

@@ -1,8 +1,10 @@
-"""pgspot, which looks for what a hostile search_path could make of the PostgreSQL sources.
+"""Runs pgspot, which finds search_path vulnerabilities, on the PostgreSQL sources.
 
-It knows nothing of who calls whom. So the private functions are shown to it with the search_path
-under which they run, that of the public function that calls them: nobody else may call them, see
-tests/sql/postgres/core/privileges.sql. Pinning it on them as well would cost time in every call.
+Private functions inherit the search_path of the public function that calls them, and no other role
+may call them (see tests/sql/postgres/core/privileges.sql). Setting it on them too would slow down
+every call. pgspot does not follow calls, so this check adds the setting to the text it analyzes.
+
+Run by `python -m tests.lint`.
 """
 
 from __future__ import annotations
@@ -17,12 +19,12 @@ from alkstore.engines.installers import compose, compose_extension
 from tests.lint.postgres import without_meta_commands
 
 PINNED = "SET search_path = pg_catalog, pg_temp"
-# Operators call the clock, through the views, so it is shown as it is.
+# Operators call the clock directly through the views, so it is checked without the added setting.
 CALLED_BY_USERS = "alkstore._now()"
 
 
 def check(sql: Path) -> list[str]:
-    """The complaints about a folder with the PostgreSQL sources."""
+    """Return pgspot's findings for every form of the installer in the `sql` directory."""
     texts = {
         "sql/postgres": with_callers_path(installation(sql / "postgres")),
         "the one-file installer": compose("postgres", sql),
@@ -33,7 +35,7 @@ def check(sql: Path) -> list[str]:
 
 
 def installation(folder: Path) -> str:
-    """install.sql with the parts in place of the commands that include them."""
+    """Return install.sql with its includes expanded."""
 
     def part(command: re.Match[str]) -> str:
         return (folder / command[1]).read_text(encoding="utf-8")
@@ -52,13 +54,13 @@ def with_callers_path(text: str) -> str:
 
 
 def pgspot(text: str) -> list[str]:
-    """The complaints about one script."""
+    """Return pgspot's findings for one script."""
     with tempfile.NamedTemporaryFile("w", suffix=".sql", encoding="utf-8") as file:
         file.write(text)
         file.flush()
         command = [sys.executable, "-m", "pgspot", "--proc-without-search-path", CALLED_BY_USERS]
-        done = subprocess.run([*command, file.name], capture_output=True, text=True)
-    if done.returncode == 0:
+        result = subprocess.run([*command, file.name], capture_output=True, text=True)
+    if result.returncode == 0:
         return []
-    output = (done.stdout + done.stderr).splitlines()
+    output = (result.stdout + result.stderr).splitlines()
     return [line for line in output if line.strip()]

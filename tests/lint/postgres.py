@@ -1,4 +1,7 @@
-"""What sql/postgres keeps to: it parses, its functions are safe, and names have their schemas."""
+"""Checks that sql/postgres parses, qualifies its names, and secures and comments its public API.
+
+Run by `python -m tests.lint`.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from pglast.visitors import Ancestor, Skip, Visitor
 SCHEMA = "alkstore"
 KNOWN_SCHEMAS = {SCHEMA, "pg_catalog"}
 SEARCH_PATH = ("pg_catalog", "pg_temp")
-# Public functions that must not lend the owner's rights to their caller: they make SQL at run time.
+# These public functions build dynamic SQL, so they must not run with the owner's privileges.
 INVOKER = {
     "grant_producer(text)",
     "grant_worker(text)",
@@ -24,7 +27,7 @@ INVOKER = {
     "revoke_all(text)",
 }
 
-# Some releases of the parser give a statement with the comments in front of it.
+# Some versions of pglast include the preceding comments in a statement's text.
 BEFORE_STATEMENT = re.compile(r"\A(?:\s+|--[^\n]*)+")
 
 
@@ -37,13 +40,13 @@ class Statement:
     text: str
     node: Any
 
-    def complain(self, text: str) -> str:
+    def format_problem(self, text: str) -> str:
         return f"{self.file}:{self.line}: {text}"
 
 
 @dataclass
-class Ours:
-    """What the files create and comment on, by unqualified name, or by function signature."""
+class Definitions:
+    """The objects that the files create or comment on, by unqualified name or signature."""
 
     functions: set[str] = field(default_factory=set)
     types: set[str] = field(default_factory=set)
@@ -51,26 +54,26 @@ class Ours:
 
 
 def check(files: Mapping[str, str]) -> list[str]:
-    """The complaints about files, given as name and text."""
-    complaints: list[str] = []
+    """Return the problems in `files`, which maps file names to SQL."""
+    problems: list[str] = []
     statements: list[Statement] = []
     for file, text in files.items():
         try:
             statements += parse(file, text)
         except ParseError as error:
-            complaints.append(f"{file}: {error}")
-    ours = collect(statements)
+            problems.append(f"{file}: {error}")
+    definitions = collect(statements)
     for statement in statements:
-        complaints += names(statement, statement.node, ours)
+        problems += check_names(statement, statement.node, definitions)
         match statement.node:
             case ast.CreateFunctionStmt():
-                complaints += function(statement, ours)
+                problems += check_function(statement, definitions)
             case ast.DoStmt():
-                complaints += plpgsql(statement, ours)
+                problems += check_plpgsql(statement, definitions)
             case ast.ViewStmt(view=view) if not view.relname.startswith("_"):
-                if ("view", view.relname) not in ours.comments:
-                    complaints.append(statement.complain(f"view {view.relname} has no comment"))
-    return complaints
+                if ("view", view.relname) not in definitions.comments:
+                    problems.append(statement.format_problem(f"view {view.relname} has no comment"))
+    return problems
 
 
 def parse(file: str, text: str) -> Iterator[Statement]:
@@ -88,34 +91,34 @@ def without_meta_commands(text: str) -> str:
     return re.sub(r"^\\.*$", "", text, flags=re.MULTILINE)
 
 
-def collect(statements: list[Statement]) -> Ours:
-    ours = Ours()
+def collect(statements: list[Statement]) -> Definitions:
+    definitions = Definitions()
     for statement in statements:
         match statement.node:
             case ast.CreateFunctionStmt(funcname=name):
-                ours.functions.add(name[-1].sval)
+                definitions.functions.add(name[-1].sval)
             case ast.CompositeTypeStmt(typevar=name):
-                ours.types.add(name.relname)
+                definitions.types.add(name.relname)
             case ast.CreateDomainStmt(domainname=name) | ast.CreateEnumStmt(typeName=name):
-                ours.types.add(name[-1].sval)
+                definitions.types.add(name[-1].sval)
             case ast.CreateStmt(relation=name) | ast.ViewStmt(view=name):
-                ours.types.add(name.relname)  # a row of it is a type
+                definitions.types.add(name.relname)  # every table and view defines a row type
             case ast.CommentStmt(objtype=enums.ObjectType.OBJECT_FUNCTION, object=o):
-                ours.comments.add(("function", signature(o.objname, o.objargs)))
+                definitions.comments.add(("function", signature(o.objname, o.objargs)))
             case ast.CommentStmt(objtype=enums.ObjectType.OBJECT_VIEW, object=o):
-                ours.comments.add(("view", o[-1].sval))
-    return ours
+                definitions.comments.add(("view", o[-1].sval))
+    return definitions
 
 
 def signature(name: tuple[Any, ...], types: tuple[Any, ...] | None) -> str:
-    shown = (t.names[-1].sval + "[]" * len(t.arrayBounds or ()) for t in types or ())
-    return f"{name[-1].sval}({', '.join(shown)})"
+    type_names = (t.names[-1].sval + "[]" * len(t.arrayBounds or ()) for t in types or ())
+    return f"{name[-1].sval}({', '.join(type_names)})"
 
 
 # -- functions ------------------------------------------------------------------------------------
 
 
-def function(statement: Statement, ours: Ours) -> Iterator[str]:
+def check_function(statement: Statement, definitions: Definitions) -> Iterator[str]:
     node = statement.node
     options = [(option.defname, option.arg) for option in node.options or ()]
     output = (
@@ -131,34 +134,36 @@ def function(statement: Statement, ours: Ours) -> Iterator[str]:
             if option == "set" and arg.name == "search_path"
         ]
         if paths != [SEARCH_PATH]:
-            yield statement.complain(f"{name} lacks SET search_path = {', '.join(SEARCH_PATH)}")
+            yield statement.format_problem(
+                f"{name} lacks SET search_path = {', '.join(SEARCH_PATH)}"
+            )
         definer = any(option == "security" and arg.boolval for option, arg in options)
         if definer == (name in INVOKER):
-            right = "INVOKER" if definer else "DEFINER"
-            yield statement.complain(f"{name} is not SECURITY {right}")
-        if ("function", name) not in ours.comments:
-            yield statement.complain(f"{name} has no comment")
+            expected = "INVOKER" if definer else "DEFINER"
+            yield statement.format_problem(f"{name} is not SECURITY {expected}")
+        if ("function", name) not in definitions.comments:
+            yield statement.format_problem(f"{name} has no comment")
     settings = dict(options)
     if settings["language"].sval == "plpgsql":
-        yield from plpgsql(statement, ours)
+        yield from check_plpgsql(statement, definitions)
     elif "as" in settings:
-        yield from body(statement, settings["as"][0].sval, ours)
+        yield from check_body(statement, settings["as"][0].sval, definitions)
 
 
-def plpgsql(statement: Statement, ours: Ours) -> Iterator[str]:
-    """A function or a DO block, and every statement and expression in it."""
+def check_plpgsql(statement: Statement, definitions: Definitions) -> Iterator[str]:
+    """Check every statement and expression in a PL/pgSQL function or DO block."""
     if re.search(r"\bpublic\.", statement.text):
-        yield statement.complain("names something in the schema public")
+        yield statement.format_problem("names something in the schema public")
     try:
         for query in queries(statement.text):
-            yield from body(statement, query, ours)
+            yield from check_body(statement, query, definitions)
     except ParseError as error:
-        yield statement.complain(f"PL/pgSQL: {error}")
+        yield statement.format_problem(f"PL/pgSQL: {error}")
 
 
 def queries(text: str) -> Iterator[str]:
-    """The SQL in a function or DO block of PL/pgSQL; an expression as a SELECT."""
-    # This parser has no catalog: it takes types of the schemas pg_catalog and public alone.
+    """Yield the SQL in a PL/pgSQL function or DO block. Expressions are wrapped in a SELECT."""
+    # The parser has no catalog, and accepts types only from pg_catalog and public.
     for expression in expressions(parse_plpgsql(re.sub(rf"\b{SCHEMA}\.", "public.", text))):
         query = re.sub(r"\bpublic\.", f"{SCHEMA}.", expression["query"])
         if expression["parseMode"] == 2:  # an expression
@@ -180,29 +185,29 @@ def expressions(parsed: Any) -> Iterator[Any]:
             yield from expressions(value)
 
 
-def body(statement: Statement, sql: str, ours: Ours) -> Iterator[str]:
+def check_body(statement: Statement, sql: str, definitions: Definitions) -> Iterator[str]:
     try:
         parsed = parse_sql(sql)
     except ParseError as error:
-        yield statement.complain(f"{error} in: {sql}")
+        yield statement.format_problem(f"{error} in: {sql}")
         return
-    yield from names(statement, parsed, ours)
+    yield from check_names(statement, parsed, definitions)
 
 
 # -- names ----------------------------------------------------------------------------------------
 
 
-def names(statement: Statement, node: Any, ours: Ours) -> list[str]:
-    """The complaints about names without a schema.
+def check_names(statement: Statement, node: Any, definitions: Definitions) -> list[str]:
+    """Return a problem for each name that has no schema or an unexpected one.
 
-    PostgreSQL's own functions and types may go without: in a function the pinned search_path finds
-    them, and at install they are bound once.
+    Built-in functions and types need no schema: inside a function the fixed search_path finds them,
+    and elsewhere they are resolved once, during installation.
     """
     with_queries = WithQueries()
     with_queries(node)
-    visitor = Names(ours, with_queries.names)
+    visitor = Names(definitions, with_queries.names)
     visitor(node)
-    return [statement.complain(text) for text in visitor.complaints]
+    return [statement.format_problem(text) for text in visitor.problems]
 
 
 class WithQueries(Visitor):
@@ -214,19 +219,19 @@ class WithQueries(Visitor):
 
 
 class Names(Visitor):
-    def __init__(self, ours: Ours, with_queries: set[str]) -> None:
-        self.ours = ours
+    def __init__(self, definitions: Definitions, with_queries: set[str]) -> None:
+        self.definitions = definitions
         self.with_queries = with_queries
-        self.complaints: list[str] = []
+        self.problems: list[str] = []
 
     def must_be_known(self, schema: str, name: str) -> None:
         if schema not in KNOWN_SCHEMAS:
-            self.complaints.append(f"{schema}.{name}: a name in a foreign schema")
+            self.problems.append(f"{schema}.{name}: a name in a foreign schema")
 
     def must_be_qualified(self, name: Any, parts: int = 2) -> None:
         texts = [part.sval for part in name]
         if len(texts) < parts:
-            self.complaints.append(f"{'.'.join(texts)}: a name without its schema")
+            self.problems.append(f"{'.'.join(texts)}: a name without its schema")
         else:
             self.must_be_known(texts[0], texts[1])
 
@@ -234,17 +239,17 @@ class Names(Visitor):
         if node.schemaname:
             self.must_be_known(node.schemaname, node.relname)
         elif node.relname not in self.with_queries:
-            self.complaints.append(f"{node.relname}: a relation without its schema")
+            self.problems.append(f"{node.relname}: a relation without its schema")
 
     def visit_LockingClause(self, ancestors: Ancestor, node: Any) -> Any:
         return Skip  # FOR UPDATE OF names aliases
 
     def visit_FuncCall(self, ancestors: Ancestor, node: Any) -> None:
-        if len(node.funcname) > 1 or node.funcname[0].sval in self.ours.functions:
+        if len(node.funcname) > 1 or node.funcname[0].sval in self.definitions.functions:
             self.must_be_qualified(node.funcname)
 
     def visit_TypeName(self, ancestors: Ancestor, node: Any) -> None:
-        if node.names and (len(node.names) > 1 or node.names[0].sval in self.ours.types):
+        if node.names and (len(node.names) > 1 or node.names[0].sval in self.definitions.types):
             self.must_be_qualified(node.names)
 
     def visit_ObjectWithArgs(self, ancestors: Ancestor, node: Any) -> None:

@@ -1,7 +1,9 @@
-"""What sql/sqlite keeps to: every view and every trigger compiles, and an upgrade leaves none out.
+"""Checks that every view and trigger in sql/sqlite compiles, and that upgrades replace them all.
 
-SQLite looks at the names in a trigger's body only when a statement fires it, so a misspelt column
-would wait for the first caller. EXPLAIN compiles a statement with all its triggers and runs none.
+SQLite resolves the names in a trigger's body only when a statement fires it, so a misspelled column
+would go unnoticed until then. EXPLAIN compiles a statement and its triggers without running them.
+
+Run by `python -m tests.lint`.
 """
 
 from __future__ import annotations
@@ -16,24 +18,24 @@ EVENT = re.compile(r"\bTRIGGER\b.*?\b(INSERT|UPDATE|DELETE)\b", re.IGNORECASE | 
 
 
 def check(installer: str) -> list[str]:
-    """The complaints about an installer's text."""
+    """Return the errors from running an installer and compiling its views and triggers."""
     connection: Any = apsw.Connection(":memory:")
-    # By default SQLite takes "a misspelt column" in double quotes for a string.
+    # By default, SQLite treats a misspelled column name in double quotes as a string.
     connection.config(apsw.SQLITE_DBCONFIG_DQS_DDL, 0)
     connection.config(apsw.SQLITE_DBCONFIG_DQS_DML, 0)
     try:
         connection.execute(installer)
     except apsw.Error as error:
         return [f"the installer: {error}"]
-    complaints = []
+    problems = []
     for kind, name, table, sql in connection.execute(
         "SELECT type, name, tbl_name, sql FROM sqlite_schema WHERE type IN ('view', 'trigger')"
     ).fetchall():
         try:
             connection.execute("EXPLAIN " + statement(connection, kind, name, table, sql))
         except apsw.Error as error:
-            complaints.append(f"{kind} {name}: {error}")
-    return complaints
+            problems.append(f"{kind} {name}: {error}")
+    return problems
 
 
 def statement(connection: apsw.Connection, kind: str, name: str, table: str, sql: str) -> str:
@@ -51,24 +53,25 @@ def statement(connection: apsw.Connection, kind: str, name: str, table: str, sql
     return f'UPDATE "{table}" SET ' + ", ".join(f'"{c}" = "{c}"' for c in columns)
 
 
-def check_upgrades(installer: str, code: str, releases: Mapping[str, str]) -> list[str]:
-    """The complaints about what an installer makes of earlier releases, given by their installers.
+def check_upgrades(installer: str, drop_script: str, releases: Mapping[str, str]) -> list[str]:
+    """Return the differences between upgraded databases and a new installation.
 
-    code: the part of it that takes away all views and triggers.
+    `releases` maps versions to their installers. `drop_script` is the part of the installer that
+    drops all views and triggers; any that it misses are reported too.
     """
-    new = after(installer)
+    new = schema_after(installer)
     return [
-        f"after an upgrade from {version} {kind} {name} is not as in a new installation"
-        for version, former in releases.items()
-        for kind, name in sorted({row[:2] for row in after(former, installer) ^ new})
+        f"after an upgrade from {version} {kind} {name} differs from a new installation"
+        for version, old_installer in releases.items()
+        for kind, name in sorted({row[:2] for row in schema_after(old_installer, installer) ^ new})
     ] + [
         f"the next release could not replace {kind} {name}"
-        for kind, name, _ in sorted(after(installer, code))
+        for kind, name, _ in sorted(schema_after(installer, drop_script))
         if kind in ("view", "trigger") and name != "alkstore_version"
     ]
 
 
-def after(*scripts: str) -> set[tuple[str, str, str]]:
+def schema_after(*scripts: str) -> set[tuple[str, str, str]]:
     connection = apsw.Connection(":memory:")
     for script in scripts:
         connection.execute(script)
@@ -76,7 +79,7 @@ def after(*scripts: str) -> set[tuple[str, str, str]]:
 
 
 def schema(connection: Any) -> set[tuple[str, str, str]]:
-    """Type, name and text of all that a database has, whatever the comments and the layout."""
+    """Return the type, name and SQL of every object, ignoring comments and whitespace."""
     return {
         (kind, name, " ".join(re.sub("--.*", "", sql or "").split()))
         for kind, name, sql in connection.execute("SELECT type, name, sql FROM sqlite_schema")

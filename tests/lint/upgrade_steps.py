@@ -1,6 +1,6 @@
-"""What PostgreSQL has stored already does not change without a step in sql/postgres/upgrades.
+"""Checks that each change to a PostgreSQL table, type or index has a step in sql/postgres/upgrades.
 
-Whether the step is right, a server tells: tests/python/sql/postgres/test_upgrade.py.
+Run by `python -m tests.lint`. tests/python/sql/postgres/test_upgrade.py tests that the steps work.
 """
 
 from __future__ import annotations
@@ -14,12 +14,12 @@ STORED = re.compile(r"CREATE (?:TABLE|TYPE|(?:UNIQUE )?INDEX \w+ ON) \S+\.(\w+)[
 
 
 def check(installer: str, steps: Mapping[str, str], releases: Mapping[str, str]) -> list[str]:
-    """The complaints about an installer; steps and the installers of releases by their version."""
-    new = stored(installer)
+    """Return the changes that lack a step. `steps` and `releases` map versions to SQL."""
+    new = stored_objects(installer)
     return [
-        f"{name} is not as in {version}, and no step of a later version names it"
-        for version, former in releases.items()
-        for name in sorted({name for name, _ in stored(former) - new})
+        f"{name} has changed since {version}, but no later upgrade step mentions it"
+        for version, old_installer in releases.items()
+        for name in sorted({name for name, _ in stored_objects(old_installer) - new})
         if not any(
             re.search(rf"\b{name}\b", without_comments(step))
             for later, step in steps.items()
@@ -28,8 +28,8 @@ def check(installer: str, steps: Mapping[str, str], releases: Mapping[str, str])
     ]
 
 
-def stored(installer: str) -> set[tuple[str, str]]:
-    """The tables, types and indexes that it makes: whose, and the statement."""
+def stored_objects(installer: str) -> set[tuple[str, str]]:
+    """Return (name, statement) for each table, type and index. An index has its table's name."""
     text = " ".join(without_comments(installer).replace("IF NOT EXISTS ", "").split())
     return {(found[1], found[0]) for found in STORED.finditer(text)}
 

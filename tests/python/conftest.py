@@ -1,4 +1,4 @@
-"""Databases for the tests: each test gets its own, of either engine, with alkstore installed."""
+"""Shared fixtures. Each test gets its own SQLite or PostgreSQL database with alkstore installed."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ import alkstore
 from alkstore.consume import maintenance
 from alkstore.engines.installers import installer
 from tests.harness.server import URL_VARIABLE, Server, server_url
-from tests.python.front.target import Fronts, chosen
+from tests.python.front.target import RouterFactory, select_tests
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, run
 from tests.python.helpers.consumers import Seen
@@ -25,20 +25,20 @@ from tests.python.helpers.shared_sqlite import connect
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, Gate
 
-# Only `make test-clients` installs what these need, and it names the directory.
+# Only `make test-clients` installs these tests' dependencies. It names the directory explicitly.
 collect_ignore = ["clients"]
 
 _numbers = itertools.count(1)
 
 
 class Databases:
-    """Makes and drops databases on the test server. Copying a prepared one takes some 30 ms."""
+    """Creates and drops databases on the test server. Copying the template takes about 30 ms."""
 
     def __init__(self, server_url: str) -> None:
         self._base = server_url.rpartition("/")[0]
         self._server = psycopg.connect(server_url, autocommit=True)
-        # By files it takes a third of the time. Before 15 there is no other way.
-        self._by_files = "STRATEGY file_copy" if self._server.info.server_version >= 150000 else ""
+        # file_copy is about three times as fast. Before PostgreSQL 15 it is the only strategy.
+        self._strategy = "STRATEGY file_copy" if self._server.info.server_version >= 150000 else ""
         self.template = self.create()
         with psycopg.connect(self.url(self.template), autocommit=True) as connection:
             connection.execute(installer("postgres"))
@@ -48,15 +48,15 @@ class Databases:
 
     def create(self, template: str = "template1", options: str = "") -> str:
         name = f"alkstore_{os.getpid()}_{next(_numbers)}"
-        how = f'TEMPLATE "{template}" {self._by_files} {options}'
-        self._execute(f'CREATE DATABASE "{name}" {how}')
+        clauses = f'TEMPLATE "{template}" {self._strategy} {options}'
+        self._execute(f'CREATE DATABASE "{name}" {clauses}')
         return name
 
     def drop(self, name: str) -> None:
         self._execute(f'DROP DATABASE IF EXISTS "{name}" WITH (FORCE)')
 
     def _execute(self, statement: str) -> None:
-        """Again, where sessions need more than the five seconds that they have to end."""
+        """Run a statement, retrying if sessions outlast the five seconds that PostgreSQL waits."""
 
         def succeeds() -> bool:
             with suppress(psycopg.errors.ObjectInUse):
@@ -73,14 +73,15 @@ class Databases:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_cmdline_main(config: pytest.Config) -> Generator[None, int, int]:
-    """Where no server is given, each process that runs tests has its own.
+    """Start a server for each process that runs tests, unless ALKSTORE_TEST_PG_URL is set.
 
-    Tests beside each other on one server are not alone: the end of any transaction makes consumers
-    look, and commits that notify wait for each other.
+    Concurrent tests on one server would affect each other: the end of any transaction can make
+    consumers check for jobs, and commits that send notifications wait for each other.
     """
-    signal.signal(signal.SIGINT, signal.default_int_handler)  # behind a shell's & it is ignored
-    runs_none = config.option.collectonly or config.option.numprocesses
-    with nullcontext() if runs_none else server_url():
+    # Shells start background jobs with SIGINT ignored.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    runs_no_tests = config.option.collectonly or config.option.numprocesses
+    with nullcontext() if runs_no_tests else server_url():
         return (yield)
 
 
@@ -88,17 +89,17 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption(
         "--front",
         action="store_true",
-        help="the room front, and what both engines share, through a front of PL/Proxy",
+        help="run tests/python/front and the engine-independent tests through a PL/Proxy router",
     )
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    items[:] = chosen(items, config.option.front)
+    items[:] = select_tests(items, config.option.front)
 
 
 @pytest.fixture(autouse=True)
-def signals_as_before() -> Iterator[None]:
-    """A handler that stayed would take ctrl-C away from the tests that follow."""
+def restore_signal_handlers() -> Iterator[None]:
+    """Restore signal handlers after each test, so that Ctrl-C still works in later tests."""
     before = {
         number: signal.getsignal(number)
         for number in (signal.SIGTERM, signal.SIGINT, signal.SIGALRM)
@@ -124,20 +125,21 @@ def empty_pg_url(databases: Databases) -> Iterator[str]:
 
 
 @pytest.fixture(scope="session")
-def fronts(databases: Databases) -> Iterator[Fronts]:
+def fronts(databases: Databases) -> Iterator[RouterFactory]:
+    """A factory for PL/Proxy routers whose two shards are on separate servers."""
     with (
-        Server() as one,
-        Server() as other,
-        closing(Databases(one.url)) as shard_0,
-        closing(Databases(other.url)) as shard_1,
-        closing(Fronts(databases, [shard_0, shard_1])) as fronts,
+        Server() as server_0,
+        Server() as server_1,
+        closing(Databases(server_0.url)) as shard_0,
+        closing(Databases(server_1.url)) as shard_1,
+        closing(RouterFactory(databases, [shard_0, shard_1])) as fronts,
     ):
         yield fronts
 
 
 @pytest.fixture
 def pg_url(databases: Databases, request: pytest.FixtureRequest) -> Iterator[str]:
-    """A new PostgreSQL database with alkstore installed, or a front."""
+    """The URL of a new PostgreSQL database with alkstore installed, or with --front, a router."""
     if request.config.option.front:
         with request.getfixturevalue("fronts").new(request.path) as url:
             yield url
@@ -149,13 +151,13 @@ def pg_url(databases: Databases, request: pytest.FixtureRequest) -> Iterator[str
 
 @pytest.fixture
 def sqlite_path(tmp_path: Path) -> Path:
-    """Where a SQLite database may be made; opening it installs alkstore."""
+    """The path for a new SQLite database. Opening it installs alkstore."""
     return tmp_path / "app.db"
 
 
 @pytest.fixture
 def business(sqlite_path: Path) -> Path:
-    """A database with alkstore and one table of the application's, empty."""
+    """A SQLite database with alkstore and an empty application table named `business`."""
     alkstore.install(sqlite_path)
     with closing(connect(sqlite_path)) as connection:
         connection.execute("CREATE TABLE business (id INTEGER PRIMARY KEY)")
@@ -169,32 +171,32 @@ def engine(request: pytest.FixtureRequest) -> str:
 
 @pytest.fixture
 def target(engine: str, request: pytest.FixtureRequest) -> str:
-    """What alkstore.open takes, for both engines in turn."""
+    """A path or URL for alkstore.open. The test runs once for each engine."""
     return str(request.getfixturevalue("sqlite_path" if engine == "sqlite" else "pg_url"))
 
 
 @pytest.fixture
 def store(target: str) -> Iterator[alkstore.Store]:
-    """An open store, for both engines in turn."""
+    """An open store. The test runs once for each engine."""
     with alkstore.open(target) as store:
         yield store
 
 
 @pytest.fixture
 def clock(store: alkstore.Store, target: str) -> Clock:
-    """The clock of the store's database, which stands still."""
+    """Freeze the database's clock until the test advances it."""
     return Clock(target)
 
 
 @pytest.fixture
 def seen(monkeypatch: pytest.MonkeyPatch) -> Seen:
-    """What consumers do, from here on."""
+    """Record the activity of the consumers in this process."""
     return Seen(monkeypatch)
 
 
 @pytest.fixture
 def silent(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Who works tells nothing of himself before the end, and so writes nothing while idle."""
+    """Postpone workers' check-ins until shutdown, so that an idle worker writes nothing."""
     monkeypatch.setattr(maintenance, "_INITIAL_DELAY_S", LONG_S)
 
 
@@ -208,7 +210,7 @@ def gate() -> Iterator[Gate]:
 
 @pytest.fixture
 def roles(pg_url: str) -> Iterator[Roles]:
-    """Makes login roles, which end with the test."""
+    """A factory for login roles, which are dropped after the test."""
     roles = Roles(pg_url)
     yield roles
     roles.close()
@@ -218,7 +220,7 @@ def roles(pg_url: str) -> Iterator[Roles]:
 def command(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, target: str
 ) -> Command:
-    """Runs a command on the test's database: exit status, output, errors."""
+    """A function that runs a CLI command on the test's database: (status, stdout, stderr)."""
     monkeypatch.setenv("ALKSTORE_URL", target)
     monkeypatch.setenv("COLUMNS", "80")
     return lambda *arguments: run(capsys, *arguments)

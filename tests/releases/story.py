@@ -1,7 +1,9 @@
-"""Every public call of the package once, by itself and its answer checked: `python story.py URL`.
+"""Smoke test that makes every public call of the Python package once and checks the result.
 
-It is run with the package of this checkout and with those of the releases before, on the schema of
-this one. What a later release has added is asked of it and of those after it.
+    python tests/releases/story.py URL
+
+test_releases.py runs this script against the current schema, with the current package and with each
+earlier release. Calls are skipped for releases that predate them.
 """
 
 from __future__ import annotations
@@ -122,7 +124,7 @@ def worker(store: alkstore.Store) -> None:
 
 
 def keys(store: alkstore.Store) -> None:
-    """And pauses, and what dead jobs can do."""
+    """Check unique and serial keys, pausing, and the dead-letter calls."""
     queue = store.queue("keys", max_attempts=1)
     first = queue.enqueue(1, unique_key="a", serial_key="b")
     assert first is not None
@@ -153,7 +155,7 @@ def limits(store: alkstore.Store) -> None:
     assert store.fire_schedules(n=10) == []
 
 
-async def awaited(url: str) -> None:
+async def async_calls(url: str) -> None:
     async with alkstore.open_async(url) as store:
         queue = store.queue("awaited")
         async with store.transaction() as tx:
@@ -164,15 +166,15 @@ async def awaited(url: str) -> None:
 
 
 if __name__ == "__main__":
-    with alkstore.open(sys.argv[1]) as opened:
-        jobs(opened)
-        other_calls(opened)
-        worker(opened)
+    with alkstore.open(sys.argv[1]) as store:
+        jobs(store)
+        other_calls(store)
+        worker(store)
         version = [int(part) for part in alkstore.__version__.split(".")]
         if version >= [0, 3]:
-            keys(opened)
-            streams(opened)
+            keys(store)
+            streams(store)
         if version >= [0, 5]:
-            limits(opened)
-    asyncio.run(awaited(sys.argv[1]))
+            limits(store)
+    asyncio.run(async_calls(sys.argv[1]))
     print(alkstore.__version__)

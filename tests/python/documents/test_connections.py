@@ -20,7 +20,8 @@ from tests.python.helpers.workers import is_gone, running
 PAGE = (ROOT / "docs/operations/connections.md").read_text()
 
 pytestmark = pytest.mark.skipif(
-    pgbouncer.program() is None, reason="no pgbouncer: python3 -m tests.harness.system_packages pgbouncer"
+    pgbouncer.program() is None,
+    reason="no pgbouncer: python3 -m tests.harness.system_packages pgbouncer",
 )
 
 

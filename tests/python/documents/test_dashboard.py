@@ -1,4 +1,4 @@
-"""docs/operations/dashboard.md: the page inside of the applications that are shown there."""
+"""The examples of docs/operations/dashboard.md mount the dashboard in other applications."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The demo does its work on both engines, and its check notices when work was not done."""
+"""The demo completes on both engines, and its own check detects unfinished work."""
 
 from __future__ import annotations
 

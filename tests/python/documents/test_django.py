@@ -1,4 +1,4 @@
-"""docs/guides/django.md: what it shows is run by tests/python/django."""
+"""The examples of docs/guides/django.md match the code that tests/python/django runs."""
 
 from __future__ import annotations
 

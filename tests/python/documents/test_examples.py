@@ -1,4 +1,4 @@
-"""The applications in examples/, copied as users do: each works and passes its own tests."""
+"""Each application in examples/ works and passes its own tests when copied out of the checkout."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""docs/guides/outbox.md: its commands and its Python do what they show."""
+"""The commands and Python examples of docs/guides/outbox.md do what the page says."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""examples/outbox.py: what was committed arrives, nothing else, and repeats can be told."""
+"""examples/outbox.py delivers exactly the committed messages, and duplicates can be detected."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""examples/stream.py: each order takes effect once, whoever is killed, and faults are told."""
+"""examples/stream.py applies each order once even if processes are killed, and reports faults."""
 
 from __future__ import annotations
 

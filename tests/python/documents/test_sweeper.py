@@ -1,4 +1,4 @@
-"""examples/sweeper.py sweeps several queues and keeps dead letters for their time."""
+"""examples/sweeper.py sweeps several queues and keeps dead jobs for their retention period."""
 
 from __future__ import annotations
 

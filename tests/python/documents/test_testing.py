@@ -1,4 +1,4 @@
-"""docs/guides/testing.md: its Python does what it shows."""
+"""The examples of docs/guides/testing.md do what the page says."""
 
 from __future__ import annotations
 

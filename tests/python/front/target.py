@@ -1,4 +1,4 @@
-"""A front of PL/Proxy over two servers, as one more target for what both engines share."""
+"""Support for `pytest --front`: selects the tests and creates a PL/Proxy router for each."""
 
 from __future__ import annotations
 
@@ -15,10 +15,12 @@ from tests.harness import front
 if TYPE_CHECKING:
     from tests.python.conftest import Databases
 
-ROOM = Path(__file__).parent
-CANNOT_HOLD = re.findall(r"^(\S+)::(\w+)$", (ROOM / "cannot_hold.txt").read_text(), re.MULTILINE)
+DIRECTORY = Path(__file__).parent
+CANNOT_HOLD = re.findall(
+    r"^(\S+)::(\w+)$", (DIRECTORY / "cannot_hold.txt").read_text(), re.MULTILINE
+)
 
-# The shared tests count on the ids 1, 2, 3 over all queues: for them one shard draws the other's.
+# The shared tests expect job IDs 1, 2, 3 across all queues, so one shard uses the other's sequence.
 SAME_IDS = """
     CREATE EXTENSION dblink;
     CREATE FUNCTION next_id() RETURNS bigint LANGUAGE sql AS $$
@@ -37,11 +39,11 @@ SAME_IDS = """
     END $$"""
 
 
-def chosen(items: list[pytest.Item], through_a_front: bool) -> list[pytest.Item]:
-    """With --front the tests of this folder and the shared ones; without, all outside it."""
-    if not through_a_front:
-        return [item for item in items if item.path.parent != ROOM]
-    return [item for item in items if item.path.parent == ROOM or _is_shared(item)]
+def select_tests(items: list[pytest.Item], through_router: bool) -> list[pytest.Item]:
+    """Select this directory's tests and the shared ones with --front, or else all other tests."""
+    if not through_router:
+        return [item for item in items if item.path.parent != DIRECTORY]
+    return [item for item in items if item.path.parent == DIRECTORY or _is_shared(item)]
 
 
 def _is_shared(item: pytest.Item) -> bool:
@@ -49,12 +51,12 @@ def _is_shared(item: pytest.Item) -> bool:
         hasattr(item, "callspec")
         and item.callspec.params.get("engine") == "postgres"
         and "target" in item.fixturenames
-        and (str(item.path.relative_to(ROOM.parent)), item.originalname) not in CANNOT_HOLD
+        and (str(item.path.relative_to(DIRECTORY.parent)), item.originalname) not in CANNOT_HOLD
     )
 
 
-class Fronts:
-    """Makes fronts, each over a new database of each server, by copying a prepared one."""
+class RouterFactory:
+    """Creates routers from a template database, each with a new shard on every server."""
 
     def __init__(self, databases: Databases, servers: list[Databases]) -> None:
         self._databases = databases
@@ -67,8 +69,8 @@ class Fronts:
     def new(self, test: Path) -> Iterator[str]:
         name = self._databases.create(self._template)
         with self._shards() as shards:
-            front.name_shards(self._databases.url(name), shards)
-            if test.parent != ROOM:
+            front.configure_shards(self._databases.url(name), shards)
+            if test.parent != DIRECTORY:
                 front.rows(shards[1], SAME_IDS.format(other=shards[0]))
             yield self._databases.url(name)
             self._databases.drop(name)

@@ -1,4 +1,4 @@
-"""What a front does that no single installation has to."""
+"""Behavior that is specific to a PL/Proxy router. Run with `make test-front`."""
 
 from __future__ import annotations
 
@@ -220,7 +220,7 @@ def test_a_name_of_a_missing_shard_is_refused(pg_url: str, call: str) -> None:
 def test_a_new_shard_takes_calls_once_it_has_its_ids(shards: list[str], empty_pg_url: str) -> None:
     front.make(empty_pg_url, shards[:1])
     rows(empty_pg_url, BY_SUFFIX)
-    front.name_shards(empty_pg_url, shards)
+    front.configure_shards(empty_pg_url, shards)
     with alkstore.open(empty_pg_url) as store:
         with pytest.raises(alkstore.InvalidName, match="is routed to shard 1"):
             store.queue("clicks/1").enqueue(1)
@@ -279,7 +279,7 @@ def test_a_router_of_the_last_release_is_upgraded(databases: Databases, empty_pg
     name = databases.create()
     shard = databases.url(name)
     rows(shard, releases.installer(release, "postgres"))
-    front.name_shards(empty_pg_url, [shard])
+    front.configure_shards(empty_pg_url, [shard])
     generator = releases.unpacked(release) / "alkstore/sql/postgres/front.sql"
     front.psql(empty_pg_url, front.psql(shard, generator.read_text()))
     with closing(Roles(empty_pg_url)) as roles:

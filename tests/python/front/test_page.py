@@ -30,11 +30,11 @@ def test_a_hot_queue_and_one_shard_more(
     page = PAGE.replace("DATABASE jobs", f"DATABASE {name}")
     for host, url in hosts.items():
         page = page.replace(f"host={host} dbname=jobs", make_conninfo(url, sslmode="disable"))
-    name_shards, spread, produce, add_shard, move = blocks(page, "sql")
+    configure_shards, spread, produce, add_shard, move = blocks(page, "sql")
     (generate,) = (f"cd {ROOT} && {line}" for line in blocks(page, "sh"))
 
     with psycopg.connect(empty_pg_url, autocommit=True) as connection:
-        connection.execute(name_shards)
+        connection.execute(configure_shards)
         assert run(generate) == ""
         connection.execute(spread + produce * 50)
         with alkstore.open(empty_pg_url) as store:

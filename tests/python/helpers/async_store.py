@@ -1,4 +1,4 @@
-"""An AsyncStore that can be used as a Store: the tests of the calls run once more, awaited."""
+"""A sync adapter around AsyncStore, so that the tests of the sync API also cover the async API."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ T = TypeVar("T")
 END = object()
 
 
-class Connected(alkstore.AsyncTransaction):
+class TransactionWithConnection(alkstore.AsyncTransaction):
     @property
     def connection(self) -> Any:
         return self._transaction.connection
 
 
 class AwaitedStore(StoreCalls):
-    """Whatever is asked of it is awaited, on an event loop in a thread."""
+    """Runs each call on an AsyncStore, using an event loop in a background thread."""
 
     def __init__(self, target: str) -> None:
         self._loop = asyncio.new_event_loop()
@@ -46,10 +46,10 @@ class AwaitedStore(StoreCalls):
     def _iterate(self, until_stopped: Any) -> Iterator[Any]:
         iterator = self._awaited._iterate(until_stopped)
 
-        async def following() -> Any:
+        async def next_item() -> Any:
             return await anext(iterator, END)
 
-        while (found := self._wait_for(following())) is not END:
+        while (found := self._wait_for(next_item())) is not END:
             yield found
 
     @contextmanager
@@ -69,7 +69,7 @@ class AwaitedStore(StoreCalls):
     @contextmanager
     def transaction(self) -> Iterator[Any]:
         with self._entered(self._awaited.transaction()) as tx:
-            tx.__class__ = Connected
+            tx.__class__ = TransactionWithConnection
             yield tx
 
     def close(self) -> None:

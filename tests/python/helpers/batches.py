@@ -1,4 +1,4 @@
-"""Small batches, a record of the calls that were made, and backlogs to work on."""
+"""Helpers for testing batched operations: batch size, call recording and dead-letter backlogs."""
 
 from alkstore.calls import batches, postgres, sqlite
 

@@ -1,4 +1,4 @@
-"""`alkstore web`, and a browser to look at it."""
+"""Starts `alkstore web` and a Chromium browser for the dashboard's tests."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from contextlib import contextmanager
 
 from playwright.sync_api import Browser, sync_playwright
 
-CHROMIUM = shutil.which("chromium")  # Playwright's own would be a download
+CHROMIUM = shutil.which("chromium")  # use the system's browser to avoid a download
 
 
 @contextmanager
@@ -23,7 +23,7 @@ def browsing() -> Iterator[Browser]:
 
 @contextmanager
 def served(target: str, *options: str) -> Iterator[str]:
-    """The link that the command prints."""
+    """Run `alkstore web` and yield the login link that it prints."""
     command = [sys.executable, "-m", "alkstore", "web", "--port", "0", "--url", target, *options]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         try:

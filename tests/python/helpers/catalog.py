@@ -1,4 +1,4 @@
-"""What PostgreSQL's catalogs say of an installation, to compare one with another."""
+"""Describes an installation from PostgreSQL's catalogs, so that tests can compare two of them."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ _QUERIES = (
 
 
 def snapshot(connection: psycopg.Connection, schema: str = "alkstore") -> list[str]:
-    """A text for every object in a schema, as if the schema were called alkstore."""
+    """Describe each object in a schema, with the names of the schema and its owner normalized."""
     find = "SELECT quote_ident(nspname), oid, nspowner::regrole::text FROM pg_namespace"
     [(shown, oid, owner)] = connection.execute(f"{find} WHERE nspname = %s", (schema,)).fetchall()
     in_literals = shown.replace("'", "''")
@@ -66,7 +66,7 @@ def snapshot(connection: psycopg.Connection, schema: str = "alkstore") -> list[s
 
 
 def without_schema(texts: list[str]) -> list[str]:
-    """A snapshot without the schema itself, whose comment and rights may be its maker's."""
+    """Remove the schema's own entry, whose comment and privileges depend on who created it."""
     return [text for text in texts if not text.startswith('{"kind":"schema"')]
 
 

@@ -1,4 +1,4 @@
-"""A clock for tests through the package: it stands still at START until a test moves it."""
+"""Replaces a database's clock with one that stays at START until the test advances it."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class Clock:
         self._run(f"UPDATE test_clock SET now = now + {step}")
 
     def hide(self) -> None:
-        """Keep the doctor from telling of this clock before all else."""
+        """Filter out the doctor's "wrong clock" finding, which the frozen clock would cause."""
         if self._is_postgres:
             self._run(_POSTGRES_HIDDEN)
             return

@@ -1,4 +1,4 @@
-"""Commands run in the tests' process, and what there is to see for them."""
+"""Runs CLI commands in the test process, and creates sample data for them to display."""
 
 from __future__ import annotations
 
@@ -24,16 +24,16 @@ def run(capsys: pytest.CaptureFixture[str], *arguments: str) -> tuple[int, str, 
     """Exit status, standard output and standard error of a command."""
     try:
         status = cli.main(arguments)
-    except SystemExit as left:  # argparse's own way out
-        status = int(left.code or 0)
+    except SystemExit as system_exit:  # argparse exits on --help and on usage errors
+        status = int(system_exit.code or 0)
     output = capsys.readouterr()
     return status, output.out, output.err
 
 
 def failure(capsys: pytest.CaptureFixture[str], *arguments: str, status: int = 1) -> str:
-    """The one line that a failing command says."""
-    ended, output, error = run(capsys, *arguments)
-    assert (ended, output) == (status, "")
+    """Run a command that must fail, and return its one-line error message."""
+    actual_status, output, error = run(capsys, *arguments)
+    assert (actual_status, output) == (status, "")
     assert error.startswith("alkstore: ")
     assert error.endswith("\n")
     assert error.count("\n") == 1
@@ -57,7 +57,7 @@ def objects(output: str) -> list[Any]:
 
 
 def trouble(store: alkstore.Store, clock: Clock) -> None:
-    """A queue with a worker, and a job in every condition; the clock then is at START + 120 s."""
+    """Create a queue with a worker and a job in every condition. Advances the clock by 120 s."""
     emails = store.queue("emails", visibility_timeout_s=60)
     for to in (1, 2, 3):
         emails.enqueue({"to": to})

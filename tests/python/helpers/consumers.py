@@ -1,4 +1,4 @@
-"""Consumers in threads, and how to see what they are about."""
+"""Runs queue and stream consumers in threads, and observes their activity."""
 
 from __future__ import annotations
 
@@ -24,14 +24,16 @@ from alkstore.stop import Wakeup
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import JOBS, execute
 
-NEVER_S = 600.0  # a poll_s that no test waits for: what comes sooner was woken, or due
-SOON = timedelta(seconds=60)  # for what is due, on a slow machine
+# A poll_s that is longer than any test, so a job can arrive only by a wake-up or by becoming due.
+NEVER_S = 600.0
+SOON = timedelta(seconds=60)  # how late a due job may be on a slow machine
 
 
 class Consumer:
-    """Queue.consume in a thread. It acks what it gets, unless told what to do with it instead.
+    """Runs Queue.consume in a thread and passes each job to `work`, which acks by default.
 
-    It must have ended with the error that it is said to end with, or else without any.
+    `join` fails unless the thread ended with an exception of type `ends_with`, or by default with
+    none.
     """
 
     def __init__(
@@ -81,13 +83,13 @@ class Consumer:
         return self
 
     def __exit__(self, *_: object) -> None:
-        if self._ends_with is NoneType:  # else it ends by itself
+        if self._ends_with is NoneType:  # otherwise the expected exception ends the thread
             self.stop.set()
         self.join()
 
 
 class Follower(Consumer):
-    """Stream.consume in a thread, which takes the same arguments; `jobs` are events."""
+    """Runs Stream.consume in a thread, like Consumer. `jobs` holds the events."""
 
     def __init__(
         self,
@@ -101,52 +103,52 @@ class Follower(Consumer):
 
 
 def alone_on_the_server(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Nobody looks again when a transaction ends, as a check-in or that of another test does."""
+    """Stop consumers from checking for jobs when unrelated transactions end, such as check-ins."""
     monkeypatch.setattr(_Channels, "_under_way", lambda _: set())
 
 
 class Seen:
-    """What consumers in this process do: who waits, who has looked for jobs, who has claimed."""
+    """Records which consumers in this process are waiting, checking for jobs and claiming."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        self.looks: list[tuple[str, int]] = []  # by whom, and how many jobs were found
-        self.claims: list[str] = []  # into which the engine has to take a lock
+        self.looks: list[tuple[str, int]] = []  # worker ID and number of jobs found
+        self.claims: list[str] = []  # worker IDs of the claims, each of which takes a lock
         self._wakeups: set[Wakeup] = set()
         self._asked: dict[Notifier, set[str]] = {}
-        self._watch_bells(monkeypatch)
+        self._watch_wakeups(monkeypatch)
         self._watch_listeners(monkeypatch)
         for calls in (sqlite, postgres):
             self._watch_looks(monkeypatch, calls)
             self._watch_claims(monkeypatch, calls)
 
     def waiting(self, consumers: int) -> bool:
-        """Whether so many sleep, for as long as nothing comes."""
+        """Return True if exactly this many consumers are waiting with no wake-up pending."""
         return sum(wakeup._rings.empty() for wakeup in list(self._wakeups)) == consumers
 
-    def all_asked(self) -> bool:
-        """Whether listeners have asked for all wakes, and woken whom they wake when they do."""
+    def all_subscribed(self) -> bool:
+        """Return True once listeners have subscribed to every queue and sent initial wake-ups."""
         return all(
-            {s.queue for s in list(wakes._subscriptions)} <= asked
-            for wakes, asked in list(self._asked.items())
+            {s.queue for s in list(notifier._subscriptions)} <= asked
+            for notifier, asked in list(self._asked.items())
         )
 
     def clear(self) -> None:
         self.looks.clear()
         self.claims.clear()
 
-    def _watch_bells(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        bells = self._wakeups
+    def _watch_wakeups(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        waiting_wakeups = self._wakeups
 
-        class WatchedBell(Wakeup):
+        class WatchedWakeup(Wakeup):
             def wait(self, timeout_s: float | None = None) -> bool:
-                bells.add(self)
+                waiting_wakeups.add(self)
                 try:
                     return super().wait(timeout_s)
                 finally:
-                    bells.discard(self)
+                    waiting_wakeups.discard(self)
 
         for waiting in (queue_consumer, stream_consumer):
-            monkeypatch.setattr(waiting, "Wakeup", WatchedBell)
+            monkeypatch.setattr(waiting, "Wakeup", WatchedWakeup)
 
     def _watch_listeners(self, monkeypatch: pytest.MonkeyPatch) -> None:
         listen = _Channels.listen
@@ -179,17 +181,17 @@ class Seen:
         monkeypatch.setattr(calls, "claim", watched)
 
 
-# An observer's session lasts a moment longer than its connection, and must not be counted then.
+# Excludes observers, whose sessions briefly outlive their connections and must not be counted.
 OBSERVED = "datname = current_database() AND application_name <> 'observer'"
 
 
 def observer(url: str) -> psycopg.Connection[Any]:
-    """A connection that is none of OBSERVED."""
+    """Open a connection that the OBSERVED condition excludes."""
     return psycopg.connect(url, autocommit=True, application_name="observer")
 
 
 def listening(url: str) -> list[int]:
-    """The server processes of connections to the database that have asked for wakes."""
+    """Return the PIDs of the backends that have subscribed to wake-up notifications."""
     with observer(url) as connection:
         rows = connection.execute(f"""
             SELECT DISTINCT pid FROM pg_stat_activity JOIN pg_locks USING (pid)
@@ -198,10 +200,10 @@ def listening(url: str) -> list[int]:
 
 
 def until_idle(seen: Seen, target: str, consumers: int = 1, listeners: int = 1) -> None:
-    """Wait until consumers have found nothing, sleep, and would be told of a job."""
+    """Wait until the consumers have found no jobs, are asleep, and can be woken by a new job."""
     until(lambda: seen.waiting(consumers))
     if target.startswith("postgresql:"):
-        until(lambda: len(listening(target)) == listeners and seen.all_asked())
+        until(lambda: len(listening(target)) == listeners and seen.all_subscribed())
     until(lambda: seen.waiting(consumers))
 
 
@@ -210,13 +212,13 @@ def wakes_threads() -> list[threading.Thread]:
 
 
 def states(store: Store, engine: str) -> list[tuple[Any, ...]]:
-    """Of all jobs: id, state, claims that count."""
+    """Return each job's ID, state, and number of attempts excluding releases."""
     columns = "job_id, state, attempts - released"
     rows = execute(store, f"SELECT {columns} FROM {JOBS[engine]} ORDER BY job_id")
     return [tuple(row) for row in rows]
 
 
 def assert_no_flood(caplog: pytest.LogCaptureFixture) -> None:
-    """A line a second: each is told when its second is over, and written when it can be."""
-    told = [r.created for r in caplog.records if r.levelno >= logging.WARNING]
-    assert all(second - first >= 0.5 for first, second in pairwise(told)), caplog.messages
+    """Assert that warnings are throttled to one a second, allowing for delays in writing them."""
+    timestamps = [r.created for r in caplog.records if r.levelno >= logging.WARNING]
+    assert all(second - first >= 0.5 for first, second in pairwise(timestamps)), caplog.messages

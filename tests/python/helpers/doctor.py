@@ -1,4 +1,4 @@
-"""A database for the doctor to look at, on a server where nobody else is at work."""
+"""A PostgreSQL database for tests of the doctor."""
 
 from __future__ import annotations
 
@@ -29,15 +29,15 @@ class Patient:
         return cursor.fetchall() if cursor.description else []
 
     def ill(self) -> list[Any]:
-        """What is wrong, but for the clock that `wait` has moved."""
+        """Return the doctor's findings, except the "wrong clock" that `wait` causes."""
         return self.run("SELECT * FROM alkstore.doctor WHERE finding <> 'wrong clock'")
 
     def paste(self, sql: str, *options: str) -> str:
-        """What psql answers."""
+        """Run SQL through psql, as an operator would, and return the output."""
         return self.server.psql(sql + "\n", *options, database=self.name)
 
     def wait(self, seconds: int, since: str = "SELECT clock_timestamp()") -> None:
-        """Put the product's clock to so many seconds after the instant that a query gives."""
+        """Freeze alkstore's clock at `seconds` after the timestamp that `since` selects."""
         [(now,)] = self.run(f"SELECT (({since}) + interval '{seconds} s')::text")
         self.run(f"""
             CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz LANGUAGE sql
@@ -49,5 +49,5 @@ class Patient:
 
 
 def behind(remedy: str) -> str:
-    """The statement that stands behind a remedy as a comment."""
+    """Return the follow-up statement in a remedy's trailing comment."""
     return remedy.partition(";  -- ")[2].partition(": ")[2]

@@ -1,4 +1,4 @@
-"""Every public call of the PostgreSQL side once, in plain SQL, with its answer checked."""
+"""Calls every public PostgreSQL function once in plain SQL and checks the results."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from psycopg.sql import SQL, Composed, Identifier
 import alkstore
 from tests.python.helpers.roles import KINDS
 
-# By which an owner makes roles; not for those who use the queue.
+# Only the owner calls these functions, to set up roles.
 _GRANTS = {f"grant_{kind}" for kind in KINDS} | {"revoke_all"}
 
 
 class Calls:
-    """Makes calls on a connection in autocommit, and remembers which."""
+    """Calls SQL functions on an autocommit connection and records their names."""
 
     def __init__(self, connection: psycopg.Connection, schema: str = "alkstore") -> None:
         self.connection = connection
@@ -23,7 +23,7 @@ class Calls:
         self.made: set[str] = set()
 
     def __call__(self, name: str, *arguments: object, **options: object) -> Any:
-        """The answer: a value, a list of rows of several, or None for no row."""
+        """Return the value if the result is a single value, or else the list of rows."""
         self.made.add(name)
         named = [SQL("{} => %s").format(Identifier(option)) for option in options]
         values = SQL(", ").join([*(SQL("%s") for _ in arguments), *named])

@@ -1,4 +1,4 @@
-"""What stands in a page, for tests that need no browser."""
+"""Fetches and parses dashboard pages, for tests that need no browser."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from html.parser import HTMLParser
 from starlette.testclient import TestClient
 from starlette.types import ASGIApp
 
-FROM_THE_PAGE = {"sec-fetch-site": "same-origin"}  # as browsers say of a form of the page itself
+FROM_THE_PAGE = {"sec-fetch-site": "same-origin"}  # browsers send this with same-origin forms
 
 
 def client(app: ASGIApp, root: str = "http://testserver") -> TestClient:
@@ -15,7 +15,7 @@ def client(app: ASGIApp, root: str = "http://testserver") -> TestClient:
 
 
 class Page(HTMLParser):
-    """The text between tags, with the cells of tables by row, and where links and forms lead."""
+    """A parsed page: its text, table rows, link targets and form actions."""
 
     def __init__(self, html: str) -> None:
         super().__init__()
@@ -23,8 +23,8 @@ class Page(HTMLParser):
         self.texts: list[str] = []
         self.links: list[str] = []
         self.forms: list[str] = []
-        self.said = ""  # of what was done
-        self._in_cell = self._in_said = False
+        self.said = ""  # the status message shown after an action
+        self._in_cell = self._in_status = False
         self.feed(html)
 
     @property
@@ -32,25 +32,25 @@ class Page(HTMLParser):
         return _plain(" ".join(self.texts))
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
-        given = dict(attrs)
+        attributes = dict(attrs)
         if tag == "tr":
             self.rows.append([])
         self._in_cell = tag in ("td", "th") or (self._in_cell and tag not in ("tr", "tbody"))
         if tag in ("td", "th"):
             self.rows[-1].append("")
-        self._in_said = given.get("role") == "status"
+        self._in_status = attributes.get("role") == "status"
         if tag == "a":
-            self.links.append(given["href"] or "")
+            self.links.append(attributes["href"] or "")
         if tag == "form":
-            self.forms.append(given["action"] or "")
+            self.forms.append(attributes["action"] or "")
 
     def handle_endtag(self, tag: str) -> None:
-        self._in_said = False
+        self._in_status = False
         self._in_cell = self._in_cell and tag not in ("td", "th", "table")
 
     def handle_data(self, data: str) -> None:
         self.texts.append(data)
-        if self._in_said:
+        if self._in_status:
             self.said = data
         if self._in_cell:
             self.rows[-1][-1] = _plain(f"{self.rows[-1][-1]} {data}")

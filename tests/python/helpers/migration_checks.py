@@ -39,7 +39,7 @@ def installed_objects(target):
 
 
 def enqueue(target, payload):
-    """By plain SQL, because `alkstore.open` would install or repair a SQLite schema."""
+    """Enqueue in plain SQL, because `alkstore.open` would install or repair a SQLite schema."""
     if target.startswith("postgresql:"):
         execute(target, f"SELECT alkstore.enqueue('emails', '{payload}'::json)")
     else:
@@ -123,7 +123,7 @@ class MigrationToolTests(ProjectFixtures):
         project.add_alkstore()
 
         if project.engine == "sqlite":
-            # The installer refuses by a SELECT that fails, so the tool must really run it.
+            # The installer aborts by means of a failing SELECT, so the tool must execute SELECTs.
             before = installed_objects(target)
             execute(
                 target, "CREATE TRIGGER mine INSTEAD OF INSERT ON alkstore_ack BEGIN SELECT 1; END"

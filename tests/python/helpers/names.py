@@ -1,4 +1,4 @@
-"""Names that may be given, and those that may not."""
+"""Valid and invalid names for queues and other objects."""
 
 from __future__ import annotations
 
@@ -17,6 +17,7 @@ NOT_TEXT: list[Any] = [None, 1, b"q", ["q"]]
 
 
 def refusal(call: Callable[[], object]) -> type[AlkstoreError] | None:
+    """Return the type of the AlkstoreError that `call` raises, or None if it succeeds."""
     try:
         call()
     except AlkstoreError as error:

@@ -1,4 +1,4 @@
-"""A database that is away for a while."""
+"""Simulates a temporary database outage."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import psycopg
 
 @contextmanager
 def outage(target: str) -> Iterator[None]:
-    """Nobody gets in, and on PostgreSQL those inside are thrown out; a file has another name."""
+    """Rename a SQLite file, or terminate and refuse all connections to a PostgreSQL database."""
     if not target.startswith("postgresql:"):
         os.rename(target, f"{target}.away")
         yield

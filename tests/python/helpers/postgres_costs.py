@@ -1,7 +1,8 @@
-"""What statements cost on PostgreSQL: pages touched, which no load of the machine can change.
+"""Measures the cost of PostgreSQL statements in pages accessed, which machine load cannot affect.
 
-Plans are made once and live as long as the session, whatever becomes of the tables; so each cost is
-taken in a session that has made its plans already, under statistics as wrong as they can be.
+A session keeps its cached plans however the tables change. Costs are therefore measured in a
+session that has already planned its statements, using statistics that are as misleading as
+possible.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ import psycopg
 if TYPE_CHECKING:
     from tests.python.conftest import Databases
 
-# Each session has its own clock, which costs no page; and nothing tidies up behind the tests' back.
+# Give each session a clock that reads no pages, and keep autovacuum from changing the tables.
 PREPARE = """
     CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz LANGUAGE sql VOLATILE
     AS $$ SELECT to_timestamp(current_setting('test.now')::float8) $$;
@@ -26,7 +27,8 @@ PREPARE = """
     ALTER TABLE alkstore._place SET (autovacuum_enabled = off);
     ALTER TABLE alkstore._activity SET (autovacuum_enabled = off)"""
 
-# Jobs straight into storage; n runs from 1. What a kind does not say is as for a ready job.
+# Inserts jobs directly into the table. READY, DELAYED, CLAIMED and EXPIRED supply the column
+# expressions, which may use the row number n, starting at 1.
 STORE = """
     INSERT INTO alkstore._job (
         queue, payload, priority, max_attempts, visibility_timeout_s, backoff_base_s, created_at,
@@ -46,7 +48,7 @@ READY = {
     "claimed_at": "NULL",
     "claim_expires_at": "NULL",
 }
-# Longer delayed than any test runs.
+# The delay is longer than any test.
 DELAYED = READY | {
     "run_at": "now + interval '1 day'",
     "ready": "false",
@@ -67,7 +69,7 @@ NEXT_DUE = "SELECT alkstore.next_due('q')"
 
 
 class Session:
-    """A connection that tells what its statements cost."""
+    """A connection that measures the cost of its statements."""
 
     def __init__(self, url: str) -> None:
         self.url = url
@@ -96,7 +98,7 @@ class Session:
         self.run("TRUNCATE alkstore._job, alkstore._dead_job RESTART IDENTITY")
 
     def pages(self, sql: str) -> int:
-        """Pages that a statement and all within it touched."""
+        """Return the number of pages that a statement accesses, including nested statements."""
         ((((plan,),),),) = [[self.run("EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) " + sql)]]
         return int(plan[0]["Plan"]["Shared Hit Blocks"] + plan[0]["Plan"]["Shared Read Blocks"])
 
@@ -104,13 +106,13 @@ class Session:
         return [self.pages(sql) for _ in range(times)]
 
     def cost(self, sql: str) -> float:
-        """The usual cost of a statement; the first times pay for the plans."""
+        """Return the median cost, which excludes the planning done by the first executions."""
         return median(self.costs(sql, 11))
 
 
 @contextmanager
 def fresh_session(databases: Databases) -> Iterator[Session]:
-    """On a database of its own."""
+    """Yield a session on a new database."""
     name = databases.create(databases.template)
     with psycopg.connect(databases.url(name)) as connection:
         connection.execute(PREPARE)

@@ -1,4 +1,7 @@
-"""Many transactions that publish on PostgreSQL and end in every way, and their readers."""
+"""A PostgreSQL stream workload with concurrent readers and publishers.
+
+The publishers' transactions commit, roll back, use two-phase commit or are killed.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,9 @@ PUBLISHERS = 12
 
 @dataclass
 class Traffic:
-    """What was committed, by publisher and stream in the order of the calls, and what was read."""
+    """Runs the workload. `committed` holds events in order by (publisher, stream); `read` by
+    stream.
+    """
 
     url: str
     transactions: int
@@ -41,21 +46,21 @@ class Traffic:
                 reader.result()
 
     def lost(self) -> set[str]:
-        """Events that no reader got."""
+        """Return the committed events that no reader received."""
         committed = {event for events in self.committed.values() for event in events}
         return committed - {event for events in self.read.values() for event in events}
 
-    # -- those who publish ------------------------------------------------------------------------
+    # -- publishers --------------------------------------------------------------------------------
 
     def publish(self, number: int) -> None:
-        choose = random.Random(number)
+        rng = random.Random(number)
         with psycopg.connect(self.url, autocommit=True) as killer:
             connection = self.connect()
             for transaction in range(self.transactions):
                 name = f"{number}.{transaction}"
-                events = self.call(connection, choose, name)
-                end = choose.choice(["commit"] * 5 + ["prepare", "prepare", "rollback", "kill"])
-                if choose.random() < 0.3:
+                events = self.call(connection, rng, name)
+                end = rng.choice(["commit"] * 5 + ["prepare", "prepare", "rollback", "kill"])
+                if rng.random() < 0.3:
                     self.let_others_end()
                 if end == "kill":
                     pid = connection.info.backend_pid
@@ -65,56 +70,56 @@ class Traffic:
                     connection.close()
                     connection = self.connect()
                 elif end == "prepare":
-                    last = choose.choice(["COMMIT", "COMMIT", "ROLLBACK"])
+                    last = rng.choice(["COMMIT", "COMMIT", "ROLLBACK"])
                     connection.execute(f"PREPARE TRANSACTION '{name}'".encode())
                     connection.commit()
                     self.let_others_end()
                     killer.execute(f"{last} PREPARED '{name}'".encode())
-                    self.note(number, events if last == "COMMIT" else [])
+                    self.record(number, events if last == "COMMIT" else [])
                 else:
                     getattr(connection, end)()
-                    self.note(number, events if end == "commit" else [])
+                    self.record(number, events if end == "commit" else [])
             connection.close()
 
     def connect(self) -> psycopg.Connection:
-        """One whose transactions can be prepared: a wake would forbid it."""
+        """Connect with wake-up notifications off, because NOTIFY prevents PREPARE TRANSACTION."""
         return psycopg.connect(self.url, options="-c alkstore.notify=off")
 
     def call(
-        self, connection: psycopg.Connection, choose: random.Random, name: str
+        self, connection: psycopg.Connection, rng: random.Random, name: str
     ) -> list[tuple[str, str]]:
-        """Publish some events in a transaction, and leave it open; those that it will commit."""
+        """Publish events in a transaction and leave it open. Return those that it would commit."""
         events: list[tuple[str, str]] = []
-        for call in range(choose.randint(1, 4)):
-            stream = choose.choice(STREAMS)
-            batch = [f"{name}.{call}.{i}" for i in range(choose.choice([1, 1, 3]))]
-            undone = choose.random() < 0.2
-            if undone:
+        for call in range(rng.randint(1, 4)):
+            stream = rng.choice(STREAMS)
+            batch = [f"{name}.{call}.{i}" for i in range(rng.choice([1, 1, 3]))]
+            rolled_back = rng.random() < 0.2
+            if rolled_back:
                 connection.execute("SAVEPOINT before")
             connection.execute("SELECT alkstore.publish_batch(%s, %s)", [stream, json.dumps(batch)])
-            if choose.random() < 0.2:
+            if rng.random() < 0.2:
                 connection.execute("SET CONSTRAINTS ALL IMMEDIATE")
-            if undone:
+            if rolled_back:
                 connection.execute("ROLLBACK TO before")
             else:
                 events += [(stream, event) for event in batch]
         return events
 
-    def note(self, number: int, events: Sequence[tuple[str, str]]) -> None:
+    def record(self, number: int, events: Sequence[tuple[str, str]]) -> None:
         for stream, event in events:
             self.committed.setdefault((number, stream), []).append(event)
         self.ended += 1
 
     def let_others_end(self) -> None:
-        """Stay open until a few others have ended, unless all wait for each other."""
+        """Wait for three other transactions to end. Time out in case all of them are waiting."""
         enough = self.ended + 3
         with suppress(AssertionError):
             until(lambda: self.ended >= enough, timeout_s=0.2)
 
-    # -- those who read ---------------------------------------------------------------------------
+    # -- readers -----------------------------------------------------------------------------------
 
     def follow(self, stream: str) -> None:
-        """Read on from the last offset until all have ended and nothing is left."""
+        """Read a stream until the publishers have finished and no events are left."""
         events = self.read.setdefault(stream, [])
         offset = 0
         with psycopg.connect(self.url, autocommit=True) as connection:

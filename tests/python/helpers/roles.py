@@ -16,7 +16,7 @@ _numbers = itertools.count(1)
 
 
 class Roles:
-    """Login roles of one test; roles belong to the whole server, so their names are new."""
+    """Creates login roles for one test. Names are unique because roles are server-wide."""
 
     def __init__(self, pg_url: str) -> None:
         self.pg_url = pg_url
@@ -24,7 +24,7 @@ class Roles:
         self._made: list[str] = []
 
     def create(self, kind: str = "stranger") -> str:
-        """A role with the grants of a kind, or with none; the URL to log in as it."""
+        """Create a role and return its login URL. It gets privileges only if `kind` is in KINDS."""
         name = f"alkstore {kind} {os.getpid()} {next(_numbers)}"
         create = sql.SQL("CREATE ROLE {} LOGIN PASSWORD {}")
         self.owner.execute(create.format(sql.Identifier(name), PASSWORD))

@@ -1,4 +1,4 @@
-"""A shop's queues on a bad morning: an hour of work, and what somebody is called for."""
+"""Sample data for an online shop: an hour of activity with several problems to diagnose."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import alkstore
 from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.clock import Clock
 
-# Jobs a minute, milliseconds that most take, and the share that fails.
+# For each queue: jobs per minute, median run time in milliseconds, and failure rate.
 WORK = {"emails": (90, 80, 0.02), "invoices": (8, 1100, 0), "thumbnails": (45, 350, 0.01)}
 WORK |= {"webhooks": (60, 160, 0.04), "reports": (3, 9000, 0)}
 
@@ -20,8 +20,8 @@ Traceback (most recent call last):
 
 
 def bad_morning(store: alkstore.Store, clock: Clock) -> None:
-    """An hour and half a minute of it, by the clock."""
-    chance = random.Random(7)
+    """Create the sample data, advancing the clock by an hour and 30 seconds."""
+    rng = random.Random(7)
     hooks = store.queue("webhooks", max_attempts=1)
     store.lead_schedules("shop-1:4011", 4000)
     store.schedule("daily-digest", "@every 1d", "emails", {"template": "digest"})
@@ -29,16 +29,16 @@ def bad_morning(store: alkstore.Store, clock: Clock) -> None:
     orders = store.stream("orders")
     orders.subscribe("billing")
     for minute in range(61):
-        for queue, (jobs, took_ms, bad) in WORK.items():
-            if queue == "reports" and minute > 37:  # its worker was not started again
+        for queue, (jobs, took_ms, failure_rate) in WORK.items():
+            if queue == "reports" and minute > 37:  # its worker stopped and was not restarted
                 continue
             if queue == "webhooks" and minute > 44:  # a partner is down
-                bad = 0.5
-            jobs = round(jobs * (1 + 0.4 * chance.random()) * (3 if 20 < minute < 28 else 1))
+                failure_rate = 0.5
+            jobs = round(jobs * (1 + 0.4 * rng.random()) * (3 if 20 < minute < 28 else 1))
             took = [0] * 20
             for _ in range(jobs):
-                took[int(chance.lognormvariate(0, 0.5) * took_ms).bit_length()] += 1
-            failed = round(jobs * bad)
+                took[int(rng.lognormvariate(0, 0.5) * took_ms).bit_length()] += 1
+            failed = round(jobs * failure_rate)
             check_in(
                 *(store, "shop-1:4011", queue, 8), done=jobs - failed, retried=failed, took=took
             )
@@ -55,12 +55,12 @@ def bad_morning(store: alkstore.Store, clock: Clock) -> None:
             store.queue("reports").enqueue_batch([{"month": n} for n in range(1, 13)])
             store.schedule("exchange-rates", "@every 5m", "imports", {"source": "ecb"})
             store.queue("emails").enqueue({"to": "ada@example.com", "order": 4711})
-            letter = store.queue("emails").claim_one("shop-2:88")
-            assert letter is not None
-            letter.fail(TRACEBACK)
+            email = store.queue("emails").claim_one("shop-2:88")
+            assert email is not None
+            email.fail(TRACEBACK)
         if minute == 30:
             orders.publish_batch([{"order": n} for n in range(17)])
-        if minute == 54:  # and then its worker vanishes
+        if minute == 54:  # a worker claims this job and then dies
             store.queue("imports").enqueue({"file": "catalogue.xml", "rows": 418_220})
             store.queue("imports").claim_one("shop-3:17")
         clock.advance(60 if minute < 60 else 30)

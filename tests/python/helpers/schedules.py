@@ -1,4 +1,4 @@
-"""Schedules as the engines keep them, and payloads that one may not enqueue."""
+"""SQL and helpers for schedule tests, including a trigger that makes a firing fail."""
 
 from __future__ import annotations
 
@@ -36,5 +36,5 @@ def last_errors(store: Store, engine: str) -> dict[str, str | None]:
 
 
 def boundaries(store: Store, queue: str = "q") -> list[datetime]:
-    """Of all the jobs of a queue, which are claimed by this."""
+    """Claim all jobs in a queue and return their run_at times."""
     return [job.run_at for job in store.queue(queue).claim_batch("w", 100_000)]

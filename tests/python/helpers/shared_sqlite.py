@@ -1,4 +1,4 @@
-"""An application with a table of its own beside the jobs, in one SQLite file."""
+"""Helpers for tests in which an application and alkstore share a SQLite file."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What statements cost on SQLite: steps of its virtual machine, which count every row looked at."""
+"""Measures the cost of SQLite statements in virtual machine steps, which grow with rows scanned."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from alkstore.engines.installers import installer
 
 CLOCK = Path(__file__).parents[2] / "sql/sqlite/clock.sql"  # stands still at 1000000000
 
-# What ANALYZE leaves is right for a moment. Here: of a moment without jobs, and never right.
+# Misleading sqlite_stat1 values, because the statistics of a queue are outdated almost at once.
 STATISTICS = {
     "nothing there": "1 1 1 1 1",
     "no index helps": "1000000 1000000 1000000 1000000 1000000",
@@ -21,8 +21,8 @@ STATISTICS = {
 }
 
 
-class Counting:
-    """A fresh database that counts the steps of a statement."""
+class StepCounter:
+    """A new database that counts the virtual machine steps of statements."""
 
     def __init__(self) -> None:
         self.connection = apsw.Connection("")
@@ -31,20 +31,20 @@ class Counting:
 
     def steps(self, sql: str) -> tuple[int, list[Any]]:
         """How many steps a statement took, and its rows."""
-        seen = []
+        counts = []
 
-        def note(event: dict[str, Any]) -> None:
-            seen.append(event["stmt_status"]["SQLITE_STMTSTATUS_VM_STEP"])
+        def record(event: dict[str, Any]) -> None:
+            counts.append(event["stmt_status"]["SQLITE_STMTSTATUS_VM_STEP"])
 
-        self.connection.trace_v2(apsw.SQLITE_TRACE_PROFILE, note)
-        # Not from the cache of statements: such a one counts on.
+        self.connection.trace_v2(apsw.SQLITE_TRACE_PROFILE, record)
+        # Bypass the statement cache, because a cached statement's counter is cumulative.
         rows = self.connection.cursor().execute(sql, can_cache=False).fetchall()
         self.connection.trace_v2(0, None)
-        [steps] = seen
+        [steps] = counts
         return steps, rows
 
     def costs(self, calls: Mapping[str, tuple[str, list[Any]]]) -> dict[str, int]:
-        """The steps of each call, whose rows are given beside it; nothing that they do stays."""
+        """Return each call's steps and roll back. `calls` maps names to (SQL, expected rows)."""
         with self.connection as connection:
             connection.execute("SAVEPOINT calls")
             steps = {}
@@ -55,7 +55,7 @@ class Counting:
         return steps
 
     def mislead(self, statistics: str) -> None:
-        """Let SQLite plan by these statistics, whatever is there."""
+        """Make SQLite plan with these statistics, regardless of the tables' contents."""
         self.connection.execute("ANALYZE; DELETE FROM sqlite_stat1")
         self.connection.execute("DROP TABLE IF EXISTS sqlite_stat4")
         self.connection.execute(
@@ -63,4 +63,4 @@ class Counting:
             " SELECT tbl_name, name, ? FROM sqlite_schema WHERE type = 'index'",
             (statistics,),
         )
-        self.connection.execute("ANALYZE sqlite_schema")  # read them, as opening the file would
+        self.connection.execute("ANALYZE sqlite_schema")  # reload the statistics

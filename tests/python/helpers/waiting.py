@@ -1,4 +1,4 @@
-"""Waiting for conditions, in place of sleeping."""
+"""Polls for a condition, so that tests need no fixed sleeps."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ T = TypeVar("T")
 
 
 def until(condition: Callable[[], T], timeout_s: float = 60) -> T:
-    """What the condition gives, once it is true."""
-    give_up_at = time.monotonic() + timeout_s
+    """Wait until `condition` returns a true value, and return that value."""
+    deadline = time.monotonic() + timeout_s
     while not (result := condition()):
-        assert time.monotonic() < give_up_at, "it did not come true"
+        assert time.monotonic() < deadline, "timed out waiting for the condition"
         time.sleep(0.01)
     return result

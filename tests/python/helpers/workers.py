@@ -1,4 +1,4 @@
-"""Workers in threads, handlers that wait, and what has become of jobs."""
+"""Runs workers in threads, and provides blocking handlers and checks of job state."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ from alkstore import AsyncStore, JobHandle, JobRecord, Queue, StopToken, Store, 
 from tests.harness.front import SHARDS, rows, shards_of
 from tests.python.helpers.waiting import until
 
-LONG_S = 600  # longer than a test waits for anything: what a handler does then is no answer to it
+LONG_S = 600  # longer than any timeout in a test, so it never ends a wait
 JOBS = {"sqlite": "alkstore_jobs", "postgres": "alkstore.jobs"}
 
 
 class Running:
-    """A Worker in a thread, with an event loop if it is to be awaited."""
+    """Runs a Worker in a thread, with an event loop if the worker is async."""
 
     def __init__(self, store: Store | AsyncStore, handlers: Any, **options: Any) -> None:
         self.stop = StopToken()
@@ -48,7 +48,7 @@ class Running:
 
 @contextmanager
 def running(store: Store | AsyncStore, handlers: Any, **options: Any) -> Iterator[Running]:
-    """A worker that is stopped at the end of the block and must then have ended well."""
+    """Run a worker during the block. Then stop it and assert that it raised no exception."""
     worker = Running(store, handlers, **options)
     try:
         yield worker
@@ -59,7 +59,7 @@ def running(store: Store | AsyncStore, handlers: Any, **options: Any) -> Iterato
 
 
 class Gate:
-    """A handler that lets a test see which jobs it has, and decide when it returns."""
+    """A handler that records the ID of each job and blocks until the test calls `open`."""
 
     def __init__(self) -> None:
         self.begun: list[int] = []
@@ -74,7 +74,7 @@ class Gate:
 
 
 class Calls:
-    """How many calls workers have made, by their names."""
+    """Counts the database calls that workers make, by name."""
 
     def __init__(self, store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
         self.number: Counter[str] = Counter()
@@ -119,14 +119,14 @@ def until_prolonged(queue: Queue, job_id: int) -> None:
 
 
 def settled(queue: Queue, job_id: int) -> Callable[[], bool]:
-    """Whether nobody has the job in hand any more."""
+    """Return a condition that is true once the job has been attempted and is no longer claimed."""
     return lambda: (
         (job := queue.get_job(job_id)) is None or (job.state != "processing" and job.attempts > 0)
     )
 
 
 def execute(store: Store, statement: str) -> list[Any]:
-    """Any SQL, in a transaction of its own. The private tables of a front are on its shards."""
+    """Run SQL in its own transaction. On a router, private tables are queried on each shard."""
     if "alkstore._" in statement and (shards := execute(store, SHARDS)):
         return [row for (shard,) in shards for row in rows(shard, statement)]
     with store.transaction() as tx:
@@ -149,7 +149,7 @@ def handlers_alive() -> list[str]:
 
 @contextmanager
 def locked(target: str) -> Iterator[None]:
-    """Nobody else can change a job."""
+    """Hold a lock that prevents other connections from changing jobs."""
     if target.startswith("postgresql:"):
         with ExitStack() as stack:
             for url in shards_of(target) or [target]:
@@ -162,6 +162,6 @@ def locked(target: str) -> Iterator[None]:
 
 
 def is_looking(store: Store, queues: set[str], number: int = 0) -> bool:
-    """Whether consumers of all these queues wait for a wake."""
+    """Return True if at least `number` consumers, covering these queues, wait for a wake-up."""
     looking = [subscription.queue for subscription in list(store._engine.notifier._looking)]
     return set(looking) >= queues and len(looking) >= number

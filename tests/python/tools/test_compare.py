@@ -1,4 +1,4 @@
-"""bench/compare.py: alkstore alone at its exercises, for a moment, and the page that is written."""
+"""Smoke test of bench/compare.py with only alkstore, and tests of the page that it writes."""
 
 from __future__ import annotations
 

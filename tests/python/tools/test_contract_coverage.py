@@ -1,4 +1,4 @@
-"""The map of the contract finds what is missing."""
+"""Tests for tests/lint/contract_coverage.py."""
 
 from __future__ import annotations
 
@@ -6,18 +6,18 @@ from pathlib import Path
 
 import pytest
 
-from tests.lint import clauses
+from tests.lint import contract_coverage
 
 IDS = ["ack", "wake"]
 POSTGRES = ["[ack] it goes", "[ack] on PostgreSQL", "[wake] it rings"]
 SQLITE = ["[ack] it goes"]
-ALONE = {"for a reason": {"[ack] on PostgreSQL"}}
+POSTGRES_ONLY = {"for a reason": {"[ack] on PostgreSQL"}}
 
 
 def check(
     ids: list[str] = IDS, postgres: list[str] = POSTGRES, sqlite: list[str] = SQLITE
 ) -> set[str]:
-    return set(clauses.check(ids, postgres, sqlite, ALONE, {}))
+    return set(contract_coverage.check(ids, postgres, sqlite, POSTGRES_ONLY, {}))
 
 
 def test_two_suites_that_agree_are_fine() -> None:
@@ -27,14 +27,14 @@ def test_two_suites_that_agree_are_fine() -> None:
 @pytest.mark.parametrize(
     ("suites", "complaint"),
     [
-        ({"ids": [*IDS, "fail"]}, "[fail] is pinned by no test on PostgreSQL"),
-        ({"ids": [*IDS, "fail"]}, "[fail] is pinned by no test on SQLite"),
-        ({"sqlite": ["[ack] goes"]}, "[ack] goes: on SQLite alone"),
-        ({"sqlite": ["[ack] goes"]}, "[ack] it goes: on PostgreSQL alone"),
+        ({"ids": [*IDS, "fail"]}, "[fail] has no test on PostgreSQL"),
+        ({"ids": [*IDS, "fail"]}, "[fail] has no test on SQLite"),
+        ({"sqlite": ["[ack] goes"]}, "[ack] goes: tested only on SQLite"),
+        ({"sqlite": ["[ack] goes"]}, "[ack] it goes: tested only on PostgreSQL"),
         ({"sqlite": [*SQLITE, "[ax] x"]}, "[ax] x: the contract has no such clause"),
         (
             {"sqlite": [*SQLITE, "[ack] on PostgreSQL"]},
-            "[ack] on PostgreSQL: is listed as on PostgreSQL alone, and is not",
+            "[ack] on PostgreSQL: is listed as PostgreSQL-only, but is missing or on both engines",
         ),
     ],
 )
@@ -49,12 +49,12 @@ def test_titles_are_read_from_the_files(tmp_path: Path) -> None:
     ):
         (tmp_path / "tests/sql" / engine).mkdir(parents=True)
         (tmp_path / "tests/sql" / engine / "ack.sql").write_text(text)
-    assert clauses.postgres_titles(tmp_path) == ["[ack] it's gone"]
-    assert clauses.sqlite_titles(tmp_path) == ["[ack] it's gone"]
+    assert contract_coverage.postgres_titles(tmp_path) == ["[ack] it's gone"]
+    assert contract_coverage.sqlite_titles(tmp_path) == ["[ack] it's gone"]
 
 
 def test_the_table_tells_where_a_title_is() -> None:
-    assert list(clauses.table(IDS, POSTGRES, SQLITE)) == [
+    assert list(contract_coverage.table(IDS, POSTGRES, SQLITE)) == [
         "[ack]",
         "  both        it goes",
         "  PostgreSQL  on PostgreSQL",

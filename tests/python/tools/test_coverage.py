@@ -1,4 +1,4 @@
-"""Coverage of the PostgreSQL functions: what counts as a statement, and what counts as run."""
+"""Tests for tests/harness/coverage.py: finding PL/pgSQL statements and recording which ones ran."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The test tools themselves: that they can fail, and that they clean up."""
+"""Tests for tests/harness: the runners detect failures, and temporary servers are cleaned up."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ FAULTS = {
     "no error": ("SELECT 1;\n--! AK001\n", ["expected error: AK001", "got: success"]),
     "rows without expectation": (
         "SELECT 1;\nSELECT 2;\n--> 2\n",
-        ["rows that nothing expects:", "1"],
+        ["unexpected rows:", "1"],
     ),
     "error without expectation": (
         "SELECT x;\nSELECT 2;\n--> 2\n",
@@ -76,26 +76,26 @@ FAULTS = {
 }
 
 
-def verdict(leg: str, text: str, folder: Path) -> list[str]:
+def verdict(mode: str, text: str, folder: Path) -> list[str]:
     (case,) = sqlite_tap.parse(TITLE + text)
-    if leg == "shell":
+    if mode == "shell":
         outcomes = sqlite_tap.run_shell(case.steps, "", folder / "test.db")
     else:
-        driver = sqlite_tap.apsw_driver() if leg == "apsw" else sqlite_tap.STDLIB
+        driver = sqlite_tap.apsw_driver() if mode == "apsw" else sqlite_tap.STDLIB
         outcomes = sqlite_tap.run(driver, case.steps, driver.open(""))
-    return sqlite_tap.judge(case, outcomes)
+    return sqlite_tap.first_failure(case, outcomes)
 
 
-@pytest.mark.parametrize("leg", ["stdlib", "apsw", "shell"])
-def test_a_good_test_passes(leg: str, tmp_path: Path) -> None:
-    assert verdict(leg, GOOD, tmp_path) == []
+@pytest.mark.parametrize("mode", ["stdlib", "apsw", "shell"])
+def test_a_good_test_passes(mode: str, tmp_path: Path) -> None:
+    assert verdict(mode, GOOD, tmp_path) == []
 
 
-@pytest.mark.parametrize("leg", ["stdlib", "apsw", "shell"])
+@pytest.mark.parametrize("mode", ["stdlib", "apsw", "shell"])
 @pytest.mark.parametrize("fault", FAULTS)
-def test_a_fault_is_found_and_told(leg: str, fault: str, tmp_path: Path) -> None:
-    text, told = FAULTS[fault]
-    assert verdict(leg, text, tmp_path) == ["line 2:", text.split("\n")[0], *told]
+def test_a_fault_is_found_and_told(mode: str, fault: str, tmp_path: Path) -> None:
+    text, expected_report = FAULTS[fault]
+    assert verdict(mode, text, tmp_path) == ["line 2:", text.split("\n")[0], *expected_report]
 
 
 @pytest.mark.parametrize(
@@ -104,11 +104,11 @@ def test_a_fault_is_found_and_told(leg: str, fault: str, tmp_path: Path) -> None
         ("SELECT 1;\n", "a statement before the first test"),
         ("-- only a comment\n", "no test"),
         (TITLE + "SELECT 1;\n", "expects nothing"),
-        (TITLE + "--> 1\n", "no statement to expect this of"),
-        (TITLE + "SELECT 1\n--> 1\n", "the statement before it has not ended"),
-        (TITLE + "SELECT 1;\n--> 1\nSELECT 2\n", "the last statement has not ended"),
-        (TITLE + "SELECT 1;\n--> 1\n--! AK001\n", "an error is the only thing"),
-        (TITLE + "SELECT 1;\n--! AK001\n--> 1\n", "an error is the only thing"),
+        (TITLE + "--> 1\n", "an expectation without a statement"),
+        (TITLE + "SELECT 1\n--> 1\n", "the previous statement is incomplete"),
+        (TITLE + "SELECT 1;\n--> 1\nSELECT 2\n", "the last statement is incomplete"),
+        (TITLE + "SELECT 1;\n--> 1\n--! AK001\n", "cannot be combined with other expectations"),
+        (TITLE + "SELECT 1;\n--! AK001\n--> 1\n", "cannot be combined with other expectations"),
         (TITLE + "SELECT 1;\n--> 1\n--> (no rows)\n", "together with a row"),
         (TITLE + "SELECT 1;\n--> (no rows)\n--> 1\n", "together with a row"),
     ],
@@ -122,23 +122,23 @@ def test_the_shell_leg_does_not_overlook_a_failed_setup(tmp_path: Path) -> None:
     (case,) = sqlite_tap.parse(TITLE + "SELECT 1;\n--> 1\n")
     for setup in ("SELECT x;", ".read no-such-file.sql"):
         outcomes = sqlite_tap.run_shell(case.steps, setup, tmp_path / "test.db")
-        assert "the shell's setup failed" in sqlite_tap.judge(case, outcomes)[2]
+        assert "the shell's setup failed" in sqlite_tap.first_failure(case, outcomes)[2]
 
 
 @pytest.mark.parametrize(
-    "leg",
+    "mode",
     [[], ["--file", "--pragma", "journal_mode=WAL"], ["--apsw"], ["--attached"], ["--shell"]],
     ids="".join,
 )
 def test_a_run_tells_each_test_and_fails_when_one_does(
-    leg: list[str], tmp_path: Path, capsys: pytest.CaptureFixture[str]
+    mode: list[str], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     file = tmp_path / "demo.sql"
     file.write_text(
         "-- [a] stopped clock\nSELECT now FROM __alkstore_clock;\n--> 1000000000\n"
         "-- [b] wrong\nSELECT 1;\n--> 2\n"
     )
-    assert sqlite_tap.main([*leg, str(file)]) == 1
+    assert sqlite_tap.main([*mode, str(file)]) == 1
     assert capsys.readouterr().out.splitlines()[1:] == [
         "ok 1 - demo: [a] stopped clock",
         "not ok 2 - demo: [b] wrong",
@@ -242,7 +242,7 @@ def test_a_free_port_stays_free_of_outgoing_connections_while_its_server_is_away
             ports.add(port := free_port())
             stack.enter_context(socket.create_server(("127.0.0.1", port)))
     assert len(ports) == 20
-    assert max(ports) < 32_768  # the first of Linux, where nobody has set another
+    assert max(ports) < 32_768  # the start of Linux's default ephemeral range
 
 
 RUN = [sys.executable, "-m", "tests.harness.server", "run", "--"]
@@ -255,8 +255,10 @@ def run_environment() -> dict[str, str]:
 def test_run_hands_on_the_command_s_output_and_status() -> None:
     script = f'psql -XAtc "SELECT 6 * 7" && psql -XAt "${URL_VARIABLE}" -c "SELECT 43"; exit 5'
     command = [*RUN, "sh", "-c", script]
-    done = subprocess.run(command, cwd=ROOT, env=run_environment(), text=True, capture_output=True)
-    assert (done.returncode, done.stdout) == (5, "42\n43\n")
+    result = subprocess.run(
+        command, cwd=ROOT, env=run_environment(), text=True, capture_output=True
+    )
+    assert (result.returncode, result.stdout) == (5, "42\n43\n")
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT, signal.SIGHUP])

@@ -1,4 +1,4 @@
-"""bench/herd.py for a moment."""
+"""Smoke test of bench/herd.py."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""bench/leader_kills.py in its short form, on both engines at once."""
+"""Smoke test of bench/leader_kills.py on both engines."""
 
 from __future__ import annotations
 

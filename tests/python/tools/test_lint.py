@@ -1,4 +1,4 @@
-"""The linters of the SQL: each one finds what it is there to find."""
+"""Tests that each check in tests/lint reports the mistakes it is meant to find."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.lint import layers, pgspot, postgres, sqlite, steps, twins
+from tests.lint import engine_parity, layers, pgspot, postgres, sqlite, upgrade_steps
 
 # -- PostgreSQL -----------------------------------------------------------------------------------
 
@@ -156,9 +156,9 @@ def test_a_table_that_changes_without_its_step_is_told() -> None:
         CREATE TABLE IF NOT EXISTS alkstore._t (a int, b int);
         CREATE TYPE alkstore.same AS (a int); -- a comment"""
     step = "ALTER TABLE alkstore._t ADD b int"
-    told = ["_t is not as in 0.9.0, and no step of a later version names it"]
-    assert steps.check(text, {"0.9.0": step, "0.10.0": "-- _t"}, former) == told
-    assert steps.check(text, {"0.10.0": step}, former) == []
+    expected = ["_t has changed since 0.9.0, but no later upgrade step mentions it"]
+    assert upgrade_steps.check(text, {"0.9.0": step, "0.10.0": "-- _t"}, former) == expected
+    assert upgrade_steps.check(text, {"0.10.0": step}, former) == []
 
 
 # -- SQLite ---------------------------------------------------------------------------------------
@@ -215,18 +215,18 @@ def test_an_upgrade_that_leaves_something_out_is_told() -> None:
         CREATE TABLE IF NOT EXISTS t (a{}); -- a comment
         CREATE VIEW IF NOT EXISTS v AS
         SELECT 1;"""
-    told = "after an upgrade from 0.1.0 {} is not as in a new installation"
+    expected = "after an upgrade from 0.1.0 {} differs from a new installation"
     assert sqlite.check_upgrades(text.format(""), code, {"0.1.0": former}) == [
-        told.format("view gone")
+        expected.format("view gone")
     ]
     assert sqlite.check_upgrades(text.format(", b"), "", {"0.1.0": former}) == [
-        told.format("table t"),
-        told.format("view gone"),
+        expected.format("table t"),
+        expected.format("view gone"),
         "the next release could not replace view v",
     ]
 
 
-# -- twins ----------------------------------------------------------------------------------------
+# -- engine parity ---------------------------------------------------------------------------------
 
 
 @pytest.fixture
@@ -239,23 +239,23 @@ def trees(tmp_path: Path) -> Path:
 
 
 def test_twins_and_listed_exceptions_pass(trees: Path) -> None:
-    assert twins.check(trees, {"core/roles.sql": "a reason"}, {}) == []
+    assert engine_parity.check(trees, {"core/roles.sql": "a reason"}, {}) == []
 
 
 def test_a_file_without_its_twin_is_told(trees: Path) -> None:
     (trees / "sqlite/queue/ack.sql").touch()
-    assert twins.check(trees, {}, {}) == [
-        "postgres/core/roles.sql has no twin",
-        "sqlite/queue/ack.sql has no twin",
+    assert engine_parity.check(trees, {}, {}) == [
+        "postgres/core/roles.sql has no counterpart",
+        "sqlite/queue/ack.sql has no counterpart",
     ]
 
 
 def test_a_stale_exception_is_told(trees: Path) -> None:
     allowed = {"core/roles.sql": "a reason", "queue/claim.sql": "no reason", "gone.sql": "none"}
-    told = "is listed as having no twin, but is not there or has one"
-    assert twins.check(trees, allowed, {}) == [
-        f"postgres/gone.sql {told}",
-        f"postgres/queue/claim.sql {told}",
+    expected = "is listed as an exception, but is missing or has a counterpart"
+    assert engine_parity.check(trees, allowed, {}) == [
+        f"postgres/gone.sql {expected}",
+        f"postgres/queue/claim.sql {expected}",
     ]
 
 
@@ -263,9 +263,11 @@ def test_two_versions_are_told(trees: Path) -> None:
     allowed = {"core/roles.sql": "a reason"}
     for engine in ("postgres", "sqlite"):
         (trees / engine / "queue/claim.sql").write_text("SELECT '1.2.3'")
-    assert twins.check(trees, allowed, {}) == []
+    assert engine_parity.check(trees, allowed, {}) == []
     (trees / "postgres/core/roles.sql").write_text("found <> '1.2.2'")
-    assert twins.check(trees, allowed, {}) == ["*/*.sql name several versions: 1.2.2, 1.2.3"]
+    assert engine_parity.check(trees, allowed, {}) == [
+        "*/*.sql name several versions: 1.2.2, 1.2.3"
+    ]
 
 
 # -- the package ----------------------------------------------------------------------------------

@@ -1,4 +1,4 @@
-"""The linter for Citus finds what its planner refuses."""
+"""Tests that tests/lint/citus.py reports the constructs that Citus rejects."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ CREATE FUNCTION alkstore._bury(ids bigint[]) RETURNS bigint LANGUAGE plpgsql
 AS $$ BEGIN PERFORM alkstore._delete(ids); RETURN 1; END $$;
 """
 CALL = "_bury, which uses tables, is called in a query on tables"
-SUM = "an interval and a column are added up in a change of a table"
-NOW = "_now, which is not IMMUTABLE, is called in a change of a table"
+SUM = "an interval and a column are added in a data-modifying statement"
+NOW = "_now, which is not IMMUTABLE, is called in a data-modifying statement"
 
 
 def complaints(body: str) -> list[str]:

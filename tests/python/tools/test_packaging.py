@@ -1,4 +1,4 @@
-"""The package as users get it: a wheel, alone, made from the sdist. The tests run on a checkout."""
+"""Builds a wheel from the sdist and tests it in isolation. All other tests use the checkout."""
 
 from __future__ import annotations
 

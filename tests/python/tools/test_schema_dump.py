@@ -1,4 +1,4 @@
-"""The committed dumps of the schema are what the sources make."""
+"""The schema dumps in docs/schema are up to date."""
 
 from __future__ import annotations
 
@@ -14,15 +14,15 @@ from tests.harness.server import URL_VARIABLE
 @pytest.mark.parametrize("engine", ["postgres", "sqlite"])
 def test_the_dump_is_up_to_date(engine: str) -> None:
     url = os.environ[URL_VARIABLE]
-    made = schema_dump.postgres(url) if engine == "postgres" else schema_dump.sqlite()
+    generated = schema_dump.postgres(url) if engine == "postgres" else schema_dump.sqlite()
     file = schema_dump.FOLDER / f"{engine}.sql"
-    kept = file.read_text(encoding="utf-8") if file.exists() else ""
-    if made != kept:
+    committed = file.read_text(encoding="utf-8") if file.exists() else ""
+    if generated != committed:
         name = f"docs/schema/{engine}.sql"
-        lines = (kept.splitlines(), made.splitlines())
+        lines = (committed.splitlines(), generated.splitlines())
         difference = "\n".join(difflib.unified_diff(*lines, name, "the sources", lineterm=""))
-        renew = f"To renew {name}: python -m tests.harness.schema_dump"
-        pytest.fail(f"{difference}\n\n{renew}", pytrace=False)
+        hint = f"To regenerate {name}: python -m tests.harness.schema_dump"
+        pytest.fail(f"{difference}\n\n{hint}", pytrace=False)
 
 
 def test_a_dump_is_alike_whatever_wrote_it() -> None:
@@ -45,6 +45,6 @@ CREATE VIEW alkstore.v AS
         .replace("l.expires_at", "expires_at")
         + "\\unrestrict abc\n"
     )
-    assert schema_dump.alike(old) == schema_dump.alike(new)
-    assert "SET" not in schema_dump.alike(old)
-    assert "SELECT alkstore._now() AS _now" in schema_dump.alike(old)
+    assert schema_dump.normalize(old) == schema_dump.normalize(new)
+    assert "SET" not in schema_dump.normalize(old)
+    assert "SELECT alkstore._now() AS _now" in schema_dump.normalize(old)

@@ -1,4 +1,4 @@
-"""A program that is right passes strict type checkers, one that is wrong does not."""
+"""Strict type checkers accept correct uses of the package and reject incorrect ones."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""bench/wake_latency.py with few samples, on both engines."""
+"""Smoke test of bench/wake_latency.py on both engines."""
 
 from __future__ import annotations
 

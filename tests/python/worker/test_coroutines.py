@@ -1,4 +1,4 @@
-"""Worker with coroutine functions as handlers, by stores that block and that are awaited."""
+"""Worker with async handlers, on both sync and async stores."""
 
 from __future__ import annotations
 

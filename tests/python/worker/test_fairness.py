@@ -1,4 +1,4 @@
-"""Worker: who comes first where queues compete, and what is too much for one claim."""
+"""How Worker shares its capacity between competing queues, and limits the size of a claim."""
 
 from __future__ import annotations
 

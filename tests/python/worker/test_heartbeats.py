@@ -1,4 +1,4 @@
-"""Worker: claims that are kept as long as their handlers run, and those that lapse."""
+"""Worker heartbeats: claims are extended while handlers run, and what happens when they lapse."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a worker believes of its claims, and what becomes of outcomes that do not arrive."""
+"""How Worker tracks in-flight jobs, and handles outcomes that do not reach the database."""
 
 from __future__ import annotations
 

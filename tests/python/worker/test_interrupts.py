@@ -1,4 +1,4 @@
-"""Worker when an exception comes from outside, and when a handler forks."""
+"""Worker when it is interrupted by an exception, and when a handler forks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a worker tells the log: no trouble hides another, and what becomes of jobs is there."""
+"""Worker logging: job outcomes are logged, and throttling one error does not hide another."""
 
 from __future__ import annotations
 

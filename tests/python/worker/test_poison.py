@@ -1,4 +1,4 @@
-"""Jobs whose process dies with them, and what that may cost others."""
+"""Poison jobs, which kill the worker's process, and their effect on other jobs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Worker: what it claims ahead and acks behind, and how many calls that takes."""
+"""Worker prefetching and batched acks, and the number of database calls that they make."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Worker in processes of its own: signals, exit statuses, and kills."""
+"""Worker in a separate process: signals, exit statuses and kills."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Worker: several queues, calls that fail, other workers, and what becomes due later."""
+"""Worker with several queues, failing database calls, other workers and delayed jobs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Worker and consume under what is rare: errors that cannot be told, disks that are full."""
+"""Worker and consume() under rare failures, such as unprintable exceptions and full disks."""
 
 from __future__ import annotations
 

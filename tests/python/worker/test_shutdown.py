@@ -1,4 +1,4 @@
-"""Worker: what ends it, how long that takes, and what becomes of the jobs in its hands."""
+"""Worker shutdown: what triggers it, how long it takes, and what happens to in-flight jobs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Worker on both engines: which handlers it takes, and what becomes of jobs however these end."""
+"""Worker basics on both engines: the handlers it accepts, and how their results settle jobs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Servers where nobody else is at work: to tell what statements cost, and what is wrong."""
+"""Fixtures with dedicated PostgreSQL servers, for tests of query costs and of the doctor."""
 
 from __future__ import annotations
 
@@ -14,9 +14,10 @@ from tests.python.helpers.postgres_costs import Session, fresh_session
 
 @pytest.fixture(scope="session")
 def quiet_databases() -> Iterator[Databases]:
-    """A transaction in any database of a server can keep dead rows in sight, and costs high.
+    """Databases on a server with no other activity, so that costs are reproducible.
 
-    So does one whose commit is not written yet, as happens without synchronous_commit.
+    An open transaction in any database can keep dead rows visible, which raises costs. So can a
+    commit that is not yet flushed, which is why synchronous_commit is on.
     """
     with Server(settings={"autovacuum": "off", "synchronous_commit": "on"}) as server:
         databases = Databases(server.url)
@@ -31,7 +32,8 @@ def session(quiet_databases: Databases) -> Iterator[Session]:
 
 
 @pytest.fixture(scope="session")
-def ward() -> Iterator[Server]:
+def doctor_server() -> Iterator[Server]:
+    """A dedicated server, so that other tests cause no findings."""
     with Server(
         settings={"autovacuum_naptime": "2147483", "max_prepared_transactions": "9"}
     ) as server:
@@ -39,7 +41,7 @@ def ward() -> Iterator[Server]:
 
 
 @pytest.fixture
-def patient(ward: Server) -> Iterator[Patient]:
-    patient = Patient(ward)
+def patient(doctor_server: Server) -> Iterator[Patient]:
+    patient = Patient(doctor_server)
     yield patient
     patient.close()

@@ -1,4 +1,4 @@
-"""[backlog] What one claim reads and writes on PostgreSQL does not grow with the backlog."""
+"""[backlog] The reads and writes of a claim on PostgreSQL do not grow with the backlog."""
 
 import psycopg
 import pytest

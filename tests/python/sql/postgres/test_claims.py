@@ -1,4 +1,4 @@
-"""Claims side by side on PostgreSQL, and the clock late in a transaction, in plain SQL."""
+"""Concurrent claims on PostgreSQL, and the clock in long transactions, tested in plain SQL."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Calls of several sessions of PostgreSQL at once, on the same jobs."""
+"""Concurrent calls on the same jobs from several PostgreSQL sessions."""
 
 from __future__ import annotations
 

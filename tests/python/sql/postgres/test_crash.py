@@ -1,6 +1,6 @@
-"""Crashes of PostgreSQL: a backend killed inside a call, a server stopped in the middle of work.
+"""PostgreSQL crashes: a backend killed during a call, and a server stopped under load.
 
-On a server that keeps what it promises: fsync and synchronous_commit are on.
+The server runs with fsync and synchronous_commit on.
 """
 
 from __future__ import annotations

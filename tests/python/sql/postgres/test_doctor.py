@@ -1,6 +1,6 @@
-"""What the doctor finds in a server: the trouble made for real, the row, the remedy by psql.
+"""The doctor on PostgreSQL: tests cause a real problem, check the finding and run its remedy.
 
-What SQLite can have as well is in tests/sql/postgres/ops/doctor.sql.
+Findings that also exist on SQLite are tested in tests/sql/postgres/ops/doctor.sql.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""What the doctor says of rights and names, and to whom."""
+"""The doctor's findings about privileges and names, and which roles can see them."""
 
 from __future__ import annotations
 

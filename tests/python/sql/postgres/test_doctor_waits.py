@@ -1,4 +1,4 @@
-"""[doctor] The transaction that blocks calls, or holds a stream back, is named."""
+"""[doctor] The doctor identifies the transaction that blocks calls or delays a stream."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Hazards that the documents warn of: joins to a claim or a read, and the order of unique keys."""
+"""Hazards that the manual warns about: joining to a claim or a read, and unique key order."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""[dump] pg_dump and restore: into another server, of a later version where there is one."""
+"""[dump] pg_dump and restore into another server, of a later version if one is available."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""[wake] [notify] A full notification queue fails messages, but no call that only wakes."""
+"""[wake] [notify] A full NOTIFY queue fails notify(), but not calls that only send wake-ups."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""What claims on PostgreSQL would walk over again and again: done, held and expired jobs.
+"""Claims on PostgreSQL do not repeatedly scan past finished, locked or expired jobs.
 
-A session that met a costly walk leaves a mark where it ended, and starts there for a second.
+After an expensive index scan, a session remembers where it ended and starts there for one second.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Installing into a PostgreSQL database, by psql and by the one-file installer, and out of it."""
+"""Installing on PostgreSQL with psql and with the single-file installer, and uninstalling."""
 
 from __future__ import annotations
 

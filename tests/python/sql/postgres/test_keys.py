@@ -1,4 +1,4 @@
-"""What keys and pauses cost on PostgreSQL: nothing where there are none, little where many are."""
+"""On PostgreSQL, keys and pauses cost nothing when unused, and little when there are many."""
 
 from __future__ import annotations
 

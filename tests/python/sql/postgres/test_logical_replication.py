@@ -1,4 +1,4 @@
-"""[sequences] A move by real logical replication, with and without the documented step."""
+"""[sequences] Moving a database by logical replication, with and without the documented step."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""[wake] on PostgreSQL: what a session that listens is told while another one makes the calls."""
+"""[wake] The notifications that a listening PostgreSQL session receives for each call."""
 
 from __future__ import annotations
 

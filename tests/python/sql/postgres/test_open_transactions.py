@@ -1,4 +1,4 @@
-"""[waits] One open transaction, whatever call it has made, stops neither claims nor enqueues."""
+"""[waits] An open transaction blocks neither claims nor enqueues, whichever call it has made."""
 
 import psycopg
 

@@ -1,4 +1,4 @@
-"""What calls cost on PostgreSQL, however many jobs there are or were when it counted them."""
+"""The cost of calls on PostgreSQL does not depend on the number of jobs or on stale statistics."""
 
 from __future__ import annotations
 

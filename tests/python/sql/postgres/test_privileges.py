@@ -1,4 +1,4 @@
-"""What real roles can do when they log in, and what a hostile one can't make of it."""
+"""What each login role is allowed to do, and that a hostile role cannot gain more."""
 
 from __future__ import annotations
 

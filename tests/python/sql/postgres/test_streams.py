@@ -1,6 +1,6 @@
-"""Streams on PostgreSQL beside other transactions: no event is missed, and none waited for.
+"""Streams on PostgreSQL with concurrent transactions: readers neither miss events nor block.
 
-Step by step: tests/sql/isolation/stream.spec
+tests/sql/isolation/stream.spec tests specific interleavings.
 """
 
 from __future__ import annotations

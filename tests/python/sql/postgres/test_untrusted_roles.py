@@ -1,4 +1,4 @@
-"""What somebody with few rights could lay in the way of an installer or a user with more."""
+"""Traps that an unprivileged role could set for the installer or for a more privileged user."""
 
 from __future__ import annotations
 

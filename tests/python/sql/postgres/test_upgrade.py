@@ -1,4 +1,4 @@
-"""[version] Installing over an earlier release: nothing is lost, and nobody loses rights."""
+"""[version] Upgrading PostgreSQL from an earlier release preserves all data and privileges."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""[version] Calls that are under way when PostgreSQL's schema is upgraded.
+"""[version] Calls that are in progress while the PostgreSQL schema is upgraded.
 
-They wait for the table of jobs inside a function of the old version, and go on in it afterwards.
+They wait for the job table's lock inside a function of the old version, and then resume in it.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
-"""Killed processes on SQLite, and copies made meanwhile: no job lost, twice, or half moved.
+"""Killing processes that use SQLite, or copying the file, never loses, duplicates or half-moves a
+job.
 
-KILLS=200 sets how many times the processes are killed.
+The environment variable KILLS sets the number of kills, for example KILLS=200.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""The doctor's remedies in the sqlite3 shell: given to it by a pipe, and typed at a terminal.
+"""The doctor's remedies work in the sqlite3 shell, both piped in and typed at a terminal.
 
-What it finds, row by row, is in tests/sql/sqlite/ops/doctor.sql.
+The findings themselves are tested in tests/sql/sqlite/ops/doctor.sql.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""The installer of SQLite, again, and on a SQLite that is too old.
+"""Installing on SQLite: repeated runs, failures, and SQLite versions that are too old.
 
-That is as SQLite itself tells its version; on one that is really too old: make matrix.
+The old versions are simulated here. `make matrix` tests a real old library.
 """
 
 from __future__ import annotations

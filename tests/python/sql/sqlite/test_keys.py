@@ -1,4 +1,4 @@
-"""What jobs with keys cost on SQLite, in steps: the same, however many there are."""
+"""The cost of jobs with keys on SQLite does not depend on how many there are."""
 
 from __future__ import annotations
 

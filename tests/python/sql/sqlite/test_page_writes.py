@@ -1,7 +1,7 @@
-"""What the calls write on SQLite: pages, as SQLite counts them.
+"""The number of pages that each call writes on SQLite.
 
-Each is one that the call cannot do without: the leaf of the job's row, of each index that the job
-leaves or enters, of the list of the last claim. A rollback journal adds the first page of the file.
+A call should write only the leaf pages of the job's row, of each index that the job enters or
+leaves, and of the list of last claimed jobs. A rollback journal adds the file's first page.
 """
 
 from __future__ import annotations

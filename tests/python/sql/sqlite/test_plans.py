@@ -1,6 +1,6 @@
-"""What the calls cost on SQLite: steps of its virtual machine, which count every row looked at.
+"""The cost of calls on SQLite, measured in virtual machine steps rather than in time.
 
-Never seconds, and no version of SQLite or shape of the statistics may change the answer.
+The results must hold for every SQLite version and for any planner statistics.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ import apsw
 import pytest
 
 from alkstore.engines.installers import installer
-from tests.python.helpers.sqlite_costs import STATISTICS, Counting
+from tests.python.helpers.sqlite_costs import STATISTICS, StepCounter
 
 # Jobs straight into storage: `n` runs from 1, and what a kind does not say is as for a ready job.
 STORE = """
@@ -48,7 +48,7 @@ CLAIMED = READY | {
 }
 
 
-class Database(Counting):
+class Database(StepCounter):
     def store(self, kind: dict[str, str], count: int, **columns: str) -> None:
         self.connection.execute(STORE.format(count=count, **kind | columns))
 

@@ -1,7 +1,7 @@
-"""Power cuts on SQLite: only what was synced is sure to be on the disk.
+"""Simulated power failures on SQLite, after which only synced writes are certain to be on disk.
 
-apsw lets us write down all that SQLite does to its files. From any first part of that, the disk
-after a power cut is made up: what was synced, and of the rest whatever chance leaves.
+The tests record SQLite's file operations with apsw. From a prefix of that record they build a disk
+image that has all synced writes and a random selection of the others.
 """
 
 from __future__ import annotations

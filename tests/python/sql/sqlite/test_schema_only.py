@@ -56,7 +56,7 @@ def failures(template):
     template.executescript(sqlite_tap.CLOCK.read_text())
     driver = sqlite_tap.STDLIB
     complaints = {
-        case.title: sqlite_tap.judge(
+        case.title: sqlite_tap.first_failure(
             case, sqlite_tap.run(driver, case.steps, driver.copy(template, "", ":memory:"))
         )
         for _, case in sqlite_tap.load(sqlite_tap.SUITE / name for name in SUITE)

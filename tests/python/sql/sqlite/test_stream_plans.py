@@ -1,4 +1,4 @@
-"""What the calls on streams cost on SQLite, at the end of a short stream and of a long one."""
+"""The cost of stream calls on SQLite, compared between a short stream and a long one."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.python.helpers.sqlite_costs import STATISTICS, Counting
+from tests.python.helpers.sqlite_costs import STATISTICS, StepCounter
 
 # The first ten events are those of stream t, of which consumer c has read five; all others are of
 # stream s, of which it has read all but ten.
@@ -29,7 +29,7 @@ def unread(stream: str, consumer: str) -> str:
     )
 
 
-class Streams(Counting):
+class Streams(StepCounter):
     def __init__(self, count: int) -> None:
         super().__init__()
         self.count = count

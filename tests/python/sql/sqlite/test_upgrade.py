@@ -1,4 +1,4 @@
-"""An SQLite file of an earlier release, brought to this one while others have it open."""
+"""Upgrading a SQLite file from an earlier release while other connections have it open."""
 
 from __future__ import annotations
 
