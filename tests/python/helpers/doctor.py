@@ -13,7 +13,7 @@ from tests.harness.server import Server
 _numbers = itertools.count(1)
 
 
-class Patient:
+class DoctorDatabase:
     """A database with alkstore, and a superuser's connection to it."""
 
     def __init__(self, server: Server) -> None:
@@ -28,7 +28,7 @@ class Patient:
         cursor = self.db.execute(sql.encode())
         return cursor.fetchall() if cursor.description else []
 
-    def ill(self) -> list[Any]:
+    def findings(self) -> list[Any]:
         """Return the doctor's findings, except the "wrong clock" that `wait` causes."""
         return self.run("SELECT * FROM alkstore.doctor WHERE finding <> 'wrong clock'")
 

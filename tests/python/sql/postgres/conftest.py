@@ -8,7 +8,7 @@ import pytest
 
 from tests.harness.server import Server
 from tests.python.conftest import Databases
-from tests.python.helpers.doctor import Patient
+from tests.python.helpers.doctor import DoctorDatabase
 from tests.python.helpers.postgres_costs import Session, fresh_session
 
 
@@ -41,7 +41,7 @@ def doctor_server() -> Iterator[Server]:
 
 
 @pytest.fixture
-def patient(doctor_server: Server) -> Iterator[Patient]:
-    patient = Patient(doctor_server)
-    yield patient
-    patient.close()
+def doctor_db(doctor_server: Server) -> Iterator[DoctorDatabase]:
+    doctor_db = DoctorDatabase(doctor_server)
+    yield doctor_db
+    doctor_db.close()

@@ -14,18 +14,18 @@ import pytest
 from psycopg import pq
 
 from tests.harness.server import Server
-from tests.python.helpers.doctor import Patient, behind
+from tests.python.helpers.doctor import DoctorDatabase, behind
 from tests.python.helpers.waiting import until
 
 
-def connect(patient: Patient, name: str = "") -> closing[psycopg.Connection]:
+def connect(doctor_db: DoctorDatabase, name: str = "") -> closing[psycopg.Connection]:
     """Somebody else's session, which may be ended by others."""
-    return closing(psycopg.connect(patient.url, autocommit=True, application_name=name))
+    return closing(psycopg.connect(doctor_db.url, autocommit=True, application_name=name))
 
 
-def test_a_slow_look_is_no_wrong_clock(patient: Patient) -> None:
+def test_a_slow_look_is_no_wrong_clock(doctor_db: DoctorDatabase) -> None:
     """[doctor]"""
-    patient.run("""
+    doctor_db.run("""
         SELECT alkstore.schedule('s', '@every 1h', 'q', '1');
         SELECT alkstore.subscribe('s', 'c'), alkstore.publish('s', '1');
         DO $$ BEGIN
@@ -34,27 +34,27 @@ def test_a_slow_look_is_no_wrong_clock(patient: Patient) -> None:
              SELECT c.* FROM (%s) c WHERE pg_sleep(3) IS NOT NULL',
             rtrim(pg_get_viewdef('alkstore.consumers'), ';'));
         END $$""")
-    assert patient.run("TABLE alkstore.doctor") == []
+    assert doctor_db.run("TABLE alkstore.doctor") == []
 
 
 # -- who holds the past ---------------------------------------------------------------------------
 
 
-def test_an_old_snapshot_comes_first(patient: Patient) -> None:
+def test_an_old_snapshot_comes_first(doctor_db: DoctorDatabase) -> None:
     """[doctor] And before a minute is over nothing is wrong, as during a short backup."""
-    patient.run("SELECT alkstore.enqueue('q', '1', delay_s => 300)")
-    with connect(patient, "report") as report:
+    doctor_db.run("SELECT alkstore.enqueue('q', '1', delay_s => 300)")
+    with connect(doctor_db, "report") as report:
         report.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
         report.execute("SELECT count(*) FROM alkstore.jobs")
         pid = report.info.backend_pid
-        patient.run("SELECT alkstore.acquire_lock('l', 'o', 1)")
+        doctor_db.run("SELECT alkstore.acquire_lock('l', 'o', 1)")
         began = f"SELECT xact_start FROM pg_stat_activity WHERE pid = {pid}"
-        patient.wait(60, since=began)
-        assert patient.ill() == []
-        patient.wait(601, since=began)
-        first, *others = patient.ill()
-        patient.wait(61, since=began)
-        [row] = patient.ill()
+        doctor_db.wait(60, since=began)
+        assert doctor_db.findings() == []
+        doctor_db.wait(601, since=began)
+        first, *others = doctor_db.findings()
+        doctor_db.wait(61, since=began)
+        [row] = doctor_db.findings()
         assert row == (
             "warning",
             "old snapshot",
@@ -66,72 +66,72 @@ def test_an_old_snapshot_comes_first(patient: Patient) -> None:
         )
         assert first == ("critical", *row[1:3], row[3].replace("61 seconds", "10 minutes"), row[4])
         assert [finding for _, finding, *_ in others] == ["no worker"]
-        assert f"|{pid}|" in patient.paste(row[4])
-        assert row in patient.ill()
-        patient.paste(behind(row[4]))
-        until(lambda: row not in patient.ill())
+        assert f"|{pid}|" in doctor_db.paste(row[4])
+        assert row in doctor_db.findings()
+        doctor_db.paste(behind(row[4]))
+        until(lambda: row not in doctor_db.findings())
 
 
-def test_a_long_transaction_may_have_a_young_snapshot(patient: Patient) -> None:
+def test_a_long_transaction_may_have_a_young_snapshot(doctor_db: DoctorDatabase) -> None:
     """[doctor] In READ COMMITTED each query has its own."""
-    with connect(patient) as reader:
+    with connect(doctor_db) as reader:
         reader.execute("BEGIN")
-        patient.run("SELECT pg_advisory_lock(1)")
+        doctor_db.run("SELECT pg_advisory_lock(1)")
         reader.pgconn.send_query(b"SELECT pg_advisory_lock(1)")
         it = f"FROM pg_stat_activity WHERE pid = {reader.info.backend_pid}"
-        until(lambda: patient.run(f"SELECT 1 {it} AND wait_event = 'advisory'"))
-        patient.wait(60, since=f"SELECT query_start {it}")
-        assert patient.run(f"SELECT xact_start < query_start {it}") == [(True,)]
-        assert patient.ill() == []
-        patient.run("""
+        until(lambda: doctor_db.run(f"SELECT 1 {it} AND wait_event = 'advisory'"))
+        doctor_db.wait(60, since=f"SELECT query_start {it}")
+        assert doctor_db.run(f"SELECT xact_start < query_start {it}") == [(True,)]
+        assert doctor_db.findings() == []
+        doctor_db.run("""
             DO $$ BEGIN
               FOR n IN 1..10001 LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP;
             END $$""")
-        assert [finding for _, finding, *_ in patient.ill()] == ["old snapshot"]
+        assert [finding for _, finding, *_ in doctor_db.findings()] == ["old snapshot"]
 
 
 def test_a_transaction_in_another_database_holds_the_past_once_it_has_written(
-    patient: Patient,
+    doctor_db: DoctorDatabase,
 ) -> None:
     """[doctor]"""
-    with closing(psycopg.connect(patient.server.url)) as other:
+    with closing(psycopg.connect(doctor_db.server.url)) as other:
         other.isolation_level = psycopg.IsolationLevel.REPEATABLE_READ
         other.execute("SELECT count(*) FROM pg_class")
-        patient.run("SELECT alkstore.acquire_lock('l', 'o', 1)")
-        patient.wait(61)
-        assert patient.ill() == []
+        doctor_db.run("SELECT alkstore.acquire_lock('l', 'o', 1)")
+        doctor_db.wait(61)
+        assert doctor_db.findings() == []
         other.execute("SELECT pg_current_xact_id()")
-        [(_, finding, subject, *_)] = patient.ill()
+        [(_, finding, subject, *_)] = doctor_db.findings()
         assert (finding, subject) == ("old snapshot", str(other.info.backend_pid))
 
 
-def test_a_prepared_transaction_holds_the_past(patient: Patient) -> None:
+def test_a_prepared_transaction_holds_the_past(doctor_db: DoctorDatabase) -> None:
     """[doctor]"""
-    patient.run("BEGIN; CREATE TABLE t (); PREPARE TRANSACTION 'forgotten'")
-    patient.wait(61, since="SELECT prepared FROM pg_prepared_xacts")
-    [row] = patient.ill()
+    doctor_db.run("BEGIN; CREATE TABLE t (); PREPARE TRANSACTION 'forgotten'")
+    doctor_db.wait(61, since="SELECT prepared FROM pg_prepared_xacts")
+    [row] = doctor_db.findings()
     assert row == (
         "warning",
         "old snapshot",
         "forgotten",
         "61 seconds without cleanup: a prepared transaction of role postgres in database "
-        f"{patient.name} keeps VACUUM from removing dead rows",
+        f"{doctor_db.name} keeps VACUUM from removing dead rows",
         "SELECT * FROM pg_prepared_xacts WHERE gid = 'forgotten';"
         "  -- to roll it back (or use COMMIT PREPARED): ROLLBACK PREPARED 'forgotten';",
     )
-    assert "|forgotten|" in patient.paste(row[4])
-    assert patient.ill() == [row]
-    patient.paste(behind(row[4]))
-    assert patient.ill() == []
+    assert "|forgotten|" in doctor_db.paste(row[4])
+    assert doctor_db.findings() == [row]
+    doctor_db.paste(behind(row[4]))
+    assert doctor_db.findings() == []
 
 
 @pytest.mark.parametrize("slot", ["", "SLOT standby_1"])
-def test_a_long_query_on_a_standby_holds_the_past(patient: Patient, slot: str) -> None:
+def test_a_long_query_on_a_standby_holds_the_past(doctor_db: DoctorDatabase, slot: str) -> None:
     """[doctor] It asks for its rows to be kept, by hot_standby_feedback."""
-    [(wal, xid)] = patient.run("""
+    [(wal, xid)] = doctor_db.run("""
         SELECT pg_current_wal_flush_lsn()::text, pg_current_xact_id()::text
         FROM pg_create_physical_replication_slot('standby_1', true)""")
-    url = f"{patient.url}?replication=true&application_name=standby_1"
+    url = f"{doctor_db.url}?replication=true&application_name=standby_1"
     standby = pq.PGconn.connect(url.encode())
     standby.exec_(f"START_REPLICATION {slot} {wal}".encode())
 
@@ -141,19 +141,19 @@ def test_a_long_query_on_a_standby_holds_the_past(patient: Patient, slot: str) -
 
     tell(int(xid))
     until(
-        lambda: patient.run("""
+        lambda: doctor_db.run("""
             SELECT 1 FROM pg_replication_slots WHERE xmin IS NOT NULL
             UNION ALL SELECT 1 FROM pg_stat_replication WHERE backend_xmin IS NOT NULL""")
     )
-    assert patient.ill() == []
-    patient.run("""
+    assert doctor_db.findings() == []
+    doctor_db.run("""
         CREATE TEMPORARY TABLE t (i int);
         DO $$ BEGIN
           FOR n IN 1..100001 LOOP
             BEGIN INSERT INTO t VALUES (n); EXCEPTION WHEN division_by_zero THEN END;
           END LOOP;
         END $$""")
-    assert patient.ill() == [
+    assert doctor_db.findings() == [
         (
             "warning",
             "old snapshot",
@@ -165,33 +165,33 @@ def test_a_long_query_on_a_standby_holds_the_past(patient: Patient, slot: str) -
         )
     ]
     tell(0)  # the query has ended
-    until(lambda: patient.ill() == [])
+    until(lambda: doctor_db.findings() == [])
     standby.finish()
-    until(lambda: patient.run("SELECT 1 FROM pg_replication_slots WHERE NOT active"))
-    patient.run("SELECT pg_drop_replication_slot('standby_1')")
+    until(lambda: doctor_db.run("SELECT 1 FROM pg_replication_slots WHERE NOT active"))
+    doctor_db.run("SELECT pg_drop_replication_slot('standby_1')")
 
 
-def test_a_standby_that_is_gone_holds_the_past(patient: Patient) -> None:
+def test_a_standby_that_is_gone_holds_the_past(doctor_db: DoctorDatabase) -> None:
     """[doctor] It has asked for its rows to be kept, by hot_standby_feedback."""
-    [(wal, xid)] = patient.run("""
+    [(wal, xid)] = doctor_db.run("""
         SELECT pg_current_wal_flush_lsn()::text, pg_current_xact_id()::text
         FROM pg_create_physical_replication_slot('standby_1', true)""")
-    standby = pq.PGconn.connect(f"{patient.url}?replication=true".encode())
+    standby = pq.PGconn.connect(f"{doctor_db.url}?replication=true".encode())
     assert (
         standby.exec_(f"START_REPLICATION SLOT standby_1 {wal}".encode()).status
         == pq.ExecStatus.COPY_BOTH
     )
     standby.put_copy_data(b"h" + struct.pack("!qIIII", 0, int(xid), 0, 0, 0))
     standby.flush()
-    until(lambda: patient.run("SELECT 1 FROM pg_replication_slots WHERE xmin IS NOT NULL"))
-    assert patient.ill() == []
+    until(lambda: doctor_db.run("SELECT 1 FROM pg_replication_slots WHERE xmin IS NOT NULL"))
+    assert doctor_db.findings() == []
     standby.finish()
-    until(lambda: patient.run("SELECT 1 FROM pg_replication_slots WHERE NOT active"))
+    until(lambda: doctor_db.run("SELECT 1 FROM pg_replication_slots WHERE NOT active"))
 
-    known = patient.db.info.server_version >= 170000
+    known = doctor_db.db.info.server_version >= 170000
     since = "inactive_since" if known else "clock_timestamp()"
-    patient.wait(61, since=f"SELECT {since} FROM pg_replication_slots")
-    [row] = patient.ill()
+    doctor_db.wait(61, since=f"SELECT {since} FROM pg_replication_slots")
+    [row] = doctor_db.findings()
     assert row == (
         "warning",
         "old snapshot",
@@ -201,30 +201,33 @@ def test_a_standby_that_is_gone_holds_the_past(patient: Patient) -> None:
         "SELECT * FROM pg_replication_slots WHERE slot_name = 'standby_1';"
         "  -- to drop the slot: SELECT pg_drop_replication_slot('standby_1');",
     )
-    assert "standby_1|" in patient.paste(row[4])
-    assert patient.ill() == [row]
-    patient.paste(behind(row[4]))
-    assert patient.ill() == []
+    assert "standby_1|" in doctor_db.paste(row[4])
+    assert doctor_db.findings() == [row]
+    doctor_db.paste(behind(row[4]))
+    assert doctor_db.findings() == []
 
 
 # -- tables, indexes, the server ------------------------------------------------------------------
 
 
-def test_dead_rows_are_told_when_nothing_holds_the_past(patient: Patient) -> None:
+def test_dead_rows_are_told_when_nothing_holds_the_past(doctor_db: DoctorDatabase) -> None:
     """[doctor]"""
-    with connect(patient) as holder:
+    with connect(doctor_db) as holder:
         holder.execute("BEGIN; CREATE TABLE t ()")
         pid = holder.info.backend_pid
-        patient.run("ALTER TABLE alkstore._job SET (autovacuum_enabled = off)")
-        patient.run("""
+        doctor_db.run("ALTER TABLE alkstore._job SET (autovacuum_enabled = off)")
+        doctor_db.run("""
             BEGIN;
             SELECT alkstore.enqueue_batch('q', ('[1' || repeat(',1', 200000) || ']')::json);
             ROLLBACK""")  # fmt: skip
-        patient.run("ANALYZE alkstore._job")  # which counts them at once
-        patient.wait(61, since=f"SELECT xact_start FROM pg_stat_activity WHERE pid = {pid}")
-        assert [finding for _, finding, *_ in patient.ill()] == ["old snapshot", "no autovacuum"]
-    until(lambda: [row[1] for row in patient.ill()] == ["no autovacuum", "bloated table"])
-    off, bloat = patient.ill()
+        doctor_db.run("ANALYZE alkstore._job")  # which counts them at once
+        doctor_db.wait(61, since=f"SELECT xact_start FROM pg_stat_activity WHERE pid = {pid}")
+        assert [finding for _, finding, *_ in doctor_db.findings()] == [
+            "old snapshot",
+            "no autovacuum",
+        ]
+    until(lambda: [row[1] for row in doctor_db.findings()] == ["no autovacuum", "bloated table"])
+    off, bloat = doctor_db.findings()
     assert bloat == (
         "warning",
         "bloated table",
@@ -232,8 +235,8 @@ def test_dead_rows_are_told_when_nothing_holds_the_past(patient: Patient) -> Non
         "the table has 200001 dead rows and 0 live rows",
         "VACUUM (ANALYZE) alkstore._job;",
     )
-    patient.paste(bloat[4])
-    until(lambda: patient.ill() == [off])  # before PostgreSQL 15 such counts take a while
+    doctor_db.paste(bloat[4])
+    until(lambda: doctor_db.findings() == [off])  # before PostgreSQL 15 such counts take a while
     assert off == (
         "critical",
         "no autovacuum",
@@ -241,20 +244,20 @@ def test_dead_rows_are_told_when_nothing_holds_the_past(patient: Patient) -> Non
         "autovacuum is off for this table, so dead rows accumulate and slow down claims",
         "ALTER TABLE alkstore._job RESET (autovacuum_enabled);",
     )
-    patient.paste(off[4])
-    assert patient.ill() == []
+    doctor_db.paste(off[4])
+    assert doctor_db.findings() == []
 
 
-def test_a_bloated_index_is_made_anew(patient: Patient) -> None:
+def test_a_bloated_index_is_made_anew(doctor_db: DoctorDatabase) -> None:
     """[doctor] Of pages with little in them, as many deletions leave them."""
-    patient.run("ALTER INDEX alkstore._job_ready SET (fillfactor = 10)")
-    patient.run("""
+    doctor_db.run("ALTER INDEX alkstore._job_ready SET (fillfactor = 10)")
+    doctor_db.run("""
         SELECT alkstore.enqueue_batch(repeat('q', 255), ('[1' || repeat(',1', 39999) || ']')::json);
         REINDEX INDEX alkstore._job_ready;
         ALTER INDEX alkstore._job_ready RESET (fillfactor)""")  # fmt: skip
-    patient.run("ANALYZE alkstore._job")
-    [row] = until(patient.ill)
-    size = patient.run("SELECT pg_size_pretty(pg_relation_size('alkstore._job_ready'))")[0][0]
+    doctor_db.run("ANALYZE alkstore._job")
+    [row] = until(doctor_db.findings)
+    size = doctor_db.run("SELECT pg_size_pretty(pg_relation_size('alkstore._job_ready'))")[0][0]
     assert row == (
         "warning",
         "bloated index",
@@ -262,18 +265,18 @@ def test_a_bloated_index_is_made_anew(patient: Patient) -> None:
         f"the index takes {size} for 40000 rows",
         "REINDEX INDEX CONCURRENTLY alkstore._job_ready;",
     )
-    patient.paste(row[4])
-    assert patient.ill() == []
+    doctor_db.paste(row[4])
+    assert doctor_db.findings() == []
 
 
-def test_what_an_interrupted_reindex_leaves(patient: Patient) -> None:
+def test_what_an_interrupted_reindex_leaves(doctor_db: DoctorDatabase) -> None:
     """[doctor]"""
     interrupt = """
         SELECT pg_cancel_backend(pid) FROM pg_stat_activity
         WHERE datname = current_database() AND wait_event_type = 'Lock'"""
-    with ThreadPoolExecutor(1) as pool, connect(patient) as holder:
+    with ThreadPoolExecutor(1) as pool, connect(doctor_db) as holder:
         holder.execute("BEGIN; LOCK TABLE alkstore._lock IN ROW EXCLUSIVE MODE")
-        reindex = pool.submit(patient.run, "REINDEX INDEX CONCURRENTLY alkstore._lock_pkey")
+        reindex = pool.submit(doctor_db.run, "REINDEX INDEX CONCURRENTLY alkstore._lock_pkey")
         until(lambda: holder.execute(interrupt).fetchall())
         with pytest.raises(psycopg.errors.QueryCanceled):
             reindex.result()
@@ -288,11 +291,11 @@ def test_what_an_interrupted_reindex_leaves(patient: Patient) -> None:
         detail,
         "DROP INDEX alkstore._lock_pkey_ccnew;",
     )
-    assert patient.ill() == [left]
-    patient.paste(left[4])
-    assert patient.ill() == []
+    assert doctor_db.findings() == [left]
+    doctor_db.paste(left[4])
+    assert doctor_db.findings() == []
     # As a crash in the same command's last steps would leave it.
-    patient.run(
+    doctor_db.run(
         "UPDATE pg_index SET indisvalid = false WHERE indexrelid = 'alkstore._job_due'::regclass"
     )
     ours = (
@@ -302,17 +305,17 @@ def test_what_an_interrupted_reindex_leaves(patient: Patient) -> None:
         detail,
         "REINDEX INDEX CONCURRENTLY alkstore._job_due;",
     )
-    assert patient.ill() == [ours]
-    patient.paste(ours[4])
-    assert patient.ill() == []
+    assert doctor_db.findings() == [ours]
+    doctor_db.paste(ours[4])
+    assert doctor_db.findings() == []
 
 
-def test_no_autovacuum_on_the_server(patient: Patient) -> None:
+def test_no_autovacuum_on_the_server(doctor_db: DoctorDatabase) -> None:
     """[doctor]"""
-    patient.run("ALTER SYSTEM SET autovacuum = off")
-    patient.run("SELECT pg_reload_conf()")
-    until(lambda: patient.ill())
-    [row] = patient.ill()
+    doctor_db.run("ALTER SYSTEM SET autovacuum = off")
+    doctor_db.run("SELECT pg_reload_conf()")
+    until(lambda: doctor_db.findings())
+    [row] = doctor_db.findings()
     assert row == (
         "critical",
         "no autovacuum",
@@ -321,22 +324,22 @@ def test_no_autovacuum_on_the_server(patient: Patient) -> None:
         "ALTER SYSTEM SET autovacuum = on;  -- then reload the configuration: SELECT "
         "pg_reload_conf();",
     )
-    patient.paste(row[4])
-    patient.paste(behind(row[4]))
-    until(lambda: not patient.ill())
+    doctor_db.paste(row[4])
+    doctor_db.paste(behind(row[4]))
+    until(lambda: not doctor_db.findings())
 
 
 def test_a_listener_that_fills_the_notify_queue() -> None:
     """[doctor] Of 512 kB; before PostgreSQL 17 it has 8 GB, whatever one says."""
     with Server(18, settings={"max_notify_queue_pages": "64"}) as server:
-        patient = Patient(server)
-        with connect(patient) as listener:
+        doctor_db = DoctorDatabase(server)
+        with connect(doctor_db) as listener:
             listener.execute("LISTEN news")
             listener.execute("BEGIN")
             listener.execute("SELECT 1")
             for n in range(10):
-                patient.run(f"SELECT pg_notify('news', '{n}' || repeat('x', 7000))")
-            [row] = patient.ill()
+                doctor_db.run(f"SELECT pg_notify('news', '{n}' || repeat('x', 7000))")
+            [row] = doctor_db.findings()
             assert row == (
                 "warning",
                 "notify queue",
@@ -347,14 +350,14 @@ def test_a_listener_that_fills_the_notify_queue() -> None:
                 "  -- to terminate a session, replace PID with its pid: SELECT "
                 "pg_terminate_backend(PID);",
             )
-            pid = patient.paste(row[4]).split("|")[2]
+            pid = doctor_db.paste(row[4]).split("|")[2]
             assert pid == str(listener.info.backend_pid)
             for n in range(30):
-                patient.run(f"SELECT pg_notify('news', '{n}' || repeat('x', 7000))")
-            assert [severity for severity, *_ in patient.ill()] == ["critical"]
-            patient.paste(behind(row[4]).replace("PID", pid))
-            until(lambda: not patient.ill())
-        patient.db.close()
+                doctor_db.run(f"SELECT pg_notify('news', '{n}' || repeat('x', 7000))")
+            assert [severity for severity, *_ in doctor_db.findings()] == ["critical"]
+            doctor_db.paste(behind(row[4]).replace("PID", pid))
+            until(lambda: not doctor_db.findings())
+        doctor_db.db.close()
 
 
 def test_doctor_is_estimated_too_cheap_for_jit_compilation(pg_url):

@@ -11,17 +11,19 @@ from psycopg.sql import SQL, Identifier
 
 from alkstore.engines.installers import installer
 from tests.python.helpers.catalog import snapshot
-from tests.python.helpers.doctor import Patient
+from tests.python.helpers.doctor import DoctorDatabase
 
 
 @pytest.fixture
-def clerk(patient: Patient) -> Iterator[psycopg.Connection]:
+def clerk(doctor_db: DoctorDatabase) -> Iterator[psycopg.Connection]:
     """A role that may nothing, logged in."""
-    patient.run("CREATE ROLE clerk LOGIN")
-    with psycopg.connect(patient.url.replace("postgres@", "clerk@"), autocommit=True) as connection:
+    doctor_db.run("CREATE ROLE clerk LOGIN")
+    with psycopg.connect(
+        doctor_db.url.replace("postgres@", "clerk@"), autocommit=True
+    ) as connection:
         yield connection
-    patient.run("DROP OWNED BY clerk CASCADE")
-    patient.run("DROP ROLE clerk")
+    doctor_db.run("DROP OWNED BY clerk CASCADE")
+    doctor_db.run("DROP ROLE clerk")
 
 
 SHORT_SIGHT = (
@@ -34,33 +36,35 @@ SHORT_SIGHT = (
 )
 
 
-def test_a_viewer_of_a_fresh_installation(patient: Patient, clerk: psycopg.Connection) -> None:
+def test_a_viewer_of_a_fresh_installation(
+    doctor_db: DoctorDatabase, clerk: psycopg.Connection
+) -> None:
     """[doctor] Nothing is wrong, but that he cannot see all."""
-    assert patient.run("TABLE alkstore.doctor") == []
-    patient.run("SELECT alkstore.grant_viewer('clerk')")
+    assert doctor_db.run("TABLE alkstore.doctor") == []
+    doctor_db.run("SELECT alkstore.grant_viewer('clerk')")
     assert clerk.execute("TABLE alkstore.doctor").fetchall() == [SHORT_SIGHT]
-    patient.paste(SHORT_SIGHT[4])
+    doctor_db.paste(SHORT_SIGHT[4])
     assert clerk.execute("TABLE alkstore.doctor").fetchall() == []
 
 
-def test_it_holds_up_nobody(patient: Patient) -> None:
+def test_it_holds_up_nobody(doctor_db: DoctorDatabase) -> None:
     """[doctor]"""
-    with patient.db.transaction():
-        patient.run("TABLE alkstore.doctor")
-        modes = patient.run("""
+    with doctor_db.db.transaction():
+        doctor_db.run("TABLE alkstore.doctor")
+        modes = doctor_db.run("""
             SELECT DISTINCT mode FROM pg_locks
             WHERE locktype = 'relation' AND pid = pg_backend_pid()""")
         assert modes == [("AccessShareLock",)]
-        xid = patient.run("SELECT pg_current_xact_id_if_assigned()")
+        xid = doctor_db.run("SELECT pg_current_xact_id_if_assigned()")
         assert xid == [(None,)]
 
 
 @pytest.mark.parametrize("schema", ["jobs", "Jobs-2 %s's $$"])
 def test_a_plain_owner_and_another_schema(
-    patient: Patient, clerk: psycopg.Connection, schema: str
+    doctor_db: DoctorDatabase, clerk: psycopg.Connection, schema: str
 ) -> None:
     """[doctor]"""
-    patient.run(f"GRANT CREATE ON DATABASE {patient.name} TO clerk")
+    doctor_db.run(f"GRANT CREATE ON DATABASE {doctor_db.name} TO clerk")
     clerk.execute("SELECT set_config('alkstore.schema', %s, false)", [schema])
     clerk.execute(installer("postgres").encode())
     doctor = SQL("TABLE {}").format(Identifier(schema, "doctor"))
@@ -78,7 +82,7 @@ def test_a_plain_owner_and_another_schema(
         "2 hours waiting in a paused queue: 1 job is ready to run",
         f"SELECT {name}.resume('q');",
     )
-    patient.paste(paused[4])
+    doctor_db.paste(paused[4])
     assert [row[1] for row in clerk.execute(doctor)] == ["no worker", "short sight"]
 
 
@@ -93,13 +97,13 @@ def test_a_plain_owner_and_another_schema(
     ],
 )
 def test_a_role_that_lacks_a_right(
-    patient: Patient, clerk: psycopg.Connection, kind: str, right: str, severity: str
+    doctor_db: DoctorDatabase, clerk: psycopg.Connection, kind: str, right: str, severity: str
 ) -> None:
     """[doctor]"""
-    patient.run(f"SELECT alkstore.grant_{kind}('clerk')")
-    assert patient.ill() == []
-    patient.run(f"REVOKE ALL ON {right} FROM clerk")
-    [row] = patient.ill()
+    doctor_db.run(f"SELECT alkstore.grant_{kind}('clerk')")
+    assert doctor_db.findings() == []
+    doctor_db.run(f"REVOKE ALL ON {right} FROM clerk")
+    [row] = doctor_db.findings()
     name = right.rpartition(".")[2]
     remedy = f"SELECT alkstore.grant_{kind}('clerk');"
     assert row == (
@@ -109,16 +113,18 @@ def test_a_role_that_lacks_a_right(
         f"this {kind} role has no privilege on {name}",
         remedy,
     )
-    patient.paste(remedy)
-    assert patient.ill() == []
+    doctor_db.paste(remedy)
+    assert doctor_db.findings() == []
 
 
-def test_rights_that_were_granted_by_hand(patient: Patient, clerk: psycopg.Connection) -> None:
+def test_rights_that_were_granted_by_hand(
+    doctor_db: DoctorDatabase, clerk: psycopg.Connection
+) -> None:
     """[doctor] Few rights may be meant; but a view alone cannot be read."""
-    patient.run("GRANT USAGE ON SCHEMA alkstore TO clerk")
-    patient.run("GRANT EXECUTE ON FUNCTION alkstore.enqueue TO clerk")
-    assert patient.ill() == []
-    patient.run("GRANT SELECT ON alkstore.queue_stats TO clerk")
+    doctor_db.run("GRANT USAGE ON SCHEMA alkstore TO clerk")
+    doctor_db.run("GRANT EXECUTE ON FUNCTION alkstore.enqueue TO clerk")
+    assert doctor_db.findings() == []
+    doctor_db.run("GRANT SELECT ON alkstore.queue_stats TO clerk")
     with pytest.raises(psycopg.errors.InsufficientPrivilege, match="_now"):
         clerk.execute("SELECT * FROM alkstore.queue_stats")
     remedy = "SELECT alkstore.grant_viewer('clerk');"
@@ -126,7 +132,7 @@ def test_rights_that_were_granted_by_hand(patient: Patient, clerk: psycopg.Conne
         "_doctor_jobs, _now, _rights, activity, consumers, dead_jobs, doctor, jobs, locks, "
         "schedules, streams, version, workers"
     )
-    assert patient.ill() == [
+    assert doctor_db.findings() == [
         (
             "warning",
             "missing grants",
@@ -135,16 +141,16 @@ def test_rights_that_were_granted_by_hand(patient: Patient, clerk: psycopg.Conne
             remedy,
         )
     ]
-    patient.paste(remedy)
-    assert patient.ill() == []
+    doctor_db.paste(remedy)
+    assert doctor_db.findings() == []
     clerk.execute("SELECT * FROM alkstore.queue_stats")
 
 
-def test_what_everybody_may(patient: Patient) -> None:
+def test_what_everybody_may(doctor_db: DoctorDatabase) -> None:
     """[doctor]"""
-    patient.run("GRANT EXECUTE ON FUNCTION alkstore.cancel, alkstore.discard TO PUBLIC")
-    patient.run("GRANT SELECT ON alkstore._job TO PUBLIC")
-    calls, tables = patient.ill()
+    doctor_db.run("GRANT EXECUTE ON FUNCTION alkstore.cancel, alkstore.discard TO PUBLIC")
+    doctor_db.run("GRANT SELECT ON alkstore._job TO PUBLIC")
+    calls, tables = doctor_db.findings()
     assert calls == (
         "warning",
         "open to everybody",
@@ -154,24 +160,24 @@ def test_what_everybody_may(patient: Patient) -> None:
     )
     assert tables == (*calls[:2], "tables", "every role with USAGE on the schema can use _job",
         "REVOKE ALL ON ALL TABLES IN SCHEMA alkstore FROM PUBLIC;")  # fmt: skip
-    patient.paste(calls[4])
-    assert patient.ill() == [tables]
-    patient.paste(tables[4])
-    assert patient.ill() == []
+    doctor_db.paste(calls[4])
+    assert doctor_db.findings() == [tables]
+    doctor_db.paste(tables[4])
+    assert doctor_db.findings() == []
 
 
-def test_a_clock_that_a_test_has_left(patient: Patient) -> None:
+def test_a_clock_that_a_test_has_left(doctor_db: DoctorDatabase) -> None:
     """[doctor] The remedy makes the very function that was installed."""
-    before = snapshot(patient.db)
-    patient.wait(0, since="SELECT '2001-09-09 01:46:40Z'::timestamptz")
-    [(severity, finding, subject, detail, remedy)] = patient.run("TABLE alkstore.doctor")
+    before = snapshot(doctor_db.db)
+    doctor_db.wait(0, since="SELECT '2001-09-09 01:46:40Z'::timestamptz")
+    [(severity, finding, subject, detail, remedy)] = doctor_db.run("TABLE alkstore.doctor")
     assert (severity, finding, subject) == ("critical", "wrong clock", "_now")
     assert detail.startswith(
         "a test clock is installed: it returns 2001-09-09 01:46:40+00, but the server time is 2"
     )
-    patient.paste(remedy)
-    assert patient.run("TABLE alkstore.doctor") == []
-    assert snapshot(patient.db) == before
+    doctor_db.paste(remedy)
+    assert doctor_db.run("TABLE alkstore.doctor") == []
+    assert snapshot(doctor_db.db) == before
 
 
 # -- names that a producer chose ------------------------------------------------------------------
@@ -199,12 +205,12 @@ TROUBLES = {
 
 
 def test_no_name_gets_a_word_in(
-    patient: Patient, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    doctor_db: DoctorDatabase, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """[doctor]"""
     monkeypatch.chdir(tmp_path)  # a name has no place for a long path
     claim = "SELECT alkstore.claim(%s, 'w', 9)"
-    patient.wait(0)
+    doctor_db.wait(0)
     for name in EVIL:
         for statement in (
             "SELECT alkstore.enqueue(%s, '1')",
@@ -218,27 +224,27 @@ def test_no_name_gets_a_word_in(
             "SELECT alkstore.subscribe(%s, 'c')",
             "SELECT alkstore.publish(%s, '1')",
         ):
-            patient.db.execute(statement.encode(), [name])
-    patient.wait(10)
+            doctor_db.db.execute(statement.encode(), [name])
+    doctor_db.wait(10)
     for name in EVIL:
-        patient.db.execute(claim, [name])
-        patient.db.execute("SELECT alkstore.enqueue(%s, '1')", [name])
-    patient.wait(7200)
+        doctor_db.db.execute(claim, [name])
+        doctor_db.db.execute("SELECT alkstore.enqueue(%s, '1')", [name])
+    doctor_db.wait(7200)
 
-    found = patient.ill()
+    found = doctor_db.findings()
     for name in EVIL:
         assert {finding for _, finding, subject, *_ in found if subject == name} == TROUBLES
     for name in EVIL:
-        patient.db.execute("SELECT alkstore.pause(%s)", [name])
-    found += [row for row in patient.ill() if row[1] == "paused"]
+        doctor_db.db.execute("SELECT alkstore.pause(%s)", [name])
+    found += [row for row in doctor_db.findings() if row[1] == "paused"]
     assert len(found) == len(EVIL) * (len(TROUBLES) + 1)
 
     remedies = "\n".join(remedy for *_, remedy in found)
     assert len(remedies.splitlines()) == len(found)
     variables = ("-v", "evil='; CREATE TABLE evil (); --")
-    patient.paste(f"SET standard_conforming_strings = off;\n{remedies}", *variables)
+    doctor_db.paste(f"SET standard_conforming_strings = off;\n{remedies}", *variables)
     left = TROUBLES - {"unswept", "unpruned", "overdue schedule"}
-    assert {finding for _, finding, *_ in patient.ill()} == left
-    patient.paste(remedies, *variables)
-    assert patient.run("SELECT relname FROM pg_class WHERE relname = 'evil'") == []
+    assert {finding for _, finding, *_ in doctor_db.findings()} == left
+    doctor_db.paste(remedies, *variables)
+    assert doctor_db.run("SELECT relname FROM pg_class WHERE relname = 'evil'") == []
     assert not Path("evil").exists()

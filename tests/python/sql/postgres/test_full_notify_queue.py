@@ -9,15 +9,15 @@ import pytest
 from psycopg.errors import ProgramLimitExceeded
 
 from tests.harness.server import Server
-from tests.python.helpers.doctor import Patient
+from tests.python.helpers.doctor import DoctorDatabase
 from tests.python.helpers.waiting import until
 
 
 def test_wake_ups_are_skipped_until_there_is_room() -> None:
     """The queue has 512 kB here; before PostgreSQL 17 it always has 8 GB."""
     with Server(18, settings={"max_notify_queue_pages": "64"}) as server:
-        patient = Patient(server)
-        with closing(patient), psycopg.connect(patient.url, autocommit=True) as listener:
+        doctor_db = DoctorDatabase(server)
+        with closing(doctor_db), psycopg.connect(doctor_db.url, autocommit=True) as listener:
             listener.execute("LISTEN q")
             listener.execute("SELECT alkstore.wake_channel('q')")
             listener.execute("SELECT alkstore.wake_channel('__alkstore_stream_s')")
@@ -25,17 +25,17 @@ def test_wake_ups_are_skipped_until_there_is_room() -> None:
 
             def fill() -> None:
                 for _ in range(100):
-                    patient.run("SELECT alkstore.notify('news', to_json(repeat('x', 7000)))")
+                    doctor_db.run("SELECT alkstore.notify('news', to_json(repeat('x', 7000)))")
 
             with pytest.raises(ProgramLimitExceeded):
                 fill()
             with pytest.raises(ProgramLimitExceeded):
-                patient.run("SELECT alkstore.notify('news', '1')")
-            assert patient.run("SELECT alkstore.enqueue('q', '1')") == [(1,)]
-            patient.run("SELECT alkstore.publish('s', '1')")
-            assert patient.run("SELECT stream FROM alkstore.streams") == [("s",)]
+                doctor_db.run("SELECT alkstore.notify('news', '1')")
+            assert doctor_db.run("SELECT alkstore.enqueue('q', '1')") == [(1,)]
+            doctor_db.run("SELECT alkstore.publish('s', '1')")
+            assert doctor_db.run("SELECT stream FROM alkstore.streams") == [("s",)]
 
             listener.execute("COMMIT")
-            until(lambda: patient.run("SELECT pg_notification_queue_usage()") == [(0,)])
-            patient.run("SELECT alkstore.enqueue('q', '2')")
+            until(lambda: doctor_db.run("SELECT pg_notification_queue_usage()") == [(0,)])
+            doctor_db.run("SELECT alkstore.enqueue('q', '2')")
             assert [wake.channel for wake in listener.notifies(timeout=60, stop_after=1)] == ["q"]

@@ -12,7 +12,7 @@ import pytest
 import alkstore
 from tests.harness.server import Server
 from tests.python.documents.test_readme import ROOT
-from tests.python.helpers.doctor import Patient
+from tests.python.helpers.doctor import DoctorDatabase
 from tests.python.helpers.roles import Roles
 from tests.python.helpers.waiting import until
 
@@ -26,7 +26,7 @@ BEHIND = "SELECT severity, subject, remedy FROM alkstore.doctor WHERE finding = 
 
 
 @pytest.fixture(scope="module")
-def moved() -> Iterator[tuple[Patient, Patient]]:
+def moved() -> Iterator[tuple[DoctorDatabase, DoctorDatabase]]:
     """The old and the new database, after the subscription has ended."""
     settings = {
         "wal_level": "logical",
@@ -35,7 +35,7 @@ def moved() -> Iterator[tuple[Patient, Patient]]:
         "synchronous_commit": "on",
     }
     with Server(settings=settings) as server:
-        old, new = Patient(server), Patient(server)
+        old, new = DoctorDatabase(server), DoctorDatabase(server)
         old.run(BEFORE)
         old.run("SELECT alkstore.save_offset('s', 'billing', 3)")  # event 3 is still unread
         old.run("CREATE PUBLICATION move FOR ALL TABLES")
@@ -51,12 +51,12 @@ def moved() -> Iterator[tuple[Patient, Patient]]:
 
 
 @pytest.fixture
-def old(moved: tuple[Patient, Patient]) -> Patient:
+def old(moved: tuple[DoctorDatabase, DoctorDatabase]) -> DoctorDatabase:
     return moved[0]
 
 
 @pytest.fixture
-def new(moved: tuple[Patient, Patient], request: pytest.FixtureRequest) -> str:
+def new(moved: tuple[DoctorDatabase, DoctorDatabase], request: pytest.FixtureRequest) -> str:
     """The URL of a copy of the new database, for one test."""
     _, new = moved
     new.run(f"CREATE DATABASE {request.node.name} TEMPLATE {new.name}")
@@ -89,7 +89,7 @@ def test_without_the_step_no_event_is_lost(new: str) -> None:
         assert store.queue("q").enqueue({}, unique_key="b") == 1_000_003
 
 
-def test_the_documented_step(old: Patient, new: str) -> None:
+def test_the_documented_step(old: DoctorDatabase, new: str) -> None:
     page = (ROOT / "docs/operations/backups.md").read_text()
     [query] = re.findall(r"```sql\n([^`]*FROM pg_sequences[^`]*)```", page)
     with psycopg.connect(new, autocommit=True) as connection:

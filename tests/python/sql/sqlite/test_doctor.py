@@ -22,8 +22,8 @@ from tests.python.helpers.doctor import behind
 Shell = Callable[[Path, list[str]], str]
 
 
-class Patient:
-    """A database, in which a queue, a schedule or a stream of any name can fall ill."""
+class DoctorDatabase:
+    """A database in which tests cause problems for a queue, schedule or stream of any name."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -33,7 +33,7 @@ class Patient:
     def run(self, sql: str, *values: Any) -> list[Any]:
         return self.db.execute(sql, values).fetchall()
 
-    def ill(self) -> list[Any]:
+    def findings(self) -> list[Any]:
         return self.run("SELECT * FROM alkstore_doctor")
 
     def schema(self) -> list[Any]:
@@ -90,10 +90,10 @@ class Patient:
 
 
 @pytest.fixture
-def patient(tmp_path: Path) -> Iterator[Patient]:
-    patient = Patient(tmp_path / "app.db")
-    with closing(patient.db):
-        yield patient
+def doctor_db(tmp_path: Path) -> Iterator[DoctorDatabase]:
+    doctor_db = DoctorDatabase(tmp_path / "app.db")
+    with closing(doctor_db.db):
+        yield doctor_db
 
 
 def piped(path: Path, lines: list[str]) -> str:
@@ -169,54 +169,54 @@ def behind_them(remedies: list[str]) -> list[str]:
     return [sql for remedy in remedies if (sql := behind(remedy)).startswith("INSERT")]
 
 
-def test_the_remedies_mend(patient: Patient, shell: Shell) -> None:
+def test_the_remedies_mend(doctor_db: DoctorDatabase, shell: Shell) -> None:
     """[doctor] First the statements, then what stands behind them, then a worker."""
-    patient.neglect("q")
-    found = patient.ill()
+    doctor_db.neglect("q")
+    found = doctor_db.findings()
     assert [row[:4] for row in found] == [
         (severity, finding, before + "q", detail) for severity, finding, before, detail in TROUBLES
     ]
     remedies = [remedy for *_, remedy in found]
-    shell(patient.path, remedies)
-    rest = patient.ill()
+    shell(doctor_db.path, remedies)
+    rest = doctor_db.findings()
     gone = {"failing schedule", "overdue schedule", "unswept", "unpruned"}
     assert [row[1] for row in rest] == [row[1] for row in found if row[1] not in gone]
-    shell(patient.path, behind_them(remedies))
-    assert [row[1] for row in patient.ill()] == ["no worker"]
-    patient.run("INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9)")
-    assert patient.ill() == []
+    shell(doctor_db.path, behind_them(remedies))
+    assert [row[1] for row in doctor_db.findings()] == ["no worker"]
+    doctor_db.run("INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9)")
+    assert doctor_db.findings() == []
 
 
-def test_a_paused_queue_is_resumed(patient: Patient, shell: Shell) -> None:
+def test_a_paused_queue_is_resumed(doctor_db: DoctorDatabase, shell: Shell) -> None:
     """[doctor]"""
-    patient.set_back(9000)
-    patient.run("INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1')")
-    patient.run("INSERT INTO alkstore_pause(queue) VALUES ('q')")
-    patient.set_back(0)
-    [(severity, finding, subject, detail, remedy)] = patient.ill()
+    doctor_db.set_back(9000)
+    doctor_db.run("INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1')")
+    doctor_db.run("INSERT INTO alkstore_pause(queue) VALUES ('q')")
+    doctor_db.set_back(0)
+    [(severity, finding, subject, detail, remedy)] = doctor_db.findings()
     assert (severity, finding, subject, detail) == (
         "notice",
         "paused",
         "q",
         "2 hours waiting in a paused queue: 1 job is ready to run",
     )
-    shell(patient.path, [remedy])
-    assert [row[1] for row in patient.ill()] == ["no worker"]
+    shell(doctor_db.path, [remedy])
+    assert [row[1] for row in doctor_db.findings()] == ["no worker"]
 
 
-def test_a_clock_that_a_test_has_left(patient: Patient, shell: Shell) -> None:
+def test_a_clock_that_a_test_has_left(doctor_db: DoctorDatabase, shell: Shell) -> None:
     """[doctor] The remedy makes the very view that was installed."""
-    before = patient.schema()
-    patient.run("DROP VIEW __alkstore_clock")
-    patient.run("CREATE VIEW __alkstore_clock(now) AS SELECT 1000000000")
-    [(severity, finding, subject, detail, remedy)] = patient.ill()
+    before = doctor_db.schema()
+    doctor_db.run("DROP VIEW __alkstore_clock")
+    doctor_db.run("CREATE VIEW __alkstore_clock(now) AS SELECT 1000000000")
+    [(severity, finding, subject, detail, remedy)] = doctor_db.findings()
     assert (severity, finding, subject) == ("critical", "wrong clock", "__alkstore_clock")
     assert detail.startswith(
         "a test clock is installed: it returns 2001-09-09 01:46:40, but the system time is 2"
     )
-    shell(patient.path, [remedy])
-    assert patient.ill() == []
-    assert patient.schema() == before
+    shell(doctor_db.path, [remedy])
+    assert doctor_db.findings() == []
+    assert doctor_db.schema() == before
 
 
 # Each would make a table, or a file, or end the shell, if it took any of it for more than a name.
@@ -239,19 +239,21 @@ EVIL = [
 
 
 def test_no_name_gets_a_word_in(
-    patient: Patient, shell: Shell, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    doctor_db: DoctorDatabase, shell: Shell, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """[doctor]"""
     monkeypatch.chdir(tmp_path)  # a name has no place for a long path
     for name in EVIL:
-        patient.neglect(name)
-    before = patient.schema()
-    found = patient.ill()
+        doctor_db.neglect(name)
+    before = doctor_db.schema()
+    found = doctor_db.findings()
     assert len(found) == len(EVIL) * len(TROUBLES)
     remedies = [remedy for *_, remedy in found]
     assert [remedy for remedy in remedies if not remedy.isprintable()] == []
-    shell(patient.path, [*remedies, *behind_them(remedies)])
+    shell(doctor_db.path, [*remedies, *behind_them(remedies)])
     assert not Path("evil").exists()
-    assert patient.schema() == before
+    assert doctor_db.schema() == before
     # What needs no name in a comment has found the right ones.
-    assert {"unswept", "unpruned", "failing schedule"}.isdisjoint(row[1] for row in patient.ill())
+    assert {"unswept", "unpruned", "failing schedule"}.isdisjoint(
+        row[1] for row in doctor_db.findings()
+    )
