@@ -13,7 +13,7 @@ from alkstore.calls import ClaimRefused, WorkerLoad, postgres
 from tests.harness import front, releases
 from tests.harness.front import rows
 from tests.python.conftest import Databases
-from tests.python.front.target import CANNOT_HOLD, ROOM
+from tests.python.front.target import CANNOT_HOLD, DIRECTORY
 from tests.python.helpers.clock import Clock, after
 from tests.python.helpers.every_call import make_every_call
 from tests.python.helpers.outage import outage
@@ -184,7 +184,7 @@ def test_made_again_it_has_what_is_new(pg_url: str, shards: list[str], roles: Ro
 
 def test_what_is_said_not_to_hold_is_a_test() -> None:
     for file, name in CANNOT_HOLD:
-        assert f"def {name}(" in (ROOM.parent / file).read_text()
+        assert f"def {name}(" in (DIRECTORY.parent / file).read_text()
 
 
 BY_SUFFIX = """
