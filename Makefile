@@ -46,7 +46,7 @@ test: venv ## Run all tests on SQLite and a temporary PostgreSQL server (option:
 
 # Whole directories, so that new tests are included, without their slowest files.
 SLOW_TESTS := binding/test_locks.py calls/test_payload_limits.py binding/test_releases.py \
-	cli/test_dead.py cli/test_targets.py cli/test_work.py \
+	cli/test_revive_discard.py cli/test_database_selection.py cli/test_work.py \
 	worker/test_coroutines.py worker/test_rare_failures.py worker/test_interrupts.py worker/test_poison.py \
 	worker/test_process.py binding/test_scheduler.py
 QUICK_TESTS := $(addprefix tests/python/,binding calls target consume worker ops cli) $(addprefix --ignore=tests/python/,$(SLOW_TESTS))

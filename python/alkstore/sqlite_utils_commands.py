@@ -1,4 +1,4 @@
-"""The commands `sqlite-utils alkstore …`."""
+"""The `sqlite-utils alkstore` subcommands: install, enqueue, stats, jobs and dead."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ import sqlite_utils
 
 from .cli.durations import duration
 from .cli.json_lines import enqueue_lines
-from .cli.payloads import given_payload
-from .cli.times import timestamp
+from .cli.payloads import read_payload
+from .cli.timestamps import timestamp
 from .engines.installers import SCHEMA_VERSION
 from .errors import AlkstoreError
 from .store import open as open_store
@@ -34,7 +34,8 @@ def alkstore() -> None:
     """Manage alkstore, a durable job queue in the database"""
 
 
-@cache  # click takes the arguments off a function when it makes a command of it
+# click consumes a function's options when it creates the command, so this must run only once.
+@cache
 def commands() -> click.Group:
     # Not imported at the top: importing sqlite_utils.cli is what calls this function.
     from sqlite_utils.cli import output_options
@@ -58,27 +59,27 @@ def _parsed_option(
     return click.option(flag, callback=convert, metavar=metavar, help=help)
 
 
-_database = click.argument("path", type=click.Path(dir_okay=False))
-_existing = click.argument("path", type=click.Path(exists=True, dir_okay=False))
+_database_path = click.argument("path", type=click.Path(dir_okay=False))
+_existing_database_path = click.argument("path", type=click.Path(exists=True, dir_okay=False))
 
 
 @alkstore.command()
-@_database
+@_database_path
 def install(path: str) -> None:
     """Install or upgrade alkstore; safe to run again"""
-    found = run_installer(path, "alkstore", accept_data_loss=False)
-    if found.missing:
+    inspection = run_installer(path, "alkstore", accept_data_loss=False)
+    if inspection.missing:
         click.echo(f"repaired alkstore {SCHEMA_VERSION}")
-    elif found.version is None:
+    elif inspection.version is None:
         click.echo(f"installed alkstore {SCHEMA_VERSION}")
-    elif found.needs_install:
-        click.echo(f"upgraded alkstore from {found.version} to {SCHEMA_VERSION}")
+    elif inspection.needs_install:
+        click.echo(f"upgraded alkstore from {inspection.version} to {SCHEMA_VERSION}")
     else:
-        click.echo(f"already installed: alkstore {found.version}")
+        click.echo(f"already installed: alkstore {inspection.version}")
 
 
 @alkstore.command()
-@_existing
+@_existing_database_path
 @click.argument("queue")
 @click.argument("payload")
 @click.option("--lines", is_flag=True, help="Read JSON Lines and enqueue one job per line")
@@ -101,30 +102,30 @@ def enqueue(path: str, queue: str, payload: str, lines: bool, **options: Any) ->
             for job_id in enqueue_lines(store, store.queue(queue), payload, options):
                 click.echo(job_id)
         else:
-            click.echo(store.queue(queue).enqueue(given_payload(payload, store), **options))
+            click.echo(store.queue(queue).enqueue(read_payload(payload, store), **options))
 
 
-@_existing
+@_existing_database_path
 def stats(path: str, **output: Any) -> None:
     """Show the job counts of each queue"""
-    _show(path, "alkstore_queue_stats", None, output)
+    _print_view(path, "alkstore_queue_stats", None, output)
 
 
-@_existing
+@_existing_database_path
 @click.argument("queue", required=False)
 def jobs(path: str, queue: str | None, **output: Any) -> None:
     """List pending, running and dead jobs, optionally only those in QUEUE"""
-    _show(path, "alkstore_jobs", queue, output)
+    _print_view(path, "alkstore_jobs", queue, output)
 
 
-@_existing
+@_existing_database_path
 @click.argument("queue", required=False)
 def dead(path: str, queue: str | None, **output: Any) -> None:
     """List dead jobs with their last error, optionally only those in QUEUE"""
-    _show(path, "alkstore_dead_jobs", queue, output)
+    _print_view(path, "alkstore_dead_jobs", queue, output)
 
 
-def _show(path: str, view: str, queue: str | None, output: dict[str, Any]) -> None:
+def _print_view(path: str, view: str, queue: str | None, output: dict[str, Any]) -> None:
     from sqlite_utils.cli import query
 
     with closing(sqlite_utils.Database(path)) as database:

@@ -14,7 +14,7 @@ from .engines.sqlite.connections import install
 migrations = Migrations("alkstore")
 
 
-# The installer brings a transaction of its own.
+# The installer manages its own transaction.
 @migrations(name=SCHEMA_VERSION, transactional=False)
 def install_in(db: sqlite_utils.Database) -> None:
     install(db.conn)

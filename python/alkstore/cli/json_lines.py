@@ -1,4 +1,4 @@
-"""The option --lines: one job or event for each line, all or none, in constant memory."""
+"""The --lines option, which adds one job or event per line, atomically and in constant memory."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from ..outbox import Outbox
 from ..queue import Queue
 from ..store import Store
 from ..stream import Stream
-from .encoding import utf8_chunks
+from .input_encoding import utf8_chunks
 from .payloads import argument_hint, quoting_hint, too_large
 from .progress import Progress
 
@@ -32,7 +32,7 @@ MAX_LINES = 10_000_000
 MAX_BYTES = 2 << 30
 
 _BATCH_BYTES = 1 << 20  # a longer line is a batch by itself
-_IN_MEMORY = 1 << 20
+_IN_MEMORY = 1 << 20  # bytes of input to buffer before using a temporary file
 _BOM = "\ufeff".encode()
 _SPLIT_ARRAY = "to get one payload per element, pipe the input through jq -c '.[]'"
 
@@ -40,7 +40,7 @@ _SPLIT_ARRAY = "to get one payload per element, pipe the input through jq -c '.[
 def enqueue_lines(
     store: Store, jobs: Queue | Outbox, argument: str, options: Mapping[str, Any]
 ) -> Iterator[int]:
-    """Enqueue the lines of the argument, or of standard input for `-`. Yields the committed ids."""
+    """Enqueue the lines of the argument, or of standard input for `-`. Yields the committed IDs."""
     sql_options = jobs._options(**options)
     with id_spool() as job_ids:
 
@@ -60,6 +60,7 @@ def publish_lines(store: Store, stream: Stream, argument: str) -> None:
 def _send(
     store: Store, argument: str, send_batch: Callable[..., object], send_one: Callable[..., object]
 ) -> None:
+    """Validate the input, then pass it to `send_batch` in batches within one transaction."""
     with SpooledTemporaryFile(_IN_MEMORY) as lines:
         # All input is read first, so that a slow producer never keeps the transaction open.
         count = _copy(argument, lines, store.payload_limit())
@@ -80,8 +81,8 @@ def _send(
 
 def _copy(argument: str, lines: IO[bytes], limit: int) -> int:
     """Copy the input as UTF-8 with LF line ends, and check it. Returns the number of lines."""
-    given = argument.encode("utf-8", "surrogatepass")
-    source = sys.stdin.buffer if argument == "-" else BytesIO(given)
+    encoded = argument.encode("utf-8", "surrogatepass")
+    source = sys.stdin.buffer if argument == "-" else BytesIO(encoded)
     count = size = payloads = 0
     starts_with_array = False
     try:
@@ -159,7 +160,7 @@ def _invalid_line(
 
 
 def _batches(lines: IO[bytes]) -> Iterator[Batch]:
-    """The lines that are not blank, in batches of limited length and size."""
+    """Yield the lines that are not blank, in batches of limited length and size."""
     batch: Batch = {}
     size = 0
     for number, line in enumerate(lines, 1):
@@ -192,6 +193,7 @@ def _raise_for_refused_line(store: Store, batch: Batch, send_one: Callable[..., 
 
 
 def _is_shallow(text: str) -> bool:
+    """Return whether Python can parse the JSON, which suggests that it is not nested too deeply."""
     try:
         json.loads(text, parse_int=len)
     except (ValueError, RecursionError):

@@ -1,4 +1,4 @@
-"""The command line."""
+"""The entry point of the `alkstore` command: builds the parser and maps errors to exit statuses."""
 
 from __future__ import annotations
 
@@ -11,26 +11,13 @@ from collections.abc import Sequence
 from typing import NoReturn
 
 from .. import __version__
-from . import (
-    change,
-    dead,
-    doctor,
-    look,
-    metrics,
-    move,
-    schedules,
-    setup,
-    sql,
-    stats,
-    streams,
-    web,
-    work,
-)
-from .common import DEFAULT_SCHEMA, Misused, NotThere, add_url, complaint, explain_formats, failures
-from .output import escape_unencodable
+from .arguments import DEFAULT_SCHEMA, add_url, explain_formats
+from .commands import COMMAND_MODULES
+from .errors import NotFoundError, UsageError, expected_errors, format_error
+from .output_encoding import escape_unencodable
 from .payloads import QUOTING_HINT
 
-_STATUSES = """\
+_EPILOG = """\
 Run "alkstore COMMAND --help" for a command's options and examples.
 
 exit status:
@@ -60,26 +47,31 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except KeyboardInterrupt:
         return 128 + signal.SIGINT
     except OSError as error:
-        # Python would flush once more at the end.
+        # Python flushes standard output again at exit, which would fail with the same error.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
-        if not isinstance(error, BrokenPipeError):  # the reader has seen enough, as `head` does
+        # A broken pipe is normal when the reader is a program such as `head`.
+        if not isinstance(error, BrokenPipeError):
             print(f"alkstore: cannot write the output: {error.strerror}", file=sys.stderr)
         return 1
     except Exception as error:
-        if not isinstance(error, failures()):
+        if not isinstance(error, expected_errors()):
             raise
-        print(complaint(error, options), file=sys.stderr)
-        return 2 if isinstance(error, Misused) else 3 if isinstance(error, NotThere) else 1
+        print(format_error(error, options), file=sys.stderr)
+        return 2 if isinstance(error, UsageError) else 3 if isinstance(error, NotFoundError) else 1
     return 0
 
 
 def _replace_closed_streams() -> None:
-    """By the null device, for us and for what we start; a closed stream is None in Python."""
+    """Open the null device for each closed standard stream, which Python sets to None.
+
+    Child processes inherit the replacement.
+    """
     for name, mode in (("stdin", "r"), ("stdout", "w"), ("stderr", "w")):
         if getattr(sys, name) is None:
-            number = os.open(os.devnull, os.O_RDWR)  # the least that is free: the one closed
-            os.set_inheritable(number, True)
-            setattr(sys, name, os.fdopen(number, mode, closefd=False))
+            # os.open returns the lowest free descriptor, which is that of the closed stream.
+            descriptor = os.open(os.devnull, os.O_RDWR)
+            os.set_inheritable(descriptor, True)
+            setattr(sys, name, os.fdopen(descriptor, mode, closefd=False))
 
 
 def parser() -> argparse.ArgumentParser:
@@ -87,7 +79,7 @@ def parser() -> argparse.ArgumentParser:
     parser = _Parser(
         prog="alkstore",
         description="Manage alkstore, a durable job queue in PostgreSQL or SQLite.",
-        epilog=_STATUSES,
+        epilog=_EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,
         allow_abbrev=False,
     )
@@ -95,23 +87,8 @@ def parser() -> argparse.ArgumentParser:
     add_url(parser)
     parser.set_defaults(url=None, schema=DEFAULT_SCHEMA)
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
-    groups = (
-        sql,
-        setup,
-        work,
-        doctor,
-        stats,
-        web,
-        look,
-        change,
-        dead,
-        schedules,
-        streams,
-        metrics,
-        move,
-    )
-    for group in groups:
-        group.add(commands)
+    for module in COMMAND_MODULES:
+        module.register(commands)
     for command in commands.choices.values():
         explain_formats(command)
     return parser
@@ -119,7 +96,7 @@ def parser() -> argparse.ArgumentParser:
 
 class _Parser(argparse.ArgumentParser):
     def error(self, message: str) -> NoReturn:
-        """Without a URL that stands in a wrong place: it may hold a password."""
+        """Report a usage error, truncated at any URL or password so that no secret is printed."""
         message = re.sub(r"(://|password\s*=).*", r"\1…", message, flags=re.DOTALL)
         if re.match(r"unrecognized arguments: (?!-).*(?:[]}]|\w:(?!//))", message):
             message += f"; {QUOTING_HINT}"  # the shell has split a payload into several arguments

@@ -1,4 +1,4 @@
-"""A single payload from the command line or from standard input, which may be endless."""
+"""Reads and validates a single payload from an argument or from standard input."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from ..calls.arguments import RawJson
 from ..calls.json_syntax import EXTRA_TEXT, SyntaxProblem, syntax_problem
 from ..errors import InvalidPayload
 from ..store import Store
-from .encoding import utf8_chunks
+from .input_encoding import utf8_chunks
 
 QUOTING_HINT = """if the shell removed the quotes, put the JSON in single quotes: '{"to": 7}'"""
 
 
-def given_payload(argument: str, store: Store, *, offers_lines: bool = True) -> RawJson:
+def read_payload(argument: str, store: Store, *, offers_lines: bool = True) -> RawJson:
     """Return the JSON argument or, if that is `-`, standard input without its final line ending.
 
     offers_lines: whether the command has a --lines option that an error can suggest.
@@ -33,9 +33,11 @@ def given_payload(argument: str, store: Store, *, offers_lines: bool = True) -> 
 
 
 def _read(limit: int) -> str:
+    """Read standard input, stopping at the payload limit because the input may be endless."""
     data = bytearray()
     for chunk in utf8_chunks(sys.stdin.buffer):
         data += chunk
+        # Allow two bytes for a final CRLF, which is not part of the payload.
         if len(data) > limit + 2:
             break
     if data.endswith(b"\n"):
@@ -46,7 +48,7 @@ def _read(limit: int) -> str:
 
 
 def _is_json_lines(text: str, problem: SyntaxProblem) -> bool:
-    """Whether a complete value is followed by a line that holds another."""
+    """Return whether a complete value is followed by a line that holds another."""
     if problem.cause != EXTRA_TEXT:
         return False
     *_, second = text[: problem.position].rpartition("\n")
@@ -69,8 +71,8 @@ def quoting_hint(text: str) -> str | None:
     return None
 
 
-def too_large(what: str, limit: int) -> str:
+def too_large(subject: str, limit: int) -> str:
     return (
-        f"invalid_payload: {what} has more than {limit} bytes, the payload limit; store the data "
-        "elsewhere and pass a reference, or raise the limit with set_payload_limit"
+        f"invalid_payload: {subject} has more than {limit} bytes, the payload limit; store the "
+        "data elsewhere and pass a reference, or raise the limit with set_payload_limit"
     )

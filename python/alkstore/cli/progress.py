@@ -11,7 +11,8 @@ from typing import TypeVar
 
 T = TypeVar("T")
 
-_FIRST_S = 0.5  # a command that ends sooner shows nothing
+# A command that finishes within this time shows no progress.
+_FIRST_S = 0.5
 _EVERY_S = 0.1
 
 

@@ -13,8 +13,10 @@ from contextlib import suppress
 from difflib import get_close_matches
 
 from ..calls.arguments import queue_argument
-from ..ops.text import printable
-from .common import as_given, failures, queue_name, views, what
+from ..ops.formatting import printable
+from .database import open_views
+from .errors import expected_errors
+from .queue_names import describe_queue, queue_as_arguments, queue_name
 
 _RECORDED_QUEUES = """
 SELECT queue FROM alkstore.workers UNION SELECT queue FROM alkstore.activity
@@ -22,7 +24,9 @@ UNION SELECT queue FROM alkstore.schedules"""
 _HAS_JOBS = "SELECT 1 FROM alkstore.jobs WHERE queue = %s LIMIT 1"
 # A sample, so that a suggestion does not cost a scan of a large backlog.
 _QUEUES_WITH_JOBS = "SELECT DISTINCT queue FROM (SELECT queue FROM alkstore.jobs LIMIT 100000) j"
-_SIMILARITY = 0.75  # two swapped letters in a name of four
+# The lowest difflib ratio that counts as similar. A four-letter name with two swapped letters has
+# exactly this ratio.
+_SIMILARITY = 0.75
 
 
 def warn_if_unknown_queue(options: argparse.Namespace, *, always: bool = False) -> None:
@@ -31,35 +35,38 @@ def warn_if_unknown_queue(options: argparse.Namespace, *, always: bool = False) 
     always: also warn if no name is similar.
     """
     queue = queue_name(options)
-    with suppress(*failures()):
-        with views(options) as view:
-            known = {name for (name,) in view.rows(_RECORDED_QUEUES, ())}
-            if queue in known or [*view.rows(_HAS_JOBS, (queue,))]:
+    with suppress(*expected_errors()):
+        with open_views(options) as views:
+            known = {name for (name,) in views.rows(_RECORDED_QUEUES, ())}
+            if queue in known or [*views.rows(_HAS_JOBS, (queue,))]:
                 return
-            known.update(name for (name,) in view.rows(_QUEUES_WITH_JOBS, ()))
+            known.update(name for (name,) in views.rows(_QUEUES_WITH_JOBS, ()))
         # An outbox is matched by its own name, so that a forgotten --outbox is noticed too.
         by_own_name = {own: name for name in sorted(known) for own in queue_argument(name).values()}
         match = _closest(options.queue, by_own_name)
         if match is not None:
-            suggestion = as_given(by_own_name[match])
+            suggestion = queue_as_arguments(by_own_name[match])
             if options.outbox and suggestion == match:
                 suggestion += " (without --outbox)"
-            _warn(f"{what(options)} has no jobs or workers; did you mean {suggestion}?")
+            _warn(f"{describe_queue(options)} has no jobs or workers; did you mean {suggestion}?")
         elif always:
-            _warn(f"{what(options)} has no jobs or workers; check the name with `alkstore stats`")
+            _warn(
+                f"{describe_queue(options)} has no jobs or workers; "
+                "check the name with `alkstore stats`"
+            )
 
 
 def warn_if_unknown_stream(options: argparse.Namespace) -> None:
     """Warn if the stream has no events or consumers and another stream has a similar name."""
-    with suppress(*failures()):
-        with views(options) as view:
-            known = {row["stream"] for row in view.streams()[1]}
+    with suppress(*expected_errors()):
+        with open_views(options) as views:
+            known = {row["stream"] for row in views.streams()[1]}
         if options.stream not in known and (match := _closest(options.stream, known)):
             _warn(f"stream {options.stream} has no events or consumers; did you mean {match}?")
 
 
 def is_interactive() -> bool:
-    """Whether a person is watching.
+    """Return whether standard error is a terminal.
 
     Commands for the worker role check names only then. That role cannot read the views, so each
     unattended run would leave a permission error in the server's log.

@@ -1,0 +1,11 @@
+"""Monitoring and administration code that the command line and the dashboard share.
+
+connections  opening an existing installation, and each engine's implementation of Views
+views        read-only queries on the public views
+dead_scan    scanning dead jobs in short statements
+bulk         batched revive, discard, sweep, trim and firing of schedules
+id_spool     a list of job IDs that spills to disk
+metrics      Prometheus metrics
+cache        sharing a query's result between concurrent requests
+formatting   tables, times, JSON and escaping
+"""

@@ -1,4 +1,4 @@
-"""Bulk operations of the command line and the dashboard. Each yields after every commit."""
+"""Batched operations for the command line and the dashboard, which yield after every commit."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from ..store import Store
 from .views import Views
 
 
-def each(store: Store, call: str, queue: str, job_ids: Iterable[int]) -> Iterator[int]:
+def revive_or_discard(store: Store, call: str, queue: str, job_ids: Iterable[int]) -> Iterator[int]:
     """Revive or discard dead jobs. Yields how many jobs of each batch were still dead."""
     _check_name(store, queue)
     return batches.each(store._calls, store._engine.execute, call, queue, job_ids)
@@ -29,26 +29,27 @@ def trim(store: Store, stream: str, event_offset: int | None) -> Iterator[int]:
     )
 
 
-def fire(store: Store, views: Views) -> Iterator[int]:
+def fire_schedules(store: Store, views: Views) -> Iterator[int]:
     """Fire the schedules that are due now. Yields how many jobs each batch enqueued.
 
     Schedules that fail, or that become due again in the meantime, do not keep the loop running.
     """
-    began, overdue = views.now(), None
+    started_at, overdue = views.now(), None
 
     def batch(n: int) -> tuple[int, int]:
-        """Returns the number of jobs, and n if there may be more to fire, else 0."""
+        """Return the number of jobs enqueued, and n if more may be due or else 0."""
         nonlocal overdue
         fired = store.fire_schedules(n=n)
-        if any(job.boundary.timestamp() <= began for job in fired):
+        if any(job.boundary.timestamp() <= started_at for job in fired):
             return len(fired), n
         # A schedule with a unique_key can advance without a job, which only the view shows.
-        before, overdue = overdue, views.schedules_due(began)
+        before, overdue = overdue, views.schedules_due(started_at)
         return len(fired), 0 if overdue in (0, before) else n
 
     return (jobs for jobs, _ in batches.in_batches(store._calls, batch, lambda result: result[1]))
 
 
 def _check_name(store: Store, queue: str) -> None:
+    """Raise InvalidName if the binding would reject the name of this queue or outbox."""
     [(kind, name)] = queue_argument(queue).items()
     getattr(store, kind)(name)

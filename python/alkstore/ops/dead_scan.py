@@ -1,7 +1,7 @@
-"""Reading all dead jobs in short statements, so that none exceeds a statement_timeout.
+"""Reads all dead jobs in short statements, so that none exceeds a statement_timeout.
 
-Dead jobs are indexed by id, not by queue or error. A filter with a LIMIT could therefore read the
-whole table to find one match. Instead, each statement filters one range of ids.
+Dead jobs are indexed by ID, not by queue or error. A filter with a LIMIT could therefore read the
+whole table to find one match. Instead, each statement filters one range of IDs.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class ErrorGroup(NamedTuple):
     jobs: int
     first_at: int
     last_at: int
-    job_id: int  # the highest
+    job_id: int  # the highest ID in the group
 
 
 def retrying(query: Query) -> Query:
@@ -55,7 +55,7 @@ def retrying(query: Query) -> Query:
 
 
 def id_ranges(query: Query, *, is_postgres: bool) -> Iterator[tuple[int, int]]:
-    """Ascending ranges `after < job_id <= last` that each contain one batch of dead jobs."""
+    """Yield ascending ranges `after < job_id <= last` that each contain one batch of dead jobs."""
     # A router's views fetch all rows of all shards for every statement, so it gets a single range.
     if is_postgres and [*query(_IS_ROUTER, ())] == [(True,)]:
         yield 0, _LAST_ID
@@ -87,5 +87,5 @@ def largest_groups(parts: Iterable[Sequence[Any]], limit: int) -> list[ErrorGrou
 
 
 def _encoded(queue: str) -> bytes:
-    """On SQLite a queue name may be invalid UTF-8, which the driver cannot bind as text."""
+    """Encode a queue name. On SQLite it may be invalid UTF-8, which cannot be bound as text."""
     return queue.encode("utf-8", "surrogatepass")

@@ -1,4 +1,4 @@
-"""A list of job ids that can be longer than memory allows."""
+"""A list of job IDs that can be longer than memory allows."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from itertools import islice
 from tempfile import SpooledTemporaryFile
 from typing import IO
 
-_CHUNK = 1000  # ids
+_CHUNK = 1000  # IDs
 _ID_BYTES = array("q").itemsize
 _IN_MEMORY = 1 << 20  # bytes
 
 
 class IdSpool:
-    """Job ids in the order in which they were added. Add all ids before iterating."""
+    """Job IDs in the order in which they were added. Add all IDs before iterating."""
 
     def __init__(self, file: IO[bytes]) -> None:
         self._file = file
@@ -39,6 +39,6 @@ class IdSpool:
 
 @contextmanager
 def id_spool() -> Iterator[IdSpool]:
-    """An empty spool for the block. It moves to a temporary file when it exceeds 1 MiB."""
+    """Create an empty spool, which moves to a temporary file when it exceeds 1 MiB."""
     with SpooledTemporaryFile(_IN_MEMORY) as file:
         yield IdSpool(file)

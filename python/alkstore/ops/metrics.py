@@ -16,14 +16,15 @@ from prometheus_client.core import (
 )
 from prometheus_client.registry import Collector
 
-from .views import COUNTS, NOTHING, Row, Views
+from .views import COUNTS, EMPTY_STATS, Row, Views
 
-# Upper bounds of buckets, as n of 2^n ms. Always the same, or quantiles over time would be wrong.
-_WAITED = range(9, 25)  # 0.5 s, for waits are known in whole seconds, to 4.7 hours
-_TOOK = range(23)  # 1 ms to 1.2 hours
+# The upper bounds of the histogram buckets, as exponents n of 2^n ms. They are fixed, because
+# quantiles over time would be wrong if the buckets changed between scrapes.
+_WAIT_BUCKETS = range(9, 25)  # 0.5 s to 4.7 hours; waits are measured in whole seconds
+_RUN_TIME_BUCKETS = range(23)  # 1 ms to 1.2 hours
 
 
-class Metrics(Collector):
+class MetricsCollector(Collector):
     """A collector for a prometheus-client registry. It calls `read` on every scrape."""
 
     def __init__(self, read: Callable[[], Iterable[Metric]]) -> None:
@@ -33,7 +34,7 @@ class Metrics(Collector):
         return self._read()
 
 
-def metrics(views: Views) -> list[Metric]:
+def read_metrics(views: Views) -> list[Metric]:
     """Return all metrics, read from a single snapshot of the database."""
     with views.snapshot():
         now, queues = views.stats()
@@ -41,12 +42,12 @@ def metrics(views: Views) -> list[Metric]:
         _, activity = views.activity()
         _, streams = views.streams()
         _, findings = views.findings()
-    # A queue that holds nothing any more keeps its series.
-    stats = {row["queue"]: NOTHING for row in activity} | {row["queue"]: row for row in queues}
+    # A queue that is now empty keeps its time series, with zeros.
+    stats = {row["queue"]: EMPTY_STATS for row in activity} | {row["queue"]: row for row in queues}
     kinds = Counter((row["severity"], row["finding"]) for row in findings)
     return [
-        *_present(now, stats, workers),
-        *_ended(activity),
+        *_queue_gauges(now, stats, workers),
+        *_attempt_metrics(activity),
         _gauge(
             "alkstore_consumer_lag",
             "Number of stream events that the consumer has not read yet.",
@@ -62,15 +63,16 @@ def metrics(views: Views) -> list[Metric]:
     ]
 
 
-def without_counts(found: Iterable[Metric]) -> Iterator[Metric]:
+def without_counts(families: Iterable[Metric]) -> Iterator[Metric]:
     """Remove each histogram's _count, which OpenMetrics 1.0 does not allow without a _sum."""
-    for metric in map(copy, found):
+    for metric in map(copy, families):
         if metric.type == "histogram":
             metric.samples = [s for s in metric.samples if s.name != f"{metric.name}_count"]
         yield metric
 
 
-def _present(now: int, stats: dict[str, Row], workers: Sequence[Row]) -> Iterator[Metric]:
+def _queue_gauges(now: int, stats: dict[str, Row], workers: Sequence[Row]) -> Iterator[Metric]:
+    """Yield the gauges that describe the current state of each queue."""
     yield _gauge(
         "alkstore_jobs",
         "Number of jobs in the queue, by condition.",
@@ -89,18 +91,18 @@ def _present(now: int, stats: dict[str, Row], workers: Sequence[Row]) -> Iterato
         ("queue",),
         ((queue, row["workers"]) for queue, row in stats.items()),
     )
-    for column, name, says in (
+    for column, name, help_text in (
         ("handlers", "alkstore_handlers", "Number of jobs the workers can run concurrently."),
         ("busy", "alkstore_handlers_busy", "Number of jobs the workers are running."),
     ):
         sums = dict.fromkeys(stats, 0)
         for worker in workers:
             sums[worker["queue"]] += worker[column]
-        yield _gauge(name, says, ("queue",), sums.items())
+        yield _gauge(name, help_text, ("queue",), sums.items())
 
 
-def _ended(activity: Sequence[Row]) -> Iterator[Metric]:
-    """What the workers have told ever: these never fall."""
+def _attempt_metrics(activity: Sequence[Row]) -> Iterator[Metric]:
+    """Yield the counters and histograms of all attempts that workers have ever reported."""
     queues: dict[str, list[Row]] = defaultdict(list)
     for row in activity:
         queues[row["queue"]].append(row)
@@ -109,37 +111,44 @@ def _ended(activity: Sequence[Row]) -> Iterator[Metric]:
     )
     for queue, rows in queues.items():
         for outcome in ("done", "retried", "failed"):
-            attempts.add_metric(_texts(queue, outcome), sum(row[outcome] for row in rows))
+            attempts.add_metric(_label_values(queue, outcome), sum(row[outcome] for row in rows))
     yield attempts
-    for column, bounds, name, says in (
-        ("waited", _WAITED, "alkstore_wait_seconds", "Time that jobs were ready before a claim."),
-        ("took", _TOOK, "alkstore_handler_seconds", "Handler run time per attempt."),
+    for column, bounds, name, help_text in (
+        (
+            "waited",
+            _WAIT_BUCKETS,
+            "alkstore_wait_seconds",
+            "Time that jobs were ready before a claim.",
+        ),
+        ("took", _RUN_TIME_BUCKETS, "alkstore_handler_seconds", "Handler run time per attempt."),
     ):
-        histogram = HistogramMetricFamily(name, says, labels=("queue",))
+        histogram = HistogramMetricFamily(name, help_text, labels=("queue",))
         for queue, rows in queues.items():
             buckets = _buckets([row[column] for row in rows], bounds)
-            histogram.add_metric(_texts(queue), buckets, sum_value=None)
+            histogram.add_metric(_label_values(queue), buckets, sum_value=None)
             # The database stores no sum, and without one the client library omits the count.
-            [label] = _texts(queue)
+            [label] = _label_values(queue)
             histogram.add_sample(f"{name}_count", {"queue": label}, buckets[-1][1])
         yield histogram
 
 
 def _buckets(counts: Sequence[Sequence[int]], bounds: range) -> list[tuple[str, float]]:
-    """Histograms as one of Prometheus', of which each bucket has those below in it as well."""
-    below = [*accumulate(map(sum, zip_longest(*counts, fillvalue=0)))] or [0]
-    ends = [(str(2**n / 1000), below[min(n, len(below) - 1)]) for n in bounds]
-    return [*ends, ("+Inf", below[-1])]
+    """Merge histograms into Prometheus buckets, which are cumulative."""
+    cumulative = [*accumulate(map(sum, zip_longest(*counts, fillvalue=0)))] or [0]
+    buckets = [(str(2**n / 1000), cumulative[min(n, len(cumulative) - 1)]) for n in bounds]
+    return [*buckets, ("+Inf", cumulative[-1])]
 
 
-def _gauge(name: str, says: str, labels: Sequence[str], rows: Iterable[Sequence[Any]]) -> Metric:
-    """Each row has the labels, and then the value."""
-    gauge = GaugeMetricFamily(name, says, labels=labels)
+def _gauge(
+    name: str, help_text: str, labels: Sequence[str], rows: Iterable[Sequence[Any]]
+) -> Metric:
+    """Build a gauge from rows that each hold the label values followed by the sample's value."""
+    gauge = GaugeMetricFamily(name, help_text, labels=labels)
     for *names, value in rows:
-        gauge.add_metric(_texts(*names), value)
+        gauge.add_metric(_label_values(*names), value)
     return gauge
 
 
-def _texts(*names: str) -> list[str]:
-    """SQLite may hold text that is not UTF-8, and one such name must not stop all metrics."""
+def _label_values(*names: str) -> list[str]:
+    """Escape invalid UTF-8, which SQLite allows, so that one name cannot break a scrape."""
     return [name.encode("utf-8", "backslashreplace").decode() for name in names]

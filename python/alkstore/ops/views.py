@@ -16,8 +16,8 @@ Row: TypeAlias = dict[str, Any]
 
 COUNTS = ("ready", "delayed", "waiting", "processing", "lapsed", "expired", "dead")
 
-# What stats() has of a queue of which there is nothing.
-NOTHING: Row = {
+# The stats() row of a queue that has no jobs, workers or activity.
+EMPTY_STATS: Row = {
     **dict.fromkeys(COUNTS, 0),
     "oldest_ready_at": None,
     "paused": False,
@@ -25,8 +25,8 @@ NOTHING: Row = {
     "done_per_minute": 0,
 }
 
-# In the order of the contract.
-_COLUMNS = (
+# The columns of the jobs view, in the order of docs/contract.md.
+_JOB_COLUMNS = (
     *("job_id", "queue", "state", "payload", "priority", "attempts", "max_attempts"),
     *("visibility_timeout_s", "backoff_base_s", "dead_letter_retention_s", "worker_id"),
     *("created_at", "run_at", "expires_at", "claimed_at", "claim_expires_at"),
@@ -36,35 +36,37 @@ _SCHEDULE_COLUMNS = (
     *("name", "spec", "queue", "payload", "priority", "max_attempts", "expires_s", "next_run_at"),
     *("last_error", "created_at", "unique_key", "serial_key"),
 )
-_TEXTS = ("payload", "retry_error", "last_error")
-CUT = 1000  # characters: more than a table shows of a text
+_TEXT_COLUMNS = ("payload", "retry_error", "last_error")
+# Lists truncate payloads and errors to this many characters, which is more than a table shows.
+PREVIEW_CHARS = 1000
 
-# What tells one job from another in an error, and not one cause: times of the day, and ids, which
-# have digits and are longer than a status.
-DIFFERS = "[0-9]+(:[0-9]+)+|(?=[a-fA-F-]*[0-9])[0-9a-fA-F-]{4,}"
+# Matches the parts of an error that differ between jobs with the same cause: times of day and IDs.
+# An ID contains a digit and has at least four characters, so an HTTP status is not matched.
+VARIABLE_ERROR_PARTS = "[0-9]+(:[0-9]+)+|(?=[a-fA-F-]*[0-9])[0-9a-fA-F-]{4,}"
 
-_ALL = 2**63 - 1
+# The largest bigint, used as a LIMIT or an upper bound that excludes nothing.
+_MAX_BIGINT = 2**63 - 1
 _IN_RANGE = "job_id > %s AND job_id <= %s"
 
 _STREAM_COLUMNS = (
     *("stream", "first_offset", "last_offset", "first_published_at", "last_published_at"),
     *("consumer", "event_offset", "saved_at", "lag", "oldest_unread_at"),
 )
-_STREAMS = """
+_STREAMS_SOURCE = """
 (SELECT stream FROM alkstore.streams UNION SELECT stream FROM alkstore.consumers) names
 LEFT JOIN alkstore.streams USING (stream) LEFT JOIN alkstore.consumers USING (stream)
 ORDER BY stream, consumer"""
 
-_JOBS = """
+_JOBS_QUERY = """
 SELECT {now}, {columns}
 FROM (
-  SELECT {stored}, ({clock}) AS now FROM alkstore.jobs WHERE queue = %s AND {which}
+  SELECT {stored}, ({clock}) AS now FROM alkstore.jobs WHERE queue = %s AND {where}
   ORDER BY {order} LIMIT %s
 ) page
 ORDER BY {order}"""
 
-# First what a claim would take, in its order; then what becomes due, by when; then what waits for
-# its turn; then the expired.
+# Claimable jobs come first, in claim order. They are followed by delayed and running jobs in the
+# order in which they become due, then jobs blocked by their serial key, and finally expired jobs.
 _CLAIM_ORDER = """
   CASE condition
     WHEN 'ready' THEN 1 WHEN 'lapsed' THEN 1 WHEN 'waiting' THEN 3 WHEN 'expired' THEN 4 ELSE 2 END,
@@ -80,15 +82,16 @@ class Views(ABC):
     """
 
     connection: Any
-    clock: str  # the engine's query for the time now
-    version: str  # and for the version of the schema
-    instant: str  # what makes unix seconds of an instant
-    moment: str  # what makes an instant of unix seconds
-    position: str  # the function that finds a text in another
-    alike: str  # what a last_error has in common with those of the same cause
-    payload: str  # what a list selects as the payload
-    skipped = ""  # a column that a list does not take from the view
-    install = "alkstore install"  # the command that upgrades the schema
+    # Each engine's subclass provides these SQL fragments.
+    clock_sql: str  # a query for the current time
+    version_sql: str  # a query for the schema version
+    to_unix_sql: str  # converts the timestamp {} to Unix seconds
+    from_unix_sql: str  # converts a parameter in Unix seconds to a timestamp
+    find_function: str  # the function that finds a substring
+    error_group_sql: str  # last_error without the parts that vary between jobs
+    payload_sql: str  # the expression that job lists select as the payload
+    omitted_column = ""  # a column that job lists do not read from the view
+    install_command = "alkstore install"  # the command that upgrades the schema
 
     @abstractmethod
     def rows(self, sql: str, values: Sequence[Any]) -> Iterator[tuple[Any, ...]]:
@@ -99,7 +102,9 @@ class Views(ABC):
         """Run the queries in the block in one snapshot. Nested blocks share the outer one."""
 
     def now(self) -> int:
-        [(now,)] = self.rows(f"SELECT {self.instant.format('now')} FROM ({self.clock}) clock", ())
+        [(now,)] = self.rows(
+            f"SELECT {self.to_unix_sql.format('now')} FROM ({self.clock_sql}) clock", ()
+        )
         return int(now)
 
     def findings(self) -> tuple[int, list[Row]]:
@@ -108,14 +113,14 @@ class Views(ABC):
         If the schema and the package have different versions, that finding comes last.
         """
         columns = ("severity", "finding", "subject", "detail", "remedy")
-        now, found = self._all_of(columns, "alkstore.doctor")  # which has an order
-        [(schema,)] = self.rows(self.version, ())
-        return now, [*found, *_drift(schema, self.install)]
+        now, found = self._select(columns, "alkstore.doctor")  # already sorted
+        [(schema,)] = self.rows(self.version_sql, ())
+        return now, [*found, *_version_mismatch(schema, self.install_command)]
 
     def workers(self) -> tuple[int, list[Row]]:
         """Return one row per worker and queue, sorted by name. SQL: workers."""
         columns = ("worker_id", "queue", "seen_at", "handlers", "busy")
-        return self._all_of(columns, "alkstore.workers ORDER BY worker_id, queue")
+        return self._select(columns, "alkstore.workers ORDER BY worker_id, queue")
 
     def activity(self, minutes: int | None = None) -> tuple[int, list[Row]]:
         """Return the finished attempts per minute and queue. SQL: activity.
@@ -125,13 +130,13 @@ class Views(ABC):
         histograms: element n counts the durations below 2^n ms that no earlier element counts.
         """
         columns = ("minute", "queue", "workers", "done", "retried", "failed", "waited", "took")
-        which, values = "", []
+        where, values = "", []
         if minutes is not None:
-            which, values = f"WHERE minute > {self.moment}", [self.now() - 60 * minutes]
-        source = f"alkstore.activity {which} ORDER BY minute, queue"
-        now, rows = self._all_of(columns, source, values)
+            where, values = f"WHERE minute > {self.from_unix_sql}", [self.now() - 60 * minutes]
+        source = f"alkstore.activity {where} ORDER BY minute, queue"
+        now, rows = self._select(columns, source, values)
         for row in rows:
-            row |= {name: _counts(row[name]) for name in ("waited", "took")}
+            row |= {name: _parse_histogram(row[name]) for name in ("waited", "took")}
         return now, rows
 
     def stats(self) -> tuple[int, list[Row]]:
@@ -141,51 +146,55 @@ class Views(ABC):
         """
         columns = ("queue", *COUNTS, "oldest_ready_at", "paused")
         with self.snapshot():
-            now, held = self._all_of(columns, "alkstore.queue_stats")
+            now, counts = self._select(columns, "alkstore.queue_stats")
             _, workers = self.workers()
             _, activity = self.activity(2)
-        queues = {row["queue"]: {**NOTHING, **row, "paused": bool(row["paused"])} for row in held}
+        queues = {
+            row["queue"]: {**EMPTY_STATS, **row, "paused": bool(row["paused"])} for row in counts
+        }
         for worker in workers:
-            queues.setdefault(worker["queue"], dict(NOTHING))["workers"] += 1
+            queues.setdefault(worker["queue"], dict(EMPTY_STATS))["workers"] += 1
         for row in activity:
             if row["minute"] == now // 60 * 60 - 60:
-                queues.setdefault(row["queue"], dict(NOTHING))["done_per_minute"] = row["done"]
+                queues.setdefault(row["queue"], dict(EMPTY_STATS))["done_per_minute"] = row["done"]
         return now, [{"queue": name, **queues[name]} for name in sorted(queues)]
 
     def schedules(self) -> tuple[int, list[Row]]:
         """Return the schedules, sorted by name. SQL: schedules."""
-        return self._all_of(_SCHEDULE_COLUMNS, "alkstore.schedules ORDER BY name")
+        return self._select(_SCHEDULE_COLUMNS, "alkstore.schedules ORDER BY name")
 
     def schedules_due(self, at: int) -> int:
         """Count the schedules whose next run is at or before `at`. SQL: schedules."""
-        sql = f"SELECT count(*) FROM alkstore.schedules WHERE next_run_at <= {self.moment}"
+        sql = f"SELECT count(*) FROM alkstore.schedules WHERE next_run_at <= {self.from_unix_sql}"
         [(count,)] = self.rows(sql, (at,))
         return int(count)
 
     def locks(self) -> tuple[int, list[Row]]:
         """Return the locks that are currently held, sorted by name. SQL: locks."""
         columns = ("name", "owner", "acquired_at", "expires_at")
-        return self._all_of(columns, "alkstore.locks ORDER BY name")
+        return self._select(columns, "alkstore.locks ORDER BY name")
 
     def streams(self) -> tuple[int, list[Row]]:
         """Return one row per consumer, and one per stream that has no consumer.
 
         The rows are sorted by name. SQL: streams, consumers.
         """
-        return self._all_of(_STREAM_COLUMNS, _STREAMS)
+        return self._select(_STREAM_COLUMNS, _STREAMS_SOURCE)
 
-    def _all_of(
+    def _select(
         self, columns: Sequence[str], source: str, values: Sequence[Any] = ()
     ) -> tuple[int, list[Row]]:
-        special = {"payload": "CAST(payload AS text)", "minute": self.instant.format("minute")}
+        """Select the columns from `source`. Returns the database's current time and the rows."""
+        special = {"payload": "CAST(payload AS text)", "minute": self.to_unix_sql.format("minute")}
         selected = ", ".join(
-            self.instant.format(name) if name.endswith("_at") else special.get(name, name)
+            self.to_unix_sql.format(name) if name.endswith("_at") else special.get(name, name)
             for name in columns
         )
         with self.snapshot():
             found = self.rows(f"SELECT {selected} FROM {source}", values)
             rows = [dict(zip(columns, row, strict=True)) for row in found]
-            return self.now(), rows  # in this order, or something would be of the future
+            # The clock is read last, so that no row appears to be from the future.
+            return self.now(), rows
 
     def dead_errors(self, queue: str | None, limit: int) -> tuple[int, list[Row]]:
         """Group the dead jobs of one queue, or of all queues, by similar error, largest first.
@@ -194,14 +203,15 @@ class Views(ABC):
         and belong to `job_id`, the newest job of the group. SQL: dead_jobs.
         """
         sql = f"""
-            SELECT queue, {self.alike}, count(*), {self.instant.format("min(died_at)")},
-              {self.instant.format("max(died_at)")}, max(job_id)
+            SELECT queue, {self.error_group_sql}, count(*),
+              {self.to_unix_sql.format("min(died_at)")},
+              {self.to_unix_sql.format("max(died_at)")}, max(job_id)
             FROM alkstore.dead_jobs WHERE {_IN_RANGE} AND (queue = %s OR %s) GROUP BY 1, 2"""
         with self.snapshot():
             groups = largest_groups(self._scan_dead(self.rows, sql, queue, queue is None), limit)
             sql = f"""
-                SELECT queue, job_id, substr(last_error, 1, {CUT}),
-                  substr(CAST(payload AS text), 1, {CUT})
+                SELECT queue, job_id, substr(last_error, 1, {PREVIEW_CHARS}),
+                  substr(CAST(payload AS text), 1, {PREVIEW_CHARS})
                 FROM alkstore.dead_jobs
                 WHERE job_id IN ({", ".join(str(group.job_id) for group in groups) or "NULL"})"""
             newest = {
@@ -211,19 +221,24 @@ class Views(ABC):
             return self.now(), [g._asdict() | newest[g.queue, g.job_id] for g in groups]
 
     def dead_ids(
-        self, queue: str, error: str, before: int | None, *, alike: bool = False
+        self, queue: str, error: str, before: int | None, *, by_group: bool = False
     ) -> Iterator[int]:
         """Yield the IDs of jobs that died before `before` with `error` in their last_error.
 
-        With `alike`, `error` is the text of a group from dead_errors. The IDs are unique and
+        With `by_group`, `error` is the text of a group from dead_errors. The IDs are unique and
         ascending. SQL: dead_jobs.
         """
-        which = f"{self.alike} = %s" if alike else f"{self.position}(last_error, %s) > 0"
+        where = (
+            f"{self.error_group_sql} = %s"
+            if by_group
+            else f"{self.find_function}(last_error, %s) > 0"
+        )
         sql = f"""
             SELECT job_id FROM alkstore.dead_jobs
-            WHERE {_IN_RANGE} AND queue = %s AND {which} AND {self.instant.format("died_at")} < %s
+            WHERE {_IN_RANGE} AND queue = %s AND {where}
+              AND {self.to_unix_sql.format("died_at")} < %s
             ORDER BY job_id"""
-        before = _ALL if before is None else before
+        before = _MAX_BIGINT if before is None else before
         found = self._scan_dead(retrying(self.rows), sql, queue, error, before)
         return (job_id for (job_id,) in found)
 
@@ -239,14 +254,14 @@ class Views(ABC):
         return self._jobs("state <> 'dead'", _CLAIM_ORDER, whole, [queue], limit)
 
     def dead(
-        self, queue: str, limit: int | None, *, whole: bool, alike: str | None = None
+        self, queue: str, limit: int | None, *, whole: bool, group: str | None = None
     ) -> Generator[Row, None, None]:
-        """Yield dead jobs, newest first. `alike` selects a group from dead_errors. SQL: jobs."""
-        which, values = "state = 'dead'", [queue]
-        if alike is not None:
-            which += f" AND {self.alike} = %s"
-            values.append(alike)
-        return self._jobs(which, "died_at DESC, job_id DESC", whole, values, limit)
+        """Yield dead jobs, newest first. `group` selects one from dead_errors. SQL: jobs."""
+        where, values = "state = 'dead'", [queue]
+        if group is not None:
+            where += f" AND {self.error_group_sql} = %s"
+            values.append(group)
+        return self._jobs(where, "died_at DESC, job_id DESC", whole, values, limit)
 
     def job(self, queue: str, job_id: int) -> Row | None:
         """Return a live or dead job, or None if the queue has no job with that ID. SQL: jobs."""
@@ -254,30 +269,30 @@ class Views(ABC):
         return rows[0] if rows else None
 
     def _jobs(
-        self, which: str, order: str, whole: bool, values: Sequence[str], limit: int | None
+        self, where: str, order: str, whole: bool, values: Sequence[str], limit: int | None
     ) -> Generator[Row, None, None]:
-        sql = _JOBS.format(
-            now=self.instant.format("now"),
-            columns=", ".join(self._selected(column, whole) for column in _COLUMNS),
-            stored=", ".join(column for column in _COLUMNS if column != self.skipped),
-            clock=self.clock,
-            which=which,
+        sql = _JOBS_QUERY.format(
+            now=self.to_unix_sql.format("now"),
+            columns=", ".join(self._column_sql(column, whole) for column in _JOB_COLUMNS),
+            stored=", ".join(column for column in _JOB_COLUMNS if column != self.omitted_column),
+            clock=self.clock_sql,
+            where=where,
             order=order,
         )
-        for row in self.rows(sql, (*values, _ALL if limit is None else limit)):
-            yield dict(zip(("now", *_COLUMNS), row, strict=True))
+        for row in self.rows(sql, (*values, _MAX_BIGINT if limit is None else limit)):
+            yield dict(zip(("now", *_JOB_COLUMNS), row, strict=True))
 
-    def _selected(self, column: str, whole: bool) -> str:
+    def _column_sql(self, column: str, whole: bool) -> str:
         if column.endswith("_at"):
-            return self.instant.format(column)
-        if column not in _TEXTS:
+            return self.to_unix_sql.format(column)
+        if column not in _TEXT_COLUMNS:
             return column
-        text = self.payload if column == "payload" else column
-        return text if whole else f"substr({text}, 1, {CUT})"
+        text = self.payload_sql if column == "payload" else column
+        return text if whole else f"substr({text}, 1, {PREVIEW_CHARS})"
 
 
-def _drift(schema: str, install: str) -> Iterator[Row]:
-    """The finding that schema and package are of different versions, though they work together."""
+def _version_mismatch(schema: str, install: str) -> Iterator[Row]:
+    """Yield a finding if the schema and the package have different, but compatible, versions."""
     if schema != SCHEMA_VERSION:
         older = numbers(schema) < numbers(SCHEMA_VERSION)
         yield {
@@ -289,6 +304,6 @@ def _drift(schema: str, install: str) -> Iterator[Row]:
         }
 
 
-def _counts(histogram: Any) -> list[int]:
-    """SQLite has JSON text for it."""
+def _parse_histogram(histogram: Any) -> list[int]:
+    """Return a histogram as a list. SQLite stores it as JSON text."""
     return list(json.loads(histogram) if isinstance(histogram, str) else histogram)

@@ -1,6 +1,15 @@
 """The dashboard, an ASGI application that you can mount in your own application.
 
 It uses only the public views and SQL calls.
+
+    application   the routes and error pages
+    pages         the data that each page shows
+    actions       what the buttons do
+    cached_views  the cache between the pages and the database
+    activity      the last hour's throughput and run times
+    rendering     the Jinja environment for templates/
+    security      CSRF protection, response headers and the login link
+    server        the standalone server of `alkstore web`
 """
 
 try:

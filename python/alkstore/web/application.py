@@ -16,11 +16,11 @@ from starlette.staticfiles import StaticFiles
 
 from ..errors import AlkstoreError, InvalidName, InvalidOption
 from ..target import Target, display_name, is_postgres
-from .acts import ACTS, act
-from .drawing import drawer, to
-from .guard import Guard
-from .pages import JOBS, PAGES, Page
-from .readings import Readings
+from .actions import ACTIONS, perform_action
+from .cached_views import CachedViews
+from .pages import MAX_JOBS, PAGES, Page
+from .rendering import create_renderer, page_url
+from .security import SecurityMiddleware
 
 
 def app(
@@ -36,43 +36,56 @@ def app(
     `payloads=False` hides job payloads. `target` and `schema` are the same as for `alkstore.open`.
     The dashboard does not connect to the database until it receives a request.
     """
-    readings = Readings(target, schema)
-    draw = drawer(place=display_name(target), write=write, payloads=payloads, at_most=JOBS)
+    cache = CachedViews(target, schema)
+    render = create_renderer(
+        database_name=display_name(target), write=write, payloads=payloads, max_jobs=MAX_JOBS
+    )
 
-    def shown(name: str, page: Page) -> Route:
-        def answer(request: Request) -> Response:
-            asked = request.query_params
-            return HTMLResponse(draw(name, page(readings, asked), asked))
+    def page_route(name: str, page: Page) -> Route:
+        def endpoint(request: Request) -> Response:
+            params = request.query_params
+            return HTMLResponse(render(page.template, page.load(cache, params), params))
 
-        return Route("/" if name == "queues" else f"/{name}", answer)
+        return Route("/" if name == "queues" else f"/{name}", endpoint)
 
-    def acted(what: str, request: Request) -> Response:
-        asked = request.query_params
+    def handle_action(action: str, request: Request) -> Response:
+        params = request.query_params
         try:
-            took = act(target, schema, what, asked)
+            affected = perform_action(target, schema, action, params)
         except KeyError as error:
-            raise HTTPException(400, f"Cannot {what}: the parameter {error} is missing.") from error
+            raise HTTPException(
+                400, f"Cannot {action}: the parameter {error} is missing."
+            ) from error
         except (ValueError, InvalidName, InvalidOption) as error:
-            raise HTTPException(400, f"Cannot {what}: a parameter is invalid ({error}).") from error
-        readings.forget()
-        return RedirectResponse(to(ACTS[what], asked.get("queue"), did=what, took=took), 303)
+            raise HTTPException(
+                400, f"Cannot {action}: a parameter is invalid ({error})."
+            ) from error
+        cache.clear()  # the next page must show the effect of the action
+        # The next page reports the action (`did`) and how many items it affected (`took`).
+        return RedirectResponse(
+            page_url(ACTIONS[action], params.get("queue"), did=action, took=affected), 303
+        )
 
-    def trouble(request: Request, error: Exception) -> Response:
+    def error_page(request: Request, error: Exception) -> Response:
         status = getattr(error, "status_code", 503)
-        says = getattr(error, "detail", str(error))
-        return HTMLResponse(draw("trouble", {"says": says}, request.query_params), status)
+        message = getattr(error, "detail", str(error))
+        return HTMLResponse(render("error", {"message": message}, request.query_params), status)
 
-    failures = [HTTPException, AlkstoreError, sqlite3.Error]
+    handled_errors = [HTTPException, AlkstoreError, sqlite3.Error]
     if is_postgres(target):
         import psycopg
 
-        failures.append(psycopg.Error)  # such as a missing privilege
+        handled_errors.append(psycopg.Error)  # such as a missing privilege
     return Starlette(
         routes=[
-            *(shown(name, page) for name, page in PAGES.items()),
+            *(page_route(name, page) for name, page in PAGES.items()),
             Mount("/static", StaticFiles(directory=Path(__file__).parent / "static")),
-            *(Route(f"/{what}", partial(acted, what), methods=["POST"]) for what in ACTS if write),
+            *(
+                Route(f"/{action}", partial(handle_action, action), methods=["POST"])
+                for action in ACTIONS
+                if write
+            ),
         ],
-        exception_handlers=dict.fromkeys(failures, trouble),
-        middleware=[Middleware(Guard)],
+        exception_handlers=dict.fromkeys(handled_errors, error_page),
+        middleware=[Middleware(SecurityMiddleware)],
     )

@@ -1,4 +1,4 @@
-"""What each page shows, read from the views."""
+"""Loads the template context of each dashboard page from the views."""
 
 from __future__ import annotations
 
@@ -10,127 +10,144 @@ from starlette.exceptions import HTTPException
 
 from ..calls.batches import timed_out
 from ..errors import Busy
-from ..ops.views import COUNTS, NOTHING, Row, Views
-from .hour import MINUTES, Hour
-from .readings import Readings
+from ..ops.views import COUNTS, EMPTY_STATS, Row, Views
+from .activity import MINUTES, HourlyActivity
+from .cached_views import CachedViews
 
-Asked: TypeAlias = Mapping[str, str]  # the query of the URL
-Shown: TypeAlias = dict[str, Any]  # for the template of the page's name
-Page: TypeAlias = Callable[[Readings, Asked], Shown]
+QueryParams: TypeAlias = Mapping[str, str]
+Context: TypeAlias = dict[str, Any]  # the variables of a template
 
-JOBS = 100  # as many as a page lists
-_ERRORS = 50
-_LONGEST = 100_000  # characters of a payload
+MAX_JOBS = 100  # per page
+_MAX_ERROR_GROUPS = 50
+# A job's page truncates the payload to this length.
+_MAX_PAYLOAD_CHARS = 100_000
 
-# Where more stands of what is wrong, unless on the page of its queue.
-_MORE = {
+# The page that a finding links to. Other findings link to their queue's page, if they have one.
+_FINDING_PAGES = {
     "dead letters": "dead",
     **dict.fromkeys(("overdue schedule", "failing schedule", "idle consumer"), "workers"),
 }
 
 
+class Page(NamedTuple):
+    template: str  # without ".html"
+    load: Callable[[CachedViews, QueryParams], Context]
+
+
 class Overview(NamedTuple):
+    """The data that the list of queues and each queue's page share."""
+
     now: int
-    queues: dict[str, Row]  # by name: a row of stats(), and its `hour`
-    hour: Hour  # of all of them
+    queues: dict[str, Row]  # rows of Views.stats() by name, each with an added `hour`
+    hour: HourlyActivity  # the total of all queues
     workers: list[Row]
-    findings: list[Row]  # each with the `page` that has more of it, or None
+    findings: list[Row]  # each with an added `page` to link to, or None
 
 
-def overview(views: Views) -> Overview:
+def _read_overview(views: Views) -> Overview:
     now, stats = views.stats()
-    hour, hours = Hour(), defaultdict[str, Hour](Hour)
+    hour, hours = HourlyActivity(), defaultdict[str, HourlyActivity](HourlyActivity)
     for row in views.activity(MINUTES + 1)[1]:
-        if 0 < (ago := now // 60 - row["minute"] // 60) <= MINUTES:
-            hour.add(row, ago)
-            hours[row["queue"]].add(row, ago)
-    found = {name: {"queue": name, **NOTHING} for name in hours}
-    found |= {row["queue"]: row for row in stats}
-    queues = {name: {**found[name], "hour": hours[name]} for name in sorted(found)}
+        if 0 < (minutes_ago := now // 60 - row["minute"] // 60) <= MINUTES:
+            hour.add(row, minutes_ago)
+            hours[row["queue"]].add(row, minutes_ago)
+    rows = {name: {"queue": name, **EMPTY_STATS} for name in hours}
+    rows |= {row["queue"]: row for row in stats}
+    queues = {name: {**rows[name], "hour": hours[name]} for name in sorted(rows)}
     findings = [
-        {**row, "page": _MORE.get(row["finding"], "queue" if row["subject"] in queues else None)}
+        {
+            **row,
+            "page": _FINDING_PAGES.get(
+                row["finding"], "queue" if row["subject"] in queues else None
+            ),
+        }
         for row in views.findings()[1]
     ]
     return Overview(now, queues, hour, views.workers()[1], findings)
 
 
-def _queues(see: Readings, asked: Asked) -> Shown:
-    seen = see(overview)
-    queues = seen.queues.values()
+def _queues_page(cache: CachedViews, params: QueryParams) -> Context:
+    overview = cache(_read_overview)
+    queues = overview.queues.values()
     sums = {count: sum(row[count] for row in queues) for count in COUNTS}
     waits = (row["oldest_ready_at"] for row in queues if not row["paused"])
     return {
-        "now": seen.now,
-        "hour": seen.hour,
+        "now": overview.now,
+        "hour": overview.hour,
         "queues": queues,
-        "handlers": sum({row["worker_id"]: row["handlers"] for row in seen.workers}.values()),
-        "busy": sum(row["busy"] for row in seen.workers),
+        "handlers": sum({row["worker_id"]: row["handlers"] for row in overview.workers}.values()),
+        "busy": sum(row["busy"] for row in overview.workers),
         "oldest": min(filter(None, waits), default=None),
         "dead": sums["dead"],
-        # What is rare has a column only while it is there.
+        # The less common conditions get a column only while some job is in them.
         "counts": [c for c in COUNTS if sums[c] or c in ("ready", "processing", "dead")],
-        "findings": _by_kind(seen.findings),
+        "findings": _group_findings(overview.findings),
     }
 
 
-def _by_kind(findings: Iterable[Row]) -> list[list[Row]]:
+def _group_findings(findings: Iterable[Row]) -> list[list[Row]]:
     kinds: dict[tuple[str, str], list[Row]] = {}
     for row in findings:
         kinds.setdefault((row["severity"], row["finding"]), []).append(row)
     return [*kinds.values()]
 
 
-def _live(views: Views, queue: str) -> tuple[int, list[Row]]:
-    return views.now(), [*views.live(queue, JOBS, whole=False)]
+def _read_live_jobs(views: Views, queue: str) -> tuple[int, list[Row]]:
+    return views.now(), [*views.live(queue, MAX_JOBS, whole=False)]
 
 
-def _queue(see: Readings, asked: Asked) -> Shown:
-    name = asked.get("queue", "")
+def _queue_page(cache: CachedViews, params: QueryParams) -> Context:
+    name = params.get("queue", "")
     try:
-        seen, (now, jobs) = see(overview), see(_live, name)
+        overview, (now, jobs) = cache(_read_overview), cache(_read_live_jobs, name)
     except Busy as error:
         if not timed_out(error):
             raise
         # The actions must stay available, because a sweep may be what shrinks the backlog.
         return {"queue": {"queue": name, "paused": None}, "jobs": None}
-    nothing = {"queue": name, **NOTHING, "hour": Hour()}
+    empty_queue = {"queue": name, **EMPTY_STATS, "hour": HourlyActivity()}
     return {
         "now": now,
-        "queue": seen.queues.get(name, nothing),
+        "queue": overview.queues.get(name, empty_queue),
         "counts": COUNTS,
-        "findings": _by_kind(row for row in seen.findings if row["subject"] == name),
+        "findings": _group_findings(row for row in overview.findings if row["subject"] == name),
         "jobs": jobs,
     }
 
 
-def _dead(see: Readings, asked: Asked) -> Shown:
-    now, errors = see(Views.dead_errors, asked.get("queue"), _ERRORS)
-    return {"now": now, "errors": errors, "queue": asked.get("queue")}
+def _dead_page(cache: CachedViews, params: QueryParams) -> Context:
+    now, errors = cache(Views.dead_errors, params.get("queue"), _MAX_ERROR_GROUPS)
+    return {"now": now, "errors": errors, "queue": params.get("queue")}
 
 
-def _died(views: Views, queue: str, error: str) -> tuple[int, list[Row]]:
-    return views.now(), [*views.dead(queue, JOBS, whole=False, alike=error)]
+def _read_error_group(views: Views, queue: str, error: str) -> tuple[int, list[Row]]:
+    return views.now(), [*views.dead(queue, MAX_JOBS, whole=False, group=error)]
 
 
-def _alike(see: Readings, asked: Asked) -> Shown:
-    queue, error = asked.get("queue", ""), asked.get("error", "")
-    now, jobs = see(_died, queue, error)
+def _error_group_page(cache: CachedViews, params: QueryParams) -> Context:
+    queue, error = params.get("queue", ""), params.get("error", "")
+    now, jobs = cache(_read_error_group, queue, error)
     return {"now": now, "queue": queue, "error": error, "jobs": jobs}
 
 
-def _one(views: Views, queue: str, job_id: int) -> Row | None:
-    """With no more of its payload than a browser can show, since it is kept for a while."""
+def _read_job(views: Views, queue: str, job_id: int) -> Row | None:
+    """Read a job and truncate its payload, which limits the size of the page and of the cache."""
     job = views.job(queue, job_id)
     if job is None:
         return None
     payload = job["payload"]
-    return {**job, "payload": payload[:_LONGEST], "goes_on": len(payload) > _LONGEST}
+    return {
+        **job,
+        "payload": payload[:_MAX_PAYLOAD_CHARS],
+        "is_truncated": len(payload) > _MAX_PAYLOAD_CHARS,
+    }
 
 
-def _job(see: Readings, asked: Asked) -> Shown:
-    job_id = asked.get("id", "")
-    is_one = job_id.isdecimal() and len(job_id) < 20
-    job = see(_one, asked.get("queue", ""), int(job_id)) if is_one else None
+def _job_page(cache: CachedViews, params: QueryParams) -> Context:
+    job_id = params.get("id", "")
+    # A bigint has at most 19 digits.
+    is_valid_id = job_id.isdecimal() and len(job_id) < 20
+    job = cache(_read_job, params.get("queue", ""), int(job_id)) if is_valid_id else None
     if job is None:
         raise HTTPException(
             404, "Job not found. Jobs are deleted when they are completed, cancelled or discarded."
@@ -138,25 +155,26 @@ def _job(see: Readings, asked: Asked) -> Shown:
     return {"now": job["now"], "job": job}
 
 
-def _workers(see: Readings, asked: Asked) -> Shown:
-    now, workers = see(Views.workers)
+def _workers_page(cache: CachedViews, params: QueryParams) -> Context:
+    now, workers = cache(Views.workers)
     by_name: dict[str, list[Row]] = defaultdict(list)
     for row in workers:
         by_name[row["worker_id"]].append(row)
     return {
         "now": now,
         "workers": by_name,
-        "schedules": see(Views.schedules)[1],
-        "locks": see(Views.locks)[1],
-        "streams": see(Views.streams)[1],
+        "schedules": cache(Views.schedules)[1],
+        "locks": cache(Views.locks)[1],
+        "streams": cache(Views.streams)[1],
     }
 
 
+# The pages by URL path. "queues" is served at the root.
 PAGES: dict[str, Page] = {
-    "queues": _queues,
-    "queue": _queue,
-    "dead": _dead,
-    "alike": _alike,
-    "job": _job,
-    "workers": _workers,
+    "queues": Page("queues", _queues_page),
+    "queue": Page("queue", _queue_page),
+    "dead": Page("dead", _dead_page),
+    "alike": Page("error_group", _error_group_page),
+    "job": Page("job", _job_page),
+    "workers": Page("workers", _workers_page),
 }

@@ -13,7 +13,7 @@ from starlette.types import ASGIApp
 from ..errors import Unavailable
 from ..target import Target
 from . import app
-from .guard import Door
+from .security import LoginLinkMiddleware
 
 
 def serve(
@@ -37,19 +37,21 @@ def serve(
     with suppress(KeyboardInterrupt), listener:
         name = f"[{host}]" if ":" in host else host
         root = f"http://{name}:{listener.getsockname()[1]}"
-        page: ASGIApp = app(target, write=write, payloads=payloads, schema=schema)
+        dashboard: ASGIApp = app(target, write=write, payloads=payloads, schema=schema)
         if behind_login:
-            _say(f"{root}/")
+            _print_link(f"{root}/")
         else:
-            page = with_link(page, root, _say)
-        config = uvicorn.Config(page, log_level="warning", access_log=False, lifespan="off")
+            dashboard = require_login_link(dashboard, root, _print_link)
+        config = uvicorn.Config(dashboard, log_level="warning", access_log=False, lifespan="off")
         uvicorn.Server(config).run([listener])
 
 
-def with_link(page: ASGIApp, root: str, say: Callable[[str], None]) -> ASGIApp:
+def require_login_link(dashboard: ASGIApp, root: str, announce: Callable[[str], None]) -> ASGIApp:
     """Require the login link, and accept only loopback host names to prevent DNS rebinding."""
-    return TrustedHostMiddleware(Door(page, root, say), ["127.0.0.1", "localhost"])
+    return TrustedHostMiddleware(
+        LoginLinkMiddleware(dashboard, root, announce), ["127.0.0.1", "localhost"]
+    )
 
 
-def _say(link: str) -> None:
+def _print_link(link: str) -> None:
     print(link, flush=True)

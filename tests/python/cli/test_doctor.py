@@ -1,4 +1,4 @@
-"""The commands doctor and workers. What the doctor finds is tested in tests/sql."""
+"""The doctor command's output and exit status. The checks themselves are tested in tests/sql."""
 
 from __future__ import annotations
 

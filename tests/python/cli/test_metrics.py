@@ -1,4 +1,4 @@
-"""alkstore metrics: what it prints, and how it serves that."""
+"""The metrics command: its Prometheus output and its HTTP server."""
 
 from __future__ import annotations
 
@@ -143,8 +143,8 @@ def test_without_its_extra(command: Command, monkeypatch: pytest.MonkeyPatch) ->
 
 # Else one slow reading would be served for twenty times as long.
 EAGER = """
-import runpy, alkstore.ops.shared
-alkstore.ops.shared._REST = 0
+import runpy, alkstore.ops.cache
+alkstore.ops.cache._TTL_FACTOR = 0
 runpy.run_module("alkstore", run_name="__main__")
 """
 

@@ -1,4 +1,4 @@
-"""The command move: what PostgreSQL has afterwards, what comes next, and what it refuses."""
+"""The move command: the data that it copies to PostgreSQL, and the cases that it refuses."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ import psycopg
 import pytest
 
 import alkstore
-from alkstore.cli import move
-from alkstore.ops.reading import reading
+from alkstore.cli.commands import move
+from alkstore.ops.connections import connect_views
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import failure, run, trouble
 from tests.python.helpers.roles import Roles
@@ -62,7 +62,7 @@ def here(sqlite_path: Path) -> Clock:
 
 def seen(target: Path | str) -> dict[str, Any]:
     """What the views say."""
-    with reading(target, "alkstore") as view:
+    with connect_views(target, "alkstore") as view:
         live = {queue: list(view.live(queue, None, whole=True)) for queue in QUEUES}
         dead = {queue: list(view.dead(queue, None, whole=True)) for queue in QUEUES}
         more = (view.stats(), view.schedules(), view.streams(), view.activity())

@@ -1,4 +1,4 @@
-"""The commands with --outbox: one outbox, and neither another nor a queue of the same name."""
+"""With --outbox, commands affect only that outbox, and not a queue of the same name."""
 
 from __future__ import annotations
 

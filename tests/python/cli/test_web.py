@@ -1,4 +1,4 @@
-"""`alkstore web`: whom it lets in, and how it ends. What it shows is tested in tests/python/web."""
+"""The web command's login link and shutdown. The pages are tested in tests/python/web."""
 
 from __future__ import annotations
 

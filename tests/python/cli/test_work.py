@@ -1,4 +1,4 @@
-"""`alkstore work`: a real process, its commands, and how it ends."""
+"""The work command, run as a real process: running jobs, signals and shutdown."""
 
 from __future__ import annotations
 

@@ -7,7 +7,7 @@ import psycopg
 import pytest
 
 from alkstore.ops import bulk
-from alkstore.ops.reading import reading
+from alkstore.ops.connections import connect_views
 from tests.python.helpers.batches import set_batch_size
 
 BATCH = 10
@@ -63,7 +63,7 @@ def test_the_cost_of_a_batch(store, engine, target, clock, monkeypatch):
     clock.advance(2)
     store.queue("dead").sweep_expired(n=BACKLOG)
     set_batch_size(monkeypatch, BATCH)
-    with reading(target, "alkstore") as views:
+    with connect_views(target, "alkstore") as views:
         measure = {"sqlite": sqlite_meter, "postgres": postgres_meter}[engine](store, views)
         rows, make, costs, most = views.rows, store._engine.execute, [], {}
 
@@ -86,8 +86,12 @@ def test_the_cost_of_a_batch(store, engine, target, clock, monkeypatch):
                 search()
             most["search"] = max(most.get("search", 0), *costs)
         for name, batches in {
-            "revive": bulk.each(store, "revive", "dead", views.dead_ids("dead", "", None)),
-            "discard": bulk.each(store, "discard", "dead", views.dead_ids("dead", "", None)),
+            "revive": bulk.revive_or_discard(
+                store, "revive", "dead", views.dead_ids("dead", "", None)
+            ),
+            "discard": bulk.revive_or_discard(
+                store, "discard", "dead", views.dead_ids("dead", "", None)
+            ),
             "sweep": map(sum, bulk.sweep(store, "q")),
             "trim": bulk.trim(store, "s", last_offset),
         }.items():

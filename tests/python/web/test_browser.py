@@ -1,4 +1,4 @@
-"""The page in a browser: what nothing else can tell."""
+"""The dashboard in a real browser, for behavior that depends on JavaScript or layout."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ def test_every_page_fits_in_light_and_dark(
             page.set_viewport_size({"width": width, "height": 800})
             for path in paths:
                 page.goto(root + path)
-                page.evaluate("document.querySelectorAll('.sure').forEach((d) => d.open = true)")
+                page.evaluate("document.querySelectorAll('.confirm').forEach((d) => d.open = true)")
                 assert page.evaluate("document.documentElement.scrollWidth") == width, path
 
 
@@ -109,7 +109,7 @@ def test_it_says_when_the_database_is_away(
 
         def trouble() -> str:
             page.clock.run_for(5000)
-            return page.locator("#trouble").text_content() or ""
+            return page.locator("#refresh-error").text_content() or ""
 
         with outage(target):
             says = until(trouble)
@@ -131,6 +131,6 @@ def test_it_says_when_there_is_no_answer(page: Page, store: alkstore.Store, targ
 
         def trouble() -> str:
             page.clock.run_for(5000)
-            return page.locator("#trouble").text_content() or ""
+            return page.locator("#refresh-error").text_content() or ""
 
         assert until(trouble).endswith(": no answer")

@@ -5,7 +5,7 @@ import pytest
 
 import alkstore
 from alkstore import web
-from alkstore.ops.reading import reading
+from alkstore.ops.connections import connect_views
 from tests.python.helpers.batches import (
     bury,
     dead_ids,
@@ -38,7 +38,7 @@ def test_error_groups_add_up_across_ranges(store, clock, target):
     bury(queue, 1, "rare")
     clock.advance(9)
     newest = bury(queue, 3, "no order 2000")[-1]
-    with reading(target, "alkstore") as views:
+    with connect_views(target, "alkstore") as views:
         now, groups = views.dead_errors(None, 2)
     assert [(group["queue"], group["jobs"]) for group in groups] == [("q", 7), ("other", 5)]
     assert groups[0] == {

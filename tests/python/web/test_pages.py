@@ -1,4 +1,4 @@
-"""What the pages show, on both engines."""
+"""The content of the dashboard's pages, on both engines."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import pytest
 import alkstore
 from alkstore import web
 from alkstore.target import display_name
-from alkstore.web.hour import quantile
+from alkstore.web.activity import quantile
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import trouble
 from tests.python.helpers.html import Page, client

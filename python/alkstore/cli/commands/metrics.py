@@ -1,0 +1,142 @@
+"""The `metrics` command, which prints Prometheus metrics or serves them over HTTP."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from collections.abc import Callable, Iterable
+from socket import AF_INET6
+from socketserver import ThreadingMixIn
+from threading import Thread
+from typing import TYPE_CHECKING, Any
+from wsgiref.simple_server import WSGIRequestHandler, WSGIServer, make_server
+
+from ...errors import Unavailable
+from ...ops.cache import QueryCache
+from ...ops.connections import connect_views
+from ...ops.formatting import printable
+from ...stop import StopToken
+from ..arguments import Subparsers, add_command, add_url
+from ..database import resolve_target
+from ..errors import expected_errors, format_error
+from ..output_encoding import use_utf8
+
+if TYPE_CHECKING:
+    from prometheus_client.core import Metric
+
+_DEFAULT_ADDRESS = "127.0.0.1:9464"
+
+
+def register(commands: Subparsers) -> None:
+    command = add_command(
+        commands,
+        "metrics",
+        _metrics,
+        "print Prometheus metrics, or serve them over HTTP",
+        ["alkstore metrics", "alkstore metrics --listen", "alkstore metrics --listen 0.0.0.0:9464"],
+        grant="viewer",
+    )
+    command.add_argument(
+        "--listen",
+        type=_parse_address,
+        nargs="?",
+        const=_parse_address(_DEFAULT_ADDRESS),
+        metavar="HOST:PORT",
+        help=f"serve http://HOST:PORT/metrics (default: {_DEFAULT_ADDRESS}) "
+        "until SIGTERM or SIGINT",
+    )
+    add_url(command)
+
+
+def _parse_address(text: str) -> tuple[str, int]:
+    host, colon, port = text.rpartition(":")
+    if not colon or not port.isdecimal() or int(port) > 65535:
+        raise argparse.ArgumentTypeError(
+            f"invalid address {text!r}: expected HOST:PORT, such as {_DEFAULT_ADDRESS}"
+        )
+    return host.removeprefix("[").removesuffix("]"), int(port)
+
+
+def _metrics(options: argparse.Namespace) -> Iterable[str]:
+    database = resolve_target(options)
+    try:
+        from prometheus_client import CollectorRegistry, generate_latest, make_wsgi_app
+
+        from ...ops.metrics import MetricsCollector, read_metrics, without_counts
+    except ImportError as error:
+        hint = "the metrics command needs the Prometheus client: pip install prometheus-client"
+        raise Unavailable(f"{hint} ({error})") from error
+
+    def read() -> list[Metric]:
+        with connect_views(database, options.schema) as views:
+            return read_metrics(views)
+
+    cached_metrics = QueryCache(read)
+    text_format, open_metrics = CollectorRegistry(), CollectorRegistry()
+    text_format.register(MetricsCollector(cached_metrics))
+    open_metrics.register(MetricsCollector(lambda: without_counts(cached_metrics())))
+    if options.listen is None:
+        use_utf8()
+        lines = generate_latest(text_format).decode().rstrip("\n").split("\n")
+        # The format has no escape for control characters, so a program gets them as they are.
+        return map(printable, lines) if sys.stdout.isatty() else lines
+    _serve(options, _negotiate_format(make_wsgi_app(text_format), make_wsgi_app(open_metrics)))
+    return []
+
+
+def _negotiate_format(
+    text_format: Callable[..., Any], open_metrics: Callable[..., Any]
+) -> Callable[..., Any]:
+    """Prefer the Prometheus text format, in which a histogram can have _count without _sum."""
+
+    def app(environ: Any, start_response: Callable[..., Any]) -> Any:
+        accepted = environ.get("HTTP_ACCEPT", "").split(",")
+        others = [kind for kind in accepted if "application/openmetrics-text" not in kind]
+        if not others:
+            return open_metrics(environ, start_response)
+        return text_format({**environ, "HTTP_ACCEPT": ",".join(others)}, start_response)
+
+    return app
+
+
+def _serve(options: argparse.Namespace, app: Callable[..., Any]) -> None:
+    """Serve until SIGTERM or SIGINT. A failed query returns 503, so Prometheus records `up 0`."""
+
+    def app_with_error_response(environ: Any, start_response: Callable[..., Any]) -> Any:
+        try:
+            return app(environ, start_response)
+        except expected_errors() as error:
+            message = format_error(error, options)
+            print(message, file=sys.stderr)
+            start_response("503 Service Unavailable", [("Content-Type", "text/plain")])
+            return [f"{message}\n".encode()]
+
+    host, port = options.listen
+    try:
+        server = make_server(
+            host,
+            port,
+            app_with_error_response,
+            _IPv6Server if ":" in host else _Server,
+            _QuietRequestHandler,
+        )
+    except OSError as error:
+        raise Unavailable(f"cannot listen on {host}:{port}: {error.strerror}") from error
+    stop = StopToken.on_signals()
+    with server:
+        Thread(target=server.serve_forever, daemon=True).start()
+        stop.wait()
+        server.shutdown()
+
+
+class _Server(ThreadingMixIn, WSGIServer):
+    daemon_threads = True
+
+
+class _IPv6Server(_Server):
+    address_family = AF_INET6
+
+
+class _QuietRequestHandler(WSGIRequestHandler):
+    def log_message(self, format: str, *args: Any) -> None:
+        """Do not log each scrape."""

@@ -1,0 +1,174 @@
+"""The `move` command, which copies an installation's data from SQLite to PostgreSQL."""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Iterable
+from typing import Any
+
+from ...engines.installers import SCHEMA_VERSION
+from ...errors import AlkstoreError, VersionMismatch
+from ...ops.connections import open_existing_store
+from ...ops.formatting import printable
+from ...target import is_postgres
+from ..arguments import Subparsers, add_command, add_schema
+from ..errors import UsageError
+
+# Expressions for the job columns that SQLite stores in separate tables.
+_SIDE_TABLE_COLUMNS = {
+    "payload": "coalesce(payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = t.id))",
+    "unique_key": "(SELECT k.unique_key FROM __alkstore_key k WHERE k.id = t.id)",
+    "serial_key": "(SELECT k.serial_key FROM __alkstore_key k WHERE k.id = t.id)",
+}
+# The rows of PostgreSQL's _keyed_job. In both `ready` and `turn`, 2 means that the job is blocked
+# behind another job with its serial_key. Every other job gets turn 0, as if it had started.
+_KEYED_JOBS = """(
+    SELECT j.id AS job_id, j.queue, iif(j.attempts = 0, k.unique_key, NULL) AS unique_key,
+      k.serial_key, iif(j.ready = 2, 2, 0) AS turn
+    FROM __alkstore_job_2 j JOIN __alkstore_key k USING (id)
+    WHERE k.serial_key IS NOT NULL OR (k.unique_key IS NOT NULL AND j.attempts = 0))"""
+_EVENTS = "(SELECT *, event_offset AS batch_id, 1 AS position FROM __alkstore_event)"
+_ACTIVITY = """(
+    SELECT *, '' AS worker_id, NULL AS seen_at, NULL AS handlers, NULL AS busy
+    FROM __alkstore_activity)"""
+
+# For each PostgreSQL table: its source in SQLite, and expressions for the columns that cannot be
+# copied by name. Locks are not copied, because their holders are connected to the file. Messages
+# are not copied either, because they are transient.
+_TABLES: dict[str, tuple[str, dict[str, str]]] = {
+    "_job": (
+        "__alkstore_job_2",
+        {**_SIDE_TABLE_COLUMNS, "ready": "iif(ready = 2, NULL, ready <> 0)"},
+    ),
+    "_dead_job": ("__alkstore_dead_job", _SIDE_TABLE_COLUMNS),
+    "_keyed_job": (_KEYED_JOBS, {}),
+    "_paused_queue": ("__alkstore_paused_queue", {}),
+    "_schedule": ("__alkstore_schedule_2", {}),
+    "_event": (_EVENTS, {}),
+    "_place": (_EVENTS, {}),
+    "_consumer": ("__alkstore_consumer", {}),
+    "_activity": (_ACTIVITY, {}),
+}
+# SQLite expressions that convert a value to PostgreSQL's input syntax, by type OID.
+_CONVERSIONS = {
+    1184: "datetime({}, 'unixepoch') || '+00'",  # timestamptz
+    1016: "'{{' || trim({}, '[]') || '}}'",  # bigint[]
+}
+# For each PostgreSQL sequence, the row of sqlite_sequence that it must continue from.
+_SEQUENCES = {
+    "_job_id_seq": "alkstore_enqueue",
+    "_event_batch_id_seq": "__alkstore_event",
+    "_place_event_offset_seq": "__alkstore_event",
+}
+
+# Disables the SQLite file. Every call that adds, claims or settles a job reads the clock view, and
+# this replacement always fails. The text is an invalid JSON path, which SQLite quotes in its error.
+_FAILING_CLOCK_VIEW = """
+CREATE VIEW __alkstore_clock(now) AS
+SELECT json_extract('{}', 'the jobs of this file have moved to PostgreSQL')"""
+
+
+def register(commands: Subparsers) -> None:
+    command = add_command(
+        commands,
+        "move",
+        _move,
+        "move jobs, schedules and streams from SQLite to PostgreSQL",
+        ["alkstore move app.db postgresql://localhost/app"],
+        details="Stop the workers and run install on the PostgreSQL database first. Afterwards, "
+        "the SQLite file keeps its data but rejects enqueues and claims.",
+    )
+    command.add_argument("source", metavar="FILE", help="the SQLite file to move from")
+    command.add_argument(
+        "target",
+        metavar="URL",
+        help="a PostgreSQL database with an empty installation that you own",
+    )
+    add_schema(command)
+
+
+def _move(options: argparse.Namespace) -> Iterable[str]:
+    if is_postgres(options.source) or not is_postgres(options.target):
+        raise UsageError(
+            "move copies from an SQLite file to a PostgreSQL URL: alkstore move FILE URL"
+        )
+    with (
+        open_existing_store(options.source, options.schema) as file,
+        open_existing_store(options.target, options.schema) as server,
+        file.transaction() as source,  # blocks all other writers to the file
+        server.transaction() as target,  # commits before the file is disabled
+    ):
+        moved = _copy(source.connection, target.connection, options.schema)
+        source.connection.execute("DROP VIEW __alkstore_clock")
+        source.connection.execute(_FAILING_CLOCK_VIEW)
+    return [
+        f"moved live jobs: {moved['_job']}; dead jobs: {moved['_dead_job']}; "
+        f"schedules: {moved['_schedule']}; events: {moved['_event']}",
+        f"{printable(options.source)} keeps a copy of the data but no longer accepts jobs",
+    ]
+
+
+def _copy(source: Any, target: Any, schema: str) -> dict[str, int]:
+    """Copy all tables within the open transactions. Returns the number of rows per table."""
+    from ...engines.postgres.connections import quoted
+
+    prefix = f"{quoted(schema)}."
+    for side, connection, version_query in (
+        ("the file", source, "SELECT version FROM alkstore_version"),
+        ("PostgreSQL", target, f"SELECT {prefix}version()"),
+    ):
+        [(version,)] = connection.execute(version_query).fetchall()
+        if version != SCHEMA_VERSION:
+            raise VersionMismatch(
+                f"{side} has alkstore {version}, but this package is version {SCHEMA_VERSION}; "
+                "bring both databases to the package's version with `alkstore install`"
+            )
+    [(in_flight,)] = source.execute("SELECT count(*) FROM __alkstore_held")
+    if in_flight:
+        raise AlkstoreError(f"the file has jobs in flight ({in_flight}); stop its workers first")
+    tables = ", ".join(prefix + table for table in _TABLES)
+    target.execute(f"LOCK TABLE {tables} IN SHARE ROW EXCLUSIVE MODE")
+    moved = {table: _copy_table(source, target, table, prefix) for table in _TABLES}
+    _copy_settings(source, target, prefix)
+    for sequence, name in _SEQUENCES.items():
+        for last in source.execute("SELECT seq FROM sqlite_sequence WHERE name = ?", [name]):
+            target.execute(
+                "SELECT setval(s, greatest(%s, nextval(s))) FROM (SELECT %s::regclass AS s) named",
+                [*last, prefix + sequence],
+            )
+    return moved
+
+
+def _copy_settings(source: Any, target: Any, prefix: str) -> None:
+    """Copy the settings. All are limits, so the higher value wins if the target has its own."""
+    for setting in source.execute("SELECT name, value FROM __alkstore_setting"):
+        target.execute(
+            f"""INSERT INTO {prefix.replace("%", "%%")}_setting AS s (name, value) VALUES (%s, %s)
+            ON CONFLICT (name) DO UPDATE SET value = greatest(s.value, excluded.value)""",
+            setting,
+        )
+
+
+def _copy_table(source: Any, target: Any, table: str, prefix: str) -> int:
+    rows, expressions = _TABLES[table]
+    with target.cursor() as cursor:
+        if cursor.execute(f"SELECT * FROM {prefix}{table} LIMIT 1").fetchall():
+            raise AlkstoreError(
+                f"schema {prefix[:-1]} is in use: {table} is not empty; install alkstore into a "
+                "new schema and pass --schema"
+            )
+        columns = {column.name: column.type_code for column in cursor.description}
+        values = (
+            _CONVERSIONS.get(type_, "{}").format(expressions.get(name, name))
+            for name, type_ in columns.items()
+        )
+        with cursor.copy(f"COPY {prefix}{table} ({', '.join(columns)}) FROM STDIN") as copy:
+            for row in source.execute(f"SELECT {', '.join(values)} FROM {rows} t"):
+                try:
+                    copy.write_row(row)
+                except UnicodeEncodeError:
+                    row_name = f"{table.replace('_', ' ').strip()} {row[0]!r}"
+                    raise AlkstoreError(
+                        f"{row_name} has text that is not UTF-8; correct or delete it first"
+                    ) from None
+        return int(cursor.rowcount)

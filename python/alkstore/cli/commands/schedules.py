@@ -1,0 +1,124 @@
+"""The `schedule`, `unschedule` and `schedules` commands, which manage periodic jobs."""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Iterable
+
+from ...ops.formatting import (
+    Column,
+    decode_escapes,
+    format_utc,
+    json_line,
+    printable,
+    relative_time,
+    truncate,
+)
+from ..arguments import (
+    Subparsers,
+    add_command,
+    add_json,
+    add_payload_and_options,
+    add_url,
+    job_options,
+)
+from ..database import open_store, open_views
+from ..errors import NotFoundError
+from ..listing import format_listing
+from ..payloads import read_payload
+
+_SCHEDULE_COLUMNS = (
+    *map(Column, ("NAME", "SPEC", "QUEUE", "NEXT")),
+    *(Column(title, truncate=truncate) for title in ("ERROR", "PAYLOAD")),
+)
+
+
+def register(commands: Subparsers) -> None:
+    command = add_command(
+        commands,
+        "schedule",
+        _schedule,
+        "create or replace a schedule for a periodic job",
+        [
+            """alkstore schedule digest '@every 1h' emails '{"kind": "digest"}'""",
+            "alkstore schedule nightly '@every 1d' reports [] --start-at 2030-01-31T03:00Z",
+        ],
+        grant="scheduler",
+        details="The schedule enqueues a job at a fixed interval while a scheduler is running; "
+        "see run-schedules. Cron expressions are not supported.",
+    )
+    command.add_argument("name", metavar="NAME", help="the name of the schedule")
+    command.add_argument(
+        "spec",
+        metavar="SPEC",
+        help="the interval, such as '@every 30s', '@every 90m', '@every 36h' or '@every 7d'",
+    )
+    command.add_argument("queue", metavar="QUEUE", help="the queue that receives the jobs")
+    add_payload_and_options(
+        command,
+        *("start_at", "priority", "expires_s", "max_attempts", "unique_key", "serial_key"),
+    )
+    add_json(command, "one object")
+    add_url(command)
+
+    command = add_command(
+        commands,
+        "unschedule",
+        _unschedule,
+        "delete a schedule, keeping the jobs that it has enqueued",
+        ["alkstore unschedule digest"],
+        grant="scheduler",
+    )
+    command.add_argument("name", metavar="NAME", help="the name of the schedule")
+    add_json(command, "one object")
+    add_url(command)
+
+    command = add_command(
+        commands,
+        "schedules",
+        _schedules,
+        "list the schedules with their next run and last error",
+        ["alkstore schedules"],
+        grant="viewer",
+    )
+    add_json(command, "one line per schedule")
+    add_url(command)
+
+
+def _schedule(options: argparse.Namespace) -> Iterable[str]:
+    with open_store(options) as store:
+        payload = read_payload(options.payload, store, offers_lines=False)
+        next_run_at = store.schedule(
+            options.name, options.spec, options.queue, payload, **job_options(options)
+        )
+    at = int(next_run_at.timestamp())
+    if options.json:
+        return [json_line({"name": options.name, "next_run_at": at})]
+    return [f"schedule {printable(options.name)} runs next at {format_utc(at)}"]
+
+
+def _unschedule(options: argparse.Namespace) -> Iterable[str]:
+    with open_store(options) as store:
+        removed = store.unschedule(options.name)
+    if not removed:
+        raise NotFoundError(f"no schedule named {options.name!r}")
+    if options.json:
+        return [json_line({"name": options.name})]
+    return [f"removed schedule {printable(options.name)}"]
+
+
+def _schedules(options: argparse.Namespace) -> Iterable[str]:
+    with open_views(options) as views:
+        now, rows = views.schedules()
+    return format_listing(
+        options,
+        rows,
+        "no schedules",
+        _SCHEDULE_COLUMNS,
+        lambda schedule: [
+            *(schedule["name"], schedule["spec"], schedule["queue"]),
+            relative_time(schedule["next_run_at"], now),
+            schedule["last_error"] or "",
+            decode_escapes(schedule["payload"]),
+        ],
+    )

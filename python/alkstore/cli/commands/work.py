@@ -1,0 +1,138 @@
+"""The `work` command, a worker that runs a shell command for each job."""
+
+from __future__ import annotations
+
+import argparse
+import logging
+import signal
+import sys
+from collections.abc import Iterable
+from types import FrameType
+
+from ...stop import StopToken
+from ...worker.worker import Worker
+from ..arguments import Subparsers, add_command, add_queue, add_url
+from ..database import open_store
+from ..durations import duration
+from ..queue_names import queue_kind, queue_or_outbox
+from ..shell_handler import ShellHandler
+from ..typos import is_interactive, warn_if_unknown_queue
+
+
+def register(commands: Subparsers) -> None:
+    command = add_command(
+        commands,
+        "work",
+        _work,
+        "run a worker that executes a shell command for each job",
+        [
+            "alkstore work emails --exec ./send.sh",
+            "alkstore work thumbnails --exec 'python3 -m thumbnails' --concurrency 8",
+        ],
+        grant="worker",
+        details="The command receives the payload on standard input, and ALKSTORE_QUEUE, "
+        "ALKSTORE_JOB_ID and ALKSTORE_ATTEMPT in its environment. Exit status 0 acks the job. Any "
+        "other status retries it, and the status and standard error are stored as the job's "
+        "error. SIGTERM or SIGINT starts a graceful shutdown.",
+    )
+    add_queue(command)
+    command.add_argument(
+        "--exec",
+        type=_parse_command,
+        metavar="COMMAND",
+        required=True,
+        help="the shell command to run for each job",
+    )
+    command.add_argument(
+        "--concurrency",
+        type=int,
+        default=1,
+        metavar="N",
+        help="number of jobs to run concurrently (default: 1)",
+    )
+    command.add_argument(
+        "--poll-s",
+        type=duration,
+        default=5.0,
+        metavar="DURATION",
+        help="polling interval, in case a wake-up notification is missed (default: 5s)",
+    )
+    command.add_argument(
+        "--drain-s",
+        type=duration,
+        default=25.0,
+        metavar="DURATION",
+        help="how long a graceful shutdown waits before it kills running commands and releases "
+        "their jobs (default: 25s)",
+    )
+    command.add_argument(
+        "--timeout-s",
+        type=duration,
+        metavar="DURATION",
+        help="kill a command that runs longer than this and retry its job (default: no limit)",
+    )
+    command.add_argument(
+        "--worker-id",
+        metavar="NAME",
+        help="the name shown by `alkstore jobs` (default: host, process ID and a random suffix)",
+    )
+    command.add_argument(
+        "--sweep-s",
+        type=duration,
+        metavar="DURATION",
+        help="how often to sweep the queue, as `alkstore sweep` does (default: never)",
+    )
+    add_url(command)
+
+
+def _parse_command(text: str) -> str:
+    if text.strip() not in ("", "…"):
+        return text
+    # An empty command would ack every job. The ellipsis is the placeholder in doctor's remedies,
+    # and was pasted without being replaced.
+    raise argparse.ArgumentTypeError(
+        f"invalid command {text!r}: pass the shell command that handles a job, such as ./send.sh"
+    )
+
+
+def _work(options: argparse.Namespace) -> Iterable[str]:
+    handler = ShellHandler(options.exec, options.timeout_s)
+    with open_store(options) as store:
+        worker = Worker(
+            store,
+            {queue_or_outbox(store, options): handler},
+            concurrency=options.concurrency,
+            stop=_install_signal_handlers(),
+            poll_s=options.poll_s,
+            drain_s=options.drain_s,
+            worker_id=options.worker_id,
+            sweep_s=options.sweep_s,
+        )
+        if is_interactive():
+            warn_if_unknown_queue(options)
+        logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
+        logging.info(
+            "worker %s: processing %s %r", worker.worker_id, queue_kind(options), options.queue
+        )
+        try:
+            worker.run()
+        finally:
+            handler.kill()
+    return []
+
+
+def _install_signal_handlers() -> StopToken:
+    """Return a token that the first SIGTERM or SIGINT sets, to start a graceful shutdown.
+
+    A second signal exits immediately, which kills the running commands.
+    """
+
+    def exit_now(number: int, frame: FrameType | None) -> None:
+        # Further signals must not interrupt the release of the jobs in flight.
+        for ignored in (signal.SIGTERM, signal.SIGINT):
+            signal.signal(ignored, signal.SIG_IGN)
+        sys.exit(128 + number)
+
+    for number in (signal.SIGTERM, signal.SIGINT):
+        signal.signal(number, exit_now)
+    return StopToken.on_signals()

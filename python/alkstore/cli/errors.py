@@ -1,0 +1,45 @@
+"""The command line's own exceptions, and the formatting of errors for standard error."""
+
+from __future__ import annotations
+
+import argparse
+import sqlite3
+import sys
+
+from ..errors import AlkstoreError
+from ..ops.formatting import printable
+
+# PostgreSQL's SQLSTATE for a missing privilege.
+_INSUFFICIENT_PRIVILEGE = "42501"
+
+
+class UsageError(AlkstoreError):
+    """The command line is invalid, regardless of the database's contents. Exit status 2."""
+
+
+class NotFoundError(AlkstoreError):
+    """The job or schedule that the command names does not exist. Exit status 3."""
+
+
+def expected_errors() -> tuple[type[Exception], ...]:
+    """Return the exception types that are reported in one line instead of a traceback.
+
+    They include driver errors that alkstore does not translate, such as a missing privilege.
+    """
+    # psycopg is optional, and cannot have raised an error unless it has been imported.
+    psycopg = sys.modules.get("psycopg")
+    return (AlkstoreError, sqlite3.Error, *([psycopg.Error] if psycopg else []))
+
+
+def format_error(error: Exception, options: argparse.Namespace) -> str:
+    """Format an expected error as one line, with a hint if a privilege is missing."""
+    # A driver's message may span lines, which are joined. In alkstore's own messages a line break
+    # can only be part of a name, so it is escaped instead.
+    is_alkstore_error = isinstance(error, AlkstoreError)
+    message = str(error) if is_alkstore_error else " ".join(str(error).split())
+    if (
+        options.grant
+        and getattr(error.__cause__ or error, "sqlstate", None) == _INSUFFICIENT_PRIVILEGE
+    ):
+        message += f"; grant the role access with alkstore.grant_{options.grant}"
+    return printable(f"alkstore: {message}")

@@ -1,0 +1,170 @@
+"""Opens an existing installation, as read-only views or as a store, without installing anything."""
+
+from __future__ import annotations
+
+import os
+import re
+import sqlite3
+from collections.abc import Generator, Iterator, Sequence
+from contextlib import closing, contextmanager
+from typing import Any
+
+from ..engines.engine import check_version
+from ..engines.inspection import Inspection, install_command
+from ..engines.sqlite.connections import connected, errors_by_code
+from ..engines.sqlite.objects import inspect
+from ..errors import NotInstalled
+from ..store import Store, _checked, _postgres, open
+from ..target import Target, is_postgres, path, url
+from .views import PREVIEW_CHARS, VARIABLE_ERROR_PARTS, Row, Views
+
+# How long a query waits for a locked PostgreSQL table. It matches the busy timeout on SQLite.
+_LOCK_TIMEOUT = "5s"
+# Dead jobs are grouped by this many characters of the first line of their error.
+_ERROR_GROUP_CHARS = 200
+
+
+@contextmanager
+def connect_views(target: Target, schema: str) -> Iterator[Views]:
+    """Open the views of an existing database in which alkstore is installed.
+
+    Raises NotInstalled, MissingObjects, VersionMismatch, Unavailable or Busy.
+    """
+    if is_postgres(target):
+        inspection = _postgres().inspect(url(target), _checked(schema))
+        _check_readable(inspection, schema, ["trigger", "index"])
+        views: Views = _PostgresViews(url(target), schema)
+    else:
+        views = _SqliteViews(path(target))
+    with closing(views.connection):
+        yield views
+
+
+def open_existing_store(target: Target, schema: str) -> Store:
+    """Open a store in an existing installation, so that a mistyped path creates no file."""
+    if not is_postgres(target):
+        _connect_sqlite(path(target)).close()
+    return open(target, schema=schema)
+
+
+def _connect_sqlite(path: str) -> sqlite3.Connection:
+    """Open a read-only connection to an SQLite file that has a compatible installation."""
+    if not os.path.exists(path):
+        raise NotInstalled(
+            f"database file {path} does not exist: check the path, or run `alkstore install`"
+        )
+    with connected(path, busy_timeout_s=5.0, create=False) as connection:
+        connection.execute("PRAGMA query_only = ON")
+        inspection = inspect(connection)
+        _check_readable(inspection, "alkstore", ["trigger"])  # views name indexes in INDEXED BY
+        if inspection.version is None:
+            raise NotInstalled(f"alkstore is not installed in {path}: run `alkstore install`")
+        check_version(inspection.version)
+        return connection
+
+
+def _check_readable(inspection: Inspection, schema: str, unneeded: Sequence[str]) -> None:
+    """Raise MissingObjects, unless only objects of kinds that no view needs are missing."""
+    if inspection.lost or any(kind not in unneeded for kind, _ in inspection.missing):
+        raise inspection.error(schema)
+
+
+def _error_group(error: bytes | None) -> str | None:
+    """Return the text by which an error is grouped. _PostgresViews does the same in SQL."""
+    if error is None:
+        return None
+    line = error.partition(b"\n")[0].decode("utf-8", "backslashreplace")
+    return re.sub(VARIABLE_ERROR_PARTS, "...", line[:_ERROR_GROUP_CHARS])
+
+
+class _SqliteViews(Views):
+    clock_sql = "SELECT now FROM __alkstore_clock"
+    version_sql = "SELECT version FROM alkstore.version"
+    to_unix_sql = "{}"
+    from_unix_sql = "%s"
+    find_function = "instr"
+    # The error is passed as a blob, because the driver rejects text that is not valid UTF-8.
+    error_group_sql = "error_group(CAST(last_error AS blob))"
+    payload_sql = "NULL"
+    omitted_column = "payload"
+
+    def __init__(self, path: str) -> None:
+        self.connection = _connect_sqlite(path)
+        self.connection.create_function("error_group", 1, _error_group, deterministic=True)
+
+    def rows(self, sql: str, values: Sequence[Any]) -> Iterator[tuple[Any, ...]]:
+        sql = sql.replace("alkstore.", "alkstore_").replace("%s", "?")
+        with errors_by_code():
+            yield from self.connection.execute(sql, values)
+
+    @contextmanager
+    def snapshot(self) -> Iterator[None]:
+        if self.connection.in_transaction:
+            yield
+            return
+        with errors_by_code():
+            self.connection.execute("BEGIN")
+            try:
+                yield
+            finally:
+                if self.connection.in_transaction:  # an error may have rolled it back
+                    self.connection.execute("COMMIT")
+
+    def _jobs(
+        self, where: str, order: str, whole: bool, values: Sequence[str], limit: int | None
+    ) -> Generator[Row, None, None]:
+        # Payloads are fetched one job at a time. Otherwise the sort would first read every payload,
+        # including long ones that are stored elsewhere in the file. The lookups share the snapshot
+        # of the outer statement, which is still open.
+        text = "payload" if whole else f"substr(payload, 1, {PREVIEW_CHARS})"
+        sql = f"SELECT {text} FROM alkstore.jobs WHERE queue = %s AND job_id = %s"
+        for job in super()._jobs(where, order, whole, values, limit):
+            [(job["payload"],)] = self.rows(sql, (job["queue"], job["job_id"]))
+            yield job
+
+
+class _PostgresViews(Views):
+    clock_sql = "SELECT alkstore._now() AS now"
+    version_sql = "SELECT alkstore.version()"
+    to_unix_sql = "extract(epoch FROM {})::bigint"
+    from_unix_sql = "to_timestamp(%s)"
+    find_function = "strpos"
+    error_group_sql = f"""regexp_replace(
+        left(split_part(last_error, chr(10), 1), {_ERROR_GROUP_CHARS}),
+        '{VARIABLE_ERROR_PARTS}', '...', 'g')"""
+    payload_sql = "payload::text"
+    _in_snapshot = False
+
+    def __init__(self, url: str, schema: str) -> None:
+        import psycopg
+
+        from ..engines.postgres import connections as pg
+
+        self._errors_by_code = pg.errors_by_code
+        self._prefix = pg.prefix(schema)
+        self.install_command = install_command(schema)
+        with pg.errors_by_code():
+            # Statements are not prepared, because a pooler may switch between server sessions.
+            self.connection = psycopg.connect(**pg.parameters(url), prepare_threshold=None)
+        # psycopg applies these to each transaction. A session setting would leak to other clients
+        # of a pooler.
+        self.connection.read_only = True
+        self.connection.isolation_level = psycopg.IsolationLevel.REPEATABLE_READ
+
+    def rows(self, sql: str, values: Sequence[Any]) -> Iterator[tuple[Any, ...]]:
+        sql = sql.replace("alkstore.", self._prefix)
+        with self.snapshot(), self._errors_by_code(), self.connection.cursor() as cursor:
+            yield from cursor.stream(sql.encode(), values)
+
+    @contextmanager
+    def snapshot(self) -> Iterator[None]:
+        if self._in_snapshot:
+            yield
+            return
+        with self._errors_by_code(), self.connection.transaction():
+            self.connection.execute(f"SET LOCAL lock_timeout = '{_LOCK_TIMEOUT}'")
+            self._in_snapshot = True
+            try:
+                yield
+            finally:
+                self._in_snapshot = False

@@ -1,0 +1,138 @@
+"""Input encodings, hints for malformed payloads, and warnings about misspelled names."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime
+
+import pytest
+
+from alkstore.cli import input_encoding, parser
+from tests.python.helpers.batches import set_batch_size
+from tests.python.helpers.commands import failure, feed, run
+
+on_sqlite = pytest.mark.parametrize("engine", ["sqlite"])
+
+
+def payloads(store):
+    return [job.payload_text for job in store.queue("q").claim_batch("w", 99)]
+
+
+@on_sqlite
+def test_byte_order_marks_crlf_and_blank_lines(command, store, monkeypatch):
+    monkeypatch.setattr(input_encoding, "_CHUNK_BYTES", 5)  # splits characters and line endings
+    first, second = '{"to": "Grüße \u010a 😀"}', "[2]"
+    for name in ("utf-8", "utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"):
+        feed(monkeypatch, f"\ufeff{first}\r\n".encode(name))
+        assert command("enqueue", "q", "-")[::2] == (0, "")
+        feed(monkeypatch, f"\ufeff\r\n{first}\r\n \r\n\ufeff{second}\r\n\r\n".encode(name))
+        assert command("enqueue", "q", "-", "--lines")[::2] == (0, "")
+        assert payloads(store) == [first, first, second], name
+
+
+@on_sqlite
+@pytest.mark.usefixtures("command")
+def test_refused_input_says_why_and_adds_nothing(capsys, store, monkeypatch):
+    monkeypatch.setattr(input_encoding, "_CHUNK_BYTES", 5)
+    for data, flags, reason in [
+        (b'{\r\n "a": 1,\r\n}', (), "not valid JSON: trailing comma at line 2, column 8\n"),
+        (b'{"a": 1}\n{"a": 2}\n', (), "at line 2, column 1; the input looks like JSON Lines"),
+        (b'{"a": 1}\n}\n', (), "after the end of the value at line 2, column 1\n"),
+        (b'[\n{"a": 1}\n]', ("--lines",), "looks like a JSON array, not JSON Lines"),
+        (b'\n{\n"a": 1\n}', ("--lines",), "looks like pretty-printed JSON, not JSON Lines"),
+        (b'1\n\n{"a": 1', ("--lines",), "line 3: invalid_payload: the line is not valid JSON: "),
+        (b'1\n{"a": 1', ("--lines",), "unexpected end of the text at column 8\n"),
+        (b"1\r2\r", ("--lines",), "lines end in LF or CRLF"),
+        ('1\n2\n3\n"ü"'.encode("latin-1"), ("--lines",), "line 4: invalid_payload: the input is "),
+        ('"ü"'.encode("latin-1"), (), "not UTF-8 text (byte 0xfc); save the input as UTF-8"),
+        ("1\n22".encode("utf-16")[:-1], ("--lines",), "line 2: invalid_payload: the input is "),
+        ("[1]".encode("utf-16-le"), (), "UTF-16 or UTF-32 without a byte order mark"),
+        ("[1]".encode("utf-32-be"), (), "UTF-16 or UTF-32 without a byte order mark"),
+    ]:
+        for name in ("enqueue", "publish"):
+            feed(monkeypatch, data)
+            assert reason in failure(capsys, name, "q", "-", *flags), data
+    assert (payloads(store), store.stream("q").read_after(0)) == ([], [])
+
+
+@on_sqlite
+@pytest.mark.usefixtures("store")
+def test_hints_for_arguments(command, monkeypatch, tmp_path):
+    for words in (["{to:7}"], ["'{to:7}'"], ["hello"], ["{to:", "7}"], ["a:1", "b:2"]):
+        assert "if the shell removed the quotes" in command("enqueue", "q", *words)[2]
+    assert "shell" not in command("enqueue", "q", "[1,]")[2]
+    assert "--lines" not in command("schedule", "s", "@every 1h", "q", "1\n2")[2]
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "jobs.json").touch()
+    assert command("enqueue", "q", "@jobs.json")[2].endswith(": - < jobs.json\n")
+    status, output, error = command("enqueue", "q", '[{"a": 1}, {"a": 2}]', "--lines")
+    assert (status, output) == (0, "1\n")
+    assert error.startswith("alkstore: warning: the input is one JSON array")
+
+
+def test_a_misplaced_connection_string_does_not_show_its_password(capsys):
+    status, _, error = run(capsys, "stats", "host=h password=secret")
+    assert (status, error.endswith("host=h password=…\n")) == (2, True)
+
+
+@on_sqlite
+def test_publish_lines_is_all_or_nothing(command, store, monkeypatch):
+    set_batch_size(monkeypatch, 2)
+    status, _, error = command("publish", "s", "1\n2\n3\n" + "[" * 200_000, "--lines")
+    assert (status, error[:35]) == (1, "alkstore: line 4: invalid_payload: ")
+    assert store.stream("s").read_after(0) == []
+
+
+def test_publish_lines_keeps_the_order(command, store, monkeypatch):
+    set_batch_size(monkeypatch, 2)
+    assert command("publish", "s", "5\r\n\r\n 4\r\n3", "--lines") == (0, "", "")
+    assert [event.payload_text for event in store.stream("s").read_after(0)] == ["5", " 4", "3"]
+
+
+@on_sqlite
+@pytest.mark.usefixtures("clock")
+def test_durations_round_up_and_run_at_delays(command, store):
+    queue = store.queue("q")
+    for flags in ((), ("--lines",)):
+        _, job_id, _ = command("enqueue", "q", "1", "--delay-s=500ms", "--expires-s=1.1h", *flags)
+        job = queue.get_job(int(job_id))
+        spans = [(at - job.created_at).total_seconds() for at in (job.run_at, job.expires_at)]
+        assert spans == [1, 3960]
+        _, job_id, _ = command("enqueue", "q", "1", "--run-at", "2030-01-31T09:00+01:00", *flags)
+        assert queue.get_job(int(job_id)).run_at == datetime(2030, 1, 31, 8, tzinfo=UTC)
+    status, _, error = command("enqueue", "q", "1", "--run-at", "2030-01-31", "--delay-s", "5")
+    assert (status, "cannot be combined" in error) == (2, True)
+
+
+def test_every_option_for_seconds_or_a_time_uses_the_parsers():
+    [commands] = (action.choices for action in parser()._actions if action.metavar == "COMMAND")
+    actions = [action for command in commands.values() for action in command._actions]
+    durations = [a for a in actions if a.dest.endswith("_s") or a.dest == "watch"]
+    assert {(a.metavar, a.type("1h30m")) for a in durations} == {("DURATION", 5400)}
+    times = [a for a in actions if a.dest.endswith("_at") or a.dest == "before"]
+    assert {(a.metavar, a.type.__name__) for a in times} == {("TIME", "timestamp")}
+    assert "1h30m" in commands["work"].format_help()
+    assert "UTC" in commands["discard"].format_help()
+
+
+def test_a_misspelled_queue_gets_a_warning(command, store):
+    store.queue("emails").enqueue(1)
+    warning = "alkstore: warning: queue emials has no jobs or workers; did you mean emails?\n"
+    assert command("resume", "emials") == (0, "queue emials was not paused\n", warning)
+    assert command("pause", "emials") == (0, "paused queue emials\n", warning)
+    assert command("resume", "emials") == (0, "resumed queue emials\n", "")
+    assert command("dead", "emials", "--json") == (0, "", warning)
+    assert command("revive", "emials", "--all") == (0, "dead jobs revived: 0\n", warning)
+    assert "has no jobs or workers; check the name" in command("pause", "other")[2]
+    assert "did you mean emails (without --outbox)?" in command("jobs", "emails", "--outbox")[2]
+    for quiet in (("pause", "emails"), ("dead", "emails"), ("jobs", "other"), ("sweep", "emials")):
+        assert command(*quiet)[::2] == (0, "")
+
+
+@on_sqlite
+def test_worker_commands_warn_on_a_terminal(command, store, monkeypatch):
+    store.outbox("mail").enqueue(1)
+    store.stream("orders").publish(1)
+    monkeypatch.setattr("sys.stderr.isatty", lambda: True)
+    assert "did you mean mail --outbox?" in command("sweep", "mail")[2]
+    assert "did you mean orders?" in command("trim", "Order")[2]
+    assert command("trim", "orders")[::2] == (0, "")

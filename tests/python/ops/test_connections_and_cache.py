@@ -1,0 +1,147 @@
+"""Read-only connections to the views, their snapshots, the query cache and error grouping."""
+
+from __future__ import annotations
+
+import sqlite3
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+
+import psycopg
+import pytest
+
+import alkstore
+from alkstore.ops import cache
+from alkstore.ops.cache import QueryCache
+from alkstore.ops.connections import connect_views
+from tests.python.helpers.waiting import until
+
+
+def test_several_reads_of_one_instant(target: str, store: alkstore.Store) -> None:
+    with connect_views(target, "alkstore") as views:
+        with views.snapshot():
+            assert views.stats()[1] == []
+            store.queue("q").enqueue(1)
+            assert views.stats()[1] == []
+        assert [row["queue"] for row in views.stats()[1]] == ["q"]
+
+
+@pytest.mark.parametrize(
+    ("engine", "sql"),
+    [
+        ("sqlite", "INSERT INTO alkstore.enqueue(queue, payload) VALUES ('q', '1')"),
+        ("postgres", "SELECT alkstore.enqueue('q', '1')"),
+    ],
+)
+def test_nothing_can_be_written(target: str, store: alkstore.Store, sql: str) -> None:
+    with connect_views(target, "alkstore") as views:
+        for _ in range(2):
+            with pytest.raises(alkstore.Unavailable, match=r"read-?only"):
+                list(views.rows(sql, ()))
+        with views.snapshot(), pytest.raises(alkstore.Unavailable, match=r"read-?only"):
+            list(views.rows(sql, ()))
+        assert views.stats()[1] == []
+
+
+def test_between_two_reads_nothing_is_held(target: str, engine: str, store: alkstore.Store) -> None:
+    store.queue("q").enqueue(1)
+    with connect_views(target, "alkstore") as views:
+        views.stats()
+        if engine == "postgres":
+            assert views.connection.info.transaction_status == psycopg.pq.TransactionStatus.IDLE
+        else:
+            with closing(sqlite3.connect(target)) as connection:
+                checkpoint = connection.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
+            assert checkpoint == [(0, 0, 0)]  # nobody was in its way
+        store.queue("q").enqueue(2)
+        assert [row["ready"] for row in views.stats()[1]] == [2]
+
+
+def test_a_reading_is_shared_for_twenty_times_as_long_as_it_took(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    now, readings = [100.0], []
+
+    def read() -> int:
+        now[0] += 2
+        readings.append(now[0])
+        return len(readings)
+
+    monkeypatch.setattr(cache, "monotonic", lambda: now[0])
+    look = QueryCache(read)
+    assert [look(), look()] == [1, 1]
+    now[0] = 141.9
+    assert look() == 1
+    now[0] = 142
+    assert look() == 2
+    assert readings == [102, 144]
+
+
+def test_a_reading_that_failed_is_tried_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    answers = iter([None, 7])
+
+    def read() -> int:
+        if (answer := next(answers)) is None:
+            raise alkstore.Unavailable("away")
+        return answer
+
+    look = QueryCache(read)
+    with pytest.raises(alkstore.Unavailable):
+        look()
+    assert look() == 7
+
+
+def test_who_waits_for_a_reading_that_fails_is_told_as_well(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    now = iter(range(9))
+    looked = []
+
+    def monotonic() -> float:
+        looked.append(next(now))
+        return looked[-1]
+
+    def read() -> int:
+        until(lambda: len(looked) == 3)  # two have come, of whom one reads
+        raise alkstore.Unavailable("away")
+
+    monkeypatch.setattr(cache, "monotonic", monotonic)
+    look = QueryCache(read)
+    with ThreadPoolExecutor(2) as threads:
+        errors = [viewer.exception() for viewer in [threads.submit(look), threads.submit(look)]]
+    assert [str(error) for error in errors] == ["away", "away"]
+    assert len(looked) == 4
+
+
+@pytest.mark.parametrize("engine", ["postgres"], indirect=True)
+def test_it_does_not_wait_for_ever_for_who_has_locked_a_table(
+    target: str, store: alkstore.Store, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("alkstore.ops.connections._LOCK_TIMEOUT", "1ms")
+    with psycopg.connect(target) as connection, connect_views(target, "alkstore") as views:
+        connection.execute("LOCK TABLE alkstore._job")
+        with pytest.raises(alkstore.Busy, match="lock timeout"):
+            views.findings()
+        connection.rollback()
+        assert views.stats()[1] == []
+
+
+def test_what_dead_letters_died_of(target: str, store: alkstore.Store) -> None:
+    alike = {
+        "no order 7030\nTraceback": "no order ...",
+        "no order 12345": "no order ...",
+        "exit status 137": "exit status 137",
+        "exit status 1": "exit status 1",
+        "<Order at 0x7f3a2b> at 02:14:05": "<Order at 0x...> at ...",
+        "3f2b8c1e-1c2d-4e5f-8a9b-0c1d2e3f4a5b is a dead cafe": "... is a dead cafe",
+        "x" * 201: "x" * 200,
+    }
+    queue = store.queue("q")
+    queue.enqueue_batch([*alike])
+    for job in queue.claim_batch("w", 9):
+        job.fail(job.payload)
+    with connect_views(target, "alkstore") as views:
+        _, errors = views.dead_errors("q", 9)
+        assert views.dead_errors(None, 1)[1] == errors[:1]
+        assert views.dead_errors("p", 9)[1] == []
+    assert (errors[0]["jobs"], errors[0]["last_error"]) == (2, "no order 12345")
+    assert {row["error"] for row in errors} == {*alike.values()}

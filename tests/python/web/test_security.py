@@ -1,0 +1,115 @@
+"""The dashboard's login link, CSRF protection and security headers."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+from starlette.applications import Starlette
+from starlette.responses import PlainTextResponse
+from starlette.routing import Route
+from starlette.types import ASGIApp
+
+import alkstore
+from alkstore import web
+from alkstore.web.server import require_login_link
+from tests.python.helpers.html import client
+
+
+@pytest.fixture
+def page(sqlite_path: Path) -> ASGIApp:
+    alkstore.install(sqlite_path)
+    return web.app(sqlite_path, write=True)
+
+
+@pytest.mark.parametrize(
+    ("headers", "status"),
+    [
+        ({"sec-fetch-site": "same-origin"}, 303),
+        ({"sec-fetch-site": "same-site"}, 403),
+        ({"sec-fetch-site": "cross-site", "origin": "http://testserver"}, 403),
+        ({"sec-fetch-site": "none"}, 403),
+        # From plain http elsewhere than on one's own machine browsers say no more than this.
+        ({"origin": "http://testserver"}, 303),
+        ({"origin": "http://evil.example"}, 403),
+        ({"origin": "null"}, 403),
+        ({"origin": "http://["}, 403),
+        ({"origin": "", "host": ""}, 403),
+        ({}, 403),
+    ],
+    ids=str,
+)
+def test_only_the_page_itself_acts(page: ASGIApp, headers: dict[str, str], status: int) -> None:
+    assert client(page).post("/pause?queue=q", headers=headers).status_code == status
+
+
+def test_a_page_takes_nothing_from_elsewhere_and_stands_in_no_frame(page: ASGIApp) -> None:
+    for path, kept in (("/", "no-store"), ("/static/style.css", None)):
+        headers = client(page).get(path).headers
+        policy = dict(part.split(" ", 1) for part in headers["content-security-policy"].split("; "))
+        assert policy == {
+            "default-src": "'none'",
+            "frame-ancestors": "'none'",
+            "base-uri": "'none'",
+            **dict.fromkeys(
+                ("style-src", "script-src", "img-src", "connect-src", "form-action"), "'self'"
+            ),
+        }
+        assert headers["referrer-policy"] == "same-origin"
+        assert headers["x-content-type-options"] == "nosniff"
+        assert headers.get("cache-control") == kept
+
+
+# -- alkstore web ---------------------------------------------------------------------------------
+
+
+@pytest.fixture
+def links() -> list[str]:
+    """What the terminal shows."""
+    return []
+
+
+@pytest.fixture
+def door(links: list[str]) -> ASGIApp:
+    inside = Starlette(routes=[Route("/{path:path}", lambda request: PlainTextResponse("inside"))])
+    return require_login_link(inside, "http://127.0.0.1:1", links.append)
+
+
+def test_the_link_is_good_for_one_browser(door: ASGIApp, links: list[str]) -> None:
+    [link] = links
+    browser = client(door, "http://127.0.0.1:1")
+    assert browser.get("/").status_code == 401
+    opened = browser.get(link)
+    assert (opened.status_code, opened.headers["refresh"]) == (200, "0; url=./")
+    cookie = opened.headers["set-cookie"]
+    assert re.fullmatch(r"alkstore-\w+=[\w-]{43}; HttpOnly; Path=/; SameSite=strict", cookie)
+    assert browser.get("/").text == "inside"
+    assert browser.get(link).headers["location"] == "./"  # and the token is gone from the address
+
+    another = client(door, "http://127.0.0.1:1")
+    assert another.get(link).status_code == 401
+    assert len(links) == 2  # the terminal has the next one
+    assert another.get(link).status_code == 401
+    assert len(links) == 2
+    assert another.get(links[1]).status_code == 200
+    assert another.get("/").text == browser.get("/").text == "inside"
+
+
+@pytest.mark.parametrize("given", ["", "x", "ä", "%00"])
+def test_a_wrong_token_or_cookie(door: ASGIApp, links: list[str], given: str) -> None:
+    browser = client(door, "http://127.0.0.1:1")
+    assert browser.get(f"/?token={given}").status_code == 401
+    [name] = re.findall(
+        r"alkstore-\w+", client(door, "http://127.0.0.1:1").get(links[0]).headers["set-cookie"]
+    )
+    assert browser.get("/", headers={"cookie": f"{name}=x{given}".encode()}).status_code == 401
+
+
+@pytest.mark.parametrize(
+    ("name", "status"),
+    [("127.0.0.1:1", 401), ("localhost:9", 401), ("evil.example:1", 400), ("evil.example", 400)],
+)
+def test_it_answers_to_no_name_of_others(door: ASGIApp, name: str, status: int) -> None:
+    """Else a site that gives its own name this machine's address could read and act here."""
+    assert client(door, f"http://{name}").get("/").status_code == status
