@@ -27,7 +27,7 @@ _NOT_LOGGED_IN = (
     "Open the login link that `alkstore web` printed in the terminal. "
     "Each link works only once, so use the latest one."
 )
-_LOGIN_PAGE = '<!doctype html><link rel="icon" href="static/icon.svg"><title>alkstore</title>'
+_LOGGED_IN_PAGE = '<!doctype html><link rel="icon" href="static/icon.svg"><title>alkstore</title>'
 
 
 class SecurityMiddleware:
@@ -96,7 +96,7 @@ class LoginLinkMiddleware:
             # A redirect would count as part of the cross-site navigation if the link was opened
             # from a chat or an email, and the browser would withhold the SameSite=Strict cookie. A
             # refresh does not.
-            response = HTMLResponse(_LOGIN_PAGE, headers={"refresh": "0; url=./"})
+            response = HTMLResponse(_LOGGED_IN_PAGE, headers={"refresh": "0; url=./"})
             response.set_cookie(
                 self._cookie_name, self._session_key, httponly=True, samesite="strict"
             )

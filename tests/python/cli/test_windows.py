@@ -8,7 +8,7 @@ import pytest
 
 from alkstore.cli.shell_handler import ShellHandler
 from alkstore.engines.installers import installer
-from tests.python.cli.test_exec import working
+from tests.python.cli.test_shell_handler import working
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import record
 

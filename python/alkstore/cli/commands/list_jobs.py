@@ -115,8 +115,7 @@ def _list(
     with SpooledTemporaryFile(1 << 20, "w+", encoding="utf-8") as spool:
         # Read all rows before printing any. A pager can stay open for hours, and a statement that
         # stayed open with it would block vacuum on PostgreSQL and let the WAL grow on SQLite.
-        # One extra row shows whether there are more jobs than the limit.
-        count = None if limit is None else limit + 1
+        count = None if limit is None else limit + 1  # an extra row shows whether there are more
         with (
             open_views(options) as views,
             closing(read(views, queue, count, whole=options.json)) as rows,
