@@ -20,6 +20,6 @@ class AlkstoreConfig(AppConfig):
 
 
 def _install(using: str, **_: Any) -> None:
-    """At each `migrate`, so that it upgrades; and before the migrations, which may enqueue."""
+    """Install or upgrade before the migrations run, because they may enqueue jobs."""
     if using == DEFAULT_DB_ALIAS:
         install()

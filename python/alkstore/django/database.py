@@ -1,4 +1,4 @@
-"""A store over the connection that Django has."""
+"""The store that runs on Django's database connection, and the installation of its schema."""
 
 from __future__ import annotations
 
@@ -12,13 +12,14 @@ from django.core.exceptions import ImproperlyConfigured
 from django.db import connection, transaction
 
 from ..calls import Call, Calls, Operation
-from ..engines.adapters import POSTGRES, SQLITE, ask
-from ..engines.engine import Engine
+from ..engines.adapters import POSTGRES, SQLITE, execute_on
 from ..engines.installers import installer
+from ..engines.interface import Engine
 from ..engines.migrations import split_sqlite
-from ..engines.sqlite import connections as sqlite
+from ..engines.sqlite import errors as sqlite_errors
+from ..engines.sqlite import installation as sqlite_installation
 from ..engines.sqlite.engine import SqliteEngine
-from ..engines.sqlite.objects import inspect, preparation
+from ..engines.sqlite.inspection import inspect, installer_preamble
 from ..store import Store, _postgres, open
 from ..target import postgres_url
 
@@ -41,16 +42,17 @@ class DjangoStore(Store):
         return open(target())._engine
 
     @cached_property
-    def _calls(self) -> Calls:  # type: ignore[override]  # not before there are settings
+    def _calls(self) -> Calls:  # type: ignore[override]
+        # Computed on first use, because the store may be created before the settings are loaded.
         return (_postgres() if _dialect() == POSTGRES else SqliteEngine).calls
 
     def _execute(self, describe: Callable[[], Operation[Any]]) -> Any:
-        return describe()(self._ask)
+        return describe()(self._execute_call)
 
-    def _ask(self, call: Call[T]) -> T:
+    def _execute_call(self, call: Call[T]) -> T:
         tx = call.tx or connection
         with _errors_by_code(tx):
-            return call.read(ask(tx, call, _dialect()))
+            return call.read(execute_on(tx, call, _dialect()))
 
 
 def install() -> None:
@@ -63,15 +65,15 @@ def install() -> None:
     if connection.connection.in_transaction:
         _install_in_transaction()
     else:
-        sqlite.install(connection.connection)
+        sqlite_installation.install(connection.connection)
 
 
 def _install_in_transaction() -> None:
     """Run the SQLite installer statement by statement: a script would commit the transaction."""
-    found = inspect(connection.connection)
-    if not found.needs_install:
+    state = inspect(connection.connection)
+    if not state.needs_install:
         return
-    script = preparation(connection.connection, found, accept_data_loss=False)
+    script = installer_preamble(connection.connection, state, accept_data_loss=False)
     script += installer("sqlite", transaction=False)
     with transaction.atomic():
         for statement in split_sqlite(script):
@@ -79,7 +81,7 @@ def _install_in_transaction() -> None:
 
 
 def target() -> str:
-    """What alkstore.open takes: in tests their database."""
+    """Return the `alkstore.open` target for Django's database, or its test database in tests."""
     if _dialect() == SQLITE:
         return str(connection.settings_dict["NAME"])
     from psycopg.pq import Conninfo
@@ -105,7 +107,7 @@ def _dialect() -> str:
 
 def _errors_by_code(tx: object) -> AbstractContextManager[None]:
     if _dialect() == SQLITE:
-        return sqlite.errors_by_code(tx)
-    from ..engines.postgres import connections as postgres
+        return sqlite_errors.errors_by_code(tx)
+    from ..engines.postgres import errors as postgres_errors
 
-    return postgres.errors_by_code(tx)
+    return postgres_errors.errors_by_code(tx)

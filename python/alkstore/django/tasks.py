@@ -79,9 +79,9 @@ class AlkstoreBackend(BaseTaskBackend):
 
 def queues() -> list[str]:
     """Return the `QUEUES` of all alkstore backends in `TASKS`, or raise `ImproperlyConfigured`."""
-    ours = (backend for backend in task_backends.all() if isinstance(backend, AlkstoreBackend))
-    if named := sorted({queue for backend in ours for queue in backend.queues}):
-        return named
+    backends = (backend for backend in task_backends.all() if isinstance(backend, AlkstoreBackend))
+    if names := sorted({queue for backend in backends for queue in backend.queues}):
+        return names
     raise ImproperlyConfigured(
         "TASKS lists no QUEUES for AlkstoreBackend: add them, or pass the queue names as arguments"
     )
@@ -101,10 +101,11 @@ def run(job: JobHandle[Any]) -> None:
         enqueued_at=job.created_at,
         started_at=now,
         last_attempted_at=now,
-        worker_ids=[job.worker_id] * job.attempt,  # their number is that of the attempt
+        # Django derives the attempt number from the length of this list.
+        worker_ids=[job.worker_id] * job.attempt,
     )
-    tell = {"sender": type(task.get_backend())}
-    task_started.send(**tell, task_result=result)
+    signal_args = {"sender": type(task.get_backend())}
+    task_started.send(**signal_args, task_result=result)
     context = [TaskContext(task_result=result)] if task.takes_context else []
     status, errors = TaskResultStatus.SUCCESSFUL, []
     try:
@@ -116,12 +117,12 @@ def run(job: JobHandle[Any]) -> None:
         status = TaskResultStatus.FAILED
         raise
     finally:
-        ended = replace(result, status=status, finished_at=timezone.now(), errors=errors)
-        task_finished.send(**tell, task_result=ended)
+        finished = replace(result, status=status, finished_at=timezone.now(), errors=errors)
+        task_finished.send(**signal_args, task_result=finished)
 
 
-def _result(task: Any, args: Sequence[Any], kwargs: Mapping[str, Any], **known: Any) -> TaskResult:
-    unknown = dict.fromkeys(("enqueued_at", "started_at", "finished_at", "last_attempted_at"))
+def _result(task: Any, args: Sequence[Any], kwargs: Mapping[str, Any], **fields: Any) -> TaskResult:
+    timestamps = dict.fromkeys(("enqueued_at", "started_at", "finished_at", "last_attempted_at"))
     lists: dict[str, Any] = {"errors": [], "worker_ids": []}
-    values = {"id": "", **unknown, **lists, **known}
+    values = {"id": "", **timestamps, **lists, **fields}
     return TaskResult(task=task, args=args, kwargs=kwargs, backend=task.backend, **values)

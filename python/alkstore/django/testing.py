@@ -31,12 +31,13 @@ def run_tasks(*queue: str) -> int:
 
 
 def _run(job: JobHandle[Any]) -> None:
-    savepoint = connection.savepoint()  # None where the test is in no transaction
+    savepoint = connection.savepoint()  # None if the test is not in a transaction
     try:
         run(job)
     finally:
         try:
             connection.savepoint_commit(savepoint)
-        except DatabaseError:  # a statement has failed, which would end the test's transaction
+        except DatabaseError:
+            # A statement of the task failed. Keep the test's transaction usable.
             connection.needs_rollback = False
             connection.savepoint_rollback(savepoint)

@@ -16,27 +16,35 @@ from ..web import app
 from .database import target
 
 
-@cache  # not before a server has forked: it has a thread
-def _page() -> Any:
-    page: Any = app(target(), write=True)  # a2wsgi has types of its own for that
-    return ASGIMiddleware(page)
+# Created on first use, after the server has forked, because the middleware starts a thread.
+@cache
+def _dashboard() -> Any:
+    asgi_app: Any = app(target(), write=True)  # Any, because a2wsgi defines its own ASGI types
+    return ASGIMiddleware(asgi_app)
 
 
-@csrf_exempt  # it refuses other sites itself
+@csrf_exempt  # the dashboard has its own CSRF protection
 @staff_member_required
 def page(request: HttpRequest, path: str) -> HttpResponse:
-    answer = HttpResponse()
+    """Serve a request by calling the dashboard as a WSGI application."""
+    response = HttpResponse()
 
-    def start(status: str, headers: list[tuple[str, str]], error: object = None) -> None:
-        answer.status_code = int(status.split()[0])
+    def start_response(status: str, headers: list[tuple[str, str]], error: object = None) -> None:
+        response.status_code = int(status.split()[0])
         for name, value in headers:
-            answer[name] = value
+            response[name] = value
 
     paths = {"SCRIPT_NAME": request.path.removesuffix(f"/{path}"), "PATH_INFO": f"/{path}"}
-    here = {key: text.encode().decode("latin-1") for key, text in paths.items()}  # as WSGI has them
-    environ = {**request.META, **here, "wsgi.input": BytesIO(), "wsgi.url_scheme": request.scheme}
-    answer.content = b"".join(_page()(environ, start))
-    return answer
+    # WSGI represents paths as UTF-8 bytes decoded as Latin-1.
+    wsgi_paths = {key: text.encode().decode("latin-1") for key, text in paths.items()}
+    environ = {
+        **request.META,
+        **wsgi_paths,
+        "wsgi.input": BytesIO(),
+        "wsgi.url_scheme": request.scheme,
+    }
+    response.content = b"".join(_dashboard()(environ, start_response))
+    return response
 
 
 urlpatterns = [re_path("^(.*)$", page)]

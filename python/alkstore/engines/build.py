@@ -1,4 +1,4 @@
-"""What `make build` runs: write the installers, migrations and extension files into a folder."""
+"""Writes the installers, migrations and extension files to a directory, for `make build`."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from .installers import ENGINES, extension_files, installer
 from .migrations import migration_script
 
 
-def write_files(folder: Path) -> None:
+def write_files(directory: Path) -> None:
     files = {f"extension/{name}": text for name, text in extension_files().items()}
     for engine in ENGINES:
         files[f"alkstore-{engine}.sql"] = installer(engine)
         files[f"alkstore-{engine}-migration.sql"] = migration_script(engine)
     for name, text in files.items():
-        file = folder / name
+        file = directory / name
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(text, encoding="utf-8")
 

@@ -1,4 +1,4 @@
-"""What a database has of alkstore: its version, and the objects that are missing."""
+"""The state of an installation: its version, its missing objects, and the errors for both."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ import shlex
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from ..errors import MissingObjects
-from .installers import SCHEMA_VERSION, numbers
+from ..errors import MissingObjects, VersionMismatch
+from .installers import OLDEST_SCHEMA, SCHEMA_VERSION, numbers
 
-_MOST_NAMED = 10
+_MAX_LISTED = 10  # a message names this many missing objects, and counts the rest
 
 
 class Inspection(NamedTuple):
@@ -57,5 +57,23 @@ def lost_tables(lost: Iterable[tuple[str, str]]) -> str:
 def missing_objects(missing: Iterable[tuple[str, str]]) -> str:
     """The first few objects by name, tables first, and the number of the others."""
     names = [" ".join(item) for item in sorted(missing, key=lambda item: item[0] != "table")]
-    more = len(names) - _MOST_NAMED
-    return ", ".join(names[:_MOST_NAMED]) + (f" and {more} more" if more > 0 else "")
+    more = len(names) - _MAX_LISTED
+    return ", ".join(names[:_MAX_LISTED]) + (f" and {more} more" if more > 0 else "")
+
+
+def check_version(installed: str) -> None:
+    """Raise VersionMismatch unless this package works with the installed schema version.
+
+    Newer schemas stay compatible with this package until the next major version.
+    """
+    next_major = numbers(SCHEMA_VERSION)[0] + 1
+    if numbers(installed) < numbers(OLDEST_SCHEMA):
+        requirement = f"of {OLDEST_SCHEMA} or later: run `alkstore install` to upgrade the schema"
+    elif numbers(installed) >= (next_major,):
+        requirement = f"older than {next_major}.0.0: upgrade the alkstore package"
+    else:
+        return
+    raise VersionMismatch(
+        f"the database has alkstore schema {installed}, "
+        f"but version {SCHEMA_VERSION} of the package requires a schema {requirement}"
+    )

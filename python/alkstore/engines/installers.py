@@ -1,4 +1,4 @@
-"""Find the SQL files and compose the one-file installers from them."""
+"""Locates the SQL files and composes the single-file installers from them."""
 
 from __future__ import annotations
 
@@ -8,28 +8,28 @@ from pathlib import Path
 
 ENGINES = ("postgres", "sqlite")
 
-# Inside the package that is installed, beside it in a checkout.
+# The SQL files are inside an installed package, and at the root of a source checkout.
 _PACKAGED = Path(__file__).parents[1] / "sql"
 _SQL = _PACKAGED if _PACKAGED.exists() else Path(__file__).parents[3] / "sql"
 
 #: The version of the schema, and of the package.
 SCHEMA_VERSION = (_SQL / "postgres/core/version.sql").read_text(encoding="utf-8").split("'")[1]
 
-#: The oldest schema that has all that this package calls.
+#: The oldest schema that has every call that this package uses.
 OLDEST_SCHEMA = "0.5.0"
 
-# The releases before it. An extension is upgraded from each by a script of that name.
+# All earlier releases. PostgreSQL needs an extension upgrade script named after each.
 _EARLIER = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.4.1", "0.5.0"]
 
-# The schema's name: as an identifier, or as a literal that is a name. Other literals and comments
-# are passed over.
+# Matches the schema name as an identifier, or in a literal that names the schema or one of its
+# objects. It also matches comments and other literals, so that `_mark_schema` can skip them whole.
 _SCHEMA_NAME = re.compile(
     r"--[^\n]*|'alkstore'|'alkstore\.\w+'::reg\w+|'(?:[^']|'')*'|\balkstore\b(?=[.;]| FROM\b| IS\b)"
 )
 
 
 def numbers(version: str) -> tuple[int, ...]:
-    """A version as what it compares by: 0.10.0 is later than 0.9.0."""
+    """Parse a version into a tuple that compares correctly: 0.10.0 is later than 0.9.0."""
     return tuple(int(part) for part in version.split("."))
 
 
@@ -54,16 +54,17 @@ def installer(engine: str, *, transaction: bool = True) -> str:
 
 
 def compose(engine: str, sql: Path) -> str:
-    """Put the parts that `install.sql` lists into one text."""
+    """Concatenate the files that `install.sql` lists into one script."""
     if engine == "postgres":
         return _postgres_installer(sql, _postgres_parts(sql))
 
-    def part(command: re.Match[str]) -> str:
+    def read_part(command: re.Match[str]) -> str:
         return _read(sql.parent / command[1]) + "\n"
 
-    _, _, text = _read(sql / "sqlite/install.sql").partition("\n")  # that line is for the shell
+    # The first line is only for the sqlite3 shell.
+    _, _, text = _read(sql / "sqlite/install.sql").partition("\n")
     text = re.sub(r"^\.(?!read ).*\n", "", text, flags=re.MULTILINE)
-    text = re.sub(r"^\.read (.*)\n", part, text, flags=re.MULTILINE)
+    text = re.sub(r"^\.read (.*)\n", read_part, text, flags=re.MULTILINE)
     return (
         f"-- alkstore {SCHEMA_VERSION} for SQLite (3.38 or later), in one file.\n"
         "-- In the sqlite3 shell, run `.timeout 10000` first to wait for other writers.\n"
@@ -72,10 +73,11 @@ def compose(engine: str, sql: Path) -> str:
 
 
 def compose_extension(sql: Path) -> str:
-    """The script of CREATE EXTENSION and ALTER EXTENSION … UPDATE: the same installer."""
-    installed, schema, *rest = _postgres_parts(sql)
-    # Two statements, since an error shows the statement: what can be refused is in the short one.
-    blocks = [_postgres_installer(sql, [installed, *parts]) for parts in ([schema], rest)]
+    """Return the installer as the script for CREATE EXTENSION and ALTER EXTENSION … UPDATE."""
+    version_check, schema, *rest = _postgres_parts(sql)
+    # An error message quotes the whole statement, so the checks that can refuse the installation
+    # get a short statement of their own.
+    blocks = [_postgres_installer(sql, [version_check, *parts]) for parts in ([schema], rest)]
     script = _read(sql / "postgres/extension.sql").replace("{version}", SCHEMA_VERSION)
     return script.replace(
         "-- {installer}\n", "\n".join(block[block.index("DO ") :] for block in blocks)
@@ -91,8 +93,8 @@ def extension_files() -> dict[str, str]:
     return files
 
 
-def installed() -> str:
-    """The query for the version in a schema, and for a stranger to whom any of it belongs."""
+def inspection_query() -> str:
+    """Return the installer's query for a schema's version, missing objects and untrusted owner."""
     text = _read(_SQL / "postgres/core/installed.sql")
     query = text.partition(" FROM (\n")[2].partition("\n    ) f;")[0]
     return query.replace("pg_catalog.quote_ident(n.nspname) = 'alkstore'", "n.nspname = %s")
@@ -105,12 +107,12 @@ def _postgres_parts(sql: Path) -> list[str]:
 
 def _postgres_installer(sql: Path, parts: Sequence[str]) -> str:
     installer = _read(sql / "postgres/installer.sql").replace("{version}", SCHEMA_VERSION)
-    installed, *rest = map(_mark_schema, parts)
-    return installer.replace("{installed}", installed).replace("{body}", "\n".join(rest))
+    version_check, *rest = map(_mark_schema, parts)
+    return installer.replace("{installed}", version_check).replace("{body}", "\n".join(rest))
 
 
 def _mark_schema(sql: str) -> str:
-    """Write `@alkstore@` wherever the schema's name stands."""
+    """Replace the schema name with the placeholder `@alkstore@`."""
 
     def mark(match: re.Match[str]) -> str:
         is_name = match[0] in ("alkstore", "'alkstore'") or "'::reg" in match[0]

@@ -1,4 +1,4 @@
-"""Recognizes a lost or closed connection of the caller's, without importing its driver."""
+"""Detects that the caller's connection is lost or closed, without importing its driver."""
 
 from __future__ import annotations
 

@@ -14,7 +14,7 @@ _LEADING_COMMENTS = re.compile(r"\A(?:\s|--[^\n]*|/\*.*?\*/)*", re.DOTALL)
 _DO_BLOCK = re.compile(r"DO (\$\w*\$)(.*)\1;\s*", re.DOTALL)
 _SCHEMA_SETTING = "current_setting('alkstore.schema', true)"
 
-# What a tool or driver may rewrite even inside a string literal.
+# Characters that a tool or driver may rewrite even inside a string literal.
 _UNSAFE = re.compile(
     r"""
       [?%$\\]            # placeholders, and the character that escapes them
@@ -46,7 +46,7 @@ def migration_statements(engine: str, *, schema: str | None = None) -> list[str]
 
 
 def migration_script(engine: str, *, schema: str | None = None) -> str:
-    """The statements as the text of a file, with a breakpoint between each two."""
+    """Return the statements as the text of a migration file, separated by breakpoints."""
     statements = migration_statements(engine, schema=schema)
     name = "SQLite" if engine == "sqlite" else "PostgreSQL"
     header = f"-- Installs alkstore {SCHEMA_VERSION} on {name}, or upgrades an earlier version.\n"

@@ -1,9 +1,13 @@
-"""Which consumers of a store wait for which queue, and the thread that wakes them.
+"""Delivers wake-up notifications and messages to the consumers and listeners of a store.
 
-A wake rings one consumer of the queue that is looking for work, not all of them; one that finds
-some wakes the next. Whoever does not look when a wake comes looks later, and claims first then.
+A wake-up goes to one consumer of the queue, not to all, so that a single job does not make every
+idle consumer claim. A consumer that finds jobs wakes the next one, until a claim finds nothing.
 
-A message goes to all who listen on its channel, which has a name as a queue has.
+Only armed subscriptions are woken. A consumer arms its subscription before it claims, so no job is
+missed: a job committed earlier is found by the claim, and a later one causes a wake-up.
+
+A message, unlike a wake-up, goes to every listener of its channel. Channels and queues share one
+namespace.
 """
 
 from __future__ import annotations
@@ -19,30 +23,38 @@ from typing import TypeVar
 
 from ..errors import StoreClosed
 from ..stop import Wakeup
-from .log_throttle import Backoff, LogThrottle
+from .backoff import Backoff
+from .log_throttle import LogThrottle
 
 S = TypeVar("S", bound="Subscription")
 
+# A failure after this long is a new outage, so the backoff starts again from its shortest delay.
+_STABLE_AFTER_S = 10
+
 
 class Subscription:
-    """A consumer's interest in a queue."""
+    """A consumer's registration for the wake-up notifications of one queue."""
 
-    def __init__(self, wakes: Notifier, queue: str, wakeup: Wakeup) -> None:
+    def __init__(self, notifier: Notifier, queue: str, wakeup: Wakeup) -> None:
         self.queue = queue
         self.woken = False
-        self._notifier = wakes
+        self._notifier = notifier
         self._wakeup = wakeup
 
     def arm(self) -> None:
-        """Before a claim: a wake from now on rings the bell."""
+        """Become eligible for the next wake-up. Call this before each claim."""
         self._notifier.arm(self)
 
     def hand_off(self) -> None:
-        """Look no more, and wake another who does: there may be jobs for others."""
+        """Disarm, and wake another consumer of the queue, because jobs may be left for it."""
         self._notifier.hand_off(self)
 
     def report_claim(self, work: bool) -> None:
-        """After a claim: who has found work wakes the next, and needs no wake to claim again."""
+        """Report whether a claim found jobs.
+
+        If it did, the next consumer is woken. This one needs no wake-up, because it will claim
+        again anyway.
+        """
         self._notifier.report_claim(self, work)
 
     def notify(self) -> None:
@@ -51,34 +63,43 @@ class Subscription:
 
 
 class Listener(Subscription):
-    """An interest in the messages of a channel."""
+    """A subscription that collects the messages of a channel. `queue` is the channel name."""
 
-    def __init__(self, wakes: Notifier, channel: str, wakeup: Wakeup) -> None:
-        super().__init__(wakes, channel, wakeup)
+    def __init__(self, notifier: Notifier, channel: str, wakeup: Wakeup) -> None:
+        super().__init__(notifier, channel, wakeup)
         self.messages: deque[str] = deque()
-        self.is_listening: bool | None = (
-            None  # False: nobody can, by such a connection. None: not yet
-        )
+        # None until listening has started. False if it is impossible on this kind of connection,
+        # as behind a pooler in transaction mode.
+        self.is_listening: bool | None = None
 
-    def begin(self, is_listening: bool) -> None:
+    def mark_started(self, is_listening: bool) -> None:
         self.is_listening = is_listening
         self.notify()
 
-    def tell(self, message: str) -> None:
+    def deliver(self, message: str) -> None:
         self.messages.append(message)
         self.notify()
 
 
 class Notifier(ABC):
+    """Tracks the subscriptions of a store, and runs a thread while there are any.
+
+    Each engine implements `_serve`, which watches the database and calls `wake` and `deliver`.
+    """
+
     def __init__(self, log_throttled: LogThrottle) -> None:
         self._log_throttled = log_throttled
-        self._lock = threading.RLock()  # a consumer may be collected, and leave, at any point
-        self._owner = os.getpid()
+        # Reentrant, because a consumer can be garbage-collected, and unsubscribe, while the lock is
+        # held.
+        self._lock = threading.RLock()
+        self._owner_pid = os.getpid()
         self._closed = False
         self._subscriptions: set[Subscription] = set()
-        self._looking: dict[Subscription, None] = {}  # who has looked for longest comes first
-        # For a thread that polls, and may rest while nobody waits for it.
-        self._idle: set[Subscription] = set()  # all but those whose last claim found work
+        # The armed subscriptions, as an ordered set: the one armed longest is woken first.
+        self._looking: dict[Subscription, None] = {}
+        # The subscriptions whose last claim found no jobs, or that have not claimed yet. SQLite's
+        # notifier polls slowly while there are none.
+        self._idle: set[Subscription] = set()
         self._became_idle = Wakeup()
         self._thread: threading.Thread | None = None
 
@@ -93,30 +114,31 @@ class Notifier(ABC):
         with self._lock:
             if self._thread is None:
                 thread = threading.Thread(target=self._run, name="notifier", daemon=True)
-                thread.start()  # which may fail
+                thread.start()  # if this raises, the next subscription tries again
                 self._thread = thread
             self._subscriptions.add(subscription)
-        self._changed()
-        self.report_claim(subscription, work=False)  # not yet
+        self._subscriptions_changed()
+        self.report_claim(subscription, work=False)  # a new subscription starts idle
         try:
             yield subscription
         finally:
-            if os.getpid() == self._owner:  # else it is that of a fork's parent
+            if os.getpid() == self._owner_pid:  # a forked child leaves its parent's state alone
                 with self._lock:
                     self._subscriptions.discard(subscription)
                     self._idle.discard(subscription)
                     self._looking.pop(subscription, None)
-                # It may have been told of a job, or when one is due, what nobody else was.
+                # This consumer may be the only one that was woken for a job, or that knows when the
+                # next job is due.
                 self.wake(subscription.queue)
-                self._changed()
+                self._subscriptions_changed()
 
     def close(self) -> None:
-        """The store was closed: end the thread, and have everybody look and find out."""
+        """Stop the thread, and wake every subscriber so that it notices the closed store."""
         with self._lock:
             self._closed = True
             for subscription in self._subscriptions:
                 subscription.notify()
-        self._changed()
+        self._subscriptions_changed()
 
     def arm(self, subscription: Subscription) -> None:
         with self._lock:
@@ -138,7 +160,7 @@ class Notifier(ABC):
         self.wake(subscription.queue)
 
     def wake(self, queue: str) -> None:
-        """One who looks for work in the queue."""
+        """Wake and disarm the subscription to the queue that has been armed longest, if any."""
         with self._lock:
             for subscription in list(self._looking):
                 if subscription.queue == queue:
@@ -147,40 +169,40 @@ class Notifier(ABC):
                     return
 
     def wake_all(self, queue: str) -> None:
-        """Everybody who looks for work in the queue, when wakes may have been missed."""
+        """Wake every armed subscription to the queue, because wake-ups may have been missed."""
         with self._lock:
             for subscription in [s for s in self._looking if s.queue == queue]:
                 del self._looking[subscription]
                 subscription.notify()
 
-    def tell(self, channel: str, message: str) -> None:
-        """All who listen on the channel."""
-        for listener in self._listeners(hear=True):
+    def deliver(self, channel: str, message: str) -> None:
+        """Deliver a message to every listener of the channel."""
+        for listener in self._listeners(is_listening=True):
             if listener.queue == channel:
-                listener.tell(message)
+                listener.deliver(message)
 
-    def _listeners(self, *, hear: bool | None) -> list[Listener]:
-        """Those who hear already, or who are to begin (None)."""
+    def _listeners(self, *, is_listening: bool | None) -> list[Listener]:
+        """Return the listeners in a state: True for active ones, None for those yet to start."""
         with self._lock:
             listeners = [s for s in self._subscriptions if isinstance(s, Listener)]
-        return [listener for listener in listeners if listener.is_listening is hear]
+        return [listener for listener in listeners if listener.is_listening is is_listening]
 
-    def _queues(self, *, looking: bool) -> set[str]:
-        """The queues of all who subscribed, or of those who look for work right now."""
+    def _queues(self, *, armed_only: bool) -> set[str]:
+        """Return the subscribed queues, or only the armed ones. Raises StoreClosed."""
         with self._lock:
             if self._closed:
                 raise StoreClosed("the store is closed")
-            return {s.queue for s in (self._looking if looking else self._subscriptions)}
+            return {s.queue for s in (self._looking if armed_only else self._subscriptions)}
 
     def _run(self) -> None:
-        """Serve as long as there are subscriptions, whatever goes wrong."""
-        pauses = Backoff()
+        """Run `_serve` while there are subscriptions, and restart it after any error."""
+        backoff = Backoff()
         while True:
             with self._lock:
                 if not self._subscriptions:
                     self._thread = None
                     return
-            began_at = time.monotonic()
+            started_at = time.monotonic()
             try:
                 self._serve()
             except StoreClosed:
@@ -188,18 +210,18 @@ class Notifier(ABC):
                     self._thread = None
                 return
             except Exception as error:
-                reason = " ".join(str(error).split())  # libpq has lines
+                reason = " ".join(str(error).split())  # libpq's messages span several lines
                 self._log_throttled(
                     "wake-up notifications failed: %s; falling back to polling", reason
                 )
-                if time.monotonic() > began_at + 10:
-                    pauses.reset()
-                time.sleep(pauses.next_s())
+                if time.monotonic() > started_at + _STABLE_AFTER_S:
+                    backoff.reset()
+                time.sleep(backoff.next_s())
 
     @abstractmethod
     def _serve(self) -> None:
-        """Wake whom there is something for; return when nobody is subscribed any more."""
+        """Watch the database and wake subscribers. Return when no subscriptions are left."""
 
     @abstractmethod
-    def _changed(self) -> None:
-        """Someone has subscribed or left."""
+    def _subscriptions_changed(self) -> None:
+        """Inform the thread that the subscriptions have changed or the store was closed."""

@@ -1,6 +1,11 @@
 """Database targets: file paths, URLs and libpq connection strings.
 
 No other package parses a target. Parsing never creates a file or opens a connection.
+
+Modules:
+    postgres          PostgreSQL URLs and libpq connection strings
+    sqlite            SQLite paths and sqlite:// URLs
+    file_name_checks  refuses mistyped targets that SQLite would create as files
 """
 
 from __future__ import annotations
@@ -10,7 +15,7 @@ import re
 
 from ..errors import InvalidOption
 from . import postgres, sqlite
-from .mistakes import check_file_name
+from .file_name_checks import check_file_name
 from .postgres import postgres_url as postgres_url
 from .sqlite import MAX_BUSY_TIMEOUT_S as MAX_BUSY_TIMEOUT_S
 from .sqlite import SqliteTarget
@@ -47,7 +52,7 @@ def with_database(target: Target, name: str) -> str:
 
 
 def display_name(target: Target) -> str:
-    """Which database the target names, without credentials or parameters."""
+    """Return the name of the database for display, without credentials or parameters."""
     if is_postgres(target):
         return postgres.display_name(url(target))
     return os.path.basename(path(target))
@@ -73,11 +78,11 @@ def sqlite_target(target: Target) -> SqliteTarget:
 def _text(target: Target) -> str:
     if isinstance(target, bytes | os.PathLike):
         return os.fsdecode(target)
-    return _printed(target)
+    return _url_text(target)
 
 
-def _printed(target: object) -> str:
-    """A string, or a URL object such as yarl's or pydantic's, as text."""
+def _url_text(target: object) -> str:
+    """Convert a string, or a URL object such as yarl's or pydantic's, to text."""
     text = str(target)
     if isinstance(target, str) or postgres.is_url(text):
         return text

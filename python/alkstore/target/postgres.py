@@ -9,7 +9,7 @@ from urllib.parse import quote, unquote, urlencode
 from ..errors import Unavailable
 
 _SCHEME = re.compile(r"[\s\ufeff]*(postgres|postgresql|postgis)(\+\w+)?://")
-# As libpq reads it. urlsplit refuses some lists of hosts, and ends a password at a ? or #.
+# Splits a URL as libpq does. urlsplit refuses some host lists, and ends a password at a ? or #.
 _URL = re.compile(
     r"(?P<login>\w+://(?:[^/@]*@)?)(?P<hosts>[^/?]*)(?P<database>[^?]*)\??(?P<query>.*)", re.DOTALL
 )
@@ -25,8 +25,16 @@ _PAIR = re.compile(
 _PASSWORD = re.compile(r"(password|pwd)\s*=", re.IGNORECASE)
 _MAY_HOLD_PASSWORD = ("password", "sslpassword", "options")
 # Parameters of other drivers. These can be named even where they follow a password.
-_FOREIGN = {"schema", "currentSchema", "search_path", "database", "username", "pgbouncer", "ssl"}
-_ESCAPE = "in a password, write @ as %40 and / as %2F"
+_OTHER_DRIVERS_PARAMETERS = {
+    "schema",
+    "currentSchema",
+    "search_path",
+    "database",
+    "username",
+    "pgbouncer",
+    "ssl",
+}
+_ESCAPE_HINT = "in a password, write @ as %40 and / as %2F"
 
 
 def is_url(text: str) -> bool:
@@ -54,13 +62,14 @@ def libpq_url(text: str) -> str:
 def postgres_url(parameters: Mapping[str, object]) -> str:
     """The URL for libpq connection parameters."""
     others = {key: value for key, value in parameters.items() if key != "dbname"}
-    query = urlencode(others, quote_via=quote, errors="surrogateescape")  # + is no space in libpq
+    # libpq does not decode + as a space.
+    query = urlencode(others, quote_via=quote, errors="surrogateescape")
     return with_database(f"postgresql://?{query}", str(parameters.get("dbname", "")))
 
 
 def with_database(url: str, name: str) -> str:
     parts = _parts(url)
-    query = "&".join(each for each in parts["query"].split("&") if not each.startswith("dbname="))
+    query = "&".join(pair for pair in parts["query"].split("&") if not pair.startswith("dbname="))
     database = quote(name, safe="", errors="surrogateescape")
     return f"{parts['login']}{parts['hosts']}/{database}?{query}".removesuffix("?")
 
@@ -72,7 +81,7 @@ def display_name(url: str) -> str:
 
 
 def unknown_parameter(url: str, known: Collection[str]) -> str | None:
-    """Say which parameter is not a known one, unless its name could be part of a password."""
+    """Describe the first unknown parameter, without its name if that may be part of a password."""
     parts = _parts(url)
     # An unescaped @ or / in a password, followed by a ?, turns the rest of it into the query.
     in_password = (
@@ -81,7 +90,7 @@ def unknown_parameter(url: str, known: Collection[str]) -> str | None:
     for key, value in _parameters(url):
         if key in known or (key, value) == ("ssl", "true"):  # libpq accepts this one from JDBC
             in_password = in_password or key.endswith("password")
-        elif in_password and key not in _FOREIGN:
+        elif in_password and key not in _OTHER_DRIVERS_PARAMETERS:
             return (
                 "unknown parameter after the password: remove it or, if it is part of the "
                 "password, percent-encode the password (quote it in a connection string)"
@@ -103,7 +112,7 @@ def _parts(url: str) -> re.Match[str]:
 
 
 def _parameters(url: str) -> list[tuple[str, str]]:
-    pairs = (each.partition("=") for each in _parts(url)["query"].split("&") if each)
+    pairs = (pair.partition("=") for pair in _parts(url)["query"].split("&") if pair)
     return [(unquote(key), unquote(value)) for key, _, value in pairs]
 
 
@@ -114,19 +123,19 @@ def _check_credentials(url: str) -> None:
     """
     parts = _parts(url)
     if "@" in parts["hosts"] + parts["database"]:
-        raise invalid(_ESCAPE)
+        raise invalid(_ESCAPE_HINT)
     if re.search(r"[?&]password=", parts["login"]):
         raise invalid("in a query parameter, write @ as %40")
     values = [value for key, value in _parameters(url) if key not in _MAY_HOLD_PASSWORD]
     if any(map(_PASSWORD.search, (parts["hosts"], parts["database"], *values))):
         raise invalid("write parameters as ?name=value&name=value, with @ as %40")
     if not all(map(_HOST.fullmatch, parts["hosts"].split(","))):
-        raise invalid(f"expected HOST or HOST:PORT with a numeric port; {_ESCAPE}")
+        raise invalid(f"expected HOST or HOST:PORT with a numeric port; {_ESCAPE_HINT}")
 
 
 def _read_conninfo(text: str) -> dict[str, str]:
     """Parse the keyword form as libpq does."""
-    found: dict[str, str] = {}
+    parameters: dict[str, str] = {}
     position = 0
     while text[position:].strip():
         pair = _PAIR.match(text, position)
@@ -143,9 +152,9 @@ def _read_conninfo(text: str) -> dict[str, str]:
             raise _invalid_conninfo("separate the keyword=value pairs with spaces")
         if key == "dbname" and "://" in value:
             raise _invalid_conninfo("dbname contains a URL; pass the URL by itself")
-        found[key] = value
+        parameters[key] = value
         position = pair.end()
-    return found
+    return parameters
 
 
 def _invalid_conninfo(reason: str) -> Unavailable:

@@ -8,9 +8,10 @@ from typing import NamedTuple
 from urllib.parse import parse_qsl, unquote
 
 from ..errors import InvalidOption, Unavailable
-from .mistakes import check_encoded_name
+from .file_name_checks import check_encoded_name
 
 MEMORY = ":memory:"
+# SQLite takes the timeout in milliseconds, as a signed 32-bit integer.
 MAX_BUSY_TIMEOUT_S = 2_000_000
 
 _FILE_URI = re.compile(r"file:(?://(?:localhost)?(?=/)|(?!//))(?P<path>[^?#]*)")
@@ -40,8 +41,8 @@ def read_url(rest: str) -> SqliteTarget:
     if is_uri and (uri := _FILE_URI.fullmatch(name)):
         name = unquote(uri["path"])
     check_encoded_name(encoded, name)
-    found = absolute(name)
-    _check_literal_file(literal, found)
+    path = absolute(name)
+    _check_literal_file(literal, path)
     for key, value in parameters:
         is_default = is_uri and (key, value) in _URI_DEFAULTS
         if key not in {"uri", "timeout", *_DRIVER_PARAMETERS} and not is_default:
@@ -49,7 +50,7 @@ def read_url(rest: str) -> SqliteTarget:
                 f"invalid_option: the SQLite URL parameter {key!r} is not supported: "
                 "remove it, or pass the path of the file instead of a URL"
             )
-    return SqliteTarget(found, _timeout_s(options["timeout"]) if "timeout" in options else None)
+    return SqliteTarget(path, _timeout_s(options["timeout"]) if "timeout" in options else None)
 
 
 def absolute(name: str) -> str:
@@ -65,14 +66,17 @@ def absolute(name: str) -> str:
         raise Unavailable(f"cannot open {name} as an SQLite database: {reason}") from error
 
 
-def _check_literal_file(literal: str, found: str) -> None:
-    """Packages before 0.5.0 used the rest of the URL as the file name, and may have left jobs."""
+def _check_literal_file(literal: str, path: str) -> None:
+    """Refuse the URL if a different file is named by its undecoded text.
+
+    Versions before 0.5.0 used that text as the file name, so the file may still hold jobs.
+    """
     if literal == MEMORY or not os.path.isfile(literal):
         return
-    if os.path.exists(found) and os.path.samefile(literal, found):
+    if os.path.exists(path) and os.path.samefile(literal, path):
         return
     raise InvalidOption(
-        f"invalid_option: the URL names {found!r}, but the file {os.path.abspath(literal)!r} "
+        f"invalid_option: the URL names {path!r}, but the file {os.path.abspath(literal)!r} "
         "exists and may hold jobs, because alkstore before 0.5.0 opened it for this URL. "
         "To use that file or finish its jobs, pass its path instead of the URL. "
         "To use the URL, stop its processes and move that file away, with its -wal and -shm files"

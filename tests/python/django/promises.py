@@ -1,4 +1,4 @@
-"""What Django's tasks may rely on: tests of Django's, run within examples/django by test_django."""
+"""Tests of the Django task backend. test_django.py runs them inside examples/django."""
 
 # ruff: noqa: PT027 (there is no pytest)
 

@@ -1,6 +1,6 @@
-"""The example's Django project: its tests and ours, and the whole of it at work.
+"""Runs the example Django project: its tests, promises.py, and a worker end to end.
 
-On the Django of this environment, and on Django 6 where there is a Python 3.12 for it.
+The tests use the installed Django, and also Django 6 if Python 3.12 is available.
 """
 
 from __future__ import annotations

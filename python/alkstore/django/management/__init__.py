@@ -1,0 +1,1 @@
+"""Django looks for management commands in the `commands` package below this one."""

@@ -1,4 +1,4 @@
-"""Connections to PostgreSQL, and what goes wrong on them as the package's errors, by code alone."""
+"""Opens PostgreSQL connections, with timeouts, health checks and pooler detection."""
 
 from __future__ import annotations
 
@@ -13,20 +13,20 @@ from psycopg import pq
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from psycopg.rows import TupleRow
 
-from ...errors import BY_CODE, AlkstoreError, Busy, TransactionAborted, Unavailable, driver_error
+from ...errors import TransactionAborted, Unavailable
 from ...target.postgres import invalid, unknown_parameter
-from ..lost_connections import is_lost, sqlstate, unavailable
+from .errors import errors_by_code as errors_by_code  # temporary re-export
+from .errors import one_line, server_message
 
-# serialization failure, deadlock, lock not available, statement cancelled or out of its time
-_BUSY = {"40001", "40P01", "55P03", "57014"}
-_SERVER_GONE = ("08", "57P")  # connection exceptions; shutdown, crash, still starting up
-# out of disk, memory or connections; files that fail; read-only, as after a failover
-_UNUSABLE = ("53", "58", "25006")
-_ANSWER_WITHIN_S = 30.0  # longer than any call of a thread of ours should take
-ALIVE_WITHIN_S = 1.0  # or a connection is taken for dead; to make another one costs little
+# How long a background thread waits for a response before it treats the connection as lost. No call
+# that such a thread makes should take this long.
+_RESPONSE_TIMEOUT_S = 30.0
+# How long the pool waits for the response to a ping. It can be short, because a false alarm only
+# costs a reconnect.
+PING_TIMEOUT_S = 1.0
 
-# Used unless the URL, a service file or the environment sets them. A peer that has vanished is
-# noticed after 20 s, while we wait for an answer (by keepalives) or send (by tcp_user_timeout).
+# Used unless the URL, a service file or the environment sets them. An unreachable server is noticed
+# after 20 s: by keepalives while waiting for a response, and by tcp_user_timeout while sending.
 _DEFAULTS = {
     "connect_timeout": 10,
     "keepalives_idle": 5,
@@ -40,12 +40,12 @@ T = TypeVar("T")
 
 
 class Connection(psycopg.Connection[TupleRow]):
-    """A connection that need not wait for ever for a peer which has vanished without a word."""
+    """A psycopg connection with a response timeout and a guard against aborted transactions."""
 
-    answer_within_s: float | None = None  # of each wait for the server
+    response_timeout_s: float | None = None  # for each wait on the server; None is unlimited
     behind_a_pooler = False
-    used_at = 0.0
-    in_block = False  # of Store.transaction()
+    used_at = 0.0  # when it was last returned to the pool
+    in_block = False  # inside the `with` block of Store.transaction()
     committed = False  # the caller has executed COMMIT, and has not begun another transaction
 
     def __del__(self, *_: object) -> None:
@@ -63,15 +63,17 @@ class Connection(psycopg.Connection[TupleRow]):
 
     # psycopg runs every operation through this undocumented method. It has no documented way to
     # limit the wait for an answer, and tcp_user_timeout does not cover a proxy that stops relaying.
-    def wait(self, gen: Generator[Any, Any, T], *more: Any, **options: Any) -> T:
+    def wait(self, gen: Generator[Any, Any, T], *args: Any, **options: Any) -> T:
         if self.in_block:
-            self.check_transaction()  # or the statement would commit by itself
-        if self.answer_within_s is None:
-            return super().wait(gen, *more, **options)
-        return super().wait(_in_time(gen, self.answer_within_s), *more, **options)
+            self.check_transaction()  # otherwise the statement would run in autocommit
+        if self.response_timeout_s is None:
+            return super().wait(gen, *args, **options)
+        return super().wait(_with_timeout(gen, self.response_timeout_s), *args, **options)
 
 
 class _Cursor(psycopg.Cursor[Any]):
+    """Records an explicit COMMIT, so that `check_transaction` can tell it from a rollback."""
+
     def execute(self, *values: Any, **options: Any) -> Self:
         super().execute(*values, **options)
         if self.statusmessage == "COMMIT" and isinstance(self.connection, Connection):
@@ -80,7 +82,7 @@ class _Cursor(psycopg.Cursor[Any]):
 
 
 @contextmanager
-def guarded(connection: Connection) -> Iterator[None]:
+def transaction_guard(connection: Connection) -> Iterator[None]:
     """Raise at the end of a transaction's block unless the transaction can commit.
 
     PostgreSQL answers the COMMIT of a failed transaction with a rollback and no error, and psycopg
@@ -103,51 +105,55 @@ def guarded(connection: Connection) -> Iterator[None]:
             connection.close()  # psycopg may still count savepoints that have ended
 
 
-def _in_time(gen: Generator[Any, Any, T], seconds: float) -> Generator[Any, Any, T]:
-    """The same waiting, as long as it takes no longer; psycopg asks ten times a second."""
-    give_up_at = monotonic() + seconds
+def _with_timeout(gen: Generator[Any, Any, T], seconds: float) -> Generator[Any, Any, T]:
+    """Wrap one of psycopg's wait generators, and raise OperationalError after `seconds`.
+
+    psycopg resumes the generator ten times a second even if the socket is not ready.
+    """
+    deadline = monotonic() + seconds
     try:
-        awaited = next(gen)
+        wait_for = next(gen)
         while True:
-            ready = yield awaited
-            if not ready and monotonic() >= give_up_at:
+            ready = yield wait_for
+            if not ready and monotonic() >= deadline:
                 raise psycopg.OperationalError(f"no response within {seconds:g} s")
-            awaited = gen.send(ready)
+            wait_for = gen.send(ready)
     except StopIteration as end:
-        answer: T = end.value
-        return answer
+        result: T = end.value
+        return result
 
 
-def check(connection: Connection, within_s: float) -> None:
-    """Raise when the server does not answer."""
-    before, connection.answer_within_s = connection.answer_within_s, within_s
+def ping(connection: Connection, timeout_s: float) -> None:
+    """Raise OperationalError unless the server responds to an empty query in time."""
+    previous, connection.response_timeout_s = connection.response_timeout_s, timeout_s
     connection.execute("")
-    connection.answer_within_s = before
+    connection.response_timeout_s = previous
 
 
-def has_news(connection: Connection) -> bool:
-    """Whether the server has said something unasked. Mostly it has hung up."""
+def has_pending_input(connection: Connection) -> bool:
+    """True if the server has sent something unrequested, which usually means it disconnected."""
     with DefaultSelector() as selector:
         selector.register(connection, EVENT_READ)
         return bool(selector.select(0))
 
 
 def parameters(url: str) -> dict[str, Any]:
+    """Return the arguments of `psycopg.connect` for a URL, including alkstore's defaults."""
     try:
-        found = conninfo_to_dict(url)
+        from_url = conninfo_to_dict(url)
     except UnicodeError:
         raise invalid("it is not valid UTF-8; in a password, write % as %25") from None
     except psycopg.ProgrammingError as error:
         known = {option.keyword.decode() for option in pq.Conninfo.get_defaults()}
-        # Up to what it quotes, which may be a password.
-        reason = _one_line(error).partition('"')[0].rstrip(": ")
+        # Cut the message at its first quotation, which may be a password.
+        reason = one_line(error).partition('"')[0].rstrip(": ")
         raise invalid(unknown_parameter(url, known) or reason) from None
-    configured = _configured(found.get("service"))
+    configured = _libpq_settings(from_url.get("service"))
     defaults = {key: configured.get(key) or value for key, value in _DEFAULTS.items()}
-    return {**defaults, **found, "client_encoding": "UTF8", "autocommit": True}
+    return {**defaults, **from_url, "client_encoding": "UTF8", "autocommit": True}
 
 
-def _configured(service: str | int | None) -> dict[str, str]:
+def _libpq_settings(service: str | int | None) -> dict[str, str]:
     """The parameters that libpq takes from a service file and the environment."""
     if service is None:
         options = pq.Conninfo.get_defaults()
@@ -158,43 +164,46 @@ def _configured(service: str | int | None) -> dict[str, str]:
         options = attempt.info
         attempt.finish()
     return {
-        each.keyword.decode(): each.val.decode(errors="replace") for each in options if each.val
+        option.keyword.decode(): option.val.decode(errors="replace")
+        for option in options
+        if option.val
     }
 
 
-def of_worker(parameters: dict[str, Any], worker_id: str) -> dict[str, Any]:
-    """The same, for sessions that say whose they are."""
+def with_worker_id(parameters: dict[str, Any], worker_id: str) -> dict[str, Any]:
+    """Add the worker ID to the application name, which `pg_stat_activity` shows."""
     name = f"{parameters['fallback_application_name']} {worker_id}".rstrip()
     return {**parameters, "fallback_application_name": name}
 
 
 def connect(parameters: dict[str, Any]) -> Connection:
-    """A connection for a caller, who may wait as long as he likes.
+    """Open a connection for the application's calls, which have no response timeout.
 
-    What one server session prepared another does not know, or knows as another statement, and
-    PgBouncer in transaction mode gives each transaction any of its sessions. A pooler shows by the
-    process id: the one that it named when we connected is no server's.
+    Prepared statements are disabled behind a pooler. PgBouncer in transaction mode runs each
+    transaction on any server session, where the statement may be unknown or its name may mean
+    another one. A pooler is detected by the process ID that it reports at connection time, which
+    differs from that of the backend.
     """
     connection = Connection.connect(**parameters, cursor_factory=_Cursor)
     try:
-        connection.answer_within_s = _ANSWER_WITHIN_S
-        if backend(connection) != connection.info.backend_pid:
+        connection.response_timeout_s = _RESPONSE_TIMEOUT_S
+        if _backend_pid(connection) != connection.info.backend_pid:
             connection.behind_a_pooler = True
             connection.prepare_threshold = None
-        connection.answer_within_s = None
+        connection.response_timeout_s = None
     except BaseException:
         connection.close()
         raise
     return connection
 
 
-def connect_thread(parameters: dict[str, Any]) -> Connection:
-    """A connection for a thread of ours, which must not hang, not even for a lock on a row."""
+def connect_background(parameters: dict[str, Any]) -> Connection:
+    """Open a connection for a background thread, which must not hang, even on a row lock."""
     connection = connect(parameters)
     try:
-        connection.answer_within_s = _ANSWER_WITHIN_S
-        if not connection.behind_a_pooler:  # else the setting would be made for others
-            # No other isolation will do to read streams.
+        connection.response_timeout_s = _RESPONSE_TIMEOUT_S
+        if not connection.behind_a_pooler:  # behind a pooler, SET would affect other clients
+            # Streams can only be read at the READ COMMITTED isolation level.
             connection.execute(
                 "SET lock_timeout = '200ms'; SET default_transaction_isolation = 'read committed'"
             )
@@ -204,79 +213,41 @@ def connect_thread(parameters: dict[str, Any]) -> Connection:
     return connection
 
 
-def backend(connection: Connection) -> int:
-    """The process that answers."""
+def _backend_pid(connection: Connection) -> int:
+    """Return the ID of the server process that runs the next statement."""
     [(pid,)] = connection.execute("SELECT pg_catalog.pg_backend_pid()")
     return int(pid)
 
 
-def shares_its_session(connection: Connection, for_other_thread: Connection) -> bool:
-    """Whether a pooler gives the server's session to others between two statements.
+def is_session_shared(connection: Connection, other: Connection) -> bool:
+    """True if a pooler may give the server session to other clients between two statements.
 
-    If it does, another connection gets it, or one of them changes its session, whether the pooler
-    takes the last used one or each in turn: so one asks once and the other twice, a few times over.
+    In that case, either both connections see the same backend, or one of them sees several. One
+    connection queries once per round and the other twice, so that this shows whether the pooler
+    reuses the most recent session or rotates through them.
     """
-    ours, others = set(), set()
+    pids, other_pids = set(), set()
     for _ in range(5):
-        ours.add(backend(connection))
-        others |= {backend(for_other_thread), backend(for_other_thread)}
-    return bool(ours & others) or len(ours) > 1 or len(others) > 1
+        pids.add(_backend_pid(connection))
+        other_pids |= {_backend_pid(other), _backend_pid(other)}
+    return bool(pids & other_pids) or len(pids) > 1 or len(other_pids) > 1
 
 
 @contextmanager
 def connected(parameters: dict[str, Any]) -> Iterator[psycopg.Connection[TupleRow]]:
-    """A connection for the block, with whatever fails in it told in one line."""
+    """Open a connection for a `with` block. Any psycopg error becomes a one-line Unavailable."""
     try:
         with psycopg.connect(**parameters) as connection:
             yield connection
     except psycopg.Error as error:
-        reason = _refusal(error) or _one_line(error)
+        reason = server_message(error) or one_line(error)
         raise Unavailable(f"cannot use the PostgreSQL database: {reason}") from error
 
 
 def prefix(schema: str) -> str:
-    """What the name of a call begins with, in a statement that takes values."""
+    """Return the quoted schema name and a dot, escaped for a statement with `%s` parameters."""
     return f"{quoted(schema)}.".replace("%", "%%")
 
 
 def quoted(identifier: str) -> str:
     return '"' + identifier.replace('"', '""') + '"'
-
-
-@contextmanager
-def errors_by_code(tx: object = None) -> Iterator[None]:
-    """For any driver: all of them have an error's code and text, if by different names.
-
-    tx: the caller's connection, if the block uses one.
-    """
-    try:
-        yield
-    except AlkstoreError:
-        raise
-    except Exception as raised:
-        cause = driver_error(raised) or raised
-        code = sqlstate(cause)
-        if code in BY_CODE:
-            raise BY_CODE[code](_refusal(cause)) from cause
-        if code in _BUSY:
-            raise Busy(_one_line(cause)) from cause
-        gone = isinstance(cause, psycopg.OperationalError) and not code
-        if gone or code.startswith(_SERVER_GONE) or (tx is not None and is_lost(raised, tx)):
-            message = f"PostgreSQL cannot be reached: {_one_line(cause)}"
-            raise (Unavailable(message) if tx is None else unavailable(message, raised)) from cause
-        if code.startswith(_UNUSABLE):
-            raise Unavailable(f"PostgreSQL cannot be used: {_refusal(cause)}") from cause
-        raise
-
-
-def _refusal(error: Any) -> str:
-    if hasattr(error, "diag"):  # psycopg's, old and new
-        parts = (error.diag.message_primary, error.diag.message_hint)
-    else:
-        own = error if hasattr(error, "hint") else error.__cause__  # SQLAlchemy hides asyncpg's
-        parts = (own.message, own.hint)
-    return ". ".join(part for part in parts if part)
-
-
-def _one_line(error: Exception) -> str:
-    return " ".join(str(error).split())

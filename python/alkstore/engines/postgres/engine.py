@@ -1,4 +1,4 @@
-"""The PostgreSQL of a store: a pool of connections in autocommit, and sessions beside it."""
+"""The PostgreSQL engine: a pool of autocommit connections, and sessions outside the pool."""
 
 from __future__ import annotations
 
@@ -13,94 +13,101 @@ from psycopg.rows import TupleRow
 
 from ...calls import Call, postgres
 from ...errors import NotInstalled, StoreClosed, Unavailable
-from ..adapters import POSTGRES, ask, execute_on_async, postgres_rows
-from ..engine import Engine, Session, check_version
-from ..inspection import Inspection, install_command
-from ..installers import SCHEMA_VERSION, installed, installer, numbers
+from ..adapters import POSTGRES, execute_on, execute_on_async, postgres_rows
+from ..inspection import Inspection, check_version, install_command
+from ..installers import SCHEMA_VERSION, inspection_query, installer, numbers
+from ..interface import Engine, Session
 from ..log_throttle import LogThrottle
 from . import connections as pg
+from .errors import errors_by_code
 from .notifier import PostgresNotifier
 from .pool import Pool
 
-_TRUSTED_FOR_S = 1.0  # a connection for threads of ours, which try again
+# A session reuses a connection without a ping for this long. Its background threads retry failed
+# calls, so they can save the round trip that the application's calls pay.
+_SKIP_PING_S = 1.0
 
 T = TypeVar("T")
 
 
-class _Postgres(Session):
-    """What an engine and its sessions have in common."""
+class _PooledSession(Session):
+    """Executes calls on a pool. The base class of the engine and its sessions."""
 
     calls = postgres
     _schema: str  # quoted
     _pool: Pool
 
     def execute(self, call: Call[T]) -> T:
-        call = self._addressed(call)
-        with pg.errors_by_code(call.tx):
+        call = self._in_schema(call)
+        with errors_by_code(call.tx):
             if call.tx is None:
                 with self._pool.connection() as connection:
                     rows = postgres_rows(connection, call)
             else:
-                rows = ask(call.tx, call, POSTGRES)
+                rows = execute_on(call.tx, call, POSTGRES)
         return call.read(rows)
 
-    def _addressed(self, call: Call[T]) -> Call[T]:
+    def _in_schema(self, call: Call[T]) -> Call[T]:
+        """Rewrite a call for the store's schema, if that is not the default."""
         if self._schema == '"alkstore"':
             return call
         return call._replace(sql=call.sql.replace("alkstore.", f"{self._schema}."))
 
 
-class PostgresEngine(_Postgres, Engine):
+class PostgresEngine(_PooledSession, Engine):
+    """Runs the application's calls on a pool, and owns the store's sessions and notifier."""
+
     def __init__(self, url: str, schema: str, pool_size: int) -> None:
         self._schema = pg.quoted(schema)
         parameters = pg.parameters(url)
-        found = self.inspect(url, schema)
-        if found.missing:
-            raise found.error(schema)
+        state = self.inspect(url, schema)
+        if state.missing:
+            raise state.error(schema)
         self._parameters = parameters
-        self._sessions: WeakSet[PostgresSession] = WeakSet()  # which end with the store
+        self._sessions: WeakSet[PostgresSession] = WeakSet()  # closed with the store
         self._pool = Pool(partial(pg.connect, parameters), pool_size)
         self.log_throttled = LogThrottle()
         self.notifier = PostgresNotifier(self._connect, pg.prefix(schema), self.log_throttled)
 
     @staticmethod
     def inspect(url: str, schema: str) -> Inspection:
-        """The state of a schema of a version that this package works with.
+        """Check that the schema is installed, compatible and safe to call, and return its state.
 
-        Raises NotInstalled, VersionMismatch, Unavailable.
+        Raises NotInstalled, VersionMismatch, Unavailable, or MissingObjects if an older version has
+        lost tables.
         """
         with pg.connected(pg.parameters(url)) as connection:
-            found, stranger = _inspect(connection, schema)
-            if found.version is None:
+            state, untrusted_owner = _inspect(connection, schema)
+            if state.version is None:
                 raise NotInstalled(
                     f"alkstore is not installed in schema {schema}; "
                     f"run: {install_command(schema)} URL"
                 )
-            if ("function", "version") not in found.missing:
-                # An error for who was granted nothing at all.
+            if ("function", "version") not in state.missing:
+                # This fails early for a role that has no access to the schema at all.
                 connection.execute("SELECT %s::regprocedure", (f"{pg.quoted(schema)}.version()",))
-            # Who was granted its calls, and is no superuser, may use a stranger's, if each runs
-            # with the rights of the one who owns them all.
-            if stranger is not None and not _runs_as_its_owner(connection, schema):
+            # Functions with an untrusted owner are only safe to call if they run with that owner's
+            # privileges instead of the caller's.
+            if untrusted_owner is not None and not _runs_as_owner(connection, schema):
                 raise Unavailable(
-                    f"alkstore in schema {schema} belongs to {stranger}, so its functions could "
-                    f"run that role's code with the privileges of {connection.info.user}: "
+                    f"alkstore in schema {schema} belongs to {untrusted_owner}, so its functions "
+                    f"could run that role's code with the privileges of {connection.info.user}: "
                     "connect as the owner, or as a non-superuser role that the owner has granted "
                     "access to"
                 )
-        if found.lost and not found.missing:  # in an earlier version
-            raise found.error(schema)
-        check_version(found.version)
-        return found
+        if state.lost and not state.missing:  # an older version, for which `missing` is empty
+            raise state.error(schema)
+        check_version(state.version)
+        return state
 
     @staticmethod
     def install(url: str, schema: str, accept_data_loss: bool) -> Inspection:
-        """Install, upgrade or repair, and return what was there before."""
+        """Install, upgrade or repair the schema, and return its previous state."""
         with pg.connected(pg.parameters(url)) as connection, connection.transaction():
             connection.execute("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
-            found, stranger = _inspect(connection, schema)
-            if found.lost and not accept_data_loss and stranger is None:
-                raise found.error(schema)
+            state, untrusted_owner = _inspect(connection, schema)
+            if state.lost and not accept_data_loss and untrusted_owner is None:
+                raise state.error(schema)
             connection.execute(
                 "SELECT set_config('alkstore.schema', %s, true), "
                 "set_config('alkstore.accept_data_loss', %s, true)",
@@ -108,8 +115,9 @@ class PostgresEngine(_Postgres, Engine):
             )
             connection.execute(installer("postgres").encode())
             rows = connection.execute("SELECT current_setting('alkstore.installed')::boolean")
-            # Another installer may have been first.
-            return _inspect(connection, schema)[0] if rows.fetchall() == [(True,)] else found
+            # If the installer had nothing to do, a concurrent one may have finished since the
+            # inspection, which is then out of date.
+            return _inspect(connection, schema)[0] if rows.fetchall() == [(True,)] else state
 
     def close(self) -> None:
         self._pool.close()
@@ -118,49 +126,51 @@ class PostgresEngine(_Postgres, Engine):
         self.notifier.close()
 
     async def execute_async(self, call: Call[T]) -> T:
-        call = self._addressed(call)
-        with pg.errors_by_code(call.tx):
+        call = self._in_schema(call)
+        with errors_by_code(call.tx):
             rows = await execute_on_async(call.tx, call, POSTGRES)
         return call.read(rows)
 
     @contextmanager
     def transaction(self) -> Iterator[psycopg.Connection[TupleRow]]:
         with ExitStack() as stack:
-            with pg.errors_by_code():
+            with errors_by_code():
                 connection = stack.enter_context(self._pool.connection())
                 stack.enter_context(connection.transaction())
             try:
-                with pg.guarded(connection):
+                with pg.transaction_guard(connection):
                     yield connection
             except psycopg.Rollback as error:
                 stack.__exit__(type(error), error, error.__traceback__)
                 raise  # psycopg suppresses it, and the block would seem to have committed
-            with pg.errors_by_code():
-                stack.close()  # the commit
+            with errors_by_code():
+                stack.close()  # commits
 
     @contextmanager
     def session(self, worker_id: str = "") -> Iterator[PostgresSession]:
-        """The calls on a connection beside the pool, for threads of our own."""
-        connect = partial(pg.connect_thread, pg.of_worker(self._parameters, worker_id))
-        pool = Pool(connect, 2, _TRUSTED_FOR_S)  # one is made while the other is in use
+        """Open a session outside the store's pool, for background threads."""
+        connect = partial(pg.connect_background, pg.with_worker_id(self._parameters, worker_id))
+        # The second connection is only opened if a call arrives while the first is in use.
+        pool = Pool(connect, 2, _SKIP_PING_S)
         with closing(PostgresSession(pool, self._schema)) as session:
             self._sessions.add(session)
-            if self._pool.closed:  # else close() sees the session
+            # Checked after the session is registered, so that a concurrent close() cannot miss it.
+            if self._pool.closed:
                 raise StoreClosed("the store is closed")
             yield session
 
     def claiming_session(self, worker_id: str) -> AbstractContextManager[PostgresSession]:
-        """What consumers claim by: they leave the pool to the work, and outlive what hangs."""
+        """Open a separate session, which leaves the pool to handlers and has response timeouts."""
         return self.session(worker_id)
 
     def _connect(self) -> pg.Connection:
         if self._pool.closed:
             raise StoreClosed("the store is closed")
-        return pg.connect_thread(self._parameters)
+        return pg.connect_background(self._parameters)
 
 
-class PostgresSession(_Postgres):
-    """Connections of its own, which are made when needed, and anew when lost: mostly one."""
+class PostgresSession(_PooledSession):
+    """A session with a small private pool, which usually holds one connection."""
 
     def __init__(self, pool: Pool, schema: str) -> None:
         self._pool = pool
@@ -173,20 +183,25 @@ class PostgresSession(_Postgres):
 def _inspect(
     connection: psycopg.Connection[TupleRow], schema: str
 ) -> tuple[Inspection, str | None]:
-    """What the schema has, and a stranger who owns any of it.
+    """Return the state of a schema, and an untrusted role that owns any part of it, or None.
 
-    Only the catalog is read: the functions could be anybody's.
+    This only reads the catalog, because the schema's functions could contain anyone's code.
     """
-    sql = f"SELECT f.version, f.stranger, f.missing, f.lost FROM ({installed()}) f"
-    [(version, stranger, missing, lost)] = connection.execute(sql.encode(), (schema,))
+    sql = f"SELECT f.version, f.stranger, f.missing, f.lost FROM ({inspection_query()}) f"
+    [(version, untrusted_owner, missing, lost)] = connection.execute(sql.encode(), (schema,))
     if version is None or numbers(version) > numbers(SCHEMA_VERSION):
-        return Inspection(version), stranger
+        return Inspection(version), untrusted_owner
     missing = missing if version == SCHEMA_VERSION else None
     pairs = (tuple((first, second) for first, second in rows or ()) for rows in (missing, lost))
-    return Inspection(version, *pairs), stranger
+    return Inspection(version, *pairs), untrusted_owner
 
 
-def _runs_as_its_owner(connection: psycopg.Connection[TupleRow], schema: str) -> bool:
+def _runs_as_owner(connection: psycopg.Connection[TupleRow], schema: str) -> bool:
+    """True if the current role can call the schema's functions without trusting their owner.
+
+    The role must not be a superuser, and all functions must have one owner. All but the internal
+    ones and those that manage grants must be SECURITY DEFINER.
+    """
     sql = """
         SELECT NOT r.rolsuper AND (
           SELECT count(DISTINCT p.proowner) = 1
@@ -194,5 +209,5 @@ def _runs_as_its_owner(connection: psycopg.Connection[TupleRow], schema: str) ->
           FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace
           WHERE n.nspname = %s)
         FROM pg_catalog.pg_roles r WHERE r.rolname = current_user"""
-    [(answer,)] = connection.execute(sql, (schema,))
-    return bool(answer)
+    [(result,)] = connection.execute(sql, (schema,))
+    return bool(result)

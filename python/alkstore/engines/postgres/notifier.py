@@ -1,8 +1,15 @@
-"""Wakes on PostgreSQL: LISTEN, on a connection of its own.
+"""Wake-up notifications on PostgreSQL, through LISTEN on a dedicated connection.
 
-Enqueues notify only those who have asked. What was added before, in a transaction that commits
-later, comes without a wake: we look when such transactions end. And commits that notify wait for
-each other: when they queue up, it is cheaper to ask for no wakes for a while, and to look.
+An enqueue only sends a notification if some session has requested them with `wake_channel`. That
+leaves two cases in which this module polls instead.
+
+First, a transaction that enqueued before the request and commits after it sends nothing. The
+notifier records the transactions in progress at the time of the request, and wakes consumers
+whenever one of them ends.
+
+Second, PostgreSQL serializes all commits that notify, across the whole server. When such commits
+queue up, the notifier mutes its busy queues, which withdraws the request, and wakes their consumers
+on a timer.
 """
 
 from __future__ import annotations
@@ -22,151 +29,183 @@ from ..log_throttle import LogThrottle
 from ..notifier import Notifier
 from . import connections as pg
 
-_LOOK_AFTER_S = 10.0  # of silence, whether the server is still there
-_CHECK_S = 5.0
-_WATCH_S = 0.1  # how often to look for what comes without a wake
-_MUTE_S = 2.0  # of silence, before we ask again: others may have gone on asking
+# After this long without traffic, the server is pinged. Otherwise a half-open connection would look
+# like a quiet queue.
+_PING_AFTER_S = 10.0
+_PING_TIMEOUT_S = 5.0  # an unanswered ping causes a reconnect after this long
+# The polling interval for jobs that come without a notification. A queue that is notified twice
+# within this time counts as busy.
+_POLL_INTERVAL_S = 0.1
+# A muted queue is unmuted after this long without a notification. Notifications can still arrive
+# while it is muted, because other sessions may be requesting them.
+_UNMUTE_AFTER_S = 2.0
 
-_UNDER_WAY = b"SELECT pg_catalog.pg_snapshot_xip(pg_catalog.pg_current_snapshot())"
-# PostgreSQL has one lock on notifying for the whole server. One commit that waits may be chance.
-_QUEUE_UP = b"""
+_IN_PROGRESS_XIDS = b"SELECT pg_catalog.pg_snapshot_xip(pg_catalog.pg_current_snapshot())"
+# True if commits are queuing for the server-wide lock that NOTIFY takes. A single waiter may be a
+# coincidence, so it takes two.
+_IS_NOTIFY_CONTENDED = b"""
     SELECT count(*) > 1 FROM pg_catalog.pg_locks
     WHERE classid = 'pg_catalog.pg_database'::regclass AND objid = 0 AND NOT granted"""
 
 
 class PostgresNotifier(Notifier):
+    """Waits for notifications on one connection, which all subscriptions of a store share."""
+
     def __init__(
         self, connect: Callable[[], pg.Connection], prefix: str, log_throttled: LogThrottle
     ) -> None:
         super().__init__(log_throttled)
         self._connect = connect
         self._prefix = prefix
-        self._knocks: socket.socket | None = None
+        self._interrupt_sender: socket.socket | None = None
 
     def _serve(self) -> None:
         with closing(self._connect()) as connection, DefaultSelector() as selector:
             channels = _Channels(self, connection, self._prefix)
-            listens = self._may_listen(connection)
-            door, self._knocks = socket.socketpair()  # what a selector can wait for
-            with door, self._knocks:
-                self._knocks.setblocking(False)
+            can_listen = self._may_listen(connection)
+            # Other threads interrupt the wait through this pair, because a selector can only wait
+            # for sockets.
+            interrupt_receiver, self._interrupt_sender = socket.socketpair()
+            with interrupt_receiver, self._interrupt_sender:
+                self._interrupt_sender.setblocking(False)
                 selector.register(connection, EVENT_READ)
-                selector.register(door, EVENT_READ)
-                while wanted := self._queues(looking=False):
-                    beginning = self._listeners(hear=None)
-                    if beginning:  # what was sent earlier is not for them: it comes before this
+                selector.register(interrupt_receiver, EVENT_READ)
+                while wanted := self._queues(armed_only=False):
+                    new_listeners = self._listeners(is_listening=None)
+                    if new_listeners:
+                        # New listeners must not receive earlier messages. A round trip makes those
+                        # arrive before the listeners start.
                         connection.execute("")
-                    pause_s = channels.listen(wanted) if listens else _LOOK_AFTER_S
-                    for listener in beginning:
-                        if not listens or channels.hear(listener.queue):
-                            listener.begin(is_listening=listens)
-                    events = selector.select(pause_s)
-                    if not events and pause_s == _LOOK_AFTER_S:
-                        pg.check(connection, _CHECK_S)
-                    if any(key.fileobj is door for key, _ in events):
-                        door.recv(4096)
+                    timeout_s = channels.listen(wanted) if can_listen else _PING_AFTER_S
+                    for listener in new_listeners:
+                        if not can_listen or channels.is_listening_for(listener.queue):
+                            listener.mark_started(is_listening=can_listen)
+                    events = selector.select(timeout_s)
+                    if not events and timeout_s == _PING_AFTER_S:
+                        pg.ping(connection, _PING_TIMEOUT_S)
+                    if any(key.fileobj is interrupt_receiver for key, _ in events):
+                        interrupt_receiver.recv(4096)
 
     def _may_listen(self, connection: pg.Connection) -> bool:
-        """Not behind a pooler in transaction mode: others would hear it, for as long as it runs."""
+        """False behind a pooler in transaction mode.
+
+        There, the LISTEN would stay on a server session that other clients use, and they would
+        receive the notifications for as long as that session lives.
+        """
         if not connection.behind_a_pooler:
             return True
-        with closing(self._connect()) as for_other_thread:
-            return not pg.shares_its_session(connection, for_other_thread)
+        with closing(self._connect()) as other:
+            return not pg.is_session_shared(connection, other)
 
-    def _changed(self) -> None:
-        if self._knocks is not None:
-            with suppress(OSError):  # it is full of knocks, or closed and looks anyway
-                self._knocks.send(b"!")
+    def _subscriptions_changed(self) -> None:
+        if self._interrupt_sender is not None:
+            # A full socket already has an interrupt pending. If it is closed, the thread reads the
+            # subscriptions when it reconnects.
+            with suppress(OSError):
+                self._interrupt_sender.send(b"!")
 
 
 class _Channels:
-    """What one connection listens to."""
+    """The channels that one connection listens on, and which of them are muted."""
 
-    def __init__(self, wakes: Notifier, connection: pg.Connection, prefix: str) -> None:
-        self._notifier = wakes
+    def __init__(self, notifier: Notifier, connection: pg.Connection, prefix: str) -> None:
+        self._notifier = notifier
         self._connection = connection
         self._prefix = prefix
         self._queues: dict[str, str] = {}  # by channel
-        self._asked: set[str] = set()  # the queues that are not muted
-        self._heard_at: dict[str, float] = {}  # by queue
-        self._older: set[str] = set()  # transactions that may have enqueued before we asked
-        self._watch_at = 0.0
+        self._asked: set[str] = set()  # queues with notifications requested, so not muted
+        self._notified_at: dict[str, float] = {}  # the last notification, by queue
+        # The IDs of open transactions that may have enqueued before notifications were requested.
+        self._older_xids: set[str] = set()
+        self._next_poll_at = 0.0
 
     def listen(self, wanted: set[str]) -> float:
-        """Wake whom there may be something for; how long there is nothing to do but listen."""
+        """Listen for exactly the `wanted` queues, and wake the consumers that may have jobs.
+
+        Returns the number of seconds to wait for notifications before the next call.
+        """
         now = monotonic()
         for channel in [c for c, queue in self._queues.items() if queue not in wanted]:
-            self._leave(channel)
+            self._unlisten(channel)
         for queue in wanted - self._asked:
-            if now < self._heard_at.get(queue, -inf) + _MUTE_S:
+            if now < self._notified_at.get(queue, -inf) + _UNMUTE_AFTER_S:
                 self._notifier.wake(queue)
             else:
-                self._ask(queue)
-        often = self._hear(now) & self._asked
-        if (often or self._older) and now >= self._watch_at:
-            self._watch_at = now + _WATCH_S
-            self._watch(often)
-            return 0.0  # wakes may have come with the answers
-        return _WATCH_S if self._older or self._asked != wanted else _LOOK_AFTER_S
+                self._request(queue)
+        busy = self._dispatch(now) & self._asked
+        if (busy or self._older_xids) and now >= self._next_poll_at:
+            self._next_poll_at = now + _POLL_INTERVAL_S
+            self._poll(busy)
+            return 0.0  # notifications may have arrived with the query results
+        return _POLL_INTERVAL_S if self._older_xids or self._asked != wanted else _PING_AFTER_S
 
-    def hear(self, queue: str) -> bool:
+    def is_listening_for(self, queue: str) -> bool:
         return queue in self._queues.values()
 
-    def _ask(self, queue: str) -> None:
+    def _request(self, queue: str) -> None:
+        """Request notifications for a queue, and listen on its channel."""
         try:
             channel = self._call("wake_channel", queue)
-        except LockNotAvailable:  # a stranger has it: the other queues must not suffer
-            self._heard_at[queue] = monotonic()  # so we look, and ask later
+        except LockNotAvailable:
+            # Another session holds the queue's advisory lock exclusively. Treat the queue as muted,
+            # so that it is polled and the other queues keep their notifications.
+            self._notified_at[queue] = monotonic()
             return
-        # A snapshot lists those that are older than one which has ended: this one.
+        # A snapshot only lists transactions older than the newest completed one. Completing a
+        # transaction with an ID first makes it list all that are in progress.
         self._connection.execute("SELECT pg_catalog.pg_current_xact_id()")
-        self._older |= self._under_way()
+        self._older_xids |= self._under_way()
         self._connection.execute(SQL("LISTEN {}").format(Identifier(channel)))
         self._queues[channel] = queue
         self._asked.add(queue)
-        self._notifier.wake_all(queue)  # for what was committed before
+        self._notifier.wake_all(queue)  # for jobs committed before the LISTEN
 
     def _mute(self, queue: str) -> None:
+        """Withdraw the request for notifications, but keep listening on the channel."""
         self._call("mute", queue)
         self._asked.remove(queue)
 
-    def _leave(self, channel: str) -> None:
+    def _unlisten(self, channel: str) -> None:
         queue = self._queues.pop(channel)
         if queue in self._asked:
             self._mute(queue)
-        self._heard_at.pop(queue, None)
+        self._notified_at.pop(queue, None)
         self._connection.execute(SQL("UNLISTEN {}").format(Identifier(channel)))
 
-    def _hear(self, now: float) -> set[str]:
-        """The queues that were woken twice in a short time."""
-        often = set()
+    def _dispatch(self, now: float) -> set[str]:
+        """Dispatch the pending notifications, and return the queues that are busy.
+
+        A notification with a payload is a message. One without is a wake-up.
+        """
+        busy = set()
         for notification in self._connection.notifies(timeout=0):
             queue = self._queues.get(notification.channel)
             if queue and notification.payload:
-                self._notifier.tell(queue, notification.payload)
+                self._notifier.deliver(queue, notification.payload)
             elif queue:
-                if now < self._heard_at.get(queue, -inf) + _WATCH_S:
-                    often.add(queue)
-                self._heard_at[queue] = now
+                if now < self._notified_at.get(queue, -inf) + _POLL_INTERVAL_S:
+                    busy.add(queue)
+                self._notified_at[queue] = now
                 self._notifier.wake(queue)
-        return often
+        return busy
 
-    def _watch(self, often: set[str]) -> None:
-        if often and self._connection.execute(_QUEUE_UP).fetchone() == (True,):
-            for queue in often:
+    def _poll(self, busy: set[str]) -> None:
+        """Mute busy queues under contention, and wake consumers if an older transaction ended."""
+        if busy and self._connection.execute(_IS_NOTIFY_CONTENDED).fetchone() == (True,):
+            for queue in busy:
                 self._mute(queue)
-        if self._older:
-            still = self._older & self._under_way()
-            if still != self._older:
+        if self._older_xids:
+            still_open = self._older_xids & self._under_way()
+            if still_open != self._older_xids:
                 for queue in self._asked:
                     self._notifier.wake(queue)
-            self._older = still
+            self._older_xids = still_open
 
     def _under_way(self) -> set[str]:
-        return {xid for (xid,) in self._connection.execute(_UNDER_WAY)}
+        return {xid for (xid,) in self._connection.execute(_IN_PROGRESS_XIDS)}
 
-    def _call(self, call: str, queue: str) -> Any:
-        [(answer,)] = self._connection.execute(
-            f"SELECT {self._prefix}{call}(%s::text)".encode(), (queue,)
+    def _call(self, function: str, queue: str) -> Any:
+        [(result,)] = self._connection.execute(
+            f"SELECT {self._prefix}{function}(%s::text)".encode(), (queue,)
         )
-        return answer
+        return result

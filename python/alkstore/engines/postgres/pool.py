@@ -1,4 +1,8 @@
-"""Connections for many threads: each is made by the caller who needs it, and so hears why not."""
+"""A thread-safe connection pool without a background thread.
+
+The thread that needs a connection opens it, so a connection error reaches the caller at once and
+with its real reason.
+"""
 
 from __future__ import annotations
 
@@ -17,50 +21,57 @@ from psycopg import pq
 from ...errors import Busy, StoreClosed
 from . import connections as pg
 
-_TURN_WITHIN_S = 30.0
-_UNUSED_S = 600.0  # after which a connection is closed
+_ACQUIRE_TIMEOUT_S = 30.0  # a thread that waits longer for a connection raises Busy
+_MAX_IDLE_S = 600.0  # a connection idle for longer is closed when another one is returned
 
 
 class Pool:
-    """Up to `size` connections. Who comes when all are in use waits for his turn.
+    """Holds up to `size` connections. When all are in use, threads wait in arrival order.
 
-    trusted_for_s: so long after its last use a connection is not asked whether it is still good,
-    unless something has come on it unasked, as when the server hung up.
+    A connection is pinged before use and replaced if it is dead, so that a lost connection does not
+    fail a call. The ping is skipped within `skip_ping_s` of the last use, unless the server has
+    sent something in the meantime, as it does when it disconnects.
     """
 
     def __init__(
-        self, connect: Callable[[], pg.Connection], size: int, trusted_for_s: float = 0.0
+        self, connect: Callable[[], pg.Connection], size: int, skip_ping_s: float = 0.0
     ) -> None:
         self.closed = False
         self._connect = connect
         self._size = size
-        self._trusted_for_s = trusted_for_s
-        self._owner = os.getpid()
-        self._lock = threading.RLock()  # a transaction may be collected, and end, at any point
-        self._idle: deque[pg.Connection] = deque()  # the last used one last, and taken first
-        self._to_make = size
+        self._skip_ping_s = skip_ping_s
+        self._owner_pid = os.getpid()
+        # Reentrant, because a transaction can be garbage-collected, and return its connection,
+        # while the lock is held.
+        self._lock = threading.RLock()
+        # Used as a stack, so that surplus connections stay at the bottom and expire.
+        self._idle: deque[pg.Connection] = deque()
+        self._free_slots = size  # how many more connections may be opened
+        # One queue for each waiting thread. It receives a connection, or None for a free slot.
         self._waiting: deque[SimpleQueue[pg.Connection | None]] = deque()
-        self._refused_at = 0.0
-        self._refusal: tuple[Any, ...] = ()
+        # The time and the exception arguments of the last failed attempt to connect.
+        self._connect_failed_at = 0.0
+        self._connect_error_args: tuple[Any, ...] = ()
 
     @contextmanager
     def connection(self) -> Iterator[pg.Connection]:
-        came_at = monotonic()
-        connection = self._take()
+        requested_at = monotonic()
+        connection = self._acquire()
         try:
-            if connection is None or not self._is_good(connection):
-                connection = self._made(came_at)
+            if connection is None or not self._is_alive(connection):
+                connection = self._open(requested_at)
             yield connection
         except psycopg.errors.ReadOnlySqlTransaction:
-            if connection is not None:  # after a failover another server may take what this refuses
+            # After a failover, a new connection may reach the new primary.
+            if connection is not None:
                 connection.close()
             raise
         finally:
-            self._give_back(connection)
+            self._release(connection)
 
     def close(self) -> None:
-        """A call under way in another thread still ends as it would have."""
-        if os.getpid() != self._owner:  # a fork would hang up on its parent's server
+        """Close the idle connections. Those in use finish their calls and are closed on return."""
+        if os.getpid() != self._owner_pid:  # a forked child must not close its parent's sessions
             return
         with self._lock:
             self.closed = True
@@ -69,71 +80,73 @@ class Pool:
             while self._waiting:
                 self._waiting.popleft().put(None)
 
-    def _take(self) -> pg.Connection | None:
-        """A connection, or None for the right to make one."""
+    def _acquire(self) -> pg.Connection | None:
+        """Return an idle connection, or None for a free slot, in which the caller may open one."""
         with self._lock:
             if self.closed:
                 raise StoreClosed("the store is closed")
             if self._idle:
                 return self._idle.pop()
-            if self._to_make:
-                self._to_make -= 1
+            if self._free_slots:
+                self._free_slots -= 1
                 return None
-            turn: SimpleQueue[pg.Connection | None] = SimpleQueue()
-            self._waiting.append(turn)
+            waiter: SimpleQueue[pg.Connection | None] = SimpleQueue()
+            self._waiting.append(waiter)
         try:
-            connection = turn.get(timeout=_TURN_WITHIN_S)
+            connection = waiter.get(timeout=_ACQUIRE_TIMEOUT_S)
         except BaseException as error:
             with self._lock:
-                if turn in self._waiting:
-                    self._waiting.remove(turn)
-                else:
-                    self._give_back(turn.get())
+                if waiter in self._waiting:
+                    self._waiting.remove(waiter)
+                else:  # it was served just as the wait ended
+                    self._release(waiter.get())
             if isinstance(error, Empty):
                 raise Busy(
-                    f"no pooled connection became free within {_TURN_WITHIN_S:g} s "
+                    f"no pooled connection became free within {_ACQUIRE_TIMEOUT_S:g} s "
                     f"(pool_size={self._size}): increase pool_size, or shorten your transactions"
                 ) from None
             raise
         if self.closed:
-            self._give_back(connection)
+            self._release(connection)
             raise StoreClosed("the store is closed")
         return connection
 
-    def _give_back(self, connection: pg.Connection | None) -> None:
+    def _release(self, connection: pg.Connection | None) -> None:
+        """Pass a connection, or its slot if it is unusable, to the next waiter or the pool."""
         if connection is not None:
-            in_order = connection.info.transaction_status == pq.TransactionStatus.IDLE
-            if self.closed or not in_order:
+            is_idle = connection.info.transaction_status == pq.TransactionStatus.IDLE
+            if self.closed or not is_idle:
                 connection.close()
             connection.used_at = monotonic()
         with self._lock:
-            good = None if connection is None or connection.closed else connection
+            reusable = None if connection is None or connection.closed else connection
             if self._waiting:
-                self._waiting.popleft().put(good)
-            elif good is None:
-                self._to_make += 1
+                self._waiting.popleft().put(reusable)
+            elif reusable is None:
+                self._free_slots += 1
             else:
-                self._idle.append(good)
-                if self._idle[0].used_at < monotonic() - _UNUSED_S:
+                self._idle.append(reusable)
+                if self._idle[0].used_at < monotonic() - _MAX_IDLE_S:
                     self._idle.popleft().close()
-                    self._to_make += 1
+                    self._free_slots += 1
 
-    def _is_good(self, connection: pg.Connection) -> bool:
-        trusted = monotonic() < connection.used_at + self._trusted_for_s
+    def _is_alive(self, connection: pg.Connection) -> bool:
+        recently_used = monotonic() < connection.used_at + self._skip_ping_s
         try:
-            if not trusted or pg.has_news(connection):
-                pg.check(connection, pg.ALIVE_WITHIN_S)
+            if not recently_used or pg.has_pending_input(connection):
+                pg.ping(connection, pg.PING_TIMEOUT_S)
         except psycopg.OperationalError:
             connection.close()
             return False
         return True
 
-    def _made(self, came_at: float) -> pg.Connection:
-        # What somebody else has found while we waited for him need not take as long again.
-        if self._refused_at > came_at:
-            raise psycopg.OperationalError(*self._refusal)
+    def _open(self, requested_at: float) -> pg.Connection:
+        # If an attempt failed while this thread was waiting, reuse its error. Otherwise each waiter
+        # in turn would spend a full connect timeout on an unresponsive server.
+        if self._connect_failed_at > requested_at:
+            raise psycopg.OperationalError(*self._connect_error_args)
         try:
             return self._connect()
         except psycopg.OperationalError as error:
-            self._refusal, self._refused_at = error.args, monotonic()
+            self._connect_error_args, self._connect_failed_at = error.args, monotonic()
             raise

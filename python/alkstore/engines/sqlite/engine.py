@@ -1,6 +1,6 @@
-"""The SQLite of a store: one connection for all its threads, and sessions with their own.
+"""The SQLite engine: one connection for a store's calls, and sessions with their own.
 
-SQLite has one writer at a time, so threads share one connection under a lock: they take turns
+SQLite allows one writer at a time, so threads share one connection under a lock. They take turns
 fairly, and `:memory:` works like a file.
 """
 
@@ -17,12 +17,14 @@ from weakref import WeakSet
 
 from ...calls import Call, Operation, Rows, sqlite
 from ...errors import AlkstoreError, Busy, StoreClosed, Unavailable
-from ..adapters import SQLITE, ask, execute_on_async
-from ..engine import Engine, Session, check_version
-from ..inspection import Inspection, missing_objects
+from ..adapters import SQLITE, execute_on, execute_on_async
+from ..inspection import Inspection, check_version, missing_objects
+from ..interface import Engine, Session
 from ..log_throttle import LogThrottle
 from . import forks
-from .connections import connected, errors_by_code, install, raise_by_code, switch_to_wal
+from .connections import connected, switch_to_wal
+from .errors import errors_by_code, raise_by_code
+from .installation import install
 from .notifier import SqliteNotifier
 from .transaction_guard import Connection
 
@@ -30,16 +32,20 @@ T = TypeVar("T")
 
 log = logging.getLogger("alkstore")
 
-# SQLite looks at a locked file after longer and longer pauses: who has waited for long would hardly
-# get a turn beside those who have just come. So after this time the pauses begin anew.
-_WAIT_MS = 20
+# SQLite's busy handler retries at growing intervals, so a connection that has waited long would
+# rarely win the lock against new arrivals. SQLite therefore only waits this long, and
+# `_execute_retrying` starts it again until the store's busy timeout.
+_BUSY_HANDLER_MS = 20
 # Without a limit the WAL keeps the largest size it ever had. This is twice the size at which it is
 # checkpointed, so that it is not truncated and extended again in normal operation.
 _WAL_LIMIT_BYTES = 32 * 2**20
 
 
 class SqliteSession(Session):
-    """A connection, which is made when needed, and anew when it is of no use."""
+    """A connection that is opened on demand, and again after a fork or a file error.
+
+    `with session as connection` gives the current thread exclusive use of the connection.
+    """
 
     calls = sqlite
 
@@ -50,8 +56,9 @@ class SqliteSession(Session):
         self._lock = threading.RLock()
         self._closed = False
         self._connection: Connection | None = None
-        self._opened = 0
-        if path != ":memory:":  # which no other process has, and which closing would lose
+        self._generation = 0  # how many connections this session has opened
+        # An in-memory database has no file locks, and closing it would lose its contents.
+        if path != ":memory:":
             forks.register(self)
 
     def _open(self) -> Connection:
@@ -64,28 +71,29 @@ class SqliteSession(Session):
         with connected(self.path, self._busy_timeout_s) as connection:
             switch_to_wal(connection, self._busy_timeout_s)
             connection.execute(f"PRAGMA synchronous = {self._synchronous}")
-            connection.execute("PRAGMA wal_autocheckpoint = 4000")  # each waits for the disk
+            # Four times SQLite's default, because each checkpoint waits for the disk.
+            connection.execute("PRAGMA wal_autocheckpoint = 4000")
             connection.execute(f"PRAGMA journal_size_limit = {_WAL_LIMIT_BYTES}")
-            found = install(connection)
-            if found.missing:
-                log.warning("%s: recreated %s", self.path, missing_objects(found.missing))
-            elif found.version is not None and not found.needs_install:
-                check_version(found.version)
-            wait_ms = min(int(self._busy_timeout_s * 1000), _WAIT_MS)
+            state = install(connection)
+            if state.missing:
+                log.warning("%s: recreated %s", self.path, missing_objects(state.missing))
+            elif state.version is not None and not state.needs_install:
+                check_version(state.version)
+            wait_ms = min(int(self._busy_timeout_s * 1000), _BUSY_HANDLER_MS)
             connection.execute(f"PRAGMA busy_timeout = {wait_ms}")
-            self._opened += 1
+            self._generation += 1
             return connection
 
     def execute(self, call: Call[T]) -> T:
         if call.tx is not None:
-            return call.read(_rows(call.tx, call))
+            return call.read(_execute_once(call.tx, call))
         with self as connection:
-            rows = self._ask(connection, call)
+            rows = self._execute_retrying(connection, call)
         return call.read(rows)
 
-    def atomically(self, steps: Operation[T]) -> T:
+    def atomically(self, operation: Operation[T]) -> T:
         with self._transaction() as tx:
-            return steps(lambda call: self.execute(call.within(tx)))
+            return operation(lambda call: self.execute(call.within(tx)))
 
     @contextmanager
     def transaction(self) -> Iterator[sqlite3.Connection]:
@@ -101,8 +109,9 @@ class SqliteSession(Session):
     def _transaction(self) -> Iterator[Connection]:
         with self as connection:
             try:
-                # In here: a ctrl-C during the wait for the lock is raised once it is taken.
-                self._ask(connection, Call("BEGIN IMMEDIATE", (), list))
+                # Inside the try block, because a Ctrl-C during the wait for the write lock is only
+                # raised after the lock has been taken.
+                self._execute_retrying(connection, Call("BEGIN IMMEDIATE", (), list))
                 yield connection
                 with errors_by_code():
                     connection.execute("COMMIT")
@@ -111,32 +120,37 @@ class SqliteSession(Session):
                     connection.execute("ROLLBACK")
                 raise
 
-    def _ask(self, connection: sqlite3.Connection, call: Call[Any]) -> Rows:
-        """Wait while others write."""
-        give_up_at = time.monotonic() + self._busy_timeout_s
+    def _execute_retrying(self, connection: sqlite3.Connection, call: Call[Any]) -> Rows:
+        """Execute a call, and retry for up to the busy timeout while the file is locked."""
+        deadline = time.monotonic() + self._busy_timeout_s
         while True:
             try:
-                return _rows(connection, call)
+                return _execute_once(connection, call)
             except Busy:
-                if time.monotonic() >= give_up_at:
+                if time.monotonic() >= deadline:
                     raise
-                time.sleep(0.001)  # for some locks SQLite does not wait
+                time.sleep(0.001)  # for some locks SQLite fails at once, without waiting
 
     def data_version(self) -> tuple[int, int]:
-        """Something that differs once another connection has committed."""
+        """Return a value that changes whenever another connection commits.
+
+        It includes the number of connections opened, because `PRAGMA data_version` is only
+        comparable within one connection.
+        """
         with self as connection:
-            if self.path == ":memory:":  # there is no other
-                return self._opened, connection.total_changes
+            if self.path == ":memory:":  # no other connection exists, so count this one's changes
+                return self._generation, connection.total_changes
             try:
                 [(version,)] = connection.execute("PRAGMA data_version")
             except sqlite3.Error as error:
                 raise_by_code(error)
                 raise
-            return self._opened, version
+            return self._generation, version
 
     def close(self) -> None:
         self._closed = True
-        if self._lock.acquire(timeout=self._busy_timeout_s):  # else who has it disconnects
+        # On a timeout, the thread that holds the lock disconnects in __exit__.
+        if self._lock.acquire(timeout=self._busy_timeout_s):
             self._disconnect()
             self._lock.release()
 
@@ -157,9 +171,10 @@ class SqliteSession(Session):
             self._connection.close()
             self._connection = None
 
-    # Not by contextmanager(), which would cost a watcher, and each call, as much as the question.
+    # Not written with contextmanager(), whose overhead is as large as the notifier's polling query,
+    # and would be added to every call.
     def __enter__(self) -> Connection:
-        """The connection, for this thread alone."""
+        """Take the lock and return the connection, opening it if necessary."""
         if not self._lock.acquire(timeout=self._busy_timeout_s):
             raise Busy(
                 "another thread has had a transaction open on this store for longer than "
@@ -168,9 +183,9 @@ class SqliteSession(Session):
         try:
             if self._closed:
                 raise StoreClosed("the store is closed")
-            if self._connection is None:  # closed for a fork
+            if self._connection is None:  # not opened yet, or closed for a fork or an error
                 self._connection = self._open()
-            if self._connection.in_transaction:  # only ever this thread's, since it has the lock
+            if self._connection.in_transaction:  # it is this thread's, which holds the lock
                 raise AlkstoreError(
                     "this thread already has a transaction open on this store: "
                     "pass tx= to make the call inside that transaction"
@@ -181,25 +196,30 @@ class SqliteSession(Session):
             raise
 
     def __exit__(self, error: type[BaseException] | None, *_: object) -> None:
-        # What was opened while the file was read-only stays read-only. One in memory would be lost.
-        useless = error is not None and issubclass(error, Unavailable) and self.path != ":memory:"
-        if self._closed or useless:
+        # Reconnect after a file error, because a connection opened on a read-only file stays
+        # read-only. An in-memory database is kept, because closing it would lose its contents.
+        must_reconnect = (
+            error is not None and issubclass(error, Unavailable) and self.path != ":memory:"
+        )
+        if self._closed or must_reconnect:
             self._disconnect()
         self._lock.release()
 
 
-def _rows(tx: object, call: Call[Any]) -> Rows:
-    try:  # errors_by_code() would cost each call more
-        return ask(tx, call, SQLITE)
+def _execute_once(tx: object, call: Call[Any]) -> Rows:
+    try:  # cheaper than errors_by_code() on this hot path
+        return execute_on(tx, call, SQLITE)
     except Exception as error:
         raise_by_code(error, tx)
         raise
 
 
 class SqliteEngine(SqliteSession, Engine):
+    """The store's main session, which also owns its other sessions and its notifier."""
+
     def __init__(self, path: str, busy_timeout_s: float, synchronous: str) -> None:
         super().__init__(path, busy_timeout_s, synchronous)
-        self._sessions: WeakSet[SqliteSession] = WeakSet()  # which end with the store
+        self._sessions: WeakSet[SqliteSession] = WeakSet()  # closed with the store
         self.log_throttled = LogThrottle()
         self.notifier = SqliteNotifier(self.session, self.log_throttled)
         with self._lock:
@@ -223,13 +243,14 @@ class SqliteEngine(SqliteSession, Engine):
 
     @contextmanager
     def session(self, worker_id: str = "") -> Iterator[SqliteSession]:
-        """The calls on another connection, for threads of our own."""
+        """Open a session for background threads. In-memory databases share the one connection."""
         if self.path == ":memory:":
             yield self
             return
         with closing(SqliteSession(self.path, self._busy_timeout_s, self._synchronous)) as session:
             self._sessions.add(session)
-            if self._closed:  # else close() sees the session
+            # Checked after the session is registered, so that a concurrent close() cannot miss it.
+            if self._closed:
                 raise StoreClosed("the store is closed")
             yield session
 
@@ -237,5 +258,5 @@ class SqliteEngine(SqliteSession, Engine):
         return self.session()
 
     def claiming_session(self, worker_id: str) -> AbstractContextManager[SqliteSession]:
-        """What consumers claim by: among the threads of a store they take turns with the others."""
+        """Claim on the main connection, so that consumers take turns with the other threads."""
         return nullcontext(self)

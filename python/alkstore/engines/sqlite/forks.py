@@ -1,9 +1,9 @@
 """Keeps SQLite connections out of forked processes.
 
-SQLite remembers which locks its process has on a file. A child inherits that memory and not the
-locks: a connection that it opens while it also has an inherited one takes locks that are none, and
-what it commits can be lost. So the connections are closed before a fork; each side opens its own
-when it next needs one.
+SQLite records in memory which locks its process holds on a file. A child inherits that record but
+not the locks. If it opens a connection while an inherited one exists, SQLite assumes locks that the
+child does not hold, and commits can be lost. Connections are therefore closed before a fork, and
+each process reopens its own on demand.
 """
 
 from __future__ import annotations
@@ -18,24 +18,24 @@ class Closable(Protocol):
     path: str
 
     def close_for_fork(self) -> bool:
-        """Close, and stay closed up to after_fork. False: it cannot now, and is as it was."""
+        """Close the connection until `after_fork`. Return False, unchanged, if it is in use."""
         ...
 
     def after_fork(self) -> None:
-        """Undo what keeps it closed; called where close_for_fork was true."""
+        """Allow reconnecting. Only called if `close_for_fork` returned True."""
         ...
 
 
-_lock = threading.RLock()  # held through a fork, so that nothing is opened meanwhile
-_engines: WeakSet[Closable] = WeakSet()
-_closed: list[Closable] = []
-_left_open: set[str] = set()
-_inherited: set[str] = set()
+_lock = threading.RLock()  # held during a fork, so that no session is registered meanwhile
+_sessions: WeakSet[Closable] = WeakSet()
+_closed: list[Closable] = []  # closed for the fork in progress
+_left_open: set[str] = set()  # paths that could not be closed for the fork in progress
+_inherited: set[str] = set()  # paths that this process must never open
 
 
-def register(engine: Closable) -> None:
+def register(session: Closable) -> None:
     with _lock:
-        _engines.add(engine)
+        _sessions.add(session)
 
 
 def is_inherited(path: str) -> bool:
@@ -43,26 +43,28 @@ def is_inherited(path: str) -> bool:
     return path in _inherited
 
 
-def _before() -> None:
+def _before_fork() -> None:
     _lock.acquire()
-    for engine in _engines:
-        if engine.close_for_fork():
-            _closed.append(engine)
+    for session in _sessions:
+        if session.close_for_fork():
+            _closed.append(session)
         else:
-            _left_open.add(engine.path)
+            _left_open.add(session.path)
 
 
-def _after() -> None:
+def _after_fork() -> None:
     while _closed:
         _closed.pop().after_fork()
     _left_open.clear()
     _lock.release()
 
 
-def _after_in_child() -> None:
+def _after_fork_in_child() -> None:
     _inherited.update(_left_open)
-    _after()
+    _after_fork()
 
 
-if hasattr(os, "register_at_fork"):  # else there are no forks
-    os.register_at_fork(before=_before, after_in_parent=_after, after_in_child=_after_in_child)
+if hasattr(os, "register_at_fork"):  # Windows has no fork
+    os.register_at_fork(
+        before=_before_fork, after_in_parent=_after_fork, after_in_child=_after_fork_in_child
+    )

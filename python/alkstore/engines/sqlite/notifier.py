@@ -1,4 +1,9 @@
-"""Wakes on SQLite: a look, again and again, at whether another connection has committed."""
+"""Wake-up notifications on SQLite, by polling for the commits of other connections.
+
+Each poll reads `PRAGMA data_version`, which is cheap. Only after a commit, or when a job is due,
+does the notifier query the queues that have armed consumers. Those queries are read-only, so
+unrelated commits never make a consumer take the write lock.
+"""
 
 from __future__ import annotations
 
@@ -17,86 +22,99 @@ from ..notifier import Notifier
 T = TypeVar("T")
 
 
-class Watching(Protocol):
+class PolledSession(Protocol):
+    """The part of `SqliteSession` that the notifier uses."""
+
     def data_version(self) -> tuple[int, int]: ...
     def execute(self, call: Call[T]) -> T: ...
 
 
-# The pause between two looks is this part of the time since there last was work: what a job waits
-# is a matter of how long ago the one before it was. The least pause is for busy times, the longest,
-# which is also the first, for an idle process to use less than a hundredth of a core.
-_PAUSE_OF_IDLE = 1 / 1000
-_SHORTEST_S, _LONGEST_S = 0.0005, 0.025
+# The polling interval is this fraction of the time since work was last found: 1 ms after an idle
+# second, 10 ms after ten. A busy queue gets low latency, and a quiet one costs little. The maximum,
+# which also applies before the first job, keeps an idle process below 1% of a CPU core.
+_INTERVAL_PER_IDLE_S = 1 / 1000
+_MIN_INTERVAL_S, _MAX_INTERVAL_S = 0.0005, 0.025
 
 
 class SqliteNotifier(Notifier):
+    """Polls the database on one session, which all subscriptions of a store share."""
+
     def __init__(
-        self, session: Callable[[], AbstractContextManager[Watching]], log_throttled: LogThrottle
+        self,
+        session: Callable[[], AbstractContextManager[PolledSession]],
+        log_throttled: LogThrottle,
     ) -> None:
         super().__init__(log_throttled)
         self._session = session
-        self._ends: dict[str, int] = {}  # of streams, when somebody last looked
-        self._heard: int | None = None  # the last message, as long as anybody listens
-        self._news = False  # whether somebody has come or gone
+        self._last_offsets: dict[str, int] = {}  # the last offset seen in each stream
+        # The ID of the last message read, or None while there are no listeners.
+        self._last_message_id: int | None = None
+        self._must_recheck = False  # the subscriptions have changed
 
     def _serve(self) -> None:
         with self._session() as session:
-            seen: tuple[int, int] | None = None
+            last_version: tuple[int, int] | None = None
             due_at: dict[str, float] = {}
-            next_at = inf  # the least of these
-            worked_at = -inf
+            next_due_at = inf  # the earliest time in due_at
+            last_work_at = -inf
             while True:
                 version, now = session.data_version(), time.monotonic()
-                # Mostly there is no more to do, which must cost as little as can be.
-                if version != seen or self._news or next_at <= now:
-                    self._news = False
-                    if not self._queues(looking=False):
+                # Most polls find no change, and must stay as cheap as possible.
+                if version != last_version or self._must_recheck or next_due_at <= now:
+                    self._must_recheck = False
+                    if not self._queues(armed_only=False):
                         return
-                    for queue in self._queues(looking=True):
-                        if version == seen and due_at.get(queue, inf) > now:
+                    for queue in self._queues(armed_only=True):
+                        if version == last_version and due_at.get(queue, inf) > now:
                             continue
-                        # Read-only: only what has work for him wakes somebody into taking the lock.
                         due_s = self._due_s(session, queue)
                         due_at[queue] = inf if due_s is None else now + due_s
                         if due_s == 0:
                             self.wake(queue)
-                            due_at[queue] = inf  # whoever was woken sees to it
-                            worked_at = now
-                    next_at = min(due_at.values(), default=inf)
-                    if self._hear(session, version != seen):
-                        worked_at = now
-                    seen = version
+                            due_at[queue] = inf  # the woken consumer takes over
+                            last_work_at = now
+                    next_due_at = min(due_at.values(), default=inf)
+                    if self._deliver_messages(session, version != last_version):
+                        last_work_at = now
+                    last_version = version
                 if self._idle:
-                    pause_s = min((now - worked_at) * _PAUSE_OF_IDLE, _LONGEST_S)
-                    time.sleep(max(_SHORTEST_S, pause_s))
-                else:  # quick looks would cost those who work a tenth of their speed
-                    self._became_idle.wait(_LONGEST_S)
-                    worked_at = now
+                    interval_s = min((now - last_work_at) * _INTERVAL_PER_IDLE_S, _MAX_INTERVAL_S)
+                    time.sleep(max(_MIN_INTERVAL_S, interval_s))
+                else:
+                    # Every consumer is busy and needs no wake-up. Fast polling would cost them a
+                    # tenth of their throughput.
+                    self._became_idle.wait(_MAX_INTERVAL_S)
+                    last_work_at = now
 
-    def _due_s(self, session: Watching, queue: str) -> float | None:
-        """In how many seconds there is something for who waits; None: time alone brings nothing."""
+    def _due_s(self, session: PolledSession, queue: str) -> float | None:
+        """Return the seconds until a queue or stream has work, or None if nothing is scheduled."""
         if not queue.startswith(STREAM):
             return session.execute(next_due_s(queue))
-        end = session.execute(last_offset(queue.removeprefix(STREAM)))
-        if queue not in self._ends:
-            self.wake(queue)  # it may have come since he looked
-        before, self._ends[queue] = self._ends.get(queue, end), end
-        return None if end == before else 0.0
+        offset = session.execute(last_offset(queue.removeprefix(STREAM)))
+        if queue not in self._last_offsets:
+            # There is no earlier offset to compare with, and an event may have been published since
+            # the consumer last read.
+            self.wake(queue)
+        previous, self._last_offsets[queue] = self._last_offsets.get(queue, offset), offset
+        return None if offset == previous else 0.0
 
-    def _hear(self, session: Watching, changed: bool) -> bool:
-        """Tell what was sent. True when there was something."""
-        beginning = self._listeners(hear=None)
-        if not (beginning or self._listeners(hear=True)):
-            self._heard = None
+    def _deliver_messages(self, session: PolledSession, changed: bool) -> bool:
+        """Deliver new messages and start new listeners. Return True if there were new messages.
+
+        Listeners start after the delivery, so that they receive no earlier messages.
+        """
+        new_listeners = self._listeners(is_listening=None)
+        if not (new_listeners or self._listeners(is_listening=True)):
+            self._last_message_id = None
             return False
-        before = self._heard
-        sent = session.execute(messages(before)) if beginning or changed else []
-        for self._heard, channel, message in sent:
-            self.tell(channel, message)
-        self._heard = self._heard or 0
-        for listener in beginning:
-            listener.begin(is_listening=True)
-        return before is not None and len(sent) > 0
+        previous = self._last_message_id
+        sent = session.execute(messages(previous)) if new_listeners or changed else []
+        for self._last_message_id, channel, message in sent:
+            self.deliver(channel, message)
+        self._last_message_id = self._last_message_id or 0
+        for listener in new_listeners:
+            listener.mark_started(is_listening=True)
+        return previous is not None and len(sent) > 0
 
-    def _changed(self) -> None:
-        self._news = True
+    def _subscriptions_changed(self) -> None:
+        self._must_recheck = True

@@ -17,10 +17,12 @@ _COMMIT = re.compile(r"\s*(COMMIT|END)\b", re.IGNORECASE)
 
 
 class SqliteTransactionAborted(TransactionAborted, sqlite3.OperationalError):
-    """Also the error that sqlite3 raises for a COMMIT without a transaction."""
+    """Also an OperationalError, which sqlite3 raises for a COMMIT without a transaction."""
 
 
 class Cursor(sqlite3.Cursor):
+    """Checks each statement against the transaction, and records explicit commits."""
+
     def execute(self, sql: str, parameters: Any = (), /) -> Self:
         connection = self._checked(sql)
         super().execute(sql, parameters)
@@ -48,7 +50,7 @@ class Cursor(sqlite3.Cursor):
 class Connection(sqlite3.Connection):
     __module__ = "sqlite3"  # programs recognize the engine by the module of tx.connection
 
-    in_block = False  # of Store.transaction()
+    in_block = False  # inside the `with` block of Store.transaction()
     committed = False  # the caller has committed, and has not begun another transaction
 
     def check(self, sql: str) -> None:

@@ -1,4 +1,4 @@
-"""The package's connection defaults yield to the URL, a service file and the environment."""
+"""The URL, a service file and the environment override the default connection parameters."""
 
 from __future__ import annotations
 

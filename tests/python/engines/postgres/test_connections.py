@@ -1,4 +1,4 @@
-"""The connections of a store: cut, silent, refused, used up, and what each says of itself."""
+"""The connection pool: lost connections, unreachable servers, exhaustion and session names."""
 
 from __future__ import annotations
 
@@ -229,7 +229,7 @@ def waiting(store: Store) -> Any:
 
 
 def test_who_waits_for_too_long_is_told(pg_url: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pool, "_TURN_WITHIN_S", 0.1)
+    monkeypatch.setattr(pool, "_ACQUIRE_TIMEOUT_S", 0.1)
     with alkstore.open(pg_url, pool_size=1) as store:
         with store.transaction(), ThreadPoolExecutor(1) as threads:
             waits = threads.submit(store.queue("q").next_due)
@@ -258,7 +258,7 @@ def test_what_is_not_used_any_more_is_closed(
     with alkstore.open(pg_url, pool_size=3) as store:
         fill(store, 3)
         assert len(sessions(watcher)) == 3
-        monkeypatch.setattr(pool, "_UNUSED_S", 0.0)
+        monkeypatch.setattr(pool, "_MAX_IDLE_S", 0.0)
         for _ in range(3):
             store.queue("q").next_due()
         until(lambda: len(sessions(watcher)) <= 1)

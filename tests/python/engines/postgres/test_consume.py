@@ -1,4 +1,4 @@
-"""Waiting on PostgreSQL: connections that die or fall silent, and how many there are of them."""
+"""Queue consumers on PostgreSQL: lost and half-open connections, poolers and connection counts."""
 
 from __future__ import annotations
 
@@ -45,9 +45,9 @@ def store(pg_url: str) -> Iterator[Store]:
 @pytest.fixture
 def short_waits(monkeypatch: pytest.MonkeyPatch) -> None:
     """For a second what is half a minute."""
-    monkeypatch.setattr(_postgres_notifier, "_LOOK_AFTER_S", 0.5)
-    monkeypatch.setattr(_postgres_notifier, "_CHECK_S", 0.5)
-    monkeypatch.setattr(_postgres_connection, "_ANSWER_WITHIN_S", 1.0)
+    monkeypatch.setattr(_postgres_notifier, "_PING_AFTER_S", 0.5)
+    monkeypatch.setattr(_postgres_notifier, "_PING_TIMEOUT_S", 0.5)
+    monkeypatch.setattr(_postgres_connection, "_RESPONSE_TIMEOUT_S", 1.0)
 
 
 def execute(url: str, sql: str, *values: Any) -> list[Any]:
@@ -202,7 +202,7 @@ def test_without_a_listener_it_polls(
         monkeypatch.setattr(
             store._engine.notifier,
             "_connect",
-            lambda: _postgres_connection.connect_thread(parameters),
+            lambda: _postgres_connection.connect_background(parameters),
         )
         with Consumer(store.queue("q"), poll_s=0.2) as consumer:
             until(lambda: len(listening(pg_url)) == 1)

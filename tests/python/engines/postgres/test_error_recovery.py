@@ -1,4 +1,4 @@
-"""What runs for long on PostgreSQL survives every error that time may cure, and says so."""
+"""Long-running loops on PostgreSQL log transient errors and recover from them."""
 
 from __future__ import annotations
 

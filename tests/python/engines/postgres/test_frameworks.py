@@ -1,4 +1,4 @@
-"""On PostgreSQL connections of Django and SQLAlchemy, in the application's transactions."""
+"""Calls inside Django and SQLAlchemy transactions on PostgreSQL."""
 
 from __future__ import annotations
 

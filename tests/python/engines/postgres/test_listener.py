@@ -1,4 +1,4 @@
-"""[poll-net] What would be lost if the listener relied on wakes alone. Nobody polls here."""
+"""[poll-net] The notifier finds jobs that come without a notification. Consumers do not poll."""
 
 from __future__ import annotations
 
@@ -54,7 +54,9 @@ def test_what_was_enqueued_before_it_asked_is_found_when_it_is_committed(
 def test_while_commits_queue_up_to_notify_it_looks_instead(
     seen: Seen, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(_postgres_notifier, "_WATCH_S", 2.0)  # two wakes are many, also when slow
+    monkeypatch.setattr(
+        _postgres_notifier, "_POLL_INTERVAL_S", 2.0
+    )  # two wakes are many, also when slow
     # Who waits for a standby, of which there is none, keeps its turn to notify.
     with Server(settings={"synchronous_standby_names": "nobody"}) as server:
         alkstore.install(server.url)
@@ -116,8 +118,8 @@ def test_nothing_is_lost_among_many_transactions(
 ) -> None:
     """A listener that mutes and asks all the time. Each round ends in silence: what nobody was
     woken for would stay."""
-    monkeypatch.setattr(_postgres_notifier, "_QUEUE_UP", b"SELECT true")
-    monkeypatch.setattr(_postgres_notifier, "_MUTE_S", 0.03)
+    monkeypatch.setattr(_postgres_notifier, "_IS_NOTIFY_CONTENDED", b"SELECT true")
+    monkeypatch.setattr(_postgres_notifier, "_UNMUTE_AFTER_S", 0.03)
     chance = random.Random(1)
 
     def produce(pauses_s: list[float]) -> None:

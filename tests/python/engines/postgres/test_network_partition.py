@@ -1,4 +1,4 @@
-"""A Worker that is stopped while the network between it and PostgreSQL swallows everything."""
+"""Graceful shutdown of a worker while the network to PostgreSQL drops all traffic."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def test_a_stop_ends_in_time(
 def test_a_drain_without_limit_waits_for_the_answer(
     through: Store, proxy: Proxy, gate: Gate, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("alkstore.engines.postgres.connections._ANSWER_WITHIN_S", 3.0)
+    monkeypatch.setattr("alkstore.engines.postgres.connections._RESPONSE_TIMEOUT_S", 3.0)
     queue = through.queue("q")
     job_id = queue.enqueue(1)
     worker = Running(through, {"q": gate}, drain_s=None, heartbeat=False)

@@ -1,4 +1,4 @@
-"""Through PgBouncer, which gives each transaction (or statement) any of its server sessions."""
+"""Calls, stores and workers behind PgBouncer in transaction and statement mode."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What docs/operations/failover.md says, with standbys that stream and primaries that crash."""
+"""The behavior in docs/operations/failover.md, with streaming standbys and crashing primaries."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import pytest
 import alkstore
 from alkstore import Event, Store, Unavailable, web
 from alkstore.consume import stream as stream_consumer
-from alkstore.engines import log_throttle
+from alkstore.engines import backoff
 from alkstore.web.pages import PAGES
 from tests.harness.server import Server
 from tests.harness.standby import Copy, Pair, original, paired
@@ -189,7 +189,7 @@ def test_a_consumer_that_is_ahead_goes_back(
             if not finds_it_away:
                 promote()
 
-    class Backoff(log_throttle.Backoff):
+    class Backoff(backoff.Backoff):
         def next_s(self) -> float:
             if finds_it_away:
                 promote()

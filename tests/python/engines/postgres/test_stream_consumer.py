@@ -1,4 +1,4 @@
-"""Stream.consume and Store.listen on PostgreSQL: over connections that die, and poolers."""
+"""Stream.consume and Store.listen on PostgreSQL, with lost connections and poolers."""
 
 from __future__ import annotations
 

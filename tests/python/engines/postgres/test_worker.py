@@ -1,4 +1,4 @@
-"""Worker on PostgreSQL: few connections, which may die, and rows that handlers keep locked."""
+"""Workers on PostgreSQL: connection counts, lost connections and rows locked by handlers."""
 
 from __future__ import annotations
 

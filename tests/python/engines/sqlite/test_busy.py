@@ -1,4 +1,4 @@
-"""The one write lock of a SQLite file: how long a call waits for it, and that all give it back."""
+"""SQLite's write lock: how long calls wait for it, and that every call releases it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""In the application's own database, on the application's own connections, on SQLite."""
+"""Sharing an SQLite database and its connections with the application."""
 
 from __future__ import annotations
 

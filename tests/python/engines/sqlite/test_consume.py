@@ -1,4 +1,4 @@
-"""Waiting on SQLite: the watcher of data_version, and that it wakes nobody for nothing."""
+"""Queue consumers on SQLite: adaptive polling of data_version, without needless wake-ups."""
 
 from __future__ import annotations
 
@@ -296,7 +296,7 @@ class Watched:
                 after_pause(len(self.clock.pauses))
                 if len(self.clock.pauses) == pauses:
                     self.wakes._subscriptions.clear()
-                    self.wakes._changed()
+                    self.wakes._subscriptions_changed()
 
             self.clock.after_pause = step
             self.wakes._serve()

@@ -1,4 +1,4 @@
-"""What an own connection asks of the disk, and what is left alone on the caller's."""
+"""The durability settings of a store's connections. The caller's connections keep their own."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""On the connections of Django, SQLAlchemy and sqlite-utils, in the application's transactions."""
+"""Calls inside Django, SQLAlchemy and sqlite-utils transactions on SQLite."""
 
 from __future__ import annotations
 

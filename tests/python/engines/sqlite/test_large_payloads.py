@@ -1,4 +1,4 @@
-"""Payloads near SQLite's longest text, which these tests lower from a billion bytes."""
+"""Payloads near SQLite's length limit, which these tests lower from a billion bytes."""
 
 import json
 import sqlite3

@@ -1,4 +1,4 @@
-"""Another SQLite library than Python's on the same file."""
+"""Using one file from both Python's SQLite library and a second copy of SQLite."""
 
 from __future__ import annotations
 

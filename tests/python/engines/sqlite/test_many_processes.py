@@ -1,4 +1,4 @@
-"""Many processes at work on one SQLite file, which has one writer at a time."""
+"""Fairness and progress when many processes compete for one SQLite file's write lock."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Calls in the caller's transaction on SQLite, and who waits for it."""
+"""Calls in the caller's transaction on SQLite, and how other threads wait for it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Worker on SQLite: one writer at a time, and others who keep the file locked."""
+"""Workers on SQLite while other connections hold the write lock."""
 
 from __future__ import annotations
 

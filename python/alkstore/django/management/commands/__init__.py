@@ -1,0 +1,1 @@
+"""The management commands. `alkstore_worker` runs a worker and a scheduler."""

@@ -58,12 +58,12 @@ class Command(BaseCommand):
 
 def _run_schedules(store: Store, stop: StopToken) -> None:
     while not stop.is_set():
-        with suppress(LeadershipLost):  # to another worker
+        with suppress(LeadershipLost):  # another worker is the leader now
             store.run_schedules(stop)
 
 
 def _run(job: JobHandle[Any]) -> None:
-    """As Django around a request: without connections that have died, or are too old."""
+    """Run a task, closing broken or expired connections around it as Django does for requests."""
     close_old_connections()
     try:
         run(job)

@@ -11,7 +11,7 @@ import unicodedata
 
 from ..errors import InvalidOption
 
-_FORMS = "use a file path, sqlite:///PATH or postgresql://USER@HOST/DATABASE"
+_VALID_FORMS = "use a file path, sqlite:///PATH or postgresql://USER@HOST/DATABASE"
 _QUOTES = "\"'`\u2018\u2019\u201c\u201d"
 _CHARACTER_NAMES = {
     "\r": "a carriage return (from a file with Windows line endings?)",
@@ -20,7 +20,7 @@ _CHARACTER_NAMES = {
     " ": "a space",
     "\ufeff": "a byte order mark",
 }
-_OUR_SCHEMES = ("postgresql", "postgres", "postgis", "sqlite")
+_SUPPORTED_SCHEMES = ("postgresql", "postgres", "postgis", "sqlite")
 
 # A scheme has at least two characters: C:/app.db is a path.
 _SCHEME = re.compile(
@@ -50,9 +50,9 @@ _NEVER_A_PATH = re.compile(
 def check_file_name(name: str, *, is_path_object: bool = False) -> None:
     """Raise InvalidOption if the name is a mistake. The name of an existing file never is."""
     if not name:
-        raise _refusal(f"is empty: {_FORMS}")
+        raise _invalid_target(f"is empty: {_VALID_FORMS}")
     if "\0" in name:
-        raise _refusal("contains a NUL character: remove it")
+        raise _invalid_target("contains a NUL character: remove it")
     if name == ":memory:" or os.path.isfile(name):
         return
     directory, base = os.path.split(name)
@@ -60,18 +60,20 @@ def check_file_name(name: str, *, is_path_object: bool = False) -> None:
     if is_path_object and (os.path.isdir(directory) or not _NEVER_A_PATH.match(name)):
         problem = None if in_directory else _other_syntax(name)
     elif directory and in_directory:  # the directory exists, whatever its name looks like
-        problem = _stray_character(name[len(directory) :]) or _variable(base)
+        problem = _stray_character(name[len(directory) :]) or _unexpanded_variable(base)
     else:
-        problem = _stray_character(name.rstrip("/")) or _other_syntax(name) or _variable(name)
+        problem = (
+            _stray_character(name.rstrip("/")) or _other_syntax(name) or _unexpanded_variable(name)
+        )
     if problem:
-        raise _refusal(problem)
+        raise _invalid_target(problem)
 
 
 def check_encoded_name(encoded: str, decoded: str) -> None:
-    """The same for the file name in a URL, where decoding would hide a variable such as %DB%."""
+    """Check the file name in a URL, also before decoding, which would hide a variable like %DB%."""
     check_file_name(decoded)
-    if not os.path.isfile(decoded) and (problem := _variable(os.path.basename(encoded))):
-        raise _refusal(problem)
+    if not os.path.isfile(decoded) and (problem := _unexpanded_variable(os.path.basename(encoded))):
+        raise _invalid_target(problem)
 
 
 def _stray_character(name: str) -> str | None:
@@ -91,6 +93,7 @@ def _describe(character: str) -> str:
 
 
 def _other_syntax(name: str) -> str | None:
+    """Describe the problem if the name looks like a URL, an assignment or a connection string."""
     if assignment := _ASSIGNMENT.match(name):
         return f"starts with '{assignment['name']}=': pass only the value of the variable"
     if scheme := _SCHEME.match(name):
@@ -103,7 +106,7 @@ def _other_syntax(name: str) -> str | None:
             "keywords separated by spaces, such as 'host=localhost dbname=app'"
         )
     if _SERVER_ADDRESS.match(name):
-        return _variable(name.partition(":")[0]) or f"is not a valid URL: {_FORMS}"
+        return _unexpanded_variable(name.partition(":")[0]) or f"is not a valid URL: {_VALID_FORMS}"
     return None
 
 
@@ -111,17 +114,17 @@ def _wrong_scheme(scheme: str) -> str:
     base = scheme.partition("+")[0].lower()
     if base == "jdbc":
         return "is a JDBC URL: remove 'jdbc:' and any JDBC-only parameters"
-    if base in _OUR_SCHEMES:
+    if base in _SUPPORTED_SCHEMES:
         start = "sqlite:///" if base == "sqlite" else f"{base}://"
         return f"is a malformed URL: it must start with exactly {start}"
-    return f"has the unsupported scheme {scheme!r}: {_FORMS}"
+    return f"has the unsupported scheme {scheme!r}: {_VALID_FORMS}"
 
 
-def _variable(name: str) -> str | None:
+def _unexpanded_variable(name: str) -> str | None:
     if variable := _VARIABLE.search(name):
         return f"contains the unexpanded variable {variable[0]}: pass its value instead"
     return None
 
 
-def _refusal(problem: str) -> InvalidOption:
+def _invalid_target(problem: str) -> InvalidOption:
     return InvalidOption(f"invalid_option: the database target {problem}")

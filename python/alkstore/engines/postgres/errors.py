@@ -1,0 +1,65 @@
+"""Translates the errors of any PostgreSQL driver to alkstore's exceptions, by SQLSTATE."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+import psycopg
+
+from ...errors import BY_CODE, AlkstoreError, Busy, Unavailable, driver_error
+from ..lost_connections import is_lost, sqlstate, unavailable
+
+# Serialization failure, deadlock, lock not available, and statement cancelled or timed out.
+_BUSY = {"40001", "40P01", "55P03", "57014"}
+# Connection exceptions, and a server that is shutting down, has crashed or is starting up.
+_SERVER_GONE = ("08", "57P")
+# Out of disk, memory or connections; I/O errors; and a read-only server, as after a failover.
+_UNUSABLE = ("53", "58", "25006")
+
+
+@contextmanager
+def errors_by_code(tx: object = None) -> Iterator[None]:
+    """Translate the database errors raised in the block. Other exceptions pass through.
+
+    `tx` is the caller's connection, if the block uses one. If it is lost, the Unavailable is also
+    an instance of the driver's exception class.
+    """
+    try:
+        yield
+    except AlkstoreError:
+        raise
+    except Exception as raised:
+        cause = driver_error(raised) or raised
+        code = sqlstate(cause)
+        if code in BY_CODE:
+            raise BY_CODE[code](server_message(cause)) from cause
+        if code in _BUSY:
+            raise Busy(one_line(cause)) from cause
+        is_disconnected = isinstance(cause, psycopg.OperationalError) and not code
+        if (
+            is_disconnected
+            or code.startswith(_SERVER_GONE)
+            or (tx is not None and is_lost(raised, tx))
+        ):
+            message = f"PostgreSQL cannot be reached: {one_line(cause)}"
+            raise (Unavailable(message) if tx is None else unavailable(message, raised)) from cause
+        if code.startswith(_UNUSABLE):
+            raise Unavailable(f"PostgreSQL cannot be used: {server_message(cause)}") from cause
+        raise
+
+
+def server_message(error: Any) -> str:
+    """Return the server's primary message and hint, without details or context."""
+    if hasattr(error, "diag"):  # psycopg 2 and 3
+        parts = (error.diag.message_primary, error.diag.message_hint)
+    else:
+        # SQLAlchemy wraps asyncpg's error in one of its own.
+        original = error if hasattr(error, "hint") else error.__cause__
+        parts = (original.message, original.hint)
+    return ". ".join(part for part in parts if part)
+
+
+def one_line(error: Exception) -> str:
+    return " ".join(str(error).split())

@@ -1,0 +1,57 @@
+"""Translates SQLite errors to alkstore's exceptions, by error code."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from ...errors import BY_CODE, AlkstoreError, Busy, Unavailable, driver_error
+from ..lost_connections import is_lost, unavailable
+
+_FILE_UNUSABLE = {
+    sqlite3.SQLITE_READONLY,
+    sqlite3.SQLITE_IOERR,
+    sqlite3.SQLITE_CORRUPT,
+    sqlite3.SQLITE_FULL,
+    sqlite3.SQLITE_CANTOPEN,
+    sqlite3.SQLITE_NOTADB,
+}
+
+
+@contextmanager
+def errors_by_code(tx: object = None) -> Iterator[None]:
+    """Translate the errors raised in the block. `tx` is the caller's connection, if one is used."""
+    try:
+        yield
+    except Exception as error:
+        raise_by_code(error, tx)
+        raise
+
+
+def raise_by_code(raised: Exception, tx: object = None) -> None:
+    """Raise the alkstore exception that corresponds to an error. Return if there is none."""
+    if isinstance(raised, AlkstoreError):
+        return
+    error = driver_error(raised)
+    if tx is not None and is_lost(raised, tx):
+        raise unavailable(f"the SQLite connection is closed: {error}", raised) from error
+    if not isinstance(error, sqlite3.Error):
+        return
+    # The messages that alkstore's triggers raise start with their error code.
+    code, _, text = str(error).partition(" ")
+    if code in BY_CODE:
+        raise BY_CODE[code](text) from error
+    if is_busy(error):
+        raise Busy(str(error)) from error
+    if primary_code(error) in _FILE_UNUSABLE:
+        raise Unavailable(f"the SQLite file cannot be used: {error}") from error
+
+
+def is_busy(error: sqlite3.Error) -> bool:
+    return primary_code(error) in (sqlite3.SQLITE_BUSY, sqlite3.SQLITE_LOCKED)
+
+
+def primary_code(error: sqlite3.Error) -> int:
+    """Return the primary result code, which is the low byte of the extended one."""
+    return int(getattr(error, "sqlite_errorcode", 0)) & 0xFF
