@@ -9,6 +9,7 @@ Executing calls:
 
 Waiting and retrying:
     notifier          delivers wake-up notifications and messages within a process
+    wakeup            `Wakeup`, on which a thread sleeps until it is notified
     backoff           which errors to retry, and after how long
     log_throttle      rate-limited logging of transient errors
 

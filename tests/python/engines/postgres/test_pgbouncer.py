@@ -21,7 +21,8 @@ from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import is_gone, running
 
 pytestmark = pytest.mark.skipif(
-    pgbouncer.program() is None, reason="no pgbouncer: python3 -m tests.harness.need pgbouncer"
+    pgbouncer.program() is None,
+    reason="no pgbouncer: python3 -m tests.harness.system_packages pgbouncer",
 )
 prepared = pytest.mark.skipif(
     pgbouncer.program() is not None and not pgbouncer.knows_prepared_statements(),
