@@ -6,6 +6,7 @@ Executing calls:
     base_store        `BaseStore`, through which higher layers reach the engine
     adapters          calls on the caller's own connection, for every supported driver
     lost_connections  detects that the caller's connection is lost
+    async_bridge      runs sync database work for async callers
 
 Waiting and retrying:
     notifier          delivers wake-up notifications and messages within a process
