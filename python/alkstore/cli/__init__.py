@@ -1,21 +1,21 @@
 """The command line. `main(arguments)` runs a command and returns its exit status.
 
-main             the entry point and the top-level parser
-commands/        the subcommands
-arguments        declaring subcommands and their shared arguments
-database         opening the database that --url names
-queue_names      the QUEUE and --outbox arguments
-typos            warnings about misspelled queue and stream names
-durations        parsing DURATION arguments
-timestamps       parsing TIME arguments
-payloads         reading one payload
-json_lines       reading many payloads with --lines
-input_encoding   decoding standard input
-output_encoding  encoding standard output
-listing          printing rows as a table or as JSON Lines
-progress         the progress indicator of long commands
-errors           usage errors and error messages
-shell_handler    the job handler of `alkstore work`
+main              the entry point and the top-level parser
+commands/         the subcommands
+shared_arguments  declaring subcommands and their common arguments
+database          opening the database that --url names
+queue_names       the QUEUE and --outbox arguments
+typos             warnings about misspelled queue and stream names
+durations         parsing DURATION arguments
+timestamps        parsing TIME arguments
+payloads          reading one payload
+json_lines        reading many payloads with --lines
+input_encoding    decoding standard input
+output_encoding   encoding standard output
+listing           printing rows as a table or as JSON Lines
+progress          the progress indicator of long commands
+errors            usage errors and error messages
+shell_handler     the job handler of `alkstore work`
 """
 
 from .main import main, parser

@@ -10,8 +10,8 @@ from ..ops.connections import connect_views, open_existing_store
 from ..ops.views import Views
 from ..store import Store
 from ..target import is_postgres
-from .arguments import DEFAULT_SCHEMA
 from .errors import UsageError
+from .shared_arguments import DEFAULT_SCHEMA
 
 
 def resolve_target(options: argparse.Namespace) -> str:

@@ -11,11 +11,11 @@ from collections.abc import Sequence
 from typing import NoReturn
 
 from .. import __version__
-from .arguments import DEFAULT_SCHEMA, add_url, explain_formats
 from .commands import COMMAND_MODULES
 from .errors import NotFoundError, UsageError, expected_errors, format_error
 from .output_encoding import escape_unencodable
 from .payloads import QUOTING_HINT
+from .shared_arguments import DEFAULT_SCHEMA, add_url, explain_formats
 
 _EPILOG = """\
 Run "alkstore COMMAND --help" for a command's options and examples.

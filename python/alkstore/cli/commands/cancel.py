@@ -6,10 +6,10 @@ import argparse
 from collections.abc import Iterable
 
 from ...ops.formatting import json_line, printable
-from ..arguments import Subparsers, add_command, add_job, add_json, add_url
 from ..database import open_store
 from ..errors import NotFoundError
 from ..queue_names import describe_queue, queue_name, queue_or_outbox
+from ..shared_arguments import Subparsers, add_command, add_job, add_json, add_url
 
 
 def register(commands: Subparsers) -> None:

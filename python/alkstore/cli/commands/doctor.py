@@ -18,8 +18,8 @@ from ...errors import AlkstoreError, MissingObjects
 from ...ops.formatting import json_line, printable
 from ...ops.views import Row
 from ...target import is_postgres
-from ..arguments import Subparsers, add_command, add_json, add_url
 from ..database import open_views, resolve_target
+from ..shared_arguments import Subparsers, add_command, add_json, add_url
 
 _INDENT = "  "
 # A statement and the comment after it. The separator does not count inside a quoted name.

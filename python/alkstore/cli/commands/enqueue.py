@@ -7,7 +7,12 @@ import sys
 from collections.abc import Iterable, Iterator
 
 from ...ops.formatting import json_line
-from ..arguments import (
+from ..database import open_store
+from ..errors import UsageError
+from ..json_lines import enqueue_lines
+from ..payloads import read_payload
+from ..queue_names import queue_name, queue_or_outbox
+from ..shared_arguments import (
     Subparsers,
     add_command,
     add_json,
@@ -16,11 +21,6 @@ from ..arguments import (
     add_url,
     job_options,
 )
-from ..database import open_store
-from ..errors import UsageError
-from ..json_lines import enqueue_lines
-from ..payloads import read_payload
-from ..queue_names import queue_name, queue_or_outbox
 
 
 def register(commands: Subparsers) -> None:

@@ -8,11 +8,11 @@ from collections.abc import Iterable, Iterator
 from ...calls.arguments import integer
 from ...ops.formatting import format_utc, json_line, printable, relative_time
 from ...ops.views import Row
-from ..arguments import Subparsers, add_command, add_job, add_json, add_url
 from ..database import open_views
 from ..errors import NotFoundError
 from ..listing import without_now
 from ..queue_names import describe_queue, queue_name
+from ..shared_arguments import Subparsers, add_command, add_job, add_json, add_url
 
 
 def register(commands: Subparsers) -> None:

@@ -11,8 +11,8 @@ from ...errors import InvalidOption
 from ...ops.formatting import printable
 from ...store import run_installer
 from ...target import is_postgres, path
-from ..arguments import Subparsers, add_command, add_target
 from ..database import resolve_target
+from ..shared_arguments import Subparsers, add_command, add_target
 
 
 def register(commands: Subparsers) -> None:

@@ -20,10 +20,10 @@ from ...ops.formatting import (
     truncate,
 )
 from ...ops.views import Row, Views
-from ..arguments import Subparsers, add_command, add_json, add_queue, add_url
 from ..database import open_views
 from ..listing import without_now
 from ..queue_names import describe_queue, queue_name
+from ..shared_arguments import Subparsers, add_command, add_json, add_queue, add_url
 from ..typos import warn_if_unknown_queue
 
 # The default limit fits a 24-line terminal, together with the header and the closing note.

@@ -6,9 +6,9 @@ import argparse
 from collections.abc import Iterable
 
 from ...ops.formatting import Column, relative_time
-from ..arguments import Subparsers, add_command, add_json, add_url
 from ..database import open_views
 from ..listing import format_listing
+from ..shared_arguments import Subparsers, add_command, add_json, add_url
 
 _LOCK_COLUMNS = tuple(map(Column, ("NAME", "OWNER", "ACQUIRED", "EXPIRES")))
 

@@ -16,10 +16,10 @@ from ...ops.cache import QueryCache
 from ...ops.connections import connect_views
 from ...ops.formatting import printable
 from ...stop import StopToken
-from ..arguments import Subparsers, add_command, add_url
 from ..database import resolve_target
 from ..errors import expected_errors, format_error
 from ..output_encoding import use_utf8
+from ..shared_arguments import Subparsers, add_command, add_url
 
 if TYPE_CHECKING:
     from prometheus_client.core import Metric

@@ -11,8 +11,8 @@ from ...errors import AlkstoreError, VersionMismatch
 from ...ops.connections import open_existing_store
 from ...ops.formatting import printable
 from ...target import is_postgres
-from ..arguments import Subparsers, add_command, add_schema
 from ..errors import UsageError
+from ..shared_arguments import Subparsers, add_command, add_schema
 
 # Expressions for the job columns that SQLite stores in separate tables.
 _SIDE_TABLE_COLUMNS = {

@@ -6,9 +6,9 @@ import argparse
 from collections.abc import Iterable
 
 from ...ops.formatting import json_line, printable
-from ..arguments import Subparsers, add_command, add_json, add_queue, add_url
 from ..database import open_store
 from ..queue_names import describe_queue, queue_name, queue_or_outbox
+from ..shared_arguments import Subparsers, add_command, add_json, add_queue, add_url
 from ..typos import warn_if_unknown_queue
 
 

@@ -13,11 +13,11 @@ from ...ops import bulk
 from ...ops.formatting import json_line, printable
 from ...ops.id_spool import id_spool
 from ...store import Store
-from ..arguments import Subparsers, add_command, add_json, add_queue, add_url
 from ..database import open_store, open_views
 from ..errors import NotFoundError, UsageError
 from ..progress import Progress
 from ..queue_names import describe_queue, queue_name, queue_or_outbox
+from ..shared_arguments import Subparsers, add_command, add_json, add_queue, add_url
 from ..timestamps import timestamp
 from ..typos import warn_if_unknown_queue
 

@@ -8,9 +8,9 @@ from collections.abc import Iterable
 
 from ...errors import LeadershipLost
 from ...stop import StopToken
-from ..arguments import Subparsers, add_command, add_target
 from ..database import open_store
 from ..durations import duration
+from ..shared_arguments import Subparsers, add_command, add_target
 
 
 def register(commands: Subparsers) -> None:

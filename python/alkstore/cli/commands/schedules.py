@@ -14,7 +14,11 @@ from ...ops.formatting import (
     relative_time,
     truncate,
 )
-from ..arguments import (
+from ..database import open_store, open_views
+from ..errors import NotFoundError
+from ..listing import format_listing
+from ..payloads import read_payload
+from ..shared_arguments import (
     Subparsers,
     add_command,
     add_json,
@@ -22,10 +26,6 @@ from ..arguments import (
     add_url,
     job_options,
 )
-from ..database import open_store, open_views
-from ..errors import NotFoundError
-from ..listing import format_listing
-from ..payloads import read_payload
 
 _SCHEDULE_COLUMNS = (
     *map(Column, ("NAME", "SPEC", "QUEUE", "NEXT")),

@@ -7,9 +7,9 @@ from collections.abc import Iterable
 
 from ...engines.installers import ENGINES, installer
 from ...engines.migrations import migration_script
-from ..arguments import DEFAULT_SCHEMA, Subparsers, add_command
 from ..errors import UsageError
 from ..output_encoding import use_utf8
+from ..shared_arguments import DEFAULT_SCHEMA, Subparsers, add_command
 
 
 def register(commands: Subparsers) -> None:

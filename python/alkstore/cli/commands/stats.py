@@ -23,10 +23,10 @@ from ...ops.formatting import (
     truncate_middle,
 )
 from ...ops.views import COUNTS, Row
-from ..arguments import Subparsers, add_command, add_json, add_url
 from ..database import open_views
 from ..durations import duration
 from ..queue_names import queue_as_arguments
+from ..shared_arguments import Subparsers, add_command, add_json, add_url
 
 # These counts get a column only if at least one queue has such jobs.
 _OPTIONAL_COUNTS = ("waiting", "lapsed", "expired", "dead")

@@ -7,10 +7,10 @@ from collections.abc import Iterable
 
 from ...ops import bulk
 from ...ops.formatting import json_line
-from ..arguments import Subparsers, add_command, add_json, add_queue, add_url
 from ..database import open_store
 from ..progress import Progress
 from ..queue_names import queue_name
+from ..shared_arguments import Subparsers, add_command, add_json, add_queue, add_url
 from ..typos import is_interactive, warn_if_unknown_queue
 
 

@@ -6,9 +6,9 @@ import argparse
 from collections.abc import Iterable
 
 from ...errors import Unavailable
-from ..arguments import Subparsers, add_command, add_url
 from ..database import open_views, resolve_target
 from ..errors import UsageError
+from ..shared_arguments import Subparsers, add_command, add_url
 
 _LOOPBACK = ("127.0.0.1", "localhost")
 

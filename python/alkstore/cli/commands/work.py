@@ -11,10 +11,10 @@ from types import FrameType
 
 from ...stop import StopToken
 from ...worker.worker import Worker
-from ..arguments import Subparsers, add_command, add_queue, add_url
 from ..database import open_store
 from ..durations import duration
 from ..queue_names import queue_kind, queue_or_outbox
+from ..shared_arguments import Subparsers, add_command, add_queue, add_url
 from ..shell_handler import ShellHandler
 from ..typos import is_interactive, warn_if_unknown_queue
 

@@ -6,10 +6,10 @@ import argparse
 from collections.abc import Iterable
 
 from ...ops.formatting import Column, relative_time, truncate_middle
-from ..arguments import Subparsers, add_command, add_json, add_url
 from ..database import open_views
 from ..listing import format_listing
 from ..queue_names import queue_as_arguments
+from ..shared_arguments import Subparsers, add_command, add_json, add_url
 
 _WORKER_COLUMNS = (
     *(Column(title, truncate=truncate_middle) for title in ("WORKER", "QUEUE")),
