@@ -110,12 +110,15 @@ test-python: venv
 	$(PY) $(INSTALL_PACKAGES) --optional pgbouncer chromium
 	$(PYTEST)
 
-# The tests that depend on the server's version. The slow worker tests are left out, because they are about processes and signals.
+# These slow tests are about processes, signals and the Python loops. They run in `make test`, but are
+# not repeated for other PostgreSQL versions or through the router.
+RUN_ONCE := $(addprefix --ignore=tests/python/,$(filter worker/% %/test_scheduler.py,$(SLOW_TESTS)))
+
+# The tests that depend on the server's version.
 test-postgres: test-sql-postgres
 	$(PY) $(INSTALL_PACKAGES) sqlite3
 	$(PY) $(INSTALL_PACKAGES) --optional pgbouncer
-	$(PYTEST) $(addprefix tests/python/,sql/postgres engines/postgres binding calls target consume worker) -k 'not sqlite' \
-		$(addprefix --ignore=tests/python/,$(filter worker/% %scheduler.py,$(SLOW_TESTS)))
+	$(PYTEST) $(addprefix tests/python/,sql/postgres engines/postgres binding calls consume worker) -k 'not sqlite' $(RUN_ONCE)
 
 # The tests shared by both engines, through a PL/Proxy router with two shards.
 test-front: venv

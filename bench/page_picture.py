@@ -15,7 +15,7 @@ sys.path.insert(0, str(ROOT))
 import alkstore  # noqa: E402
 from tests.python.helpers.browser import browsing, served  # noqa: E402
 from tests.python.helpers.clock import Clock  # noqa: E402
-from tests.python.helpers.sample_data import bad_morning  # noqa: E402
+from tests.python.helpers.sample_data import create_sample_data  # noqa: E402
 
 
 def main() -> None:
@@ -23,7 +23,7 @@ def main() -> None:
         target = str(Path(folder, "shop.db"))
         with alkstore.open(target) as store:
             clock = Clock(target)
-            bad_morning(store, clock)
+            create_sample_data(store, clock)
             clock.hide()
         with served(target) as link, browsing() as browser:
             page = browser.new_page(viewport={"width": 1080, "height": 720})

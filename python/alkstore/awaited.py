@@ -23,7 +23,7 @@ from .calls import Call, Operation
 from .calls.durations import Duration
 from .calls.transaction import AsyncTransaction, AsyncTx, Transaction
 from .engines.async_bridge import DedicatedThread, enter_in_thread, run_in_thread, run_until_stopped
-from .engines.engine import Engine
+from .engines.interface import Engine
 from .errors import StoreClosed
 from .job import JobHandle
 from .outbox import Outbox

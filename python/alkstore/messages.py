@@ -13,9 +13,10 @@ from .calls.methods import call_method
 from .calls.payloads import MESSAGE_LIMIT, byte_size, with_explanation
 from .calls.rows import decode_payload
 from .calls.transaction import AsyncTx, SyncTx, Tx
-from .engines.engine import BaseStore
+from .engines.base_store import BaseStore
+from .engines.wakeup import Wakeup
 from .errors import AlkstoreError, InvalidPayload, Unavailable
-from .stop import StopToken, UntilStopped, Wakeup, token
+from .stop import StopToken, UntilStopped, token_or_default
 
 
 class MessageCalls(BaseStore[Tx]):
@@ -68,7 +69,7 @@ class MessageCalls(BaseStore[Tx]):
             TypeError: `stop` is not a `StopToken`.
         """
         listen = partial(_listen, self, public_name("channel", channel))
-        return self._iterate(UntilStopped(listen, token(stop)))
+        return self._iterate(UntilStopped(listen, token_or_default(stop)))
 
 
 def _listen(store: BaseStore[Any], channel: str, stop: StopToken) -> Generator[Any, None, None]:

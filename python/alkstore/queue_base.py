@@ -21,7 +21,7 @@ from .calls.arguments import (
 from .calls.durations import Duration, whole_seconds_or_none
 from .calls.methods import call_method, execute_in_tx
 from .calls.transaction import AsyncTx, SyncTx, Tx
-from .engines.engine import BaseStore
+from .engines.base_store import BaseStore
 from .job import JobRecord, Swept
 
 
@@ -195,7 +195,7 @@ class QueueBase(Generic[Tx]):
     def _each(self, name: str, job_ids: Iterable[int]) -> Call[list[int]]:
         check_ids("job_ids", job_ids)
         ids = sorted(integer("job_id", job_id) for job_id in job_ids)
-        return self._store._calls.each(name, self._queue, ids)
+        return self._store._calls.for_each_job(name, self._queue, ids)
 
     @call_method
     def pause(self, *, tx: Tx | None = None) -> Call[bool]:

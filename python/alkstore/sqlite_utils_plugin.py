@@ -7,7 +7,7 @@ import sqlite_utils
 from sqlite_utils.migrations import Migrations
 
 from .engines.installers import SCHEMA_VERSION
-from .engines.sqlite.connections import install
+from .engines.sqlite.installation import install
 
 #: Call `migrations.apply(db)` to install or upgrade the schema. Alternatively, import this name in
 #: a file and run `sqlite-utils migrate app.db FILE`. Each release is applied once.

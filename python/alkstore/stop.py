@@ -10,7 +10,7 @@ from types import FrameType
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from .calls.durations import Duration, any_seconds
-from .engines.wakeup import Wakeup as Wakeup
+from .engines.wakeup import Wakeup
 
 T_co = TypeVar("T_co", covariant=True)
 
@@ -119,7 +119,7 @@ class UntilStopped(NamedTuple, Generic[T_co]):
         return self.run(self.stop)
 
 
-def token(stop: StopToken | None) -> StopToken:
+def token_or_default(stop: StopToken | None) -> StopToken:
     """Validate a `stop` argument. None becomes a token that is never set."""
     if stop is None:
         return StopToken()

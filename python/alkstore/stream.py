@@ -22,9 +22,9 @@ from .calls.durations import Duration, seconds
 from .calls.methods import call_method
 from .calls.transaction import AsyncTx, SyncTx, Tx
 from .consume.stream import StreamConsumer, report_save
-from .engines.engine import BaseStore
+from .engines.base_store import BaseStore
 from .job import Event
-from .stop import StopToken, UntilStopped, token
+from .stop import StopToken, UntilStopped, token_or_default
 
 
 class Stream(Generic[Tx]):
@@ -220,7 +220,7 @@ class Stream(Generic[Tx]):
         at_least(1, "batch", batch)
         poll_s = seconds("poll_s", poll_s)
         reader = StreamConsumer(self._store, self.name, consumer, batch, poll_s)
-        return self._store._iterate(UntilStopped(reader.run, token(stop)))
+        return self._store._iterate(UntilStopped(reader.run, token_or_default(stop)))
 
     def _read(self, n: int | None, **position: Any) -> Call[list[Event]]:
         read = self._store._calls.read_stream(self.name, integer_or_none("n", n), **position)

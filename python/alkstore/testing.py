@@ -19,7 +19,7 @@ from .calls.rows import decode_payload
 from .calls.transaction import AsyncTx, SyncTx
 from .consume.claimed_job import ClaimedJob
 from .consume.large_payloads import claim_jobs
-from .engines.engine import BaseStore
+from .engines.base_store import BaseStore
 from .job import JobHandle
 from .queue_base import QueueBase
 from .worker.executors.coroutines import as_async_store

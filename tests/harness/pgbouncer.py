@@ -1,7 +1,7 @@
 """A context manager that runs a temporary PgBouncer in front of a PostgreSQL server.
 
 The pool uses its server connections round-robin, so a test fails promptly if a client relies on
-session state or leaks it to another client. With `in_turn=False`, the pool reuses the most recently
+session state or leaks it to another client. With `round_robin=False`, the pool reuses the most recently
 used connection.
 """
 
@@ -29,7 +29,7 @@ auth_type = any
 pool_mode = {pool_mode}
 default_pool_size = {pool_size}
 min_pool_size = 4
-server_round_robin = {in_turn:d}
+server_round_robin = {round_robin:d}
 logfile = {folder}/log
 pidfile = {folder}/pid
 """
@@ -40,7 +40,7 @@ def program() -> str | None:
     return shutil.which("pgbouncer", path="/usr/sbin:/usr/local/sbin:/usr/bin:/usr/local/bin")
 
 
-def knows_prepared_statements() -> bool:
+def supports_prepared_statements() -> bool:
     """Return True if PgBouncer supports prepared statements, which were added in 1.21."""
     text = subprocess.check_output([str(program()), "--version"], text=True)
     found = re.search(r"PgBouncer (\d+)\.(\d+)", text)
@@ -49,11 +49,11 @@ def knows_prepared_statements() -> bool:
 
 class PgBouncer:
     def __init__(
-        self, server_port: int, pool_mode: str = "transaction", *, in_turn: bool = True
+        self, server_port: int, pool_mode: str = "transaction", *, round_robin: bool = True
     ) -> None:
         self.server_port = server_port
         self.pool_mode = pool_mode
-        self.in_turn = in_turn
+        self.round_robin = round_robin
 
     def url(self, database: str) -> str:
         return f"postgresql://postgres@127.0.0.1:{self.port}/{database}"
@@ -70,10 +70,10 @@ class PgBouncer:
             pool_mode=self.pool_mode,
             # In session mode, each client holds a server connection until it disconnects.
             pool_size=20 if self.pool_mode == "session" else 4,
-            in_turn=self.in_turn,
+            round_robin=self.round_robin,
             folder=self._folder,
         )
-        if knows_prepared_statements():
+        if supports_prepared_statements():
             text += PREPARED
         ini = self._folder / "pgbouncer.ini"
         ini.write_text(text)

@@ -34,7 +34,7 @@ EXTRAS = {
     ".sqlite_utils_plugin": (),
     ".sqlite_utils_commands": (".sqlite_utils_plugin",),
     ".django": (),
-    ".web": (".cli.commands.web", ".cli.web", ".django.urls"),
+    ".web": (".cli.commands.web", ".django.urls"),
 }
 
 # `calls` only describes statements, so it may not import a driver, not even sqlite3.

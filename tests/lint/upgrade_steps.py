@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-from alkstore.engines.installers import numbers
+from alkstore.engines.installers import parse_version
 
 STORED = re.compile(r"CREATE (?:TABLE|TYPE|(?:UNIQUE )?INDEX \w+ ON) \S+\.(\w+)[^;]*")
 
@@ -23,7 +23,7 @@ def check(installer: str, steps: Mapping[str, str], releases: Mapping[str, str])
         if not any(
             re.search(rf"\b{name}\b", without_comments(step))
             for later, step in steps.items()
-            if numbers(later) > numbers(version)
+            if parse_version(later) > parse_version(version)
         )
     ]
 

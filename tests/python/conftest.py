@@ -19,7 +19,7 @@ from tests.harness.server import URL_VARIABLE, Server, server_url
 from tests.python.front.target import RouterFactory, select_tests
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, run
-from tests.python.helpers.consumers import Seen
+from tests.python.helpers.consumers import ConsumerSpy
 from tests.python.helpers.roles import Roles
 from tests.python.helpers.shared_sqlite import connect
 from tests.python.helpers.waiting import until
@@ -189,9 +189,9 @@ def clock(store: alkstore.Store, target: str) -> Clock:
 
 
 @pytest.fixture
-def seen(monkeypatch: pytest.MonkeyPatch) -> Seen:
+def seen(monkeypatch: pytest.MonkeyPatch) -> ConsumerSpy:
     """Record the activity of the consumers in this process."""
-    return Seen(monkeypatch)
+    return ConsumerSpy(monkeypatch)
 
 
 @pytest.fixture

@@ -148,7 +148,7 @@ class Calls(Protocol):
     def boolean(self, name: str, /, **arguments: str | int | None) -> Call[bool]:
         """Describe the SQL call `name`, which returns true or false, such as `ack` or `cancel`."""
 
-    def each(self, name: str, queue: str, job_ids: list[int]) -> Call[list[int]]:
+    def for_each_job(self, name: str, queue: str, job_ids: list[int]) -> Call[list[int]]:
         """Run `revive` or `discard` on each job, and return the IDs for which it succeeded."""
 
     def enqueue(self, queue: str, payload: str, **options: int | str) -> Call[int | None]:

@@ -23,7 +23,7 @@ from .specs import invalid_spec
 T = TypeVar("T")
 
 _OUTBOX_PREFIX = "__alkstore_outbox_"
-STREAM = "__alkstore_stream_"
+STREAM_PREFIX = "__alkstore_stream_"
 _MAX_ERROR_CHARACTERS = 65536  # both engines truncate error texts to this length
 # json.dumps with options would build a new encoder on every call.
 _encode_json = json.JSONEncoder(allow_nan=False).encode
@@ -139,7 +139,7 @@ def outbox_queue_name(outbox: str) -> str:
 
 def stream_channel(stream: str) -> str:
     """Return the name that a stream's wake-up notifications carry in place of a queue name."""
-    return STREAM + stream
+    return STREAM_PREFIX + stream
 
 
 def queue_argument(queue: str) -> dict[str, str]:

@@ -64,7 +64,7 @@ def trim(calls: Calls, execute: Execute, stream: str, event_offset: int | None) 
     return in_batches(calls, lambda n: execute(calls.trim_stream(stream, event_offset, n)), int)
 
 
-def each(
+def for_each_job(
     calls: Calls, execute: Execute, name: str, queue: str, job_ids: Iterable[int]
 ) -> Iterator[int]:
     """Revive or discard dead jobs. Yields how many jobs of each batch were still dead."""
@@ -74,7 +74,7 @@ def each(
     def batch(n: int) -> tuple[int, int]:
         pending.extend(islice(remaining, max(0, n - len(pending))))
         sent = pending[:n]
-        changed = execute(calls.each(name, queue, sent))
+        changed = execute(calls.for_each_job(name, queue, sent))
         del pending[:n]
         return len(sent), len(changed)
 

@@ -8,8 +8,9 @@ from collections.abc import Sequence
 from typing import Any
 
 from ..calls import FETCH_BYTES, Claim, ClaimRolledBack, Execute, WorkerLoad, run_script
-from ..engines.engine import BaseStore, Session
-from ..engines.log_throttle import Backoff, is_permanent
+from ..engines.backoff import Backoff, is_permanent
+from ..engines.base_store import BaseStore
+from ..engines.interface import Session
 from ..engines.notifier import Subscription
 from ..job import JobHandle
 from .activity import QueueActivity
@@ -91,7 +92,7 @@ class Claimer:
         self._adapt_batch_size(sizes)
         if self._backoff.reset():
             log.info("queue %r: claims are succeeding again", self.queue)
-        self._subscription.report_claim(work=bool(jobs))
+        self._subscription.report_claim(found_jobs=bool(jobs))
         if not jobs:
             self._schedule_poll(requested_at, due_s)
         return [ClaimedJob(job, requested_at, self.activity) for job in jobs]

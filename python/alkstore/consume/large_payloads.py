@@ -16,7 +16,7 @@ from typing import Any
 from ..calls import FETCH_BYTES, Call, Calls, Rows, Script
 from ..calls.methods import CallExecutor
 from ..calls.transaction import Tx
-from ..engines.log_throttle import is_permanent
+from ..engines.backoff import is_permanent
 from ..job import JobHandle
 
 log = logging.getLogger("alkstore")

@@ -10,9 +10,9 @@ from contextlib import suppress
 from math import inf
 
 from ..calls import batches
-from ..engines.engine import Engine, Session
+from ..engines.interface import Engine, Session
+from ..engines.wakeup import Wakeup
 from ..errors import Busy, StoreClosed, Unavailable
-from ..stop import Wakeup
 from .activity import QueueActivity
 
 _INITIAL_DELAY_S = 1.0  # a worker that exits sooner checks in only if it has run jobs

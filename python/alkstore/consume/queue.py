@@ -9,11 +9,13 @@ from typing import Any
 
 from ..calls import run_script
 from ..calls.transaction import Tx
-from ..engines.engine import BaseStore, Engine, Session
-from ..engines.log_throttle import is_permanent
+from ..engines.backoff import is_permanent
+from ..engines.base_store import BaseStore
+from ..engines.interface import Engine, Session
+from ..engines.wakeup import Wakeup
 from ..errors import AlkstoreError
 from ..job import JobHandle
-from ..stop import StopToken, Wakeup
+from ..stop import StopToken
 from .claimed_job import ClaimedJob
 from .claimer import Claimer
 from .large_payloads import UnreadablePayload, fetch_payload, log_unreadable

@@ -9,8 +9,8 @@ from typing import Any
 
 from ..calls import Execute
 from ..calls.batches import BATCH_SIZE, pause_after
-from ..engines.engine import BaseStore
-from ..engines.log_throttle import Backoff, is_permanent
+from ..engines.backoff import Backoff, is_permanent
+from ..engines.base_store import BaseStore
 from ..errors import LeadershipLost
 from ..stop import StopToken
 

@@ -11,17 +11,18 @@ from typing import Any, TypeVar
 
 from ..calls import Call
 from ..calls.arguments import sized_name, stream_channel
-from ..engines.engine import BaseStore
-from ..engines.log_throttle import Backoff, is_permanent
+from ..engines.backoff import Backoff, is_permanent
+from ..engines.base_store import BaseStore
 from ..engines.notifier import Subscription
+from ..engines.wakeup import Wakeup
 from ..errors import AlkstoreError, Busy, InvalidOption, LockHeld, LockLost, Unavailable
 from ..event_delivery import Delivery
 from ..job import Event
 from ..locks import Lock, unique_owner
-from ..stop import StopToken, Wakeup
+from ..stop import StopToken
 
-_LOCK_S = 15  # the lock's ttl_s, which is how long a standby waits after a reader crashes
-_SAVE_S = 1.0  # how often the offset is saved while events keep arriving
+_LOCK_TTL_S = 15  # the lock's ttl_s, which is how long a standby waits after a reader crashes
+_SAVE_INTERVAL_S = 1.0  # how often the offset is saved while events keep arriving
 # The delays between reads after a wake-up notification that brought no event. On PostgreSQL, an
 # event may not be readable until another transaction commits.
 _RECHECK_DELAYS_S = (0.05, 0.2, 1.0)
@@ -98,7 +99,7 @@ class StreamConsumer:
                     yield from self._read_with_lock(subscription, stop)
                 except LockHeld:
                     subscription.hand_off()
-                    self._wakeup.wait(_LOCK_S / 3)
+                    self._wakeup.wait(_LOCK_TTL_S / 3)
                 except LockLost:
                     pass  # the lock has already logged this
                 except Exception as error:
@@ -121,7 +122,7 @@ class StreamConsumer:
         self, subscription: Subscription, stop: StopToken
     ) -> Generator[Event, None, None]:
         """Yield events until `stop` is set. Raises LockHeld or LockLost."""
-        lock = Lock(self._store, self._lock_name, _LOCK_S, self._owner, self._session)
+        lock = Lock(self._store, self._lock_name, _LOCK_TTL_S, self._owner, self._session)
         with lock._context(self._execute):
             try:
                 _active.add(self)
@@ -270,7 +271,7 @@ class StreamConsumer:
         saved = self._execute(
             self._call("save_offset", event_offset=self._processed, after=self._saved)
         )
-        self._save_at = time.monotonic() + _SAVE_S
+        self._save_at = time.monotonic() + _SAVE_INTERVAL_S
         if not saved and self._uncommitted:
             return True
         self._uncommitted = False

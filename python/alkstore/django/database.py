@@ -20,7 +20,7 @@ from ..engines.sqlite import errors as sqlite_errors
 from ..engines.sqlite import installation as sqlite_installation
 from ..engines.sqlite.engine import SqliteEngine
 from ..engines.sqlite.inspection import inspect, installer_preamble
-from ..store import Store, _postgres, open
+from ..store import Store, open, postgres_engine
 from ..target import postgres_url
 
 T = TypeVar("T")
@@ -44,7 +44,7 @@ class DjangoStore(Store):
     @cached_property
     def _calls(self) -> Calls:  # type: ignore[override]
         # Computed on first use, because the store may be created before the settings are loaded.
-        return (_postgres() if _dialect() == POSTGRES else SqliteEngine).calls
+        return (postgres_engine() if _dialect() == POSTGRES else SqliteEngine).calls
 
     def _execute(self, describe: Callable[[], Operation[Any]]) -> Any:
         return describe()(self._execute_call)

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from ..errors import MissingObjects, VersionMismatch
-from .installers import OLDEST_SCHEMA, SCHEMA_VERSION, numbers
+from .installers import OLDEST_SCHEMA, SCHEMA_VERSION, parse_version
 
 _MAX_LISTED = 10  # a message names this many missing objects, and counts the rest
 
@@ -26,7 +26,7 @@ class Inspection(NamedTuple):
         """True if the installer would install, upgrade or repair."""
         if self.version is None or self.missing:
             return True
-        return numbers(self.version) < numbers(SCHEMA_VERSION)
+        return parse_version(self.version) < parse_version(SCHEMA_VERSION)
 
     def error(self, schema: str = "alkstore") -> MissingObjects:
         """The error that says what is missing and what to do."""
@@ -66,10 +66,10 @@ def check_version(installed: str) -> None:
 
     Newer schemas stay compatible with this package until the next major version.
     """
-    next_major = numbers(SCHEMA_VERSION)[0] + 1
-    if numbers(installed) < numbers(OLDEST_SCHEMA):
+    next_major = parse_version(SCHEMA_VERSION)[0] + 1
+    if parse_version(installed) < parse_version(OLDEST_SCHEMA):
         requirement = f"of {OLDEST_SCHEMA} or later: run `alkstore install` to upgrade the schema"
-    elif numbers(installed) >= (next_major,):
+    elif parse_version(installed) >= (next_major,):
         requirement = f"older than {next_major}.0.0: upgrade the alkstore package"
     else:
         return

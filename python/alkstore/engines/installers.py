@@ -13,13 +13,15 @@ _PACKAGED = Path(__file__).parents[1] / "sql"
 _SQL = _PACKAGED if _PACKAGED.exists() else Path(__file__).parents[3] / "sql"
 
 #: The version of the schema, and of the package.
-SCHEMA_VERSION = (_SQL / "postgres/core/version.sql").read_text(encoding="utf-8").split("'")[1]
+SCHEMA_VERSION: str = re.findall(
+    r"SELECT '([^']+)'", (_SQL / "postgres/core/version.sql").read_text(encoding="utf-8")
+)[0]
 
 #: The oldest schema that has every call that this package uses.
 OLDEST_SCHEMA = "0.5.0"
 
 # All earlier releases. PostgreSQL needs an extension upgrade script named after each.
-_EARLIER = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.4.1", "0.5.0"]
+_EARLIER_RELEASES = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.4.1", "0.5.0"]
 
 # Matches the schema name as an identifier, or in a literal that names the schema or one of its
 # objects. It also matches comments and other literals, so that `_mark_schema` can skip them whole.
@@ -28,7 +30,7 @@ _SCHEMA_NAME = re.compile(
 )
 
 
-def numbers(version: str) -> tuple[int, ...]:
+def parse_version(version: str) -> tuple[int, ...]:
     """Parse a version into a tuple that compares correctly: 0.10.0 is later than 0.9.0."""
     return tuple(int(part) for part in version.split("."))
 
@@ -88,7 +90,7 @@ def extension_files() -> dict[str, str]:
     """The files of the PostgreSQL extension, by name."""
     control = _read(_SQL / "postgres/alkstore.control").replace("{version}", SCHEMA_VERSION)
     files = {"alkstore.control": control, "Makefile": _read(_SQL / "postgres/extension.mk")}
-    for earlier in ["", *(f"{version}--" for version in _EARLIER)]:
+    for earlier in ["", *(f"{version}--" for version in _EARLIER_RELEASES)]:
         files[f"alkstore--{earlier}{SCHEMA_VERSION}.sql"] = compose_extension(_SQL)
     return files
 

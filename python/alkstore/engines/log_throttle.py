@@ -6,10 +6,6 @@ import logging
 import threading
 import time
 
-# Temporary re-exports, until the importers use the new module.
-from .backoff import Backoff as Backoff
-from .backoff import is_permanent as is_permanent
-
 log = logging.getLogger("alkstore")
 
 

@@ -22,9 +22,9 @@ from contextlib import AbstractContextManager, contextmanager
 from typing import TypeVar
 
 from ..errors import StoreClosed
-from ..stop import Wakeup
 from .backoff import Backoff
 from .log_throttle import LogThrottle
+from .wakeup import Wakeup
 
 S = TypeVar("S", bound="Subscription")
 
@@ -49,13 +49,13 @@ class Subscription:
         """Disarm, and wake another consumer of the queue, because jobs may be left for it."""
         self._notifier.hand_off(self)
 
-    def report_claim(self, work: bool) -> None:
+    def report_claim(self, found_jobs: bool) -> None:
         """Report whether a claim found jobs.
 
         If it did, the next consumer is woken. This one needs no wake-up, because it will claim
         again anyway.
         """
-        self._notifier.report_claim(self, work)
+        self._notifier.report_claim(self, found_jobs)
 
     def notify(self) -> None:
         self.woken = True
@@ -96,7 +96,7 @@ class Notifier(ABC):
         self._closed = False
         self._subscriptions: set[Subscription] = set()
         # The armed subscriptions, as an ordered set: the one armed longest is woken first.
-        self._looking: dict[Subscription, None] = {}
+        self._armed: dict[Subscription, None] = {}
         # The subscriptions whose last claim found no jobs, or that have not claimed yet. SQLite's
         # notifier polls slowly while there are none.
         self._idle: set[Subscription] = set()
@@ -118,7 +118,7 @@ class Notifier(ABC):
                 self._thread = thread
             self._subscriptions.add(subscription)
         self._subscriptions_changed()
-        self.report_claim(subscription, work=False)  # a new subscription starts idle
+        self.report_claim(subscription, found_jobs=False)  # a new subscription starts idle
         try:
             yield subscription
         finally:
@@ -126,7 +126,7 @@ class Notifier(ABC):
                 with self._lock:
                     self._subscriptions.discard(subscription)
                     self._idle.discard(subscription)
-                    self._looking.pop(subscription, None)
+                    self._armed.pop(subscription, None)
                 # This consumer may be the only one that was woken for a job, or that knows when the
                 # next job is due.
                 self.wake(subscription.queue)
@@ -143,10 +143,10 @@ class Notifier(ABC):
     def arm(self, subscription: Subscription) -> None:
         with self._lock:
             subscription.woken = False
-            self._looking[subscription] = None
+            self._armed[subscription] = None
 
-    def report_claim(self, subscription: Subscription, work: bool) -> None:
-        if work:
+    def report_claim(self, subscription: Subscription, found_jobs: bool) -> None:
+        if found_jobs:
             self._idle.discard(subscription)
             self.hand_off(subscription)
         else:
@@ -155,24 +155,24 @@ class Notifier(ABC):
 
     def hand_off(self, subscription: Subscription) -> None:
         with self._lock:
-            self._looking.pop(subscription, None)
+            self._armed.pop(subscription, None)
             subscription.woken = False
         self.wake(subscription.queue)
 
     def wake(self, queue: str) -> None:
         """Wake and disarm the subscription to the queue that has been armed longest, if any."""
         with self._lock:
-            for subscription in list(self._looking):
+            for subscription in list(self._armed):
                 if subscription.queue == queue:
-                    del self._looking[subscription]
+                    del self._armed[subscription]
                     subscription.notify()
                     return
 
     def wake_all(self, queue: str) -> None:
         """Wake every armed subscription to the queue, because wake-ups may have been missed."""
         with self._lock:
-            for subscription in [s for s in self._looking if s.queue == queue]:
-                del self._looking[subscription]
+            for subscription in [s for s in self._armed if s.queue == queue]:
+                del self._armed[subscription]
                 subscription.notify()
 
     def deliver(self, channel: str, message: str) -> None:
@@ -192,7 +192,7 @@ class Notifier(ABC):
         with self._lock:
             if self._closed:
                 raise StoreClosed("the store is closed")
-            return {s.queue for s in (self._looking if armed_only else self._subscriptions)}
+            return {s.queue for s in (self._armed if armed_only else self._subscriptions)}
 
     def _run(self) -> None:
         """Run `_serve` while there are subscriptions, and restart it after any error."""

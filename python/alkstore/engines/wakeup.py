@@ -19,11 +19,11 @@ class Wakeup:
     """
 
     def __init__(self) -> None:
-        self._rings: SimpleQueue[None] = SimpleQueue()
+        self._pending: SimpleQueue[None] = SimpleQueue()
 
     def notify(self) -> None:
-        if self._rings.empty():  # otherwise the pending notification covers this one too
-            self._rings.put(None)
+        if self._pending.empty():  # otherwise the pending notification covers this one too
+            self._pending.put(None)
 
     def wait(self, timeout_s: float | None = None) -> bool:
         """Sleep until notified, for at most `timeout_s` seconds. Return True if notified."""
@@ -35,10 +35,10 @@ class Wakeup:
 
     def _receive(self, timeout_s: float) -> bool:
         try:
-            self._rings.get(timeout=timeout_s)
+            self._pending.get(timeout=timeout_s)
         except Empty:
             return False
         with suppress(Empty):
             while True:  # several notifications count as one
-                self._rings.get_nowait()
+                self._pending.get_nowait()
         return True

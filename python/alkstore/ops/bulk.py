@@ -13,7 +13,7 @@ from .views import Views
 def revive_or_discard(store: Store, call: str, queue: str, job_ids: Iterable[int]) -> Iterator[int]:
     """Revive or discard dead jobs. Yields how many jobs of each batch were still dead."""
     _check_name(store, queue)
-    return batches.each(store._calls, store._engine.execute, call, queue, job_ids)
+    return batches.for_each_job(store._calls, store._engine.execute, call, queue, job_ids)
 
 
 def sweep(store: Store, queue: str) -> Iterator[tuple[int, int]]:

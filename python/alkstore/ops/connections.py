@@ -9,12 +9,12 @@ from collections.abc import Generator, Iterator, Sequence
 from contextlib import closing, contextmanager
 from typing import Any
 
-from ..engines.engine import check_version
-from ..engines.inspection import Inspection, install_command
-from ..engines.sqlite.connections import connected, errors_by_code
-from ..engines.sqlite.objects import inspect
+from ..engines.inspection import Inspection, check_version, install_command
+from ..engines.sqlite.connections import connected
+from ..engines.sqlite.errors import errors_by_code
+from ..engines.sqlite.inspection import inspect
 from ..errors import NotInstalled
-from ..store import Store, _checked, _postgres, open
+from ..store import Store, open, postgres_engine, validate_schema
 from ..target import Target, is_postgres, path, url
 from .views import PREVIEW_CHARS, VARIABLE_ERROR_PARTS, Row, Views
 
@@ -31,7 +31,7 @@ def connect_views(target: Target, schema: str) -> Iterator[Views]:
     Raises NotInstalled, MissingObjects, VersionMismatch, Unavailable or Busy.
     """
     if is_postgres(target):
-        inspection = _postgres().inspect(url(target), _checked(schema))
+        inspection = postgres_engine().inspect(url(target), validate_schema(schema))
         _check_readable(inspection, schema, ["trigger", "index"])
         views: Views = _PostgresViews(url(target), schema)
     else:
@@ -139,11 +139,12 @@ class _PostgresViews(Views):
         import psycopg
 
         from ..engines.postgres import connections as pg
+        from ..engines.postgres import errors as pg_errors
 
-        self._errors_by_code = pg.errors_by_code
-        self._prefix = pg.prefix(schema)
+        self._errors_by_code = pg_errors.errors_by_code
+        self._prefix = pg.schema_prefix(schema)
         self.install_command = install_command(schema)
-        with pg.errors_by_code():
+        with pg_errors.errors_by_code():
             # Statements are not prepared, because a pooler may switch between server sessions.
             self.connection = psycopg.connect(**pg.parameters(url), prepare_threshold=None)
         # psycopg applies these to each transaction. A session setting would leak to other clients

@@ -9,7 +9,7 @@ from collections.abc import Generator, Iterator, Sequence
 from contextlib import AbstractContextManager
 from typing import Any, TypeAlias
 
-from ..engines.installers import SCHEMA_VERSION, numbers
+from ..engines.installers import SCHEMA_VERSION, parse_version
 from .dead_scan import Query, id_ranges, largest_groups, retrying
 
 Row: TypeAlias = dict[str, Any]
@@ -294,7 +294,7 @@ class Views(ABC):
 def _version_mismatch(schema: str, install: str) -> Iterator[Row]:
     """Yield a finding if the schema and the package have different, but compatible, versions."""
     if schema != SCHEMA_VERSION:
-        older = numbers(schema) < numbers(SCHEMA_VERSION)
+        older = parse_version(schema) < parse_version(SCHEMA_VERSION)
         yield {
             "severity": "notice",
             "finding": "old schema" if older else "old package",

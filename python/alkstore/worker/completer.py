@@ -11,7 +11,7 @@ from math import inf
 
 from ..calls import Claim
 from ..consume.claimed_job import ClaimedJob
-from ..engines.engine import Session
+from ..engines.interface import Session
 from ..engines.log_throttle import LogThrottle
 from ..errors import Busy, StoreClosed, Unavailable
 from .outcomes import Outcome

@@ -19,10 +19,10 @@ from ..consume.claimed_job import ClaimedJob
 from ..consume.claimer import Claimer
 from ..consume.large_payloads import UnreadablePayload, fetch_payload, log_unreadable
 from ..consume.maintenance import Maintenance
-from ..engines.engine import Session
-from ..engines.log_throttle import is_permanent
+from ..engines.backoff import is_permanent
+from ..engines.interface import Session
+from ..engines.wakeup import Wakeup
 from ..errors import Unavailable
-from ..stop import Wakeup
 from .completer import Completer
 from .executors import Executor, start_executors
 from .heartbeats import Heartbeats

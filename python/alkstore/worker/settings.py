@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Protocol
 
-from ..engines.engine import BaseStore
+from ..engines.base_store import BaseStore
 from ..job import Handler
 
 

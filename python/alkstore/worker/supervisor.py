@@ -11,7 +11,8 @@ import threading
 import time
 from typing import TYPE_CHECKING
 
-from ..stop import StopToken, Wakeup
+from ..engines.wakeup import Wakeup
+from ..stop import StopToken
 from .dispatcher import Dispatcher
 from .settings import Settings
 from .shutdown import Shutdown

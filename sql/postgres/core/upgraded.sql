@@ -1,4 +1,4 @@
--- An upgrade ends: this step copies the rows of the tables that were renamed to _old_* into their replacements, restores the
+-- The last step of an upgrade copies the rows of the tables that were renamed to _old_* into their replacements, restores the
 -- privileges that core/upgrade.sql saved, and drops the _old_* objects. It does nothing in a new installation.
 --
 -- Nothing is dropped with CASCADE, so a user's object that depends on an old one fails the upgrade instead of disappearing.

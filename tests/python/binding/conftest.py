@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 import alkstore
-from tests.python.helpers.async_store import AwaitedStore
+from tests.python.helpers.async_store import AsyncStoreAdapter
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
@@ -28,5 +28,5 @@ def engine(request: pytest.FixtureRequest) -> str:
 def store(target: str, request: pytest.FixtureRequest) -> Iterator[Any]:
     """An open store, for both engines in turn; or one that is awaited, and looks the same."""
     awaited = request.node.callspec.params.get("engine") == "sqlite-awaited"
-    with AwaitedStore(target) if awaited else alkstore.open(target) as store:
+    with AsyncStoreAdapter(target) if awaited else alkstore.open(target) as store:
         yield store

@@ -23,7 +23,7 @@ from alkstore import (
     Store,
     StoreClosed,
 )
-from tests.python.helpers.consumers import Consumer, Seen, until_idle
+from tests.python.helpers.consumers import Consumer, ConsumerSpy, until_idle
 
 pytestmark = pytest.mark.sync_only
 
@@ -75,7 +75,9 @@ def test_all_who_listen_get_each_message(store: Store) -> None:
         assert take(messages, 3) == [[name, number] for number in range(3)]
 
 
-def test_a_queue_of_the_same_name_is_not_in_the_way(store: Store, target: str, seen: Seen) -> None:
+def test_a_queue_of_the_same_name_is_not_in_the_way(
+    store: Store, target: str, seen: ConsumerSpy
+) -> None:
     messages = store.listen("prices")
     with Consumer(store.queue("prices")) as consumer:
         for number in range(3):

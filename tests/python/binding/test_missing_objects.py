@@ -11,7 +11,7 @@ import pytest
 
 import alkstore
 from alkstore.engines.installers import SCHEMA_VERSION
-from alkstore.engines.sqlite import connections
+from alkstore.engines.sqlite import installation
 from tests.harness import releases
 from tests.lint.sqlite import schema
 from tests.python.helpers.commands import objects
@@ -302,11 +302,11 @@ def test_a_refusal_that_is_committed_still_refuses(sqlite_path):
 def test_a_read_only_file_says_what_is_missing(sqlite_path):
     alkstore.install(sqlite_path)
     with closing(sqlite3.connect(f"file:{sqlite_path}?mode=ro", uri=True)) as read_only:
-        assert not connections.install(read_only).needs_install
+        assert not installation.install(read_only).needs_install
         with closing(Database("sqlite", sqlite_path)) as database:
             database.drop("view", "alkstore_locks")
         with pytest.raises(alkstore.MissingObjects, match="missing: view alkstore_locks"):
-            connections.install(read_only)
+            installation.install(read_only)
 
 
 def test_of_several_installers_one_repairs(database, engine, target):

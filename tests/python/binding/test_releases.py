@@ -14,7 +14,7 @@ import alkstore
 from tests.harness.releases import ROOT, releases, unpacked
 from tests.torture.upgrade import Outcome, upgrade
 
-STORY = ROOT / "tests/releases/story.py"
+PUBLIC_CALLS = ROOT / "tests/releases/public_calls.py"
 # 0.1.0 opens no schema but its own.
 COMPATIBLE = [version for version in releases() if version != "0.1.0"]
 
@@ -44,7 +44,7 @@ def test_it_makes_every_call(empty: str, version: str) -> None:
     package = ROOT / "python" if version == alkstore.__version__ else unpacked(version)
     installs = run(package, "-m", "alkstore", "install", empty)
     assert installs.stdout.startswith(f"alkstore {alkstore.__version__} is already installed")
-    told = run(package, STORY, empty)
+    told = run(package, PUBLIC_CALLS, empty)
     assert (told.returncode, told.stderr, told.stdout) == (0, "", f"{version}\n")
 
 
@@ -58,7 +58,7 @@ def test_this_package_makes_every_call_on_an_earlier_schema_or_none(
         alkstore.open(empty_pg_url).close()
     except alkstore.VersionMismatch:
         return
-    assert run(ROOT / "python", STORY, empty_pg_url).stdout == f"{alkstore.__version__}\n"
+    assert run(ROOT / "python", PUBLIC_CALLS, empty_pg_url).stdout == f"{alkstore.__version__}\n"
 
 
 @ENGINES
@@ -71,7 +71,7 @@ def test_its_processes_work_on_through_an_upgrade(empty: str, release: str) -> N
 
 
 def test_the_story_has_every_public_call() -> None:
-    story = STORY.read_text()
+    story = PUBLIC_CALLS.read_text()
     holders = (
         *(alkstore.Store, alkstore.Queue, alkstore.Outbox, alkstore.Stream),
         alkstore.JobHandle,

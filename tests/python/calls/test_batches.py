@@ -123,7 +123,7 @@ def test_a_batch_that_times_out_is_repeated_smaller_without_losing_ids(monkeypat
         sent.extend(job_ids)
         return job_ids
 
-    assert list(batches.each(postgres, make, "revive", "q", range(25))) == [2] * 12 + [1]
+    assert list(batches.for_each_job(postgres, make, "revive", "q", range(25))) == [2] * 12 + [1]
     assert sent == list(range(25))
 
 

@@ -30,7 +30,7 @@ def test_matches_are_found_across_ranges_without_any(command, store, monkeypatch
     others = bury(other, 7, "rare")
     common = bury(queue, 7)
     rare += bury(queue, 3, "rare")
-    results = record_results(monkeypatch, "each")
+    results = record_results(monkeypatch, "for_each_job")
     assert command("revive", "q", "--error", "rare") == (0, "dead jobs revived: 5\n", "")
     assert results == [rare[:3], rare[3:]]
     assert (dead_ids(queue), dead_ids(other)) == (common, others)
@@ -45,7 +45,7 @@ def test_jobs_that_die_during_a_revive_stay_dead(command, store, monkeypatch):
             job.fail("again")
         bury(queue, 3)
 
-    record_results(monkeypatch, "each", fail_again_and_add_more)
+    record_results(monkeypatch, "for_each_job", fail_again_and_add_more)
     assert command("revive", "q", "--all") == (0, "dead jobs revived: 7\n", "")
     assert len(dead_ids(queue)) == 6 + 3 * 3
 
@@ -85,9 +85,14 @@ def backlog(store, clock):
 
 
 COMMANDS = [
-    ("revive dead --all", "each", "dead jobs revived: at least 6 of 7", "revived: 1\n"),
+    ("revive dead --all", "for_each_job", "dead jobs revived: at least 6 of 7", "revived: 1\n"),
     ("sweep q", "sweep_expired", "jobs swept: at least 6", "dead-letter queue: 1;"),
-    ("discard q --all --yes", "each", "dead jobs discarded: at least 6 of 7", "discarded: 1\n"),
+    (
+        "discard q --all --yes",
+        "for_each_job",
+        "dead jobs discarded: at least 6 of 7",
+        "discarded: 1\n",
+    ),
     ("trim s --to 99", "trim_stream", "events deleted: at least 6", "deleted: 1\n"),
 ]
 
@@ -137,7 +142,7 @@ def test_a_cancelled_statement_is_repeated_as_smaller_batches(command, store, ta
             END $$;
             CREATE TRIGGER time_out BEFORE DELETE ON alkstore._dead_job
             FOR EACH ROW EXECUTE FUNCTION time_out()""")
-    results = record_results(monkeypatch, "each")
+    results = record_results(monkeypatch, "for_each_job")
     assert command("revive", "q", "--all") == (0, "dead jobs revived: 5\n", "")
     assert results == [[1, 2], [3, 4], [5]]
 

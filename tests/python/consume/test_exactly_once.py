@@ -19,7 +19,7 @@ from sqlalchemy.pool import NullPool
 import alkstore
 from alkstore import AlkstoreError, StopToken
 from alkstore.consume import stream as stream_consumer
-from tests.python.helpers.consumers import Follower
+from tests.python.helpers.consumers import StreamConsumerThread
 from tests.python.helpers.waiting import until
 
 EVENTS = range(24)
@@ -37,7 +37,7 @@ def orders(store):
 
 @pytest.fixture(autouse=True)
 def no_periodic_save(monkeypatch):
-    monkeypatch.setattr(stream_consumer, "_SAVE_S", 600.0)
+    monkeypatch.setattr(stream_consumer, "_SAVE_INTERVAL_S", 600.0)
 
 
 def to_the_end(stream, **options):
@@ -76,7 +76,7 @@ def handle(store, event, saver=save):
 def test_skipped_and_failed_events_do_not_affect_the_others(
     store, target, orders, monkeypatch, caplog, saver, batch, save_s
 ):
-    monkeypatch.setattr(stream_consumer, "_SAVE_S", save_s)
+    monkeypatch.setattr(stream_consumer, "_SAVE_INTERVAL_S", save_s)
     delivered = []
     with alkstore.open(target) as other:
         for event in to_the_end(orders, batch=batch):
@@ -247,7 +247,10 @@ def test_consumers_with_colons_do_not_share_a_lock(store):
     first, second = store.stream("orders:eu"), store.stream("orders")
     first.publish(1)
     second.publish(2)
-    with Follower(first, "billing") as one, Follower(second, "eu:billing") as other:
+    with (
+        StreamConsumerThread(first, "billing") as one,
+        StreamConsumerThread(second, "eu:billing") as other,
+    ):
         one.expect(1)
         other.expect(2)
 
@@ -265,6 +268,9 @@ def test_lock_names_are_distinct_and_only_ambiguous_ones_are_hashed():
 def test_the_longest_names_with_colons_still_work(store):
     stream = store.stream("é" * 120)
     stream.publish(1)
-    with Follower(stream, "a:bcde1") as one, Follower(stream, "a:bcde2") as other:
+    with (
+        StreamConsumerThread(stream, "a:bcde1") as one,
+        StreamConsumerThread(stream, "a:bcde2") as other,
+    ):
         one.expect(1)
         other.expect(1)

@@ -18,12 +18,12 @@ import pytest
 
 import alkstore
 from alkstore import JobHandle, Queue, Store
-from alkstore.stop import Wakeup
+from alkstore.engines.wakeup import Wakeup
 from tests.python.helpers.consumers import (
     SOON,
     Consumer,
-    Seen,
-    alone_on_the_server,
+    ConsumerSpy,
+    ignore_other_transactions,
     states,
     until_idle,
 )
@@ -63,7 +63,7 @@ def test_it_gives_what_is_there_in_order_and_claimed_by_the_worker(queue: Queue)
 
 
 @pytest.mark.parametrize("batch", [1, 3, 100])
-def test_batches_come_one_by_one(queue: Queue, seen: Seen, batch: int) -> None:
+def test_batches_come_one_by_one(queue: Queue, seen: ConsumerSpy, batch: int) -> None:
     queue.enqueue_batch(range(7))
     with Consumer(queue, batch=batch) as consumer:
         until(lambda: seen.waiting(1))
@@ -82,7 +82,7 @@ def test_an_iterated_job_is_not_settled_by_that(queue: Queue, store: Store, engi
     assert states(store, engine) == [(1, "processing", 1), (2, "processing", 1), (3, "pending", 0)]
 
 
-def test_it_gives_no_expired_jobs(queue: Queue, target: str, seen: Seen) -> None:
+def test_it_gives_no_expired_jobs(queue: Queue, target: str, seen: ConsumerSpy) -> None:
     queue.enqueue("expired", expires_s=1)
     expires_at = record(queue, 1).expires_at
     assert expires_at is not None
@@ -98,7 +98,7 @@ def test_it_gives_no_expired_jobs(queue: Queue, target: str, seen: Seen) -> None
 # -- what wakes it --------------------------------------------------------------------------------
 
 
-def test_a_job_of_this_store_wakes_it(queue: Queue, target: str, seen: Seen) -> None:
+def test_a_job_of_this_store_wakes_it(queue: Queue, target: str, seen: ConsumerSpy) -> None:
     with Consumer(queue) as consumer:
         for number in range(3):
             until_idle(seen, target)
@@ -106,7 +106,7 @@ def test_a_job_of_this_store_wakes_it(queue: Queue, target: str, seen: Seen) -> 
             consumer.expect(*range(number + 1))
 
 
-def test_a_job_of_another_process_wakes_it(queue: Queue, target: str, seen: Seen) -> None:
+def test_a_job_of_another_process_wakes_it(queue: Queue, target: str, seen: ConsumerSpy) -> None:
     with Consumer(queue) as consumer:
         until_idle(seen, target)
         enqueue_elsewhere(target, 1, 2)
@@ -114,7 +114,7 @@ def test_a_job_of_another_process_wakes_it(queue: Queue, target: str, seen: Seen
 
 
 def test_a_job_wakes_it_when_it_is_committed(
-    queue: Queue, target: str, store: Store, seen: Seen
+    queue: Queue, target: str, store: Store, seen: ConsumerSpy
 ) -> None:
     with Consumer(queue) as consumer:
         until_idle(seen, target)
@@ -129,7 +129,9 @@ def test_a_job_wakes_it_when_it_is_committed(
 
 
 @pytest.mark.parametrize("call", ["release", "retry"])
-def test_a_job_handed_back_wakes_it(queue: Queue, target: str, seen: Seen, call: str) -> None:
+def test_a_job_handed_back_wakes_it(
+    queue: Queue, target: str, seen: ConsumerSpy, call: str
+) -> None:
     queue.enqueue(1)
     job = queue.claim_one("other")
     assert job is not None
@@ -139,7 +141,9 @@ def test_a_job_handed_back_wakes_it(queue: Queue, target: str, seen: Seen, call:
         until(lambda: [job.attempt for job in consumer.jobs] == [2])
 
 
-def test_a_delayed_job_is_claimed_when_it_is_due(queue: Queue, target: str, seen: Seen) -> None:
+def test_a_delayed_job_is_claimed_when_it_is_due(
+    queue: Queue, target: str, seen: ConsumerSpy
+) -> None:
     queue.enqueue("there before", delay_s=1)
     with Consumer(queue) as consumer:
         until_idle(seen, target)
@@ -152,7 +156,9 @@ def test_a_delayed_job_is_claimed_when_it_is_due(queue: Queue, target: str, seen
         assert job.run_at <= job.claimed_at <= job.run_at + SOON
 
 
-def test_a_retry_comes_when_its_backoff_is_over(queue: Queue, target: str, seen: Seen) -> None:
+def test_a_retry_comes_when_its_backoff_is_over(
+    queue: Queue, target: str, seen: ConsumerSpy
+) -> None:
     def work(job: JobHandle) -> None:
         assert job.ack() if job.attempt == 2 else job.retry(delay_s=1)
 
@@ -165,7 +171,7 @@ def test_a_retry_comes_when_its_backoff_is_over(queue: Queue, target: str, seen:
     assert timedelta(seconds=1) <= waited <= SOON
 
 
-def test_a_claim_that_lapses_is_taken_over(store: Store, target: str, seen: Seen) -> None:
+def test_a_claim_that_lapses_is_taken_over(store: Store, target: str, seen: ConsumerSpy) -> None:
     queue = store.queue("q", visibility_timeout_s=1)
     queue.enqueue(1)
     lost = queue.claim_one("crashed")
@@ -178,7 +184,7 @@ def test_a_claim_that_lapses_is_taken_over(store: Store, target: str, seen: Seen
 
 
 @pytest.mark.usefixtures("silent")  # a commit before the claim is a second wake
-def test_one_queue_does_not_wake_the_other(store: Store, target: str, seen: Seen) -> None:
+def test_one_queue_does_not_wake_the_other(store: Store, target: str, seen: ConsumerSpy) -> None:
     with Consumer(store.queue("q"), "for q") as q, Consumer(store.queue("p"), "for p") as p:
         until_idle(seen, target, 2)
         seen.clear()
@@ -200,7 +206,7 @@ def test_one_queue_does_not_wake_the_other(store: Store, target: str, seen: Seen
 NAMES = ["Q", "é" * 100, "x" * 63, "x" * 63 + "1", "x" * 63 + "2", "x" * 255, "\"'%I$$;--"]
 
 
-def test_every_name_can_be_waited_for(store: Store, target: str, seen: Seen) -> None:
+def test_every_name_can_be_waited_for(store: Store, target: str, seen: ConsumerSpy) -> None:
     with ExitStack() as stack:
         consumers = [stack.enter_context(Consumer(store.queue(name))) for name in NAMES]
         until_idle(seen, target, len(NAMES))
@@ -210,7 +216,7 @@ def test_every_name_can_be_waited_for(store: Store, target: str, seen: Seen) -> 
 
 
 def test_what_is_enqueued_while_it_works_is_not_missed(
-    queue: Queue, target: str, seen: Seen
+    queue: Queue, target: str, seen: ConsumerSpy
 ) -> None:
     def work(job: JobHandle) -> None:
         if job.payload < 5:
@@ -224,7 +230,7 @@ def test_what_is_enqueued_while_it_works_is_not_missed(
 
 
 def test_the_poll_finds_what_no_wake_told_of(
-    queue: Queue, target: str, seen: Seen, store: Store, monkeypatch: pytest.MonkeyPatch
+    queue: Queue, target: str, seen: ConsumerSpy, store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with Consumer(queue, poll_s=0.3) as consumer:
         until_idle(seen, target)
@@ -240,7 +246,7 @@ def test_the_poll_finds_what_no_wake_told_of(
 # -- several consumers ----------------------------------------------------------------------------
 
 
-def test_a_find_passes_the_wake_on(queue: Queue, target: str, seen: Seen) -> None:
+def test_a_find_passes_the_wake_on(queue: Queue, target: str, seen: ConsumerSpy) -> None:
     # One commit, one wake, and jobs for all: nobody ends his before everybody has one.
     everybody = threading.Barrier(4)
 
@@ -258,7 +264,7 @@ def test_a_find_passes_the_wake_on(queue: Queue, target: str, seen: Seen) -> Non
     assert sorted(consumer.payloads for consumer in consumers) == [[1], [2], [3], [4]]
 
 
-def test_each_job_is_given_to_one(queue: Queue, target: str, seen: Seen) -> None:
+def test_each_job_is_given_to_one(queue: Queue, target: str, seen: ConsumerSpy) -> None:
     with ExitStack() as stack:
         consumers = [
             stack.enter_context(Consumer(queue, f"w{n}", batch=1 + n % 2)) for n in range(4)
@@ -274,9 +280,9 @@ def test_each_job_is_given_to_one(queue: Queue, target: str, seen: Seen) -> None
 
 @pytest.mark.usefixtures("silent")  # a commit before the claim is a second wake
 def test_one_wake_rings_one_consumer(
-    queue: Queue, target: str, seen: Seen, monkeypatch: pytest.MonkeyPatch
+    queue: Queue, target: str, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    alone_on_the_server(monkeypatch)
+    ignore_other_transactions(monkeypatch)
     at_work, go_on = threading.Event(), threading.Event()
 
     def work(job: JobHandle) -> None:
@@ -318,7 +324,7 @@ def test_who_leaves_hands_on_what_he_was_told(store: Store) -> None:
 
 
 def test_when_who_knew_of_a_delayed_job_leaves_another_claims_it_when_due(
-    queue: Queue, target: str, seen: Seen
+    queue: Queue, target: str, seen: ConsumerSpy
 ) -> None:
     with ExitStack() as stack:
         consumers = {

@@ -29,11 +29,11 @@ from tests.python.helpers.consumers import (
     NEVER_S,
     OBSERVED,
     Consumer,
-    Seen,
+    ConsumerSpy,
+    notifier_threads,
     observer,
     states,
     until_idle,
-    wakes_threads,
 )
 from tests.python.helpers.waiting import until
 
@@ -43,12 +43,12 @@ def queue(store: Store) -> Queue:
     return store.queue("q")
 
 
-def test_a_stop_ends_it_at_once(queue: Queue, target: str, seen: Seen) -> None:
+def test_a_stop_ends_it_at_once(queue: Queue, target: str, seen: ConsumerSpy) -> None:
     with Consumer(queue):
         until_idle(seen, target)
 
 
-def test_a_stop_given_before_means_that_it_claims_nothing(queue: Queue, seen: Seen) -> None:
+def test_a_stop_given_before_means_that_it_claims_nothing(queue: Queue, seen: ConsumerSpy) -> None:
     queue.enqueue(1)
     stop = StopToken()
     stop.set()
@@ -92,7 +92,7 @@ def test_an_exception_releases_what_was_not_reached(
     assert states(store, engine) == [(1, "processing", 1), (2, "pending", 0), (3, "pending", 0)]
 
 
-def test_what_is_released_is_anothers_at_once(queue: Queue, target: str, seen: Seen) -> None:
+def test_what_is_released_is_anothers_at_once(queue: Queue, target: str, seen: ConsumerSpy) -> None:
     queue.enqueue_batch([1, 2, 3])
     jobs: Any = queue.consume("w", batch=3)
     assert next(jobs).payload == 1
@@ -152,24 +152,24 @@ def test_a_closed_store_ends_it_with_that_error(queue: Queue, store: Store, targ
         next(other.queue("q").consume("w"))
 
 
-def test_to_close_the_store_ends_consumers_that_wait(target: str, seen: Seen) -> None:
+def test_to_close_the_store_ends_consumers_that_wait(target: str, seen: ConsumerSpy) -> None:
     with alkstore.open(target) as store, ExitStack() as stack:
         for _ in range(2):
             stack.enter_context(Consumer(store.queue("q"), ends_with=StoreClosed))
         until_idle(seen, target, 2)
         store.close()
-    until(lambda: wakes_threads() == [])
+    until(lambda: notifier_threads() == [])
 
 
 def test_the_thread_ends_with_the_last_consumer_and_comes_again(
-    queue: Queue, store: Store, target: str, seen: Seen
+    queue: Queue, store: Store, target: str, seen: ConsumerSpy
 ) -> None:
-    until(lambda: wakes_threads() == [])
+    until(lambda: notifier_threads() == [])
     for _ in range(3):
         with Consumer(queue), Consumer(store.queue("p")):
             until_idle(seen, target, 2)
-            assert len(wakes_threads()) == 1
-        until(lambda: wakes_threads() == [])
+            assert len(notifier_threads()) == 1
+        until(lambda: notifier_threads() == [])
         if target.startswith("postgresql:"):
             until(lambda: connections(target) <= 1)  # of the pool
 
@@ -232,7 +232,9 @@ def in_a_child(act: Any) -> int:
 
 
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
-def test_a_fork_while_a_consumer_waits(queue: Queue, store: Store, target: str, seen: Seen) -> None:
+def test_a_fork_while_a_consumer_waits(
+    queue: Queue, store: Store, target: str, seen: ConsumerSpy
+) -> None:
     def consume_and_enqueue() -> None:
         with Consumer(store.queue("p"), "child") as consumer:
             store.queue("p").enqueue("first")

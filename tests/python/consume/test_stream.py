@@ -27,7 +27,7 @@ from alkstore import (
     Stream,
 )
 from alkstore.consume import stream as stream_consumer
-from tests.python.helpers.consumers import Follower, Seen, until_idle
+from tests.python.helpers.consumers import ConsumerSpy, StreamConsumerThread, until_idle
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import execute
 
@@ -55,7 +55,7 @@ def saves(monkeypatch: pytest.MonkeyPatch) -> list[int]:
         return call(reader, name, **offsets)
 
     monkeypatch.setattr(stream_consumer.StreamConsumer, "_call", watched)
-    monkeypatch.setattr(stream_consumer, "_SAVE_S", 600.0)
+    monkeypatch.setattr(stream_consumer, "_SAVE_INTERVAL_S", 600.0)
     return saved
 
 
@@ -64,10 +64,10 @@ def saves(monkeypatch: pytest.MonkeyPatch) -> list[int]:
 
 def test_it_begins_at_the_first_event_and_goes_on_from_where_it_was(orders: Stream) -> None:
     orders.publish_batch([1, 2, 3])
-    with Follower(orders) as follower:
+    with StreamConsumerThread(orders) as follower:
         follower.expect(1, 2, 3)
     orders.publish(4)
-    with Follower(orders) as follower:
+    with StreamConsumerThread(orders) as follower:
         follower.expect(4)
     assert orders.read("c") == []
 
@@ -75,7 +75,7 @@ def test_it_begins_at_the_first_event_and_goes_on_from_where_it_was(orders: Stre
 @pytest.mark.parametrize("batch", [1, 3, 100])
 def test_batches_come_one_by_one(orders: Stream, batch: int) -> None:
     orders.publish_batch(range(7))
-    with Follower(orders, batch=batch) as follower:
+    with StreamConsumerThread(orders, batch=batch) as follower:
         follower.expect(*range(7))
 
 
@@ -88,16 +88,16 @@ def test_the_event_in_hand_is_not_done(orders: Stream) -> None:
 
 
 def test_it_saves_now_and_then_before_a_wait_and_at_the_end(
-    orders: Stream, seen: Seen, saves: list[int], monkeypatch: pytest.MonkeyPatch
+    orders: Stream, seen: ConsumerSpy, saves: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     orders.publish_batch(range(5))
     offsets = [event.offset for event in orders.read_after(0)]
-    with Follower(orders):
+    with StreamConsumerThread(orders):
         until(lambda: seen.waiting(1))
         assert saves == [offsets[0], offsets[4]]
     saves.clear()
     orders.save_offset("c", 0)
-    monkeypatch.setattr(stream_consumer, "_SAVE_S", 0.0)
+    monkeypatch.setattr(stream_consumer, "_SAVE_INTERVAL_S", 0.0)
     stop = StopToken()
     for number, event in enumerate(orders.consume("c", stop=stop)):
         assert event.payload == number
@@ -110,9 +110,9 @@ def test_it_saves_now_and_then_before_a_wait_and_at_the_end(
 
 
 def test_an_event_wakes_it_when_it_is_committed(
-    orders: Stream, target: str, store: Store, seen: Seen
+    orders: Stream, target: str, store: Store, seen: ConsumerSpy
 ) -> None:
-    with Follower(orders) as follower:
+    with StreamConsumerThread(orders) as follower:
         for number in range(3):
             until_idle(seen, target)
             orders.publish(number)
@@ -127,20 +127,24 @@ def test_an_event_wakes_it_when_it_is_committed(
         follower.expect(0, 1, 2, 3)
 
 
-def test_an_event_of_another_process_wakes_it(orders: Stream, target: str, seen: Seen) -> None:
+def test_an_event_of_another_process_wakes_it(
+    orders: Stream, target: str, seen: ConsumerSpy
+) -> None:
     program = "import sys, alkstore\nwith alkstore.open(sys.argv[1]) as store:"
     program += " store.stream('orders').publish_batch([1, 2])"
-    with Follower(orders) as follower:
+    with StreamConsumerThread(orders) as follower:
         until_idle(seen, target)
         subprocess.run([sys.executable, "-c", program, target], check=True)
         follower.expect(1, 2)
 
 
-def test_every_consumer_gets_every_event(store: Store, target: str, seen: Seen) -> None:
+def test_every_consumer_gets_every_event(store: Store, target: str, seen: ConsumerSpy) -> None:
     names = ["orders", "x" * 245, "é\"'%I$$;--"]
     with ExitStack() as stack:
         followers = {
-            (name, consumer): stack.enter_context(Follower(store.stream(name), consumer))
+            (name, consumer): stack.enter_context(
+                StreamConsumerThread(store.stream(name), consumer)
+            )
             for name in names
             for consumer in "ab"
         }
@@ -153,14 +157,14 @@ def test_every_consumer_gets_every_event(store: Store, target: str, seen: Seen) 
 
 
 def test_jobs_of_a_queue_of_the_same_name_do_not_wake_it(
-    store: Store, orders: Stream, target: str, seen: Seen, monkeypatch: pytest.MonkeyPatch
+    store: Store, orders: Stream, target: str, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     reads = []
     read = stream_consumer.StreamConsumer._read
     monkeypatch.setattr(
         stream_consumer.StreamConsumer, "_read", lambda self: reads.append(1) or read(self)
     )
-    with Follower(orders) as follower:
+    with StreamConsumerThread(orders) as follower:
         orders.publish(0)
         follower.expect(0)  # from here on the watcher knows where the stream ends
         until_idle(seen, target)
@@ -173,9 +177,9 @@ def test_jobs_of_a_queue_of_the_same_name_do_not_wake_it(
 
 
 def test_the_poll_finds_what_no_wake_told_of(
-    orders: Stream, target: str, seen: Seen, store: Store, monkeypatch: pytest.MonkeyPatch
+    orders: Stream, target: str, seen: ConsumerSpy, store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    with Follower(orders, poll_s=0.3) as follower:
+    with StreamConsumerThread(orders, poll_s=0.3) as follower:
         until_idle(seen, target)
         monkeypatch.setattr(store._engine.notifier, "wake", lambda queue: None)
         orders.publish(1)
@@ -186,12 +190,12 @@ def test_the_poll_finds_what_no_wake_told_of(
 
 
 def test_one_reads_and_another_stands_by(
-    store: Store, orders: Stream, target: str, seen: Seen, monkeypatch: pytest.MonkeyPatch
+    store: Store, orders: Stream, target: str, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(stream_consumer, "_LOCK_S", 3)
-    with Follower(orders) as first:
+    monkeypatch.setattr(stream_consumer, "_LOCK_TTL_S", 3)
+    with StreamConsumerThread(orders) as first:
         until_idle(seen, target)
-        with Follower(orders) as second:
+        with StreamConsumerThread(orders) as second:
             until_idle(seen, target, 2)
             orders.publish_batch([1, 2])
             first.expect(1, 2)
@@ -202,17 +206,17 @@ def test_one_reads_and_another_stands_by(
 
 
 def test_it_renews_its_lock_on_its_own_connection(
-    store: Store, orders: Stream, target: str, seen: Seen, monkeypatch: pytest.MonkeyPatch
+    store: Store, orders: Stream, target: str, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """To make one for each time is what an idle reader would mostly do."""
-    monkeypatch.setattr(stream_consumer, "_LOCK_S", 3)
+    monkeypatch.setattr(stream_consumer, "_LOCK_TTL_S", 3)
     made, session = [], store._engine.session
     locks = "alkstore.locks" if target.startswith("postgresql:") else "alkstore_locks"
 
     def expires_at() -> Any:
         return execute(store, f"SELECT expires_at FROM {locks}")
 
-    with Follower(orders):
+    with StreamConsumerThread(orders):
         until_idle(seen, target)
         monkeypatch.setattr(store._engine, "session", lambda: made.append(1) or session())
         before = expires_at()
@@ -220,9 +224,9 @@ def test_it_renews_its_lock_on_its_own_connection(
         assert made == []
 
 
-def test_it_goes_where_somebody_moves_it(orders: Stream, target: str, seen: Seen) -> None:
+def test_it_goes_where_somebody_moves_it(orders: Stream, target: str, seen: ConsumerSpy) -> None:
     orders.publish_batch([1, 2])
-    with Follower(orders) as follower:
+    with StreamConsumerThread(orders) as follower:
         follower.expect(1, 2)
         until_idle(seen, target)
         orders.save_offset("c", 0)
@@ -235,7 +239,7 @@ def test_moved_while_it_works_it_goes_there(orders: Stream, saves: list[int]) ->
         if len(follower.jobs) == 2:
             orders.save_offset("c", 0)
 
-    with Follower(orders, work=work) as follower:
+    with StreamConsumerThread(orders, work=work) as follower:
         orders.publish_batch([1, 2, 3])
         follower.expect(1, 2, 3, 1, 2, 3)
 
@@ -246,16 +250,16 @@ def test_ended_while_it_works_it_goes_on(orders: Stream) -> None:
             assert orders.unsubscribe("c")
 
     orders.publish_batch([1, 2, 3])
-    with Follower(orders, work=work) as follower:
+    with StreamConsumerThread(orders, work=work) as follower:
         follower.expect(1, 2, 3)
         until(lambda: orders.read("c") == [])
         orders.publish(4)
         follower.expect(1, 2, 3, 4)
 
 
-def test_ended_while_it_waits_it_goes_on(orders: Stream, target: str, seen: Seen) -> None:
+def test_ended_while_it_waits_it_goes_on(orders: Stream, target: str, seen: ConsumerSpy) -> None:
     orders.publish(1)
-    with Follower(orders) as follower:
+    with StreamConsumerThread(orders) as follower:
         follower.expect(1)
         until_idle(seen, target)
         assert orders.unsubscribe("c")
@@ -272,7 +276,7 @@ def test_who_saves_in_their_own_transaction_gets_each_event_once(
     store: Store, orders: Stream, monkeypatch: pytest.MonkeyPatch, save_s: float
 ) -> None:
     """However often consume() saves by itself."""
-    monkeypatch.setattr(stream_consumer, "_SAVE_S", save_s)
+    monkeypatch.setattr(stream_consumer, "_SAVE_INTERVAL_S", save_s)
     orders.publish_batch(range(20))
     letters, unlucky, stop = store.queue("letters"), {0, 7, 19}, StopToken()
 
@@ -298,8 +302,10 @@ def test_who_saves_in_their_own_transaction_gets_each_event_once(
 # -- how it ends ----------------------------------------------------------------------------------
 
 
-def test_a_closed_store_ends_it(store: Store, orders: Stream, target: str, seen: Seen) -> None:
-    with Follower(orders, ends_with=StoreClosed):
+def test_a_closed_store_ends_it(
+    store: Store, orders: Stream, target: str, seen: ConsumerSpy
+) -> None:
+    with StreamConsumerThread(orders, ends_with=StoreClosed):
         until_idle(seen, target)
         store.close()
 

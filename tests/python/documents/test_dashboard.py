@@ -11,7 +11,7 @@ from starlette.applications import Starlette
 
 import alkstore
 from tests.python.documents.test_readme import BLOCK, ROOT, URL
-from tests.python.helpers.html import FROM_THE_PAGE, Page, client
+from tests.python.helpers.html import SAME_ORIGIN_HEADERS, Page, client
 
 PAGE = (ROOT / "docs/operations/dashboard.md").read_text(encoding="utf-8")
 STARLETTE, DJANGO, FLASK = (text for kind, text in BLOCK.findall(PAGE) if kind == "python")
@@ -70,7 +70,7 @@ def test_starlette(sqlite_path: Path) -> None:
     assert browser.get("/jobs").headers["location"] == "http://testserver/jobs/"
     assert Page(browser.get("/jobs/").text).links == ["./", "dead", "workers", "dead"]
     assert browser.get("/jobs/static/style.css").status_code == 200
-    answer = browser.post("/jobs/pause?queue=q", headers=FROM_THE_PAGE)
+    answer = browser.post("/jobs/pause?queue=q", headers=SAME_ORIGIN_HEADERS)
     assert answer.headers["location"] == "queue?queue=q&did=pause&took=1"
 
 

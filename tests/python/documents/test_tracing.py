@@ -59,7 +59,7 @@ def test_opentelemetry_sees_request_and_attempts_as_one_trace(page: ModuleType) 
 def test_sentry_sees_request_and_attempts_as_one_trace(page: ModuleType) -> None:
     spans: list[dict[str, Any]] = []
 
-    class Seen(Transport):
+    class ConsumerSpy(Transport):
         def capture_envelope(self, envelope: Any) -> None:
             for item in envelope.items:
                 if item.headers["type"] == "span":
@@ -68,7 +68,7 @@ def test_sentry_sees_request_and_attempts_as_one_trace(page: ModuleType) -> None
     with sentry_sdk.isolation_scope(), sentry_sdk.new_scope():
         sentry_sdk.init(
             "http://key@localhost/1",
-            transport=Seen,
+            transport=ConsumerSpy,
             traces_sample_rate=1.0,
             default_integrations=False,
             auto_enabling_integrations=False,

@@ -22,7 +22,7 @@ class TransactionWithConnection(alkstore.AsyncTransaction):
         return self._transaction.connection
 
 
-class AwaitedStore(StoreCalls):
+class AsyncStoreAdapter(StoreCalls):
     """Runs each call on an AsyncStore, using an event loop in a background thread."""
 
     def __init__(self, target: str) -> None:
@@ -75,7 +75,7 @@ class AwaitedStore(StoreCalls):
     def close(self) -> None:
         self._wait_for(self._awaited.close())
 
-    def __enter__(self) -> AwaitedStore:
+    def __enter__(self) -> AsyncStoreAdapter:
         return self
 
     def __exit__(self, *error: Any) -> None:

@@ -20,7 +20,7 @@ from alkstore.consume import queue as queue_consumer
 from alkstore.consume import stream as stream_consumer
 from alkstore.engines.notifier import Notifier
 from alkstore.engines.postgres.notifier import _Channels
-from alkstore.stop import Wakeup
+from alkstore.engines.wakeup import Wakeup
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import JOBS, execute
 
@@ -88,7 +88,7 @@ class Consumer:
         self.join()
 
 
-class Follower(Consumer):
+class StreamConsumerThread(Consumer):
     """Runs Stream.consume in a thread, like Consumer. `jobs` holds the events."""
 
     def __init__(
@@ -102,19 +102,19 @@ class Follower(Consumer):
         super().__init__(cast("Any", stream), consumer, work=cast("Any", work), **options)
 
 
-def alone_on_the_server(monkeypatch: pytest.MonkeyPatch) -> None:
+def ignore_other_transactions(monkeypatch: pytest.MonkeyPatch) -> None:
     """Stop consumers from checking for jobs when unrelated transactions end, such as check-ins."""
-    monkeypatch.setattr(_Channels, "_under_way", lambda _: set())
+    monkeypatch.setattr(_Channels, "_in_progress_xids", lambda _: set())
 
 
-class Seen:
+class ConsumerSpy:
     """Records which consumers in this process are waiting, checking for jobs and claiming."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.looks: list[tuple[str, int]] = []  # worker ID and number of jobs found
         self.claims: list[str] = []  # worker IDs of the claims, each of which takes a lock
         self._wakeups: set[Wakeup] = set()
-        self._asked: dict[Notifier, set[str]] = {}
+        self._requested: dict[Notifier, set[str]] = {}
         self._watch_wakeups(monkeypatch)
         self._watch_listeners(monkeypatch)
         for calls in (sqlite, postgres):
@@ -123,13 +123,13 @@ class Seen:
 
     def waiting(self, consumers: int) -> bool:
         """Return True if exactly this many consumers are waiting with no wake-up pending."""
-        return sum(wakeup._rings.empty() for wakeup in list(self._wakeups)) == consumers
+        return sum(wakeup._pending.empty() for wakeup in list(self._wakeups)) == consumers
 
     def all_subscribed(self) -> bool:
         """Return True once listeners have subscribed to every queue and sent initial wake-ups."""
         return all(
             {s.queue for s in list(notifier._subscriptions)} <= asked
-            for notifier, asked in list(self._asked.items())
+            for notifier, asked in list(self._requested.items())
         )
 
     def clear(self) -> None:
@@ -154,9 +154,9 @@ class Seen:
         listen = _Channels.listen
 
         def watched(channels: _Channels, wanted: set[str]) -> float:
-            self._asked[channels._notifier] = set()
+            self._requested[channels._notifier] = set()
             pause_s = listen(channels, wanted)
-            self._asked[channels._notifier] = set(channels._asked)
+            self._requested[channels._notifier] = set(channels._requested)
             return pause_s
 
         monkeypatch.setattr(_Channels, "listen", watched)
@@ -199,7 +199,7 @@ def listening(url: str) -> list[int]:
         return [pid for (pid,) in rows]
 
 
-def until_idle(seen: Seen, target: str, consumers: int = 1, listeners: int = 1) -> None:
+def until_idle(seen: ConsumerSpy, target: str, consumers: int = 1, listeners: int = 1) -> None:
     """Wait until the consumers have found no jobs, are asleep, and can be woken by a new job."""
     until(lambda: seen.waiting(consumers))
     if target.startswith("postgresql:"):
@@ -207,7 +207,7 @@ def until_idle(seen: Seen, target: str, consumers: int = 1, listeners: int = 1) 
     until(lambda: seen.waiting(consumers))
 
 
-def wakes_threads() -> list[threading.Thread]:
+def notifier_threads() -> list[threading.Thread]:
     return [thread for thread in threading.enumerate() if thread.name == "notifier"]
 
 

@@ -7,7 +7,7 @@ from html.parser import HTMLParser
 from starlette.testclient import TestClient
 from starlette.types import ASGIApp
 
-FROM_THE_PAGE = {"sec-fetch-site": "same-origin"}  # browsers send this with same-origin forms
+SAME_ORIGIN_HEADERS = {"sec-fetch-site": "same-origin"}  # browsers send this with same-origin forms
 
 
 def client(app: ASGIApp, root: str = "http://testserver") -> TestClient:

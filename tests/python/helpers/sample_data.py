@@ -19,7 +19,7 @@ Traceback (most recent call last):
     smtp.sendmail(sender, [to], text)"""
 
 
-def bad_morning(store: alkstore.Store, clock: Clock) -> None:
+def create_sample_data(store: alkstore.Store, clock: Clock) -> None:
     """Create the sample data, advancing the clock by an hour and 30 seconds."""
     rng = random.Random(7)
     hooks = store.queue("webhooks", max_attempts=1)

@@ -106,7 +106,7 @@ def record(queue: Queue, job_id: int) -> JobRecord:
     return found
 
 
-def until_prolonged(queue: Queue, job_id: int) -> None:
+def until_heartbeat(queue: Queue, job_id: int) -> None:
     """Wait for a heartbeat, until which the job must stay claimed."""
 
     def expires_at() -> datetime:
@@ -161,7 +161,7 @@ def locked(target: str) -> Iterator[None]:
             yield
 
 
-def is_looking(store: Store, queues: set[str], number: int = 0) -> bool:
+def is_waiting_for_jobs(store: Store, queues: set[str], number: int = 0) -> bool:
     """Return True if at least `number` consumers, covering these queues, wait for a wake-up."""
-    looking = [subscription.queue for subscription in list(store._engine.notifier._looking)]
+    looking = [subscription.queue for subscription in list(store._engine.notifier._armed)]
     return set(looking) >= queues and len(looking) >= number

@@ -282,7 +282,7 @@ def test_imports_go_one_way(tmp_path: Path) -> None:
         "calls/__init__.py": "",
         "calls/sqlite.py": "import sqlite3\nfrom ..stop import Stop",
         "calls/postgres.py": "import json\nimport psycopg.rows",
-        "cli/web.py": "from ..web.server import serve",
+        "cli/commands/web.py": "from ...web.server import serve",
         "stop.py": "from . import sqlite_utils_plugin, web",
         "web/__init__.py": "",
         "web/server.py": "from . import app",

@@ -78,7 +78,7 @@ REPLACEMENTS = [
     ("def claim_one(", "def claim_first(", "python alkstore:Queue.claim_one: removed"),
     ("self.prefetch =", "self.ahead =", "python alkstore:Worker.prefetch: removed"),
     ("    pruned: int", "    deleted: int", "python alkstore:Swept.pruned: removed"),
-    ("    priority: int | None  #", "    #", "python alkstore:Queue.enqueue: priority removed"),
+    ("    priority: int | None\n", "", "python alkstore:Queue.enqueue: priority removed"),
     ("prefetch: int = 100", "prefetch: int", "python alkstore:Worker: prefetch is now required"),
     (
         "sweep_s: Duration | None = None",

@@ -10,7 +10,7 @@ import alkstore
 from alkstore import web
 from alkstore.ops import cache
 from tests.python.helpers.clock import Clock
-from tests.python.helpers.html import FROM_THE_PAGE, Page, client
+from tests.python.helpers.html import SAME_ORIGIN_HEADERS, Page, client
 
 Press = Callable[[str, str], str]
 
@@ -22,7 +22,7 @@ def press(target: str) -> Press:
 
     def press(path: str, form: str) -> str:
         [action] = {f for f in Page(app.get(path).text).forms if f.startswith(form)}
-        answer = app.post(f"/{action}", headers=FROM_THE_PAGE)
+        answer = app.post(f"/{action}", headers=SAME_ORIGIN_HEADERS)
         assert answer.status_code == 303
         page = Page(app.get(f"/{answer.headers['location']}").text)
         return page.said
@@ -56,7 +56,7 @@ def test_all_that_died_of_an_error(store: alkstore.Store, clock: Clock, target: 
     die(queue, "no order 3000")  # later than what the page shows
     forms = [f"{act}?queue=q&error=no+order+...&until=1000000000" for act in ("revive", "discard")]
     assert [form for form in page.forms if "..." in form] == [forms[0], f"{forms[1]}&limit=2"]
-    assert app.post(f"/{forms[0]}", headers=FROM_THE_PAGE).headers["location"] == (
+    assert app.post(f"/{forms[0]}", headers=SAME_ORIGIN_HEADERS).headers["location"] == (
         "dead?queue=q&did=revive&took=2"
     )
     assert [job.id for job in queue.dead_jobs()] == [5, 3]
@@ -92,7 +92,7 @@ def test_all_who_look_share_a_reading_until_one_acts(
     assert Page(client(app).get("/").text).rows == []
     store.queue("q").enqueue(1)
     assert Page(client(app).get("/").text).rows == []
-    client(app).post("/pause?queue=q", headers=FROM_THE_PAGE)
+    client(app).post("/pause?queue=q", headers=SAME_ORIGIN_HEADERS)
     assert Page(client(app).get("/").text).rows[1][0] == "q paused"
 
 
@@ -105,7 +105,7 @@ def test_what_is_no_longer_so_takes_nothing(store: alkstore.Store, target: str) 
         "resume?queue=q": "queue?queue=q&did=resume&took=0",
         "fire": "workers?did=fire&took=0",
     }.items():
-        answer = app.post(f"/{form}", headers=FROM_THE_PAGE)
+        answer = app.post(f"/{form}", headers=SAME_ORIGIN_HEADERS)
         assert (answer.status_code, answer.headers["location"]) == (303, says)
 
 
@@ -117,7 +117,7 @@ def test_a_page_for_reading_offers_nothing_and_takes_nothing(
     app = client(web.app(target))
     for path in ("/", "/dead", "/workers", "/queue?queue=q", "/job?queue=q&id=1"):
         assert Page(app.get(path).text).forms == []
-    assert app.post("/discard?queue=q&id=1", headers=FROM_THE_PAGE).status_code == 404
+    assert app.post("/discard?queue=q&id=1", headers=SAME_ORIGIN_HEADERS).status_code == 404
     assert [job.id for job in store.queue("q").dead_jobs()] == [1]
 
 
@@ -133,15 +133,15 @@ def test_a_page_for_reading_offers_nothing_and_takes_nothing(
     ],
 )
 def test_nonsense(store: alkstore.Store, target: str, form: str, status: int) -> None:
-    answer = client(web.app(target, write=True)).post(f"/{form}", headers=FROM_THE_PAGE)
+    answer = client(web.app(target, write=True)).post(f"/{form}", headers=SAME_ORIGIN_HEADERS)
     assert answer.status_code == status
 
 
 @pytest.mark.parametrize("engine", ["sqlite"], indirect=True)
 def test_a_bad_request_says_what_is_wrong(store: alkstore.Store, target: str) -> None:
     app = client(web.app(target, write=True))
-    missing = Page(app.post("/discard", headers=FROM_THE_PAGE).text).text
+    missing = Page(app.post("/discard", headers=SAME_ORIGIN_HEADERS).text).text
     assert missing.endswith("Cannot discard: the parameter 'queue' is missing.")
-    invalid = Page(app.post("/cancel?queue=q&id=<b>", headers=FROM_THE_PAGE).text).text
+    invalid = Page(app.post("/cancel?queue=q&id=<b>", headers=SAME_ORIGIN_HEADERS).text).text
     assert "Cannot cancel: a parameter is invalid" in invalid
     assert "'<b>'" in invalid

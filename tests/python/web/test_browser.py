@@ -12,7 +12,7 @@ import alkstore
 from tests.python.helpers.browser import CHROMIUM, browsing, served
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.outage import outage
-from tests.python.helpers.sample_data import bad_morning
+from tests.python.helpers.sample_data import create_sample_data
 from tests.python.helpers.waiting import until
 
 pytestmark = pytest.mark.skipif(CHROMIUM is None, reason="there is no chromium on this machine")
@@ -45,7 +45,7 @@ def page(browser: Browser, complaints: list[str]) -> Iterator[Page]:
 def test_a_group_of_dead_letters_is_run_again(
     page: Page, store: alkstore.Store, clock: Clock, target: str
 ) -> None:
-    bad_morning(store, clock)
+    create_sample_data(store, clock)
     webhooks = store.queue("webhooks")
     with served(target, "--write") as link:
         # From a chat in another tab: a cookie that came with a redirect would be kept back.
@@ -77,7 +77,7 @@ def test_a_group_of_dead_letters_is_run_again(
 def test_every_page_fits_in_light_and_dark(
     page: Page, store: alkstore.Store, clock: Clock, target: str
 ) -> None:
-    bad_morning(store, clock)
+    create_sample_data(store, clock)
     long = "n" * 255
     job_id = store.queue(long).enqueue({long: long})
     with served(target, "--write") as link:

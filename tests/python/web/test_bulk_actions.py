@@ -13,7 +13,7 @@ from tests.python.helpers.batches import (
     record_results,
     set_batch_size,
 )
-from tests.python.helpers.html import FROM_THE_PAGE, Page, client
+from tests.python.helpers.html import SAME_ORIGIN_HEADERS, Page, client
 from tests.python.helpers.schedules import FORBID
 from tests.python.helpers.workers import execute
 
@@ -26,7 +26,7 @@ def app(target, store, clock, monkeypatch):
 
 def press(app, form):
     """Submit a form, and return the count that the next page would show."""
-    answer = app.post(f"/{form}", headers=FROM_THE_PAGE)
+    answer = app.post(f"/{form}", headers=SAME_ORIGIN_HEADERS)
     return int(answer.headers["location"].rpartition("took=")[2])
 
 
@@ -58,7 +58,7 @@ def test_discard_deletes_no_more_than_the_page_showed(app, store, monkeypatch):
     shown = bury(queue, 7)
     [form] = [form for form in Page(app.get("/dead").text).forms if form.startswith("discard")]
     in_the_same_second = bury(queue, 2)
-    results = record_results(monkeypatch, "each")
+    results = record_results(monkeypatch, "for_each_job")
     assert press(app, form) == 7
     assert results == [shown[:3], shown[3:6], shown[6:]]
     assert dead_ids(queue) == in_the_same_second
@@ -72,7 +72,7 @@ def test_a_revive_ends_although_its_jobs_die_again(app, store, monkeypatch):
         for job in queue.claim_batch("w", 9):
             job.fail("boom")
 
-    record_results(monkeypatch, "each", fail_again)
+    record_results(monkeypatch, "for_each_job", fail_again)
     assert press(app, "revive?queue=q&error=boom&until=1000000000") == 7
 
 
@@ -81,7 +81,7 @@ def test_a_failed_action_reports_its_count(app, store, clock):
     clock.advance(2)
     with pytest.MonkeyPatch.context() as patch:
         record_results(patch, "sweep_expired", raise_after(2, alkstore.Unavailable("gone")))
-        answer = app.post("/sweep?queue=q", headers=FROM_THE_PAGE)
+        answer = app.post("/sweep?queue=q", headers=SAME_ORIGIN_HEADERS)
     assert answer.status_code == 503
     assert "stopped after at least 6 jobs: gone." in answer.text
     assert press(app, "sweep?queue=q") == 1

@@ -16,7 +16,7 @@ from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import trouble
 from tests.python.helpers.html import Page, client
 from tests.python.helpers.roles import PASSWORD, Roles
-from tests.python.helpers.sample_data import bad_morning
+from tests.python.helpers.sample_data import create_sample_data
 
 EVIL = "<img src=x onerror=alert(1)>'\"&\n\u202e{{ 'a' * 9 }}"
 
@@ -56,7 +56,7 @@ def test_an_empty_database(target: str, store: alkstore.Store) -> None:
 
 
 def test_an_hour_of_work(target: str, store: alkstore.Store, clock: Clock) -> None:
-    bad_morning(store, clock)
+    create_sample_data(store, clock)
     page = seen(target, "/")
     assert "Jobs/min 205 Busy handlers 5 /16 Longest wait 12m 30s Dead jobs 48 " in page.text
     assert " 1 hour ago Peak: 798 attempts/min 02:47:10 UTC " in page.text

@@ -25,7 +25,7 @@ from tests.python.helpers.workers import (
     record,
     running,
     settled,
-    until_prolonged,
+    until_heartbeat,
     warnings,
 )
 from tests.python.worker.test_worker import ENDINGS
@@ -275,7 +275,7 @@ def test_a_coroutine_keeps_its_claim(store: Store, either: Either) -> None:
     job_id = queue.enqueue(1)
     with running(either, {"q": gate}):
         until(lambda: gate.begun)
-        until_prolonged(queue, job_id)
+        until_heartbeat(queue, job_id)
         gate.open()
         until(lambda: is_gone(queue, job_id))
     assert gate.begun == [job_id]

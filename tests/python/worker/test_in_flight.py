@@ -12,8 +12,8 @@ import pytest
 from alkstore import StopToken, Store, Unavailable, VersionMismatch
 from alkstore.consume.claimed_job import ClaimedJob
 from alkstore.consume.claimer import Claimer
-from alkstore.engines.engine import Session
-from alkstore.stop import Wakeup
+from alkstore.engines.interface import Session
+from alkstore.engines.wakeup import Wakeup
 from alkstore.worker.completer import Completer
 from alkstore.worker.heartbeats import Heartbeats
 from alkstore.worker.in_flight import InFlight

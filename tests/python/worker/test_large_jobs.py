@@ -11,7 +11,7 @@ from alkstore import StopToken, Unavailable
 from alkstore.calls import postgres
 from alkstore.consume import claimer, large_payloads
 from alkstore.consume.claimer import Claimer
-from alkstore.stop import Wakeup
+from alkstore.engines.wakeup import Wakeup
 from alkstore.worker import dispatcher, in_flight
 from alkstore.worker.completer import Completer
 from alkstore.worker.in_flight import InFlight

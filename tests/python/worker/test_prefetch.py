@@ -13,7 +13,7 @@ from alkstore import JobHandle, Store
 from alkstore.calls import ClaimRolledBack
 from alkstore.worker import completer
 from alkstore.worker.in_flight import InFlight
-from tests.python.helpers.consumers import alone_on_the_server
+from tests.python.helpers.consumers import ignore_other_transactions
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import (
     LONG_S,
@@ -21,7 +21,7 @@ from tests.python.helpers.workers import (
     Gate,
     count,
     is_gone,
-    is_looking,
+    is_waiting_for_jobs,
     record,
     running,
 )
@@ -194,12 +194,12 @@ def test_what_a_handler_has_acked_fails_no_claim(
 
 def test_an_idle_worker_makes_no_calls(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
     """But to check in, every ten seconds."""
-    alone_on_the_server(monkeypatch)
+    ignore_other_transactions(monkeypatch)
     calls, rounds = Calls(store, monkeypatch), Rounds(monkeypatch)
     queue = store.queue("q")
     with running(store, {"q": lambda job: None}, poll_s=600):
         job_id = queue.enqueue(1)
-        until(lambda: is_gone(queue, job_id) and is_looking(store, {"q"}))
+        until(lambda: is_gone(queue, job_id) and is_waiting_for_jobs(store, {"q"}))
         rounds.pass_by(3)  # it may have been in the midst of one, after which it looks again
         before = calls.number.total()
         rounds.pass_by(3)

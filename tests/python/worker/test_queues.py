@@ -19,7 +19,7 @@ from tests.python.helpers.workers import (
     Gate,
     execute,
     is_gone,
-    is_looking,
+    is_waiting_for_jobs,
     record,
     running,
     warnings,
@@ -156,9 +156,9 @@ def test_a_worker_without_room_leaves_a_wake_to_another(store: Store, gate: Gate
     full = {"long": gate, "short": lambda job: done.append("full")}
     free = {"short": lambda job: done.append("free")}
     with running(store, full, poll_s=600):
-        until(lambda: is_looking(store, {"long", "short"}))
+        until(lambda: is_waiting_for_jobs(store, {"long", "short"}))
         with running(store, free, poll_s=600):
-            until(lambda: is_looking(store, {"long", "short"}, number=3))
+            until(lambda: is_waiting_for_jobs(store, {"long", "short"}, number=3))
             long.enqueue(1)
             until(lambda: gate.begun)
             first = short.enqueue(1)
@@ -180,7 +180,7 @@ def test_what_becomes_due_later_is_done_when_it_is(store: Store) -> None:
             raise Retry(delay_s=1)
 
     with running(store, {"q": handle}, poll_s=600):
-        until(lambda: is_looking(store, {"q"}))
+        until(lambda: is_waiting_for_jobs(store, {"q"}))
         jobs = [queue.enqueue("delayed", delay_s=2), queue.enqueue("fails")]
         run_at = record(queue, jobs[0]).run_at
         until(lambda: is_gone(queue, *jobs))

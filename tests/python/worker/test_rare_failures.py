@@ -22,11 +22,11 @@ from alkstore.calls import sqlite as sqlite_calls
 from alkstore.consume.claimed_job import ClaimedJob
 from alkstore.engines.sqlite import engine as sqlite
 from alkstore.engines.sqlite.connections import switch_to_wal
-from alkstore.stop import Wakeup
+from alkstore.engines.wakeup import Wakeup
 from alkstore.worker.completer import Completer
 from alkstore.worker.in_flight import InFlight
 from alkstore.worker.outcomes import Outcome
-from tests.python.helpers.consumers import Consumer, Seen, until_idle
+from tests.python.helpers.consumers import Consumer, ConsumerSpy, until_idle
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import (
     is_gone,
@@ -34,7 +34,7 @@ from tests.python.helpers.workers import (
     record,
     running,
     settled,
-    until_prolonged,
+    until_heartbeat,
     warnings,
 )
 
@@ -116,7 +116,7 @@ def test_a_connection_that_was_made_while_the_file_was_read_only_is_made_anew(
         begun[job.id] += 1
         until(lambda: any("queue 'q': heartbeat failed" in text for text in warnings(caplog)))
         read_only = False
-        until_prolonged(queue, job.id)
+        until_heartbeat(queue, job.id)
 
     with alkstore.open(sqlite_path) as store:
         queue = store.queue("q", visibility_timeout_s=10)
@@ -151,7 +151,7 @@ def test_a_full_disk_costs_no_claim_that_heartbeats_can_hold(
         job_id = queue.enqueue(1)
         with running(store, {"q": handle}):
             until(lambda: any("queue 'q': ack failed" in text for text in warnings(caplog)))
-            until_prolonged(queue, job_id)
+            until_heartbeat(queue, job_id)
             connection.execute("DROP TRIGGER no_space ON alkstore._job")
             until(lambda: is_gone(queue, job_id))
     assert begun == {job_id: 1}
@@ -270,13 +270,13 @@ def test_rings_that_nobody_waits_for_do_not_pile_up() -> None:
     wakeup = Wakeup()
     for _ in range(1000):
         wakeup.notify()
-    assert wakeup._rings.qsize() == 1
+    assert wakeup._pending.qsize() == 1
     assert wakeup.wait(0)
     assert not wakeup.wait(0)
 
 
 def test_after_a_thread_that_could_not_be_started_there_are_wakes(
-    store: Store, target: str, monkeypatch: pytest.MonkeyPatch, seen: Seen
+    store: Store, target: str, monkeypatch: pytest.MonkeyPatch, seen: ConsumerSpy
 ) -> None:
     def start(thread: threading.Thread) -> None:
         raise RuntimeError("can't start new thread")

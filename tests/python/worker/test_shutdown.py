@@ -20,7 +20,7 @@ from tests.python.helpers.workers import (
     is_gone,
     record,
     running,
-    until_prolonged,
+    until_heartbeat,
     warnings,
 )
 
@@ -96,7 +96,7 @@ def test_a_drain_without_limit_waits(store: Store, gate: Gate) -> None:
     with running(store, {"q": gate}, drain_s=None) as worker:
         until(lambda: gate.begun)
         worker.stop.set()
-        until_prolonged(queue, job_id)
+        until_heartbeat(queue, job_id)
         gate.open()
     assert is_gone(queue, job_id)
 

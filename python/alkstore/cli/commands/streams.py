@@ -7,6 +7,7 @@ import sys
 from collections.abc import Iterable, Iterator
 
 from ...calls.arguments import integer_or_none, stream_channel
+from ...engines.wakeup import Wakeup
 from ...errors import Busy, Unavailable
 from ...job import Event
 from ...ops import bulk
@@ -19,7 +20,6 @@ from ...ops.formatting import (
     relative_time,
 )
 from ...ops.views import Row
-from ...stop import Wakeup
 from ..database import open_store, open_views
 from ..json_lines import publish_lines
 from ..listing import format_listing

@@ -15,7 +15,6 @@ from psycopg.rows import TupleRow
 
 from ...errors import TransactionAborted, Unavailable
 from ...target.postgres import invalid, unknown_parameter
-from .errors import errors_by_code as errors_by_code  # temporary re-export
 from .errors import one_line, server_message
 
 # How long a background thread waits for a response before it treats the connection as lost. No call
@@ -244,7 +243,7 @@ def connected(parameters: dict[str, Any]) -> Iterator[psycopg.Connection[TupleRo
         raise Unavailable(f"cannot use the PostgreSQL database: {reason}") from error
 
 
-def prefix(schema: str) -> str:
+def schema_prefix(schema: str) -> str:
     """Return the quoted schema name and a dot, escaped for a statement with `%s` parameters."""
     return f"{quoted(schema)}.".replace("%", "%%")
 

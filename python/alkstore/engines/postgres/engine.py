@@ -15,7 +15,7 @@ from ...calls import Call, postgres
 from ...errors import NotInstalled, StoreClosed, Unavailable
 from ..adapters import POSTGRES, execute_on, execute_on_async, postgres_rows
 from ..inspection import Inspection, check_version, install_command
-from ..installers import SCHEMA_VERSION, inspection_query, installer, numbers
+from ..installers import SCHEMA_VERSION, inspection_query, installer, parse_version
 from ..interface import Engine, Session
 from ..log_throttle import LogThrottle
 from . import connections as pg
@@ -67,7 +67,9 @@ class PostgresEngine(_PooledSession, Engine):
         self._sessions: WeakSet[PostgresSession] = WeakSet()  # closed with the store
         self._pool = Pool(partial(pg.connect, parameters), pool_size)
         self.log_throttled = LogThrottle()
-        self.notifier = PostgresNotifier(self._connect, pg.prefix(schema), self.log_throttled)
+        self.notifier = PostgresNotifier(
+            self._connect, pg.schema_prefix(schema), self.log_throttled
+        )
 
     @staticmethod
     def inspect(url: str, schema: str) -> Inspection:
@@ -189,7 +191,7 @@ def _inspect(
     """
     sql = f"SELECT f.version, f.stranger, f.missing, f.lost FROM ({inspection_query()}) f"
     [(version, untrusted_owner, missing, lost)] = connection.execute(sql.encode(), (schema,))
-    if version is None or numbers(version) > numbers(SCHEMA_VERSION):
+    if version is None or parse_version(version) > parse_version(SCHEMA_VERSION):
         return Inspection(version), untrusted_owner
     missing = missing if version == SCHEMA_VERSION else None
     pairs = (tuple((first, second) for first, second in rows or ()) for rows in (missing, lost))

@@ -113,7 +113,7 @@ class _Channels:
         self._connection = connection
         self._prefix = prefix
         self._queues: dict[str, str] = {}  # by channel
-        self._asked: set[str] = set()  # queues with notifications requested, so not muted
+        self._requested: set[str] = set()  # queues with notifications requested, so not muted
         self._notified_at: dict[str, float] = {}  # the last notification, by queue
         # The IDs of open transactions that may have enqueued before notifications were requested.
         self._older_xids: set[str] = set()
@@ -127,17 +127,17 @@ class _Channels:
         now = monotonic()
         for channel in [c for c, queue in self._queues.items() if queue not in wanted]:
             self._unlisten(channel)
-        for queue in wanted - self._asked:
+        for queue in wanted - self._requested:
             if now < self._notified_at.get(queue, -inf) + _UNMUTE_AFTER_S:
                 self._notifier.wake(queue)
             else:
                 self._request(queue)
-        busy = self._dispatch(now) & self._asked
+        busy = self._dispatch(now) & self._requested
         if (busy or self._older_xids) and now >= self._next_poll_at:
             self._next_poll_at = now + _POLL_INTERVAL_S
             self._poll(busy)
             return 0.0  # notifications may have arrived with the query results
-        return _POLL_INTERVAL_S if self._older_xids or self._asked != wanted else _PING_AFTER_S
+        return _POLL_INTERVAL_S if self._older_xids or self._requested != wanted else _PING_AFTER_S
 
     def is_listening_for(self, queue: str) -> bool:
         return queue in self._queues.values()
@@ -154,20 +154,20 @@ class _Channels:
         # A snapshot only lists transactions older than the newest completed one. Completing a
         # transaction with an ID first makes it list all that are in progress.
         self._connection.execute("SELECT pg_catalog.pg_current_xact_id()")
-        self._older_xids |= self._under_way()
+        self._older_xids |= self._in_progress_xids()
         self._connection.execute(SQL("LISTEN {}").format(Identifier(channel)))
         self._queues[channel] = queue
-        self._asked.add(queue)
+        self._requested.add(queue)
         self._notifier.wake_all(queue)  # for jobs committed before the LISTEN
 
     def _mute(self, queue: str) -> None:
         """Withdraw the request for notifications, but keep listening on the channel."""
         self._call("mute", queue)
-        self._asked.remove(queue)
+        self._requested.remove(queue)
 
     def _unlisten(self, channel: str) -> None:
         queue = self._queues.pop(channel)
-        if queue in self._asked:
+        if queue in self._requested:
             self._mute(queue)
         self._notified_at.pop(queue, None)
         self._connection.execute(SQL("UNLISTEN {}").format(Identifier(channel)))
@@ -195,13 +195,13 @@ class _Channels:
             for queue in busy:
                 self._mute(queue)
         if self._older_xids:
-            still_open = self._older_xids & self._under_way()
+            still_open = self._older_xids & self._in_progress_xids()
             if still_open != self._older_xids:
-                for queue in self._asked:
+                for queue in self._requested:
                     self._notifier.wake(queue)
             self._older_xids = still_open
 
-    def _under_way(self) -> set[str]:
+    def _in_progress_xids(self) -> set[str]:
         return {xid for (xid,) in self._connection.execute(_IN_PROGRESS_XIDS)}
 
     def _call(self, function: str, queue: str) -> Any:

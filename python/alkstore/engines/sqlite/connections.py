@@ -10,9 +10,7 @@ from contextlib import contextmanager
 from urllib.parse import quote
 
 from ...errors import Unavailable
-from .errors import errors_by_code as errors_by_code  # temporary re-export
-from .errors import is_busy, primary_code
-from .installation import install as install  # temporary re-export
+from .errors import errors_by_code, is_busy, primary_code
 from .transaction_guard import Connection
 
 

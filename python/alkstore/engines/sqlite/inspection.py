@@ -7,7 +7,7 @@ import sqlite3
 from functools import cache
 
 from ..inspection import Inspection
-from ..installers import _SQL, SCHEMA_VERSION, numbers
+from ..installers import _SQL, SCHEMA_VERSION, parse_version
 
 _READY_INDEX = "__alkstore_job_2_ready"
 
@@ -15,7 +15,7 @@ _READY_INDEX = "__alkstore_job_2_ready"
 def inspect(connection: sqlite3.Connection) -> Inspection:
     """Return the state of the installation, without taking the write lock."""
     installed = version(connection)
-    if installed is not None and numbers(installed) > numbers(SCHEMA_VERSION):
+    if installed is not None and parse_version(installed) > parse_version(SCHEMA_VERSION):
         return Inspection(installed)
     missing = ()
     # Objects without a version: the views were dropped, or the file was loaded from a schema.rb.

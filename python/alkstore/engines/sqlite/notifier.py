@@ -14,7 +14,7 @@ from math import inf
 from typing import Protocol, TypeVar
 
 from ...calls import Call
-from ...calls.arguments import STREAM
+from ...calls.arguments import STREAM_PREFIX
 from ...calls.sqlite import last_offset, messages, next_due_s
 from ..log_throttle import LogThrottle
 from ..notifier import Notifier
@@ -88,9 +88,9 @@ class SqliteNotifier(Notifier):
 
     def _due_s(self, session: PolledSession, queue: str) -> float | None:
         """Return the seconds until a queue or stream has work, or None if nothing is scheduled."""
-        if not queue.startswith(STREAM):
+        if not queue.startswith(STREAM_PREFIX):
             return session.execute(next_due_s(queue))
-        offset = session.execute(last_offset(queue.removeprefix(STREAM)))
+        offset = session.execute(last_offset(queue.removeprefix(STREAM_PREFIX)))
         if queue not in self._last_offsets:
             # There is no earlier offset to compare with, and an event may have been published since
             # the consumer last read.

@@ -7,7 +7,7 @@ from contextlib import AbstractContextManager
 from typing import Any
 
 from ...consume.claimed_job import ClaimedJob
-from ...engines.engine import BaseStore
+from ...engines.base_store import BaseStore
 
 
 class Executor(ABC):

@@ -13,7 +13,8 @@ from typing import Any
 from ...calls import Call
 from ...calls.transaction import AsyncTx
 from ...consume.claimed_job import ClaimedJob
-from ...engines.engine import BaseStore, Engine
+from ...engines.base_store import BaseStore
+from ...engines.interface import Engine
 from ...job import JobHandle
 from ..handlers import check_result
 from ..outcomes import Outcome, timeout_error

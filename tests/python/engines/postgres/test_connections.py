@@ -19,7 +19,7 @@ from alkstore.engines.postgres import pool
 from tests.harness.server import Server
 from tests.python.helpers.proxy import Proxy
 from tests.python.helpers.waiting import until
-from tests.python.helpers.workers import Gate, is_gone, running, until_prolonged
+from tests.python.helpers.workers import Gate, is_gone, running, until_heartbeat
 
 SOON_S = 10.0  # what took 30 and more takes 1 or 2, on a machine that has nothing else to do
 
@@ -142,12 +142,12 @@ def test_a_silent_network_costs_no_claim(pg_url: str, proxy: Proxy, gate: Gate) 
         job_id = queue.enqueue(1)
         with running(store, {"q": gate}):
             until(lambda: gate.begun)
-            until_prolonged(queue, job_id)
+            until_heartbeat(queue, job_id)
             until(proxy.rests)  # an answer that is lost would be waited for
             proxy.silence()
             with running(other, {"q": gate}):
-                until_prolonged(queue, job_id)
-                until_prolonged(queue, job_id)
+                until_heartbeat(queue, job_id)
+                until_heartbeat(queue, job_id)
                 gate.open()
                 until(lambda: is_gone(queue, job_id))
     assert gate.begun == [job_id]

@@ -24,9 +24,9 @@ from tests.harness.server import Server
 from tests.python.helpers.consumers import (
     OBSERVED,
     Consumer,
-    Seen,
-    alone_on_the_server,
+    ConsumerSpy,
     assert_no_flood,
+    ignore_other_transactions,
     listening,
     observer,
     until_idle,
@@ -75,7 +75,7 @@ def others(url: str) -> list[str]:
 
 
 def test_a_killed_listener_listens_again(
-    store: Store, pg_url: str, seen: Seen, caplog: pytest.LogCaptureFixture
+    store: Store, pg_url: str, seen: ConsumerSpy, caplog: pytest.LogCaptureFixture
 ) -> None:
     with Consumer(store.queue("q")) as consumer:
         until_idle(seen, pg_url)
@@ -96,7 +96,7 @@ def test_a_killed_listener_listens_again(
 
 @pytest.mark.usefixtures("silent")  # it is known by its last statement
 def test_a_killed_claimer_connects_again(
-    store: Store, pg_url: str, seen: Seen, caplog: pytest.LogCaptureFixture
+    store: Store, pg_url: str, seen: ConsumerSpy, caplog: pytest.LogCaptureFixture
 ) -> None:
     with Consumer(store.queue("q")) as consumer:
         until_idle(seen, pg_url)
@@ -112,7 +112,7 @@ def test_a_killed_claimer_connects_again(
 
 
 def test_a_restart_of_the_server_while_idle(
-    seen: Seen, caplog: pytest.LogCaptureFixture, short_waits: None
+    seen: ConsumerSpy, caplog: pytest.LogCaptureFixture, short_waits: None
 ) -> None:
     caplog.set_level(logging.INFO)
     with Server(durable=True) as server:  # or a crash would undo acks
@@ -144,7 +144,9 @@ def test_a_restart_of_the_server_while_idle(
     assert_no_flood(caplog)
 
 
-def test_a_stop_while_the_server_is_away(seen: Seen, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_stop_while_the_server_is_away(
+    seen: ConsumerSpy, caplog: pytest.LogCaptureFixture
+) -> None:
     with Server() as server:
         alkstore.install(server.url)
         with alkstore.open(server.url) as store, Consumer(store.queue("q"), poll_s=0.2):
@@ -158,7 +160,7 @@ def test_a_stop_while_the_server_is_away(seen: Seen, caplog: pytest.LogCaptureFi
 
 @pytest.mark.usefixtures("short_waits")
 def test_half_open_connections_are_noticed_and_replaced(
-    pg_url: str, seen: Seen, caplog: pytest.LogCaptureFixture
+    pg_url: str, seen: ConsumerSpy, caplog: pytest.LogCaptureFixture
 ) -> None:
     server = urlsplit(pg_url)
     with Proxy("127.0.0.1", server.port or 0) as proxy:
@@ -192,7 +194,7 @@ def test_half_open_connections_are_noticed_and_replaced(
 def test_without_a_listener_it_polls(
     store: Store,
     pg_url: str,
-    seen: Seen,
+    seen: ConsumerSpy,
     caplog: pytest.LogCaptureFixture,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -221,7 +223,7 @@ def test_without_a_listener_it_polls(
 # -- wakes that do not come -----------------------------------------------------------------------
 
 
-def test_with_wakes_off_it_polls(store: Store, pg_url: str, seen: Seen) -> None:
+def test_with_wakes_off_it_polls(store: Store, pg_url: str, seen: ConsumerSpy) -> None:
     with Consumer(store.queue("q"), poll_s=0.3) as consumer:
         until_idle(seen, pg_url)
         sql = "SET alkstore.notify = off; SELECT alkstore.enqueue('q', '1')"
@@ -230,9 +232,9 @@ def test_with_wakes_off_it_polls(store: Store, pg_url: str, seen: Seen) -> None:
 
 
 def test_what_an_open_transaction_holds_makes_no_busy_loop(
-    store: Store, pg_url: str, seen: Seen, monkeypatch: pytest.MonkeyPatch
+    store: Store, pg_url: str, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    alone_on_the_server(monkeypatch)
+    ignore_other_transactions(monkeypatch)
     with psycopg.connect(pg_url) as holder:
         holder.execute("SELECT alkstore.enqueue('q', '1', run_at => '2001-01-01')")
         holder.commit()
@@ -249,7 +251,7 @@ def test_what_an_open_transaction_holds_makes_no_busy_loop(
 @pytest.mark.skipif(pgbouncer.program() is None, reason="no pgbouncer")
 @pytest.mark.parametrize(("mode", "poll_s"), [("transaction", 0.3), ("session", 600)])
 def test_behind_pgbouncer(
-    pg_url: str, seen: Seen, caplog: pytest.LogCaptureFixture, mode: str, poll_s: float
+    pg_url: str, seen: ConsumerSpy, caplog: pytest.LogCaptureFixture, mode: str, poll_s: float
 ) -> None:
     server = urlsplit(pg_url)
     with (
@@ -268,13 +270,13 @@ def test_behind_pgbouncer(
 
 
 @pytest.mark.skipif(pgbouncer.program() is None, reason="no pgbouncer")
-@pytest.mark.parametrize("in_turn", [True, False])
+@pytest.mark.parametrize("round_robin", [True, False])
 def test_what_others_get_from_a_pooler_does_not_listen(
-    pg_url: str, seen: Seen, in_turn: bool
+    pg_url: str, seen: ConsumerSpy, round_robin: bool
 ) -> None:
     server = urlsplit(pg_url)
     with (
-        PgBouncer(server.port or 0, in_turn=in_turn) as pooler,
+        PgBouncer(server.port or 0, round_robin=round_robin) as pooler,
         alkstore.open(url := pooler.url(server.path[1:])) as store,
         Consumer(store.queue("q"), poll_s=0.3) as consumer,
     ):
@@ -292,7 +294,7 @@ def test_what_others_get_from_a_pooler_does_not_listen(
 
 
 def test_consumers_wait_and_claim_without_the_pools_only_connection(
-    pg_url: str, seen: Seen
+    pg_url: str, seen: ConsumerSpy
 ) -> None:
     with alkstore.open(pg_url, pool_size=1) as store, ExitStack() as stack:
         claimed: list[JobHandle] = []
@@ -310,7 +312,7 @@ def test_consumers_wait_and_claim_without_the_pools_only_connection(
 
 @pytest.mark.usefixtures("silent")  # a check-in beside a claim takes another connection
 def test_a_store_has_one_listener_and_a_consumer_one_connection(
-    store: Store, pg_url: str, seen: Seen
+    store: Store, pg_url: str, seen: ConsumerSpy
 ) -> None:
     with ExitStack() as stack:
         for number in range(3):
@@ -325,7 +327,7 @@ def test_a_store_has_one_listener_and_a_consumer_one_connection(
     until(lambda: others(pg_url) == [])
 
 
-def test_a_closed_store_leaves_no_connection(pg_url: str, seen: Seen) -> None:
+def test_a_closed_store_leaves_no_connection(pg_url: str, seen: ConsumerSpy) -> None:
     with alkstore.open(pg_url) as store, Consumer(store.queue("q"), ends_with=StoreClosed):
         until_idle(seen, pg_url)
         store.close()
@@ -333,9 +335,9 @@ def test_a_closed_store_leaves_no_connection(pg_url: str, seen: Seen) -> None:
 
 
 def test_it_stops_listening_to_what_nobody_consumes(
-    store: Store, pg_url: str, seen: Seen, monkeypatch: pytest.MonkeyPatch
+    store: Store, pg_url: str, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    alone_on_the_server(monkeypatch)  # or that is not the last statement for long
+    ignore_other_transactions(monkeypatch)  # or that is not the last statement for long
 
     def unlistened() -> bool:
         return any(query == 'UNLISTEN "p"' for query in others(pg_url))
@@ -358,7 +360,7 @@ def test_it_stops_listening_to_what_nobody_consumes(
 # -- whose ----------------------------------------------------------------------------------------
 
 
-def test_another_schema(empty_pg_url: str, seen: Seen) -> None:
+def test_another_schema(empty_pg_url: str, seen: ConsumerSpy) -> None:
     alkstore.install(empty_pg_url, schema="Jobs-2")
     with (
         alkstore.open(empty_pg_url, schema="Jobs-2") as store,
@@ -369,7 +371,7 @@ def test_another_schema(empty_pg_url: str, seen: Seen) -> None:
         consumer.expect(1)
 
 
-def test_the_grants_of_a_worker_are_enough(store: Store, pg_url: str, seen: Seen) -> None:
+def test_the_grants_of_a_worker_are_enough(store: Store, pg_url: str, seen: ConsumerSpy) -> None:
     with (
         closing(Roles(pg_url)) as roles,
         alkstore.open(roles.create("worker")) as worker,

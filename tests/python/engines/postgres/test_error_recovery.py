@@ -16,7 +16,7 @@ from alkstore import JobHandle, StopToken, Store
 from alkstore.engines.postgres import engine
 from tests.python.helpers.consumers import assert_no_flood
 from tests.python.helpers.waiting import until
-from tests.python.helpers.workers import is_gone, running, until_prolonged
+from tests.python.helpers.workers import is_gone, running, until_heartbeat
 
 IN_VAIN = 3  # each call, before it succeeds
 
@@ -78,7 +78,7 @@ def test_a_worker_its_heart_and_an_outbox(
     def handle(job: JobHandle) -> None:
         begun[job.id] += 1
         if job.payload == "long":
-            until_prolonged(queue, job.id)
+            until_heartbeat(queue, job.id)
         if job.payload == "bad":
             raise alkstore.Fail("for good")
 

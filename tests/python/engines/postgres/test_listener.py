@@ -15,7 +15,7 @@ import alkstore
 from alkstore import Store
 from alkstore.engines.postgres import notifier as _postgres_notifier
 from tests.harness.server import Server
-from tests.python.helpers.consumers import Consumer, Seen, observer, until_idle
+from tests.python.helpers.consumers import Consumer, ConsumerSpy, observer, until_idle
 from tests.python.helpers.waiting import until
 
 ASKED = """
@@ -36,7 +36,7 @@ def enqueue(url: str, payload: object, queue: str = "q") -> None:
 
 
 def test_what_was_enqueued_before_it_asked_is_found_when_it_is_committed(
-    store: Store, pg_url: str, seen: Seen
+    store: Store, pg_url: str, seen: ConsumerSpy
 ) -> None:
     with psycopg.connect(pg_url) as first, psycopg.connect(pg_url) as second:
         first.execute("SELECT alkstore.enqueue('q', '1')")
@@ -52,7 +52,7 @@ def test_what_was_enqueued_before_it_asked_is_found_when_it_is_committed(
 
 
 def test_while_commits_queue_up_to_notify_it_looks_instead(
-    seen: Seen, monkeypatch: pytest.MonkeyPatch
+    seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(
         _postgres_notifier, "_POLL_INTERVAL_S", 2.0
@@ -96,7 +96,7 @@ def test_while_commits_queue_up_to_notify_it_looks_instead(
 
 
 def test_a_stranger_with_a_queue_s_lock_silences_no_queue(
-    store: Store, pg_url: str, seen: Seen
+    store: Store, pg_url: str, seen: ConsumerSpy
 ) -> None:
     with observer(pg_url) as stranger:
         stranger.execute("SELECT pg_advisory_lock(alkstore._wake_key('q'))")

@@ -25,7 +25,7 @@ pytestmark = pytest.mark.skipif(
     reason="no pgbouncer: python3 -m tests.harness.system_packages pgbouncer",
 )
 prepared = pytest.mark.skipif(
-    pgbouncer.program() is not None and not pgbouncer.knows_prepared_statements(),
+    pgbouncer.program() is not None and not pgbouncer.supports_prepared_statements(),
     reason="this PgBouncer is older than 1.21, which knows prepared statements",
 )
 

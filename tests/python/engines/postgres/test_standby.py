@@ -19,8 +19,8 @@ from tests.harness.standby import Copy, Pair, original, paired
 from tests.python.documents.test_readme import ROOT, blocks, run_python
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import failure, run, trouble
-from tests.python.helpers.consumers import Follower
-from tests.python.helpers.html import FROM_THE_PAGE, client
+from tests.python.helpers.consumers import StreamConsumerThread
+from tests.python.helpers.html import SAME_ORIGIN_HEADERS, client
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, Gate, is_gone, running
 
@@ -174,8 +174,8 @@ def test_a_consumer_that_is_ahead_goes_back(
     store: Store, pair: Pair, monkeypatch: pytest.MonkeyPatch, finds_it_away: bool, new: int
 ) -> None:
     """It has read up to an offset that is now another event's, or nobody's."""
-    monkeypatch.setattr(stream_consumer, "_SAVE_S", LONG_S)
-    monkeypatch.setattr(stream_consumer, "_LOCK_S", LONG_S)
+    monkeypatch.setattr(stream_consumer, "_SAVE_INTERVAL_S", LONG_S)
+    monkeypatch.setattr(stream_consumer, "_LOCK_TTL_S", LONG_S)
     stream, published = store.stream("s"), threading.Event()
 
     def promote() -> None:
@@ -198,7 +198,7 @@ def test_a_consumer_that_is_ahead_goes_back(
     monkeypatch.setattr(stream_consumer, "Backoff", Backoff)
     stream.publish("kept")
     lost = [*["lost"] * 50, "last"]
-    with Follower(stream, work=work) as follower:
+    with StreamConsumerThread(stream, work=work) as follower:
         follower.expect("kept")
         until(lambda: stream.read("c") == [])
         pair.fall_behind()
@@ -225,7 +225,7 @@ def test_who_looks_sees_the_same_on_a_standby(
     url = pair.standby.url
     assert "read-only" in failure(capsys, "enqueue", "q", "1", "--url", url)
     assert "on a primary" in failure(capsys, "tail", "s", "--url", url)
-    refused = client(web.app(url, write=True)).post("/pause?queue=q", headers=FROM_THE_PAGE)
+    refused = client(web.app(url, write=True)).post("/pause?queue=q", headers=SAME_ORIGIN_HEADERS)
     assert (refused.status_code, "read-only" in refused.text) == (503, True)
 
 

@@ -17,8 +17,8 @@ from tests.harness.server import Server
 from tests.python.engines.postgres.test_consume import execute, kill
 from tests.python.helpers.consumers import (
     OBSERVED,
-    Follower,
-    Seen,
+    ConsumerSpy,
+    StreamConsumerThread,
     assert_no_flood,
     until_idle,
 )
@@ -51,10 +51,10 @@ def assert_heard(url: str, prices: Iterator[int]) -> None:
 
 
 def test_killed_connections_are_made_anew(
-    store: Store, pg_url: str, seen: Seen, caplog: pytest.LogCaptureFixture
+    store: Store, pg_url: str, seen: ConsumerSpy, caplog: pytest.LogCaptureFixture
 ) -> None:
     prices = store.listen("prices")
-    with Follower(store.stream("orders")) as follower:
+    with StreamConsumerThread(store.stream("orders")) as follower:
         until_idle(seen, pg_url)
         for number in range(3):
             pids = execute(pg_url, f"SELECT pid FROM pg_stat_activity WHERE {OBSERVED}")
@@ -66,13 +66,13 @@ def test_killed_connections_are_made_anew(
     assert_no_flood(caplog)
 
 
-def test_over_a_restart_of_the_server(seen: Seen, caplog: pytest.LogCaptureFixture) -> None:
+def test_over_a_restart_of_the_server(seen: ConsumerSpy, caplog: pytest.LogCaptureFixture) -> None:
     with Server(durable=True) as server:
         url = f"{server.url}?connect_timeout=2"
         alkstore.install(url)
         with alkstore.open(url) as store:
             prices = store.listen("prices")
-            with Follower(store.stream("orders")) as follower:
+            with StreamConsumerThread(store.stream("orders")) as follower:
                 for number, mode in enumerate(("fast", "immediate")):
                     until_idle(seen, url)
                     server.stop(mode)
@@ -89,7 +89,7 @@ def test_whatever_isolation_is_the_default(pg_url: str) -> None:
     serializable = "-c%20default_transaction_isolation%3Dserializable"
     with (
         alkstore.open(f"{pg_url}?options={serializable}") as store,
-        Follower(store.stream("orders")) as follower,
+        StreamConsumerThread(store.stream("orders")) as follower,
     ):
         publish(pg_url, 1)
         follower.expect(1)
@@ -103,7 +103,7 @@ def test_behind_pgbouncer(pg_url: str, mode: str) -> None:
         PgBouncer(server.port or 0, mode) as pooler,
         alkstore.open(pooler.url(server.path[1:])) as store,
     ):
-        with Follower(store.stream("orders"), poll_s=0.3) as follower:
+        with StreamConsumerThread(store.stream("orders"), poll_s=0.3) as follower:
             publish(pg_url, 1)
             follower.expect(1)
         if mode == "transaction":

@@ -27,11 +27,11 @@ from tests.python.helpers.workers import (
     Running,
     handlers_alive,
     is_gone,
-    is_looking,
+    is_waiting_for_jobs,
     record,
     running,
     settled,
-    until_prolonged,
+    until_heartbeat,
     warnings,
 )
 
@@ -130,7 +130,7 @@ def test_a_killed_connection_costs_nothing(
             short = queue.enqueue("short")
             assert watcher.execute("SELECT pg_terminate_backend(%s, 5000)", (pid,)).fetchone()
             until(partial(is_gone, queue, short))
-        until_prolonged(queue, long)
+        until_heartbeat(queue, long)
         gate.open()
         until(lambda: is_gone(queue, long))
     assert set(begun.values()) == {1}
@@ -163,7 +163,7 @@ def test_a_restart_of_the_server_loses_nothing(
             queue = store.queue("q", visibility_timeout_s=30)
             with running(store, {"q": handle}, concurrency=4, poll_s=600):
                 for mode in ("fast", "immediate"):  # idle
-                    until(lambda: is_looking(store, {"q"}))
+                    until(lambda: is_waiting_for_jobs(store, {"q"}))
                     server.stop(mode)
                     server.start()
                     until(partial(is_gone, queue, enqueue(server)))
@@ -326,8 +326,8 @@ def test_nothing_waits_for_a_check_in(
         FOR EACH ROW EXECUTE FUNCTION hang()""")
     hangs = "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep' AND query ~ 'check_in'"
     queue = pg_store.queue("q", visibility_timeout_s=2)
-    with running(pg_store, {"q": lambda job: until_prolonged(queue, job.id)}, poll_s=600):
-        until(lambda: watcher.execute(hangs).fetchall() and is_looking(pg_store, {"q"}))
+    with running(pg_store, {"q": lambda job: until_heartbeat(queue, job.id)}, poll_s=600):
+        until(lambda: watcher.execute(hangs).fetchall() and is_waiting_for_jobs(pg_store, {"q"}))
         job_id = queue.enqueue(1)
         until(lambda: is_gone(queue, job_id))
     assert watcher.execute(hangs).fetchall() == [(1,)]
@@ -343,7 +343,7 @@ def test_the_grants_of_a_worker_are_enough(
     ends = [None, alkstore.Fail("never"), alkstore.Retry("later", delay_s=600)]
 
     def handle(job: JobHandle) -> None:
-        until_prolonged(queue, job.id)
+        until_heartbeat(queue, job.id)
         if error := ends[job.payload]:
             raise error
 
@@ -419,10 +419,10 @@ def test_it_works_in_another_schema(empty_pg_url: str) -> None:
         queue = store.queue("q", visibility_timeout_s=2)
 
         def handle(job: JobHandle) -> None:
-            until_prolonged(queue, job.id)
+            until_heartbeat(queue, job.id)
 
         with running(store, {"q": handle}, poll_s=600):
-            until(lambda: is_looking(store, {"q"}))
+            until(lambda: is_waiting_for_jobs(store, {"q"}))
             job_id = queue.enqueue(1)
             until(lambda: is_gone(queue, job_id))
 

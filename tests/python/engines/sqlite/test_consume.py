@@ -23,13 +23,13 @@ from alkstore.engines.log_throttle import LogThrottle
 from alkstore.engines.sqlite import notifier as _sqlite_notifier
 from alkstore.engines.sqlite.engine import SqliteSession
 from alkstore.engines.sqlite.notifier import SqliteNotifier
-from alkstore.stop import Wakeup
+from alkstore.engines.wakeup import Wakeup
 from tests.python.helpers.consumers import (
     Consumer,
-    Seen,
+    ConsumerSpy,
     assert_no_flood,
+    notifier_threads,
     until_idle,
-    wakes_threads,
 )
 from tests.python.helpers.waiting import until
 
@@ -103,7 +103,7 @@ class Looks:
 
 
 def test_unrelated_commits_make_no_consumer_look(
-    store: Store, application: Application, seen: Seen, monkeypatch: pytest.MonkeyPatch
+    store: Store, application: Application, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     looks = Looks(monkeypatch)
     store.queue("q").enqueue("delayed", delay_s=1000)
@@ -124,7 +124,7 @@ def test_unrelated_commits_make_no_consumer_look(
 
 
 def test_idle_consumers_write_nothing(
-    store: Store, application: Application, seen: Seen, monkeypatch: pytest.MonkeyPatch
+    store: Store, application: Application, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     looks = Looks(monkeypatch)
     with ExitStack() as stack:
@@ -140,7 +140,7 @@ def test_idle_consumers_write_nothing(
 
 
 def test_check_ins_make_nobody_claim(
-    sqlite_path: Path, store: Store, seen: Seen, monkeypatch: pytest.MonkeyPatch
+    sqlite_path: Path, store: Store, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(maintenance, "_INITIAL_DELAY_S", 0.0)
     monkeypatch.setattr(maintenance, "_CHECK_IN_INTERVAL_S", 0.01)
@@ -206,7 +206,7 @@ def test_unrelated_commits_wake_no_other_process_into_a_write(
 
 
 def test_a_job_is_asked_about_once_and_wakes_one_however_long_its_claim_takes(
-    store: Store, seen: Seen, monkeypatch: pytest.MonkeyPatch
+    store: Store, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     looks = Looks(monkeypatch)
     claim, begun, go_on = calls.claim, [], threading.Event()
@@ -369,7 +369,7 @@ def test_the_watcher_rests_while_all_have_work(monkeypatch: pytest.MonkeyPatch) 
 
     def claim(number: int) -> None:
         Wakeup.wait(watched.wakes._became_idle, 0)
-        watched.subscription.report_claim(work=2 <= number < 5)
+        watched.subscription.report_claim(found_jobs=2 <= number < 5)
 
     monkeypatch.setattr(watched.wakes._became_idle, "wait", rest)
     watched.run(7, claim)
@@ -392,7 +392,7 @@ def test_the_watcher_does_not_rest_while_another_waits(monkeypatch: pytest.Monke
     watched.database.due_s = 0
     monkeypatch.setattr(watched.wakes._became_idle, "wait", watched.clock.sleep)
     with monkeypatched_thread(watched.wakes), watched.wakes.subscribe("p", Wakeup()):
-        watched.run(3, lambda number: watched.subscription.report_claim(work=True))
+        watched.run(3, lambda number: watched.subscription.report_claim(found_jobs=True))
     assert watched.clock.pauses == [0.0005] * 3
 
 
@@ -412,7 +412,7 @@ def test_the_watcher_wakes_when_a_job_is_due(monkeypatch: pytest.MonkeyPatch) ->
     assert watched.database.questions == 2
 
 
-def test_a_watcher_of_long_idleness_costs_little(store: Store, seen: Seen) -> None:
+def test_a_watcher_of_long_idleness_costs_little(store: Store, seen: ConsumerSpy) -> None:
     with Consumer(store.queue("q")), Consumer(store.queue("p")):
         until_idle(seen, "", 2)
 
@@ -427,7 +427,7 @@ def test_a_watcher_of_long_idleness_costs_little(store: Store, seen: Seen) -> No
 
 def test_a_watcher_that_fails_says_so_and_comes_back(
     store: Store,
-    seen: Seen,
+    seen: ConsumerSpy,
     monkeypatch: pytest.MonkeyPatch,
     caplog: pytest.LogCaptureFixture,
 ) -> None:
@@ -455,7 +455,7 @@ def test_a_watcher_that_fails_says_so_and_comes_back(
 # -- what else SQLite has -------------------------------------------------------------------------
 
 
-def test_a_database_in_memory(seen: Seen) -> None:
+def test_a_database_in_memory(seen: ConsumerSpy) -> None:
     with alkstore.open(":memory:") as store, ExitStack() as stack:
         queue = store.queue("q")
         consumers = [
@@ -471,10 +471,12 @@ def test_a_database_in_memory(seen: Seen) -> None:
         until(lambda: sum(len(c.jobs) for c in consumers) == 21)
         until_idle(seen, "", 2)
         store.close()
-    until(lambda: wakes_threads() == [])
+    until(lambda: notifier_threads() == [])
 
 
-def test_a_commit_of_any_client_wakes_it(store: Store, sqlite_path: Path, seen: Seen) -> None:
+def test_a_commit_of_any_client_wakes_it(
+    store: Store, sqlite_path: Path, seen: ConsumerSpy
+) -> None:
     with (
         closing(sqlite3.connect(sqlite_path)) as connection,
         Consumer(store.queue("q")) as consumer,
@@ -486,7 +488,7 @@ def test_a_commit_of_any_client_wakes_it(store: Store, sqlite_path: Path, seen: 
 
 
 def test_a_locked_file_is_waited_for(
-    sqlite_path: Path, seen: Seen, caplog: pytest.LogCaptureFixture
+    sqlite_path: Path, seen: ConsumerSpy, caplog: pytest.LogCaptureFixture
 ) -> None:
     with (
         alkstore.open(sqlite_path, busy_timeout_s=0.05) as store,
@@ -511,7 +513,7 @@ def test_within_a_transaction_of_the_store_it_is_an_error(store: Store) -> None:
 
 
 def test_an_ack_with_the_work_in_a_transaction(
-    store: Store, application: Application, seen: Seen
+    store: Store, application: Application, seen: ConsumerSpy
 ) -> None:
     def work(job: JobHandle) -> None:
         with store.transaction() as tx:

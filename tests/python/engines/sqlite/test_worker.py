@@ -21,10 +21,10 @@ from tests.python.helpers.workers import (
     LONG_S,
     Running,
     is_gone,
-    is_looking,
+    is_waiting_for_jobs,
     record,
     running,
-    until_prolonged,
+    until_heartbeat,
     warnings,
 )
 
@@ -111,12 +111,12 @@ def test_it_works_in_memory() -> None:
 
         def handle(job: JobHandle) -> None:
             if job.payload == "long":
-                until_prolonged(queue, job.id)
+                until_heartbeat(queue, job.id)
             with store.transaction() as tx:
                 assert job.ack(tx=tx)
 
         with running(store, {"q": handle}, concurrency=2, poll_s=600):
-            until(lambda: is_looking(store, {"q"}))
+            until(lambda: is_waiting_for_jobs(store, {"q"}))
             jobs = queue.enqueue_batch(["long", *["short"] * 20])
             until(lambda: is_gone(queue, *jobs))
 

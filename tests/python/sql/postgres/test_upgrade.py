@@ -369,7 +369,9 @@ def test_nothing_is_locked_where_there_is_nothing_to_do(pg_url: str) -> None:
         assert locks.fetchall() == []
 
 
-@pytest.mark.parametrize("part", ["-- The one clock.", "-- cancel:", "-- An upgrade ends:"])
+@pytest.mark.parametrize(
+    "part", ["-- _now returns", "-- cancel deletes", "-- The last step of an upgrade"]
+)
 def test_killed_in_the_middle(old_url: str, old: Connection, part: str) -> None:
     """The old version works on, and can be upgraded."""
     text = installer("postgres")

@@ -1,6 +1,6 @@
 """Smoke test that makes every public call of the Python package once and checks the result.
 
-    python tests/releases/story.py URL
+    python tests/releases/public_calls.py URL
 
 test_releases.py runs this script against the current schema, with the current package and with each
 earlier release. Calls are skipped for releases that predate them.
