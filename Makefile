@@ -111,7 +111,7 @@ test-python: venv
 	$(PYTEST)
 
 # These slow tests are about processes, signals and the Python loops. They run in `make test`, but are
-# not repeated for other PostgreSQL versions or through the router.
+# not repeated for other PostgreSQL versions.
 RUN_ONCE := $(addprefix --ignore=tests/python/,$(filter worker/% %/test_scheduler.py,$(SLOW_TESTS)))
 
 # The tests that depend on the server's version.

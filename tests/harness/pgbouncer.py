@@ -1,8 +1,8 @@
 """A context manager that runs a temporary PgBouncer in front of a PostgreSQL server.
 
 The pool uses its server connections round-robin, so a test fails promptly if a client relies on
-session state or leaks it to another client. With `round_robin=False`, the pool reuses the most recently
-used connection.
+session state or leaks it to another client. With `round_robin=False`, the pool reuses the
+most recently used connection.
 """
 
 from __future__ import annotations
