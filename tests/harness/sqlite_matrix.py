@@ -44,9 +44,11 @@ FLOOR = "pysqlite-binary==0.5.1.3380300"
 BELOW_FLOOR = "pyproj==3.4.0"
 
 FILE = ("--file", "--pragma=synchronous=OFF")
+UPGRADES = [(f"upgraded from {release}", (f"--from={release}",)) for release in releases()]
 QUICK_CONFIGURATIONS = {
     "memory": (),
-    **{f"upgraded from {release}": (f"--from={release}",) for release in releases()},
+    # The oldest and the newest release. test_upgrade.py checks the upgrade from every release.
+    **dict([UPGRADES[0], UPGRADES[-1]]),
     "WAL, recursive triggers, foreign keys": (
         *FILE,
         "--pragma=journal_mode=WAL",
@@ -64,6 +66,7 @@ QUICK_CONFIGURATIONS = {
     ),
 }
 CONFIGURATIONS = QUICK_CONFIGURATIONS | {
+    **dict(UPGRADES),
     "WAL, pages of 65536, secure delete, foreign keys": (
         *FILE,
         "--pragma=page_size=65536",
@@ -209,7 +212,7 @@ except alkstore.Unavailable as error:
 
 TOO_OLD_ERRORS = """\
 JSON path error near 'alkstore needs SQLite 3.38 or later; this is SQLite 3.35.5'
-SQLite 3.38 or later is needed, this is 3.35.5
+SQLite 3.38 or later is required, but this Python uses 3.35.5
 """
 
 

@@ -1,6 +1,6 @@
 -- Lists the objects of this version that are missing from the database. alkstore_doctor and core/upgraded.sql read this view.
 -- Because the view itself may be missing, the Python package extracts the query from this file by regular expression
--- (engines/sqlite/objects.py). `make lint` compares the list with a new installation.
+-- (engines/sqlite/inspection.py). `make lint` compares the list with a new installation.
 CREATE VIEW IF NOT EXISTS __alkstore_missing(kind, name) AS
 SELECT kind.key, name.value
 FROM json_each('{
