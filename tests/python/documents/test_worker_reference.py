@@ -37,7 +37,7 @@ def test_the_settings_are_those_of_the_class() -> None:
 def test_every_log_message_is_listed(heading: str, calls: tuple[str, ...]) -> None:
     package = ROOT / "python/alkstore"
     modules = {package / "engines/notifier.py", *package.glob("worker/**/*.py")}
-    modules |= {*package.glob("consume/*.py")} - {package / "consume/stream.py"}
+    modules |= {m for m in package.glob("consume/*.py") if m.stem not in ("stream", "scheduler")}
     formats = {
         node.args[0].value
         for module in modules

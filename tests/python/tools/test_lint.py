@@ -293,7 +293,7 @@ def test_imports_go_one_way(tmp_path: Path) -> None:
         "new.py": "",
     }
     for name, text in files.items():
-        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
     graph = layers.imports(tmp_path)
     assert list(layers.check(graph)) == [
