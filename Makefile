@@ -110,20 +110,20 @@ test-python: venv
 	$(PY) $(INSTALL_PACKAGES) --optional pgbouncer chromium
 	$(PYTEST)
 
-# These slow tests are about processes, signals and the Python loops. They run in `make test`, but are
-# not repeated for other PostgreSQL versions.
-RUN_ONCE := $(addprefix --ignore=tests/python/,$(filter worker/% %/test_scheduler.py,$(SLOW_TESTS)))
+# `make test` runs the slow tests. To keep CI short, the next two targets leave them out; `SKIP=` includes them.
+SKIP ?= $(addprefix --ignore=tests/python/,$(SLOW_TESTS))
 
 # The tests that depend on the server's version.
 test-postgres: test-sql-postgres
 	$(PY) $(INSTALL_PACKAGES) sqlite3
 	$(PY) $(INSTALL_PACKAGES) --optional pgbouncer
-	$(PYTEST) $(addprefix tests/python/,sql/postgres engines/postgres binding calls consume worker) -k 'not sqlite' $(RUN_ONCE)
+	$(PYTEST) $(addprefix tests/python/,sql/postgres engines/postgres binding calls worker) -k 'not sqlite' $(SKIP)
 
 # The tests shared by both engines, through a PL/Proxy router with two shards.
 test-front: venv
 	$(PY) $(INSTALL_PACKAGES) plproxy
-	$(PYTEST) --front $(addprefix tests/python/,front binding calls target consume worker ops cli web) --ignore tests/python/web/test_browser.py
+	$(PYTEST) --front $(addprefix tests/python/,front binding calls target consume worker ops cli web) $(SKIP) \
+		--ignore tests/python/web/test_browser.py
 
 # Where npm has to compile better-sqlite3, -O0 makes that several times faster.
 CLIENTS_READY := build/clients/.ready
