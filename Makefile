@@ -110,16 +110,19 @@ test-python: venv
 	$(PY) $(INSTALL_PACKAGES) --optional pgbouncer chromium
 	$(PYTEST)
 
-# `make test` runs the slow tests. To keep CI short, the next two targets leave them out; `SKIP=` includes them.
-SKIP ?= $(addprefix --ignore=tests/python/,$(SLOW_TESTS))
+# The tests that depend on the server's version, and those that make each of the binding's calls.
+POSTGRES_TESTS := sql/postgres engines/postgres worker/test_worker.py \
+	$(patsubst %,binding/test_%.py,queue dead_jobs keys outbox schedules streams errors missing_objects)
 
-# The tests that depend on the server's version.
 test-postgres: test-sql-postgres
 	$(PY) $(INSTALL_PACKAGES) sqlite3
 	$(PY) $(INSTALL_PACKAGES) --optional pgbouncer
-	$(PYTEST) $(addprefix tests/python/,sql/postgres engines/postgres binding calls worker) -k 'not sqlite' $(SKIP)
+	$(PYTEST) $(addprefix tests/python/,$(POSTGRES_TESTS)) -k 'not sqlite'
 
-# The tests shared by both engines, through a PL/Proxy router with two shards.
+# The tests shared by both engines, through a PL/Proxy router with two shards. `make test` runs the
+# slow ones, so they are left out here to keep CI short; `SKIP=` includes them.
+SKIP ?= $(addprefix --ignore=tests/python/,$(SLOW_TESTS))
+
 test-front: venv
 	$(PY) $(INSTALL_PACKAGES) plproxy
 	$(PYTEST) --front $(addprefix tests/python/,front binding calls target consume worker ops cli web) $(SKIP) \
