@@ -70,7 +70,7 @@ def test_a_command_mends_it(command: Command, clock: Clock, store: Store, target
         ("overdue schedule", "digest"),
     }
     for trouble, remedy in found.items():
-        if trouble in remedies():  # one worker mends two of them
+        if trouble in remedies():  # starting a worker fixes two findings
             with typed(target, remedy):
                 until(lambda trouble=trouble: trouble not in remedies())
     assert remedies() == {}
