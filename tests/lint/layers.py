@@ -16,7 +16,7 @@ PACKAGE = Path(__file__).resolve().parents[2] / "python/alkstore"
 # from those below it. docs/development.md shows the same table.
 LAYERS = {
     "integrations": "cli web ops django alembic testing pytest_plugin sqlite_utils_plugin "
-    "sqlite_utils_commands __main__",
+    "sqlite_utils_commands tasks runner __main__",
     "exports": "__init__",
     "runtime": "worker",
     "binding": "store awaited queue queue_base outbox stream schedules messages types",
