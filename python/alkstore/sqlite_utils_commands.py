@@ -11,12 +11,12 @@ from typing import Any
 import click
 import sqlite_utils
 
-from .cli.durations import duration
 from .cli.json_lines import enqueue_lines
 from .cli.payloads import read_payload
 from .cli.timestamps import timestamp
 from .engines.installers import SCHEMA_VERSION
 from .errors import AlkstoreError
+from .ops.durations import duration
 from .store import open as open_store
 from .store import run_installer
 

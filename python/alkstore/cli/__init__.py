@@ -6,7 +6,6 @@ shared_arguments  declaring subcommands and their common arguments
 database          opening the database that --url names
 queue_names       the QUEUE and --outbox arguments
 typos             warnings about misspelled queue and stream names
-durations         parsing DURATION arguments
 timestamps        parsing TIME arguments
 payloads          reading one payload
 json_lines        reading many payloads with --lines

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Sequence
 from textwrap import fill
 from typing import Any, TypeAlias
 
-from .durations import DURATION_HELP, duration
+from ..ops.durations import DURATION_HELP, duration
 from .timestamps import TIME_HELP, timestamp
 
 Subparsers: TypeAlias = "argparse._SubParsersAction[argparse.ArgumentParser]"

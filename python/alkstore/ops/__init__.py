@@ -8,4 +8,5 @@ id_spool     a list of job IDs that spills to disk
 metrics      Prometheus metrics
 cache        sharing a query's result between concurrent requests
 formatting   tables, times, JSON and escaping
+durations    parsing DURATION arguments, which the runner shares too
 """

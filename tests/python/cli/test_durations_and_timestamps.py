@@ -12,8 +12,8 @@ from itertools import groupby
 
 import pytest
 
-from alkstore.cli.durations import duration
 from alkstore.cli.timestamps import timestamp
+from alkstore.ops.durations import duration
 
 ROUNDS = 2000
 NOISE = "0123456789" * 2 + "-+:., TZWmshdMe_/\r\u2212\u0663"

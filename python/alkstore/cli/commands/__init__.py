@@ -7,7 +7,7 @@ Most modules are named after their command. These hold several, or have a longer
     list_jobs       jobs, dead
     pause_resume    pause, resume
     revive_discard  revive, discard
-    schedules       schedule, unschedule, schedules
+    schedules       schedule, unschedule, schedules, run-schedules
     streams         streams, tail, publish, trim
 """
 
@@ -23,7 +23,6 @@ from . import (
     move,
     pause_resume,
     revive_discard,
-    run_schedules,
     schedules,
     sql,
     stats,
@@ -38,7 +37,6 @@ from . import (
 COMMAND_MODULES = (
     sql,
     install,
-    run_schedules,
     work,
     doctor,
     stats,

@@ -7,9 +7,9 @@ import logging
 from collections.abc import Iterable
 
 from ...errors import LeadershipLost
+from ...ops.durations import duration
 from ...stop import StopToken
 from ..database import open_store
-from ..durations import duration
 from ..shared_arguments import Subparsers, add_command, add_target
 
 

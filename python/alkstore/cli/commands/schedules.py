@@ -1,10 +1,13 @@
-"""The `schedule`, `unschedule` and `schedules` commands, which manage periodic jobs."""
+"""The commands for periodic jobs: `schedule`, `unschedule`, `schedules` and `run-schedules`."""
 
 from __future__ import annotations
 
 import argparse
+import logging
 from collections.abc import Iterable
 
+from ...errors import LeadershipLost
+from ...ops.durations import duration
 from ...ops.formatting import (
     Column,
     decode_escapes,
@@ -14,6 +17,7 @@ from ...ops.formatting import (
     relative_time,
     truncate,
 )
+from ...stop import StopToken
 from ..database import open_store, open_views
 from ..errors import NotFoundError
 from ..listing import format_listing
@@ -23,6 +27,7 @@ from ..shared_arguments import (
     add_command,
     add_json,
     add_payload_and_options,
+    add_target,
     add_url,
     job_options,
 )
@@ -84,6 +89,25 @@ def register(commands: Subparsers) -> None:
     add_json(command, "one line per schedule")
     add_url(command)
 
+    command = add_command(
+        commands,
+        "run-schedules",
+        _run_schedules,
+        "run the scheduler, which enqueues periodic jobs",
+        ["alkstore run-schedules app.db", "alkstore run-schedules --ttl-s 10"],
+        grant="scheduler",
+        details="It runs until SIGTERM or SIGINT. If you run several schedulers, one is the "
+        "leader and the others stand by.",
+    )
+    add_target(command)
+    command.add_argument(
+        "--ttl-s",
+        type=duration,
+        default=30,
+        metavar="DURATION",
+        help="time until another scheduler takes over from a crashed leader (default: 30s)",
+    )
+
 
 def _schedule(options: argparse.Namespace) -> Iterable[str]:
     with open_store(options) as store:
@@ -122,3 +146,15 @@ def _schedules(options: argparse.Namespace) -> Iterable[str]:
             decode_escapes(schedule["payload"]),
         ],
     )
+
+
+def _run_schedules(options: argparse.Namespace) -> Iterable[str]:
+    with open_store(options) as store:
+        logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
+        stop = StopToken.on_signals()
+        while not stop.is_set():
+            try:
+                store.run_schedules(stop, ttl_s=options.ttl_s)
+            except LeadershipLost as error:
+                logging.warning("%s", error)
+    return []

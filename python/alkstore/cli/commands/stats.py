@@ -12,6 +12,7 @@ from shutil import get_terminal_size
 from textwrap import wrap
 
 from ...errors import Busy, Unavailable
+from ...ops.durations import duration
 from ...ops.formatting import (
     Column,
     format_iso,
@@ -24,7 +25,6 @@ from ...ops.formatting import (
 )
 from ...ops.views import COUNTS, Row
 from ..database import open_views
-from ..durations import duration
 from ..queue_names import queue_as_arguments
 from ..shared_arguments import Subparsers, add_command, add_json, add_url
 

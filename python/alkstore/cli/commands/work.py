@@ -9,10 +9,10 @@ import sys
 from collections.abc import Iterable
 from types import FrameType
 
+from ...ops.durations import duration
 from ...stop import StopToken
 from ...worker.worker import Worker
 from ..database import open_store
-from ..durations import duration
 from ..queue_names import queue_kind, queue_or_outbox
 from ..shared_arguments import Subparsers, add_command, add_queue, add_url
 from ..shell_handler import ShellHandler
