@@ -19,7 +19,8 @@ CREATE TYPE alkstore.claimed_job AS (
 	expires_at timestamp with time zone,
 	created_at timestamp with time zone,
 	alone boolean,
-	serial_key text
+	serial_key text,
+	counted_attempt bigint
 );
 
 COMMENT ON TYPE alkstore.claimed_job IS 'A claimed job, as returned by `claim` and `outbox_claim`.
@@ -31,7 +32,9 @@ COMMENT ON TYPE alkstore.claimed_job IS 'A claimed job, as returned by `claim` a
   expires.
 - `created_at`, `run_at`, `expires_at`: when the job was enqueued, became due and expires (NULL if it does not).
 - `alone`: true if an earlier lease on the job expired and this is its last attempt. The job may be crashing its
-  workers, so the worker should run no other job at the same time.';
+  workers, so the worker should run no other job at the same time.
+- `counted_attempt`: the attempt number that `max_attempts` limits, as in "attempt 2 of 3". Unlike `attempt`, it does
+  not include released claims, and it starts at 1 again after a revive.';
 
 CREATE TYPE alkstore.fired_schedule AS (
 	name text,
@@ -671,7 +674,8 @@ BEGIN
   WHERE j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment)
   RETURNING
     j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
-    j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key;
+    j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key,
+    j.attempts - j.released;
   IF NOT FOUND THEN  -- every picked job has expired in the meantime, so start over
     RETURN QUERY SELECT * FROM alkstore._claim(queue, worker_id, n);
   END IF;
@@ -3272,7 +3276,7 @@ Example:
 CREATE FUNCTION alkstore.version() RETURNS text
     LANGUAGE sql IMMUTABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
-    AS $$ SELECT '0.6.0' $$;
+    AS $$ SELECT '0.7.0' $$;
 
 COMMENT ON FUNCTION alkstore.version() IS 'Returns the version of the installed alkstore schema, as text.
 
@@ -3448,7 +3452,7 @@ CREATE VIEW alkstore._doctor_objects AS
            FROM found) e
   GROUP BY kind;
 
-COMMENT ON VIEW alkstore._doctor_objects IS '0.6.0';
+COMMENT ON VIEW alkstore._doctor_objects IS '0.7.0';
 
 CREATE TABLE alkstore._event (
     batch_id bigint NOT NULL,

@@ -443,7 +443,7 @@ SELECT
   j.id AS job_id, j.queue, coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS payload,
   j.attempts AS attempt, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at, j.run_at, j.expires_at,
   j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts AS alone,
-  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key
+  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, j.attempts - j.released AS counted_attempt
 FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id
 ORDER BY c.position;
 
@@ -452,7 +452,7 @@ SELECT
   j.id AS job_id, j.queue, j.payload,
   j.attempts AS attempt, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at, j.run_at, j.expires_at,
   j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts AS alone,
-  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key
+  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, j.attempts - j.released AS counted_attempt
 FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id
 ORDER BY c.position;
 
@@ -460,7 +460,8 @@ CREATE VIEW alkstore_claimed_json(jobs) AS
 SELECT json_group_array(json_object(
   'job_id', job_id, 'queue', queue, 'payload', payload, 'attempt', attempt, 'claim_expires_at', claim_expires_at,
   'priority', priority, 'max_attempts', max_attempts, 'worker_id', worker_id, 'claimed_at', claimed_at, 'run_at', run_at,
-  'expires_at', expires_at, 'created_at', created_at, 'alone', alone, 'serial_key', serial_key))
+  'expires_at', expires_at, 'created_at', created_at, 'alone', alone, 'serial_key', serial_key,
+  'counted_attempt', counted_attempt))
 FROM (SELECT * FROM alkstore_claimed LIMIT -1)
 WHERE length(CAST(payload AS BLOB)) <= 499000000
   OR 2 * length(CAST(payload AS BLOB)) - length(CAST(
@@ -1655,4 +1656,4 @@ FROM (
   FROM found f, __alkstore_clock c)
 ORDER BY finding NOT IN ('missing objects', 'wrong clock'), instr('critical warning notice', severity), finding, subject;
 
-CREATE VIEW alkstore_version(version) AS SELECT '0.6.0';
+CREATE VIEW alkstore_version(version) AS SELECT '0.7.0';

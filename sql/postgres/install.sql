@@ -51,6 +51,7 @@ SET LOCAL client_min_messages = warning;
 \ir upgrades/0.2.0.sql
 \ir upgrades/0.3.0.sql
 \ir upgrades/0.5.0.sql
+\ir upgrades/0.7.0.sql
 
 -- Shared helpers: the clock, argument validation, wake-up notifications
 \ir core/clock.sql

@@ -18,7 +18,7 @@ from tests.model.job import CONDITIONS
 CLAIM_COLUMNS = [
     "job_id", "queue", "payload", "attempt", "claim_expires_at", "priority", "max_attempts",
     "worker_id", "claimed_at", "run_at", "expires_at", "created_at", "alone",
-    "serial_key",
+    "serial_key", "counted_attempt",
 ]  # fmt: skip
 JOB_COLUMNS = [
     "job_id", "queue", "state", "payload", "priority", "attempts", "max_attempts",

@@ -36,6 +36,7 @@ CLAIM_COLUMNS = (
     *_SHARED_COLUMNS,
     "alone",
     "serial_key",
+    "counted_attempt",
 )
 JOB_COLUMNS = (
     *("job_id", "queue", "payload", "priority", "attempts", *_SHARED_COLUMNS),

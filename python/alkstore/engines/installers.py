@@ -17,8 +17,8 @@ SCHEMA_VERSION: str = re.findall(
     r"SELECT '([^']+)'", (_SQL / "postgres/core/version.sql").read_text(encoding="utf-8")
 )[0]
 
-#: The oldest schema that has every call that this package uses.
-OLDEST_SCHEMA = "0.5.0"
+#: The oldest schema that has every call and column that this package uses.
+OLDEST_SCHEMA = "0.7.0"
 
 # All earlier releases. PostgreSQL needs an extension upgrade script named after each.
 _EARLIER_RELEASES = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.4.1", "0.5.0", "0.6.0"]

@@ -43,7 +43,8 @@ BEGIN
     expires_at       timestamptz,
     created_at       timestamptz,
     alone            boolean,
-    serial_key       text
+    serial_key       text,
+    counted_attempt  bigint
   );
 EXCEPTION WHEN duplicate_object THEN  -- in an upgrade the type exists, and the upgrade step adds new fields
 END $$;
@@ -57,7 +58,9 @@ COMMENT ON TYPE alkstore.claimed_job IS
   expires.
 - `created_at`, `run_at`, `expires_at`: when the job was enqueued, became due and expires (NULL if it does not).
 - `alone`: true if an earlier lease on the job expired and this is its last attempt. The job may be crashing its
-  workers, so the worker should run no other job at the same time.';
+  workers, so the worker should run no other job at the same time.
+- `counted_attempt`: the attempt number that `max_attempts` limits, as in "attempt 2 of 3". Unlike `attempt`, it does
+  not include released claims, and it starts at 1 again after a revive.';
 
 -- The current code does not call _alone or _pick. A claim that is blocked during an upgrade from a release before 0.4.0 resumes
 -- with its old function body, which calls them.
@@ -139,7 +142,8 @@ BEGIN
   WHERE j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment)
   RETURNING
     j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
-    j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key;
+    j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key,
+    j.attempts - j.released;
   IF NOT FOUND THEN  -- every picked job has expired in the meantime, so start over
     RETURN QUERY SELECT * FROM alkstore._claim(queue, worker_id, n);
   END IF;

@@ -43,6 +43,8 @@ CREATE TABLE IF NOT EXISTS __alkstore_claimed (
 -- - `created_at`, `run_at`, `expires_at`: when the job was enqueued, became due and expires (NULL if it does not).
 -- - `alone`: 1 if an earlier lease on the job expired and this is its last attempt. The job may be crashing its workers,
 --   so the worker should run no other job at the same time.
+-- - `counted_attempt`: the attempt number that `max_attempts` limits, as in "attempt 2 of 3". Unlike `attempt`, it does
+--   not include released claims, and it starts at 1 again after a revive.
 --
 -- Example:
 --   SELECT job_id, attempt, payload FROM alkstore_claimed;
@@ -51,7 +53,7 @@ SELECT
   j.id AS job_id, j.queue, coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS payload,
   j.attempts AS attempt, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at, j.run_at, j.expires_at,
   j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts AS alone,
-  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key
+  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, j.attempts - j.released AS counted_attempt
 FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id
 ORDER BY c.position;
 
@@ -66,7 +68,7 @@ SELECT
   j.id AS job_id, j.queue, j.payload,
   j.attempts AS attempt, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at, j.run_at, j.expires_at,
   j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts AS alone,
-  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key
+  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, j.attempts - j.released AS counted_attempt
 FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id
 ORDER BY c.position;
 
@@ -88,7 +90,8 @@ CREATE VIEW IF NOT EXISTS alkstore_claimed_json(jobs) AS
 SELECT json_group_array(json_object(
   'job_id', job_id, 'queue', queue, 'payload', payload, 'attempt', attempt, 'claim_expires_at', claim_expires_at,
   'priority', priority, 'max_attempts', max_attempts, 'worker_id', worker_id, 'claimed_at', claimed_at, 'run_at', run_at,
-  'expires_at', expires_at, 'created_at', created_at, 'alone', alone, 'serial_key', serial_key))
+  'expires_at', expires_at, 'created_at', created_at, 'alone', alone, 'serial_key', serial_key,
+  'counted_attempt', counted_attempt))
 FROM (SELECT * FROM alkstore_claimed LIMIT -1)
 WHERE length(CAST(payload AS BLOB)) <= 499000000
   OR 2 * length(CAST(payload AS BLOB)) - length(CAST(

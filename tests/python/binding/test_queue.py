@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import sqlite3
 from contextlib import closing
 from dataclasses import FrozenInstanceError, fields
@@ -121,6 +122,19 @@ def test_a_batch_gives_ids_in_the_order_of_its_payloads(queue: Queue) -> None:
 
 
 # -- claim ----------------------------------------------------------------------------------------
+
+
+def test_counted_attempt_leaves_out_released_claims(queue):
+    queue.enqueue(1)
+    queue.claim_one("w").release()
+    job = queue.claim_one("w")
+    assert (job.attempt, job.counted_attempt) == (2, 1)
+    job.retry(delay_s=0)
+    job = queue.claim_one("w")
+    assert (job.attempt, job.counted_attempt) == (3, 2)
+
+    shared = {field.name: getattr(job, field.name) for field in dataclasses.fields(Job)}
+    assert JobHandle(**shared, _store=queue._store).counted_attempt == 3
 
 
 def test_a_claim_gives_a_handle_with_the_columns_of_the_job(queue: Queue, clock: Clock) -> None:

@@ -76,7 +76,7 @@ class Scenario:
             "priority": options["priority"] or 0, "max_attempts": options["max_attempts"],
             "worker_id": "w", "claimed_at": int(self.now), "run_at": job["created_at"],
             "expires_at": None, "created_at": job["created_at"], "alone": False,
-            "serial_key": options.get("serial_key"),
+            "serial_key": options.get("serial_key"), "counted_attempt": attempt,
         }  # fmt: skip
         return [(row | changes)[column] for column in CLAIM_COLUMNS]
 

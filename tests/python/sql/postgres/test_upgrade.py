@@ -406,6 +406,29 @@ def test_a_long_transaction_in_the_way(old_url: str, old: Connection, held: str)
         assert upgrade.result() == [upgraded()]
 
 
+@pytest.mark.parametrize("call", ["claim('q', 'w')", "outbox_claim('box', 'w')"])
+def test_a_claim_that_waits_for_the_upgrade_returns_its_job(empty_pg_url, call):
+    """It resumes in the old function, although the result type has gained a column."""
+    install_release("0.6.0", empty_pg_url)
+    claim = f"SELECT payload::text, attempt FROM alkstore.{call}".encode()
+    with (
+        ThreadPoolExecutor(1) as pool,
+        psycopg.connect(empty_pg_url, autocommit=True, prepare_threshold=0) as worker,
+        psycopg.connect(empty_pg_url) as upgrade,
+    ):
+        worker.execute(
+            "SELECT alkstore.enqueue('q', n::text), alkstore.outbox_enqueue('box', n::text)"
+            " FROM generate_series(1, 3) n"
+        )
+        assert worker.execute(claim).fetchall() == [("1", 1)]
+        upgrade.execute(installer("postgres").encode())
+        blocked = pool.submit(worker.execute, claim)
+        until(lambda: upgrade.execute(f"SELECT count(*) {WAITING}").fetchall() == [(1,)])
+        upgrade.commit()
+        assert blocked.result().fetchall() == [("2", 1)]
+        assert worker.execute(claim).fetchall() == [("3", 1)]
+
+
 def test_it_sees_all_jobs(old_url: str, old: Connection) -> None:
     """Also those that are committed while it waits; where it could not, it refuses."""
     name = sql.Identifier(old.info.dbname)

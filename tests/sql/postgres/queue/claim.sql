@@ -1,6 +1,6 @@
 -- claim
 BEGIN;
-SELECT plan(56);
+SELECT plan(60);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_answers.sql
@@ -298,10 +298,11 @@ SELECT is(
 SELECT is(
   pg_temp.lines($$
     SELECT attname, format_type(atttypid, NULL) FROM pg_attribute
-    WHERE attrelid = 'alkstore.claimed_job'::regclass AND attnum BETWEEN 1 AND 13 ORDER BY attnum $$),
+    WHERE attrelid = 'alkstore.claimed_job'::regclass AND attnum > 0 ORDER BY attnum $$),
   ARRAY['job_id|bigint', 'queue|text', 'payload|json', 'attempt|bigint', 'claim_expires_at|timestamp with time zone', 'priority|bigint',
     'max_attempts|bigint', 'worker_id|text', 'claimed_at|timestamp with time zone', 'run_at|timestamp with time zone',
-    'expires_at|timestamp with time zone', 'created_at|timestamp with time zone', 'alone|boolean'],
+    'expires_at|timestamp with time zone', 'created_at|timestamp with time zone', 'alone|boolean', 'serial_key|text',
+    'counted_attempt|bigint'],
   '[claim-stamps] the columns of a claim');
 
 SELECT pg_temp.fresh();
@@ -309,7 +310,7 @@ SELECT alkstore.enqueue('q', '{"a": 1}', delay_s => 5, priority => 2, expires_s 
 SELECT pg_temp.advance(10);
 SELECT is(
   pg_temp.lines($$ SELECT * FROM alkstore.claim('q', 'w') $$),
-  ARRAY['1|q|{"a": 1}|1|1000000070|2|4|w|1000000010|1000000005|1000000900|1000000000|false|NULL'],
+  ARRAY['1|q|{"a": 1}|1|1000000070|2|4|w|1000000010|1000000005|1000000900|1000000000|false|NULL|1'],
   '[claim-stamps] a claim returns the job as claimed');
 SELECT is(
   pg_temp.lines('SELECT state, attempts, worker_id, claimed_at, claim_expires_at, released FROM alkstore.jobs'),
@@ -333,6 +334,45 @@ SELECT is(
   || pg_temp.lines($$ SELECT alkstore.ack('q', 1, 2147483648) $$),
   ARRAY['2147483647', 'true', '2147483648', 'true'],
   '[claim-stamps] attempt numbers go on past 2^31');
+
+-- [counted-attempt]
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '1', visibility_timeout_s => 60);
+SELECT is(
+  pg_temp.lines($$ SELECT attempt, counted_attempt FROM alkstore.claim('q', 'w') $$)
+  || pg_temp.lines($$ SELECT alkstore.release('q', 1, 1) $$)
+  || pg_temp.lines($$ SELECT attempt, counted_attempt FROM alkstore.claim('q', 'w') $$),
+  ARRAY['1|1', 'true', '2|1'],
+  '[counted-attempt] a released claim is not counted');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '1', visibility_timeout_s => 60);
+SELECT alkstore.claim('q', 'w');
+SELECT alkstore.release('q', 1, 1);
+SELECT alkstore.claim('q', 'w');
+SELECT pg_temp.advance(61);
+SELECT is(
+  pg_temp.lines($$ SELECT attempt, counted_attempt FROM alkstore.claim('q', 'w') $$)
+  || pg_temp.lines($$ SELECT alkstore.retry('q', 1, 3, delay_s => 0) $$)
+  || pg_temp.lines($$ SELECT attempt, counted_attempt, max_attempts FROM alkstore.claim('q', 'w') $$),
+  ARRAY['3|2', 'true', '4|3|3'],
+  '[counted-attempt] a lapse and a retry are counted, up to max_attempts');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '1');
+SELECT alkstore.claim('q', 'w');
+SELECT alkstore.fail('q', 1, 1);
+SELECT alkstore.revive('q', 1);
+SELECT is(
+  pg_temp.lines($$ SELECT attempt, counted_attempt FROM alkstore.claim('q', 'w') $$), ARRAY['2|1'],
+  '[counted-attempt] the count starts again after a revive');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.outbox_enqueue('mail', '1');
+SELECT alkstore.release(queue, job_id, attempt) FROM alkstore.outbox_claim('mail', 'w');
+SELECT is(
+  pg_temp.lines($$ SELECT attempt, counted_attempt FROM alkstore.outbox_claim('mail', 'w') $$), ARRAY['2|1'],
+  '[counted-attempt] an outbox claim has the column too');
 
 -- [reclaim]
 SELECT pg_temp.fresh();

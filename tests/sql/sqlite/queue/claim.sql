@@ -380,20 +380,20 @@ SELECT * FROM alkstore_claimed;
 
 -- [claim-stamps] the columns of a claim
 SELECT group_concat(name, ' ') FROM pragma_table_info('alkstore_claimed');
---> job_id queue payload attempt claim_expires_at priority max_attempts worker_id claimed_at run_at expires_at created_at alone serial_key
+--> job_id queue payload attempt claim_expires_at priority max_attempts worker_id claimed_at run_at expires_at created_at alone serial_key counted_attempt
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 SELECT group_concat(job.key, ' ') FROM alkstore_claimed_json, json_each(jobs) jobs, json_each(jobs.value) job;
---> job_id queue payload attempt claim_expires_at priority max_attempts worker_id claimed_at run_at expires_at created_at alone serial_key
+--> job_id queue payload attempt claim_expires_at priority max_attempts worker_id claimed_at run_at expires_at created_at alone serial_key counted_attempt
 
 -- [claim-stamps] a claim returns the job as claimed
 INSERT INTO alkstore_enqueue(queue, payload, delay_s, priority, expires_s, max_attempts, visibility_timeout_s)
 VALUES ('q', '{"a": 1}', 5, 2, 900, 4, 60);
 UPDATE test_clock SET now = now + 10;
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w') RETURNING (SELECT jobs FROM alkstore_claimed_json);
---> [{"job_id":1,"queue":"q","payload":"{\"a\": 1}","attempt":1,"claim_expires_at":1000000070,"priority":2,"max_attempts":4,"worker_id":"w","claimed_at":1000000010,"run_at":1000000005,"expires_at":1000000900,"created_at":1000000000,"alone":0,"serial_key":null}]
+--> [{"job_id":1,"queue":"q","payload":"{\"a\": 1}","attempt":1,"claim_expires_at":1000000070,"priority":2,"max_attempts":4,"worker_id":"w","claimed_at":1000000010,"run_at":1000000005,"expires_at":1000000900,"created_at":1000000000,"alone":0,"serial_key":null,"counted_attempt":1}]
 SELECT * FROM alkstore_claimed;
---> 1|q|{"a": 1}|1|1000000070|2|4|w|1000000010|1000000005|1000000900|1000000000|0|NULL
+--> 1|q|{"a": 1}|1|1000000070|2|4|w|1000000010|1000000005|1000000900|1000000000|0|NULL|1
 
 -- [claim-stamps] the job is processing, its attempt counted
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 60);
@@ -422,6 +422,51 @@ SELECT attempt FROM alkstore_claimed;
 --> 2147483648
 INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q', 1, 2147483648) RETURNING job_id;
 --> 1
+
+-- [counted-attempt] a released claim is not counted
+INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 60);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
+SELECT attempt, counted_attempt FROM alkstore_claimed;
+--> 1|1
+INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('q', 1, 1);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
+SELECT attempt, counted_attempt FROM alkstore_claimed;
+--> 2|1
+SELECT attempt, counted_attempt FROM alkstore_claimed_brief;
+--> 2|1
+SELECT jobs ->> '$[0].attempt', jobs ->> '$[0].counted_attempt' FROM alkstore_claimed_json;
+--> 2|1
+
+-- [counted-attempt] a lapse and a retry are counted, up to max_attempts
+INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 60);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
+INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('q', 1, 1);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
+UPDATE test_clock SET now = now + 61;
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
+SELECT attempt, counted_attempt FROM alkstore_claimed;
+--> 3|2
+INSERT INTO alkstore_retry(queue, job_id, attempt, delay_s) VALUES ('q', 1, 3, 0);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
+SELECT attempt, counted_attempt, max_attempts FROM alkstore_claimed;
+--> 4|3|3
+
+-- [counted-attempt] the count starts again after a revive
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('q', 1, 1);
+INSERT INTO alkstore_revive(queue, job_id) VALUES ('q', 1);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
+SELECT attempt, counted_attempt FROM alkstore_claimed;
+--> 2|1
+
+-- [counted-attempt] an outbox claim has the column too
+INSERT INTO alkstore_enqueue(outbox, payload) VALUES ('mail', '1');
+INSERT INTO alkstore_claim(outbox, worker_id) VALUES ('mail', 'w');
+INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('__alkstore_outbox_mail', 1, 1);
+INSERT INTO alkstore_claim(outbox, worker_id) VALUES ('mail', 'w');
+SELECT attempt, counted_attempt FROM alkstore_claimed;
+--> 2|1
 
 -- [reclaim] a lapse changes nothing
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 60);
