@@ -52,6 +52,13 @@ class LeadershipLost(AlkstoreError):
     """Another scheduler became the leader while `Store.run_schedules()` was leading."""
 
 
+class WorkerStalled(AlkstoreError):
+    """A `Worker` shut down because hung handlers were blocking other jobs.
+
+    Python cannot interrupt those handlers, so exit the process and let a supervisor restart it.
+    """
+
+
 class StoreClosed(AlkstoreError):
     """The store, or one of its queues or jobs, was used after the store was closed."""
 

@@ -12,7 +12,10 @@ The `alkstore_url` fixture gives each pytest test a new database:
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Coroutine, Mapping
+from collections.abc import Coroutine, Iterator, Mapping
+from contextlib import closing, contextmanager
+from contextvars import copy_context
+from functools import partial
 from typing import Any, overload
 
 from .calls.rows import decode_payload
@@ -23,8 +26,9 @@ from .engines.base_store import BaseStore
 from .job import JobHandle
 from .queue_base import QueueBase
 from .worker.executors.coroutines import as_async_store
-from .worker.handlers import Handler, check_result, is_async, validate_handler
+from .worker.handlers import Handler, check_result
 from .worker.outcomes import Fail, Retry, outcome_of
+from .worker.routes import HandlerLookup, Route, Routes
 from .worker.worker import queue_name
 
 
@@ -46,12 +50,12 @@ def enqueued(store: BaseStore[Any], queue: str | QueueBase[Any]) -> Any:
 
 
 @overload
-def drain(store: BaseStore[SyncTx], handlers: Mapping[Any, Handler]) -> int: ...
+def drain(store: BaseStore[SyncTx], handlers: Mapping[Any, Handler | HandlerLookup]) -> int: ...
 @overload
 def drain(
-    store: BaseStore[AsyncTx], handlers: Mapping[Any, Handler]
+    store: BaseStore[AsyncTx], handlers: Mapping[Any, Handler | HandlerLookup]
 ) -> Coroutine[Any, Any, int]: ...
-def drain(store: BaseStore[Any], handlers: Mapping[Any, Handler]) -> Any:
+def drain(store: BaseStore[Any], handlers: Mapping[Any, Handler | HandlerLookup]) -> Any:
     """Run all ready jobs in the calling thread, including the jobs that they enqueue.
 
     Delayed jobs stay in the queue, as do jobs that are waiting for a retry. `Retry` and `Fail` work
@@ -68,42 +72,61 @@ def drain(store: BaseStore[Any], handlers: Mapping[Any, Handler]) -> Any:
     Raises:
         TypeError: A handler is not a function or a coroutine function.
     """
-    work = _drain(
-        store, {queue_name(queue): validate_handler(handlers[queue]) for queue in handlers}
-    )
+    by_queue = {queue_name(queue): handler for queue, handler in handlers.items()}
+    routes = Routes(by_queue)
+    jobs = _claims(store._sync_store, list(by_queue))
     if store is not store._sync_store:
-        return work
-    if any(is_async(handler) for handler in handlers.values()):
-        return asyncio.run(work)
-    try:
-        # No handler awaits anything, so one step runs the coroutine to its end. An event loop would
-        # prevent sync handlers from starting their own.
-        work.send(None)
-    except StopIteration as end:
-        return end.value
-
-
-async def _drain(store: BaseStore[Any], handlers: Mapping[str, Any]) -> int:
-    count, previous = 0, -1
-    while count > previous:  # repeat, because handlers may have enqueued jobs in other queues
-        previous = count
-        for queue, handler in handlers.items():
-            while job := _claim(store, queue, handler):
-                count += 1
-                await _run_handler(store._sync_store, job, handler)
+        return _drain_async(store, jobs, routes)
+    count = 0
+    # The loop runs only during async handlers, so that sync handlers can start their own.
+    with closing(asyncio.Runner()) as runner:
+        for job in jobs:
+            count += 1
+            route = routes.find(job)
+            with _settling(store, job):
+                if route._is_async:
+                    runner.run(_await_handler(store, job, route), context=copy_context())
+                else:
+                    check_result(copy_context().run(route.handler, job))
     return count
 
 
-def _claim(store: BaseStore[Any], queue: str, handler: Handler) -> JobHandle[Any] | None:
-    handler_store = as_async_store(store) if is_async(handler) else store._sync_store
-    jobs = store._sync_store._execute(lambda: claim_jobs(handler_store, queue, "drain", 1))
-    return jobs[0] if jobs else None
+async def _drain_async(
+    store: BaseStore[Any], jobs: Iterator[JobHandle[Any]], routes: Routes
+) -> int:
+    count = 0
+    for job in jobs:
+        count += 1
+        route = routes.find(job)
+        with _settling(store._sync_store, job):
+            if route._is_async:
+                await asyncio.create_task(_await_handler(store, job, route))  # copies the context
+            else:
+                check_result(copy_context().run(route.handler, job))
+    return count
 
 
-async def _run_handler(store: BaseStore[Any], job: JobHandle[Any], handler: Any) -> None:
+def _claims(store: BaseStore[Any], queues: list[str]) -> Iterator[JobHandle[Any]]:
+    """Claim one job at a time until all queues are empty, including jobs that handlers add."""
+    found = True
+    while found:
+        found = False
+        for queue in queues:
+            while jobs := store._execute(partial(claim_jobs, store, queue, "drain", 1)):
+                found = True
+                yield jobs[0]
+
+
+async def _await_handler(store: BaseStore[Any], job: JobHandle[Any], route: Route) -> None:
+    job._bind(as_async_store(store))
+    check_result(await route.handler(job))
+
+
+@contextmanager
+def _settling(store: BaseStore[Any], job: JobHandle[Any]) -> Iterator[None]:
+    """Ack, retry or fail the job according to how the block ends."""
     try:
-        result = handler(job)
-        check_result(await result if is_async(handler) else result)
+        yield
     except BaseException as error:
         store._execute(outcome_of(ClaimedJob(job, 0.0), error).failure_call)
         if not isinstance(error, Retry | Fail):

@@ -28,6 +28,7 @@ class ClaimedJob:
         self.key = (job.id, job.attempt)
         self.size = len(job.payload_text)  # 0 until the payload has been fetched
         self.visibility_s = (job.claim_expires_at - job.claimed_at).total_seconds()
+        self._heartbeat_s = self.visibility_s / 3
         self.lost = False  # True once the claim is known to be invalid, or has been given up
         self.started_at = requested_at  # updated by start()
         self.renewed(requested_at)
@@ -43,7 +44,12 @@ class ClaimedJob:
     def renewed(self, requested_at: float) -> None:
         """Record that a claim or heartbeat that was sent at `requested_at` succeeded."""
         self.deadline = requested_at + self.visibility_s
-        self.heartbeat_at = requested_at + self.visibility_s / 3
+        self.heartbeat_at = requested_at + self._heartbeat_s
+
+    def limit_heartbeat_interval(self, longest_s: float) -> None:
+        """Send heartbeats at least this often, however long the visibility timeout is."""
+        self._heartbeat_s = min(self._heartbeat_s, longest_s)
+        self.heartbeat_at = self.deadline - self.visibility_s + self._heartbeat_s
 
     def start(self) -> None:
         """Record that a handler or a consume() loop has started on the job."""

@@ -40,6 +40,7 @@ class Claimer:
         self._worker_id = worker_id
         self._poll_s = poll_s
         self._poll_at = 0.0
+        self.found_empty = False  # the last claim found no job that is ready, not even a locked one
         self._backoff = Backoff()
         self._backoff_until = 0.0
         self._max_batch = _UNLIMITED  # reduced after large payloads and after errors
@@ -66,6 +67,7 @@ class Claimer:
         """
         self._subscription.arm()
         self._poll_at = 0.0  # the next claim stays due unless this one finds the queue empty
+        self.found_empty = False
         requested_at = time.monotonic()
         n = min(n, self._max_batch)
 
@@ -97,6 +99,11 @@ class Claimer:
             self._schedule_poll(requested_at, due_s)
         return [ClaimedJob(job, requested_at, self.activity) for job in jobs]
 
+    def recheck(self) -> None:
+        """Make a claim due now, without waiting for a notification."""
+        self._poll_at = 0.0
+        self.found_empty = False
+
     def defer(self) -> None:
         """Pass a pending notification to another consumer, because this one has no capacity.
 
@@ -115,6 +122,7 @@ class Claimer:
         """After an empty claim, wait for the next poll or for `next_due`, whichever is first."""
         now = time.monotonic()
         self._poll_at = now + self._poll_s
+        self.found_empty = due_s is None or due_s > 0
         # A job that was already due when the claim began is locked by another transaction.
         # Claiming again at once would spin until that transaction ends.
         if due_s is not None and due_s > requested_at - now:

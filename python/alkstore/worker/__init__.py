@@ -6,6 +6,7 @@ which the dispatcher flushes to the database. `Heartbeats` extends the claims me
 """
 
 from .handlers import Handler
+from .routes import HandlerLookup, Route
 from .worker import Worker
 
-__all__ = ["Handler", "Worker"]
+__all__ = ["Handler", "HandlerLookup", "Route", "Worker"]

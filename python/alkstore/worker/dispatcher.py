@@ -12,7 +12,6 @@ from collections import deque
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from math import ceil, inf
-from typing import TYPE_CHECKING
 
 from ..calls import FETCH_BYTES, ClaimRefused, run_script
 from ..consume.claimed_job import ClaimedJob
@@ -22,39 +21,41 @@ from ..consume.maintenance import Maintenance
 from ..engines.backoff import is_permanent
 from ..engines.interface import Session
 from ..engines.wakeup import Wakeup
-from ..errors import Unavailable
+from ..errors import Unavailable, WorkerStalled
 from .completer import Completer
 from .executors import Executor, start_executors
+from .forks import default_signals_in_children
 from .heartbeats import Heartbeats
 from .in_flight import InFlight
-from .outcomes import Outcome, outcome_of, timeout_error
-from .settings import Settings
+from .outcomes import Outcome
+from .routes import Routes
+from .settings import Caller, Settings
 from .shutdown import Shutdown
-
-if TYPE_CHECKING:
-    from asyncio import AbstractEventLoop
+from .time_limits import TimeLimits
 
 log = logging.getLogger("alkstore")
 
 _MAX_SLEEP_S = 1.0  # limits how late a handler timeout is noticed, which sends no wake-up
-_TIMEOUT_GRACE_S = 1.0  # how long a handler may clean up after its time limit
+_CANCEL_CHECK_S = 5.0  # the longest time between heartbeats with `stop_cancelled`
 
 
 class Dispatcher:
     """Runs rounds of claims and completions until a shutdown is requested."""
 
-    def __init__(
-        self, settings: Settings, shutdown: Shutdown, loop: AbstractEventLoop | None
-    ) -> None:
+    def __init__(self, settings: Settings, shutdown: Shutdown, caller: Caller) -> None:
         self._settings = settings
         self._shutdown = shutdown
-        self._loop = loop
+        self._caller = caller
         self._engine = settings._store._engine
         self._wakeup = Wakeup()
         self._completer = Completer(self._engine.log_throttled)
         self._in_flight = InFlight(settings.concurrency, settings.prefetch, self._completer)
         self._heartbeats: Heartbeats | None = None
-        self._executors: dict[str, Executor] = {}  # by queue
+        self._time_limits = TimeLimits(settings.concurrency, self._in_flight, self._completer)
+        self._routes = Routes(settings.handlers, settings.timeout_s)
+        self._executors: dict[bool, Executor] = {}  # by whether the handler is async
+        self._stall: WorkerStalled | None = None
+        self._has_run_jobs = False  # since a burst last started to check that it is done
         self._claimers: deque[Claimer] = deque()  # one for each queue, least recently used first
 
     def run(self) -> None:
@@ -66,6 +67,8 @@ class Dispatcher:
                 self._drain(session)
             finally:
                 self._release_all(session)
+        if self._stall is not None:
+            raise self._stall
 
     def wake(self) -> None:
         """Interrupt the dispatcher's sleep. Safe in any thread, and in a signal handler."""
@@ -78,16 +81,22 @@ class Dispatcher:
         with ExitStack() as stack:
             session = stack.enter_context(engine.claiming_session(settings.worker_id))
             if settings.heartbeat:
-                self._heartbeats = Heartbeats(engine, self._in_flight.claims, settings.worker_id)
+                self._heartbeats = Heartbeats(
+                    engine, self._in_flight.claims, settings.worker_id, self._on_lost
+                )
                 stack.enter_context(self._heartbeats)
             stack.enter_context(self._shutdown.stop._on_stop(self.wake))
+            stack.enter_context(default_signals_in_children())
             self._executors = stack.enter_context(
-                start_executors(settings, self._shutdown, self._loop, self._on_outcome)
+                start_executors(
+                    settings, self._routes, self._shutdown, self._caller, self._on_outcome
+                )
             )
-            for queue, executor in self._executors.items():
+            store = settings._store._sync_store
+            for queue in settings.handlers:
                 subscription = stack.enter_context(engine.notifier.subscribe(queue, self._wakeup))
                 self._claimers.append(
-                    Claimer(executor.store, subscription, settings.worker_id, settings.poll_s)
+                    Claimer(store, subscription, settings.worker_id, settings.poll_s)
                 )
             if settings.check_in or settings.sweep_s is not None:
                 maintenance = Maintenance(
@@ -104,7 +113,11 @@ class Dispatcher:
 
     def _run_round(self, session: Session) -> None:
         """Claim from every queue that is due, if there is capacity. Otherwise flush or sleep."""
-        self._retry_timed_out()
+        self._enforce_time_limits()
+        if self._settings.burst and self._burst_is_done():
+            self._shutdown.request()
+        if self._shutdown.is_requested():
+            return
         if self._in_flight.unfetched:
             self._fetch_payloads(session)
         capacity = self._in_flight.capacity()
@@ -117,6 +130,16 @@ class Dispatcher:
         self._flush_or_sleep(session, has_capacity=capacity > 0)
         self._release(self._in_flight.take_stale_prefetched())
         _ = self._settings._store._engine  # raises StoreClosed if the store has been closed
+
+    def _burst_is_done(self) -> bool:
+        """True if every queue was found empty after the last job had been settled."""
+        if self._in_flight.claims() or self._in_flight.running():
+            return False
+        if self._has_run_jobs:  # they may have enqueued or unblocked others
+            self._has_run_jobs = False
+            for claimer in self._claimers:
+                claimer.recheck()
+        return all(claimer.found_empty for claimer in self._claimers)
 
     def _flush_or_sleep(self, session: Session, has_capacity: bool) -> None:
         flush_in_s = self._completer.due_in_s()
@@ -152,9 +175,12 @@ class Dispatcher:
             self._in_flight.add(claims)
             must_run_alone = bool(claims) and claims[0].job.alone
             capacity = 0 if must_run_alone or self._in_flight.is_full() else capacity - len(claims)
+            self._has_run_jobs = self._has_run_jobs or bool(claims)
             self._start_jobs()
             if self._heartbeats:
                 for claimed in claims:
+                    if self._settings.stop_cancelled:
+                        claimed.limit_heartbeat_interval(_CANCEL_CHECK_S)
                     self._heartbeats.job_added(claimed)
 
     def _claim(
@@ -204,20 +230,39 @@ class Dispatcher:
     def _start_jobs(self) -> None:
         """Submit prefetched jobs to their executors while handlers are free."""
         for claimed in self._in_flight.start_jobs():
-            self._executors[claimed.job.queue].submit(claimed)
+            route = self._routes.find(claimed.job)
+            executor = self._executors[route._is_async]
+            if route.timeout_s is not None and not executor.always_ends_handlers:
+                self._time_limits.started(claimed, route.timeout_s, executor)
+            executor.submit(claimed, route)
 
     def _on_outcome(self, outcome: Outcome) -> None:
         """Called in an executor's thread when a handler has finished."""
+        self._time_limits.finished(outcome.claimed)
         starts_batch = self._in_flight.finish(outcome.claimed, outcome)
         self._start_jobs()
         if starts_batch or self._in_flight.needs_refill() or self._in_flight.unfetched:
             self._wakeup.notify()
 
-    def _retry_timed_out(self) -> None:
-        """Retry the jobs of timed-out handlers that their executor could not interrupt."""
-        if (timeout_s := self._settings.timeout_s) is not None:
-            for claimed in self._in_flight.abandon(timeout_s + _TIMEOUT_GRACE_S):
-                self._completer.add(outcome_of(claimed, timeout_error(timeout_s)))
+    def _on_lost(self, claimed: ClaimedJob) -> None:
+        """Called in the heartbeat thread when a claim has ended."""
+        if self._settings.stop_cancelled and not claimed.job._is_settling:
+            for executor in set(self._executors.values()):
+                executor.cancel(claimed)
+
+    def _enforce_time_limits(self) -> None:
+        self._time_limits.enforce(on_capacity=self._start_jobs)
+        if self._stall is None and (stall := self._time_limits.stall()):
+            self._stall = stall
+            self._shutdown.request()
+        if self._stall is not None:
+            self._abandon_overdue()
+
+    def _abandon_overdue(self) -> None:
+        """Let the claims of timed-out jobs expire. A release would let their key's jobs overlap."""
+        overdue = filter(self._time_limits.is_overdue, self._in_flight.running())
+        for claimed in self._in_flight.abandon(overdue):
+            log.warning("%s: the handler is hung at shutdown; the claim will expire", claimed)
 
     def _release(self, claims: Iterable[ClaimedJob]) -> None:
         for claimed in claims:
@@ -226,13 +271,13 @@ class Dispatcher:
     def _drain(self, session: Session) -> None:
         """Release prefetched jobs, then wait for running handlers and send their outcomes."""
         self._release(self._in_flight.take_prefetched())
-        log.info("shutting down; handlers still running: %d", self._in_flight.running())
+        log.info("shutting down; handlers still running: %d", len(self._in_flight.running()))
         while self._in_flight.running() or self._completer.due_in_s() < inf:
             remaining_s = self._shutdown.drain_deadline() - time.monotonic()
             if remaining_s <= 0:
                 break
             self._wakeup.wait(min(self._completer.due_in_s(), remaining_s, _MAX_SLEEP_S))
-            self._retry_timed_out()
+            self._enforce_time_limits()
             if self._completer.due_in_s() == 0:
                 self._completer.flush(session)
 
@@ -242,7 +287,8 @@ class Dispatcher:
         self._release(self._in_flight.take_prefetched())
         for executor in set(self._executors.values()):
             executor.cancel_all()
-        unfinished = self._in_flight.abandon()
+        self._abandon_overdue()
+        unfinished = self._in_flight.abandon(self._in_flight.running())
         for claimed in unfinished:
             log.warning("%s: the handler is still running at shutdown; releasing the job", claimed)
         self._release(unfinished)

@@ -38,6 +38,7 @@ class InFlight:
         self._prefetched: deque[ClaimedJob] = deque()
         self.unfetched: deque[ClaimedJob] = deque()  # prefetched jobs that lack their payload
         self._running: dict[ClaimedJob, float] = {}  # start times, oldest first
+        self._detached: set[ClaimedJob] = set()  # running too, but on a thread that was replaced
         self._abandoned: set[ClaimedJob] = set()  # running jobs whose outcome will be ignored
         self._payload_bytes = 0  # of prefetched and running jobs
         self._last_claim_at = -inf
@@ -107,9 +108,11 @@ class InFlight:
     def finish(self, claimed: ClaimedJob, outcome: Outcome) -> bool:
         """Pass a running job's outcome to the completer. Return True if it starts a new batch."""
         with self._lock:
-            run_s = time.monotonic() - self._running.pop(claimed)
-            claimed.activity.busy -= 1
-            self._payload_bytes -= claimed.size
+            run_s = time.monotonic() - claimed.started_at
+            if claimed in self._detached:
+                self._detached.remove(claimed)
+            else:
+                self._free_slot(claimed)
             claimed.drop_payload()
             average_s = run_s if self._average_run_s is None else self._average_run_s
             self._average_run_s = average_s + (run_s - average_s) / 10
@@ -139,40 +142,50 @@ class InFlight:
         with self._lock:
             return max(0.0, self._stale_at() - time.monotonic()) if self._prefetched else inf
 
-    def abandon(self, after_s: float = 0.0) -> list[ClaimedJob]:
-        """Return the jobs that have run for `after_s` seconds, and ignore their outcomes from now.
+    def abandon(self, claims: Iterable[ClaimedJob]) -> list[ClaimedJob]:
+        """Ignore the outcomes of these jobs from now on. Return those that were still running.
 
-        Each of them occupies a handler until that handler returns.
+        Each keeps its slot until its handler returns, unless it is detached.
         """
-        abandoned: list[ClaimedJob] = []
         with self._lock:
-            cutoff = time.monotonic() - after_s
-            for claimed, started_at in self._running.items():
-                if started_at > cutoff:
-                    break
-                if claimed not in self._abandoned:
-                    abandoned.append(claimed)
+            running = self._unfinished()
+            abandoned = [claimed for claimed in claims if claimed in running]
             self._abandoned.update(abandoned)
         return abandoned
 
-    def running(self) -> int:
-        """Return the number of running jobs, not counting abandoned ones."""
+    def detach(self, claimed: ClaimedJob) -> bool:
+        """Give a hung handler's slot to another job. Return False if it has finished meanwhile."""
         with self._lock:
-            return len(self._running) - len(self._abandoned)
+            if claimed not in self._running:
+                return False
+            self._free_slot(claimed)
+            self._detached.add(claimed)
+            return True
+
+    def detached(self) -> int:
+        """Return the number of handlers that are running without a slot."""
+        return len(self._detached)
+
+    def holds_slot(self, claimed: ClaimedJob) -> bool:
+        """True if the job is running and counts toward the worker's concurrency."""
+        return claimed in self._running
+
+    def running(self) -> set[ClaimedJob]:
+        """Return the running jobs, except for abandoned ones."""
+        with self._lock:
+            return self._unfinished()
 
     def claims(self) -> set[ClaimedJob]:
         """Return the jobs that need heartbeats: prefetched, running, or with an unsent outcome."""
         with self._lock:
-            running = self._running.keys() - self._abandoned
-            claims = {*self._prefetched, *running, *self._completer.claims()}
+            claims = {*self._prefetched, *self._unfinished(), *self._completer.claims()}
         return {claimed for claimed in claims if not claimed.lost}
 
     def capacity(self) -> int:
         """Return how many jobs to claim now."""
         claims = self.claims()
         with self._lock:
-            running = self._running.keys() - self._abandoned
-            if any(claimed.job.alone for claimed in (*self._prefetched, *running)):
+            if any(claimed.job.alone for claimed in (*self._prefetched, *self._unfinished())):
                 return 0
             if claims - self._stragglers and time.monotonic() < (self._idle_deadline or 0.0):
                 return 0
@@ -206,6 +219,14 @@ class InFlight:
                 self._no_prefetch_until = now + _STALE_AFTER_S
             elif self._idle_deadline is None:  # the job must run alone
                 self._idle_deadline = now + _ALONE_WAIT_S
+
+    def _unfinished(self) -> set[ClaimedJob]:
+        return (self._running.keys() | self._detached) - self._abandoned
+
+    def _free_slot(self, claimed: ClaimedJob) -> None:
+        del self._running[claimed]
+        claimed.activity.busy -= 1
+        self._payload_bytes -= claimed.size
 
     def _free_handlers(self) -> int:
         return max(0, self._concurrency - len(self._running) - len(self._prefetched))

@@ -1,18 +1,23 @@
-"""The settings of a `Worker`, as the runtime reads them."""
+"""The settings of a `Worker` and the state of its caller, as the runtime reads them."""
 
 from __future__ import annotations
 
-from typing import Any, Protocol
+from contextvars import Context
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 from ..engines.base_store import BaseStore
 from ..job import Handler
+from .routes import HandlerLookup
+
+if TYPE_CHECKING:
+    from asyncio import AbstractEventLoop
 
 
 class Settings(Protocol):
     """The validated attributes of a `Worker`. See that class for their meaning."""
 
     _store: BaseStore[Any]
-    handlers: dict[str, Handler]
+    handlers: dict[str, Handler | HandlerLookup]
     concurrency: int
     prefetch: int
     heartbeat: bool
@@ -22,3 +27,13 @@ class Settings(Protocol):
     worker_id: str
     check_in: bool
     sweep_s: float | None
+    tracebacks: bool
+    stop_cancelled: bool
+    burst: bool
+
+
+class Caller(NamedTuple):
+    """What handlers inherit from the code that called `Worker.run`."""
+
+    context: Context  # each job runs in its own copy
+    loop: AbstractEventLoop | None  # for async handlers; None makes the worker create one

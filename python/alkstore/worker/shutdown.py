@@ -19,17 +19,23 @@ class Shutdown:
     def __init__(self, settings: Settings, stop: StopToken) -> None:
         self.stop = stop
         self._settings = settings
+        self._requested_at = inf  # by the worker itself, which must not set the caller's token
         self._forced_at = inf
 
     def is_requested(self) -> bool:
-        return self.stop.is_set() or self._forced_at < inf
+        return self.stop.is_set() or self._requested_at < inf
+
+    def request(self) -> None:
+        """Start a graceful shutdown."""
+        self._requested_at = min(self._requested_at, time.monotonic())
 
     def force(self) -> None:
         """End the drain period now."""
+        self.request()
         self._forced_at = min(self._forced_at, time.monotonic())
 
     def drain_deadline(self) -> float:
         """Return the monotonic time by which handlers must finish, or infinity if there is none."""
         stopped_at, drain_s = self.stop._stopped_at, self._settings.drain_s
-        deadline = inf if stopped_at is None or drain_s is None else stopped_at + drain_s
-        return min(deadline, self._forced_at)
+        started_at = min(self._requested_at, inf if stopped_at is None else stopped_at)
+        return min(inf if drain_s is None else started_at + drain_s, self._forced_at)

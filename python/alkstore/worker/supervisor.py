@@ -9,16 +9,12 @@ from __future__ import annotations
 import logging
 import threading
 import time
-from typing import TYPE_CHECKING
 
 from ..engines.wakeup import Wakeup
 from ..stop import StopToken
 from .dispatcher import Dispatcher
-from .settings import Settings
+from .settings import Caller, Settings
 from .shutdown import Shutdown
-
-if TYPE_CHECKING:
-    from asyncio import AbstractEventLoop
 
 log = logging.getLogger("alkstore")
 
@@ -26,13 +22,10 @@ _CHECK_INTERVAL_S = 1.0
 _SHUTDOWN_TIMEOUT_S = 8.0  # for the last acks and releases, after the drain period
 
 
-def run(settings: Settings, stop: StopToken, loop: AbstractEventLoop | None) -> None:
-    """Run a worker until it has shut down, and raise any error that ended the dispatcher.
-
-    `loop` is the event loop for async handlers. If it is None, the worker creates one when needed.
-    """
+def run(settings: Settings, stop: StopToken, caller: Caller) -> None:
+    """Run a worker until it has shut down, and raise any error that ended the dispatcher."""
     shutdown = Shutdown(settings, stop)
-    dispatcher = Dispatcher(settings, shutdown, loop)
+    dispatcher = Dispatcher(settings, shutdown, caller)
     thread = _DispatcherThread(dispatcher)
     try:
         thread.start()

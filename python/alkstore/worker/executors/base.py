@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from contextlib import AbstractContextManager
-from typing import Any
 
 from ...consume.claimed_job import ClaimedJob
-from ...engines.base_store import BaseStore
+from ..routes import Route
 
 
 class Executor(ABC):
@@ -17,19 +16,27 @@ class Executor(ABC):
     does not have to run the handler in this process.
 
     An executor does not claim, send heartbeats, ack, or limit concurrency. If it can interrupt a
-    handler, it enforces `timeout_s`. Otherwise the dispatcher abandons the job and retries it.
+    handler, it enforces the route's `timeout_s`. `TimeLimits` deals with handlers that run on.
     """
 
-    store: BaseStore[Any]
-    """The store that this executor's jobs are bound to, which makes `job.ack()` sync or async."""
+    always_ends_handlers = False
+    """True if no handler can outlast its time limit, so that `TimeLimits` need not watch it."""
 
     @abstractmethod
     def running(self) -> AbstractContextManager[None]:
         """Start the executor for a block. Leaving it must not wait long for running handlers."""
 
     @abstractmethod
-    def submit(self, claimed: ClaimedJob) -> None:
+    def submit(self, claimed: ClaimedJob, route: Route) -> None:
         """Start a job's handler without blocking. Any thread may call this."""
+
+    @abstractmethod
+    def cancel(self, claimed: ClaimedJob) -> None:
+        """Interrupt the job's handler if it runs here and can be interrupted. Do not block."""
+
+    def reserve_spares(self, count: int) -> bool:
+        """Prepare to run `concurrency` jobs beside `count` hung ones, or return False."""
+        return False
 
     @abstractmethod
     def cancel_all(self) -> None:

@@ -6,7 +6,7 @@ import asyncio
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import wait
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext, suppress
 from functools import partial
 from typing import Any
 
@@ -18,7 +18,8 @@ from ...engines.interface import Engine
 from ...job import JobHandle
 from ..handlers import check_result
 from ..outcomes import Outcome, timeout_error
-from ..settings import Settings
+from ..routes import Route
+from ..settings import Caller, Settings
 from ..shutdown import Shutdown
 from .in_process import InProcessExecutor
 
@@ -26,20 +27,19 @@ _CLEANUP_TIMEOUT_S = 1.0  # how long to wait for cancelled handlers
 
 
 class CoroutineExecutor(InProcessExecutor):
-    """Runs handlers in the caller's event loop or, if `loop` is None, in a background loop."""
+    """Runs handlers in the caller's event loop or, if there is none, in a background loop."""
 
     def __init__(
         self,
         settings: Settings,
         shutdown: Shutdown,
+        caller: Caller,
         on_outcome: Callable[[Outcome], None],
-        loop: asyncio.AbstractEventLoop | None,
     ) -> None:
-        super().__init__(settings, shutdown, on_outcome)
-        self.store = as_async_store(settings._store)
-        self._timeout_s = settings.timeout_s
-        self._callers_loop = loop
-        self._tasks: set[asyncio.Task[None]] = set()
+        super().__init__(settings, shutdown, caller, on_outcome)
+        self._store = as_async_store(settings._store)
+        self._callers_loop = caller.loop
+        self._tasks: dict[ClaimedJob, asyncio.Task[None]] = {}
 
     @contextmanager
     def running(self) -> Iterator[None]:
@@ -47,8 +47,13 @@ class CoroutineExecutor(InProcessExecutor):
         with _background_loop() if loop is None else nullcontext(loop) as self._loop:
             yield
 
-    def submit(self, claimed: ClaimedJob) -> None:
-        self._loop.call_soon_threadsafe(self._create_task, claimed)
+    def submit(self, claimed: ClaimedJob, route: Route) -> None:
+        claimed.job._bind(self._store)
+        self._loop.call_soon_threadsafe(self._create_task, claimed, route)
+
+    def cancel(self, claimed: ClaimedJob) -> None:
+        with suppress(RuntimeError):  # the loop is closed, so it has no tasks
+            self._loop.call_soon_threadsafe(self._cancel_task, claimed)
 
     def cancel_all(self) -> None:
         if not self._loop.is_closed():
@@ -56,24 +61,32 @@ class CoroutineExecutor(InProcessExecutor):
             wait([cancelling], _CLEANUP_TIMEOUT_S)
 
     async def _cancel_tasks(self) -> None:
-        for task in self._tasks:
+        for task in self._tasks.values():
             task.cancel()
         if self._tasks:
-            await asyncio.wait(self._tasks, timeout=_CLEANUP_TIMEOUT_S)
+            await asyncio.wait(self._tasks.values(), timeout=_CLEANUP_TIMEOUT_S)
 
-    def _create_task(self, claimed: ClaimedJob) -> None:
-        task = self._loop.create_task(self._run(claimed), name=f"job {claimed.job.id}")
-        self._tasks.add(task)
+    def _cancel_task(self, claimed: ClaimedJob) -> None:
+        # A second cancellation would interrupt the handler's cleanup.
+        if (task := self._tasks.get(claimed)) and not task.cancelling():
+            task.cancel()
+
+    def _create_task(self, claimed: ClaimedJob, route: Route) -> None:
+        run, name = self._run(claimed, route), f"job {claimed.job.id}"
+        # Not create_task(context=), which task factories written before Python 3.11 do not accept.
+        task = self._tasks[claimed] = self._context.copy().run(
+            self._loop.create_task, run, name=name
+        )
         task.add_done_callback(partial(self._on_task_done, claimed))
 
     def _on_task_done(self, claimed: ClaimedJob, task: asyncio.Task[None]) -> None:
-        self._tasks.remove(task)
+        del self._tasks[claimed]
         if task.cancelled():  # it was cancelled before it started, so _run() reported nothing
             self._report(claimed, asyncio.CancelledError(), cancelled=True)
 
-    async def _run(self, claimed: ClaimedJob) -> None:
+    async def _run(self, claimed: ClaimedJob, route: Route) -> None:
         try:
-            check_result(await self._call(self._handlers[claimed.job.queue], claimed.job))
+            check_result(await _call(route, claimed.job))
         except asyncio.CancelledError as error:
             # A closing event loop cancels all tasks at once, including the one that awaits the
             # worker. Report on the next iteration, after that task has requested the shutdown.
@@ -83,14 +96,17 @@ class CoroutineExecutor(InProcessExecutor):
         else:
             self._report(claimed, None)
 
-    async def _call(self, handler: Any, job: JobHandle[AsyncTx]) -> object:
-        try:
-            async with asyncio.timeout(self._timeout_s) as limit:
-                return await handler(job)
-        except TimeoutError as error:
-            if self._timeout_s is None or not limit.expired():
-                raise  # the handler raised this TimeoutError itself
-            raise timeout_error(self._timeout_s) from error
+
+async def _call(route: Route, job: JobHandle[AsyncTx]) -> object:
+    if route.timeout_s is None:
+        return await route.handler(job)
+    try:
+        async with asyncio.timeout(route.timeout_s) as limit:
+            return await route.handler(job)
+    except TimeoutError as error:
+        if not limit.expired():
+            raise  # the handler raised this TimeoutError itself
+        raise timeout_error(route.timeout_s) from error
 
 
 @contextmanager

@@ -5,13 +5,12 @@ from __future__ import annotations
 import logging
 import os
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import suppress
-from typing import Any
 
 from ...consume.claimed_job import ClaimedJob
-from ..outcomes import Outcome, outcome_of
-from ..settings import Settings
+from ..outcomes import Outcome, outcome_of, outcome_of_lost_claim
+from ..settings import Caller, Settings
 from ..shutdown import Shutdown
 from .base import Executor
 
@@ -22,9 +21,14 @@ class InProcessExecutor(Executor):
     """Converts a handler's return or exception to an outcome."""
 
     def __init__(
-        self, settings: Settings, shutdown: Shutdown, on_outcome: Callable[[Outcome], None]
+        self,
+        settings: Settings,
+        shutdown: Shutdown,
+        caller: Caller,
+        on_outcome: Callable[[Outcome], None],
     ) -> None:
-        self._handlers: Mapping[str, Any] = settings.handlers
+        self._settings = settings
+        self._context = caller.context
         self._shutdown = shutdown
         self._on_outcome = on_outcome
         self._pid = os.getpid()
@@ -42,11 +46,13 @@ class InProcessExecutor(Executor):
             _exit_child(error.code if isinstance(error.code, int) else int(bool(error.code)))
         if error is None:
             outcome = Outcome(claimed, "ack")
+        elif cancelled and claimed.lost:
+            outcome = outcome_of_lost_claim(claimed)
         elif cancelled and self._shutdown.is_requested():
             log.warning("%s: the handler was cancelled at shutdown; releasing the job", claimed)
             outcome = Outcome(claimed, "release")
         else:
-            outcome = outcome_of(claimed, error)
+            outcome = outcome_of(claimed, error, self._settings.tracebacks)
         if is_child:
             _exit_child(0 if error is None else 1)
         self._on_outcome(outcome)

@@ -1,4 +1,4 @@
-"""The executor for sync handlers: a fixed pool of threads."""
+"""The executor for sync handlers: a pool of threads."""
 
 from __future__ import annotations
 
@@ -10,46 +10,66 @@ from queue import SimpleQueue
 from ...consume.claimed_job import ClaimedJob
 from ..handlers import check_result
 from ..outcomes import Outcome
-from ..settings import Settings
+from ..routes import Route
+from ..settings import Caller, Settings
 from ..shutdown import Shutdown
 from .in_process import InProcessExecutor
 
 
 class ThreadExecutor(InProcessExecutor):
-    """Runs handlers in `concurrency` daemon threads.
+    """Runs handlers in `concurrency` daemon threads, plus the spares that replace hung ones.
 
     `concurrent.futures` would join its threads at exit, so a hung handler would keep the process
     alive after a shutdown.
     """
 
     def __init__(
-        self, settings: Settings, shutdown: Shutdown, on_outcome: Callable[[Outcome], None]
+        self,
+        settings: Settings,
+        shutdown: Shutdown,
+        caller: Caller,
+        on_outcome: Callable[[Outcome], None],
     ) -> None:
-        super().__init__(settings, shutdown, on_outcome)
-        self.store = settings._store._sync_store
-        self._size = settings.concurrency
-        self._jobs: SimpleQueue[ClaimedJob | None] = SimpleQueue()  # None ends one thread
+        super().__init__(settings, shutdown, caller, on_outcome)
+        self._size = 0
+        self._jobs: SimpleQueue[tuple[ClaimedJob, Route] | None] = SimpleQueue()  # None ends one
 
     @contextmanager
     def running(self) -> Iterator[None]:
         try:
-            for number in range(1, self._size + 1):
-                threading.Thread(target=self._run, name=f"handler {number}", daemon=True).start()
+            self._grow(self._settings.concurrency)
             yield
         finally:
             for _ in range(self._size):
                 self._jobs.put(None)
 
-    def submit(self, claimed: ClaimedJob) -> None:
-        self._jobs.put(claimed)
+    def submit(self, claimed: ClaimedJob, route: Route) -> None:
+        self._jobs.put((claimed, route))
+
+    def reserve_spares(self, count: int) -> bool:
+        try:
+            self._grow(self._settings.concurrency + count)
+        except RuntimeError:  # the system refused another thread
+            return False
+        return True
+
+    def cancel(self, claimed: ClaimedJob) -> None:
+        """Do nothing, because Python cannot interrupt a thread."""
 
     def cancel_all(self) -> None:
         """Do nothing, because Python cannot interrupt a thread."""
 
+    def _grow(self, size: int) -> None:
+        while self._size < size:
+            name = f"handler {self._size + 1}"
+            threading.Thread(target=self._run, name=name, daemon=True).start()
+            self._size += 1
+
     def _run(self) -> None:
-        while (claimed := self._jobs.get()) is not None:
+        while (submitted := self._jobs.get()) is not None:
+            claimed, route = submitted
             try:
-                check_result(self._handlers[claimed.job.queue](claimed.job))
+                check_result(self._context.copy().run(route.handler, claimed.job))
             except BaseException as error:  # even sys.exit() fails only the job
                 self._report(claimed, error)
             else:

@@ -1,0 +1,95 @@
+"""Choosing the handler and time limit for each job, so that one queue can carry several kinds."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import Any, NoReturn
+
+from ..calls.durations import Duration, seconds
+from ..job import Handler, JobHandle
+from .handlers import is_async, validate_handler
+
+
+class Route:
+    """The handler and time limit that a `HandlerLookup` chooses for a job.
+
+    Args:
+        handler: A function or coroutine function that takes the job.
+        timeout_s: How long the handler may run. None uses the worker's `timeout_s`.
+
+    Raises:
+        TypeError: `handler` is not a function or coroutine function.
+        InvalidOption: `timeout_s` is not a positive duration.
+    """
+
+    def __init__(self, handler: Handler, timeout_s: Duration | None = None) -> None:
+        self.handler: Any = validate_handler(handler)
+        self.timeout_s = None if timeout_s is None else seconds("timeout_s", timeout_s)
+        self._is_async = is_async(handler)
+
+
+class HandlerLookup:
+    """Chooses a handler for each job of a queue. Pass it to `Worker` in place of a handler.
+
+        routes = {"email": Route(send), "report": Route(build, timeout_s=600)}
+        Worker(store, {"default": HandlerLookup(lambda job: routes[job.payload["kind"]])})
+
+    Sync and async handlers can share a queue in this way.
+
+    Args:
+        function: Takes a job and returns its `Route`. It must be quick, must not use the database,
+            and may be called more than once for a job. If it raises an exception, such as `Fail`,
+            the effect is the same as if the handler had raised it.
+
+    Raises:
+        TypeError: `function` is not a plain function.
+    """
+
+    def __init__(self, function: Callable[[JobHandle[Any]], Route]) -> None:
+        if not callable(function) or is_async(function):
+            raise TypeError(f"HandlerLookup needs a function that returns a Route: {function!r}")
+        self._function = function
+
+
+class Routes:
+    """Finds the route of each job among a worker's handlers, and applies the default time limit."""
+
+    def __init__(
+        self, handlers: dict[str, Handler | HandlerLookup], timeout_s: float | None = None
+    ) -> None:
+        self._timeout_s = timeout_s
+        self._by_queue = {
+            queue: handler if isinstance(handler, HandlerLookup) else Route(handler, timeout_s)
+            for queue, handler in handlers.items()
+        }
+
+    def may_be(self, *, is_async: bool) -> bool:
+        """True if some job may get a handler of this kind."""
+        return any(
+            isinstance(route, HandlerLookup) or route._is_async == is_async
+            for route in self._by_queue.values()
+        )
+
+    def find(self, job: JobHandle[Any]) -> Route:
+        """Return the job's route. If the lookup fails, the route's handler raises its error."""
+        found = self._by_queue[job.queue]
+        if isinstance(found, Route):
+            return found
+        try:
+            route = found._function(job)
+            if not isinstance(route, Route):
+                raise TypeError(f"the HandlerLookup returned {route!r} instead of a Route")
+        except BaseException as error:
+            return Route(partial(_raise, error), self._timeout_s)
+        if route.timeout_s is None and self._timeout_s is not None:
+            return Route(route.handler, self._timeout_s)
+        return route
+
+
+def validate_handler_or_lookup(handler: Handler | HandlerLookup) -> Handler | HandlerLookup:
+    return handler if isinstance(handler, HandlerLookup) else validate_handler(handler)
+
+
+def _raise(error: BaseException, job: JobHandle[Any]) -> NoReturn:
+    raise error

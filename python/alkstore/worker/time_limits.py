@@ -1,0 +1,113 @@
+"""What a worker does about handlers that outlast their time limit and cannot be interrupted."""
+
+from __future__ import annotations
+
+import logging
+import time
+from collections.abc import Callable
+from typing import NamedTuple
+
+from ..consume.claimed_job import ClaimedJob
+from ..errors import WorkerStalled
+from .completer import Completer
+from .executors import Executor
+from .in_flight import InFlight
+from .outcomes import outcome_of, timeout_error
+
+log = logging.getLogger("alkstore")
+
+_GRACE_S = 1.0  # how long a handler may clean up after its time limit
+# Hung threads keep their memory and connections, so only this many are replaced, or as many as the
+# worker's concurrency if that is more.
+_MIN_SPARE_THREADS = 16
+# Only a restart ends a hung handler. The worker exits when timed-out handlers have blocked all of
+# its capacity, or any part of it or a serial_key, for this long.
+_ALL_BLOCKED_S = 30.0
+_ANY_BLOCKED_S = 300.0
+
+
+class _Limit(NamedTuple):
+    timeout_s: float
+    overdue_at: float
+    executor: Executor
+
+
+class TimeLimits:
+    """Retries the jobs of overdue handlers, replaces their threads, and detects a stall.
+
+    A job with a `serial_key` is not retried while its handler runs, because the next job of that
+    key could then overlap it. The worker keeps its claim and uses the handler's own outcome.
+    """
+
+    def __init__(self, concurrency: int, in_flight: InFlight, completer: Completer) -> None:
+        self._concurrency = concurrency
+        self._in_flight = in_flight
+        self._completer = completer
+        self._limits: dict[ClaimedJob, _Limit] = {}  # any thread adds and removes entries
+        self._overdue: dict[ClaimedJob, _Limit] = {}  # used only by the dispatcher, oldest first
+
+    def started(self, claimed: ClaimedJob, timeout_s: float, executor: Executor) -> None:
+        self._limits[claimed] = _Limit(timeout_s, time.monotonic() + timeout_s + _GRACE_S, executor)
+
+    def finished(self, claimed: ClaimedJob) -> None:
+        self._limits.pop(claimed, None)
+
+    def is_overdue(self, claimed: ClaimedJob) -> bool:
+        return claimed in self._overdue
+
+    def enforce(self, on_capacity: Callable[[], None]) -> None:
+        """Deal with overdue handlers. Call `on_capacity` if another job can start as a result."""
+        if not self._limits and not self._overdue:
+            return
+        now, limits = time.monotonic(), self._limits.copy()
+        self._overdue = {c: limit for c, limit in self._overdue.items() if c in limits}
+        for claimed, limit in limits.items():
+            if limit.overdue_at <= now and claimed not in self._overdue:
+                self._overdue[claimed] = limit
+                self._time_out(claimed, limit)
+        for claimed, limit in self._overdue.items():
+            if self._in_flight.holds_slot(claimed) and self._replace(claimed, limit.executor):
+                on_capacity()
+
+    def stall(self) -> WorkerStalled | None:
+        """Return the error with which the worker must exit, if there is one."""
+        if not self._overdue:
+            return None
+        now = time.monotonic()
+        late_s = {claimed: now - limit.overdue_at for claimed, limit in self._overdue.items()}
+        in_slots = [claimed for claimed in late_s if self._in_flight.holds_slot(claimed)]
+        if sum(late_s[claimed] >= _ALL_BLOCKED_S for claimed in in_slots) >= self._concurrency:
+            return _stalled(in_slots[0], "no other job can start")
+        for claimed in late_s:
+            if late_s[claimed] >= _ANY_BLOCKED_S:
+                if claimed in in_slots:
+                    return _stalled(claimed, "the worker cannot use its capacity for other jobs")
+                if claimed.job.serial_key is not None and not claimed.lost:
+                    return _stalled(claimed, f"it blocks serial_key {claimed.job.serial_key!r}")
+        return None
+
+    def _time_out(self, claimed: ClaimedJob, limit: _Limit) -> None:
+        if claimed.job.serial_key is not None:
+            log.warning(
+                "%s: the handler took longer than %g s; its serial_key is blocked until it returns",
+                claimed,
+                limit.timeout_s,
+            )
+        elif self._in_flight.abandon([claimed]):
+            self._completer.add(outcome_of(claimed, timeout_error(limit.timeout_s)))
+            limit.executor.cancel(claimed)  # so that a blocked event loop does not start it later
+
+    def _replace(self, claimed: ClaimedJob, executor: Executor) -> bool:
+        spares = self._in_flight.detached() + 1
+        return (
+            spares <= max(_MIN_SPARE_THREADS, self._concurrency)
+            and executor.reserve_spares(spares)
+            and self._in_flight.detach(claimed)
+        )
+
+
+def _stalled(claimed: ClaimedJob, consequence: str) -> WorkerStalled:
+    return WorkerStalled(
+        f"the handler of {claimed} is still running long after its time limit, and {consequence}: "
+        "restart the process, and use processes to run handlers that can hang"
+    )
