@@ -311,8 +311,11 @@ def test_a_hanging_handler_does_not_keep_its_job(
     store: Store, either: Either, gate: Gate, caplog: pytest.LogCaptureFixture
 ) -> None:
     """What cannot be interrupted: a function, and a coroutine that blocks its loop."""
-    plain, awaited = store.queue("plain", backoff_base_s=1000), store.queue("awaited")
-    first, second = plain.enqueue_batch([1, 2])
+    plain, awaited = (
+        store.queue("plain", backoff_base_s=1000),
+        store.queue("awaited", backoff_base_s=1000),
+    )
+    first = plain.enqueue(1)
     blocking = awaited.enqueue(3)
 
     async def blocks(job: AsyncJobHandle) -> None:
@@ -321,10 +324,8 @@ def test_a_hanging_handler_does_not_keep_its_job(
     with running(either, {plain: gate, awaited: blocks}, concurrency=2, timeout_s=0.5):
         until(settled(plain, first))
         until(settled(awaited, blocking))
-        # Each keeps its place as long as it runs.
         assert sorted(gate.begun) == [first, blocking]
         gate.open()
-        until(lambda: is_gone(plain, second))
     error = "TimeoutError: the handler took longer than 0.5 s"
     assert [record(plain, first).retry_error, record(awaited, blocking).retry_error] == [error] * 2
     assert sorted(warnings(caplog)) == [

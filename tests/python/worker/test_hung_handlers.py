@@ -1,0 +1,110 @@
+"""Handlers that outlast their time limit and cannot be interrupted."""
+
+import pytest
+
+import alkstore
+from alkstore import WorkerStalled
+from alkstore.worker import HandlerLookup, Route, dispatcher, time_limits
+from tests.python.helpers.waiting import until
+from tests.python.helpers.workers import (
+    Running,
+    is_gone,
+    record,
+    running,
+    until_heartbeat,
+    warnings,
+)
+
+
+@pytest.fixture(autouse=True)
+def short_waits(monkeypatch):
+    monkeypatch.setattr(time_limits, "_GRACE_S", 0.0)
+    monkeypatch.setattr(dispatcher, "_MAX_SLEEP_S", 0.02)
+
+
+@pytest.fixture
+def local(tmp_path):
+    """A SQLite store, for behavior that does not depend on the engine."""
+    with alkstore.open(tmp_path / "local.db", synchronous="normal") as store:
+        yield store
+
+
+def hanging(gate, done):
+    """Jobs with the payload "hang" block in the gate. Others have no limit, as load may slow them."""
+    routes = {"hang": Route(gate, timeout_s=0.05)}
+    other = Route(lambda job: done.append(job.payload))
+    return {"q": HandlerLookup(lambda job: routes.get(job.payload, other))}
+
+
+def test_hung_threads_are_replaced(local, gate):
+    queue, done = local.queue("q", backoff_base_s=0), []
+    hung = queue.enqueue("hang")
+    with running(local, hanging(gate, done)):
+        until(lambda: record(queue, hung).state == "dead")
+        until(lambda: gate.begun == [hung] * 3)
+        jobs = queue.enqueue_batch(range(20))
+        until(lambda: is_gone(queue, *jobs))
+    assert done == list(range(20))
+    assert record(queue, hung).last_error == "TimeoutError: the handler took longer than 0.05 s"
+
+
+def test_a_hung_handler_blocks_only_its_serial_key(store, gate, caplog):
+    queue, done = store.queue("q", backoff_base_s=0, visibility_timeout_s=6), []
+    slow, following = queue.enqueue_batch(["hang", "next"], serial_key="customer 7")
+    with running(store, hanging(gate, done)):
+        until(lambda: warnings(caplog))
+        other = queue.enqueue("other")
+        until(lambda: is_gone(queue, other))
+        until_heartbeat(queue, slow)
+        assert (gate.begun, done) == ([slow], ["other"])
+        gate.open()
+        until(lambda: is_gone(queue, slow, following))
+    assert (gate.begun, done) == ([slow], ["other", "next"])
+    assert warnings(caplog) == [
+        f"job {slow} in queue 'q': the handler took longer than 0.05 s; "
+        "its serial_key is blocked until it returns"
+    ]
+
+
+def test_a_hung_serial_job_is_not_released_at_shutdown(local, gate, caplog):
+    queue = local.queue("q")
+    slow, _ = queue.enqueue_batch(["hang", "next"], serial_key="k")
+    with running(local, hanging(gate, []), drain_s=0):
+        until(lambda: warnings(caplog))
+    assert record(queue, slow).state == "processing"
+    assert queue.claim_one("another worker") is None
+
+
+def test_a_worker_without_spare_threads_exits_with_the_reason(local, gate, monkeypatch):
+    monkeypatch.setattr(time_limits, "_MIN_SPARE_THREADS", 2)
+    monkeypatch.setattr(time_limits, "_ALL_BLOCKED_S", 0.1)
+    queue = local.queue("q", backoff_base_s=1000)
+    jobs = queue.enqueue_batch(["hang"] * 4)
+    worker = Running(local, hanging(gate, []), prefetch=0)
+    worker.join()
+    assert isinstance(worker.error, WorkerStalled)
+    assert f"job {jobs[2]} in queue 'q' is still running" in str(worker.error)
+    assert "no other job can start" in str(worker.error)
+    assert [record(queue, job).attempts for job in jobs] == [1, 1, 1, 0]
+    assert not worker.stop.is_set()
+
+
+def test_a_worker_exits_if_a_serial_key_stays_blocked(local, gate, monkeypatch):
+    monkeypatch.setattr(time_limits, "_ANY_BLOCKED_S", 0.1)
+    job_id = local.queue("q").enqueue("hang", serial_key="k")
+    worker = Running(local, hanging(gate, []), drain_s=None)
+    worker.join()
+    assert isinstance(worker.error, WorkerStalled)
+    assert "it blocks serial_key 'k'" in str(worker.error)
+    assert record(local.queue("q"), job_id).state == "processing"
+
+
+def test_a_worker_exits_if_its_event_loop_stays_blocked(local, gate, monkeypatch):
+    async def blocks(job):
+        gate(job)
+
+    monkeypatch.setattr(time_limits, "_ALL_BLOCKED_S", 0.1)
+    local.queue("q").enqueue(1)
+    worker = Running(local, {"q": blocks}, timeout_s=2)
+    worker.join()
+    assert isinstance(worker.error, WorkerStalled)
