@@ -27,7 +27,7 @@ def test_the_settings_are_those_of_the_class() -> None:
     assert list(named) == [name for name, p in parameters.items() if p.kind == p.KEYWORD_ONLY]
     for name, default in named.items():
         if parameters[name].default is not None:
-            assert float(parameters[name].default) == float({"True": 1}.get(default, default))
+            assert float(parameters[name].default) == float({"True": 1, "False": 0}.get(default, default))
 
 
 @pytest.mark.parametrize(
@@ -50,7 +50,7 @@ def test_every_log_message_is_listed(heading: str, calls: tuple[str, ...]) -> No
     listed = re.findall(r"^[|-] `([^`]*)`", section(PAGE, heading), re.MULTILINE)
     assert len(formats) == len(listed) > 0
     for text in formats:
-        pattern = re.sub(r"%(\\\.\d)?[dsrf]", ".+", re.escape(text))
+        pattern = re.sub(r"%(\\\.\d)?[dsrfg]", ".+", re.escape(text))
         assert any(re.fullmatch(pattern, line) for line in listed), text
 
 

@@ -2,7 +2,6 @@
 
 import pytest
 
-import alkstore
 from alkstore import WorkerStalled
 from alkstore.worker import HandlerLookup, Route, dispatcher, time_limits
 from tests.python.helpers.waiting import until
@@ -22,15 +21,8 @@ def short_waits(monkeypatch):
     monkeypatch.setattr(dispatcher, "_MAX_SLEEP_S", 0.02)
 
 
-@pytest.fixture
-def local(tmp_path):
-    """A SQLite store, for behavior that does not depend on the engine."""
-    with alkstore.open(tmp_path / "local.db", synchronous="normal") as store:
-        yield store
-
-
 def hanging(gate, done):
-    """Jobs with the payload "hang" block in the gate. Others have no limit, as load may slow them."""
+    """Jobs with the payload "hang" block in the gate. Only they have a time limit."""
     routes = {"hang": Route(gate, timeout_s=0.05)}
     other = Route(lambda job: done.append(job.payload))
     return {"q": HandlerLookup(lambda job: routes.get(job.payload, other))}

@@ -1,6 +1,7 @@
 """HandlerLookup, and the settings `tracebacks`, `stop_cancelled` and `burst`."""
 
 import asyncio
+from itertools import pairwise
 
 import pytest
 
@@ -10,13 +11,6 @@ from alkstore.testing import drain
 from alkstore.worker import HandlerLookup, Route, dispatcher
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import is_gone, record, running, warnings
-
-
-@pytest.fixture
-def local(tmp_path):
-    """A SQLite store, for behavior that does not depend on the engine."""
-    with alkstore.open(tmp_path / "local.db", synchronous="normal") as store:
-        yield store
 
 
 def burst(store, handlers, **options):
@@ -89,7 +83,7 @@ def test_the_traceback_is_stored_below_the_error(store):
 def test_a_huge_error_leaves_room_for_its_traceback(local):
     def chained(job):
         errors = [KeyError("x" * 100_000) for _ in range(8)]
-        for error, cause in zip(errors, errors[1:], strict=False):
+        for error, cause in pairwise(errors):
             error.__cause__ = cause
         raised_here(errors[0])
 
