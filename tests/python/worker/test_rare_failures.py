@@ -254,7 +254,7 @@ def test_a_job_is_kept_until_it_is_known_that_its_handler_was_given_up(store: St
     completer = Completer(store._engine.log_throttled)
     in_flight, claimed = InFlight(1, 100, completer), ClaimedJob(job, time.monotonic())
     in_flight.add([claimed])
-    assert in_flight.start_jobs() == in_flight.abandon() == [claimed]
+    assert in_flight.start_jobs() == in_flight.abandon([claimed]) == [claimed]
     assert in_flight.claims() == set()
     completer.add(Outcome(claimed, "retry"))
     assert in_flight.claims() == {claimed}
