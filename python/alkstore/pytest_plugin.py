@@ -14,9 +14,10 @@ import pytest
 def alkstore_url(tmp_path: Path) -> Iterator[str]:
     """A pytest fixture that provides a new database with alkstore installed.
 
-    Pass its value to `alkstore.open()`. By default it is the path of a temporary SQLite file. If
-    the environment variable `ALKSTORE_TEST_URL` holds a PostgreSQL URL, the fixture creates a
-    database on that server and drops it after the test. The role needs the `CREATEDB` privilege.
+    Pass its value to `alkstore.open()` or `alkstore.testing.use_database()`. By default it is the
+    path of a temporary SQLite file. If the environment variable `ALKSTORE_TEST_URL` holds a
+    PostgreSQL URL, the fixture creates a database on that server and drops it after the test. The
+    role needs the `CREATEDB` privilege.
     """
     import alkstore  # imported late, because pytest loads this plugin in every run
 

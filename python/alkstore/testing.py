@@ -12,11 +12,11 @@ The `alkstore_url` fixture gives each pytest test a new database:
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Coroutine, Iterator, Mapping
+from collections.abc import Coroutine, Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager
 from contextvars import copy_context
 from functools import partial
-from typing import Any, overload
+from typing import TYPE_CHECKING, Any, overload
 
 from .calls.rows import decode_payload
 from .calls.transaction import AsyncTx, SyncTx
@@ -25,37 +25,62 @@ from .consume.large_payloads import claim_jobs
 from .engines.base_store import BaseStore
 from .job import JobHandle
 from .queue_base import QueueBase
+from .runner.periodic import with_periodic
+from .target import Target
 from .worker.executors.coroutines import as_async_store
 from .worker.handlers import Handler, check_result
 from .worker.outcomes import Fail, Retry, outcome_of
 from .worker.routes import HandlerLookup, Route, Routes
 from .worker.worker import queue_name
 
+if TYPE_CHECKING:  # tasks need pydantic, and this module does not
+    from .tasks import App, Task
 
+
+@overload
+def enqueued(store: Task[..., Any, Any]) -> list[dict[str, Any]]: ...
 @overload
 def enqueued(store: BaseStore[SyncTx], queue: str | QueueBase[Any]) -> list[Any]: ...
 @overload
 def enqueued(
     store: BaseStore[AsyncTx], queue: str | QueueBase[Any]
 ) -> Coroutine[Any, Any, list[Any]]: ...
-def enqueued(store: BaseStore[Any], queue: str | QueueBase[Any]) -> Any:
+def enqueued(
+    store: BaseStore[Any] | Task[..., Any, Any], queue: str | QueueBase[Any] | None = None
+) -> Any:
     """Return the payloads of the pending jobs, including delayed ones, in the order of their IDs.
 
+    `enqueued(task)` returns the pending calls of a task instead. Each is a dict of the restored
+    arguments by parameter name, without defaults.
+
     Args:
-        store: A `Store`, or an `AsyncStore`, in which case you await the result.
-        queue: A queue name, a `Queue` or an `Outbox`.
+        store: A `Store`, a `Task`, or an `AsyncStore`, in which case you await the result.
+        queue: A queue name, a `Queue` or an `Outbox`. For a task, the default is its own queue.
     """
+    if not isinstance(store, BaseStore):
+        if not hasattr(store, "_definition"):
+            raise TypeError(f"enqueued() takes a task, or a store and a queue, not {store!r}")
+        return store._arguments_in(enqueued(store._store(), queue or store.queue))
+    if queue is None:
+        raise TypeError("enqueued() needs a queue after the store")
     call = store._calls.enqueued(queue_name(queue))
     return store._execute(lambda: call.then(lambda jobs: [decode_payload(*job) for job in jobs]))
 
 
+@overload
+def drain(store: App, *, queues: Iterable[str] | None = ...) -> int: ...
 @overload
 def drain(store: BaseStore[SyncTx], handlers: Mapping[Any, Handler | HandlerLookup]) -> int: ...
 @overload
 def drain(
     store: BaseStore[AsyncTx], handlers: Mapping[Any, Handler | HandlerLookup]
 ) -> Coroutine[Any, Any, int]: ...
-def drain(store: BaseStore[Any], handlers: Mapping[Any, Handler | HandlerLookup]) -> Any:
+def drain(
+    store: BaseStore[Any] | App,
+    handlers: Mapping[Any, Handler | HandlerLookup] | None = None,
+    *,
+    queues: Iterable[str] | None = None,
+) -> Any:
     """Run all ready jobs in the calling thread, including the jobs that they enqueue.
 
     Delayed jobs stay in the queue, as do jobs that are waiting for a retry. `Retry` and `Fail` work
@@ -63,8 +88,9 @@ def drain(store: BaseStore[Any], handlers: Mapping[Any, Handler | HandlerLookup]
     propagates to the caller.
 
     Args:
-        store: A `Store`, or an `AsyncStore`, in which case you await the result.
-        handlers: A mapping from queues to handlers, as for `Worker`.
+        store: An `App`, a `Store`, or an `AsyncStore`, in which case you await the result.
+        handlers: With a store, a mapping from queues to handlers, as for `Worker`.
+        queues: With an app, the queues to run. The default is every queue that a task declares.
 
     Returns:
         The number of handler calls.
@@ -72,6 +98,10 @@ def drain(store: BaseStore[Any], handlers: Mapping[Any, Handler | HandlerLookup]
     Raises:
         TypeError: A handler is not a function or a coroutine function.
     """
+    if not isinstance(store, BaseStore) and handlers is None:
+        return drain(store.store, with_periodic(store._handlers(queues), ()))
+    if not isinstance(store, BaseStore) or handlers is None or queues is not None:
+        raise TypeError("call drain(store, handlers), drain(app) or drain(app, queues=[...])")
     by_queue = {queue_name(queue): handler for queue, handler in handlers.items()}
     routes = Routes(by_queue)
     jobs = _claims(store._sync_store, list(by_queue))
@@ -89,6 +119,29 @@ def drain(store: BaseStore[Any], handlers: Mapping[Any, Handler | HandlerLookup]
                 else:
                     check_result(copy_context().run(route.handler, job))
     return count
+
+
+async def adrain(app: App, *, queues: Iterable[str] | None = None) -> int:
+    """The version of `drain(app)` for async tests. Async tasks run in the test's event loop."""
+    store = await app._database.async_store()
+    return await drain(store, with_periodic(app._handlers(queues), ()))
+
+
+@contextmanager
+def use_database(app: App, target: Target) -> Iterator[App]:
+    """Point an app at another database for the duration of a `with` block.
+
+    Args:
+        app: The app. Its connections are closed at the start and at the end of the block.
+        target: The database, such as the `alkstore_url` fixture. The app's `schema` is not used.
+    """
+    database = app._database
+    original_target, options = database.target, database.options
+    database.configure(target, {name: options[name] for name in options if name != "schema"})
+    try:
+        yield app
+    finally:
+        database.configure(original_target, options)
 
 
 async def _drain_async(

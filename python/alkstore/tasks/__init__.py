@@ -1,0 +1,30 @@
+"""Tasks are functions that you enqueue with typed arguments and that a worker runs.
+
+    from alkstore.tasks import App
+
+    app = App("app.db")
+
+    @app.task(queue="emails", max_attempts=5)
+    def welcome(user_id: UUID) -> None: ...
+
+    welcome.enqueue(user.id)
+
+This module needs the `tasks` extra: `pip install 'alkstore[tasks]'`.
+"""
+
+from importlib import import_module
+
+try:
+    import_module("pydantic.type_adapter")  # version 1 does not have this module
+except ImportError as error:
+    raise ImportError(
+        f"alkstore.tasks requires pydantic 2: run pip install 'alkstore[tasks]' ({error})"
+    ) from error
+
+from ..runner.periodic import Daily
+from .app import App
+from .execution import current_job
+from .middleware import TaskContext
+from .task import PreparedCall, Task
+
+__all__ = ["App", "Daily", "PreparedCall", "Task", "TaskContext", "current_job"]

@@ -1,0 +1,316 @@
+"""The App class, which declares tasks and creates their worker."""
+
+from __future__ import annotations
+
+import inspect
+import sys
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping
+from importlib import import_module
+from types import FrameType
+from typing import Any, ParamSpec, Protocol, TypedDict, TypeVar, Unpack, overload
+
+from ..calls.arguments import integer, public_name, sized_name
+from ..calls.durations import Duration, seconds, whole_seconds
+from ..errors import InvalidName, InvalidOption
+from ..job import JobHandle
+from ..runner.application import Application
+from ..runner.periodic import Daily, PeriodicTask, register, validate_schedule, with_periodic
+from ..store import Store, open
+from ..target import Target
+from ..worker import HandlerLookup, Route, Worker
+from ..worker.handlers import validate_handler
+from .arguments import Parameters
+from .database import Database
+from .execution import route
+from .middleware import Middleware, validate_middleware
+from .modules import find_variable, import_name
+from .task import Definition, Task
+
+P = ParamSpec("P")
+R = TypeVar("R")
+M = TypeVar("M", bound=Middleware)
+
+# SQL checks these ranges at enqueue. They are repeated here so that a mistake fails at import.
+_MAXIMUM = 2**31 - 1
+_MINIMUMS = {
+    "max_attempts": 1,
+    "priority": -(2**31),
+    "expires_s": 1,
+    "visibility_timeout_s": 1,
+    "backoff_base_s": 0,
+    "dead_letter_retention_s": 0,
+}
+
+
+class OpenOptions(TypedDict, total=False):
+    """The keyword arguments of `open()`."""
+
+    busy_timeout_s: Duration
+    synchronous: str
+    schema: str
+    pool_size: int
+
+
+class TaskOptions(TypedDict, total=False):
+    """The keyword arguments of `App.task`."""
+
+    name: str | None
+    queue: str
+    timeout_s: Duration | None
+    schedule: str | Daily | None
+    max_attempts: int | None
+    priority: int | None
+    expires_s: Duration | None
+    visibility_timeout_s: Duration | None
+    backoff_base_s: Duration | None
+    dead_letter_retention_s: Duration | None
+
+
+class TaskDecorator(Protocol):
+    def __call__(self, function: Callable[P, R], /) -> Task[P, R]: ...
+
+
+class App:
+    """A set of tasks and the database that holds their jobs.
+
+    The app connects at first use. It is thread-safe, and works in any event loop and after a fork.
+    Options that are not listed below are the same as for `open()`.
+
+    Args:
+        target: A file path or a PostgreSQL URL. None reads `ALKSTORE_URL` at first use.
+        name: Identifies the app's schedules among those of other apps in the same database. The
+            default is the name of the module that creates the app.
+    """
+
+    def __init__(
+        self,
+        target: Target | None = None,
+        *,
+        name: str | None = None,
+        **options: Unpack[OpenOptions],
+    ) -> None:
+        inspect.signature(open).bind(target, **options)
+        module = _module_of(sys._getframe(1))
+        self.name = import_name(module) if name is None else sized_name("name", name)
+        self._database = Database(target, options)
+        self._definitions: dict[str, Definition] = {}
+        self._queues: set[str] = set()
+        self._periodic: list[PeriodicTask] = []
+        self._middleware: list[Middleware] = []
+        self._modules = [module]  # those that a child process must import to get the same app
+
+    def __repr__(self) -> str:
+        return f"<alkstore.tasks.App {self.name!r}>"
+
+    @property
+    def store(self) -> Store:
+        """The app's `Store`, which is opened at first use."""
+        return self._database.store()
+
+    def close(self) -> None:
+        """Close the app's connections. If you use the app again, it reconnects."""
+        self._database.close()
+
+    @overload
+    def task(self, function: Callable[P, R], /, **options: Unpack[TaskOptions]) -> Task[P, R]: ...
+    @overload
+    def task(self, /, **options: Unpack[TaskOptions]) -> TaskDecorator: ...
+    def task(
+        self, function: Callable[..., Any] | None = None, /, **options: Unpack[TaskOptions]
+    ) -> Any:
+        """Declare a function or coroutine function as a task: `@app.task` or `@app.task(...)`.
+
+        Options that are not listed below are the same as for `Queue.enqueue()` and `Store.queue()`.
+
+        Args:
+            name: The name that identifies the task in payloads. The default is the function's
+                module and name, such as `shop.welcome`.
+            queue: The queue for the task's jobs. The default is `default`.
+            timeout_s: How long an attempt may run. None uses the worker's `timeout_s`.
+            schedule: Also run the task periodically, without arguments. Pass an interval such as
+                `"@every 5m"`, or a `Daily`.
+
+        Raises:
+            InvalidName: A name is invalid, or the app already has a task with this name.
+            InvalidOption: An option is out of range, or a periodic task has required parameters.
+            InvalidSpec: `schedule` is invalid.
+            TypeError: The function is a generator, or pydantic does not support an annotation.
+        """
+        if unknown := options.keys() - TaskOptions.__optional_keys__:
+            raise TypeError(f"task() got an unexpected keyword argument {min(unknown)!r}")
+        if function is None:
+            return lambda function: self._declare(function, options, sys._getframe(1))
+        return self._declare(function, options, sys._getframe(1))
+
+    def use(self, middleware: M) -> M:
+        """Add middleware around every enqueue call and every attempt. This is also a decorator.
+
+        The middleware that is added first is the outermost.
+
+        Args:
+            middleware: A function that takes a `TaskContext` and returns a context manager. The
+                same function serves sync and async code, so it should not block.
+
+        Returns:
+            The middleware.
+        """
+        validate_middleware(middleware)
+        self._middleware.append(middleware)
+        self._modules.append(_module_of(sys._getframe(1)))
+        return middleware
+
+    def worker(self, queues: Iterable[str] | None = None, **options: Any) -> Worker:
+        """Return a `Worker` for the app's tasks, to run inside your own program.
+
+        This also registers the schedules of periodic tasks. To enqueue their jobs, run
+        `Store.run_schedules()` beside the worker. The `alkstore worker` command does both.
+
+        Args:
+            queues: The queues to serve. The default is every queue that a task declares.
+            **options: The settings of `Worker`. Here `tracebacks` and `stop_cancelled` are true by
+                default. With `processes`, the app must be a global variable, and its tasks and
+                middleware must be added when their modules are imported.
+
+        Raises:
+            InvalidOption: The app has no tasks, or child processes cannot import it.
+        """
+        if options.get("processes") is not None:
+            self._location()
+        name, store, handlers, periodic, *_ = self._application(queues)
+        options = {"tracebacks": True, "stop_cancelled": True, **options}
+        worker = Worker(store, with_periodic(handlers, periodic), **options)
+        register(store, name, periodic)
+        return worker
+
+    def _declare(
+        self, function: Callable[..., Any], options: Mapping[str, Any], caller: FrameType
+    ) -> Task[..., Any]:
+        name = self._new_name(function, options.get("name"))
+        local_names = {} if caller.f_locals is caller.f_globals else dict(caller.f_locals)
+        parameters = Parameters(name, function, local_names)
+        timeout_s = options.get("timeout_s")
+        timeout_s = None if timeout_s is None else seconds("timeout_s", timeout_s)
+        definition = Definition(
+            name, function, parameters, timeout_s, self._database, self._middleware
+        )
+        job_options = _job_options(options)
+        task: Task[..., Any] = Task(definition, options.get("queue", "default"), job_options)
+        if options.get("schedule") is not None:
+            self._periodic.append(_periodic(task, options["schedule"]))
+        self._definitions[name] = definition
+        self._queues.add(task.queue)
+        self._modules.append(_module_of(caller))
+        return task
+
+    def _new_name(self, function: Callable[..., Any], name: str | None) -> str:
+        if isinstance(function, str):
+            raise TypeError(f"pass the task's name as a keyword: @app.task(name={function!r})")
+        validate_handler(function)
+        if name is None:
+            if not hasattr(function, "__qualname__"):
+                raise InvalidName(f"invalid_name: {function!r} has no name: pass name=")
+            name = f"{import_name(function.__module__)}.{function.__qualname__}"
+        if sized_name("name", name) in self._definitions:
+            raise InvalidName(
+                f"invalid_name: the app already has a task named {name!r}: pass another name="
+            )
+        return name
+
+    def _application(self, queues: Iterable[str] | None = None) -> Application:
+        """Describe the app to a worker. `queues` may include queues that no task declares."""
+        if not self._definitions:
+            raise InvalidOption(
+                f"invalid_option: app {self.name!r} has no tasks: import the modules that declare "
+                "them"
+            )
+        for definition in self._definitions.values():
+            definition.parameters.resolve()
+        handlers = self._handlers(queues)
+        return Application(self.name, self.store, handlers, self._periodic, list(self._definitions))
+
+    def _handlers(self, queues: Iterable[str] | None) -> dict[str, HandlerLookup]:
+        if isinstance(queues, str):
+            queues = [queues]
+        names = sorted(self._queues) if queues is None else queues
+        return {public_name("queue", name): HandlerLookup(self._route) for name in names}
+
+    def _route(self, job: JobHandle[Any]) -> Route:
+        return route(self._definitions, job)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """Pickle the app as a reference, which a child process resolves by importing it."""
+        modules, database = list(dict.fromkeys(self._modules)), self._database
+        arguments = (modules, self._contents(), database.target, database.options)
+        return _import_app, (*self._location(), *arguments)
+
+    def _location(self) -> tuple[str, str]:
+        if location := find_variable(self, self._modules):
+            return location
+        raise InvalidOption(
+            f"invalid_option: child processes cannot import app {self.name!r}: assign it to a "
+            "global variable of a module, or do not use processes"
+        )
+
+    def _contents(self) -> Counter[str]:
+        middleware = (getattr(each, "__name__", type(each).__name__) for each in self._middleware)
+        tasks = Counter(f"task {name}" for name in self._definitions)
+        return tasks + Counter(f"middleware {name}" for name in middleware)
+
+
+def _import_app(
+    module: str,
+    variable: str,
+    modules: list[str],
+    contents: Counter[str],
+    target: Target | None,
+    options: Mapping[str, Any],
+) -> App:
+    """Import an app in a child process, and check that it has all that the parent's app has."""
+    for name in modules:
+        import_module(name)
+    app = getattr(import_module(module), variable, None)
+    missing = contents - app._contents() if isinstance(app, App) else [f"{module}.{variable}"]
+    if missing or not isinstance(app, App):
+        raise InvalidOption(
+            f"invalid_option: a child process imported {import_name(module)} but did not find "
+            f"{', '.join(missing)}: create the app, its tasks and its middleware at import time, "
+            "not in a function or under `if __name__ == '__main__'`"
+        )
+    if (target, options) != (app._database.target, app._database.options):
+        app._database.configure(target, options)
+    return app
+
+
+def _module_of(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__", "__main__"))
+
+
+def _job_options(options: Mapping[str, Any]) -> dict[str, int]:
+    """Validate the options that are stored with each job, and drop those that are None."""
+    numbers = {}
+    for name, minimum in _MINIMUMS.items():
+        if (value := options.get(name)) is not None:
+            numbers[name] = (whole_seconds if name.endswith("_s") else integer)(name, value)
+            if not minimum <= numbers[name] <= _MAXIMUM:
+                raise InvalidOption(
+                    f"invalid_option: {name} must be from {minimum} to {_MAXIMUM}, not {value!r}"
+                )
+    return numbers
+
+
+def _periodic(task: Task[..., Any], schedule: str | Daily) -> PeriodicTask:
+    try:
+        task._definition.parameters.signature.bind()
+    except TypeError as error:
+        raise InvalidOption(
+            f"invalid_option: task {task.name!r} has a schedule, so each of its parameters needs "
+            f"a default ({error})"
+        ) from None
+    return PeriodicTask(
+        name=task.name,
+        schedule=validate_schedule(schedule),
+        queue=task.queue,
+        payload={"task": task.name, "args": [], "kwargs": {}},
+        options=task._options,
+    )

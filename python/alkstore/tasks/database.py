@@ -1,0 +1,101 @@
+"""The lazily opened stores of an App."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from collections.abc import Mapping
+from typing import Any
+
+from ..awaited import AsyncStore
+from ..calls import Call, Script
+from ..calls.methods import execute_in_tx
+from ..engines.migrations import migration_statements
+from ..errors import Busy, InvalidOption
+from ..store import Store, open
+from ..target import Target, is_postgres
+
+_MAIN, _DETACHED = "main", "detached"
+
+
+class Database:
+    """Opens a store at first use, for sync and async callers.
+
+    There is no lock. A thread that holds SQLite's write lock must not wait for a thread that is
+    opening the file, and a lock could be inherited in a fork. Threads that race each open a store,
+    and all but one close theirs again.
+    """
+
+    def __init__(self, target: Target | None, options: Mapping[str, Any]) -> None:
+        self.target = target
+        self.options = options
+        self._stores: dict[str, AsyncStore] = {}  # each wraps a Store, and works in any event loop
+
+    def store(self, tx: object = None) -> Store:
+        """Return the store for a call in `tx`."""
+        opened = self._stores.get(_MAIN) or self._open(tx)
+        if opened is self._stores.get(_DETACHED):
+            execute_in_tx(opened._sync_store, lambda: _INSTALL.within(tx))
+        return opened._sync_store
+
+    async def async_store(self, tx: object = None) -> AsyncStore:
+        """Like `store`, without blocking the event loop."""
+        opened = self._stores.get(_MAIN) or await asyncio.to_thread(self._open, tx)
+        if opened is self._stores.get(_DETACHED):
+            await execute_in_tx(opened, lambda: _INSTALL.within(tx))
+        return opened
+
+    def configure(self, target: Target | None, options: Mapping[str, Any]) -> None:
+        """Switch to another database, which is opened at first use."""
+        self.close()
+        self.target, self.options = target, options
+
+    def close(self) -> None:
+        for key in (_MAIN, _DETACHED):
+            if opened := self._stores.pop(key, None):
+                opened._sync_store.close()
+
+    def resolved_target(self) -> Target:
+        target = (os.environ.get("ALKSTORE_URL") or None) if self.target is None else self.target
+        if target is None:
+            raise InvalidOption(
+                "invalid_option: the App has no database: pass a file path or a PostgreSQL URL to "
+                "App(), or set ALKSTORE_URL"
+            )
+        return target
+
+    def _open(self, tx: object) -> AsyncStore:
+        target = self.resolved_target()
+        if tx is not None and not is_postgres(target):
+            # The first opening of a SQLite file needs the write lock, which `tx` may be holding.
+            # A call in `tx` does not use the store's own connection, so any SQLite store can make
+            # it until the file can be opened.
+            try:
+                open(target, busy_timeout_s=0).close()
+            except Busy:
+                return self._stores.get(_DETACHED) or self._keep(_DETACHED, open(":memory:"))
+        return self._keep(_MAIN, open(target, **self.options))
+
+    def _keep(self, key: str, store: Store) -> AsyncStore:
+        kept = self._stores.setdefault(key, AsyncStore(store, self.options.get("pool_size", 10)))
+        if kept._sync_store is not store:
+            store.close()
+        return kept
+
+
+def _install_if_absent() -> Script[None]:
+    """Install the SQLite schema in the caller's transaction, since no other connection can."""
+    if (yield Call("SELECT 1 FROM sqlite_master WHERE name = 'alkstore_jobs'", (), list)):
+        return
+    yield Call("SAVEPOINT alkstore_first_use", (), list)
+    try:
+        for statement in migration_statements("sqlite"):
+            yield Call(statement, (), list)
+    except Exception:
+        yield Call("ROLLBACK TO alkstore_first_use", (), list)
+        yield Call("RELEASE alkstore_first_use", (), list)
+        raise
+    yield Call("RELEASE alkstore_first_use", (), list)
+
+
+_INSTALL: Call[None] = Call("", (), lambda rows: None, script=_install_if_absent)

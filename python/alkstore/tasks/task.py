@@ -1,0 +1,230 @@
+"""The Task class, which enqueues calls of a function."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from datetime import datetime
+from functools import update_wrapper
+from typing import Any, Generic, ParamSpec, TypedDict, Unpack, cast, overload
+
+from typing_extensions import TypeVar
+
+from ..calls.arguments import public_name, short_repr
+from ..calls.durations import Duration
+from ..calls.transaction import AsyncTx, SyncTx
+from ..errors import InvalidPayload
+from ..queue import Queue
+from ..store import Store, StoreCalls
+from .arguments import Parameters
+from .database import Database
+from .middleware import Middleware, TaskContext, applied
+
+P = ParamSpec("P")
+R = TypeVar("R")
+Id = TypeVar("Id", default=int)  # the result of enqueue(), which can be None with a unique_key
+
+_QUEUE_OPTIONS = ("visibility_timeout_s", "backoff_base_s", "dead_letter_retention_s")
+
+
+class CallOptions(TypedDict, total=False):
+    """The options of `Task.using`, except `unique_key`."""
+
+    tx: SyncTx | AsyncTx | None
+    queue: str | None
+    delay_s: Duration | None
+    run_at: datetime | None
+    priority: int | None
+    expires_s: Duration | None
+    max_attempts: int | None
+    serial_key: str | None
+
+
+@dataclass(frozen=True)
+class Definition:
+    """What a task and the copies from its `using()` have in common."""
+
+    name: str
+    function: Callable[..., Any]
+    parameters: Parameters
+    timeout_s: float | None
+    database: Database
+    middleware: Sequence[Middleware]  # the App's own list, which can still grow
+
+
+@dataclass(frozen=True)
+class PreparedCall:
+    """The validated arguments of one job in a batch, as returned by `Task.prepare()`."""
+
+    _payload: dict[str, Any]
+
+
+class Task(Generic[P, R, Id]):
+    """A function that was declared with `App.task()`. Calling it runs the function directly."""
+
+    def __init__(self, definition: Definition, queue: str, options: Mapping[str, Any]) -> None:
+        update_wrapper(self, definition.function, updated=())
+        self.name = definition.name
+        """The name that identifies the task in payloads."""
+        self.queue = public_name("queue", queue)
+        """The name of the queue that receives the task's jobs."""
+        self._definition = definition
+        self._options = options
+
+    def __repr__(self) -> str:
+        return f"<alkstore.tasks.Task {self.name!r}>"
+
+    def __reduce__(self) -> str:
+        return self._definition.function.__qualname__  # pickled by name, like a function
+
+    def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> R:
+        return cast(R, self._definition.function(*args, **kwargs))
+
+    @overload
+    def using(self, **options: Unpack[CallOptions]) -> Task[P, R, Id]: ...
+    @overload
+    def using(
+        self, *, unique_key: str | None, **options: Unpack[CallOptions]
+    ) -> Task[P, R, int | None]: ...
+    def using(
+        self, *, unique_key: str | None = None, **options: Unpack[CallOptions]
+    ) -> Task[P, R, Any]:
+        """Return a copy of the task that enqueues with other options.
+
+            welcome.using(tx=session, delay_s=60).enqueue(user.id)
+
+        An option that is None keeps its current value. Options that are not listed below are the
+        same as for `Queue.enqueue()`.
+
+        Args:
+            tx: The transaction to enqueue or cancel in. The async methods need an async connection
+                or session, and the other methods need a sync one.
+            queue: The queue to use instead of the task's own. A worker must serve that queue.
+
+        Raises:
+            InvalidName: `queue` is not a valid name.
+        """
+        if unknown := options.keys() - CallOptions.__optional_keys__:
+            raise TypeError(f"using() got an unexpected keyword argument {min(unknown)!r}")
+        changes: dict[str, Any] = {"unique_key": unique_key, **options}
+        given = {name: value for name, value in changes.items() if value is not None}
+        queue = given.pop("queue", self.queue)
+        return Task(self._definition, queue, {**self._options, **given})
+
+    def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Id:
+        """Add a job that calls the task with these arguments.
+
+        Returns:
+            The job's ID, or None if a `unique_key` prevented a duplicate.
+
+        Raises:
+            InvalidPayload: The arguments do not match the function's signature and annotations, or
+                would not be restored unchanged.
+            InvalidOption: An option from `Task.using()` is invalid.
+        """
+        with self._enqueueing([self.prepare(*args, **kwargs)]) as ([payload], job_ids):
+            queue, options = self._queue_in(self._store())
+            job_id = queue.enqueue(payload, **options)
+            job_ids += [] if job_id is None else [job_id]
+        return cast(Id, job_id)
+
+    async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Id:
+        """The async version of `Task.enqueue()`. It works for both sync and async tasks."""
+        with self._enqueueing([self.prepare(*args, **kwargs)]) as ([payload], job_ids):
+            queue, options = self._queue_in(await self._async_store())
+            job_id = await queue.enqueue(payload, **options)
+            job_ids += [] if job_id is None else [job_id]
+        return cast(Id, job_id)
+
+    def prepare(self, /, *args: P.args, **kwargs: P.kwargs) -> PreparedCall:
+        """Validate the arguments of one job for `Task.enqueue_batch()`, without enqueueing it.
+
+        Raises:
+            InvalidPayload: See `Task.enqueue()`.
+        """
+        return PreparedCall({"task": self.name, **self._definition.parameters.encode(args, kwargs)})
+
+    def enqueue_batch(self, calls: Iterable[PreparedCall]) -> list[int]:
+        """Add one job for each call, atomically. A batch cannot have a `unique_key`.
+
+            welcome.enqueue_batch(welcome.prepare(user.id) for user in users)
+
+        Returns:
+            The job IDs, in the order of the calls.
+
+        Raises:
+            InvalidPayload: A call did not come from this task's `prepare()`.
+        """
+        with self._enqueueing(calls) as (payloads, job_ids):
+            queue, options = self._queue_in(self._store())
+            job_ids += queue.enqueue_batch(payloads, **options)
+        return job_ids
+
+    async def aenqueue_batch(self, calls: Iterable[PreparedCall]) -> list[int]:
+        """The async version of `Task.enqueue_batch()`."""
+        with self._enqueueing(calls) as (payloads, job_ids):
+            queue, options = self._queue_in(await self._async_store())
+            job_ids += await queue.enqueue_batch(payloads, **options)
+        return job_ids
+
+    def cancel(self, job_id: int) -> bool:
+        """Delete a pending or running job from the task's queue.
+
+        If the job is running in a coroutine or a child process, the worker stops it at the next
+        heartbeat. A thread cannot be stopped.
+
+        Returns:
+            False if the queue has no live job with this ID.
+        """
+        return self._store().queue(self.queue).cancel(job_id, tx=self._options.get("tx"))
+
+    async def acancel(self, job_id: int) -> bool:
+        """The async version of `Task.cancel()`."""
+        store = await self._async_store()
+        return await store.queue(self.queue).cancel(job_id, tx=self._options.get("tx"))
+
+    def _arguments_in(self, payloads: Iterable[Any]) -> list[dict[str, Any]]:
+        """Return the arguments, by parameter name, of the payloads that call this task."""
+        parameters = self._definition.parameters
+        own = (
+            each for each in payloads if isinstance(each, dict) and each.get("task") == self.name
+        )
+        calls = (parameters.restore(json.dumps(payload)) for payload in own)
+        return [parameters.signature.bind(*args, **kwargs).arguments for args, kwargs in calls]
+
+    def _store(self) -> Store:
+        return self._definition.database.store(self._options.get("tx"))
+
+    async def _async_store(self) -> StoreCalls[AsyncTx]:
+        return await self._definition.database.async_store(self._options.get("tx"))
+
+    def _queue_in(self, store: StoreCalls[Any]) -> tuple[Queue[Any], dict[str, Any]]:
+        """Return the task's queue, and the options that remain for the enqueue call."""
+        options = dict(self._options)
+        queue_options = {name: options.pop(name, None) for name in _QUEUE_OPTIONS}
+        return store.queue(self.queue, **queue_options), options
+
+    @contextmanager
+    def _enqueueing(self, calls: Iterable[PreparedCall]) -> Iterator[tuple[list[Any], list[int]]]:
+        """Apply the middleware. Yield the payloads, and a list to which the block adds the IDs."""
+        payloads = [self._payload_of(call) for call in calls]
+        context, failure = TaskContext(self.name, self.queue), None
+        with applied(self._definition.middleware, context):
+            metadata = {"metadata": context.metadata} if context.metadata else {}
+            try:
+                yield [payload | metadata for payload in payloads], context.job_ids
+            except BaseException as error:
+                failure = error
+                raise
+        if failure is not None:  # a middleware suppressed it, but the caller has no job
+            raise failure
+
+    def _payload_of(self, call: PreparedCall) -> dict[str, Any]:
+        if not isinstance(call, PreparedCall) or call._payload["task"] != self.name:
+            raise InvalidPayload(
+                f"invalid_payload: each item of a batch must come from the prepare() method of "
+                f"task {self.name!r}, but one is {short_repr(call)}"
+            )
+        return call._payload

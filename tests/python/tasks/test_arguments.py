@@ -1,0 +1,333 @@
+"""A task receives the arguments that were enqueued, or the enqueue call fails."""
+
+from __future__ import annotations
+
+import dataclasses
+import enum
+import functools
+import math
+from collections.abc import Sequence
+from datetime import UTC, date, datetime, time, timedelta
+from decimal import Decimal
+from pathlib import Path
+from typing import Annotated, Any, Literal, NamedTuple
+from uuid import UUID, uuid4
+from zoneinfo import ZoneInfo
+
+import pytest
+from pydantic import AfterValidator, BaseModel, ConfigDict, Field, SecretStr, computed_field
+from typing_extensions import TypedDict
+
+from alkstore import InvalidPayload, RawJson
+from alkstore.tasks import App
+from alkstore.testing import drain, enqueued
+
+ID = UUID("12345678-1234-5678-1234-567812345678")
+
+
+class Color(enum.Enum):
+    RED = "red"
+
+
+class Size(enum.IntEnum):
+    SMALL = 1
+
+
+class Kind(enum.StrEnum):
+    BOOK = "book"
+
+
+@dataclasses.dataclass
+class Line:
+    price: Decimal
+    raw: bytes = b"\xff"
+    weight: float = 0.5
+
+
+@dataclasses.dataclass
+class SaleLine(Line):
+    discount: int = 0
+
+
+@dataclasses.dataclass
+class Loose:
+    value: Any = dataclasses.field(compare=False)
+
+
+class Point(NamedTuple):
+    x: int
+    when: date
+
+
+class Shape(TypedDict):
+    id: UUID
+
+
+class Order(BaseModel):
+    model_config = ConfigDict(extra="forbid", strict=True)
+    order_id: UUID = Field(alias="orderId")
+    token: UUID = Field(default_factory=uuid4)
+
+    @computed_field
+    def label(self) -> str:
+        return "order"
+
+
+class TwoAliases(BaseModel):
+    number: int = Field(validation_alias="in", serialization_alias="out")
+
+
+class Patch(BaseModel):
+    name: str | None = None
+    email: str | None = None
+
+
+class Login(BaseModel):
+    password: SecretStr
+
+
+class Hidden(BaseModel):
+    note: str = Field("", exclude=True)
+
+
+class Measurement(BaseModel):
+    value: float | None
+
+
+@pytest.fixture(scope="module")
+def declare():
+    """Return a function that declares a task with one parameter, on a shared database."""
+    app = App(":memory:")
+
+    def declare(annotation):
+        def function(value):
+            received.append(value)
+
+        received, name = [], uuid4().hex
+        function.__annotations__ = {"value": annotation}
+        return app, app.task(function, name=name, queue=name), received
+
+    yield declare
+    app.close()
+
+
+def round_trip(declare, annotation, value):
+    app, task, received = declare(annotation)
+    task.enqueue(value)
+    assert drain(app, queues=[task.queue]) == 1
+    return received[0]
+
+
+@pytest.mark.parametrize(
+    ("annotation", "value"),
+    [
+        (UUID, ID),
+        (datetime, datetime(2030, 1, 2, 3, 4, 5, 6)),
+        (date, date(2030, 1, 2)),
+        (time, time(3, 4)),
+        (timedelta, timedelta(days=-400, microseconds=1)),
+        (Decimal, Decimal("1.50")),
+        (Decimal, Decimal("0.1234567890123456789012345678901234567890")),
+        (int, 10**40),
+        (float, math.nan),
+        (list[float], [math.inf, -0.0, 0.1, 1e300]),
+        (str, 'ü\0"😀'),
+        (bytes, b"\xff\x00"),
+        (Path, Path("/a/b")),
+        (Color, Color.RED),
+        (Size, Size.SMALL),
+        (Literal["a", "b"], "b"),
+        (set[int], {1, 2}),
+        (frozenset[UUID], frozenset([ID])),
+        (tuple[int, UUID], (1, ID)),
+        (dict[int, Decimal], {1: Decimal(2)}),
+        (int | str, "7"),
+        (UUID | None, None),
+        (Line | Order, Line(Decimal("2.00"))),
+        (list[Line], [Line(Decimal(1), weight=math.inf)]),
+        (Point, Point(1, date(2030, 1, 2))),
+        (Shape, {"id": ID}),
+        (Order, Order(orderId=ID)),
+        (TwoAliases, TwoAliases(**{"in": 1})),
+        (Annotated[int, Field(gt=0)], 1),
+        (Any, {"a": [1, 2.0, None, True, "x"]}),
+        ("list[Color]", [Color.RED]),
+    ],
+    ids=lambda each: getattr(each, "__name__", type(each).__name__),
+)
+def test_a_value_is_restored_exactly(declare, annotation, value):
+    assert repr(round_trip(declare, annotation, value)) == repr(value)
+
+
+@pytest.mark.parametrize("zone", [UTC, ZoneInfo("Europe/Berlin")])
+@pytest.mark.parametrize("fold", [0, 1])
+def test_an_aware_datetime_keeps_its_time_and_offset(declare, zone, fold):
+    value = datetime(2030, 10, 27, 2, 30, tzinfo=zone, fold=fold)
+    assert round_trip(declare, datetime, value).isoformat() == value.isoformat()
+
+
+@pytest.mark.parametrize(
+    ("annotation", "value"), [(float, 1), (str, Kind.BOOK), (Line, Line(Decimal(1), weight=2))]
+)
+def test_a_value_of_a_compatible_type_is_accepted(declare, annotation, value):
+    assert round_trip(declare, annotation, value) == value
+
+
+def test_a_partial_model_stays_partial(declare):
+    [patch] = round_trip(declare, list[Patch], [Patch(name=None)])
+    assert patch.model_dump(exclude_unset=True) == {"name": None}
+
+
+@pytest.mark.parametrize(
+    ("annotation", "value", "reason"),
+    [
+        (int, "7", r"value: Input should be a valid integer \(got '7'\)"),
+        (UUID, str(ID), "instance of UUID"),
+        (date, datetime(2030, 1, 2), "valid date"),
+        (list[int], [1, None], r"value\.1: "),
+        (Annotated[int, Field(gt=0)], 0, "greater than 0"),
+        (Annotated[int, AfterValidator(lambda n: n + 1)], 0, "would receive 2"),
+        (Any, ID, r"\(UUID\), but the task would receive .* \(str\)"),
+        (Any, {"a": (1, 2)}, r"value\['a'\] is \(1, 2\)"),
+        (Any, {1: 2}, "would receive {'1': 2}"),
+        (Any, {1}, "would receive"),
+        (Any, b"a", "would receive"),
+        (Any, Size.SMALL, "would receive 1"),
+        (Any, math.nan, "would receive"),
+        (Any, object(), "cannot be encoded as JSON"),
+        (str, "\ud800", "value"),
+        (str | UUID, str(ID), "would receive"),
+        (Sequence[int], (1,), "would receive"),
+        (Line, SaleLine(Decimal(1)), "SaleLine"),
+        (Line, Line("cheap"), r"value\.price"),
+        (Loose, Loose(ID), r"value\.value is UUID"),
+        (Hidden, Hidden(note="x"), r"value\.note is 'x'"),
+        (Measurement, Measurement(value=math.nan), r"value\.value is nan"),
+        (SecretStr, SecretStr("hunter2"), "value is a secret"),
+        (Login, Login(password="hunter2"), r"value\.password is a secret"),
+    ],
+    ids=lambda each: getattr(each, "__name__", type(each).__name__),
+)
+def test_a_value_that_would_change_is_refused(declare, annotation, value, reason):
+    _, task, _ = declare(annotation)
+    with pytest.raises(InvalidPayload, match=f"task '{task.name}': .*{reason}") as raised:
+        task.enqueue(value)
+    assert "hunter2" not in str(raised.value)
+    assert enqueued(task) == []
+
+
+@pytest.mark.parametrize(
+    ("annotation", "text", "expected"),
+    [
+        (Decimal, "12345678901234567890.123", Decimal("12345678901234567890.123")),
+        (Any, "0.10000000000000001", 0.1),
+        (bool, "1", True),
+        (datetime, '"2030-01-02 03:04:05"', datetime(2030, 1, 2, 3, 4, 5)),
+    ],
+)
+def test_values_are_restored_from_the_json_that_sql_writes(declare, annotation, text, expected):
+    app, task, received = declare(annotation)
+    app.store.queue(task.queue).enqueue(RawJson(f'{{"task": "{task.name}", "args": [{text}]}}'))
+    drain(app, queues=[task.queue])
+    assert repr(received) == repr([expected])
+
+
+def test_every_kind_of_parameter(app):
+    received = []
+
+    @app.task(name="all")
+    def task(a: UUID, /, b: Color, *rest: Decimal, c: date, d=object, **more: Size):
+        received.append((a, b, rest, c, d, more))
+
+    task.enqueue(ID, Color.RED, Decimal(1), c=date.min, a=Size.SMALL)
+    assert enqueued(app.store, "default") == [
+        {"task": "all", "args": [str(ID), "red", "1"], "kwargs": {"c": "0001-01-01", "a": 1}}
+    ]
+    drain(app)
+    assert received == [(ID, Color.RED, (Decimal(1),), date.min, object, {"a": Size.SMALL})]
+
+
+def test_parameters_may_have_the_names_of_options(app):
+    received = []
+
+    @app.task
+    def task(self, tx, queue, func):
+        received.append((self, tx, queue, func))
+
+    task(self=1, tx=2, queue=3, func=4)
+    task.enqueue(self=1, tx=2, queue=3, func=4)
+    task.enqueue_batch([task.prepare(self=1, tx=2, queue=3, func=4)])
+    drain(app)
+    assert received == [(1, 2, 3, 4)] * 3
+
+
+@pytest.mark.parametrize(
+    ("args", "kwargs", "reason"),
+    [((), {}, "missing .* 'a'"), ((1, 2), {}, "too many"), ((1,), {"b": 2}, "unexpected .* 'b'")],
+)
+def test_arguments_must_match_the_signature(app, args, kwargs, reason):
+    with pytest.raises(InvalidPayload, match=reason):
+        app.task(lambda a: None).enqueue(*args, **kwargs)
+
+
+def test_annotations_may_name_local_classes_and_later_globals(app, monkeypatch):
+    @dataclasses.dataclass
+    class Local:
+        color: Color
+
+    @app.task
+    def task(local: Local, later: Later) -> NeverDefined: ...  # noqa: F821
+
+    with pytest.raises(NameError, match=r"parameter 'later': name 'Later' is not defined"):
+        task.enqueue(Local(Color.RED), ID)
+    with pytest.raises(NameError, match="Later"):
+        app.worker()
+    monkeypatch.setitem(globals(), "Later", UUID)
+    task.enqueue(Local(Color.RED), ID)
+    assert enqueued(task) == [{"local": Local(Color.RED), "later": ID}]
+
+
+def test_a_model_may_refer_to_a_later_class(app, monkeypatch):
+    class Early(BaseModel):
+        later: Later  # noqa: F821
+
+    @app.task
+    def task(early: Early): ...
+
+    monkeypatch.setitem(globals(), "Later", UUID)
+    task.enqueue(Early(later=ID))
+    assert enqueued(task) == [{"early": Early(later=ID)}]
+
+
+def test_an_unsupported_annotation_fails_at_declaration(app):
+    def task(other: App): ...
+
+    with pytest.raises(TypeError, match="parameter 'other': pydantic cannot restore"):
+        app.task(task)
+
+
+def test_a_decorated_function_keeps_its_annotations(app):
+    received = []
+
+    def logged(function):
+        @functools.wraps(function)
+        def wrapper(*args, **kwargs):
+            received.append("wrapper")
+            return function(*args, **kwargs)
+
+        return wrapper
+
+    @app.task
+    @logged
+    def plain(value: UUID):
+        received.append(value)
+
+    @app.task
+    @logged
+    async def awaited(value: Color):
+        received.append(value)
+
+    plain.enqueue(ID)
+    awaited.enqueue(Color.RED)
+    drain(app)
+    assert received == ["wrapper", ID, "wrapper", Color.RED]
