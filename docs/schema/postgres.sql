@@ -1834,7 +1834,7 @@ transaction is reviving or deleting the job.
 Errors: AK001 invalid_name.
 
 Example:
-  SELECT alkstore.discard(queue, job_id) FROM alkstore.dead_jobs WHERE last_error LIKE ''%timeout%'';';
+  SELECT alkstore.discard(queue, job_id) FROM alkstore.dead_jobs WHERE last_error LIKE ''TimeoutError%'';';
 
 CREATE FUNCTION alkstore.enqueue(queue text, payload anycompatible, delay_s bigint DEFAULT NULL::bigint, run_at timestamp with time zone DEFAULT NULL::timestamp with time zone, priority bigint DEFAULT NULL::bigint, expires_s bigint DEFAULT NULL::bigint, max_attempts bigint DEFAULT NULL::bigint, visibility_timeout_s bigint DEFAULT NULL::bigint, backoff_base_s bigint DEFAULT NULL::bigint, dead_letter_retention_s bigint DEFAULT NULL::bigint, unique_key text DEFAULT NULL::text, serial_key text DEFAULT NULL::text) RETURNS bigint
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2908,7 +2908,7 @@ transaction is reviving or deleting the job.
 Errors: AK001 invalid_name.
 
 Example:
-  SELECT alkstore.revive(queue, job_id) FROM alkstore.dead_jobs WHERE last_error LIKE ''%timeout%'';';
+  SELECT alkstore.revive(queue, job_id) FROM alkstore.dead_jobs WHERE last_error LIKE ''TimeoutError%'';';
 
 CREATE FUNCTION alkstore.revoke_all(role text) RETURNS void
     LANGUAGE plpgsql
@@ -3772,7 +3772,7 @@ UNION ALL
             WHEN 1 THEN '1 dead job, with the error: %3$s'::text
             ELSE '%s dead jobs, %s with the error: %s'::text
         END, sum(jobs), max(jobs), (array_agg(error ORDER BY jobs DESC, error))[1]) AS detail,
-    'SELECT job_id, last_error FROM %1$dead_jobs WHERE queue = %2$s;  -- to retry them (or use discard to delete them): DO $revive$ DECLARE d record; BEGIN FOR d IN SELECT queue, job_id FROM %1$dead_jobs WHERE queue = %2$s LOOP PERFORM %1$revive(queue, job_id); END LOOP; END $revive$;'::text AS remedy
+    'SELECT job_id, split_part(last_error, chr(10), 1) AS error FROM %1$dead_jobs WHERE queue = %2$s;  -- to retry them (or use discard to delete them): DO $revive$ DECLARE d record; BEGIN FOR d IN SELECT queue, job_id FROM %1$dead_jobs WHERE queue = %2$s LOOP PERFORM %1$revive(queue, job_id); END LOOP; END $revive$;'::text AS remedy
    FROM dead d
   WHERE (is_over IS NOT TRUE)
   GROUP BY queue;

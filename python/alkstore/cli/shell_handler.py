@@ -67,6 +67,7 @@ class ShellHandler:
             "ALKSTORE_QUEUE": job.queue,
             "ALKSTORE_JOB_ID": str(job.id),
             "ALKSTORE_ATTEMPT": str(job.attempt),
+            "ALKSTORE_COUNTED_ATTEMPT": str(job.counted_attempt),
         }
         with self._lock:
             if self._killed:

@@ -122,7 +122,7 @@ def fetch_payload(calls: Calls, job: JobHandle[Any], in_tx: bool = False) -> Scr
 
 
 def log_unreadable(job: JobHandle[Any], error: UnreadablePayload) -> None:
-    log.warning("job %d in queue %r, attempt %d: %s", job.id, job.queue, job.attempt, error)
+    log.warning("job %d in queue %r, attempt %d: %s", job.id, job.queue, job.counted_attempt, error)
 
 
 def without_payload(job: JobHandle[Tx]) -> JobHandle[Tx]:

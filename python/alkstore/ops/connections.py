@@ -83,6 +83,10 @@ class _SqliteViews(Views):
     to_unix_sql = "{}"
     from_unix_sql = "%s"
     find_function = "instr"
+    # In bytes, because instr and substr count characters differently in invalid UTF-8.
+    first_line_sql = """CAST(substr(
+        CAST({0} || char(10) AS blob), 1, instr(CAST({0} || char(10) AS blob), x'0a') - 1
+        ) AS text)"""
     # The error is passed as a blob, because the driver rejects text that is not valid UTF-8.
     error_group_sql = "error_group(CAST(last_error AS blob))"
     payload_sql = "NULL"
@@ -129,8 +133,9 @@ class _PostgresViews(Views):
     to_unix_sql = "extract(epoch FROM {})::bigint"
     from_unix_sql = "to_timestamp(%s)"
     find_function = "strpos"
+    first_line_sql = "split_part({0}, chr(10), 1)"
     error_group_sql = f"""regexp_replace(
-        left(split_part(last_error, chr(10), 1), {_ERROR_GROUP_CHARS}),
+        left({first_line_sql.format("last_error")}, {_ERROR_GROUP_CHARS}),
         '{VARIABLE_ERROR_PARTS}', '...', 'g')"""
     payload_sql = "payload::text"
     _in_snapshot = False

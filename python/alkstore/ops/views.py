@@ -37,7 +37,8 @@ _SCHEDULE_COLUMNS = (
     *("last_error", "created_at", "unique_key", "serial_key"),
 )
 _TEXT_COLUMNS = ("payload", "retry_error", "last_error")
-# Lists truncate payloads and errors to this many characters, which is more than a table shows.
+# Lists truncate payloads, and the first lines of errors, to this many characters. That is more
+# than a table shows.
 PREVIEW_CHARS = 1000
 
 # Matches the parts of an error that differ between jobs with the same cause: times of day and IDs.
@@ -88,6 +89,7 @@ class Views(ABC):
     to_unix_sql: str  # converts the timestamp {} to Unix seconds
     from_unix_sql: str  # converts a parameter in Unix seconds to a timestamp
     find_function: str  # the function that finds a substring
+    first_line_sql: str  # the first line of the column {0}
     error_group_sql: str  # last_error without the parts that vary between jobs
     payload_sql: str  # the expression that job lists select as the payload
     omitted_column = ""  # a column that job lists do not read from the view
@@ -199,8 +201,8 @@ class Views(ABC):
     def dead_errors(self, queue: str | None, limit: int) -> tuple[int, list[Row]]:
         """Group the dead jobs of one queue, or of all queues, by similar error, largest first.
 
-        `error` is the text that a group has in common. `last_error` and `payload` are truncated,
-        and belong to `job_id`, the newest job of the group. SQL: dead_jobs.
+        `error` is the text that a group has in common. `last_error` and `payload` are shortened as
+        in job lists, and belong to `job_id`, the newest job of the group. SQL: dead_jobs.
         """
         sql = f"""
             SELECT queue, {self.error_group_sql}, count(*),
@@ -210,7 +212,7 @@ class Views(ABC):
         with self.snapshot():
             groups = largest_groups(self._scan_dead(self.rows, sql, queue, queue is None), limit)
             sql = f"""
-                SELECT queue, job_id, substr(last_error, 1, {PREVIEW_CHARS}),
+                SELECT queue, job_id, {self._column_sql("last_error", whole=False)},
                   substr(CAST(payload AS text), 1, {PREVIEW_CHARS})
                 FROM alkstore.dead_jobs
                 WHERE job_id IN ({", ".join(str(group.job_id) for group in groups) or "NULL"})"""
@@ -225,13 +227,13 @@ class Views(ABC):
     ) -> Iterator[int]:
         """Yield the IDs of jobs that died before `before` with `error` in their last_error.
 
-        With `by_group`, `error` is the text of a group from dead_errors. The IDs are unique and
-        ascending. SQL: dead_jobs.
+        Unless `error` has several lines, only the first line is searched, because a traceback
+        quotes unrelated code. With `by_group`, `error` is the text of a group from dead_errors. The
+        IDs are unique and ascending. SQL: dead_jobs.
         """
+        text = "last_error" if "\n" in error else self.first_line_sql.format("last_error")
         where = (
-            f"{self.error_group_sql} = %s"
-            if by_group
-            else f"{self.find_function}(last_error, %s) > 0"
+            f"{self.error_group_sql} = %s" if by_group else f"{self.find_function}({text}, %s) > 0"
         )
         sql = f"""
             SELECT job_id FROM alkstore.dead_jobs
@@ -250,7 +252,10 @@ class Views(ABC):
             yield from [*query(sql, (*id_range, *values))]
 
     def live(self, queue: str, limit: int | None, *, whole: bool) -> Generator[Row, None, None]:
-        """Yield live jobs in claim order. Long texts are truncated unless `whole`. SQL: jobs."""
+        """Yield live jobs in claim order. SQL: jobs.
+
+        Unless `whole`, errors are cut to their first line and long texts are truncated.
+        """
         return self._jobs("state <> 'dead'", _CLAIM_ORDER, whole, [queue], limit)
 
     def dead(
@@ -287,7 +292,10 @@ class Views(ABC):
             return self.to_unix_sql.format(column)
         if column not in _TEXT_COLUMNS:
             return column
-        text = self.payload_sql if column == "payload" else column
+        if column == "payload":
+            text = self.payload_sql
+        else:
+            text = column if whole else self.first_line_sql.format(column)
         return text if whole else f"substr({text}, 1, {PREVIEW_CHARS})"
 
 

@@ -23,4 +23,4 @@ transaction is reviving or deleting the job.
 Errors: AK001 invalid_name.
 
 Example:
-  SELECT alkstore.discard(queue, job_id) FROM alkstore.dead_jobs WHERE last_error LIKE ''%timeout%'';';
+  SELECT alkstore.discard(queue, job_id) FROM alkstore.dead_jobs WHERE last_error LIKE ''TimeoutError%'';';

@@ -47,4 +47,4 @@ transaction is reviving or deleting the job.
 Errors: AK001 invalid_name.
 
 Example:
-  SELECT alkstore.revive(queue, job_id) FROM alkstore.dead_jobs WHERE last_error LIKE ''%timeout%'';';
+  SELECT alkstore.revive(queue, job_id) FROM alkstore.dead_jobs WHERE last_error LIKE ''TimeoutError%'';';

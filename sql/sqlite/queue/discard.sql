@@ -6,7 +6,7 @@
 --
 -- Example:
 --   INSERT INTO alkstore_discard(queue, job_id)
---   SELECT queue, job_id FROM alkstore_dead_jobs WHERE last_error LIKE '%timeout%';
+--   SELECT queue, job_id FROM alkstore_dead_jobs WHERE last_error LIKE 'TimeoutError%';
 
 -- Changes: deletes from __alkstore_dead_job, __alkstore_payload and __alkstore_key.
 CREATE VIEW IF NOT EXISTS alkstore_discard(queue, job_id) AS SELECT NULL, NULL WHERE 0;

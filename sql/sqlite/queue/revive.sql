@@ -7,7 +7,7 @@
 --
 -- Example:
 --   INSERT INTO alkstore_revive(queue, job_id)
---   SELECT queue, job_id FROM alkstore_dead_jobs WHERE last_error LIKE '%timeout%';
+--   SELECT queue, job_id FROM alkstore_dead_jobs WHERE last_error LIKE 'TimeoutError%';
 
 -- Changes: moves a row from __alkstore_dead_job to __alkstore_job_2, and updates __alkstore_key.
 --

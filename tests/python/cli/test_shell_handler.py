@@ -47,10 +47,12 @@ def test_the_payload_comes_on_standard_input_byte_for_byte(store: Store, tmp_pat
 def test_the_environment_tells_which_job_it_is(store: Store, tmp_path: Path) -> None:
     queue = store.queue("q")
     job_id = queue.enqueue(1)
-    command = f'echo "$ALKSTORE_QUEUE $ALKSTORE_JOB_ID $ALKSTORE_ATTEMPT" > {tmp_path}/told'
+    queue.claim_one("w").release()
+    variables = "$ALKSTORE_QUEUE $ALKSTORE_JOB_ID $ALKSTORE_ATTEMPT $ALKSTORE_COUNTED_ATTEMPT"
+    command = f'echo "{variables}" > {tmp_path}/told'
     with working(store, ShellHandler(command)):
         until(lambda: is_gone(queue, job_id))
-    assert (tmp_path / "told").read_text() == f"q {job_id} 1\n"
+    assert (tmp_path / "told").read_text() == f"q {job_id} 2 1\n"
 
 
 @pytest.mark.parametrize(

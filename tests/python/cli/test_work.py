@@ -74,7 +74,7 @@ def test_the_messages_of_an_outbox(store: Store, start: Start) -> None:
 def test_a_failing_command_is_tried_again_and_tells_why(store: Store, start: Start) -> None:
     queue = store.queue("q", max_attempts=2, backoff_base_s=1)
     job_id = queue.enqueue(1)
-    process = start("echo attempt $ALKSTORE_ATTEMPT >&2; exit 1", "--worker-id", "host-1")
+    process = start("echo attempt $ALKSTORE_COUNTED_ATTEMPT >&2; exit 1", "--worker-id", "host-1")
     until(lambda: record(queue, job_id).state == "dead")
     job = record(queue, job_id)
     assert (job.attempts, job.last_error, job.worker_id) == (

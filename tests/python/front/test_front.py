@@ -286,9 +286,12 @@ def test_a_router_of_the_last_release_is_upgraded(databases: Databases, empty_pg
         operator = roles.create("operator")
         rows(operator, "SELECT alkstore.enqueue('q', '1')")
         alkstore.install(shard)
+        released = "SELECT alkstore.release(queue, job_id, attempt) FROM alkstore.claim('q', 'w')"
+        assert rows(operator, released) == [(True,)]  # the old router still works
         front.make(empty_pg_url, [shard])
         assert rows(empty_pg_url, FACE) == rows(shard, FACE)
-        assert rows(operator, "SELECT job_id FROM alkstore.claim('q', 'w')") == [(1,)]
+        claim = "SELECT job_id, attempt, counted_attempt FROM alkstore.claim('q', 'w')"
+        assert rows(operator, claim) == [(1, 2, 1)]
         assert rows(operator, "SELECT alkstore.trim_stream('s', n => 5)") == [(0,)]
         assert rows(operator, "SELECT * FROM alkstore.sweep_expired('q', 5)") == [(0, 0)]
     with psycopg.connect(empty_pg_url, autocommit=True) as connection:
