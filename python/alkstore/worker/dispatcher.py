@@ -69,6 +69,8 @@ class Dispatcher:
                 self._release_all(session)
         if self._stall is not None:
             raise self._stall
+        if self._shutdown.error is not None:
+            raise self._shutdown.error
 
     def wake(self) -> None:
         """Interrupt the dispatcher's sleep. Safe in any thread, and in a signal handler."""

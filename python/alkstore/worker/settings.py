@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextvars import Context
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
@@ -30,6 +31,9 @@ class Settings(Protocol):
     tracebacks: bool
     stop_cancelled: bool
     burst: bool
+    processes: int | None
+    max_jobs_per_process: int | None
+    initializer: Callable[[], object] | None
 
 
 class Caller(NamedTuple):

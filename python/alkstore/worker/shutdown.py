@@ -21,6 +21,7 @@ class Shutdown:
         self._settings = settings
         self._requested_at = inf  # by the worker itself, which must not set the caller's token
         self._forced_at = inf
+        self.error: BaseException | None = None  # what `run()` raises afterward
 
     def is_requested(self) -> bool:
         return self.stop.is_set() or self._requested_at < inf
@@ -28,6 +29,12 @@ class Shutdown:
     def request(self) -> None:
         """Start a graceful shutdown."""
         self._requested_at = min(self._requested_at, time.monotonic())
+
+    def fail(self, error: BaseException) -> None:
+        """Start a graceful shutdown because of an error. Only the first error is kept."""
+        if self.error is None:
+            self.error = error
+        self.request()
 
     def force(self) -> None:
         """End the drain period now."""

@@ -23,12 +23,17 @@ def start_executors(
 ) -> Iterator[dict[bool, Executor]]:
     """Start the executors that the handlers need. The key says whether the handler is async."""
     executors: dict[bool, Executor] = {}
-    if routes.may_be(is_async=False):
-        executors[False] = ThreadExecutor(settings, shutdown, caller, on_outcome)
-    if routes.may_be(is_async=True):
-        from .coroutines import CoroutineExecutor  # importing asyncio is slow
+    if settings.processes is not None:
+        from .processes.executor import ProcessExecutor  # it can be imported only on Unix
 
-        executors[True] = CoroutineExecutor(settings, shutdown, caller, on_outcome)
+        executors[False] = executors[True] = ProcessExecutor(settings, shutdown, on_outcome)
+    else:
+        if routes.may_be(is_async=False):
+            executors[False] = ThreadExecutor(settings, shutdown, caller, on_outcome)
+        if routes.may_be(is_async=True):
+            from .coroutines import CoroutineExecutor  # importing asyncio is slow
+
+            executors[True] = CoroutineExecutor(settings, shutdown, caller, on_outcome)
     with ExitStack() as stack:
         for executor in set(executors.values()):
             stack.enter_context(executor.running())

@@ -7,6 +7,7 @@ import os
 import sys
 from collections.abc import Callable
 from contextlib import suppress
+from typing import NoReturn
 
 from ...consume.claimed_job import ClaimedJob
 from ..outcomes import Outcome, outcome_of, outcome_of_lost_claim
@@ -41,9 +42,8 @@ class InProcessExecutor(Executor):
         If the handler forked, its child returns here too. The job belongs to the parent, so the
         child exits instead of reporting.
         """
-        is_child = os.getpid() != self._pid
-        if is_child and isinstance(error, SystemExit):
-            _exit_child(error.code if isinstance(error.code, int) else int(bool(error.code)))
+        if os.getpid() != self._pid:
+            exit_forked_child(claimed, error)
         if error is None:
             outcome = Outcome(claimed, "ack")
         elif cancelled and claimed.lost:
@@ -53,13 +53,16 @@ class InProcessExecutor(Executor):
             outcome = Outcome(claimed, "release")
         else:
             outcome = outcome_of(claimed, error, self._settings.tracebacks)
-        if is_child:
-            _exit_child(0 if error is None else 1)
         self._on_outcome(outcome)
 
 
-def _exit_child(status: int) -> None:
-    """Exit without running the cleanup code that the child inherited from the worker."""
+def exit_forked_child(claimed: ClaimedJob, error: BaseException | None) -> NoReturn:
+    """End a process that a handler forked, without the cleanup code that it has inherited."""
+    status = 0 if error is None else 1
+    if isinstance(error, SystemExit):
+        status = error.code if isinstance(error.code, int) else int(bool(error.code))
+    elif error is not None:
+        outcome_of(claimed, error)  # logs it
     for stream in (sys.stdout, sys.stderr):
         with suppress(Exception):
             stream.flush()

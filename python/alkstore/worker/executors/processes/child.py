@@ -1,0 +1,189 @@
+"""The main program of a child process: it loads the handlers and runs one job at a time."""
+
+from __future__ import annotations
+
+import io
+import multiprocessing
+import os
+import pickle
+import signal
+import socket
+import sys
+import threading
+from collections.abc import Callable
+from contextlib import ExitStack, suppress
+from contextvars import Context, copy_context
+from functools import cached_property, partial
+from multiprocessing import spawn
+from traceback import format_exc, format_exception_only
+from typing import TYPE_CHECKING, Any
+
+from ....calls import Call
+from ....consume.claimed_job import ClaimedJob
+from ....errors import AlkstoreError
+from ....job import JobHandle
+from ....store import Store
+from ...forks import default_signals_in_children
+from ...handlers import check_result
+from ...outcomes import Fail, Retry, outcome_of
+from ...routes import Routes
+from ..in_process import exit_forked_child
+from .logs import forward_logs
+from .messages import HEADER, Finished, Ready, Settling, Setup, Started, StartFailed, encode
+from .process import SHUTDOWN_SIGNALS
+
+if TYPE_CHECKING:
+    from asyncio import Runner
+
+    from ....awaited import AsyncStore
+
+
+class _Channel:
+    """The child's end of the socket. Any thread may send."""
+
+    current: _Channel | None = None  # set in a child process
+
+    def __init__(self, descriptor: int) -> None:
+        self._socket = socket.socket(fileno=descriptor)
+        self._socket.setblocking(True)
+        self._socket.set_inheritable(False)
+        self._reader = self._socket.makefile("rb")
+        self._lock = threading.RLock()
+        self._pid = os.getpid()
+
+    def is_forked(self) -> bool:
+        """True in a process that a handler has forked."""
+        return os.getpid() != self._pid
+
+    def send(self, message: object) -> None:
+        if not self.is_forked():
+            data = encode(message)
+            with self._lock, suppress(ConnectionError):  # the watchdog deals with a dead worker
+                self._socket.sendall(data)
+
+    def next_size(self) -> int:
+        """Wait for a message and return its size, or return 0 if there will be no more."""
+        with suppress(ConnectionError):
+            if len(header := self._reader.read(HEADER.size)) == HEADER.size:
+                return int(HEADER.unpack(header)[0])
+        return 0
+
+    def read(self, size: int) -> Any:
+        return pickle.loads(self._reader.read(size))
+
+
+def main(descriptor: int) -> None:
+    channel = _Channel.current = _Channel(descriptor)
+    with default_signals_in_children(), ExitStack() as cleanup:
+        child = _Child(channel, cleanup)
+        if not (size := channel.next_size()):
+            return
+        try:
+            child.load(channel.read(size))
+        except BaseException as error:
+            summary = "".join(format_exception_only(error)).strip()
+            channel.send(StartFailed(f"{summary}\n{format_exc().rstrip()}"))
+            return
+        channel.send(Ready())
+        while size := channel.next_size():
+            # Report this first, so that a payload which exhausts the memory uses up its attempts.
+            channel.send(Started())
+            channel.send(child.run(channel.read(size)))
+
+
+def refuse_in_child() -> None:
+    """Raise an error if this process is a child, which must not start children of its own."""
+    if _Channel.current is not None:
+        reason = (
+            "the program starts a Worker with processes again when a child process imports it: "
+            'put the code that starts the worker under `if __name__ == "__main__":`'
+        )
+        _Channel.current.send(StartFailed(reason))  # the program may catch the exception
+        raise AlkstoreError(reason)
+
+
+class _Child:
+    def __init__(self, channel: _Channel, cleanup: ExitStack) -> None:
+        self._channel = channel
+        self._cleanup = cleanup
+        self._is_signalled = False  # since the current job started
+        # Only the worker decides when a job ends. Unlike SIG_IGN, a handler is not inherited by
+        # the programs that a job runs.
+        for number in SHUTDOWN_SIGNALS:
+            signal.signal(number, self._on_signal)
+            signal.siginterrupt(number, False)
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, SHUTDOWN_SIGNALS)
+        if isinstance(sys.stdout, io.TextIOWrapper):
+            sys.stdout.reconfigure(line_buffering=True)  # a kill would lose buffered output
+
+    def load(self, setup: Setup) -> None:
+        """Import the main module, call the initializer, and load the handlers."""
+        spawn.prepare(setup.preparation)
+        if initializer := pickle.loads(setup.initializer):
+            check_result(initializer())
+        self._routes = Routes(pickle.loads(setup.handlers))
+        self._store: Store = self._cleanup.enter_context(pickle.loads(setup.store)())
+        self._tracebacks = setup.tracebacks
+        self._context = copy_context()
+        # These come last, because they would interfere with the application's own setup.
+        forward_logs(setup.log_levels, self._channel.send)
+        if multiprocessing.get_start_method(allow_none=True) is None:
+            multiprocessing.set_start_method(setup.start_method)
+
+    def run(self, fields: dict[str, Any]) -> Finished:
+        job = object.__new__(_ChildJob)
+        vars(job).update(fields, _store=self._store, _send=self._channel.send)
+        self._is_signalled = False
+        try:
+            check_result(self._call(job, self._context.copy()))
+        except BaseException as error:  # even sys.exit() fails only the job
+            return self._finish(job, error)
+        return self._finish(job, None)
+
+    def _call(self, job: _ChildJob, context: Context) -> object:
+        route = context.run(self._routes.find, job)
+        if not route._is_async:
+            return context.run(route.handler, job)
+        job._bind(self._async_store)
+        return self._runner.run(route.handler(job), context=context)
+
+    def _finish(self, job: _ChildJob, error: BaseException | None) -> Finished:
+        if self._channel.is_forked():
+            exit_forked_child(ClaimedJob(job, 0.0), error)
+        if error is None:
+            return Finished("ack")
+        outcome = outcome_of(ClaimedJob(job, 0.0), error, self._tracebacks)
+        interrupted = self._is_signalled and not isinstance(error, Retry | Fail)
+        # The text may be of a subclass of str, which the worker should not have to import.
+        text = None if outcome.error is None else str.__str__(outcome.error)
+        return Finished(outcome.call, text, outcome.delay_s, interrupted)
+
+    def _on_signal(self, number: int, frame: object) -> None:
+        self._is_signalled = True
+
+    @cached_property
+    def _runner(self) -> Runner:
+        from asyncio import Runner  # importing asyncio is slow
+
+        return self._cleanup.enter_context(Runner())
+
+    @cached_property
+    def _async_store(self) -> AsyncStore:
+        from ....awaited import AsyncStore
+
+        return AsyncStore(self._store)
+
+
+class _ChildJob(JobHandle[Any]):
+    """A job handle that tells the worker when the handler settles the job."""
+
+    _send: Callable[[Settling], None]
+
+    def _settle_call(self, name: str, **arguments: str | int | None) -> Call[bool]:
+        self._send(Settling(self.id, self.attempt, None))
+        return super()._settle_call(name, **arguments).then(partial(self._report_settled, name))
+
+    def _report_settled(self, name: str, succeeded: bool) -> bool:
+        if succeeded:
+            self._send(Settling(self.id, self.attempt, name))
+        return succeeded

@@ -1,0 +1,85 @@
+"""The messages between the worker and a child process. Each is a pickle, preceded by its length.
+
+The worker sends `Setup`, and the child answers with `Ready` or `StartFailed`. For each job, the
+worker then sends the fields of its handle, and the child answers with `Started` and `Finished`.
+The child can send `Logged` and `Settling` at any time. It exits when the worker stops sending.
+"""
+
+from __future__ import annotations
+
+import pickle
+from struct import Struct
+from typing import Any, NamedTuple
+
+HEADER = Struct("!Q")
+
+
+class Setup(NamedTuple):
+    """What a child needs before its first job.
+
+    The fields of type bytes are pickles. Loading them imports the application, so the child has to
+    do that in a certain order.
+    """
+
+    preparation: dict[str, Any]  # for multiprocessing.spawn.prepare
+    start_method: str  # the default for handlers that use multiprocessing
+    initializer: bytes
+    handlers: bytes
+    store: bytes  # a function that returns the child's store
+    log_levels: dict[str, int]
+    tracebacks: bool
+
+
+class Ready(NamedTuple):
+    """The child has loaded the handlers."""
+
+
+class StartFailed(NamedTuple):
+    """The child cannot load the handlers."""
+
+    reason: str
+
+
+class Started(NamedTuple):
+    """The child has begun to read a job. If it dies from now on, the job loses an attempt."""
+
+
+class Settling(NamedTuple):
+    """The handler is about to settle its job or, if `call` is set, has done so with that call."""
+
+    job_id: int
+    attempt: int
+    call: str | None
+
+
+class Finished(NamedTuple):
+    """The handler has ended. The first three fields are those of its `Outcome`."""
+
+    call: str
+    error: str | None = None
+    delay_s: int | None = None
+    interrupted: bool = False  # it raised an unexpected exception after SIGTERM or SIGINT
+
+
+class Logged(NamedTuple):
+    """A log record, and the destinations that the child has already written it to."""
+
+    attributes: dict[str, Any]
+    destinations: list[tuple[str, ...]]
+
+
+def encode(message: object) -> bytes:
+    body = pickle.dumps(message, pickle.HIGHEST_PROTOCOL)
+    return HEADER.pack(len(body)) + body
+
+
+def take_message(buffer: bytearray) -> object | None:
+    """Remove the first message from `buffer` and return it, or return None if it is incomplete."""
+    if len(buffer) < HEADER.size:
+        return None
+    end = HEADER.size + HEADER.unpack_from(buffer)[0]
+    if len(buffer) < end:
+        return None
+    message: object = pickle.loads(buffer[HEADER.size : end])
+    del buffer[:end]
+    return message

@@ -1,0 +1,170 @@
+"""The worker's handle on one child process: starting it, exchanging messages, and ending it."""
+
+from __future__ import annotations
+
+import os
+import select
+import signal
+import socket
+import subprocess
+import sys
+import time
+from contextlib import suppress
+from functools import partial
+from multiprocessing import spawn, util
+from typing import NamedTuple
+
+from . import watchdog
+from .messages import take_message
+
+SHUTDOWN_SIGNALS = (signal.SIGINT, signal.SIGTERM)
+
+_PATH_VARIABLE = "ALKSTORE_CHILD_PATH"
+_BOOTSTRAP = (
+    f"import os, sys; sys.path[:] = os.environ.pop({_PATH_VARIABLE!r}).split(os.pathsep); "
+    f"from {__package__}.child import main; main(int(sys.argv[1]))"
+)
+_READ_BYTES = 65536
+_LONGEST_POLL_S = 3600.0  # poll() rejects very long timeouts
+_NO_SIGPIPE = getattr(socket, "MSG_NOSIGNAL", 0)
+
+
+class Exited(NamedTuple):
+    """The child and its descendants have ended. A negative `code` is the number of a signal."""
+
+    code: int
+
+    def __str__(self) -> str:
+        if self.code >= 0:
+            return f"exited with status {self.code}"
+        if self.code == -signal.SIGKILL:
+            return "was killed by SIGKILL, possibly because the system ran out of memory"
+        with suppress(ValueError):  # most real-time signals have no name
+            return f"was killed by {signal.Signals(-self.code).name}"
+        return f"was killed by signal {-self.code}"
+
+
+class ChildProcess:
+    """A child and its watchdog. Only one thread may use an instance.
+
+    Data on the file descriptor `interrupt` ends a wait in `receive`.
+    """
+
+    def __init__(self, interrupt: int) -> None:
+        self.exited: Exited | None = None
+        self._interrupt = interrupt
+        self._incoming = bytearray()
+        self._outgoing = memoryview(b"")
+        self._channel, child_end = socket.socketpair()
+        with child_end:
+            self._control, watchdog_end = socket.socketpair()
+            with watchdog_end:
+                self._watchdog = _start_watchdog(watchdog_end.fileno(), child_end.fileno())
+        self._channel.setblocking(False)
+        self._poll = select.poll()
+        for source in (self._channel, self._control, interrupt):
+            self._poll.register(source, select.POLLIN)
+
+    def send(self, data: bytes) -> None:
+        """Start sending an encoded message. `receive` sends whatever does not fit at once."""
+        self._outgoing = memoryview(data)
+        self._write()
+
+    def receive(self, deadline: float) -> object | None:
+        """Return the next message, or `Exited` after the last one.
+
+        Return None when interrupted, or at the monotonic time `deadline`.
+        """
+        while (message := take_message(self._incoming)) is None and self.exited is None:
+            wait_s = min(max(0.0, deadline - time.monotonic()), _LONGEST_POLL_S)
+            events = dict(self._poll.poll(1000 * wait_s))
+            if self._control.fileno() in events:
+                self._collect()
+            elif self._interrupt in events:
+                os.read(self._interrupt, _READ_BYTES)
+                return None
+            elif not events:
+                return None
+            else:
+                if self._outgoing:
+                    self._write()
+                self._read()
+        return self.exited if message is None else message
+
+    def has_unread(self, kind: type) -> bool:
+        """True if a message of this kind has arrived that `receive` has not returned yet."""
+        while self.exited is None and self._read():
+            pass
+        unread = iter(partial(take_message, self._incoming.copy()), None)
+        return any(isinstance(message, kind) for message in unread)
+
+    def request_exit(self) -> None:
+        """Ask an idle child to exit normally."""
+        with suppress(OSError):
+            self._channel.shutdown(socket.SHUT_WR)
+
+    def kill(self) -> None:
+        """Kill the child and its descendants, and wait for that. Its messages stay readable."""
+        if self.exited is None:
+            with suppress(OSError):
+                self._control.shutdown(socket.SHUT_WR)
+            self._collect()
+
+    def _write(self) -> None:
+        try:
+            sent = self._channel.send(self._outgoing, _NO_SIGPIPE)
+        except BlockingIOError:
+            sent = 0
+        except OSError:  # the child is gone, which the watchdog will report
+            sent = len(self._outgoing)
+        self._outgoing = memoryview(self._outgoing[sent:] or b"")  # frees a finished message
+        self._poll.register(self._channel, select.POLLIN | (select.POLLOUT * bool(self._outgoing)))
+
+    def _read(self) -> bool:
+        """Buffer the data that has arrived. Return False if there was none."""
+        try:
+            data = self._channel.recv(_READ_BYTES)
+        except BlockingIOError:
+            return False
+        except OSError:
+            data = b""
+        if not data:
+            with suppress(KeyError):
+                self._poll.unregister(self._channel)
+        self._incoming += data
+        return bool(data)
+
+    def _collect(self) -> None:
+        """Wait for the watchdog's report, buffer the child's last messages, and clean up."""
+        self._control.setblocking(True)
+        report = b""
+        with suppress(OSError):
+            report = self._control.recv(_READ_BYTES)
+        # The watchdog ends by killing its process group, unless it was itself killed earlier.
+        with suppress(ProcessLookupError, PermissionError):
+            os.killpg(self._watchdog.pid, signal.SIGKILL)
+        code = self._watchdog.wait()
+        self.exited = Exited(int(report) if report else code)
+        while self._read():
+            pass
+        self._channel.close()
+        self._control.close()
+
+
+def _start_watchdog(control: int, channel: int) -> subprocess.Popen[bytes]:
+    python = os.fsdecode(spawn.get_executable())
+    options: list[str] = vars(util)["_args_from_interpreter_flags"]()  # such as -O and -W
+    child = [python, *options, "-P", "-c", _BOOTSTRAP, str(channel)]
+    arguments = [str(os.getpid()), str(control), str(channel), *child]
+    # New processes inherit the mask, so a shutdown signal cannot kill them while they start.
+    mask = signal.pthread_sigmask(signal.SIG_BLOCK, SHUTDOWN_SIGNALS)
+    try:
+        return subprocess.Popen(
+            [python, "-S", "-P", watchdog.__file__, *arguments],
+            stdin=subprocess.DEVNULL,
+            env=os.environ | {_PATH_VARIABLE: os.pathsep.join(map(str, sys.path))},
+            pass_fds=(control, channel),
+            start_new_session=True,  # Ctrl-C must not reach the programs that handlers run
+        )
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, mask)

@@ -1,0 +1,222 @@
+"""The thread that runs jobs in one child process, and replaces the child when it has ended."""
+
+from __future__ import annotations
+
+import logging
+import os
+import select
+import threading
+import time
+from contextlib import suppress
+from math import inf
+
+from ....errors import AlkstoreError
+from ...outcomes import Outcome, outcome_of, outcome_of_lost_claim, timeout_error
+from ...settings import Settings
+from ...shutdown import Shutdown
+from . import logs
+from .messages import Finished, Logged, Ready, Settling, Started, StartFailed, encode
+from .process import ChildProcess, Exited
+from .submissions import Submission, Submissions
+
+log = logging.getLogger("alkstore")
+
+EXIT_TIMEOUT_S = 3.0  # how long an idle child may take to exit before it is killed
+_RECEIPT_TIMEOUT_S = 30.0  # an idle child that takes longer to receive a job is stuck
+# The worker gives up when this many children in a row die right after they were launched.
+_MAX_EARLY_DEATHS = 3
+_EARLY_S = 1.0  # how long after it became ready the death of an unused child counts as early
+_SIGNAL_DELAY_S = 1.0  # how much later than its children the worker may notice a signal
+_LOCAL = ("_store", "payload")  # the attributes of a job that stay in the worker
+
+
+class Slot:
+    """One unit of the worker's concurrency. All waiting for a child happens in its thread."""
+
+    def __init__(
+        self, settings: Settings, shutdown: Shutdown, setup: bytes, submissions: Submissions
+    ) -> None:
+        self.ready = threading.Event()  # set when the first child is ready
+        self._max_jobs = settings.max_jobs_per_process or inf
+        self._shutdown = shutdown
+        self._setup = setup
+        self._submissions = submissions
+        self._current: Submission | None = None
+        self._early_deaths = 0
+        self._interrupt, self._interrupter = os.pipe()
+        os.set_blocking(self._interrupter, False)
+
+    def run(self) -> None:
+        self._submissions.register(self._wake)
+        try:
+            while not self._submissions.is_closed and not self._shutdown.is_requested():
+                self._use_child()
+        except BaseException as error:
+            self._shutdown.fail(error)
+        finally:
+            self._release_until_closed()
+            self._submissions.unregister(self._wake)
+            os.close(self._interrupt)
+            os.close(self._interrupter)
+
+    def _wake(self) -> None:
+        with suppress(BlockingIOError):  # the thread has plenty of wake-ups pending
+            os.write(self._interrupter, b"\0")
+
+    def _release_until_closed(self) -> None:
+        """Release the jobs that arrive, because no child is started during a shutdown."""
+        poll = select.poll()
+        poll.register(self._interrupt, select.POLLIN)
+        while True:
+            while submission := self._current or self._submissions.take(self._wake):
+                self._finish(Outcome(submission.claimed, "release"))
+            if self._submissions.is_closed:
+                return
+            poll.poll()
+            os.read(self._interrupt, 4096)
+
+    def _use_child(self) -> None:
+        """Start a child, and run jobs in it until it ends."""
+        try:
+            child = ChildProcess(self._interrupt)
+        except OSError as error:
+            raise _start_error(str(error)) from error
+        try:
+            if self._start(child):
+                self.ready.set()
+                self._serve(child)
+                self._submissions.unavailable(self._wake)
+                self._let_exit(child)
+        finally:
+            self._kill(child)
+
+    def _start(self, child: ChildProcess) -> bool:
+        """Return True when the child is ready, or False if it died or is no longer needed."""
+        child.send(self._setup)
+        while not self._submissions.is_closed:
+            match self._receive(child, inf):
+                case Ready():
+                    return True
+                case StartFailed(reason):
+                    raise _start_error(reason)
+                case Exited() as exited:
+                    self._died_idle(exited, is_early=True)
+                    break
+        return False
+
+    def _serve(self, child: ChildProcess) -> None:
+        jobs, early_until = 0, time.monotonic() + _EARLY_S
+        while jobs < self._max_jobs and not (child.exited or self._submissions.is_closed):
+            if submission := self._submissions.take(self._wake):
+                self._current = submission
+                self._finish(self._run(child, submission))
+                jobs += submission.is_started
+                is_idle = not submission.is_started and not self._must_stop(submission)
+            else:
+                self._receive(child, inf)
+                is_idle = True
+            if jobs or time.monotonic() > early_until:
+                self._early_deaths = 0
+            if child.exited and is_idle:
+                self._died_idle(child.exited, is_early=not jobs)
+
+    def _died_idle(self, exited: Exited, is_early: bool) -> None:
+        self._early_deaths += is_early
+        if self._early_deaths >= _MAX_EARLY_DEATHS:
+            raise _start_error(f"{_MAX_EARLY_DEATHS} died in a row, and the last one {exited}")
+        log.warning("an idle child process %s; replacing it", exited)
+
+    def _run(self, child: ChildProcess, submission: Submission) -> Outcome:
+        """Run a job. If it has to be stopped, return only after its processes are gone."""
+        claimed, timeout_s = submission.claimed, submission.timeout_s or inf
+        if self._must_stop(submission):
+            return Outcome(claimed, "release")
+        fields = {name: value for name, value in vars(claimed.job).items() if name not in _LOCAL}
+        try:
+            child.send(encode(fields))
+        except MemoryError:
+            return _failure(submission, "the worker has no memory to send the payload to a child")
+        deadline = time.monotonic() + _RECEIPT_TIMEOUT_S
+        is_killed = False
+        while True:
+            match self._receive(child, deadline):
+                case Started():
+                    submission.is_started = True
+                    deadline = time.monotonic() + timeout_s
+                case Finished() as finished:
+                    return self._outcome_of_handler(submission, finished)
+                case Exited() if not submission.is_started:
+                    return Outcome(claimed, "release")
+                case Exited() if is_killed:
+                    return self._outcome_of_kill(submission)
+                case Exited() as exited:
+                    return _failure(submission, f"the handler's process {exited}")
+            if submission.is_cancelled and (claimed.job._is_settling or child.has_unread(Settling)):
+                submission.is_cancelled = False  # the handler itself has ended the claim
+            if not child.exited and (self._must_stop(submission) or time.monotonic() >= deadline):
+                child.kill()
+                is_killed = True
+
+    def _must_stop(self, submission: Submission) -> bool:
+        return submission.is_cancelled or self._submissions.is_closed
+
+    def _outcome_of_handler(self, submission: Submission, finished: Finished) -> Outcome:
+        if finished.interrupted and self._shutdown.stop.wait(_SIGNAL_DELAY_S):
+            # The signal has probably ended one of the handler's subprocesses.
+            return _released_at_shutdown(submission)
+        return Outcome(submission.claimed, finished.call, finished.error, finished.delay_s)
+
+    def _outcome_of_kill(self, submission: Submission) -> Outcome:
+        if submission.is_cancelled:
+            return outcome_of_lost_claim(submission.claimed)
+        if self._submissions.is_closed or submission.timeout_s is None:
+            return _released_at_shutdown(submission)
+        return outcome_of(submission.claimed, timeout_error(submission.timeout_s))
+
+    def _finish(self, outcome: Outcome) -> None:
+        self._current = None
+        self._submissions.finish(outcome)
+
+    def _let_exit(self, child: ChildProcess) -> None:
+        """Give an idle child time to run its exit handlers."""
+        child.request_exit()
+        deadline = time.monotonic() + EXIT_TIMEOUT_S
+        while not child.exited:
+            if time.monotonic() >= deadline:
+                log.warning("a child process did not exit in %g s; killing it", EXIT_TIMEOUT_S)
+                return
+            self._receive(child, deadline)
+
+    def _kill(self, child: ChildProcess) -> None:
+        child.kill()
+        while not isinstance(self._receive(child, inf), Exited):  # its last log records
+            pass
+
+    def _receive(self, child: ChildProcess, deadline: float) -> object | None:
+        """Receive a message, and deal with the kinds that can arrive at any time."""
+        message = child.receive(deadline)
+        if isinstance(message, Logged):
+            with suppress(Exception):  # a faulty log filter or handler must not end the worker
+                logs.emit(message)
+        elif isinstance(message, Settling) and self._current:
+            claimed = self._current.claimed
+            if claimed.key == (message.job_id, message.attempt):
+                vars(claimed.job)["_is_settling"] = True
+                if message.call:
+                    claimed.job._record_settled(message.call, True)
+        return message
+
+
+def _failure(submission: Submission, error: str) -> Outcome:
+    claimed = submission.claimed
+    log.warning("%s, attempt %d: %s", claimed, claimed.job.counted_attempt, error)
+    return Outcome(claimed, "retry", error)
+
+
+def _released_at_shutdown(submission: Submission) -> Outcome:
+    log.warning("%s: the handler was cancelled at shutdown; releasing the job", submission.claimed)
+    return Outcome(submission.claimed, "release")
+
+
+def _start_error(reason: str) -> AlkstoreError:
+    return AlkstoreError(f"a child process could not start: {reason}")

@@ -1,0 +1,221 @@
+"""Handlers for child processes. Children import this module, so it imports little itself.
+
+A job's payload names a function of this module. The functions report by appending lines of JSON to
+files in the folder that `FOLDER_VARIABLE` names.
+"""
+
+import atexit
+import contextvars
+import ctypes
+import json
+import logging
+import multiprocessing
+import os
+import subprocess
+import sys
+import threading
+import time
+from pathlib import Path
+
+import alkstore
+from alkstore.worker import HandlerLookup, Route
+
+FOLDER_VARIABLE = "TEST_PROCESS_FOLDER"
+LONG_S = 600
+
+tenant = contextvars.ContextVar("tenant", default=None)
+loops = []
+
+
+def folder():
+    return Path(os.environ[FOLDER_VARIABLE])
+
+
+def note(name, value=None):
+    with open(folder() / name, "a") as file:
+        file.write(json.dumps(value) + "\n")
+
+
+def notes(name):
+    path = folder() / name
+    return [json.loads(line) for line in path.read_text().splitlines()] if path.exists() else []
+
+
+def wait_for(name):
+    while not notes(name):
+        time.sleep(0.01)
+
+
+def is_alive(pid):
+    try:
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
+    except (FileNotFoundError, ProcessLookupError):
+        return False
+
+
+def route(job):
+    return Route(globals()[job.payload["do"]], job.payload.get("timeout_s"))
+
+
+HANDLERS = {"q": HandlerLookup(route)}
+
+
+# -- Initializers
+
+
+def set_tenant():
+    tenant.set("initial")
+
+
+def note_exit():
+    atexit.register(note, "exits", os.getpid())
+
+
+def start_slowly():
+    time.sleep(1.2)
+
+
+def fail_to_start():
+    note("starts")
+    raise RuntimeError("no license")
+
+
+def fail_to_restart():
+    if notes("pids"):
+        fail_to_start()
+
+
+def crash_at_start():
+    note("starts")
+    os._exit(3)
+
+
+# -- Handlers
+
+
+def succeed(job):
+    note("pids", os.getpid())
+
+
+def wait(job):
+    note("pids", os.getpid())
+    wait_for("go")
+
+
+def raise_error(job):
+    raise ValueError("no such template")
+
+
+def retry(job):
+    raise alkstore.Retry("later", delay_s=3600)
+
+
+async def fail(job):
+    raise alkstore.Fail("never")
+
+
+def exit(job):
+    sys.exit(2)
+
+
+def measure(job):
+    note("sizes", len(job.payload["data"]))
+
+
+def switch_tenant(job):
+    note("tenants", tenant.get())
+    tenant.set("other")
+
+
+async def switch_tenant_async(job):
+    import asyncio
+
+    switch_tenant(job)
+    loops.append(asyncio.get_running_loop())
+    note("loops", len(set(loops)))
+
+
+def start_descendants():
+    """Start a subprocess, an orphan in its own session, and a fork that inherits our sockets."""
+    plain = subprocess.Popen(["sleep", str(LONG_S)])
+    script = f"sleep {LONG_S} >/dev/null & echo $!"
+    daemon = int(subprocess.check_output(script, shell=True, start_new_session=True))
+    if not (forked := os.fork()):
+        os.setsid()
+        time.sleep(LONG_S)
+    note("trees", [os.getpid(), plain.pid, daemon, forked])
+    return plain
+
+
+def hang(job):
+    _ = start_descendants()
+    ctypes.PyDLL(None).sleep(LONG_S)  # holds the GIL
+
+
+def crash(job):
+    _ = start_descendants()
+    if job.payload["signal"]:
+        os.kill(os.getpid(), job.payload["signal"])
+    os._exit(3)
+
+
+def find_survivors(job):
+    note("survivors", [pid for tree in notes("trees") for pid in tree if is_alive(pid)])
+
+
+def hold_gil(job):
+    """Block in C, with the GIL, until the test opens the named pipe."""
+    note("pids", os.getpid())
+    ctypes.PyDLL(None).open(bytes(folder() / "pipe"), os.O_RDONLY)
+
+
+def leave_thread(job):
+    succeed(job)
+    threading.Thread(target=time.sleep, args=[LONG_S]).start()
+
+
+def use_multiprocessing(job):
+    context = multiprocessing.get_context("fork")
+    with context.Pool(2) as pool:
+        total = sum(pool.map(abs, [-1, -2]))
+    forked = context.Process(target=time.sleep, args=[LONG_S])
+    forked.start()
+    forked.terminate()
+    forked.join()
+    program = subprocess.Popen(["sleep", str(LONG_S)])
+    program.terminate()
+    note("results", [total, forked.exitcode, program.wait()])
+
+
+def fork_and_return(job):
+    if pid := os.fork():
+        note("statuses", os.waitpid(pid, 0)[1])
+
+
+def run_program(job):
+    with subprocess.Popen(["sleep", str(LONG_S)]) as program:
+        note("programs", program.pid)
+    assert program.returncode == 0
+
+
+def ack_in_transaction(job):
+    with alkstore.open(job.payload["target"]) as store, store.transaction() as tx:
+        store.queue("results").enqueue({}, tx=tx)
+        note("acks", job.ack(tx=tx))
+
+
+async def ack_in_async_transaction(job):
+    async with alkstore.open_async(job.payload["target"]) as store, store.transaction() as tx:
+        await store.queue("results").enqueue({}, tx=tx)
+        note("acks", await job.ack(tx=tx))
+
+
+def ack_and_continue(job):
+    note("acks", job.ack())
+    wait_for("go")
+    note("continued")
+
+
+def log(job):
+    logging.getLogger("shop").info("sent to %s", 7, extra={"user": 7, "lock": threading.Lock()})
+    logging.getLogger("shop").debug("too detailed")

@@ -1,0 +1,320 @@
+"""Worker(processes=N), with the worker in the test's own process."""
+
+import asyncio
+import logging
+import os
+import signal
+import sys
+from types import ModuleType
+
+import pytest
+
+import alkstore
+from alkstore import AlkstoreError, InvalidOption, Worker
+from alkstore.worker.executors.processes import slot
+from tests.python.helpers import process_handlers as handlers
+from tests.python.helpers.process_handlers import HANDLERS, is_alive, note, notes
+from tests.python.helpers.waiting import until
+from tests.python.helpers.workers import (
+    is_gone,
+    record,
+    running,
+    settled,
+    until_heartbeat,
+    warnings,
+)
+
+sqlite_only = pytest.mark.parametrize("engine", ["sqlite"])
+
+
+@pytest.fixture(autouse=True)
+def folder(tmp_path, monkeypatch):
+    monkeypatch.setenv(handlers.FOLDER_VARIABLE, str(tmp_path))
+    monkeypatch.setitem(sys.modules, "__main__", ModuleType("__main__"))  # do not import pytest
+    return tmp_path
+
+
+@pytest.fixture
+def queue(store):
+    return store.queue("q", backoff_base_s=3600)
+
+
+def add(queue, do, *, payload=None, **options):
+    return queue.enqueue({"do": do, **(payload or {})}, **options)
+
+
+def burst(store, processes=1, **options):
+    Worker(store, HANDLERS, processes=processes, burst=True, **options).run()
+
+
+def cost_no_attempt(job):
+    return (job.state, job.attempts - job.released, job.retry_error) == ("pending", 0, None)
+
+
+@sqlite_only
+def test_children_run_jobs_in_parallel_and_exit_cleanly(store, queue):
+    ids = [add(queue, "wait") for _ in range(6)]
+    with running(store, HANDLERS, processes=2, initializer=handlers.note_exit):
+        until(lambda: len(notes("pids")) == 2)
+        note("go")
+        until(lambda: is_gone(queue, *ids))
+    assert len(notes("pids")) == 6
+    assert sorted(notes("exits")) == sorted(set(notes("pids")))
+    assert len(notes("exits")) == 2
+    assert not any(map(is_alive, notes("pids")))
+
+
+@sqlite_only
+def test_exceptions_become_outcomes_and_do_not_end_the_child(store, queue, caplog):
+    names = ("succeed", "raise_error", "retry", "fail", "exit", "unknown", "succeed")
+    _, error, retry, fail, exit, unknown, _ = [add(queue, name) for name in names]
+    burst(store, tracebacks=True)
+    summary, traceback = record(queue, error).retry_error.split("\n", 1)
+    assert summary == "ValueError: no such template"
+    assert "in raise_error" in traceback
+    delayed = record(queue, retry)
+    assert delayed.retry_error == "later"
+    assert (delayed.run_at - delayed.created_at).total_seconds() >= 3600
+    assert record(queue, fail).last_error == "never"
+    assert record(queue, exit).retry_error.startswith("SystemExit: 2\n")
+    assert record(queue, unknown).retry_error.startswith("KeyError: 'unknown'\n")
+    first, last = notes("pids")
+    assert first == last
+    assert caplog.text.count("in raise_error") == 1
+
+
+@sqlite_only
+def test_each_job_has_a_fresh_context_and_async_jobs_share_a_loop(store, queue):
+    for name in ("switch_tenant", "switch_tenant_async") * 2:
+        add(queue, name)
+    burst(store, initializer=handlers.set_tenant)
+    assert notes("tenants") == ["initial"] * 4
+    assert notes("loops") == [1, 1]
+
+
+def test_handlers_ack_in_their_own_transactions(target, store, queue, caplog):
+    names = ("ack_in_transaction", "ack_in_async_transaction")
+    ids = [add(queue, name, payload={"target": target}) for name in names]
+
+    async def work():
+        async with alkstore.open_async(target) as async_store:
+            await Worker(async_store, HANDLERS, processes=1, burst=True).run()
+
+    asyncio.run(work())
+    assert notes("acks") == [True, True]
+    assert is_gone(queue, *ids)
+    assert len(store.queue("results").claim_batch("test", 5)) == 2
+    assert warnings(caplog) == []
+
+
+@sqlite_only
+def test_a_timeout_kills_all_descendants_before_the_next_job_of_the_key(store, queue):
+    hung = add(queue, "hang", payload={"timeout_s": 2}, serial_key="k", max_attempts=1)
+    add(queue, "find_survivors", serial_key="k")
+    burst(store, processes=2)
+    assert record(queue, hung).retry_error == "TimeoutError: the handler took longer than 2 s"
+    assert len(notes("trees")) == 1
+    assert notes("survivors") == [[]]
+
+
+@sqlite_only
+def test_the_start_of_a_child_does_not_count_toward_the_time_limit(store, queue):
+    ids = [add(queue, "succeed") for _ in range(2)]
+    burst(store, timeout_s=1, max_jobs_per_process=1, initializer=handlers.start_slowly)
+    assert is_gone(queue, *ids)
+
+
+@sqlite_only
+def test_a_crash_costs_only_its_own_job_an_attempt(store, queue, caplog):
+    errors = {
+        signal.SIGKILL: "was killed by SIGKILL, possibly because the system ran out of memory",
+        signal.SIGUSR1: "was killed by SIGUSR1",
+        0: "exited with status 3",
+    }
+    bystander = add(queue, "wait")
+    crashes = {add(queue, "crash", payload={"signal": n}): error for n, error in errors.items()}
+    with running(store, HANDLERS, processes=2):
+        for job_id, error in crashes.items():
+            until(lambda job_id=job_id: record(queue, job_id).retry_error)
+            job = record(queue, job_id)
+            assert job.retry_error == f"the handler's process {error}"
+            assert job.attempts - job.released == 1
+            assert f"job {job_id} in queue 'q', attempt 1: {job.retry_error}" in warnings(caplog)
+        assert not any(is_alive(pid) for tree in notes("trees") for pid in tree)
+        note("go")
+        until(lambda: is_gone(queue, bystander))
+    assert len(notes("pids")) == 1
+
+
+@sqlite_only
+def test_a_child_that_dies_while_idle_costs_no_attempt(store, queue, caplog):
+    first = add(queue, "succeed")
+    with running(store, HANDLERS, processes=1):
+        until(lambda: is_gone(queue, first))
+        [pid] = notes("pids")
+        os.kill(pid, signal.SIGSTOP)  # so that the next job is sent to it, but never read
+        second = add(queue, "succeed", max_attempts=1)
+        until(lambda: record(queue, second).state == "processing")
+        os.kill(pid, signal.SIGKILL)
+        until(lambda: is_gone(queue, second))
+    [warning] = warnings(caplog)
+    assert warning.startswith("an idle child process was killed by SIGKILL")
+
+
+@sqlite_only
+def test_a_child_is_killed_when_its_watchdog_is(store, queue):
+    job_id = add(queue, "wait")
+    with running(store, HANDLERS, processes=1):
+        [pid] = until(lambda: notes("pids"))
+        os.kill(os.getpgid(pid), signal.SIGKILL)
+        until(settled(queue, job_id))
+        until(lambda: not is_alive(pid))
+    assert "SIGKILL" in record(queue, job_id).retry_error
+
+
+@sqlite_only
+def test_a_handler_that_holds_the_gil_keeps_its_claim(store, folder):
+    queue = store.queue("q", visibility_timeout_s=3)
+    os.mkfifo(folder / "pipe")
+    job_id = add(queue, "hold_gil")
+    with running(store, HANDLERS, processes=1):
+        until(lambda: notes("pids"))
+        first_deadline = record(queue, job_id).claim_expires_at
+        while (record(queue, job_id).claim_expires_at - first_deadline).total_seconds() <= 3:
+            until_heartbeat(queue, job_id)
+        (folder / "pipe").write_text("")
+        until(lambda: is_gone(queue, job_id))
+    assert len(notes("pids")) == 1
+
+
+@sqlite_only
+def test_cancelling_kills_a_job_but_its_own_ack_does_not(store, caplog):
+    queue = store.queue("q", visibility_timeout_s=3)
+    add(queue, "ack_and_continue")
+    with running(store, HANDLERS, processes=2, stop_cancelled=True):
+        until(lambda: notes("acks"))
+        cancelled = add(queue, "hang")
+        [tree] = until(lambda: notes("trees"))
+        until_heartbeat(queue, cancelled)  # by now the other job's heartbeat has been rejected
+        queue.cancel(cancelled)
+        until(lambda: not any(map(is_alive, tree)))
+        note("go")
+        until(lambda: notes("continued"))
+    assert warnings(caplog) == []
+
+
+@sqlite_only
+def test_the_end_of_the_drain_kills_the_handler_and_releases_its_job(store, queue):
+    job_id = add(queue, "hang", max_attempts=1)
+    with running(store, HANDLERS, processes=1, drain_s=0):
+        [tree] = until(lambda: notes("trees"))
+    assert not any(map(is_alive, tree))
+    assert cost_no_attempt(record(queue, job_id))
+
+
+@sqlite_only
+def test_children_are_recycled(store, queue, caplog):
+    for _ in range(5):
+        add(queue, "succeed")
+    burst(store, max_jobs_per_process=2, initializer=handlers.note_exit)
+    a, b, c = notes("exits")
+    assert notes("pids") == [a, a, b, b, c]
+    assert warnings(caplog) == []
+
+
+@sqlite_only
+def test_a_child_that_does_not_exit_is_killed(store, queue, caplog, monkeypatch):
+    monkeypatch.setattr(slot, "EXIT_TIMEOUT_S", 0.1)
+    add(queue, "leave_thread")
+    burst(store)
+    assert not is_alive(*notes("pids"))
+    assert warnings(caplog) == ["a child process did not exit in 0.1 s; killing it"]
+
+
+@sqlite_only
+def test_handlers_can_start_and_terminate_processes(store, queue):
+    ids = [add(queue, "use_multiprocessing"), add(queue, "fork_and_return"), add(queue, "succeed")]
+    burst(store)
+    assert notes("results") == [[3, -signal.SIGTERM, -signal.SIGTERM]]
+    assert notes("statuses") == [0]
+    assert is_gone(queue, *ids)
+
+
+@sqlite_only
+def test_a_large_payload_for_a_stuck_child_does_not_block_the_others(store, queue):
+    ids = [add(queue, "wait") for _ in range(2)]
+    with running(store, HANDLERS, processes=2):
+        until(lambda: len(notes("pids")) == 2)
+        note("go")
+        until(lambda: is_gone(queue, *ids))
+        stuck = notes("pids")[0]
+        os.kill(stuck, signal.SIGSTOP)
+        for _ in range(4):
+            add(queue, "measure", payload={"data": "x" * 2_000_000})
+        until(lambda: len(notes("sizes")) >= 3)
+        os.kill(stuck, signal.SIGCONT)
+        until(lambda: notes("sizes") == [2_000_000] * 4)
+
+
+@sqlite_only
+def test_log_records_reach_the_handlers_of_the_worker(store, queue, caplog):
+    caplog.set_level(logging.INFO, "shop")
+    add(queue, "log")
+    burst(store)
+    [logged] = [each for each in caplog.records if each.name == "shop"]
+    assert (logged.getMessage(), logged.funcName, logged.user) == ("sent to 7", "log", 7)
+    assert "lock" in logged.lock
+
+
+@sqlite_only
+@pytest.mark.parametrize(
+    ("initializer", "error", "starts"),
+    [
+        (handlers.fail_to_start, "could not start: RuntimeError: no license\nTraceback", 1),
+        (handlers.crash_at_start, "3 died in a row, and the last one exited with status 3", 3),
+    ],
+)
+def test_a_child_that_cannot_start_ends_the_worker(store, queue, initializer, error, starts):
+    job_id = add(queue, "succeed")
+    with pytest.raises(AlkstoreError, match=error):
+        Worker(store, HANDLERS, processes=1, initializer=initializer).run()
+    assert len(notes("starts")) == starts
+    assert record(queue, job_id).attempts == 0
+
+
+@sqlite_only
+def test_a_replacement_that_cannot_start_ends_the_worker(store, queue):
+    first, second = add(queue, "succeed"), add(queue, "succeed")
+    options = {"max_jobs_per_process": 1, "initializer": handlers.fail_to_restart}
+    with pytest.raises(AlkstoreError, match="no license"):
+        Worker(store, HANDLERS, processes=1, **options).run()
+    assert is_gone(queue, first)
+    assert cost_no_attempt(record(queue, second))
+    assert len(notes("starts")) == 1
+
+
+@sqlite_only
+def test_what_cannot_be_sent_to_a_child_is_refused(store):
+    with pytest.raises(InvalidOption, match=r"the handler of queue 'q' cannot be sent .* pickled"):
+        Worker(store, {"q": lambda job: None}, processes=1).run()
+    with pytest.raises(InvalidOption, match="the initializer cannot be sent"):
+        Worker(store, HANDLERS, processes=1, initializer=lambda: None).run()
+    with alkstore.open(":memory:") as memory, pytest.raises(InvalidOption, match=":memory:"):
+        Worker(memory, HANDLERS, processes=1).run()
+
+
+@sqlite_only
+def test_invalid_settings_are_refused(store):
+    for options, error in [
+        ({"processes": 0}, "processes must be"),
+        ({"processes": 2, "max_jobs_per_process": 0}, "max_jobs_per_process must be"),
+        ({"processes": 2, "concurrency": 1}, "concurrency=1 conflicts with processes=2"),
+        ({"max_jobs_per_process": 5}, "max_jobs_per_process applies only to child processes"),
+        ({"initializer": print}, "initializer applies only to child processes"),
+    ]:
+        with pytest.raises(InvalidOption, match=error):
+            Worker(store, HANDLERS, **options)
+    for initializer in ("setup", asyncio.sleep):
+        with pytest.raises(TypeError, match="initializer must be a plain function"):
+            Worker(store, HANDLERS, processes=1, initializer=initializer)
+    assert Worker(store, HANDLERS, processes=2, concurrency=2).concurrency == 2
