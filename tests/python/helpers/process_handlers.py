@@ -15,6 +15,7 @@ import subprocess
 import sys
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import alkstore
@@ -172,6 +173,12 @@ def hold_gil(job):
 def leave_thread(job):
     succeed(job)
     threading.Thread(target=time.sleep, args=[LONG_S]).start()
+
+
+def use_thread_pool(job):
+    with ThreadPoolExecutor(2) as pool:
+        succeed(job)
+        list(pool.map(time.sleep, [LONG_S] * 4))
 
 
 def use_multiprocessing(job):
