@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import abstractmethod
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from contextlib import AbstractContextManager
 from typing import Any
 
@@ -29,6 +29,10 @@ class BaseStore(CallExecutor[Tx]):
     def _sync_store(self) -> BaseStore[Any]:
         """The sync store: this one, or the one that an async store wraps."""
         return self
+
+    def _opener(self) -> Callable[[], BaseStore[Any]]:
+        """Return a picklable function that copies the sync store for a spawned process."""
+        return self._sync_store._opener()
 
     @abstractmethod
     def _iterate(self, until_stopped: UntilStopped[Generator[Any, None, None]]) -> Any:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import shlex
+import subprocess
+import sys
 from typing import Any
 
 import pytest
@@ -21,7 +23,7 @@ from tests.python.documents.test_readme import (
 from tests.python.helpers.waiting import until
 
 PAGE = read("guides/workers", "python", "sh")
-THREADS, ASYNCIO, LIFESPAN, CONSUME = blocks(PAGE, "python")
+THREADS, PROCESSES, ASYNCIO, LIFESPAN, CONSUME = blocks(PAGE, "python")
 
 
 def test_each_program_runs_and_acks_its_job(
@@ -31,6 +33,17 @@ def test_each_program_runs_and_acks_its_job(
     for example in (THREADS, ASYNCIO, CONSUME):
         run_python(example, target)
         assert store.queue("emails").next_due() is None
+
+
+def test_the_program_with_processes_runs_and_acks_its_job(tmp_path) -> None:
+    (tmp_path / "sums.py").write_text(PROCESSES)
+    command = [sys.executable, "sums.py"]
+    with subprocess.Popen(command, cwd=tmp_path, stdout=subprocess.PIPE, text=True) as worker:
+        printed = worker.stdout.readline()
+        worker.terminate()
+    assert (printed, worker.returncode) == ("sum: 499500\n", 0)
+    with alkstore.open(tmp_path / "app.db") as store:
+        assert store.queue("sums").next_due() is None
 
 
 def test_the_lifespan_runs_a_worker(store: alkstore.Store, target: str) -> None:

@@ -22,7 +22,6 @@ from ....calls import Call
 from ....consume.claimed_job import ClaimedJob
 from ....errors import AlkstoreError
 from ....job import JobHandle
-from ....store import Store
 from ...forks import default_signals_in_children
 from ...handlers import check_result
 from ...outcomes import Fail, Retry, outcome_of
@@ -34,8 +33,6 @@ from .process import SHUTDOWN_SIGNALS
 
 if TYPE_CHECKING:
     from asyncio import Runner
-
-    from ....awaited import AsyncStore
 
 
 class _Channel:
@@ -122,7 +119,7 @@ class _Child:
         if initializer := pickle.loads(setup.initializer):
             check_result(initializer())
         self._routes = Routes(pickle.loads(setup.handlers))
-        self._store: Store = self._cleanup.enter_context(pickle.loads(setup.store)())
+        self._store = self._cleanup.enter_context(pickle.loads(setup.store)())
         self._tracebacks = setup.tracebacks
         self._context = copy_context()
         # These come last, because they would interfere with the application's own setup.
@@ -168,10 +165,10 @@ class _Child:
         return self._cleanup.enter_context(Runner())
 
     @cached_property
-    def _async_store(self) -> AsyncStore:
-        from ....awaited import AsyncStore
+    def _async_store(self) -> Any:
+        from ..coroutines import as_async_store
 
-        return AsyncStore(self._store)
+        return as_async_store(self._store)
 
 
 class _ChildJob(JobHandle[Any]):

@@ -5,11 +5,9 @@ from __future__ import annotations
 import os
 import pickle
 from multiprocessing import spawn
-from typing import cast
 
 from ....engines.sqlite.engine import SqliteEngine
 from ....errors import InvalidOption
-from ....store import Store
 from ....target.sqlite import MEMORY
 from ...settings import Settings
 from .logs import log_levels
@@ -18,7 +16,7 @@ from .messages import Setup
 
 def setup_for(settings: Settings) -> Setup:
     """Return the first message for each child. Raises InvalidOption."""
-    store = cast(Store, settings._store._sync_store)
+    store = settings._store._sync_store
     if isinstance(engine := store._engine, SqliteEngine) and engine.path == MEMORY:
         raise InvalidOption(
             "invalid_option: child processes cannot open a :memory: database: "
