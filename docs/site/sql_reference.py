@@ -33,8 +33,8 @@ TOPICS = {
     },
     "Processing jobs": {
         "claim": "claim-ready claim-order claim-n claim-once reclaim alone",
-        "claimed_job": "claim-stamps alone",
-        "claimed": "claim-stamps alone",
+        "claimed_job": "claim-stamps counted-attempt alone",
+        "claimed": "claim-stamps counted-attempt alone",
         "claimed_brief": "claim-stamps",
         "claimed_json": "claim-stamps",
         "heartbeat": "heartbeat valid",

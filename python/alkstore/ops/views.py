@@ -227,13 +227,13 @@ class Views(ABC):
     ) -> Iterator[int]:
         """Yield the IDs of jobs that died before `before` with `error` in their last_error.
 
-        Unless `error` has several lines, only the first line is searched, because a traceback
-        quotes unrelated code. With `by_group`, `error` is the text of a group from dead_errors. The
-        IDs are unique and ascending. SQL: dead_jobs.
+        With `by_group`, `error` is the text of a group from dead_errors. The IDs are unique and
+        ascending. SQL: dead_jobs.
         """
-        text = "last_error" if "\n" in error else self.first_line_sql.format("last_error")
         where = (
-            f"{self.error_group_sql} = %s" if by_group else f"{self.find_function}({text}, %s) > 0"
+            f"{self.error_group_sql} = %s"
+            if by_group
+            else f"{self.find_function}(last_error, %s) > 0"
         )
         sql = f"""
             SELECT job_id FROM alkstore.dead_jobs

@@ -27,7 +27,9 @@ def test_the_settings_are_those_of_the_class() -> None:
     assert list(named) == [name for name, p in parameters.items() if p.kind == p.KEYWORD_ONLY]
     for name, default in named.items():
         if parameters[name].default is not None:
-            assert float(parameters[name].default) == float({"True": 1, "False": 0}.get(default, default))
+            assert float(parameters[name].default) == float(
+                {"True": 1, "False": 0}.get(default, default)
+            )
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""Lists, groups and filters use the first line of an error. Views of one job show all of it."""
+"""Lists and groups use the first line of an error. Filters and views of one job use all of it."""
 
 import html
 import json
@@ -39,9 +39,8 @@ def test_command_line_lists_show_the_first_line(queue, command, monkeypatch):
     assert json.loads(command("jobs", "q", "--json")[1])["retry_error"] == error("notify")
 
 
-def test_the_error_filter_searches_the_traceback_only_for_text_of_several_lines(queue, command):
-    assert command("discard", "q", "--error", "charge", "--yes")[1] == "dead jobs discarded: 0\n"
-    assert command("revive", "q", "--error", error("charge"))[1] == "dead jobs revived: 1\n"
+def test_the_error_filter_also_searches_the_traceback(queue, command):
+    assert command("revive", "q", "--error", "in charge")[1] == "dead jobs revived: 1\n"
     assert [job.id for job in queue.dead_jobs()] == [2]
     assert command("revive", "q", "--error", "größer <b>")[1] == "dead jobs revived: 1\n"
 

@@ -74,7 +74,11 @@ def test_every_import_in_the_documentation_is_checked(current):
 
 # Text to replace throughout a copy of the checkout, its replacement, and the expected finding.
 REPLACEMENTS = [
-    ('"Handler", "Worker"]', '"Worker"]\ndel Handler', "python alkstore.worker:Handler: removed"),
+    (
+        '__all__ = ["Handler", ',
+        "del Handler\n__all__ = [",
+        "python alkstore.worker:Handler: removed",
+    ),
     ("def claim_one(", "def claim_first(", "python alkstore:Queue.claim_one: removed"),
     ("self.prefetch =", "self.ahead =", "python alkstore:Worker.prefetch: removed"),
     ("    pruned: int", "    deleted: int", "python alkstore:Swept.pruned: removed"),

@@ -55,7 +55,7 @@ def _add_selection(command: argparse.ArgumentParser) -> None:
     add_queue(command)
     command.add_argument("job_ids", metavar="ID", type=int, nargs="*", help="the IDs of dead jobs")
     command.add_argument(
-        "--error", metavar="TEXT", help="select jobs with TEXT in the first line of their error"
+        "--error", metavar="TEXT", help="select jobs with TEXT in their error or traceback"
     )
     command.add_argument(
         "--before", type=timestamp, metavar="TIME", help="select jobs that died before TIME"
