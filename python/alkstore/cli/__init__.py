@@ -14,6 +14,7 @@ output_encoding   encoding standard output
 listing           printing rows as a table or as JSON Lines
 progress          the progress indicator of long commands
 errors            usage errors and error messages
+app_loader        importing the App of `alkstore worker`
 shell_handler     the job handler of `alkstore work`
 """
 

@@ -12,6 +12,12 @@ from ..ops.formatting import printable
 # PostgreSQL's SQLSTATE for a missing privilege.
 _INSUFFICIENT_PRIVILEGE = "42501"
 
+# The three commands have similar names, so their help and their usage errors include this text.
+WORKER_COMMANDS = (
+    "Use `alkstore worker MODULE:NAME` to run Python tasks, `alkstore work QUEUE --exec COMMAND` "
+    "to run a shell command for each job, and `alkstore workers` to list the active workers."
+)
+
 
 class UsageError(AlkstoreError):
     """The command line is invalid, regardless of the database's contents. Exit status 2."""

@@ -8,7 +8,7 @@ import re
 import signal
 import sys
 from collections.abc import Sequence
-from typing import NoReturn
+from typing import Any, NoReturn
 
 from .. import __version__
 from .commands import COMMAND_MODULES
@@ -25,8 +25,8 @@ exit status:
   1    The command failed, or doctor found a critical problem.
   2    The command line is invalid.
   3    The job or schedule does not exist.
-  130  Interrupted by Ctrl-C. The commands work, run-schedules, metrics --listen
-       and web shut down gracefully instead and exit with 0."""
+  130  Interrupted by Ctrl-C. The commands work, worker, run-schedules,
+       metrics --listen and web shut down gracefully instead and exit with 0."""
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
@@ -95,9 +95,19 @@ def parser() -> argparse.ArgumentParser:
 
 
 class _Parser(argparse.ArgumentParser):
+    def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:
+        options, unknown = super().parse_known_args(args, namespace)
+        # The top-level parser would report these, but it does not have the command's hint.
+        if unknown and self.get_default("usage_hint"):
+            self.error(f"unrecognized arguments: {' '.join(unknown)}")
+        return options, unknown
+
     def error(self, message: str) -> NoReturn:
         """Report a usage error, truncated at any URL or password so that no secret is printed."""
         message = re.sub(r"(://|password\s*=).*", r"\1…", message, flags=re.DOTALL)
-        if re.match(r"unrecognized arguments: (?!-).*(?:[]}]|\w:(?!//))", message):
+        hint = self.get_default("usage_hint")
+        if hint and re.match("unrecognized arguments|the following arguments", message):
+            message += f"\n{hint}"
+        elif re.match(r"unrecognized arguments: (?!-).*(?:[]}]|\w:(?!//))", message):
             message += f"; {QUOTING_HINT}"  # the shell has split a payload into several arguments
         super().error(message)

@@ -1,4 +1,16 @@
 """Runs an application's worker and scheduler as a command. This package is internal.
 
-It imports neither the tasks layer nor Django. Each of them describes itself as an `Application`.
+It imports neither the tasks layer nor Django. A command declares its options with
+`options.add_options`, and calls `run.run` with a function that loads its `Application`.
+
+application   what the runner needs to know about an application
+options       the command-line options
+run           loading the application and running its worker
+scheduling    running the scheduler beside the worker
+periodic      storing periodic tasks as schedules
+daily         schedules at a local time of day
+timers        the jobs through which schedules enqueue tasks
+output        logging and the buffering of standard output
+termination   signals, and exiting although a handler is still running
+reload        restarting the worker when a Python file changes
 """

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from ..store import Store
+from ..worker import Handler, HandlerLookup
+from .periodic import PeriodicTask
 
 
 class Application(NamedTuple):
@@ -13,6 +15,7 @@ class Application(NamedTuple):
 
     name: str  # identifies the schedules that the application owns
     store: Store
-    handlers: Mapping[str, Any]  # a Handler or a HandlerLookup for each queue
-    periodic: Sequence[Any]  # PeriodicTask
+    handlers: Mapping[str, Handler | HandlerLookup]  # by queue
+    periodic: Sequence[PeriodicTask]
     task_names: Sequence[str] = ()  # for the log
+    database: str = ""  # for the log, so without a password

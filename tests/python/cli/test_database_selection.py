@@ -50,7 +50,7 @@ GRANTS = {
         (*(name for (name,) in LOOKS), "stats", "jobs", "dead", "get", "web"), "viewer"
     ),
     **dict.fromkeys(("cancel", "revive", "discard", "pause", "resume"), "operator"),
-    **dict.fromkeys(("sweep", "work", "trim", "tail"), "worker"),
+    **dict.fromkeys(("sweep", "work", "worker", "trim", "tail"), "worker"),
     **dict.fromkeys(("enqueue", "publish"), "producer"),
     **dict.fromkeys(("run-schedules", "schedule", "unschedule"), "scheduler"),
 }
@@ -70,7 +70,8 @@ def no_url(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_every_command_is_tested_here() -> None:
-    assert {command[0] for command in ALL} == set(parsers()) - {"sql", "move"}  # see test_move.py
+    elsewhere = {"sql", "move", "worker"}  # see test_move.py and tests/python/runner
+    assert {command[0] for command in ALL} == set(parsers()) - elsewhere
 
 
 @pytest.mark.parametrize(

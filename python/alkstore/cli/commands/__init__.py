@@ -9,6 +9,7 @@ Most modules are named after their command. These hold several, or have a longer
     revive_discard  revive, discard
     schedules       schedule, unschedule, schedules, run-schedules
     streams         streams, tail, publish, trim
+    workers         worker, workers
 """
 
 from . import (
@@ -38,9 +39,9 @@ COMMAND_MODULES = (
     sql,
     install,
     work,
+    workers,
     doctor,
     stats,
-    workers,
     web,
     list_jobs,
     get_job,

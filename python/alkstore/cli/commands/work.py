@@ -13,6 +13,7 @@ from ...ops.durations import duration
 from ...stop import StopToken
 from ...worker.worker import Worker
 from ..database import open_store
+from ..errors import WORKER_COMMANDS
 from ..queue_names import queue_kind, queue_or_outbox
 from ..shared_arguments import Subparsers, add_command, add_queue, add_url
 from ..shell_handler import ShellHandler
@@ -33,8 +34,10 @@ def register(commands: Subparsers) -> None:
         details="The command receives the payload on standard input, and ALKSTORE_QUEUE, "
         "ALKSTORE_JOB_ID and ALKSTORE_ATTEMPT in its environment. Exit status 0 acks the job. Any "
         "other status retries it, and the status and standard error are stored as the job's "
-        "error. SIGTERM or SIGINT starts a graceful shutdown.",
+        "error. SIGTERM or SIGINT starts a graceful shutdown. "
+        f"{WORKER_COMMANDS}",
     )
+    command.set_defaults(usage_hint=WORKER_COMMANDS)
     add_queue(command)
     command.add_argument(
         "--exec",

@@ -1,0 +1,148 @@
+"""The command-line options of a worker."""
+
+from __future__ import annotations
+
+from argparse import ArgumentParser, ArgumentTypeError
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+from ..calls.arguments import public_name
+from ..calls.durations import seconds
+from ..errors import AlkstoreError, InvalidOption
+from ..ops.durations import duration
+
+
+class Options(NamedTuple):
+    """The values of the options that `add_options` declares."""
+
+    queues: list[str] | None
+    concurrency: int | None
+    processes: int | None
+    max_jobs_per_process: int | None
+    timeout_s: float | None
+    drain_s: float
+    sweep_s: float
+    burst: bool
+    reload: bool
+    scheduler: bool
+    stop_cancelled: bool
+    log_level: str | None
+
+
+def add_options(parser: ArgumentParser) -> None:
+    """Declare the options. `read_options` collects their values."""
+    parser.add_argument(
+        "--queues",
+        type=_queue_names,
+        action="extend",
+        metavar="NAMES",
+        help="the queues to process, separated by commas; can be repeated (default: all of the "
+        "application's queues)",
+    )
+    parser.add_argument(
+        "--concurrency",
+        type=_count,
+        metavar="N",
+        help="number of jobs to run at once, in threads or as coroutines (default: 1)",
+    )
+    parser.add_argument(
+        "--processes",
+        type=_count,
+        metavar="N",
+        help="run jobs in N child processes instead, one job at a time in each; use this for "
+        "tasks that are CPU-bound or can crash or hang",
+    )
+    parser.add_argument(
+        "--max-jobs-per-process",
+        type=_count,
+        metavar="N",
+        help="replace a child process after this many jobs (default: never)",
+    )
+    parser.add_argument(
+        "--timeout-s",
+        type=duration,
+        metavar="DURATION",
+        help="time limit for tasks that do not declare one (default: no limit)",
+    )
+    parser.add_argument(
+        "--drain-s",
+        type=duration,
+        default=25.0,
+        metavar="DURATION",
+        help="how long a graceful shutdown waits for running jobs before it releases them "
+        "(default: 25s)",
+    )
+    parser.add_argument(
+        "--sweep-s",
+        type=duration,
+        default=60.0,
+        metavar="DURATION",
+        help="how often to clean up expired jobs and old dead jobs (default: 60s)",
+    )
+    parser.add_argument(
+        "--burst",
+        action="store_true",
+        help="fire the schedules that are due, and exit when no job is ready or running",
+    )
+    parser.add_argument(
+        "--reload",
+        action="store_true",
+        help="for development: restart when a Python file under the current directory changes",
+    )
+    parser.add_argument(
+        "--no-scheduler",
+        dest="scheduler",
+        action="store_false",
+        help="neither register nor fire schedules, because another worker does",
+    )
+    parser.add_argument(
+        "--no-stop-cancelled",
+        dest="stop_cancelled",
+        action="store_false",
+        help="let a running job finish after it is cancelled, instead of stopping its coroutine "
+        "or process",
+    )
+    parser.add_argument(
+        "--log-level",
+        type=str.lower,
+        choices=("debug", "info", "warning", "error"),
+        metavar="LEVEL",
+        help="debug, info, warning or error (default: info, unless the application configures "
+        "logging)",
+    )
+
+
+def read_options(parsed: Mapping[str, Any]) -> Options:
+    """Collect the options from the parsed arguments. Raises InvalidOption."""
+    options = Options(*(parsed[name] for name in Options._fields))
+    if options.burst and options.reload:
+        raise InvalidOption(
+            "--burst exits when the queues are empty, but --reload keeps running: pass only one"
+        )
+    if options.processes and options.concurrency not in (None, options.processes):
+        raise InvalidOption(
+            f"--concurrency {options.concurrency} conflicts with --processes {options.processes}: "
+            "each process runs one job at a time, so pass only one of them"
+        )
+    if options.max_jobs_per_process and not options.processes:
+        raise InvalidOption(
+            "--max-jobs-per-process applies only to child processes: add --processes N"
+        )
+    if options.timeout_s is not None:
+        seconds("--timeout-s", options.timeout_s)
+    seconds("--drain-s", options.drain_s, or_zero=True)
+    seconds("--sweep-s", options.sweep_s)
+    return options
+
+
+def _queue_names(text: str) -> list[str]:
+    try:
+        return [public_name("queue", name.strip()) for name in text.split(",")]
+    except AlkstoreError as error:
+        raise ArgumentTypeError(f"invalid queue names {text!r}: {error}") from None
+
+
+def _count(text: str) -> int:
+    if not text.isdecimal() or int(text) < 1:
+        raise ArgumentTypeError(f"invalid count {text!r}: expected a whole number of at least 1")
+    return int(text)

@@ -1,0 +1,133 @@
+"""Loads an application and runs its worker until it shuts down."""
+
+from __future__ import annotations
+
+import logging
+import time
+from collections.abc import Callable
+from contextlib import nullcontext
+from functools import partial
+from typing import Any
+
+from ..job import JobHandle
+from ..stop import StopToken
+from ..worker import Handler, HandlerLookup, Route, Worker
+from . import reload
+from .application import Application
+from .options import Options
+from .output import configure_logging, flush_each_line
+from .periodic import with_periodic
+from .scheduling import scheduling
+from .termination import limit_wait_at_exit, stop_on_signals
+
+log = logging.getLogger("alkstore")
+
+Load = Callable[[], Application]
+
+_SHORTEST_EXIT_WAIT_S = 1.0  # idle thread pools need a moment to end
+
+# The handlers of this process, by queue. Each child process builds its own by loading the
+# application again, so an application's handlers need not be picklable.
+_handlers: dict[str, Handler | HandlerLookup] = {}
+
+
+def run(load: Load, options: Options) -> None:
+    """Run the worker and the scheduler. Call this in the main thread, and exit afterward.
+
+    `load` must be picklable, because each child process calls it too.
+    """
+    stop = StopToken()
+    stop_on_signals(stop)
+    if options.reload and not reload.follow_supervisor(stop):
+        reload.supervise(stop, options)
+        return
+    application = _prepare_process(load, options)
+    stop_on_signals(stop)  # again, in case the application installed its own handlers
+    worker = _create_worker(application, load, options, stop)
+    _log_start(application, worker, options)
+    try:
+        with (
+            scheduling(application, stop, once=options.burst)
+            if options.scheduler
+            else nullcontext()
+        ):
+            worker.run()
+            exit_wait_s = _exit_wait_s(stop, options.drain_s)
+    except BaseException as error:
+        second_signal = error.code if isinstance(error, SystemExit) else None
+        limit_wait_at_exit(second_signal if isinstance(second_signal, int) else 1, 0)
+        raise
+    log.info("worker %s stopped", worker.worker_id)
+    limit_wait_at_exit(0, exit_wait_s)
+
+
+def _prepare_process(load: Load, options: Options) -> Application:
+    """Load the application and set up logging, in the worker's process or in a child."""
+    flush_each_line()
+    application = load()
+    configure_logging(options.log_level)
+    declared = application.handlers
+    # A handler finds the task by its name, so any of them can serve a queue that is not declared.
+    fallback = next(iter(declared.values()))
+    selected = {queue: declared.get(queue, fallback) for queue in options.queues or declared}
+    _handlers.clear()
+    _handlers.update(with_periodic(selected, application.periodic))
+    return application
+
+
+def _route(job: JobHandle[Any]) -> Route:
+    handler = _handlers[job.queue]
+    return handler._function(job) if isinstance(handler, HandlerLookup) else Route(handler)
+
+
+def _create_worker(
+    application: Application, load: Load, options: Options, stop: StopToken
+) -> Worker[Any]:
+    return Worker(
+        application.store,
+        dict.fromkeys(_handlers, HandlerLookup(_route)),
+        concurrency=options.concurrency or options.processes or 1,
+        processes=options.processes,
+        max_jobs_per_process=options.max_jobs_per_process,
+        initializer=partial(_prepare_process, load, options) if options.processes else None,
+        stop=stop,
+        timeout_s=options.timeout_s,
+        drain_s=options.drain_s,
+        sweep_s=options.sweep_s,
+        burst=options.burst,
+        tracebacks=True,
+        stop_cancelled=options.stop_cancelled,
+    )
+
+
+def _log_start(application: Application, worker: Worker[Any], options: Options) -> None:
+    log.info(
+        "worker %s started; database: %s; queues: %s; %s: %d",
+        worker.worker_id,
+        application.database,
+        ", ".join(worker.handlers),
+        "processes" if options.processes else "concurrency",
+        worker.concurrency,
+    )
+    if application.task_names:
+        log.info("tasks: %s", ", ".join(sorted(application.task_names)))
+    if options.scheduler:
+        for task in application.periodic:
+            log.info("schedule %s: %s", task.name, task.schedule)
+    for queue in dict.fromkeys(options.queues or ()):
+        if queue not in application.handlers:
+            log.warning(
+                "no task declares queue %r, so it gets only the jobs that are sent to it "
+                "explicitly; the declared queues are: %s",
+                queue,
+                ", ".join(application.handlers),
+            )
+
+
+def _exit_wait_s(stop: StopToken, drain_s: float) -> float:
+    """Return how long the application's threads may delay the exit: the rest of the drain."""
+    now = time.monotonic()
+    remaining_s = (stop._stopped_at or now) + drain_s - now
+    if drain_s and remaining_s <= 0:  # the worker has released jobs that are still running
+        return 0
+    return max(remaining_s, _SHORTEST_EXIT_WAIT_S)

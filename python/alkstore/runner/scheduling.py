@@ -1,0 +1,80 @@
+"""Registers an application's periodic tasks and runs the scheduler beside its worker."""
+
+from __future__ import annotations
+
+import logging
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from ..errors import AlkstoreError, LeadershipLost
+from ..stop import StopToken
+from .application import Application
+from .periodic import register
+
+log = logging.getLogger("alkstore")
+
+_INSUFFICIENT_PRIVILEGE = "42501"  # a SQLSTATE
+_RESIGN_TIMEOUT_S = 5.0  # an unresponsive database must not hold up the shutdown
+
+
+@contextmanager
+def scheduling(application: Application, stop: StopToken, *, once: bool) -> Iterator[None]:
+    """Run the scheduler during the block, or with `once`, fire the due schedules before it.
+
+    If the scheduler fails permanently, it sets `stop`, and the block ends with its error.
+    """
+    with _explain_missing_privilege(application):
+        register(application.store, application.name, application.periodic)
+        if once:
+            application.store.fire_schedules()
+    if once:
+        yield
+        return
+    scheduler = _SchedulerThread(application, stop)
+    scheduler.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        scheduler.join(_RESIGN_TIMEOUT_S)
+    if scheduler.error is not None:
+        raise scheduler.error
+
+
+class _SchedulerThread(threading.Thread):
+    def __init__(self, application: Application, stop: StopToken) -> None:
+        super().__init__(name="scheduler", daemon=True)
+        self.error: Exception | None = None
+        self._application = application
+        self._token = stop
+
+    def run(self) -> None:
+        try:
+            with _explain_missing_privilege(self._application):
+                while not self._token.is_set():
+                    try:
+                        self._application.store.run_schedules(self._token)
+                    except LeadershipLost as error:
+                        log.warning("%s", error)
+        except Exception as error:
+            log.error("the scheduler failed, so the worker is shutting down: %s", error)
+            self.error = error
+            self._token.set()
+
+
+@contextmanager
+def _explain_missing_privilege(application: Application) -> Iterator[None]:
+    """Add the remedy to a permission error. It is only a warning if no task is periodic."""
+    try:
+        yield
+    except Exception as error:
+        if getattr(error.__cause__ or error, "sqlstate", None) != _INSUFFICIENT_PRIVILEGE:
+            raise
+        message = (
+            f"cannot run schedules: {str(error).splitlines()[0]}; grant the role access with "
+            "alkstore.grant_scheduler, or pass --no-scheduler"
+        )
+        if application.periodic:
+            raise AlkstoreError(message) from None
+        log.warning("%s", message)

@@ -1,0 +1,131 @@
+"""Runs `alkstore worker` as a real process, on a small application in a temporary directory."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import sys
+from contextlib import ExitStack, suppress
+from pathlib import Path
+
+import alkstore
+from tests.python.helpers.waiting import until
+
+SHOP = """\
+import asyncio, atexit, logging, os, subprocess, threading, time
+from concurrent.futures import ThreadPoolExecutor
+from alkstore.tasks import App, Daily
+
+app = App(name="shop")
+atexit.register(print, "atexit ran")
+
+def block():
+    print("blocked in", os.getpid())
+    threading.Event().wait()
+
+@app.task(name="greet", queue="emails")
+def greet(name: str):
+    print("hello", name, "from", os.getpid())
+    logging.getLogger("shop").info("greeted %s", name)
+
+@app.task(name="fail", max_attempts=1)
+def fail():
+    raise ValueError("no such address")
+
+@app.task(name="wait_for")
+def wait_for(file: str):
+    print("waiting")
+    while not os.path.exists(file):
+        time.sleep(0.01)
+
+@app.task(name="pool")
+def pool():
+    threading.Thread(target=threading.Event().wait, daemon=False).start()
+    with ThreadPoolExecutor(1) as executor:
+        executor.submit(block)
+
+@app.task(name="to_thread")
+async def to_thread():
+    await asyncio.to_thread(block)
+"""
+
+
+class WorkerProcess:
+    """A running command. Its output goes to files, which Python buffers just like pipes."""
+
+    def __init__(self, directory: Path, target: str, *arguments: str) -> None:
+        self._files = [directory / "stdout.txt", directory / "stderr.txt"]
+        environment = os.environ | {"ALKSTORE_URL": target}
+        environment.pop("PYTHONUNBUFFERED", None)
+        with self._files[0].open("w") as stdout, self._files[1].open("w") as stderr:
+            self.process = subprocess.Popen(
+                # Unlike `python -m`, the console script does not search the current directory.
+                [Path(sys.executable).with_name("alkstore"), "worker", *arguments],
+                cwd=directory,
+                env=environment,
+                stdout=stdout,
+                stderr=stderr,
+                start_new_session=True,
+            )
+
+    @property
+    def output(self) -> str:
+        return self._files[0].read_text()
+
+    @property
+    def log(self) -> str:
+        return self._files[1].read_text()
+
+    def wait_for(self, text: str, count: int = 1) -> None:
+        def appeared() -> bool:
+            has_exited = self.process.poll() is not None
+            found = (self.output + self.log).count(text) >= count
+            assert found or not has_exited, self.log
+            return found
+
+        until(appeared)
+
+    def ctrl_c(self) -> None:
+        """Signal the whole process group, as a terminal does."""
+        os.killpg(self.process.pid, signal.SIGINT)
+
+    def status(self) -> int:
+        return self.process.wait(60)
+
+    def kill(self) -> None:
+        if self.process.poll() is None:
+            os.killpg(self.process.pid, signal.SIGKILL)
+        self.process.wait()
+
+
+class Project:
+    """A directory with the module `shop`, and a store for its database."""
+
+    def __init__(self, directory: Path, target: str, stack: ExitStack) -> None:
+        self.directory = directory
+        self.target = target
+        self.store = stack.enter_context(alkstore.open(target))
+        self._stack = stack
+        self.write()
+
+    def write(self, extra: str = "", source: str = SHOP) -> None:
+        draft = self.directory / "shop.draft"
+        draft.write_text(source + extra)
+        draft.replace(self.directory / "shop.py")
+
+    def enqueue(self, task: str, *args: object, queue: str = "default", **options: object) -> int:
+        payload = {"task": task, "args": args, "kwargs": {}}
+        return self.store.queue(queue).enqueue(payload, **options)
+
+    def start(self, *options: str, target: str | None = None) -> WorkerProcess:
+        worker = WorkerProcess(self.directory, target or self.target, "shop:app", *options)
+        self._stack.callback(worker.kill)
+        return worker
+
+
+def is_running(pid: int) -> bool:
+    """Return False for a process that has exited, even if nothing has collected its status."""
+    with suppress(FileNotFoundError, ProcessLookupError):
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0] != "Z"
+    return False
