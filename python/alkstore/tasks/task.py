@@ -15,7 +15,7 @@ from typing_extensions import TypeVar
 from ..calls.arguments import public_name, short_repr
 from ..calls.durations import Duration
 from ..calls.transaction import AsyncTx, SyncTx
-from ..errors import InvalidPayload
+from ..errors import InvalidOption, InvalidPayload
 from ..queue import Queue
 from ..store import Store, StoreCalls
 from .arguments import Parameters
@@ -156,15 +156,16 @@ class Task(Generic[P, R, Id]):
 
         Raises:
             InvalidPayload: A call did not come from this task's `prepare()`.
+            InvalidOption: An option from `Task.using()` is invalid.
         """
-        with self._enqueueing(calls) as (payloads, job_ids):
+        with self._enqueueing(self._batch(calls)) as (payloads, job_ids):
             queue, options = self._queue_in(self._store())
             job_ids += queue.enqueue_batch(payloads, **options)
         return job_ids
 
     async def aenqueue_batch(self, calls: Iterable[PreparedCall]) -> list[int]:
         """The async version of `Task.enqueue_batch()`."""
-        with self._enqueueing(calls) as (payloads, job_ids):
+        with self._enqueueing(self._batch(calls)) as (payloads, job_ids):
             queue, options = self._queue_in(await self._async_store())
             job_ids += await queue.enqueue_batch(payloads, **options)
         return job_ids
@@ -207,24 +208,29 @@ class Task(Generic[P, R, Id]):
         return store.queue(self.queue, **queue_options), options
 
     @contextmanager
-    def _enqueueing(self, calls: Iterable[PreparedCall]) -> Iterator[tuple[list[Any], list[int]]]:
+    def _enqueueing(self, calls: Sequence[PreparedCall]) -> Iterator[tuple[list[Any], list[int]]]:
         """Apply the middleware. Yield the payloads, and a list to which the block adds the IDs."""
-        payloads = [self._payload_of(call) for call in calls]
         context, failure = TaskContext(self.name, self.queue), None
         with applied(self._definition.middleware, context):
             metadata = {"metadata": context.metadata} if context.metadata else {}
             try:
-                yield [payload | metadata for payload in payloads], context.job_ids
+                yield [call._payload | metadata for call in calls], context.job_ids
             except BaseException as error:
                 failure = error
                 raise
         if failure is not None:  # a middleware suppressed it, but the caller has no job
             raise failure
 
-    def _payload_of(self, call: PreparedCall) -> dict[str, Any]:
-        if not isinstance(call, PreparedCall) or call._payload["task"] != self.name:
-            raise InvalidPayload(
-                f"invalid_payload: each item of a batch must come from the prepare() method of "
-                f"task {self.name!r}, but one is {short_repr(call)}"
+    def _batch(self, calls: Iterable[PreparedCall]) -> list[PreparedCall]:
+        if "unique_key" in self._options:
+            raise InvalidOption(
+                "invalid_option: a batch cannot have a unique_key: enqueue each job separately"
             )
-        return call._payload
+        batch = list(calls)
+        for call in batch:
+            if not isinstance(call, PreparedCall) or call._payload["task"] != self.name:
+                raise InvalidPayload(
+                    "invalid_payload: each item of a batch must come from the prepare() method of "
+                    f"task {self.name!r}, but one is {short_repr(call)}"
+                )
+        return batch

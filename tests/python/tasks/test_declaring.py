@@ -1,0 +1,103 @@
+"""Task names, and options that fail at declaration."""
+
+import functools
+import pickle
+import subprocess
+import sys
+from datetime import timedelta
+
+import pytest
+
+from alkstore import InvalidName, InvalidOption, InvalidSpec
+from alkstore.tasks import App, Daily
+from alkstore.tasks.modules import import_name
+
+module_app = App(":memory:")
+
+
+@module_app.task
+def double(number: int) -> int:
+    """Double a number."""
+    return 2 * number
+
+
+def test_a_task_still_behaves_like_its_function():
+    assert double(2) == 4
+    assert (double.__name__, double.__doc__) == ("double", "Double a number.")
+    assert pickle.loads(pickle.dumps(double)) is double
+
+
+def test_default_names_come_from_the_module():
+    assert module_app.name == __name__
+    assert (double.name, double.queue) == (f"{__name__}.double", "default")
+
+
+@pytest.mark.parametrize("main", ["__main__", "__mp_main__"])
+def test_a_script_has_the_name_under_which_it_is_imported(main, tmp_path, monkeypatch):
+    script = type(sys)(main)
+    monkeypatch.setitem(sys.modules, main, script)
+    assert import_name(main) == "__main__"
+    script.__file__ = str(tmp_path / "shop" / "jobs.py")
+    assert import_name(main) == "jobs"
+    (tmp_path / "shop").mkdir()
+    (tmp_path / "shop" / "__init__.py").touch()
+    assert import_name(main) == "shop.jobs"
+    script.__spec__ = pytest.__spec__  # as with python -m
+    assert import_name(main) == "pytest"
+
+
+def test_a_duplicate_name_is_an_error(app):
+    app.task(name="send")(lambda: 1)
+    with pytest.raises(InvalidName, match="already has a task named 'send'"):
+        app.task(name="send", queue="other")(lambda: 2)
+
+
+@pytest.mark.parametrize(
+    ("options", "error", "message"),
+    [
+        ({"max_attempts": 0}, InvalidOption, "max_attempts must be from 1 to"),
+        ({"priority": "high"}, InvalidOption, "priority must be an integer"),
+        ({"timeout_s": 0}, InvalidOption, "timeout_s"),
+        ({"backoff_base_s": timedelta(seconds=-1)}, InvalidOption, "backoff_base_s"),
+        ({"queue": ""}, InvalidName, "queue"),
+        ({"name": ""}, InvalidName, "name"),
+        ({"schedule": "0 3 * * *"}, InvalidSpec, "Cron"),
+        ({"retries": 3}, TypeError, "retries"),
+    ],
+)
+def test_a_bad_option_fails_at_declaration(app, options, error, message):
+    with pytest.raises(error, match=message):
+        app.task(**options)(lambda: None)
+    with pytest.raises(InvalidOption, match="has no tasks"):
+        app.worker()
+
+
+def test_a_periodic_task_cannot_have_required_parameters(app):
+    with pytest.raises(InvalidOption, match="needs a default"):
+        app.task(schedule=Daily("03:00", "Europe/Berlin"))(lambda day: None)
+
+
+def test_only_functions_can_be_tasks(app):
+    with pytest.raises(TypeError, match=r"@app.task\(name='send'\)"):
+        app.task("send")
+    with pytest.raises(TypeError, match="must be a function"):
+        app.task(lambda: (yield))
+    with pytest.raises(InvalidName, match="pass name="):
+        app.task(functools.partial(double, 1))
+
+
+def test_unknown_keywords_are_refused():
+    with pytest.raises(TypeError, match="'poolsize'"):
+        App("app.db", poolsize=1)
+    with pytest.raises(TypeError, match="'delay'"):
+        double.using(delay=1)
+
+
+def test_only_tasks_need_pydantic():
+    code = (
+        "import sys; sys.modules['pydantic'] = None\n"
+        "import alkstore.testing; print('imported'); import alkstore.tasks"
+    )
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True)
+    assert done.stdout == "imported\n"
+    assert "pip install 'alkstore[tasks]'" in done.stderr.splitlines()[-1]
