@@ -28,7 +28,9 @@ COMMAND = "python docs/site/python_reference.py"
 TOPICS = {
     "Opening a database": "open Store Transaction types:Tx",
     "Queues and jobs": "Queue RawJson Job JobHandle JobRecord Swept",
-    "Workers": "Worker worker:Handler Retry Fail StopToken",
+    "Workers": "Worker worker:Handler worker:HandlerLookup worker:Route Retry Fail StopToken",
+    "Tasks": "tasks: tasks:App tasks:Task tasks:PreparedCall tasks:Daily tasks:current_job "
+    "tasks:TaskContext tasks.tracing:OpenTelemetry",
     "Periodic jobs": "Store@schedules Fired",
     "Locks": "Store@locks Lock",
     "Transactional outbox": "Outbox",
@@ -38,17 +40,19 @@ TOPICS = {
     "AsyncStream",
     "Installation and migrations": "install installer migration_statements "
     "alembic:exclude_alkstore sqlite_utils_plugin:migrations __version__",
-    "Testing": "testing: testing:enqueued testing:drain pytest_plugin:alkstore_url",
+    "Testing": "testing: testing:enqueued testing:drain testing:adrain testing:use_database "
+    "pytest_plugin:alkstore_url",
     "Django": "django:store django.tasks:AlkstoreBackend django.testing:run_tasks "
     "django.urls:urlpatterns",
     "Dashboard and command line": "web:app cli:main cli:parser",
     "Exceptions": "AlkstoreError InvalidName InvalidPayload InvalidOption InvalidSpec Busy "
     "Unavailable StoreClosed TransactionAborted NotInstalled MissingObjects VersionMismatch "
-    "LockHeld LockLost LeadershipLost",
+    "LockHeld LockLost LeadershipLost WorkerStalled",
 }
 STORE_TOPICS = {f"alkstore.{name}" for name in re.findall(r"@(\w+)", " ".join(TOPICS.values()))}
 # Users construct these classes. They get the instances of all others from the package.
-CONSTRUCTED = {"RawJson", "Retry", "StopToken", "Worker"}
+CONSTRUCTED = {"RawJson", "Retry", "StopToken", "Worker", "HandlerLookup", "Route"}
+CONSTRUCTED |= {"App", "Daily", "OpenTelemetry"}
 # Modules that export names of the package a second time.
 ALIAS_MODULES = ("alkstore.types", "alkstore.worker")
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from types import ModuleType
 from typing import Any
 
@@ -54,6 +55,12 @@ def test_opentelemetry_sees_request_and_attempts_as_one_trace(page: ModuleType) 
     assert [span.attributes["attempt"] for span in (first, second)] == [1, 2]
     assert [span.parent.span_id for span in (first, second)] == [request.context.span_id] * 2
     assert [span.status.is_ok for span in (first, second)] == [False, True]
+
+
+def test_the_app_of_the_tasks_example_runs_tasks_without_a_configured_sdk(page: ModuleType) -> None:
+    with closing(page.app):
+        page.app.task(lambda: None).enqueue()
+        assert drain(page.app) == 1
 
 
 def test_sentry_sees_request_and_attempts_as_one_trace(page: ModuleType) -> None:

@@ -44,7 +44,11 @@ def test_options_are_stored_with_the_job(engine_app):
 
 def test_a_duplicate_returns_none(app):
     unique = app.task(send).using(unique_key="k")
-    assert [unique.enqueue(1), unique.enqueue(2), asyncio.run(unique.aenqueue(3))] == [1, None, None]
+    assert [unique.enqueue(1), unique.enqueue(2), asyncio.run(unique.aenqueue(3))] == [
+        1,
+        None,
+        None,
+    ]
 
 
 def test_a_batch_is_enqueued_whole_or_not_at_all(engine_app):
@@ -118,7 +122,9 @@ def test_an_async_transaction(engine_app, engine, target, kind):
                 stack.push_async_callback(pool.dispose)
                 tx = AsyncSession(pool)
             else:
-                connect = aiosqlite.connect if engine == "sqlite" else psycopg.AsyncConnection.connect
+                connect = (
+                    aiosqlite.connect if engine == "sqlite" else psycopg.AsyncConnection.connect
+                )
                 tx = await connect(target)
             stack.push_async_callback(tx.close)
             await task.using(tx=tx).aenqueue(1)

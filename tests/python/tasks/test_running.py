@@ -58,10 +58,18 @@ def test_sql_can_enqueue_a_task(engine_app, engine):
         received.append(user)
 
     user = UUID(int=1)
-    for rest in ["", ', "args": null', f', "args": ["{user}"]', f', "kwargs": {{"user": "{user}"}}']:
+    for rest in [
+        "",
+        ', "args": null',
+        f', "args": ["{user}"]',
+        f', "kwargs": {{"user": "{user}"}}',
+    ]:
         values = f"""('default', '{{"task": "welcome"{rest}}}')"""
         call = "INSERT INTO alkstore_enqueue (queue, payload) VALUES"
-        execute(engine_app.store, f"{call if engine == 'sqlite' else 'SELECT alkstore.enqueue'} {values}")
+        execute(
+            engine_app.store,
+            f"{call if engine == 'sqlite' else 'SELECT alkstore.enqueue'} {values}",
+        )
     assert drain(engine_app) == 4
     assert received == [None, None, user, user]
 

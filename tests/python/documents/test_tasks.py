@@ -1,0 +1,38 @@
+"""The examples of docs/guides/tasks.md do what the page says."""
+
+import re
+from contextlib import closing
+from types import ModuleType
+
+from alkstore.testing import drain, enqueued
+from tests.python.documents.guides import read
+from tests.python.documents.test_readme import blocks, run_python
+from tests.python.helpers.workers import execute
+
+PAGE = read("guides/tasks", "python", "sql")
+
+
+def test_the_examples_run_as_one_program(engine, target):
+    page = ModuleType("shop")
+    *examples, worker = blocks(PAGE, "python")
+    for example in examples:
+        run_python(example, target, vars(page))
+    with closing(page.app) as app:
+        assert page.welcome.name == "shop.welcome"
+        assert len(enqueued(page.welcome)) == 3 + 99
+        run_python(worker, target, vars(page))
+        assert enqueued(page.welcome) == [{"user_id": page.user_id, "joined": page.now}]  # delayed
+
+        [sql] = blocks(PAGE, "sql")
+        execute(app.store, sql if engine == "sqlite" else re.search("SELECT .*", sql)[0])
+        assert enqueued(page.charge) == [{"order_id": 7}]
+
+        tenants = []
+        record = app.task(lambda: tenants.append(page.tenant.get()))
+        token = page.tenant.set("acme")
+        record.enqueue()
+        page.tenant.reset(token)
+        record.enqueue()
+        assert drain(app) == 3
+        assert tenants == ["acme", None]
+        assert app.store.queue("default").dead_jobs() == []
