@@ -136,12 +136,12 @@ def use_database(app: App, target: Target) -> Iterator[App]:
         target: The database, such as the `alkstore_url` fixture. The app's `schema` is not used.
     """
     database = app._database
-    original_target, options = database.target, database.options
-    database.configure(target, {name: options[name] for name in options if name != "schema"})
+    original = database.target, database.schema
+    database.switch(target, "alkstore")
     try:
         yield app
     finally:
-        database.configure(original_target, options)
+        database.switch(*original)
 
 
 async def _drain_async(

@@ -2,21 +2,20 @@
 
 from __future__ import annotations
 
-import inspect
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from importlib import import_module
 from types import FrameType
-from typing import Any, ParamSpec, Protocol, TypedDict, TypeVar, Unpack, overload
+from typing import Any, ParamSpec, Protocol, TypeVar, Unpack, overload
 
-from ..calls.arguments import integer, public_name, sized_name
-from ..calls.durations import Duration, seconds, whole_seconds
+from ..calls.arguments import at_least, public_name, sized_name
+from ..calls.durations import Duration, seconds
 from ..errors import InvalidName, InvalidOption
 from ..job import JobHandle
 from ..runner.application import Application
-from ..runner.periodic import Daily, PeriodicTask, register, validate_schedule, with_periodic
-from ..store import Store, open
+from ..runner.periodic import PeriodicTask, register, with_periodic
+from ..store import DEFAULT_BUSY_TIMEOUT_S, Store, validate_schema
 from ..target import Target
 from ..worker import HandlerLookup, Route, Worker
 from ..worker.handlers import validate_handler
@@ -25,46 +24,12 @@ from .database import Database
 from .execution import route
 from .middleware import Middleware, validate_middleware
 from .modules import find_variable, import_name
+from .options import TaskOptions, job_options, periodic_task
 from .task import Definition, Task
 
 P = ParamSpec("P")
 R = TypeVar("R")
 M = TypeVar("M", bound=Middleware)
-
-# SQL checks these ranges at enqueue. They are repeated here so that a mistake fails at import.
-_MAXIMUM = 2**31 - 1
-_MINIMUMS = {
-    "max_attempts": 1,
-    "priority": -(2**31),
-    "expires_s": 1,
-    "visibility_timeout_s": 1,
-    "backoff_base_s": 0,
-    "dead_letter_retention_s": 0,
-}
-
-
-class OpenOptions(TypedDict, total=False):
-    """The keyword arguments of `open()`."""
-
-    busy_timeout_s: Duration
-    synchronous: str
-    schema: str
-    pool_size: int
-
-
-class TaskOptions(TypedDict, total=False):
-    """The keyword arguments of `App.task`."""
-
-    name: str | None
-    queue: str
-    timeout_s: Duration | None
-    schedule: str | Daily | None
-    max_attempts: int | None
-    priority: int | None
-    expires_s: Duration | None
-    visibility_timeout_s: Duration | None
-    backoff_base_s: Duration | None
-    dead_letter_retention_s: Duration | None
 
 
 class TaskDecorator(Protocol):
@@ -88,12 +53,20 @@ class App:
         target: Target | None = None,
         *,
         name: str | None = None,
-        **options: Unpack[OpenOptions],
+        busy_timeout_s: Duration = DEFAULT_BUSY_TIMEOUT_S,
+        synchronous: str = "full",
+        schema: str = "alkstore",
+        pool_size: int = 10,
     ) -> None:
-        inspect.signature(open).bind(target, **options)
         module = _module_of(sys._getframe(1))
         self.name = import_name(module) if name is None else sized_name("name", name)
-        self._database = Database(target, options)
+        self._database = Database(
+            target,
+            validate_schema(schema),
+            at_least(1, "pool_size", pool_size),
+            busy_timeout_s=busy_timeout_s,
+            synchronous=synchronous,
+        )
         self._definitions: dict[str, Definition] = {}
         self._queues: set[str] = set()
         self._periodic: list[PeriodicTask] = []
@@ -194,10 +167,10 @@ class App:
         definition = Definition(
             name, function, parameters, timeout_s, self._database, self._middleware
         )
-        job_options = _job_options(options)
-        task: Task[..., Any] = Task(definition, options.get("queue", "default"), job_options)
+        queue = "default" if options.get("queue") is None else options["queue"]
+        task: Task[..., Any] = Task(definition, queue, job_options(options))
         if options.get("schedule") is not None:
-            self._periodic.append(_periodic(task, options["schedule"]))
+            self._periodic.append(periodic_task(task, options["schedule"]))
         self._definitions[name] = definition
         self._queues.add(task.queue)
         self._modules.append(_module_of(caller))
@@ -241,7 +214,7 @@ class App:
     def __reduce__(self) -> tuple[Any, ...]:
         """Pickle the app as a reference, which a child process resolves by importing it."""
         modules, database = list(dict.fromkeys(self._modules)), self._database
-        arguments = (modules, self._contents(), database.target, database.options)
+        arguments = (modules, self._contents(), database.resolved_target(), database.schema)
         return _import_app, (*self._location(), *arguments)
 
     def _location(self) -> tuple[str, str]:
@@ -263,8 +236,8 @@ def _import_app(
     variable: str,
     modules: list[str],
     contents: Counter[str],
-    target: Target | None,
-    options: Mapping[str, Any],
+    target: Target,
+    schema: str,
 ) -> App:
     """Import an app in a child process, and check that it has all that the parent's app has."""
     for name in modules:
@@ -277,40 +250,10 @@ def _import_app(
             f"{', '.join(missing)}: create the app, its tasks and its middleware at import time, "
             "not in a function or under `if __name__ == '__main__'`"
         )
-    if (target, options) != (app._database.target, app._database.options):
-        app._database.configure(target, options)
+    if (target, schema) != (app._database.target, app._database.schema):
+        app._database.switch(target, schema)  # the parent may be inside use_database()
     return app
 
 
 def _module_of(frame: FrameType) -> str:
     return str(frame.f_globals.get("__name__", "__main__"))
-
-
-def _job_options(options: Mapping[str, Any]) -> dict[str, int]:
-    """Validate the options that are stored with each job, and drop those that are None."""
-    numbers = {}
-    for name, minimum in _MINIMUMS.items():
-        if (value := options.get(name)) is not None:
-            numbers[name] = (whole_seconds if name.endswith("_s") else integer)(name, value)
-            if not minimum <= numbers[name] <= _MAXIMUM:
-                raise InvalidOption(
-                    f"invalid_option: {name} must be from {minimum} to {_MAXIMUM}, not {value!r}"
-                )
-    return numbers
-
-
-def _periodic(task: Task[..., Any], schedule: str | Daily) -> PeriodicTask:
-    try:
-        task._definition.parameters.signature.bind()
-    except TypeError as error:
-        raise InvalidOption(
-            f"invalid_option: task {task.name!r} has a schedule, so each of its parameters needs "
-            f"a default ({error})"
-        ) from None
-    return PeriodicTask(
-        name=task.name,
-        schedule=validate_schedule(schedule),
-        queue=task.queue,
-        payload={"task": task.name, "args": [], "kwargs": {}},
-        options=task._options,
-    )

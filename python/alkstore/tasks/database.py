@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Mapping
 from typing import Any
 
 from ..awaited import AsyncStore
@@ -26,9 +25,11 @@ class Database:
     and all but one close theirs again.
     """
 
-    def __init__(self, target: Target | None, options: Mapping[str, Any]) -> None:
+    def __init__(self, target: Target | None, schema: str, pool_size: int, **options: Any) -> None:
         self.target = target
-        self.options = options
+        self.schema = schema
+        self._pool_size = pool_size
+        self._options = options  # the other arguments of open()
         self._stores: dict[str, AsyncStore] = {}  # each wraps a Store, and works in any event loop
 
     def store(self, tx: object = None) -> Store:
@@ -45,10 +46,10 @@ class Database:
             await execute_in_tx(opened, lambda: _INSTALL.within(tx))
         return opened
 
-    def configure(self, target: Target | None, options: Mapping[str, Any]) -> None:
+    def switch(self, target: Target | None, schema: str) -> None:
         """Switch to another database, which is opened at first use."""
         self.close()
-        self.target, self.options = target, options
+        self.target, self.schema = target, schema
 
     def close(self) -> None:
         for key in (_MAIN, _DETACHED):
@@ -74,10 +75,11 @@ class Database:
                 open(target, busy_timeout_s=0).close()
             except Busy:
                 return self._stores.get(_DETACHED) or self._keep(_DETACHED, open(":memory:"))
-        return self._keep(_MAIN, open(target, **self.options))
+        store = open(target, schema=self.schema, pool_size=self._pool_size, **self._options)
+        return self._keep(_MAIN, store)
 
     def _keep(self, key: str, store: Store) -> AsyncStore:
-        kept = self._stores.setdefault(key, AsyncStore(store, self.options.get("pool_size", 10)))
+        kept = self._stores.setdefault(key, AsyncStore(store, self._pool_size))
         if kept._sync_store is not store:
             store.close()
         return kept

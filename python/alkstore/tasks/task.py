@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import datetime
 from functools import update_wrapper
-from typing import Any, Generic, ParamSpec, TypedDict, Unpack, cast, overload
+from typing import Any, Generic, ParamSpec, TypeAlias, TypedDict, Unpack, cast, overload
 
 from typing_extensions import TypeVar
 
@@ -24,7 +24,9 @@ from .middleware import Middleware, TaskContext, applied
 
 P = ParamSpec("P")
 R = TypeVar("R")
-Id = TypeVar("Id", default=int)  # the result of enqueue(), which can be None with a unique_key
+JobId = TypeVar("JobId", default=int)  # enqueue() can also return None with a unique_key
+
+SyncOrAsyncTx: TypeAlias = SyncTx | AsyncTx
 
 _QUEUE_OPTIONS = ("visibility_timeout_s", "backoff_base_s", "dead_letter_retention_s")
 
@@ -32,7 +34,7 @@ _QUEUE_OPTIONS = ("visibility_timeout_s", "backoff_base_s", "dead_letter_retenti
 class CallOptions(TypedDict, total=False):
     """The options of `Task.using`, except `unique_key`."""
 
-    tx: SyncTx | AsyncTx | None
+    tx: SyncOrAsyncTx | None
     queue: str | None
     delay_s: Duration | None
     run_at: datetime | None
@@ -61,7 +63,7 @@ class PreparedCall:
     _payload: dict[str, Any]
 
 
-class Task(Generic[P, R, Id]):
+class Task(Generic[P, R, JobId]):
     """A function that was declared with `App.task()`. Calling it runs the function directly."""
 
     def __init__(self, definition: Definition, queue: str, options: Mapping[str, Any]) -> None:
@@ -83,7 +85,7 @@ class Task(Generic[P, R, Id]):
         return cast(R, self._definition.function(*args, **kwargs))
 
     @overload
-    def using(self, **options: Unpack[CallOptions]) -> Task[P, R, Id]: ...
+    def using(self, **options: Unpack[CallOptions]) -> Task[P, R, JobId]: ...
     @overload
     def using(
         self, *, unique_key: str | None, **options: Unpack[CallOptions]
@@ -113,7 +115,7 @@ class Task(Generic[P, R, Id]):
         queue = given.pop("queue", self.queue)
         return Task(self._definition, queue, {**self._options, **given})
 
-    def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Id:
+    def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> JobId:
         """Add a job that calls the task with these arguments.
 
         Returns:
@@ -128,15 +130,15 @@ class Task(Generic[P, R, Id]):
             queue, options = self._queue_in(self._store())
             job_id = queue.enqueue(payload, **options)
             job_ids += [] if job_id is None else [job_id]
-        return cast(Id, job_id)
+        return cast(JobId, job_id)
 
-    async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Id:
+    async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> JobId:
         """The async version of `Task.enqueue()`. It works for both sync and async tasks."""
         with self._enqueueing([self.prepare(*args, **kwargs)]) as ([payload], job_ids):
             queue, options = self._queue_in(await self._async_store())
             job_id = await queue.enqueue(payload, **options)
             job_ids += [] if job_id is None else [job_id]
-        return cast(Id, job_id)
+        return cast(JobId, job_id)
 
     def prepare(self, /, *args: P.args, **kwargs: P.kwargs) -> PreparedCall:
         """Validate the arguments of one job for `Task.enqueue_batch()`, without enqueueing it.
