@@ -136,7 +136,7 @@ def use_database(app: App, target: Target) -> Iterator[App]:
         target: The database, such as the `alkstore_url` fixture. The app's `schema` is not used.
     """
     database = app._database
-    original = database.target, database.schema
+    original = database.target, database.options["schema"]
     database.switch(target, "alkstore")
     try:
         yield app

@@ -14,7 +14,7 @@ from ..calls.durations import Duration, seconds
 from ..errors import InvalidName, InvalidOption
 from ..job import JobHandle
 from ..runner.application import Application
-from ..runner.periodic import PeriodicTask, register, with_periodic
+from ..runner.periodic import PeriodicTask
 from ..store import DEFAULT_BUSY_TIMEOUT_S, Store, validate_schema
 from ..target import Target
 from ..worker import HandlerLookup, Route, Worker
@@ -26,6 +26,7 @@ from .middleware import Middleware, validate_middleware
 from .modules import find_variable, import_name
 from .options import TaskOptions, job_options, periodic_task
 from .task import Definition, Task
+from .worker import AppWorker
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -62,8 +63,8 @@ class App:
         self.name = import_name(module) if name is None else sized_name("name", name)
         self._database = Database(
             target,
-            validate_schema(schema),
-            at_least(1, "pool_size", pool_size),
+            schema=validate_schema(schema),
+            pool_size=at_least(1, "pool_size", pool_size),
             busy_timeout_s=busy_timeout_s,
             synchronous=synchronous,
         )
@@ -133,14 +134,14 @@ class App:
         self._modules.append(_module_of(sys._getframe(1)))
         return middleware
 
-    def worker(self, queues: Iterable[str] | None = None, **options: Any) -> Worker:
+    def worker(
+        self, queues: Iterable[str] | None = None, *, scheduler: bool = True, **options: Any
+    ) -> Worker:
         """Return a `Worker` for the app's tasks, to run inside your own program.
-
-        This also registers the schedules of periodic tasks. To enqueue their jobs, run
-        `Store.run_schedules()` beside the worker. The `alkstore worker` command does both.
 
         Args:
             queues: The queues to serve. The default is every queue that a task declares.
+            scheduler: Whether `run()` also registers the periodic tasks and runs the scheduler.
             **options: The settings of `Worker`. Here `tracebacks` and `stop_cancelled` are true by
                 default. With `processes`, the app must be a global variable, and its tasks and
                 middleware must be added when their modules are imported.
@@ -150,11 +151,8 @@ class App:
         """
         if options.get("processes") is not None:
             self._location()
-        name, store, handlers, periodic, *_ = self._application(queues)
         options = {"tracebacks": True, "stop_cancelled": True, **options}
-        worker = Worker(store, with_periodic(handlers, periodic), **options)
-        register(store, name, periodic)
-        return worker
+        return AppWorker(self._application(queues), scheduler, **options)
 
     def _declare(
         self, function: Callable[..., Any], options: Mapping[str, Any], caller: FrameType
@@ -214,8 +212,8 @@ class App:
     def __reduce__(self) -> tuple[Any, ...]:
         """Pickle the app as a reference, which a child process resolves by importing it."""
         modules, database = list(dict.fromkeys(self._modules)), self._database
-        arguments = (modules, self._contents(), database.resolved_target(), database.schema)
-        return _import_app, (*self._location(), *arguments)
+        target, schema = database.resolved_target(), database.options["schema"]
+        return _import_app, (*self._location(), modules, self._contents(), target, schema)
 
     def _location(self) -> tuple[str, str]:
         if location := find_variable(self, self._modules):
@@ -250,7 +248,7 @@ def _import_app(
             f"{', '.join(missing)}: create the app, its tasks and its middleware at import time, "
             "not in a function or under `if __name__ == '__main__'`"
         )
-    if (target, schema) != (app._database.target, app._database.schema):
+    if (target, schema) != (app._database.target, app._database.options["schema"]):
         app._database.switch(target, schema)  # the parent may be inside use_database()
     return app
 

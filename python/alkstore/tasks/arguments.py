@@ -19,6 +19,7 @@ from .comparison import difference
 
 _CONFIG = ConfigDict(ser_json_bytes="base64", val_json_bytes="base64", ser_json_inf_nan="strings")
 _MAX_REPORTED_ERRORS = 5
+_UNKNOWN_TYPE = "Use a dataclass, a model or a standard type, or pass an ID instead of the object."
 
 
 class Parameters:
@@ -49,9 +50,9 @@ class Parameters:
                     "time, outside `if TYPE_CHECKING`."
                 ) from error
             except PydanticUserError as error:
+                advice = _UNKNOWN_TYPE if error.code == "schema-for-unknown-type" else error.message
                 raise TypeError(
-                    f"{problem}: pydantic cannot restore {annotation!r} from JSON. Use a "
-                    "dataclass, a model or a standard type, or pass an ID instead of the object."
+                    f"{problem}: pydantic cannot restore {annotation!r} from JSON. {advice}"
                 ) from error
 
     def encode(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> dict[str, Any]:

@@ -25,11 +25,9 @@ class Database:
     and all but one close theirs again.
     """
 
-    def __init__(self, target: Target | None, schema: str, pool_size: int, **options: Any) -> None:
+    def __init__(self, target: Target | None, **options: Any) -> None:
         self.target = target
-        self.schema = schema
-        self._pool_size = pool_size
-        self._options = options  # the other arguments of open()
+        self.options = options  # the other arguments of open()
         self._stores: dict[str, AsyncStore] = {}  # each wraps a Store, and works in any event loop
 
     def store(self, tx: object = None) -> Store:
@@ -49,7 +47,7 @@ class Database:
     def switch(self, target: Target | None, schema: str) -> None:
         """Switch to another database, which is opened at first use."""
         self.close()
-        self.target, self.schema = target, schema
+        self.target, self.options["schema"] = target, schema
 
     def close(self) -> None:
         for key in (_MAIN, _DETACHED):
@@ -75,11 +73,10 @@ class Database:
                 open(target, busy_timeout_s=0).close()
             except Busy:
                 return self._stores.get(_DETACHED) or self._keep(_DETACHED, open(":memory:"))
-        store = open(target, schema=self.schema, pool_size=self._pool_size, **self._options)
-        return self._keep(_MAIN, store)
+        return self._keep(_MAIN, open(target, **self.options))
 
     def _keep(self, key: str, store: Store) -> AsyncStore:
-        kept = self._stores.setdefault(key, AsyncStore(store, self._pool_size))
+        kept = self._stores.setdefault(key, AsyncStore(store, self.options["pool_size"]))
         if kept._sync_store is not store:
             store.close()
         return kept

@@ -36,6 +36,8 @@ _current_job: ContextVar[JobHandle[Any]] = ContextVar("alkstore.tasks.current_jo
 def current_job() -> JobHandle[Any]:
     """Return the job of the running task. In an async task, await the job's methods.
 
+    pyright assumes a sync handle unless you write `job: AsyncJobHandle = current_job()`.
+
     Raises:
         RuntimeError: No task is running, for example because its function was called directly.
     """

@@ -90,6 +90,11 @@ class Hidden(BaseModel):
     note: str = Field("", exclude=True)
 
 
+class Image(BaseModel):
+    model_config = ConfigDict(ser_json_bytes="base64", val_json_bytes="base64")
+    data: bytes
+
+
 class Measurement(BaseModel):
     value: float | None
 
@@ -148,6 +153,7 @@ def round_trip(declare, annotation, value):
         (Point, Point(1, date(2030, 1, 2))),
         (Shape, {"id": ID}),
         (Order, Order(orderId=ID)),
+        (Image, Image(data=b"\xff")),
         (TwoAliases, TwoAliases(**{"in": 1})),
         (Annotated[int, Field(gt=0)], 1),
         (Any, {"a": [1, 2.0, None, True, "x"]}),
@@ -302,7 +308,9 @@ def test_a_model_may_refer_to_a_later_class(app, monkeypatch):
 def test_an_unsupported_annotation_fails_at_declaration(app):
     def task(other: App): ...
 
-    with pytest.raises(TypeError, match="parameter 'other': pydantic cannot restore"):
+    with pytest.raises(
+        TypeError, match=r"parameter 'other': pydantic cannot restore .* pass an ID"
+    ):
         app.task(task)
 
 

@@ -28,7 +28,7 @@ def announce(context):
     yield
 """,
     "shop.py": """
-import json, multiprocessing, sys
+import json, os, sys
 from contextlib import nullcontext
 from decimal import Decimal
 from alkstore.tasks import current_job
@@ -39,12 +39,13 @@ from core import app
 def charge(price: Decimal):
     with app.store.transaction() as tx:
         acked = current_job().ack(tx=tx)
-    in_child = multiprocessing.parent_process() is not None
+    in_child = os.environ["WORKER_PID"] != str(os.getpid())
     print(json.dumps([current_job().payload["task"], repr(price), acked, in_child]), flush=True)
 
 if __name__ == "__main__":
     import hooks
 
+    os.environ["WORKER_PID"] = str(os.getpid())
     if "late" in sys.argv:
         app.use(lambda context: nullcontext())
     with use_database(app, "app.db"):

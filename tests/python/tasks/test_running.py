@@ -4,15 +4,16 @@ import asyncio
 import logging
 import re
 import threading
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from datetime import timedelta
 from uuid import UUID
 
+import aiosqlite
 import pytest
 from pydantic import TypeAdapter, ValidationError
 
-from alkstore import RawJson
-from alkstore.tasks import current_job
+from alkstore import RawJson, Retry
+from alkstore.tasks import App, current_job
 from alkstore.testing import adrain, drain
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.waiting import until
@@ -48,6 +49,23 @@ def test_sync_and_async_tasks_share_a_queue_and_see_their_jobs(engine_app):
     assert results == expected
     with pytest.raises(RuntimeError, match="outside a running task"):
         current_job()
+
+
+def test_an_async_task_acks_in_its_own_transaction(sqlite_path):
+    attempts = []
+
+    async def pay():
+        job = current_job()
+        async with aiosqlite.connect(sqlite_path) as tx:
+            attempts.append(await job.ack(tx=tx))
+            if job.counted_attempt == 1:
+                raise Retry(delay_s=0)  # rolls back the ack
+            await tx.commit()
+
+    with closing(App(sqlite_path)) as app:
+        job_id = app.task(pay).enqueue()
+        app.worker(burst=True).run()
+        assert (attempts, app.store.queue("default").get_job(job_id)) == ([True, True], None)
 
 
 def test_sql_can_enqueue_a_task(engine_app, engine):
@@ -183,6 +201,15 @@ def test_a_worker_can_serve_a_queue_that_no_task_declares(app):
     task.using(queue="tenant 7").enqueue()
     app.worker(["tenant 7"], burst=True).run()
     assert received == ["tenant 7"]
+
+
+def test_a_worker_runs_periodic_tasks_with_their_options(app):
+    priorities = []
+    app.task(lambda: priorities.append(current_job().priority), schedule="@every 1s", priority=7)
+    app.worker(burst=True, scheduler=False).run()
+    assert execute(app.store, "SELECT name FROM alkstore_schedules") == []
+    with running(app.worker()):
+        assert until(lambda: priorities)[0] == 7
 
 
 def test_adrain_runs_async_tasks_in_the_callers_loop(app):

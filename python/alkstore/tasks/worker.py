@@ -1,0 +1,31 @@
+"""The worker that `App.worker()` returns."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ..runner.application import Application
+from ..runner.periodic import with_periodic
+from ..runner.scheduling import scheduling
+from ..stop import StopToken, UntilStopped
+from ..worker import Worker
+
+
+class AppWorker(Worker[Any]):
+    """A `Worker` that also runs the scheduler, as the `alkstore worker` command does."""
+
+    def __init__(self, application: Application, scheduler: bool, **options: Any) -> None:
+        handlers = with_periodic(application.handlers, application.periodic)
+        super().__init__(application.store, handlers, **options)
+        self._application = application
+        self._scheduler = scheduler
+
+    def _until_stopped(self) -> UntilStopped[None]:
+        work = super()._until_stopped()
+
+        def run(stop: StopToken) -> None:
+            # The scheduler sets its token when it ends. The caller's token may have other users.
+            with stop._follower() as own, scheduling(self._application, own, once=self.burst):
+                work.run(own)
+
+        return UntilStopped(run, work.stop) if self._scheduler else work
