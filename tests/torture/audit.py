@@ -13,13 +13,15 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from tests.torture import audit_handlers, audit_keys, audit_order, audit_streams
-from tests.torture.database import BINDING_QUEUES, is_contention
+from tests.torture.database import BINDING_QUEUES, PROCESS_QUEUE, is_contention
 from tests.torture.history import CLAIM_OPERATIONS, Claim, History, Job, Operation, Row
 from tests.torture.journal import Call
 
 # After one of these calls, a job cannot be claimed unless it is revived.
 TERMINAL_CALLS = ("ack", "ack_batch", "fail", "cancel", "discard")
-INJECTOR_CALLS = ("move_clock", "hold", "find_duplicates", "terminate", "ended", "wait_for_workers")
+INJECTOR_CALLS = (
+    "move_clock", "hold", "find_duplicates", "terminate", "kill_child", "ended", "wait_for_workers",
+)  # fmt: skip
 DEFAULTS = {
     "priority": 0, "max_attempts": 3, "visibility_timeout_s": 300, "backoff_base_s": 5,
     "dead_letter_retention_s": None,
@@ -329,8 +331,15 @@ class JobAudit:
 
     def error_messages(self, *names: str) -> set[str | None]:
         """Return the error messages that the named calls may have set on the job."""
-        return {
+        messages = {
             op.call.arguments["more"][0]
             for op in self.job.operations
             if op.name in names and op.possible
         }
+        if (
+            "retry" in names
+            and self.job.queue == PROCESS_QUEUE
+            and any(self.history.named("kill_child"))
+        ):
+            messages.add(audit_handlers.KILLED)  # The child may not have journaled the run yet.
+        return messages

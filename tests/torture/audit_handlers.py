@@ -12,7 +12,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from tests.torture.binding_workload import CRASHED
+from tests.torture.binding_workload import CHILD_TIMEOUT_S, CRASHED
+from tests.torture.database import PROCESS_QUEUE
 from tests.torture.journal import Call
 
 if TYPE_CHECKING:
@@ -21,6 +22,13 @@ if TYPE_CHECKING:
 # How long a process may take to exit after SIGTERM. This is far longer than its drain timeout, so
 # that a busy machine causes no false findings.
 TIMEOUT_S = 60
+
+# The errors with which a Worker retries a job whose child process has ended.
+KILLED = (
+    "the handler's process was killed by SIGKILL, possibly because the system ran out of memory"
+)
+EXITED = f"the handler's process exited with status {CRASHED}"
+TIMED_OUT = f"TimeoutError: the handler took longer than {CHILD_TIMEOUT_S} s"
 
 
 def implied_claim(history: History, run: Call) -> Call:
@@ -33,14 +41,23 @@ def implied_claim(history: History, run: Call) -> Call:
     )  # fmt: skip
 
 
-def implied_operations(run: Call, stopped: dict[str, float]) -> Iterator[Call]:
+def implied_operations(run: Call, stopped: dict[str, float], killed: set[str]) -> Iterator[Call]:
     """Yield the calls that the worker may have made after the run or during shutdown."""
     name, *more = run.result or ["held"]
     unknown = replace(run, done=math.inf, end=math.inf, result=None, happened=None)
     if name != "held":
         yield replace(unknown, name=name, arguments={"more": more}, start=run.done)
-    if (stopped_at := stopped.get(run.actor, math.inf)) < run.done:
+    worker = run.actor.partition(".")[0]  # A child process is named WORKER.PID.
+    if (stopped_at := stopped.get(worker, math.inf)) < run.done:
         yield replace(unknown, name="release", arguments={"more": []}, start=stopped_at)
+    if run.arguments["row"]["queue"] == PROCESS_QUEUE:
+        possible = {
+            KILLED: run.actor in killed,
+            EXITED: run.done == math.inf,
+            TIMED_OUT: run.done - run.start > CHILD_TIMEOUT_S / 2,  # The limit starts earlier.
+        }
+        for error in filter(possible.get, possible):
+            yield replace(unknown, name="retry", arguments={"more": [error, None]})
 
 
 def sigterm_times(history: History) -> dict[str, float]:
@@ -65,4 +82,6 @@ def findings(history: History, final: dict[str, Any]) -> Iterator[str]:
     for token, times in Counter(token for token, _ in final["booked"]).items():
         if times > 1:
             yield f"job ({token}) committed its result {times} times"
+    for child in final.get("survivors", []):
+        yield f"the child process {child} outlived its worker"
     yield from final["thread_errors"]

@@ -1,5 +1,6 @@
 """The workload that uses the binding: Worker, Outbox.run, Queue.consume and `alkstore work`.
 
+One Worker uses threads, and another uses child processes.
 Each handler run is journaled when it starts and when it ends. Its behavior is chosen at random.
 """
 
@@ -14,6 +15,7 @@ import threading
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from traceback import format_exception_only
 from typing import Any
@@ -22,11 +24,12 @@ import alkstore
 from alkstore import JobHandle, StopToken, Store
 from tests.model.binding_driver import job_row
 from tests.model.drivers import CLAIM_COLUMNS
-from tests.torture.database import OUTBOX_QUEUE, classify_errors
+from tests.torture.database import OUTBOX_QUEUE, PROCESS_QUEUE, classify_errors
 from tests.torture.journal import Aborted, Journal
 
 DRAIN_S = 1
 CRASHED = 77  # The exit status of a process whose handler crashed on purpose.
+CHILD_TIMEOUT_S = 2  # The time limit of handlers in child processes.
 BEHAVIOR_WEIGHTS = {
     "succeed": 60, "book": 12, "settle": 8, "raise": 6, "retry": 8, "fail": 4, "block": 2,
     "hang": 1, "crash": 0.3,
@@ -36,16 +39,14 @@ BEHAVIOR_WEIGHTS = {
 class BindingProcess:
     """One workload process. Its role is the name of the method that runs its consumer loop."""
 
-    def __init__(self, url: str, folder: Path, name: str) -> None:
+    def __init__(self, url: str, folder: Path, name: str, actor: str | None = None) -> None:
         self.url = url
         self.folder = folder
         self.name = name
-        self.journal = Journal(folder, name)
-        self.rng = random.Random(f"{folder.name} {name}")
+        self.journal = Journal(folder, actor or name)
+        self.rng = random.Random(f"{folder.name} {self.journal.actor}")
         self.hang_slots = threading.Semaphore(2)  # Limited, so that other handlers keep running.
         self.poll_s = self.rng.choice((0.5, 5))
-        self.stop = StopToken.on_signals(signal.SIGTERM)
-        signal.signal(signal.SIGINT, signal.SIG_IGN)  # The parent process handles shutdown.
 
     def open(self) -> Store:
         """Open the store, retrying while the server recovers."""
@@ -141,6 +142,21 @@ class BindingProcess:
             worker_id=self.name,
         ).run()
 
+    def spawn(self) -> None:
+        """Serve a queue with a Worker that has child processes."""
+        alkstore.Worker(
+            self.store,
+            {PROCESS_QUEUE: ChildProcess.handle_job},
+            processes=2,
+            max_jobs_per_process=self.rng.choice((None, 10)),
+            initializer=partial(ChildProcess.initialize, self.url, self.folder, self.name),
+            timeout_s=CHILD_TIMEOUT_S,
+            stop=self.stop,
+            poll_s=self.poll_s,
+            drain_s=DRAIN_S,
+            worker_id=self.name,
+        ).run()
+
     def send(self) -> None:
         outbox = self.store.outbox("sent")
         outbox.run(self.handle, stop=self.stop, concurrency=2, worker_id=self.name)
@@ -171,12 +187,41 @@ class BindingProcess:
         os.execv(sys.executable, [sys.executable, "-m", "alkstore", "work", "commanded", *options])
 
     def work(self, role: str) -> None:
+        self.stop = StopToken.on_signals(signal.SIGTERM)
+        signal.signal(signal.SIGINT, signal.SIG_IGN)  # The parent process handles shutdown.
         if role == "command":
             self.command()
         # The supervisor waits for this line, which `alkstore work` logs too.
         logging.info("worker %s: processing", self.name)
         with self.open() as self.store:
             getattr(self, role)()
+
+
+class ChildProcess:
+    """The state of a Worker's child process. Its journal is named WORKER.PID."""
+
+    process: BindingProcess
+
+    @classmethod
+    def initialize(cls, url: str, folder: Path, name: str) -> None:
+        cls.process = BindingProcess(url, folder, name, actor=f"{name}.{os.getpid()}")
+        cls.process.store = cls.process.open()
+
+    @classmethod
+    def handle_job(cls, job: JobHandle) -> None:
+        cls.process.handle(job)
+
+
+def live_children(folder: Path) -> dict[int, str]:
+    """Return the journal name of each child process that has run a job and is alive, by ID."""
+    children = {}
+    for journal in folder.glob("spawn*.*.jsonl"):
+        pid = int(journal.stem.partition(".")[2])
+        with suppress(OSError):  # The command line guards against a reused process ID.
+            command = Path(f"/proc/{pid}/cmdline").read_bytes()
+            if b"processes.child" in command and journal.stat().st_size:
+                children[pid] = journal.stem
+    return children
 
 
 def as_row(job: JobHandle) -> dict[str, Any]:

@@ -46,7 +46,8 @@ DEAD_JOBS_VIEW = {"postgres": "alkstore.dead_jobs", "sqlite": "alkstore_dead_job
 
 QUEUES = ("a", "b", "c", "d")  # Served by the SQL workload.
 OUTBOX_QUEUE = OUTBOX + "sent"
-BINDING_QUEUES = ("served", "busy", "consumed", "commanded", OUTBOX_QUEUE)
+PROCESS_QUEUE = "spawned"  # Served by a Worker with child processes.
+BINDING_QUEUES = ("served", "busy", "consumed", "commanded", PROCESS_QUEUE, OUTBOX_QUEUE)
 
 Driver = Postgres | Sqlite
 

@@ -18,6 +18,7 @@ import psycopg
 
 from tests.harness.server import Server
 from tests.torture.audit_handlers import TIMEOUT_S
+from tests.torture.binding_workload import live_children
 from tests.torture.database import (
     BINDING_QUEUES,
     QUEUES,
@@ -43,6 +44,7 @@ FAULT_COUNTS = {
         "hold_locks": 4, "vacuum": 2, "jump_clock": 1,
     },
 }  # fmt: skip
+BINDING_FAULT_COUNTS = {"terminate_process": 6, "kill_child": 4, "kill_parent": 2}
 
 
 class Round:
@@ -73,7 +75,7 @@ class Round:
         self.supervisor = Supervisor(
             self.engine, self.url, self.folder, self.journal, until, use_binding=self.use_binding
         )
-        counts = FAULT_COUNTS[self.engine] | ({"terminate_process": 6} if self.use_binding else {})
+        counts = FAULT_COUNTS[self.engine] | (BINDING_FAULT_COUNTS if self.use_binding else {})
         deck: list[str] = []
         while time.time() < until - 1:
             time.sleep(self.rng.random() * 0.8)
@@ -140,6 +142,19 @@ class Round:
 
     def kill_process(self) -> None:
         self.supervisor.kill(self.rng)
+
+    def kill_parent(self) -> None:
+        """Kill the Worker that has child processes."""
+        self.supervisor.kill(self.rng, "spawn")
+
+    def kill_child(self) -> None:
+        """Kill one of its children, as the out-of-memory killer would."""
+        if children := list(live_children(self.folder).items()):
+            pid, name = self.rng.choice(children)
+            with self.journal.call("kill_child", process=name) as outcome:
+                outcome["result"] = True
+                with suppress(ProcessLookupError):
+                    os.kill(pid, signal.SIGKILL)
 
     def stop_process(self) -> None:
         process = self.rng.choice(self.supervisor.children).process
@@ -250,7 +265,7 @@ class Round:
             )
         return {
             "jobs": jobs, "business": business, "booked": booked, "effects": effects,
-            "thread_errors": self.thread_errors(),
+            "thread_errors": self.thread_errors(), "survivors": self.supervisor.survivors(),
         }  # fmt: skip
 
     def thread_errors(self) -> list[str]:

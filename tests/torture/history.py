@@ -196,6 +196,7 @@ class History:
 
     def _collect_runs(self) -> None:
         stopped = audit_handlers.sigterm_times(self)
+        killed = {call.arguments["process"] for call in self.named("kill_child")}
         for run in self.named("run"):
             row = run.arguments["row"]
             job = self._identify(row["job_id"], row["payload"])
@@ -207,7 +208,7 @@ class History:
             job.claims.append(
                 Claim(audit_handlers.implied_claim(self, run), row, row["queue"] != "consumed")
             )
-            for call in audit_handlers.implied_operations(run, stopped):
+            for call in audit_handlers.implied_operations(run, stopped, killed):
                 job.operations.append(Operation(call, row["attempt"], None))
 
     def _collect_operations(self) -> None:

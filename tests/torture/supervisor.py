@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import multiprocessing
+import os
+import signal
 import time
 from contextlib import AbstractContextManager, suppress
 from pathlib import Path
@@ -16,7 +18,7 @@ from tests.torture.journal import Journal
 # The number of processes per role. SQL roles exit at the round's deadline, and binding roles run
 # until SIGTERM.
 SQL_ROLES = {"producer": 2, "worker": 4, "janitor": 1, "publisher": 2, "reader": 2}
-BINDING_ROLES = {"serve": 1, "send": 1, "consume": 1, "command": 1}
+BINDING_ROLES = {"serve": 1, "spawn": 1, "send": 1, "consume": 1, "command": 1}
 
 # A plain fork of this process would share its connections.
 processes = multiprocessing.get_context("forkserver")
@@ -82,8 +84,9 @@ class Supervisor:
         process.start()
         self.children.append(Child(role, name, process))
 
-    def kill(self, rng: Random) -> None:
-        child = self.children.pop(rng.randrange(len(self.children)))
+    def kill(self, rng: Random, role: str | None = None) -> None:
+        child = rng.choice([child for child in self.children if role in (None, child.role)])
+        self.children.remove(child)
         child.process.kill()
         child.process.join()
         self.start(child.role)
@@ -142,3 +145,13 @@ class Supervisor:
         for child in self.children:
             child.process.kill()
             child.process.join()
+
+    def survivors(self) -> list[str]:
+        """After the shutdown, kill and return the child processes that outlive their Worker."""
+        give_up_at = time.time() + TIMEOUT_S
+        while (alive := binding_workload.live_children(self.folder)) and time.time() < give_up_at:
+            time.sleep(0.1)
+        for pid in alive:
+            with suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+        return list(alive.values())
