@@ -72,6 +72,12 @@ def note_exit():
     atexit.register(note, "exits", os.getpid())
 
 
+def configure_logging():
+    import logging.config
+
+    logging.config.dictConfig({"version": 1, "loggers": {"shop": {"propagate": False}}})
+
+
 def start_slowly():
     time.sleep(1.2)
 

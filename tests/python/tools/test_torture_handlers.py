@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from tests.python.helpers.torture_journals import Scenario
-from tests.torture.database import OUTBOX_QUEUE
+from tests.torture.audit_handlers import KILLED
+from tests.torture.database import OUTBOX_QUEUE, PROCESS_QUEUE
 
 
 @pytest.fixture
@@ -24,6 +25,15 @@ def test_a_good_life_has_no_findings(scenario: Scenario, queue: str) -> None:
     assert report.findings == []
     assert report.stats["jobs"] == 1
     assert report.stats["handler runs"] == 2
+
+
+def test_a_job_dies_of_sigkill_only_if_a_child_was_killed(scenario: Scenario) -> None:
+    id = scenario.enqueue(queue=PROCESS_QUEUE)
+    scenario.run(id, 1, actor="spawn1.7")
+    scenario.dead(id, KILLED)
+    assert scenario.findings() == [f"job 1 (t1) died with error {KILLED!r} for no reason"]
+    scenario.call("injector", "kill_child", True, process="spawn1.7")
+    assert scenario.findings() == []
 
 
 def test_a_message_that_nobody_delivered(scenario: Scenario) -> None:

@@ -94,6 +94,16 @@ def test_nothing_runs_on_after_the_worker_is_killed(queue):
         until(lambda: not any(map(is_alive, [watchdog, *tree])))
 
 
+def test_a_child_ends_if_its_watchdog_cannot_act_after_the_worker_is_killed(queue):
+    queue.enqueue({"do": "wait"})
+    with program(WORKER.format(options="processes=1")) as worker:
+        [pid] = until(lambda: notes("pids"))
+        worker.send_signal(signal.SIGSTOP)
+        os.kill(os.getpgid(pid), signal.SIGKILL)
+        worker.kill()
+        until(lambda: not is_alive(pid))
+
+
 def test_the_worker_exits_after_the_drain_although_a_handler_waits_for_threads(queue):
     job_id = queue.enqueue({"do": "use_thread_pool"}, max_attempts=1)
     with program(WORKER.format(options="processes=1, drain_s=0.1")) as worker:

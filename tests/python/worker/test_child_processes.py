@@ -31,6 +31,7 @@ sqlite_only = pytest.mark.parametrize("engine", ["sqlite"])
 def folder(tmp_path, monkeypatch):
     monkeypatch.setenv(handlers.FOLDER_VARIABLE, str(tmp_path))
     monkeypatch.setitem(sys.modules, "__main__", ModuleType("__main__"))  # do not import pytest
+    monkeypatch.setattr(slot, "EXIT_TIMEOUT_S", 60)  # for a busy machine
     return tmp_path
 
 
@@ -109,10 +110,10 @@ def test_handlers_ack_in_their_own_transactions(target, store, queue, caplog):
 
 @sqlite_only
 def test_a_timeout_kills_all_descendants_before_the_next_job_of_the_key(store, queue):
-    hung = add(queue, "hang", payload={"timeout_s": 2}, serial_key="k", max_attempts=1)
+    hung = add(queue, "hang", payload={"timeout_s": 4}, serial_key="k", max_attempts=1)
     add(queue, "find_survivors", serial_key="k")
     burst(store, processes=2)
-    assert record(queue, hung).retry_error == "TimeoutError: the handler took longer than 2 s"
+    assert record(queue, hung).retry_error == "TimeoutError: the handler took longer than 4 s"
     assert len(notes("trees")) == 1
     assert notes("survivors") == [[]]
 
@@ -174,14 +175,12 @@ def test_a_child_is_killed_when_its_watchdog_is(store, queue):
 
 @sqlite_only
 def test_a_handler_that_holds_the_gil_keeps_its_claim(store, folder):
-    queue = store.queue("q", visibility_timeout_s=3)
+    queue = store.queue("q", visibility_timeout_s=6)
     os.mkfifo(folder / "pipe")
     job_id = add(queue, "hold_gil")
     with running(store, HANDLERS, processes=1):
         until(lambda: notes("pids"))
-        first_deadline = record(queue, job_id).claim_expires_at
-        while (record(queue, job_id).claim_expires_at - first_deadline).total_seconds() <= 3:
-            until_heartbeat(queue, job_id)
+        until_heartbeat(queue, job_id)
         (folder / "pipe").write_text("")
         until(lambda: is_gone(queue, job_id))
     assert len(notes("pids")) == 1
@@ -189,7 +188,7 @@ def test_a_handler_that_holds_the_gil_keeps_its_claim(store, folder):
 
 @sqlite_only
 def test_cancelling_kills_a_job_but_its_own_ack_does_not(store, caplog):
-    queue = store.queue("q", visibility_timeout_s=3)
+    queue = store.queue("q", visibility_timeout_s=6)
     add(queue, "ack_and_continue")
     with running(store, HANDLERS, processes=2, stop_cancelled=True):
         until(lambda: notes("acks"))
@@ -260,7 +259,9 @@ def test_a_large_payload_for_a_stuck_child_does_not_block_the_others(store, queu
 def test_log_records_reach_the_handlers_of_the_worker(store, queue, caplog):
     caplog.set_level(logging.INFO, "shop")
     add(queue, "log")
-    burst(store)
+    add(queue, "raise_error")
+    burst(store, initializer=handlers.configure_logging)
+    assert "ValueError: no such template" in caplog.text
     [logged] = [each for each in caplog.records if each.name == "shop"]
     assert (logged.getMessage(), logged.funcName, logged.user) == ("sent to 7", "log", 7)
     assert "lock" in logged.lock

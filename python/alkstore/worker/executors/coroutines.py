@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any
 
 from ...calls import Call
-from ...calls.transaction import AsyncTransaction, AsyncTx
+from ...calls.transaction import AsyncTx
 from ...consume.claimed_job import ClaimedJob
 from ...engines.base_store import BaseStore
 from ...engines.interface import Engine
@@ -147,6 +147,4 @@ class _AsyncAdapter:
         call, engine = describe(), self._engine
         if call.tx is None:
             return await asyncio.to_thread(engine.execute, call)
-        if isinstance(tx := call.tx, AsyncTransaction):  # of an AsyncStore that the handler opened
-            return await tx._run(engine.execute, call.within(tx._transaction))
         return await engine.execute_async(call)

@@ -10,13 +10,12 @@ import signal
 import socket
 import sys
 import threading
-from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from contextvars import Context, copy_context
 from functools import cached_property, partial
 from multiprocessing import spawn
 from traceback import format_exc, format_exception_only
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from ....calls import Call
 from ....consume.claimed_job import ClaimedJob
@@ -70,7 +69,7 @@ class _Channel:
 
 
 def main(descriptor: int) -> None:
-    channel = _Channel.current = _Channel(descriptor)
+    channel = _Channel.current = _ChildJob.channel = _Channel(descriptor)
     with default_signals_in_children(), ExitStack() as cleanup:
         child = _Child(channel, cleanup)
         if not (size := channel.next_size()):
@@ -129,7 +128,7 @@ class _Child:
 
     def run(self, fields: dict[str, Any]) -> Finished:
         job = object.__new__(_ChildJob)
-        vars(job).update(fields, _store=self._store, _send=self._channel.send)
+        vars(job).update(fields, _store=self._store)
         self._is_signalled = False
         try:
             check_result(self._call(job, self._context.copy()))
@@ -174,13 +173,13 @@ class _Child:
 class _ChildJob(JobHandle[Any]):
     """A job handle that tells the worker when the handler settles the job."""
 
-    _send: Callable[[Settling], None]
+    channel: ClassVar[_Channel]
 
     def _settle_call(self, name: str, **arguments: str | int | None) -> Call[bool]:
-        self._send(Settling(self.id, self.attempt, None))
+        self.channel.send(Settling(self.id, self.attempt, None))
         return super()._settle_call(name, **arguments).then(partial(self._report_settled, name))
 
     def _report_settled(self, name: str, succeeded: bool) -> bool:
         if succeeded:
-            self._send(Settling(self.id, self.attempt, name))
+            self.channel.send(Settling(self.id, self.attempt, name))
         return succeeded

@@ -19,20 +19,24 @@ _formatter = logging.Formatter()
 
 
 def log_levels() -> dict[str, int]:
-    """Return the log levels of this process that differ from the defaults, by logger name."""
-    root = logging.getLogger()
-    levels = {} if root.level == logging.WARNING else {root.name: root.level}
-    for name, logger in root.manager.loggerDict.copy().items():
-        if isinstance(logger, logging.Logger) and logger.level:
-            levels[name] = logger.level
+    """Return the level of each enabled logger in this process, omitting the root's default."""
+    levels = {logger.name: logger.level for logger in _loggers() if not logger.disabled}
+    if logging.root.level == logging.WARNING:
+        levels.pop(logging.root.name, None)
     return levels
 
 
 def forward_logs(levels: dict[str, int], send: Callable[[Logged], None]) -> None:
     """In a child, adopt the worker's log levels and start sending records to the worker."""
     for name, level in levels.items():
-        logging.getLogger(name).setLevel(level)
-    logging.getLogger().addHandler(_Forwarder(send))
+        logger = logging.getLogger(name)
+        logger.setLevel(level or logger.level)
+        # dictConfig disables existing loggers, and a child imports alkstore before anything else.
+        logger.disabled = False
+    forwarder = _Forwarder(send)
+    for logger in _loggers():
+        if logger is logging.root or not logger.propagate:
+            logger.addHandler(forwarder)
 
 
 def emit(logged: Logged) -> None:
@@ -66,6 +70,11 @@ class _Forwarder(logging.Handler):
                 logging.StreamHandler().handle(record)
         except Exception:
             self.handleError(record)
+
+
+def _loggers() -> list[logging.Logger]:
+    named = logging.root.manager.loggerDict.copy().values()
+    return [logging.root, *(logger for logger in named if isinstance(logger, logging.Logger))]
 
 
 def _handlers_for(record: logging.LogRecord) -> Iterator[tuple[tuple[str, ...], logging.Handler]]:

@@ -23,9 +23,8 @@ log = logging.getLogger("alkstore")
 
 EXIT_TIMEOUT_S = 3.0  # how long an idle child may take to exit before it is killed
 _RECEIPT_TIMEOUT_S = 30.0  # an idle child that takes longer to receive a job is stuck
-# The worker gives up when this many children in a row die right after they were launched.
-_MAX_EARLY_DEATHS = 3
-_EARLY_S = 1.0  # how long after it became ready the death of an unused child counts as early
+_MAX_DEATHS_AT_START = 3  # the worker gives up when this many children in a row die while starting
+_RESTART_PAUSE_S = 1.0  # after a child that was ready died without having run a job
 _SIGNAL_DELAY_S = 1.0  # how much later than its children the worker may notice a signal
 _LOCAL = ("_store", "payload")  # the attributes of a job that stay in the worker
 
@@ -42,7 +41,7 @@ class Slot:
         self._setup = setup
         self._submissions = submissions
         self._current: Submission | None = None
-        self._early_deaths = 0
+        self._deaths_at_start = 0
         self._interrupt, self._interrupter = os.pipe()
         os.set_blocking(self._interrupter, False)
 
@@ -84,8 +83,10 @@ class Slot:
         try:
             if self._start(child):
                 self.ready.set()
-                self._serve(child)
+                jobs = self._serve(child)
                 self._submissions.unavailable(self._wake)
+                if child.exited and not jobs and not self._submissions.is_closed:
+                    self._shutdown.stop.wait(_RESTART_PAUSE_S)
                 self._let_exit(child)
         finally:
             self._kill(child)
@@ -96,16 +97,21 @@ class Slot:
         while not self._submissions.is_closed:
             match self._receive(child, inf):
                 case Ready():
+                    self._deaths_at_start = 0
                     return True
                 case StartFailed(reason):
                     raise _start_error(reason)
                 case Exited() as exited:
-                    self._died_idle(exited, is_early=True)
+                    self._deaths_at_start += 1
+                    if (deaths := self._deaths_at_start) == _MAX_DEATHS_AT_START:
+                        raise _start_error(f"{deaths} died in a row, and the last one {exited}")
+                    _log_idle_death(exited)
                     break
         return False
 
-    def _serve(self, child: ChildProcess) -> None:
-        jobs, early_until = 0, time.monotonic() + _EARLY_S
+    def _serve(self, child: ChildProcess) -> int:
+        """Run jobs until the child has ended or is due to exit, and return their number."""
+        jobs = 0
         while jobs < self._max_jobs and not (child.exited or self._submissions.is_closed):
             if submission := self._submissions.take(self._wake):
                 self._current = submission
@@ -115,16 +121,9 @@ class Slot:
             else:
                 self._receive(child, inf)
                 is_idle = True
-            if jobs or time.monotonic() > early_until:
-                self._early_deaths = 0
             if child.exited and is_idle:
-                self._died_idle(child.exited, is_early=not jobs)
-
-    def _died_idle(self, exited: Exited, is_early: bool) -> None:
-        self._early_deaths += is_early
-        if self._early_deaths >= _MAX_EARLY_DEATHS:
-            raise _start_error(f"{_MAX_EARLY_DEATHS} died in a row, and the last one {exited}")
-        log.warning("an idle child process %s; replacing it", exited)
+                _log_idle_death(child.exited)
+        return jobs
 
     def _run(self, child: ChildProcess, submission: Submission) -> Outcome:
         """Run a job. If it has to be stopped, return only after its processes are gone."""
@@ -205,6 +204,10 @@ class Slot:
                 if message.call:
                     claimed.job._record_settled(message.call, True)
         return message
+
+
+def _log_idle_death(exited: Exited) -> None:
+    log.warning("an idle child process %s; replacing it", exited)
 
 
 def _failure(submission: Submission, error: str) -> Outcome:

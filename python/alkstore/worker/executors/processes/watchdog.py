@@ -16,6 +16,7 @@ import sys
 import time
 from contextlib import suppress
 
+_PR_SET_PDEATHSIG = 1
 _PR_SET_CHILD_SUBREAPER = 36
 # A process that the worker forked can keep the control socket open after the worker's death.
 _WORKER_CHECK_INTERVAL_MS = 250
@@ -24,10 +25,12 @@ _KILL_INTERVAL_S = 0.002
 
 def main(worker: int, control: int, channel: int, command: list[str]) -> None:
     os.set_inheritable(control, False)
-    _adopt_orphans()
+    # Become the parent of orphaned descendants, so that even a daemon can be found later.
+    _prctl(_PR_SET_CHILD_SUBREAPER, 1)
     exits = _watch_exits()
-    # The child inherits the signals that the worker blocked, until it has installed its handlers.
-    child = os.posix_spawn(command[0], command, os.environ)
+    if not (child := os.fork()):
+        _prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)  # in case both worker and watchdog are killed
+        os.execv(command[0], command)  # the signals that the worker blocked stay blocked
     os.close(channel)
     signal.pthread_sigmask(signal.SIG_SETMASK, signal.valid_signals() - {signal.SIGCHLD})
 
@@ -44,13 +47,13 @@ def main(worker: int, control: int, channel: int, command: list[str]) -> None:
     os.killpg(0, signal.SIGKILL)  # without /proc, this is the only way to reach the descendants
 
 
-def _adopt_orphans() -> None:
-    """Become the parent of orphaned descendants, so that even a daemon can be found later."""
+def _prctl(option: int, value: int) -> None:
+    """Set a Linux process attribute, if possible."""
     if sys.platform == "linux":
         with suppress(ImportError, OSError):  # ctypes is an optional part of Python
             import ctypes
 
-            ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, ctypes.c_ulong(1))
+            ctypes.CDLL(None).prctl(option, ctypes.c_ulong(value))
 
 
 def _watch_exits() -> int:
