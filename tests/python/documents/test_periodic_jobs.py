@@ -5,10 +5,8 @@ from __future__ import annotations
 import shlex
 import subprocess
 from collections.abc import Iterator
-from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from types import ModuleType
-from zoneinfo import ZoneInfo
 
 import pytest
 
@@ -27,6 +25,7 @@ from tests.python.documents.test_readme import (
     checkout,
     run,
     run_python,
+    run_worker,
 )
 from tests.python.helpers.clock import START, Clock
 from tests.python.helpers.waiting import until
@@ -36,11 +35,13 @@ __all__ = ["checkout"]  # the fixture
 
 # The sql blocks run in postgres/test_fire_without_runner.py.
 PAGE = read("guides/periodic-jobs", "console", "python", "sh", "sql")
+WITHOUT_TASKS = PAGE.partition("## Schedule a job without tasks")[2]
 
 
 @pytest.fixture
 def page(target: str) -> Iterator[ModuleType]:
-    with loaded(after_opening(PAGE.partition("## Use schedules from SQL")[0]), target) as page:
+    text = WITHOUT_TASKS.partition("## Use schedules from SQL")[0]
+    with loaded(after_opening(text), target) as page:
         yield page
 
 
@@ -51,14 +52,28 @@ def test_the_shells_answer_as_shown(empty_pg_url: str) -> None:
     assert_transcripts(PAGE)
 
 
-def test_the_opening_example_runs_a_job(
+def test_the_worker_runs_each_periodic_task_when_it_is_due(tmp_path: Path) -> None:
+    code = blocks(PAGE, "python")[0].replace("-> None: ...", "-> None: print(current_job().run_at)")
+    (tmp_path / "shop.py").write_text(f"from alkstore.tasks import current_job\n{code}")
+    alkstore.install(tmp_path / "app.db")
+    clock = Clock(str(tmp_path / "app.db"))
+    assert run_worker("shop:app", tmp_path) == ""
+    clock.advance(2 * 24 * 3600)
+    assert sorted(run_worker("shop:app", tmp_path).splitlines()) == [
+        "2001-09-09 01:51:40+00:00",
+        "2001-09-10 01:00:00+00:00",
+        "2001-09-11 01:00:00+00:00",
+    ]
+
+
+def test_the_example_without_tasks_runs_a_job(
     store: alkstore.Store, target: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     clock = Clock(target)
     store.schedule("digest", "@every 10s", "emails", None)  # as an earlier startup did
     clock.advance(10)
     stop_after_first_job(monkeypatch)
-    run_python(blocks(PAGE, "python")[0], target)
+    run_python(blocks(WITHOUT_TASKS, "python")[0], target)
 
 
 @pytest.mark.usefixtures("checkout")
@@ -98,31 +113,3 @@ def test_the_periodic_sweep_removes_expired_jobs(page: ModuleType, target: str) 
     page.store.fire_schedules()
     page.sweep(page.store.queue("maintenance").claim_one("a test"))
     assert emails.get_job(job_id).last_error == "expired"
-
-
-@pytest.mark.parametrize(
-    ("noon", "nights"),
-    [
-        ((2001, 10, 26), ["27 03:00 +0200", "28 03:00 +0100", "29 03:00 +0100"]),
-        ((2002, 3, 29), ["30 03:00 +0100", "31 03:00 +0200", "01 03:00 +0200"]),
-    ],
-    ids=["autumn", "spring"],
-)
-def test_at_three_when_the_clocks_change(
-    page: ModuleType, target: str, noon: tuple[int, int, int], nights: list[str]
-) -> None:
-    clock, now = Clock(target), START
-    page.nights = page.store.queue("other nights")  # than the page has planned, for today
-    due = datetime(*noon, 12, tzinfo=UTC)
-    page.enqueue_next(due)
-    begun = []
-    for _ in nights:
-        due = page.nights.next_due()
-        clock.advance((due - now) // timedelta(seconds=1))
-        now = due
-        job = page.nights.claim_one("a test")
-        page.nightly(job)
-        page.nightly(job)  # as when it is tried again
-        assert job.ack()
-        begun.append(due.astimezone(ZoneInfo("Europe/Berlin")).strftime("%d %H:%M %z"))
-    assert begun == nights
