@@ -1,28 +1,27 @@
 import pytest
 from fastapi.testclient import TestClient
-from shop import app, confirm
+from shop import app, confirm, tasks
 
 import alkstore
-from alkstore.testing import drain, enqueued
+from alkstore.testing import adrain, enqueued, use_database
 
 ADA = {"email": "ada@example.com"}
 
 
 @pytest.fixture
 def client(alkstore_url, monkeypatch):
-    monkeypatch.setenv("DATABASE_URL", alkstore_url)
-    with TestClient(app) as client:
+    monkeypatch.setenv("ALKSTORE_URL", alkstore_url)
+    with use_database(tasks, alkstore_url), TestClient(app) as client:
         yield client
 
 
 def test_an_order_is_confirmed(client):
     assert client.post("/orders", params=ADA).json() == 1
     assert client.get("/orders/1").json() == ADA | {"confirmed": False}
-    store = client.app_state["store"]
-    run = client.portal.call  # runs an async function in the application's event loop
-    [event] = run(store.stream("orders").read_after, 0)
+    [event] = tasks.store.stream("orders").read_after(0)
     assert event.payload == ADA | {"order": 1}
-    assert run(drain, store, {"confirmations": confirm}) == 1
+    assert enqueued(confirm) == [{"order_id": 1}]
+    assert client.portal.call(adrain, tasks) == 1  # in the application's event loop
     assert client.get("/orders/1").json() == ADA | {"confirmed": True}
 
 
@@ -31,4 +30,4 @@ def test_an_order_that_fails_leaves_no_job(client, monkeypatch):
     with pytest.raises(ZeroDivisionError):
         client.post("/orders", params=ADA)
     assert client.get("/orders/1").status_code == 404
-    assert client.portal.call(enqueued, client.app_state["store"], "confirmations") == []
+    assert enqueued(confirm) == []

@@ -2,7 +2,7 @@
 
 Subscribing commits the subscriber and a welcome email job in one transaction.
 
-    pip install . flask gunicorn honcho pytest
+    pip install '.[tasks]' flask gunicorn honcho pytest
     cd examples/flask
     honcho start  # runs the web server on http://localhost:5000 and a worker (see Procfile)
     python -m pytest
@@ -10,15 +10,21 @@ Subscribing commits the subscriber and a welcome email job in one transaction.
 
 from flask import Flask, request
 
-import alkstore
+from alkstore.tasks import App
 
 FORM = "<form method=post><input name=email type=email required> <button>Subscribe</button></form>"
 
+tasks = App("news.db")  # connects and installs alkstore at first use
 
-def create_app(database: str = "news.db") -> Flask:
+
+@tasks.task(queue="emails", max_attempts=5, timeout_s=30)
+def welcome(email: str) -> None:
+    print("Sending welcome email to", email)  # send the email here
+
+
+def create_app() -> Flask:
     app = Flask(__name__)
-    store = alkstore.open(database)  # thread-safe; installs alkstore on first use
-    with store.transaction() as tx:
+    with tasks.store.transaction() as tx:
         tx.connection.execute("CREATE TABLE IF NOT EXISTS subscriber (email text PRIMARY KEY)")
 
     @app.get("/")
@@ -28,22 +34,12 @@ def create_app(database: str = "news.db") -> Flask:
     @app.post("/")
     def subscribe() -> str:
         email = request.form["email"]
-        with store.transaction() as tx:
+        with tasks.store.transaction() as tx:
             cursor = tx.connection.execute(
                 "INSERT INTO subscriber VALUES (?) ON CONFLICT DO NOTHING", (email,)
             )
             if cursor.rowcount == 1:  # a new subscriber
-                store.queue("emails").enqueue({"to": email}, tx=tx)
+                welcome.using(tx=tx).enqueue(email)
         return "Thank you!"
 
     return app
-
-
-def welcome(job: alkstore.JobHandle) -> None:
-    print("Sending welcome email to", job.payload["to"], flush=True)  # send the email here
-
-
-if __name__ == "__main__":
-    with alkstore.open("news.db") as store:
-        stop = alkstore.StopToken.on_signals()
-        alkstore.Worker(store, {"emails": welcome}, concurrency=10, stop=stop).run()

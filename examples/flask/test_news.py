@@ -1,14 +1,18 @@
-from news import create_app, welcome
+import pytest
+from news import create_app, tasks, welcome
 
-import alkstore
-from alkstore.testing import drain, enqueued
+from alkstore.testing import drain, enqueued, use_database
 
 
-def test_a_subscriber_is_welcomed_once(alkstore_url, capsys):
-    client = create_app(alkstore_url).test_client()
+@pytest.fixture
+def client(alkstore_url):
+    with use_database(tasks, alkstore_url):
+        yield create_app().test_client()
+
+
+def test_a_subscriber_is_welcomed_once(client, capsys):
     for _ in range(2):
         assert client.post("/", data={"email": "ada@example.com"}).text == "Thank you!"
-    with alkstore.open(alkstore_url) as store:
-        assert enqueued(store, "emails") == [{"to": "ada@example.com"}]
-        assert drain(store, {"emails": welcome}) == 1
+    assert enqueued(welcome) == [{"email": "ada@example.com"}]
+    assert drain(tasks) == 1
     assert capsys.readouterr().out == "Sending welcome email to ada@example.com\n"

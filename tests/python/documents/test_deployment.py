@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import argparse
 import inspect
 import re
+import shlex
 import subprocess
 import sys
 from pathlib import Path
 
 import alkstore
+from alkstore.runner.options import add_options, read_options
 from tests.python.documents.guides import (
     read,
 )
@@ -17,7 +20,7 @@ from tests.python.documents.test_readme import (
 )
 from tests.python.helpers.waiting import until
 
-PAGE = read("operations/deployment", "python", "ini", "yaml")
+PAGE = read("operations/deployment", "sh", "python", "ini", "yaml")
 [WORKER] = blocks(PAGE, "python")
 
 
@@ -33,6 +36,15 @@ def test_the_worker_runs_jobs_and_exits_cleanly_on_sigterm(tmp_path: Path) -> No
             finally:
                 process.terminate()
     assert process.returncode == 0
+
+
+def test_the_worker_commands_have_valid_options() -> None:
+    parser = argparse.ArgumentParser()
+    add_options(parser)
+    commands = re.findall(r"alkstore worker shop:app (.*)", re.sub(r'[",\]]', "", PAGE))
+    options = [read_options(vars(parser.parse_args(shlex.split(each)))) for each in commands]
+    assert [each.processes for each in options] == [None, 4, 4]
+    assert {each.drain_s for each in options} == {25}
 
 
 def test_the_grace_periods_are_longer_than_the_drain() -> None:

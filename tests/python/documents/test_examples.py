@@ -25,7 +25,7 @@ def folder(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return shutil.copytree(EXAMPLES / name, tmp_path / name)
 
 
-@pytest.mark.parametrize("name", ["fastapi", "flask"])
+@pytest.mark.parametrize("name", ["fastapi", "flask", "photos"])
 def test_its_own_tests_pass(name: str, folder: Path) -> None:
     server = {"ALKSTORE_TEST_URL": os.environ[URL_VARIABLE]} if name == "fastapi" else {}
     pytest_ = [sys.executable, "-m", "pytest"]
@@ -43,10 +43,11 @@ def test_its_own_tests_pass(name: str, folder: Path) -> None:
 def test_site_and_worker(path: str, form: str, line: str, folder: Path, empty_pg_url: str) -> None:
     port = free_port()
     programs = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
+    database = dict.fromkeys(("DATABASE_URL", "ALKSTORE_URL"), empty_pg_url)
     with subprocess.Popen(
         [sys.executable, "-m", "honcho", "start", "--port", str(port)],
         cwd=folder,
-        env=os.environ | {"PATH": programs, "DATABASE_URL": empty_pg_url},
+        env=os.environ | {"PATH": programs} | database,
         stdout=subprocess.PIPE,
         text=True,
     ) as process:

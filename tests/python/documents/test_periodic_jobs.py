@@ -25,7 +25,7 @@ from tests.python.documents.test_readme import (
     checkout,
     run,
     run_python,
-    run_worker,
+    run_with_log,
 )
 from tests.python.helpers.clock import START, Clock
 from tests.python.helpers.waiting import until
@@ -57,9 +57,10 @@ def test_the_worker_runs_each_periodic_task_when_it_is_due(tmp_path: Path) -> No
     (tmp_path / "shop.py").write_text(f"from alkstore.tasks import current_job\n{code}")
     alkstore.install(tmp_path / "app.db")
     clock = Clock(str(tmp_path / "app.db"))
-    assert run_worker("shop:app", tmp_path) == ""
+    worker = "alkstore worker shop:app --burst"
+    assert run_with_log(worker, tmp_path) == ""
     clock.advance(2 * 24 * 3600)
-    assert sorted(run_worker("shop:app", tmp_path).splitlines()) == [
+    assert sorted(run_with_log(worker, tmp_path).splitlines()) == [
         "2001-09-09 01:51:40+00:00",
         "2001-09-10 01:00:00+00:00",
         "2001-09-11 01:00:00+00:00",

@@ -3,7 +3,7 @@
 Code blocks are checked by their language:
 
 - `console`: commands after `$`, and the output of psql and sqlite3 for the lines after a prompt
-- `python`: runs on both engines, and `print(...)  # text` must print that text
+- `python`: is saved as shop.py, for the commands that follow it
 - `sh`: commands must succeed; those of make and pip are only looked up
 """
 
@@ -123,15 +123,35 @@ def test_the_shells_answer_as_shown() -> None:
             assert lines(printed) == lines("\n".join(session.prints)), session
 
 
-@pytest.mark.usefixtures("checkout")
-def test_python_prints_what_its_comments_say(
-    page: str, engine: str, pg_url: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def save_app(page: str, target: str) -> None:
     Path("app.db").unlink()  # both pages start without a database
-    target = "app.db" if engine == "sqlite" else pg_url
-    monkeypatch.setattr(alkstore.StopToken, "on_signals", lambda: stop_without_work(target))
-    for block in blocks(page, "python"):
-        run_python(block, target)
+    [code] = blocks(page, "python")
+    assert f'App("app.db")  # or "{URL}"' in code
+    Path("shop.py").write_text(code.replace('"app.db"', repr(target)))
+
+
+def run_with_log(commands: str, directory: Path | None = None) -> str:
+    """Run commands that may log to standard error, and return their standard output."""
+    path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
+    return subprocess.check_output(
+        ["bash", "-ec", commands],
+        cwd=directory,
+        env=os.environ | {"PATH": path},
+        text=True,
+        timeout=300,
+    )
+
+
+@pytest.mark.usefixtures("checkout")
+def test_the_readme_example_runs_a_task(engine: str, empty_pg_url: str) -> None:
+    expected = ["welcome, account 8"]
+    save_app(README, "app.db" if engine == "sqlite" else empty_pg_url)
+    install, _make, commands = blocks(README, "sh")
+    if engine == "postgres":
+        run(install.splitlines()[-1].replace(URL, shlex.quote(empty_pg_url)))
+        run("psql -At", *blocks(README, "sql"))
+        expected.insert(0, "welcome, account 7")
+    assert run_with_log(commands).splitlines() == expected
 
 
 def run_python(block: str, target: str = "app.db", names: dict[str, Any] | None = None) -> None:
@@ -165,34 +185,20 @@ def stop_when(target: str, done: Callable[[alkstore.Store], bool]) -> alkstore.S
     return stop
 
 
-def test_python_on_postgres_is_the_same_but_for_the_url(page: str) -> None:
-    assert all(block.count('"app.db"') == 1 for block in blocks(page, "python"))
-    assert f'"app.db") as store:  # or "{URL}"' in page
-
-
-@pytest.mark.usefixtures("checkout")
-def test_the_readme_installs_and_enqueues_on_postgres(empty_pg_url: str) -> None:
+def test_the_installed_extras_exist(page: str) -> None:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
-    for line in "".join(blocks(README, "sh")).splitlines():
-        match shlex.split(line, comments=True):
-            case ["make", _]:
-                pass
-            case ["pip", "install", what]:
-                assert set(re.findall(r"\[(\w+)\]", what)) <= set(project["optional-dependencies"])
-            case _:
-                run(line.replace(URL, shlex.quote(empty_pg_url)))
-    assert run("psql -At", *blocks(README, "sql")) == "1\n"
+    extras = ",".join(re.findall(r"pip install .*\[(.*)\]", page)).split(",")
+    assert "tasks" in extras
+    assert set(extras) <= set(project["optional-dependencies"])
 
 
 @pytest.mark.usefixtures("checkout")
-def test_the_quickstart_revives_a_failed_job(monkeypatch: pytest.MonkeyPatch) -> None:
-    _install, enqueue, inspect = blocks(QUICKSTART, "sh")
-    producer, worker = blocks(QUICKSTART, "python")
-    monkeypatch.setattr(alkstore.StopToken, "on_signals", lambda: stop_without_work("app.db"))
-    run_python(producer + worker)
-    run(enqueue)
-    exec(worker, {})  # noqa: S102
-    assert "KeyError: 'to'" in run(f"set -e\n{enqueue.splitlines()[0]}\n{inspect}")
+def test_the_quickstart_runs_a_task_and_revives_a_failed_job() -> None:
+    _install, *commands = blocks(QUICKSTART, "sh")
+    save_app(QUICKSTART, "app.db")
+    output = run_with_log("".join(commands))
+    assert output.startswith("sent to ada@example.com\n")
+    assert "ValueError: 'ada' is not an email address" in output
     with alkstore.open("app.db") as store:
         assert store.queue("emails").get_job(2).condition == "ready"
 
