@@ -60,7 +60,7 @@ def test_the_worker_runs_each_periodic_task_when_it_is_due(tmp_path: Path) -> No
     worker = "alkstore worker shop:app --burst"
     assert run_with_log(worker, tmp_path) == ""
     clock.advance(2 * 24 * 3600)
-    assert sorted(run_with_log(worker, tmp_path).splitlines()) == [
+    assert sorted(run_with_log(f"{worker} --processes 1", tmp_path).splitlines()) == [
         "2001-09-09 01:51:40+00:00",
         "2001-09-10 01:00:00+00:00",
         "2001-09-11 01:00:00+00:00",

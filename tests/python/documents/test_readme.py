@@ -165,11 +165,6 @@ def run_python(block: str, target: str = "app.db", names: dict[str, Any] | None 
     assert output.getvalue().splitlines() == expected
 
 
-def stop_without_work(target: str) -> alkstore.StopToken:
-    """When the worker has done all there is."""
-    return stop_when(target, lambda store: store.queue("emails").next_due() is None)
-
-
 def stop_when(target: str, done: Callable[[alkstore.Store], bool]) -> alkstore.StopToken:
     """A stop that comes, in place of a signal, when what a page shows is done."""
     stop = alkstore.StopToken()

@@ -241,6 +241,14 @@ def test_only_an_application_with_periodic_tasks_needs_a_schedulers_privileges(r
             register(store, "shop", [task(BERLIN)])
 
 
+def test_a_daily_task_is_scheduled_in_another_schema(empty_pg_url):
+    alkstore.install(empty_pg_url, schema="Other jobs")
+    with alkstore.open(empty_pg_url, schema="Other jobs") as store:
+        register(store, "shop", [task(BERLIN)])
+        next_run_at = stored_schedules(store)["shop:report"].next_run_at
+    assert next_run_at.astimezone(ZoneInfo("Europe/Berlin")).hour == 3
+
+
 @on_sqlite
 def test_the_list_of_schedules_shows_the_task_and_its_local_time(shop, command):
     shop.start(task(BERLIN))
