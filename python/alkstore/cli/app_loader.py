@@ -29,7 +29,10 @@ class AppLoader:
         self._module_name, self._attribute = _split_reference(reference)
         self._database = database
         self._schema = schema
-        self._directory = os.getcwd()
+        try:
+            self._directory = os.getcwd()
+        except OSError as error:
+            raise AlkstoreError(f"cannot access the current directory: {error.strerror}") from None
         self._has_warned = False  # child processes get a copy, so they do not warn again
 
     def __call__(self) -> Application:

@@ -32,7 +32,10 @@ _EXIT_TIMEOUT_S = 15.0  # how long the worker may take to exit after its drain p
 def supervise(stop: StopToken, options: Options) -> None:
     """Run a worker process until `stop` is set, and replace it after each change."""
     changes = _changed_files(stop)
-    next(changes, None)  # start watching first, so that no change is missed
+    try:
+        next(changes, None)  # start watching first, so that no change is missed
+    except OSError as error:  # such as the system's limit on watched directories
+        raise AlkstoreError(f"--reload cannot watch the current directory: {error}") from None
     log_to_stderr(log, options.log_level)
     log.info("watching the Python files under %s", os.getcwd())
     while not stop.is_set():

@@ -45,20 +45,20 @@ def run(load: Load, options: Options) -> None:
     stop_on_signals(stop)  # again, in case the application installed its own handlers
     worker = _create_worker(application, load, options, stop)
     _log_start(application, worker, options)
+    scheduler = scheduling(application, stop, once=options.burst)
+    status, exit_wait_s = 1, _SHORTEST_EXIT_WAIT_S
     try:
-        with (
-            scheduling(application, stop, once=options.burst)
-            if options.scheduler
-            else nullcontext()
-        ):
+        with scheduler if options.scheduler else nullcontext():
+            exit_wait_s = 0  # if run() raises, it leaves its running handlers behind
             worker.run()
             exit_wait_s = _exit_wait_s(stop, options.drain_s)
-    except BaseException as error:
-        second_signal = error.code if isinstance(error, SystemExit) else None
-        limit_wait_at_exit(second_signal if isinstance(second_signal, int) else 1, 0)
+        log.info("worker %s stopped", worker.worker_id)
+        status = 0
+    except SystemExit as second_signal:
+        status = int(second_signal.code or 0)
         raise
-    log.info("worker %s stopped", worker.worker_id)
-    limit_wait_at_exit(0, exit_wait_s)
+    finally:
+        limit_wait_at_exit(status, exit_wait_s)
 
 
 def _prepare_process(load: Load, options: Options) -> Application:
@@ -128,6 +128,7 @@ def _exit_wait_s(stop: StopToken, drain_s: float) -> float:
     """Return how long the application's threads may delay the exit: the rest of the drain."""
     now = time.monotonic()
     remaining_s = (stop._stopped_at or now) + drain_s - now
-    if drain_s and remaining_s <= 0:  # the worker has released jobs that are still running
+    # A drain period that ran out means that the worker released running jobs, unless it was empty.
+    if drain_s and remaining_s <= 0:
         return 0
     return max(remaining_s, _SHORTEST_EXIT_WAIT_S)

@@ -71,9 +71,11 @@ def _explain_missing_privilege(application: Application) -> Iterator[None]:
     except Exception as error:
         if getattr(error.__cause__ or error, "sqlstate", None) != _INSUFFICIENT_PRIVILEGE:
             raise
+        # A worker enqueues the jobs of periodic tasks itself.
+        producer = " and alkstore.grant_producer" if application.periodic else ""
         message = (
             f"cannot run schedules: {str(error).splitlines()[0]}; grant the role access with "
-            "alkstore.grant_scheduler, or pass --no-scheduler"
+            f"alkstore.grant_scheduler{producer}, or pass --no-scheduler"
         )
         if application.periodic:
             raise AlkstoreError(message) from None

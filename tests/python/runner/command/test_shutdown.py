@@ -39,6 +39,13 @@ def test_a_second_signal_of_either_kind_releases_the_job_and_exits(project):
     assert project.store.queue("default").get_job(job_id).state == "pending"
 
 
+def test_a_thread_of_the_application_delays_the_exit_only_for_the_drain_period(project):
+    project.write("threading.Thread(target=threading.Event().wait).start()\n")
+    worker = project.start("--burst", "--drain-s", "0")
+    assert worker.status() == 0
+    assert worker.log.endswith("still running; exiting without them\n")
+
+
 def test_a_stalled_worker_exits_with_the_reason(project):
     project.write("from alkstore.worker import time_limits; time_limits._ANY_BLOCKED_S = 0\n")
     project.enqueue("pool", serial_key="k")
