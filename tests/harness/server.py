@@ -13,6 +13,7 @@ use that server instead of starting one.
 from __future__ import annotations
 
 import argparse
+import hashlib
 import os
 import pwd
 import random
@@ -37,6 +38,8 @@ CACHE = Path(__file__).resolve().parents[2] / "build" / "cache"
 PYPI_RELEASES = {14: "14.23.0", 15: "15.19.0", 16: "16.15.0", 17: "17.11.0", 18: "18.6.0"}
 
 URL_VARIABLE = "ALKSTORE_TEST_PG_URL"
+
+INITDB_OPTIONS = ("--auth=trust", "--username=postgres", "--encoding=UTF8", "--no-locale", "-N")
 
 
 def system_servers() -> dict[int, Path]:
@@ -123,6 +126,7 @@ class Server:
         if major is None and os.environ.get("PG"):
             major = int(os.environ["PG"])
         self.major = major
+        self.durable = durable
         self.own_files = own_files
         self.settings = {
             "listen_addresses": "127.0.0.1",
@@ -140,7 +144,10 @@ class Server:
 
     def __enter__(self) -> Self:
         self._trap_signals()
-        self.folder = Path(tempfile.mkdtemp(prefix="alkstore-pg-"))
+        # Crash tests need commits that take time, so a durable server is never on the RAM disk.
+        needs_disk = self.durable and tempfile.gettempdir().startswith("/dev/shm")
+        parent = "/var/tmp" if needs_disk else None
+        self.folder = Path(tempfile.mkdtemp(prefix="alkstore-pg-", dir=parent))
         try:
             self._prepare()
             self._start_on_a_free_port()
@@ -235,8 +242,26 @@ class Server:
         self.folder.chmod(0o755)
         if self._user:
             os.chown(self.folder, self._user["user"], self._user["group"])
-        initdb = ("--auth=trust", "--username=postgres", "--encoding=UTF8", "--no-locale", "-N")
-        self._run("initdb", "-D", str(self.data), *initdb)
+        self._create_cluster()
+
+    def _create_cluster(self) -> None:
+        """Run initdb, or unpack its cached result, which saves about a second."""
+        version = subprocess.check_output([self.bin_dir / "postgres", "--version"], text=True)
+        key = hashlib.sha256(repr((version, INITDB_OPTIONS)).encode()).hexdigest()[:16]
+        archive = CACHE / f"cluster-{key}.tar"
+        if archive.exists():
+            # The server's user may be unable to read the checkout, so the file is opened here.
+            with archive.open("rb") as file:
+                subprocess.run(
+                    ["tar", "-xf", "-"], stdin=file, cwd=self.folder, check=True, **self._user
+                )
+            return
+        self._run("initdb", "-D", str(self.data), *INITDB_OPTIONS)
+        CACHE.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=CACHE) as staging:
+            partial = Path(staging, archive.name)
+            subprocess.run(["tar", "-cf", partial, "data"], cwd=self.folder, check=True)
+            partial.replace(archive)
 
     def _start_on_a_free_port(self) -> None:
         # Between finding a free port and binding it another process may take it.

@@ -39,6 +39,7 @@ from pathlib import Path
 from typing import Any
 
 from alkstore.engines.installers import compose
+from tests.harness.ram_disk import temporary_files_in_ram
 from tests.harness.releases import installer
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -345,4 +346,5 @@ def main(arguments: list[str]) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+    with temporary_files_in_ram():
+        sys.exit(main(sys.argv[1:]))

@@ -31,7 +31,7 @@ class Copy(Server):
     """A server that starts from a copy of a stopped server's data directory."""
 
     def __init__(self, of: Server, **settings: str) -> None:
-        super().__init__(of.major)
+        super().__init__(of.major, durable=of.durable)
         self.settings = of.settings | settings
         self.bin_dir, self._user, self._of = of.bin_dir, of._user, of
 

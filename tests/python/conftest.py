@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import itertools
 import os
 import signal
@@ -15,6 +16,7 @@ import pytest
 import alkstore
 from alkstore.consume import maintenance
 from alkstore.engines.installers import installer
+from tests.harness.ram_disk import temporary_files_in_ram
 from tests.harness.server import URL_VARIABLE, Server, server_url
 from tests.python.front.target import RouterFactory, select_tests
 from tests.python.helpers.clock import Clock
@@ -81,8 +83,19 @@ def pytest_cmdline_main(config: pytest.Config) -> Generator[None, int, int]:
     # Shells start background jobs with SIGINT ignored.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     runs_no_tests = config.option.collectonly or config.option.numprocesses
-    with nullcontext() if runs_no_tests else server_url():
+    with temporary_files_in_ram(), nullcontext() if runs_no_tests else server_url():
         return (yield)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Generator[None, object, object]:
+    """Keep the garbage collector from repeatedly scanning the imported modules and the tests."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
