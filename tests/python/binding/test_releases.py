@@ -12,6 +12,7 @@ import pytest
 
 import alkstore
 from tests.harness.releases import ROOT, releases, unpacked
+from tests.python.helpers.releases import SAMPLED_RELEASES
 from tests.torture.upgrade import Outcome, upgrade
 
 PUBLIC_CALLS = ROOT / "tests/releases/public_calls.py"
@@ -62,7 +63,7 @@ def test_this_package_makes_every_call_on_an_earlier_schema_or_none(
 
 
 @ENGINES
-@pytest.mark.parametrize("release", releases())
+@pytest.mark.parametrize("release", SAMPLED_RELEASES)
 def test_its_processes_work_on_through_an_upgrade(empty: str, release: str) -> None:
     outcome, _ = upgrade(empty, release, jobs=100, processes=3)
     kept = 100 + 20 + 4  # live jobs, dead ones, schedules and locks

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import os
 import sqlite3
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -24,6 +24,7 @@ from tests.model.state_machine import STREAM_WEIGHTS, WEIGHTS, StateMachine
 
 STEPS = int(os.environ.get("STEPS", "3000"))
 STEPS_PER_RUN = 50
+SEEDS = range(200)
 
 
 def run(drivers: list[Any], steps: int, weights: dict[str, int] = WEIGHTS, **options: Any) -> None:
@@ -156,28 +157,25 @@ def test_both_engines_have_the_same_faults_to_be_found() -> None:
 
 
 @pytest.mark.parametrize("fault", faults.POSTGRES)
-def test_a_fault_in_postgres_is_found(fault: str, empty_pg_url: str, auto_close: Any) -> None:
+def test_a_fault_is_found_in_both_engines(fault: str, empty_pg_url: str, auto_close: Any) -> None:
+    faulty = mutate(installer("sqlite"), *faults.SQLITE[fault])
+    seed = first_failing_seed(auto_close(sqlite(":memory:", faulty)), SEEDS)
+    assert seed is not None
+
+    # The search is much slower on PostgreSQL, where the same seed usually finds the same fault.
     install(empty_pg_url, NEVER_COSTLY, faults.POSTGRES[fault])
-    assert_detected(auto_close(postgres(empty_pg_url)))
+    assert first_failing_seed(auto_close(postgres(empty_pg_url)), [seed, *SEEDS]) is not None
 
 
-@pytest.mark.parametrize("fault", faults.SQLITE)
-def test_a_fault_in_sqlite_is_found(fault: str, auto_close: Any) -> None:
-    assert_detected(
-        auto_close(sqlite(":memory:", mutate(installer("sqlite"), *faults.SQLITE[fault])))
-    )
-
-
-def assert_detected(driver: Any) -> None:
-    """Assert that the state machine hits a mismatch or a database error."""
-    with pytest.raises((AssertionError, psycopg.Error, sqlite3.Error)):
-        run_seeded(driver)
-
-
-def run_seeded(driver: Any) -> None:
-    for number in range(200):
-        rng = Random(number)
+def first_failing_seed(driver: Any, seeds: Iterable[int]) -> int | None:
+    """Return the first seed whose run ends in a mismatch or a database error."""
+    for seed in seeds:
+        rng = Random(seed)
         machine = StateMachine([driver])
-        for _ in range(STEPS_PER_RUN):
-            machine.step(rng, STREAM_WEIGHTS if number % 4 == 3 else WEIGHTS)
+        try:
+            for _ in range(STEPS_PER_RUN):
+                machine.step(rng, STREAM_WEIGHTS if seed % 4 == 3 else WEIGHTS)
+        except (AssertionError, psycopg.Error, sqlite3.Error):
+            return seed
         machine.close()
+    return None

@@ -20,12 +20,16 @@ from tests.python.helpers.workers import is_gone, running, until_heartbeat
 
 IN_VAIN = 3  # each call, before it succeeds
 
-# Cancelled; files that fail; no memory; an error of the server's own; read-only.
-pytestmark = pytest.mark.parametrize("code", ["57014", "58030", "53200", "XX000", "25006"])
+CANCELLED, IO_ERROR, NO_MEMORY, INTERNAL, READ_ONLY = "57014", "58030", "53200", "XX000", "25006"
+
+# The errors with which each call fails, in order.
+pytestmark = pytest.mark.parametrize(
+    "codes", [(CANCELLED, IO_ERROR, INTERNAL), (INTERNAL, NO_MEMORY, READ_ONLY)], ids="-".join
+)
 
 
 @pytest.fixture
-def failed(code: str, monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
+def failed(codes: tuple[str, ...], monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
     """How often each call has failed."""
     failed: Counter[str] = Counter()
     rows = engine.postgres_rows
@@ -34,6 +38,7 @@ def failed(code: str, monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
         name = call.sql.partition("alkstore.")[2].partition("(")[0]
         ours = threading.current_thread().name.startswith(("dispatcher", "heart", "lock", "runner"))
         if ours and failed[name] < IN_VAIN:
+            code = codes[failed[name]]
             failed[name] += 1
             raise psycopg.errors.lookup(code)("not now")
         return rows(connection, call)

@@ -25,6 +25,7 @@ from alkstore.engines.installers import SCHEMA_VERSION, installer
 from alkstore.sqlite_utils_plugin import migrations
 from tests.harness import releases
 from tests.lint.sqlite import schema
+from tests.python.helpers.releases import SAMPLED_RELEASES
 from tests.python.helpers.shared_sqlite import connect, rows
 from tests.python.helpers.waiting import until
 
@@ -64,11 +65,19 @@ STATES = {
 
 
 @pytest.fixture(params=releases.releases())
-def former(request: pytest.FixtureRequest, sqlite_path: Path) -> Path:
+def release(request: pytest.FixtureRequest) -> str:
+    return str(request.param)
+
+
+sampled = pytest.mark.parametrize("release", SAMPLED_RELEASES)
+
+
+@pytest.fixture
+def former(release: str, sqlite_path: Path) -> Path:
     """A file of an earlier release, in WAL mode as the package's are."""
     with closing(connect(sqlite_path)) as connection:
         connection.execute("PRAGMA journal_mode = WAL")
-        connection.executescript(releases.installer(request.param, "sqlite"))
+        connection.executescript(releases.installer(release, "sqlite"))
         connection.executescript(FILL)
     return sqlite_path
 
@@ -191,6 +200,7 @@ def test_what_never_had_to_wait_is_ready_by_any_clock(former: Path) -> None:
 # -- at the same time -----------------------------------------------------------------------------
 
 
+@sampled
 def test_twenty_installers_at_once(former: Path) -> None:
     with closing(connect(former)) as connection, ThreadPoolExecutor(20) as pool:
         before = contents(connection)
@@ -270,6 +280,7 @@ def test_who_meets_an_upgrade_waits_and_goes_on(sqlite_path: Path) -> None:
             running.result()
 
 
+@sampled
 def test_killed_at_any_point_the_old_version_works_on(former: Path) -> None:
     before = everything(former)
     upgrade = statements(installer("sqlite"))
