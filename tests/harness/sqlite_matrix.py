@@ -4,8 +4,9 @@
 
 Each library runs in every configuration: in memory, on a file and on an attached file, with pragmas
 that affect triggers or page writes. --quick uses only the oldest supported library (the "floor"),
-the newest and Python's own, and omits the configuration with large pages. Both modes check that a
-library older than 3.38 is rejected. Libraries are downloaded from PyPI and cached in build/sqlite.
+the newest and, in memory only, Python's own. It omits the configuration with large pages. Both
+modes check that a library older than 3.38 is rejected. Libraries are downloaded from PyPI and
+cached in build/sqlite.
 """
 
 from __future__ import annotations
@@ -249,11 +250,15 @@ def main(arguments: list[str]) -> int:
     libraries: list[Callable[[], Library]] = [stdlib, newest, below_floor, floor]
     if not quick:
         libraries += [partial(apsw, release) for release in APSW]
-    configurations = QUICK_CONFIGURATIONS if quick else CONFIGURATIONS
+    configurations = dict.fromkeys(libraries, QUICK_CONFIGURATIONS if quick else CONFIGURATIONS)
+    if quick:
+        configurations[stdlib] = {"memory": ()}
     failed = 0
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         # The first runs start while the oldest supported library is being compiled.
-        plan = [pool.submit(run) for fetch in libraries for run in runs(fetch, configurations)]
+        plan = [
+            pool.submit(run) for fetch in libraries for run in runs(fetch, configurations[fetch])
+        ]
         print(f"1..{len(plan)}", flush=True)
         for number, (passed, details) in enumerate((run.result() for run in plan), start=1):
             failed += not passed
