@@ -112,6 +112,11 @@ BY_CODE: dict[str, type[AlkstoreError]] = {
 }
 
 
+def is_missing_privilege(error: BaseException) -> bool:
+    """True for PostgreSQL's insufficient_privilege error."""
+    return getattr(error, "sqlstate", None) == "42501"
+
+
 def driver_error(raised: Exception) -> Any:
     """Return the driver's own error, unwrapping one from SQLAlchemy or Django."""
     if type(raised).__module__ == "django.db.utils":

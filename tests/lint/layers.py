@@ -34,6 +34,7 @@ EXTRAS = {
     ".sqlite_utils_plugin": (),
     ".sqlite_utils_commands": (".sqlite_utils_plugin",),
     ".django": (),
+    ".tasks": (".testing", ".cli.app_loader"),  # both only for type checking
     ".web": (".cli.commands.web", ".django.urls"),
 }
 

@@ -6,11 +6,10 @@ import argparse
 import sqlite3
 import sys
 
-from ..errors import AlkstoreError
+from ..errors import AlkstoreError, is_missing_privilege
 from ..ops.formatting import printable
 
 # PostgreSQL's SQLSTATE for a missing privilege.
-_INSUFFICIENT_PRIVILEGE = "42501"
 
 # The three commands have similar names, so their help and their usage errors include this text.
 WORKER_COMMANDS = (
@@ -43,9 +42,6 @@ def format_error(error: Exception, options: argparse.Namespace) -> str:
     # can only be part of a name, so it is escaped instead.
     is_alkstore_error = isinstance(error, AlkstoreError)
     message = str(error) if is_alkstore_error else " ".join(str(error).split())
-    if (
-        options.grant
-        and getattr(error.__cause__ or error, "sqlstate", None) == _INSUFFICIENT_PRIVILEGE
-    ):
+    if options.grant and is_missing_privilege(error.__cause__ or error):
         message += f"; grant the role access with alkstore.grant_{options.grant}"
     return printable(f"alkstore: {message}")

@@ -11,7 +11,7 @@ from ..calls import Execute
 from ..calls.batches import BATCH_SIZE, pause_after
 from ..engines.backoff import Backoff, is_permanent
 from ..engines.base_store import BaseStore
-from ..errors import LeadershipLost
+from ..errors import LeadershipLost, is_missing_privilege
 from ..stop import StopToken
 
 log = logging.getLogger("alkstore")
@@ -19,7 +19,6 @@ log = logging.getLogger("alkstore")
 _MAX_BACKOFF_S = 5.0
 # Without a minimum, the loop would spin while another transaction has a due schedule locked.
 _SHORTEST_SLEEP_S = 0.05
-_INSUFFICIENT_PRIVILEGE = "42501"  # a SQLSTATE
 
 
 class Scheduler:
@@ -40,8 +39,7 @@ class Scheduler:
                 try:
                     self._run_session(stop)
                 except Exception as error:
-                    forbidden = getattr(error, "sqlstate", None) == _INSUFFICIENT_PRIVILEGE
-                    if forbidden or is_permanent(error):
+                    if is_missing_privilege(error) or is_permanent(error):
                         raise
                     pause_s = self._backoff.next_s()
                     self._log_throttled("scheduler: %s; trying again in %.1f s", error, pause_s)

@@ -46,6 +46,9 @@ class Daily:
                 "If the system has no time zone database, run pip install tzdata.",
             ) from None
 
+    def __str__(self) -> str:
+        return f"daily at {self.at} {self.zone}"
+
     def _run_on(self, day: date) -> datetime:
         """Return the time of the run on a local day, in UTC."""
         zone = ZoneInfo(self.zone)

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
 from ..calls.durations import whole_seconds
-from ..errors import InvalidName
+from ..errors import InvalidName, is_missing_privilege
 from ..job import Handler, JobHandle
 from ..store import Store
 from ..worker import HandlerLookup, Route
@@ -21,8 +21,6 @@ from .daily import validate_schedule as validate_schedule
 from .timers import Rollback, Timer, align, is_timer_job, run_timer_job, stored_schedules
 
 log = logging.getLogger("alkstore")
-
-_INSUFFICIENT_PRIVILEGE = "42501"  # a SQLSTATE
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -37,10 +35,14 @@ class PeriodicTask:
     options: Mapping[str, Any] = field(default_factory=dict)
 
 
-def register(store: Store, owner: str, tasks: Sequence[PeriodicTask]) -> None:
+def register(
+    store: Store, owner: str, tasks: Sequence[PeriodicTask], queues: Container[str]
+) -> None:
     """Create or update the schedules of `tasks`, and remove the other schedules of `owner`.
 
     Pass all of the application's tasks, even if this worker serves only some of their queues.
+    `queues` are those of the application. A schedule for another queue is never removed, because it
+    may belong to a different application with the same default name, such as `main`.
     Several workers can call this function at the same time.
 
     Raises:
@@ -50,7 +52,7 @@ def register(store: Store, owner: str, tasks: Sequence[PeriodicTask]) -> None:
     try:
         stored = stored_schedules(store)
     except Exception as error:
-        if tasks or getattr(error, "sqlstate", None) != _INSUFFICIENT_PRIVILEGE:
+        if tasks or not is_missing_privilege(error):
             raise
         return  # an application without periodic tasks does not need a scheduler's privileges
     owned = {name: s.timer for name, s in stored.items() if s.timer and s.timer.owner == owner}
@@ -69,7 +71,14 @@ def register(store: Store, owner: str, tasks: Sequence[PeriodicTask]) -> None:
     for name, timer in timers.items():
         _save(store, timer, owned[name].schedule if name in owned else None)
     for name in sorted(owned.keys() - timers.keys()):
-        if store.unschedule(name):
+        if owned[name].queue not in queues:
+            log.warning(
+                "schedule %s is for queue %r, which this application does not use: remove it with "
+                "`alkstore unschedule`, or give each application its own name",
+                name,
+                owned[name].queue,
+            )
+        elif store.unschedule(name):
             log.info("removed schedule %s, because its task is no longer periodic", name)
     for name, schedule in stored_schedules(store).items():
         if name in timers:
@@ -104,12 +113,12 @@ def _save(store: Store, timer: Timer, previous: Schedule | None) -> None:
 
 
 def with_periodic(
-    handlers: Mapping[str, Handler | HandlerLookup], tasks: Sequence[PeriodicTask]
+    handlers: Mapping[str, Handler | HandlerLookup],
 ) -> dict[str, Handler | HandlerLookup]:
     """Return handlers that also run timer jobs.
 
-    Every queue gets this ability, whatever `tasks` contains: during a rolling deploy, a worker can
-    claim the timer job of a task that only another version declares.
+    Every queue gets this ability, even without periodic tasks: during a rolling deploy, a worker
+    can claim the timer job of a task that only another version declares.
     """
     return {queue: HandlerLookup(partial(_route, handler)) for queue, handler in handlers.items()}
 

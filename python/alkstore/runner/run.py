@@ -71,7 +71,7 @@ def _prepare_process(load: Load, options: Options) -> Application:
     fallback = next(iter(declared.values()))
     selected = {queue: declared.get(queue, fallback) for queue in options.queues or declared}
     _handlers.clear()
-    _handlers.update(with_periodic(selected, application.periodic))
+    _handlers.update(with_periodic(selected))
     return application
 
 

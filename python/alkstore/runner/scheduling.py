@@ -7,14 +7,13 @@ import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from ..errors import AlkstoreError, LeadershipLost
+from ..errors import AlkstoreError, LeadershipLost, is_missing_privilege
 from ..stop import StopToken
 from .application import Application
 from .periodic import register
 
 log = logging.getLogger("alkstore")
 
-_INSUFFICIENT_PRIVILEGE = "42501"  # a SQLSTATE
 _RESIGN_TIMEOUT_S = 5.0  # an unresponsive database must not hold up the shutdown
 
 
@@ -25,7 +24,7 @@ def scheduling(application: Application, stop: StopToken, *, once: bool) -> Iter
     If the scheduler fails permanently, it sets `stop`, and the block ends with its error.
     """
     with _explain_missing_privilege(application):
-        register(application.store, application.name, application.periodic)
+        register(application.store, application.name, application.periodic, application.handlers)
         if once:
             application.store.fire_schedules()
     if once:
@@ -69,13 +68,13 @@ def _explain_missing_privilege(application: Application) -> Iterator[None]:
     try:
         yield
     except Exception as error:
-        if getattr(error.__cause__ or error, "sqlstate", None) != _INSUFFICIENT_PRIVILEGE:
+        if not is_missing_privilege(error.__cause__ or error):
             raise
         # A worker enqueues the jobs of periodic tasks itself.
         producer = " and alkstore.grant_producer" if application.periodic else ""
         message = (
             f"cannot run schedules: {str(error).splitlines()[0]}; grant the role access with "
-            f"alkstore.grant_scheduler{producer}, or pass --no-scheduler"
+            f"alkstore.grant_scheduler{producer}, or turn the scheduler off (--no-scheduler)"
         )
         if application.periodic:
             raise AlkstoreError(message) from None

@@ -27,7 +27,7 @@ from .daily import Daily, Schedule, validate_schedule
 log = logging.getLogger("alkstore")
 
 _PAYLOAD_START = '{"periodic":'
-_QUEUE_OPTIONS = ("visibility_timeout_s", "backoff_base_s", "dead_letter_retention_s")
+QUEUE_OPTIONS = ("visibility_timeout_s", "backoff_base_s", "dead_letter_retention_s")
 # The attempts of a timer job are separate from the task's. With the default backoff, they outlast
 # about half a day of errors.
 _TIMER_ATTEMPTS = 25
@@ -92,7 +92,7 @@ class Timer(NamedTuple):
 
     def enqueue_task(self, store: Store, run_at: datetime | None, tx: Transaction) -> None:
         options = dict(self.options)
-        queue = store.queue(self.queue, **{key: options.pop(key, None) for key in _QUEUE_OPTIONS})
+        queue = store.queue(self.queue, **{key: options.pop(key, None) for key in QUEUE_OPTIONS})
         if not isinstance(self.schedule, Daily):
             options.setdefault("unique_key", self.name)  # runs must not pile up in a backlog
         if "serial_key" not in options:  # it cannot be combined with run_at

@@ -17,6 +17,7 @@ from ..calls.durations import Duration
 from ..calls.transaction import AsyncTx, SyncTx
 from ..errors import InvalidOption, InvalidPayload
 from ..queue import Queue
+from ..runner.timers import QUEUE_OPTIONS
 from ..store import Store, StoreCalls
 from .arguments import Parameters
 from .database import Database
@@ -27,8 +28,6 @@ R = TypeVar("R")
 JobId = TypeVar("JobId", default=int)  # enqueue() can also return None with a unique_key
 
 SyncOrAsyncTx: TypeAlias = SyncTx | AsyncTx
-
-_QUEUE_OPTIONS = ("visibility_timeout_s", "backoff_base_s", "dead_letter_retention_s")
 
 
 class CallOptions(TypedDict, total=False):
@@ -206,7 +205,7 @@ class Task(Generic[P, R, JobId]):
     def _queue_in(self, store: StoreCalls[Any]) -> tuple[Queue[Any], dict[str, Any]]:
         """Return the task's queue, and the options that remain for the enqueue call."""
         options = dict(self._options)
-        queue_options = {name: options.pop(name, None) for name in _QUEUE_OPTIONS}
+        queue_options = {name: options.pop(name, None) for name in QUEUE_OPTIONS}
         return store.queue(self.queue, **queue_options), options
 
     @contextmanager

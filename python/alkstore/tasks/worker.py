@@ -15,7 +15,7 @@ class AppWorker(Worker[Any]):
     """A `Worker` that also runs the scheduler, as the `alkstore worker` command does."""
 
     def __init__(self, application: Application, scheduler: bool, **options: Any) -> None:
-        handlers = with_periodic(application.handlers, application.periodic)
+        handlers = with_periodic(application.handlers)
         super().__init__(application.store, handlers, **options)
         self._application = application
         self._scheduler = scheduler

@@ -31,7 +31,7 @@ class Shop:
         self.jobs = []
 
     def start(self, *tasks):
-        register(self.store, "shop", tasks)
+        register(self.store, "shop", tasks, ["q"])
 
     def go_to(self, moment):
         if isinstance(moment, str):
@@ -41,7 +41,7 @@ class Shop:
 
     def work(self):
         self.store.fire_schedules()
-        drain(self.store, with_periodic({"q": self.jobs.append}, []))
+        drain(self.store, with_periodic({"q": self.jobs.append}))
 
     def next_run_at(self):
         return stored_schedules(self.store)["shop:report"].next_run_at
@@ -153,7 +153,7 @@ def test_a_timer_job_that_is_released_retried_and_taken_over_gives_one_run(shop)
 def test_workers_that_start_together_share_one_schedule(shop, target):
     def start(_):
         with alkstore.open(target, busy_timeout_s=60) as store:
-            register(store, "shop", [task(BERLIN)])
+            register(store, "shop", [task(BERLIN)], ["q"])
             store.fire_schedules()
 
     for moment in ("2024-10-25T12", "2024-10-26T01", "2024-10-27T01", "2024-10-27T02"):
@@ -223,7 +223,7 @@ def test_an_invalid_option_is_reported_at_startup(shop):
 
 def test_only_the_applications_own_schedules_are_removed_or_replaced(shop):
     shop.store.schedule("shop:manual", "@every 1h", "other", {"periodic": True})
-    register(shop.store, "blog", [task("@every 9d")])
+    register(shop.store, "blog", [task("@every 9d")], ["q"])
     shop.start(task(BERLIN), task("@every 9d", "kept"))
     shop.go_to(shop.next_run_at())
     shop.store.fire_schedules()
@@ -236,15 +236,15 @@ def test_only_the_applications_own_schedules_are_removed_or_replaced(shop):
 
 def test_only_an_application_with_periodic_tasks_needs_a_schedulers_privileges(roles):
     with alkstore.open(roles.create("worker")) as store:
-        register(store, "shop", [])
+        register(store, "shop", [], ["q"])
         with pytest.raises(Exception, match="permission denied"):
-            register(store, "shop", [task(BERLIN)])
+            register(store, "shop", [task(BERLIN)], ["q"])
 
 
 def test_a_daily_task_is_scheduled_in_another_schema(empty_pg_url):
     alkstore.install(empty_pg_url, schema="Other jobs")
     with alkstore.open(empty_pg_url, schema="Other jobs") as store:
-        register(store, "shop", [task(BERLIN)])
+        register(store, "shop", [task(BERLIN)], ["q"])
         next_run_at = stored_schedules(store)["shop:report"].next_run_at
     assert next_run_at.astimezone(ZoneInfo("Europe/Berlin")).hour == 3
 
@@ -264,10 +264,17 @@ def test_a_worker_runs_timer_jobs_beside_async_handlers(shop):
     shop.start(task(BERLIN))
     shop.go_to(shop.next_run_at())
     shop.store.fire_schedules()
-    with running(shop.store, with_periodic({"q": report}, [])):
+    with running(shop.store, with_periodic({"q": report})):
         until(lambda: shop.jobs)
     assert (shop.jobs, enqueued(shop.store, "q")) == (["report"], [])
 
 
 def test_the_handlers_can_be_sent_to_a_child_process():
-    assert set(pickle.loads(pickle.dumps(with_periodic({"q": print}, [])))) == {"q"}
+    assert set(pickle.loads(pickle.dumps(with_periodic({"q": print})))) == {"q"}
+
+
+def test_an_application_with_the_same_name_but_other_queues_removes_nothing(shop, caplog):
+    shop.start(task(BERLIN))
+    register(shop.store, "shop", [], ["billing"])
+    assert set(stored_schedules(shop.store)) == {"shop:report"}
+    assert "schedule shop:report is for queue 'q', which this application" in caplog.text

@@ -34,8 +34,10 @@ DOCUMENTED = [
     "alkstore.django.urls:urlpatterns",
     "alkstore.pytest_plugin:alkstore_url",
     "alkstore.sqlite_utils_plugin:migrations",
+    "alkstore.testing:adrain",
     "alkstore.testing:drain",
     "alkstore.testing:enqueued",
+    "alkstore.testing:use_database",
     "alkstore.worker:Handler",
 ]
 _PROTOCOL = re.compile(r"__(a?enter|a?exit|a?iter|a?next|call|len)__")

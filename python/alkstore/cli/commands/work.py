@@ -32,7 +32,8 @@ def register(commands: Subparsers) -> None:
         ],
         grant="worker",
         details="The command receives the payload on standard input, and ALKSTORE_QUEUE, "
-        "ALKSTORE_JOB_ID and ALKSTORE_ATTEMPT in its environment. Exit status 0 acks the job. Any "
+        "ALKSTORE_JOB_ID, ALKSTORE_ATTEMPT and ALKSTORE_COUNTED_ATTEMPT in its environment. "
+        "Exit status 0 acks the job. Any "
         "other status retries it, and the status and standard error are stored as the job's "
         "error. SIGTERM or SIGINT starts a graceful shutdown. "
         f"{WORKER_COMMANDS}",

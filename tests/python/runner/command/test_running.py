@@ -92,7 +92,9 @@ def test_schedules_run_until_the_scheduler_loses_its_privilege(pg_project, roles
     assert "schedule report: @every 1s\n" in worker.log
     roles.owner.execute(f'REVOKE EXECUTE ON FUNCTION alkstore.lead_schedules FROM "{role}"')
     assert worker.status() == 1
-    assert worker.log.endswith("alkstore.grant_producer, or pass --no-scheduler\n")
+    assert worker.log.endswith(
+        "alkstore.grant_producer, or turn the scheduler off (--no-scheduler)\n"
+    )
     assert pg_project.target.rpartition("@")[2] in worker.log
     assert PASSWORD not in worker.log
 
