@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager
 from functools import cached_property
 from typing import Any, TypeVar
 
+from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
-from django.db import connection, transaction
+from django.db import DEFAULT_DB_ALIAS, close_old_connections, connection, connections, transaction
 
 from ..calls import Call, Calls, Operation
 from ..engines.adapters import POSTGRES, SQLITE, execute_on
@@ -53,6 +54,27 @@ class DjangoStore(Store):
         tx = call.tx or connection
         with _errors_by_code(tx):
             return call.read(execute_on(tx, call, _dialect()))
+
+
+def alias() -> str:
+    """Return the key in `DATABASES` of the database that holds alkstore."""
+    name: str = getattr(settings, "ALKSTORE_DATABASE", DEFAULT_DB_ALIAS)
+    if name not in list(connections):
+        raise ImproperlyConfigured(
+            f"ALKSTORE_DATABASE is {name!r}, which is not in DATABASES: "
+            f"use one of {', '.join(map(repr, connections))}"
+        )
+    return name
+
+
+@contextmanager
+def fresh_connections() -> Iterator[None]:
+    """Give a task working connections, and clean up after it."""
+    close_old_connections()
+    try:
+        yield
+    finally:
+        close_old_connections()
 
 
 def install() -> None:
