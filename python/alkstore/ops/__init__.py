@@ -3,6 +3,7 @@
 connections  opening an existing installation, and each engine's implementation of Views
 views        read-only queries on the public views
 dead_scan    scanning dead jobs in short statements
+error_groups the text by which similar errors are grouped
 bulk         batched revive, discard, sweep, trim and firing of schedules
 id_spool     a list of job IDs that spills to disk
 metrics      Prometheus metrics

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 import sqlite3
 from collections.abc import Generator, Iterator, Sequence
 from contextlib import closing, contextmanager
@@ -16,12 +15,11 @@ from ..engines.sqlite.inspection import inspect
 from ..errors import NotInstalled
 from ..store import Store, open, postgres_engine, validate_schema
 from ..target import Target, is_postgres, path, url
-from .views import PREVIEW_CHARS, VARIABLE_ERROR_PARTS, Row, Views
+from .error_groups import error_group, postgres_error_group
+from .views import PREVIEW_CHARS, Row, Views
 
 # How long a query waits for a locked PostgreSQL table. It matches the busy timeout on SQLite.
 _LOCK_TIMEOUT = "5s"
-# Dead jobs are grouped by this many characters of the first line of their error.
-_ERROR_GROUP_CHARS = 200
 
 
 @contextmanager
@@ -69,14 +67,6 @@ def _check_readable(inspection: Inspection, schema: str, unneeded: Sequence[str]
         raise inspection.error(schema)
 
 
-def _error_group(error: bytes | None) -> str | None:
-    """Return the text by which an error is grouped. _PostgresViews does the same in SQL."""
-    if error is None:
-        return None
-    line = error.partition(b"\n")[0].decode("utf-8", "backslashreplace")
-    return re.sub(VARIABLE_ERROR_PARTS, "...", line[:_ERROR_GROUP_CHARS])
-
-
 class _SqliteViews(Views):
     clock_sql = "SELECT now FROM __alkstore_clock"
     version_sql = "SELECT version FROM alkstore.version"
@@ -94,7 +84,7 @@ class _SqliteViews(Views):
 
     def __init__(self, path: str) -> None:
         self.connection = _connect_sqlite(path)
-        self.connection.create_function("error_group", 1, _error_group, deterministic=True)
+        self.connection.create_function("error_group", 1, error_group, deterministic=True)
 
     def rows(self, sql: str, values: Sequence[Any]) -> Iterator[tuple[Any, ...]]:
         sql = sql.replace("alkstore.", "alkstore_").replace("%s", "?")
@@ -134,9 +124,7 @@ class _PostgresViews(Views):
     from_unix_sql = "to_timestamp(%s)"
     find_function = "strpos"
     first_line_sql = "split_part({0}, chr(10), 1)"
-    error_group_sql = f"""regexp_replace(
-        left({first_line_sql.format("last_error")}, {_ERROR_GROUP_CHARS}),
-        '{VARIABLE_ERROR_PARTS}', '...', 'g')"""
+    error_group_sql = postgres_error_group("last_error")
     payload_sql = "payload::text"
     _in_snapshot = False
 

@@ -41,10 +41,6 @@ _TEXT_COLUMNS = ("payload", "retry_error", "last_error")
 # than a table shows.
 PREVIEW_CHARS = 1000
 
-# Matches the parts of an error that differ between jobs with the same cause: times of day and IDs.
-# An ID contains a digit and has at least four characters, so an HTTP status is not matched.
-VARIABLE_ERROR_PARTS = "[0-9]+(:[0-9]+)+|(?=[a-fA-F-]*[0-9])[0-9a-fA-F-]{4,}"
-
 # The largest bigint, used as a LIMIT or an upper bound that excludes nothing.
 _MAX_BIGINT = 2**63 - 1
 _IN_RANGE = "job_id > %s AND job_id <= %s"
