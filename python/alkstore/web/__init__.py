@@ -8,6 +8,7 @@ It uses only the public views and SQL calls.
     cached_views  the cache between the pages and the database
     activity      the last hour's throughput and run times
     rendering     the Jinja environment for templates/
+    redirects     relative redirects, which keep a reverse proxy's prefix
     security      CSRF protection, response headers and the login link
     server        the standalone server of `alkstore web`
 """

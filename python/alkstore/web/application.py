@@ -19,6 +19,7 @@ from ..target import Target, display_name, is_postgres
 from .actions import ACTIONS, perform_action
 from .cached_views import CachedViews
 from .pages import MAX_JOBS, PAGES, Page
+from .redirects import RelativeRedirectMiddleware
 from .rendering import create_renderer, page_url
 from .security import SecurityMiddleware
 
@@ -87,5 +88,5 @@ def app(
             ),
         ],
         exception_handlers=dict.fromkeys(handled_errors, error_page),
-        middleware=[Middleware(SecurityMiddleware)],
+        middleware=[Middleware(SecurityMiddleware), Middleware(RelativeRedirectMiddleware)],
     )

@@ -92,7 +92,7 @@ def test_django(sqlite_path: Path) -> None:
             "200 text/html; charset=utf-8 None",
             "200 text/css; charset=utf-8 None",
             "404 text/html; charset=utf-8 None",
-            "307 text/html; charset=utf-8 http://testserver/jobs/dead",
+            "307 text/html; charset=utf-8 ../dead",
             "403 text/plain; charset=utf-8 None",
             "303 text/html; charset=utf-8 queue?queue=q&did=pause&took=1",
         ]
