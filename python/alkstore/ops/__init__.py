@@ -4,7 +4,8 @@ connections  opening an existing installation, and each engine's implementation 
 views        read-only queries on the public views
 dead_scan    scanning dead jobs in short statements
 error_groups the text by which similar errors are grouped
-bulk         batched revive, discard, sweep, trim and firing of schedules
+bulk         batched sweep, trim and firing of schedules
+bulk_jobs    batched revive, discard and cancel of the jobs that match a filter
 id_spool     a list of job IDs that spills to disk
 metrics      Prometheus metrics
 cache        sharing a query's result between concurrent requests

@@ -6,19 +6,21 @@ from collections.abc import Iterable, Iterator
 
 from ..calls import batches
 from ..calls.arguments import queue_argument
+from ..outbox import Outbox
+from ..queue import Queue
 from ..store import Store
 from .views import Views
 
 
 def revive_or_discard(store: Store, call: str, queue: str, job_ids: Iterable[int]) -> Iterator[int]:
     """Revive or discard dead jobs. Yields how many jobs of each batch were still dead."""
-    _check_name(store, queue)
+    queue_or_outbox(store, queue)
     return batches.for_each_job(store._calls, store._engine.execute, call, queue, job_ids)
 
 
 def sweep(store: Store, queue: str) -> Iterator[tuple[int, int]]:
     """Sweep a queue. Yields how many jobs each batch expired and pruned."""
-    _check_name(store, queue)
+    queue_or_outbox(store, queue)
     return batches.sweep(store._calls, store._engine.execute, queue)
 
 
@@ -49,7 +51,7 @@ def fire_schedules(store: Store, views: Views) -> Iterator[int]:
     return (jobs for jobs, _ in batches.in_batches(store._calls, batch, lambda result: result[1]))
 
 
-def _check_name(store: Store, queue: str) -> None:
-    """Raise InvalidName if the binding would reject the name of this queue or outbox."""
+def queue_or_outbox(store: Store, queue: str) -> Queue | Outbox:
+    """Return the queue or outbox that is stored under this name. Raises InvalidName."""
     [(kind, name)] = queue_argument(queue).items()
-    getattr(store, kind)(name)
+    return store.outbox(name) if kind == "outbox" else store.queue(name)

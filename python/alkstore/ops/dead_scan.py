@@ -54,6 +54,11 @@ def retrying(query: Query) -> Query:
     return retried
 
 
+def is_router(query: Query, connection: object) -> bool:
+    """Return whether the database is a router, whose views read all shards for every statement."""
+    return not isinstance(connection, sqlite3.Connection) and [*query(_IS_ROUTER, ())] == [(True,)]
+
+
 def id_ranges(query: Query, *, is_postgres: bool) -> Iterator[tuple[int, int]]:
     """Yield ascending ranges `after < job_id <= last` that each contain one batch of dead jobs."""
     # A router's views fetch all rows of all shards for every statement, so it gets a single range.

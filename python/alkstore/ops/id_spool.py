@@ -1,10 +1,11 @@
-"""A list of job IDs that can be longer than memory allows."""
+"""Lists of job IDs that can be longer than memory allows."""
 
 from __future__ import annotations
 
+import sqlite3
 from array import array
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from itertools import islice
 from tempfile import SpooledTemporaryFile
 from typing import IO
@@ -42,3 +43,12 @@ def id_spool() -> Iterator[IdSpool]:
     """Create an empty spool, which moves to a temporary file when it exceeds 1 MiB."""
     with SpooledTemporaryFile(_IN_MEMORY) as file:
         yield IdSpool(file)
+
+
+def sorted_ids(job_ids: Iterable[int], *, descending: bool) -> Iterator[int]:
+    """Yield each ID once. They are sorted in a temporary database on disk."""
+    with closing(sqlite3.connect("")) as scratch:
+        scratch.execute("CREATE TABLE job (id INTEGER PRIMARY KEY)")
+        scratch.executemany("INSERT OR IGNORE INTO job VALUES (?)", zip(job_ids))
+        rows = scratch.execute(f"SELECT id FROM job ORDER BY id {'DESC' if descending else 'ASC'}")
+        yield from (job_id for (job_id,) in rows)

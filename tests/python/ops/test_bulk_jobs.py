@@ -1,0 +1,145 @@
+"""A bulk action affects only the jobs that were confirmed and that still match."""
+
+import re
+
+import pytest
+
+import alkstore
+from alkstore.ops import bulk_jobs
+from alkstore.ops.bulk_jobs import apply, apply_to, preview
+from alkstore.ops.connections import connect_views
+from alkstore.ops.job_filter import JobFilter
+from tests.python.helpers.batches import (
+    bury,
+    dead_ids,
+    raise_after,
+    record_results,
+    set_batch_size,
+)
+
+sqlite_only = pytest.mark.parametrize("engine", ["sqlite"])
+
+
+@pytest.fixture
+def views(target, store, monkeypatch):
+    set_batch_size(monkeypatch, 3)
+    with connect_views(target, "alkstore") as views:
+        yield views
+
+
+def confirm(store, views, action, **criteria):
+    """Return the count of a preview, and the batches that apply it when they are iterated."""
+    filter = JobFilter(**criteria)
+    shown = preview(views, action, filter, time_limit_s=60)
+    assert shown.is_complete
+    assert re.fullmatch(r"[\w-]+", shown.bound)
+    return shown.count, apply(store, views, action, filter, shown.bound)
+
+
+def conditions(views):
+    return dict(views.rows("SELECT job_id, condition FROM alkstore.jobs", ()))
+
+
+def test_actions_span_queues_and_outboxes_and_count_only_their_jobs(store, views):
+    dead = bury(store.queue("a"), 2) + bury(store.queue("b"), 2)
+    store.queue("a").enqueue_batch(range(3))
+    store.outbox("mail").enqueue(1)
+    assert confirm(store, views, "cancel", condition="dead")[0] == 0
+    assert confirm(store, views, "discard", condition="ready")[0] == 0
+    count, batches = confirm(store, views, "cancel")
+    assert (count, list(batches)) == (4, [3, 1])
+    count, batches = confirm(store, views, "revive")
+    assert (count, list(batches)) == (4, [3, 1])
+    assert conditions(views) == dict.fromkeys(dead, "ready")
+
+
+def test_jobs_that_die_after_the_preview_are_kept(store, views, clock):
+    queue = store.queue("q")
+    early = queue.enqueue(1)  # a low ID that dies in the second of the preview
+    held = queue.claim_one("w")
+    again, *_ = bury(queue, 4)
+    count, batches = confirm(store, views, "discard", queue="q")
+    held.fail("boom")
+    later = bury(queue, 1)
+    clock.advance(2)
+    queue.revive([again])
+    queue.claim_one("w").fail("boom")
+    assert (count, sum(batches), dead_ids(queue)) == (4, 3, [early, again, *later])
+
+
+def test_cancel_skips_jobs_that_started_or_stopped_matching(store, views, clock):
+    queue = store.queue("q")
+    running, *_ = queue.enqueue_batch(range(4))
+    delayed = queue.enqueue(1, delay_s=5)
+    count, batches = confirm(store, views, "cancel", condition="ready")
+    queue.claim_one("w")
+    clock.advance(6)
+    new = queue.enqueue(1)
+    assert (count, sum(batches)) == (4, 3)
+    assert conditions(views) == {running: "processing", delayed: "ready", new: "ready"}
+
+
+def test_cancel_skips_a_job_whose_error_has_changed(store, views):
+    queue = store.queue("q")
+    changed, _ = queue.enqueue_batch(range(2))
+    first, second = queue.claim_batch("w", 2)
+    first.retry(error="100% full", delay_s=0)
+    second.retry(error="100% full", delay_s=60)
+    count, batches = confirm(store, views, "cancel", error="100%")
+    queue.claim_one("w").retry(error="timeout", delay_s=60)
+    assert (count, sum(batches), [*conditions(views)]) == (2, 1, [changed])
+
+
+@pytest.mark.parametrize("engine", ["postgres"])
+def test_a_job_claimed_between_the_check_and_the_cancel_keeps_running(store, views, monkeypatch):
+    queue, claimed = store.queue("q"), []
+    queue.enqueue_batch(range(3))
+    _, batches = confirm(store, views, "cancel", condition="ready")
+    record_results(
+        monkeypatch, "for_each_job", lambda done: done or claimed.append(queue.claim_one("w"))
+    )
+    assert sum(batches) == 2
+    assert claimed[0].ack()
+
+
+def test_selected_jobs_to_which_the_action_does_not_apply_are_skipped(store, views):
+    [dead] = bury(store.queue("q"), 1)
+    live, message = store.queue("q").enqueue(1), store.outbox("mail").enqueue(1)
+    jobs = [("q", dead), ("q", live), ("q", live), ("other", live)]
+    assert sum(apply_to(store, "cancel", [*jobs, ("__alkstore_outbox_mail", message)])) == 2
+    assert conditions(views) == {dead: "dead"}
+    assert sum(apply_to(store, "discard", jobs)) == 1
+
+
+def test_batches_before_an_error_are_committed_and_counted(store, views, monkeypatch):
+    job_ids = bury(store.queue("q"), 7)
+    _, batches = confirm(store, views, "discard")
+    record_results(monkeypatch, "for_each_job", raise_after(1, alkstore.Unavailable("gone")))
+    assert next(batches) == 3
+    with pytest.raises(alkstore.Unavailable):
+        next(batches)
+    assert dead_ids(store.queue("q")) == job_ids[3:]
+
+
+@sqlite_only
+@pytest.mark.parametrize(("most", "time_limit_s"), [(4, None), (100, 1e-9)])
+def test_an_incomplete_preview_covers_what_it_counted(
+    store, views, monkeypatch, most, time_limit_s
+):
+    monkeypatch.setattr(bulk_jobs, "_PREVIEW_JOBS", most)
+    bury(store.queue("q"), 9)
+    shown = preview(views, "discard", JobFilter(), time_limit_s=time_limit_s)
+    assert not shown.is_complete
+    assert sum(apply(store, views, "discard", JobFilter(), shown.bound)) == shown.count
+    assert len(dead_ids(store.queue("q"))) == 9 - shown.count > 0
+
+
+@sqlite_only
+def test_a_damaged_bound_or_an_unknown_action_is_refused(store, views):
+    bury(store.queue("q"), 2)
+    bound = preview(views, "discard", JobFilter(), time_limit_s=None).bound
+    for damaged in ("", "x", "é", bound[:-3], bulk_jobs._encode(1, [2**63])):
+        with pytest.raises(alkstore.InvalidOption, match="start the action again"):
+            apply(store, views, "discard", JobFilter(), damaged)
+    with pytest.raises(alkstore.InvalidOption, match="not 'ack'"):
+        apply_to(store, "ack", [("q", 1)])
