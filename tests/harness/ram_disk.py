@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import multiprocessing.util
 import os
 import tempfile
 from collections.abc import Iterator
@@ -30,6 +31,8 @@ def temporary_files_in_ram() -> Iterator[None]:
     if "TMPDIR" in os.environ or not _is_usable():
         yield
         return
+    # multiprocessing deletes its directory at exit, and prints an error if it is already gone.
+    multiprocessing.util.get_temp_dir()
     # The prefix is short, because the path of a Unix socket is limited to about 100 bytes.
     with tempfile.TemporaryDirectory(prefix="ak", dir=RAM_DISK, ignore_cleanup_errors=True) as path:
         os.chmod(path, 0o755)  # the PostgreSQL server may run as another user
