@@ -1,32 +1,56 @@
-"""URL patterns that serve the dashboard to staff users. Add them with `include()`."""
+"""URL patterns that serve the dashboard to staff users with permission. Use `include()`."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import cache
 from io import BytesIO
 from typing import Any
 
 from a2wsgi import ASGIMiddleware
+from django.conf import settings
 from django.contrib.admin.views.decorators import staff_member_required
-from django.http import HttpRequest, HttpResponse
+from django.core.exceptions import ImproperlyConfigured
+from django.db import transaction
+from django.http import HttpRequest, HttpResponse, HttpResponseForbidden
 from django.urls import re_path
+from django.utils.encoding import iri_to_uri
 from django.views.decorators.csrf import csrf_exempt
 
 from ..web import app
 from .database import target
 
+_VIEW, _CHANGE = "alkstore.view_dashboard", "alkstore.change_dashboard"
+
 
 # Created on first use, after the server has forked, because the middleware starts a thread.
 @cache
-def _dashboard() -> Any:
-    asgi_app: Any = app(target(), write=True)  # Any, because a2wsgi defines its own ASGI types
+def _dashboard(write: bool) -> Any:
+    asgi_app: Any = app(target(), write=write)  # Any, because a2wsgi defines its own ASGI types
     return ASGIMiddleware(asgi_app)
 
 
+def _non_atomic(view: Callable[..., HttpResponse]) -> Callable[..., HttpResponse]:
+    """Exempt a view from ATOMIC_REQUESTS on every database.
+
+    The dashboard has its own connections. On SQLite, they would wait for the request's write lock.
+    """
+    for alias in settings.DATABASES:
+        view = transaction.non_atomic_requests(using=alias)(view)
+    return view
+
+
+@_non_atomic
 @csrf_exempt  # the dashboard has its own CSRF protection
 @staff_member_required
 def page(request: HttpRequest, path: str) -> HttpResponse:
-    """Serve a request by calling the dashboard as a WSGI application."""
+    """Check the user's permissions, and call the dashboard as a WSGI application."""
+    may_change = _allows_all_staff() or request.user.has_perm(_CHANGE)
+    if not may_change:
+        if request.method not in ("GET", "HEAD"):
+            return _forbidden(_CHANGE)
+        if not request.user.has_perm(_VIEW):
+            return _forbidden(_VIEW)
     response = HttpResponse()
 
     def start_response(status: str, headers: list[tuple[str, str]], error: object = None) -> None:
@@ -34,17 +58,51 @@ def page(request: HttpRequest, path: str) -> HttpResponse:
         for name, value in headers:
             response[name] = value
 
+    response.content = b"".join(_dashboard(may_change)(_environ(request, path), start_response))
+    return response
+
+
+def _allows_all_staff() -> bool:
+    value = getattr(settings, "ALKSTORE_DASHBOARD_ALL_STAFF", False)
+    # The string "False", as read from an environment variable, must not grant access.
+    if not isinstance(value, bool):
+        raise ImproperlyConfigured(
+            f"ALKSTORE_DASHBOARD_ALL_STAFF is {value!r}, which is not a boolean: use True or False"
+        )
+    return value
+
+
+def _forbidden(permission: str) -> HttpResponse:
+    # Django's default page for PermissionDenied does not show the message.
+    return HttpResponseForbidden(
+        f"You need the permission {permission}. An administrator can grant it to you or to one of "
+        "your groups in the Django admin, after running `manage.py migrate`.\n\n"
+        "To give all staff users full access to the dashboard instead, set "
+        "ALKSTORE_DASHBOARD_ALL_STAFF = True in the Django settings.\n",
+        content_type="text/plain; charset=utf-8",
+    )
+
+
+def _environ(request: HttpRequest, path: str) -> dict[str, Any]:
+    """Build a WSGI environment from a request that Django received through WSGI or ASGI."""
+    if request.content_type == "multipart/form-data":
+        # Django does not keep a multipart body once a middleware has read request.POST.
+        content_type, body = "application/x-www-form-urlencoded", request.POST.urlencode().encode()
+    else:
+        content_type, body = request.META.get("CONTENT_TYPE", ""), request.body
     paths = {"SCRIPT_NAME": request.path.removesuffix(f"/{path}"), "PATH_INFO": f"/{path}"}
-    # WSGI represents paths as UTF-8 bytes decoded as Latin-1.
-    wsgi_paths = {key: text.encode().decode("latin-1") for key, text in paths.items()}
-    environ = {
+    return {
         **request.META,
-        **wsgi_paths,
-        "wsgi.input": BytesIO(),
+        # WSGI represents paths as UTF-8 bytes decoded as Latin-1.
+        **{key: text.encode().decode("latin-1") for key, text in paths.items()},
+        "QUERY_STRING": iri_to_uri(request.META.get("QUERY_STRING", "")),
+        "HTTP_HOST": request.get_host(),  # for the CSRF check; follows USE_X_FORWARDED_HOST
+        "SERVER_PORT": "0",  # unused, but a2wsgi needs a number, which a Unix socket does not have
+        "CONTENT_TYPE": content_type,
+        "CONTENT_LENGTH": str(len(body)),
+        "wsgi.input": BytesIO(body),
         "wsgi.url_scheme": request.scheme,
     }
-    response.content = b"".join(_dashboard()(environ, start_response))
-    return response
 
 
 urlpatterns = [re_path("^(.*)$", page)]

@@ -49,7 +49,7 @@ urlpatterns.append(path("admin/", admin.site.urls))
 call_command("migrate", verbosity=0)
 browser = Client(enforce_csrf_checks=True)
 print(browser.get("/jobs/").headers["location"])
-browser.force_login(User.objects.create_user("ada", is_staff=True))
+browser.force_login(User.objects.create_superuser("ada"))
 for answer in (
     browser.get("/jobs/queue?queue=q"),
     browser.get("/jobs/static/style.css"),

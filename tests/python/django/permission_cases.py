@@ -1,0 +1,185 @@
+"""A Django project that serves the dashboard. test_permissions.py runs it as a script."""
+
+import json
+import sys
+from io import StringIO
+from unittest.mock import patch
+
+import django
+from asgiref.sync import async_to_sync
+from django.conf import settings
+from django.core.exceptions import ImproperlyConfigured
+from django.core.management import call_command
+from django.test import AsyncClient, Client, override_settings
+from django.urls import include, path
+
+DATABASE, PACKAGES, ALIAS, AUTH = sys.argv[1:]
+sys.path.append(PACKAGES)  # the Django 6 environment lacks the dashboard's dependencies
+SAME_ORIGIN = {"sec-fetch-site": "same-origin"}
+urlpatterns = []
+
+
+def configure():
+    database = json.loads(DATABASE) | {"ATOMIC_REQUESTS": True}
+    contrib = ("admin", "auth", "contenttypes", "sessions") if AUTH == "with auth" else ()
+    settings.configure(
+        SECRET_KEY="secret",
+        ROOT_URLCONF=__name__,
+        ALLOWED_HOSTS=["testserver", "public.example"],
+        STATIC_URL="static/",
+        DATABASES={"default": database | {"NAME": database["NAME"] + "-default"}, ALIAS: database},
+        ALKSTORE_DATABASE=ALIAS,
+        INSTALLED_APPS=["alkstore.django", *(f"django.contrib.{name}" for name in contrib)],
+        TEMPLATES=[
+            {"BACKEND": "django.template.backends.django.DjangoTemplates", "APP_DIRS": True}
+        ],
+        MIDDLEWARE=[
+            "django.contrib.sessions.middleware.SessionMiddleware",
+            "django.middleware.csrf.CsrfViewMiddleware",
+            "django.contrib.auth.middleware.AuthenticationMiddleware",
+        ],
+    )
+    django.setup()
+
+
+def manage(*arguments):
+    output = StringIO()
+    call_command(*arguments, stdout=output)
+    return output.getvalue()
+
+
+def queue():
+    from alkstore.django import store
+
+    return store.queue("q")
+
+
+def login(name, *codenames, client=Client, **flags):
+    from django.contrib.auth.models import Permission, User
+
+    user = User.objects.create(username=name, **{"is_staff": True} | flags)
+    user.user_permissions.set(Permission.objects.get(codename=code) for code in codenames)
+    browser = client(enforce_csrf_checks=True)
+    browser.force_login(user)
+    return browser
+
+
+def access(browser):
+    """Return the status of a job's page, what it shows, and the status of a cancellation."""
+    job_id = queue().enqueue("private")
+    page = browser.get(f"/jobs/job?queue=q&id={job_id}")
+    cancel = browser.post(f"/jobs/cancel?queue=q&id={job_id}", headers=SAME_ORIGIN)
+    assert (queue().get_job(job_id) is None) == (cancel.status_code == 303)
+    shown = [text for text in ("private", "cancel?") if text in page.text]
+    return page.status_code, shown, cancel.status_code
+
+
+FULL_ACCESS = (200, ["private", "cancel?"], 303)
+
+
+def management_commands_work():
+    assert manage("makemigrations", "--check", "--dry-run") == "No changes detected\n"
+    assert json.loads(manage("dumpdata", "alkstore")) == []
+    assert json.loads(manage("dumpdata", "alkstore", "--all")) == []
+    assert '"alkstore.dashboard"' not in manage("dumpdata", "--natural-foreign")
+    manage("flush", "--no-input")
+
+
+def permissions_outlast_cleanups_and_appear_in_the_admin():
+    manage("remove_stale_contenttypes", "--no-input", "--include-stale-apps")
+    form = login("admin", is_superuser=True).get("/admin/auth/group/add/").text
+    assert form.count("Alkstore | dashboard | ") == 2
+    assert "Can view queues, jobs and payloads" in form
+
+
+def each_user_has_the_access_that_was_granted():
+    assert access(login("root", is_superuser=True)) == FULL_ACCESS
+    assert access(login("operator", "change_dashboard")) == FULL_ACCESS
+    assert access(login("viewer", "view_dashboard")) == (200, ["private"], 403)
+    assert access(login("editor")) == (403, [], 403)
+    assert access(login("customer", "change_dashboard", is_staff=False)) == (302, [], 302)
+    assert access(Client()) == (302, [], 302)
+
+
+def the_403_page_names_the_permission_and_the_setting():
+    browser = login("newcomer")
+    for response, name in ((browser.get("/jobs/"), "view"), (browser.post("/jobs/x"), "change")):
+        assert f"alkstore.{name}_dashboard" in response.text
+        assert "ALKSTORE_DASHBOARD_ALL_STAFF = True" in response.text
+
+
+def the_setting_admits_all_staff():
+    browser = login("colleague")
+    with override_settings(ALKSTORE_DASHBOARD_ALL_STAFF=True):
+        assert access(browser) == FULL_ACCESS
+        assert access(login("visitor", is_staff=False)) == (302, [], 302)
+    with override_settings(ALKSTORE_DASHBOARD_ALL_STAFF="False"):
+        try:
+            browser.get("/jobs/")
+        except ImproperlyConfigured as error:
+            message = str(error)
+    assert message.startswith("ALKSTORE_DASHBOARD_ALL_STAFF is 'False'")
+
+
+def proxy_settings_apply():
+    browser = login("remote", "change_dashboard")
+    headers = {"x-forwarded-host": "public.example", "origin": "http://public.example"}
+    assert browser.post("/jobs/resume?queue=q", headers=headers).status_code == 403
+    with override_settings(USE_X_FORWARDED_HOST=True, FORCE_SCRIPT_NAME="/shop"):
+        assert browser.post("/jobs/resume?queue=q", headers=headers).status_code == 303
+        assert browser.get("/jobs/workers/").headers["location"] == "../workers"
+
+
+def read_post(get_response):
+    def middleware(request):
+        assert request.POST["note"] == "é &"
+        return get_response(request)
+
+    return middleware
+
+
+def request_bodies_reach_the_dashboard():
+    from a2wsgi import ASGIMiddleware
+    from starlette.requests import Request
+    from starlette.responses import Response
+
+    async def echo(scope, receive, send):
+        request = Request(scope, receive)
+        response = Response(await request.body(), media_type=request.headers["content-type"])
+        await response(scope, receive, send)
+
+    form_type = "application/x-www-form-urlencoded"
+    fields, encoded = {"job": [1, 2], "note": "é &"}, "job=1&job=2&note=%C3%A9+%26"
+    bridge = patch("alkstore.django.urls._dashboard", return_value=ASGIMiddleware(echo))
+    for extra in ([], [f"{__name__}.read_post"]):
+        with bridge, override_settings(MIDDLEWARE=[*settings.MIDDLEWARE, *extra]):
+            wsgi = login(f"wsgi{len(extra)}", "change_dashboard")
+            asgi = login(f"asgi{len(extra)}", "change_dashboard", client=AsyncClient)
+            for post in (wsgi.post, async_to_sync(asgi.post)):
+                for response in (post("/jobs/x", encoded, form_type), post("/jobs/x", fields)):
+                    assert (response["content-type"], response.text) == (form_type, encoded)
+
+
+def actions_work_under_asgi():
+    browser = login("async", "change_dashboard", client=AsyncClient)
+    response = async_to_sync(browser.post)("/jobs/pause?queue=q", headers=SAME_ORIGIN)
+    assert response.status_code == 303
+    assert queue().resume()
+
+
+configure()
+for alias in settings.DATABASES:
+    manage("migrate", "--database", alias)
+management_commands_work()
+if AUTH == "with auth":
+    from django.contrib import admin
+
+    urlpatterns += [path("admin/", admin.site.urls), path("jobs/", include("alkstore.django.urls"))]
+    permissions_outlast_cleanups_and_appear_in_the_admin()
+    each_user_has_the_access_that_was_granted()
+    the_403_page_names_the_permission_and_the_setting()
+    the_setting_admits_all_staff()
+    proxy_settings_apply()
+    request_bodies_reach_the_dashboard()
+    actions_work_under_asgi()
+print("all cases passed")

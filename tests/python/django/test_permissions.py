@@ -1,0 +1,50 @@
+"""The dashboard's permissions and request bridge; the cases are in permission_cases.py."""
+
+import json
+import os
+import subprocess
+import sys
+import sysconfig
+from pathlib import Path
+
+import pytest
+from psycopg.conninfo import conninfo_to_dict
+
+from tests.harness.pythons import ROOT
+from tests.python.django.test_django import database, python
+
+__all__ = ["database", "python"]  # fixtures
+
+
+def run_cases(python, database, *arguments):
+    if "://" in database:
+        options = conninfo_to_dict(database)
+        settings = {"ENGINE": "postgresql", "NAME": options.pop("dbname"), "OPTIONS": options}
+    else:
+        options = {"transaction_mode": "IMMEDIATE"}
+        settings = {"ENGINE": "sqlite3", "NAME": database, "OPTIONS": options}
+    settings["ENGINE"] = f"django.db.backends.{settings['ENGINE']}"
+    script = Path(__file__).with_name("permission_cases.py")
+    done = subprocess.run(
+        [python, script, json.dumps(settings), sysconfig.get_path("purelib"), *arguments],
+        env=os.environ | {"PYTHONPATH": str(ROOT / "python")},
+        capture_output=True,
+        text=True,
+        timeout=240,
+    )
+    assert (done.returncode, done.stdout) == (0, "all cases passed\n"), done.stderr
+
+
+@pytest.mark.parametrize(
+    ("python", "engine"),
+    [("here", "sqlite"), ("here", "postgres"), ("3.12", "sqlite")],
+    indirect=True,
+)
+def test_permissions(python, database, engine):
+    # On SQLite, alkstore is in a second database, whose write lock ATOMIC_REQUESTS would hold.
+    run_cases(python, database, "jobs" if engine == "sqlite" else "default", "with auth")
+
+
+@pytest.mark.parametrize("engine", ["sqlite"])
+def test_a_project_without_auth(database):
+    run_cases(sys.executable, database, "default", "without auth")
