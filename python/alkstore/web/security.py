@@ -21,7 +21,8 @@ _HEADERS = {
 
 _CROSS_SITE = (
     "CSRF check failed: the request did not come from a dashboard page. "
-    "If the dashboard is behind a proxy, make the proxy forward the Host header."
+    "If the dashboard is behind a proxy, make the proxy forward the Host header with its port. "
+    "In nginx, use: proxy_set_header Host $http_host;"
 )
 _NOT_LOGGED_IN = (
     "Open the login link that `alkstore web` printed in the terminal. "
@@ -97,8 +98,15 @@ class LoginLinkMiddleware:
             # from a chat or an email, and the browser would withhold the SameSite=Strict cookie. A
             # refresh does not.
             response = HTMLResponse(_LOGGED_IN_PAGE, headers={"refresh": "0; url=./"})
+            # Without a path, the browser limits the cookie to the link's directory. Other
+            # applications behind the same proxy then do not receive it.
             response.set_cookie(
-                self._cookie_name, self._session_key, httponly=True, samesite="strict"
+                self._cookie_name,
+                self._session_key,
+                path=None,
+                secure=self._root.startswith("https:"),
+                httponly=True,
+                samesite="strict",
             )
             return response
         if not self._token:

@@ -5,10 +5,12 @@ from __future__ import annotations
 import socket
 from collections.abc import Callable
 from contextlib import suppress
+from urllib.parse import unquote, urlsplit
 
 import uvicorn
+from starlette.datastructures import MutableHeaders
 from starlette.middleware.trustedhost import TrustedHostMiddleware
-from starlette.types import ASGIApp
+from starlette.types import ASGIApp, Receive, Scope, Send
 
 from ..errors import Unavailable
 from ..target import Target
@@ -25,8 +27,12 @@ def serve(
     host: str,
     port: int,
     behind_login: bool,
+    public_url: str | None,
 ) -> None:
-    """Serve until Ctrl-C. Visitors need the printed login link, unless `behind_login` is set."""
+    """Serve until Ctrl-C. Visitors need the printed login link, unless `behind_login` is set.
+
+    `public_url` is the dashboard's address on a reverse proxy, without a trailing slash.
+    """
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     try:
         listener = socket.create_server((host, port), family=family)
@@ -36,21 +42,40 @@ def serve(
         ) from error
     with suppress(KeyboardInterrupt), listener:
         name = f"[{host}]" if ":" in host else host
-        root = f"http://{name}:{listener.getsockname()[1]}"
+        root = public_url or f"http://{name}:{listener.getsockname()[1]}"
         dashboard: ASGIApp = app(target, write=write, payloads=payloads, schema=schema)
         if behind_login:
             _print_link(f"{root}/")
         else:
             dashboard = require_login_link(dashboard, root, _print_link)
+        if public_url:
+            dashboard = _behind_proxy(dashboard, public_url)
         config = uvicorn.Config(dashboard, log_level="warning", access_log=False, lifespan="off")
         uvicorn.Server(config).run([listener])
 
 
 def require_login_link(dashboard: ASGIApp, root: str, announce: Callable[[str], None]) -> ASGIApp:
-    """Require the login link, and accept only loopback host names to prevent DNS rebinding."""
-    return TrustedHostMiddleware(
-        LoginLinkMiddleware(dashboard, root, announce), ["127.0.0.1", "localhost"]
-    )
+    """Require the login link, and accept only known host names to prevent DNS rebinding."""
+    hosts = ["127.0.0.1", "localhost", urlsplit(root).hostname or "localhost"]
+    return TrustedHostMiddleware(LoginLinkMiddleware(dashboard, root, announce), hosts)
+
+
+def _behind_proxy(dashboard: ASGIApp, public_url: str) -> ASGIApp:
+    """Accept requests for `public_url`, whether or not the proxy keeps its path and host."""
+    url = urlsplit(public_url)
+    prefix = unquote(url.path)
+    # Browsers send the origin in lowercase and without the default port.
+    host = url.netloc.lower().removesuffix(":443" if url.scheme == "https" else ":80")
+
+    async def proxied(scope: Scope, receive: Receive, send: Send) -> None:
+        if scope["path"].startswith(f"{prefix}/"):
+            scope["root_path"] = prefix
+        headers = MutableHeaders(scope=scope)
+        if headers.get("origin") == f"{url.scheme}://{host}":
+            headers["host"] = host  # the CSRF check compares the two
+        await dashboard(scope, receive, send)
+
+    return proxied
 
 
 def _print_link(link: str) -> None:

@@ -83,7 +83,7 @@ def test_the_link_is_good_for_one_browser(door: ASGIApp, links: list[str]) -> No
     opened = browser.get(link)
     assert (opened.status_code, opened.headers["refresh"]) == (200, "0; url=./")
     cookie = opened.headers["set-cookie"]
-    assert re.fullmatch(r"alkstore-\w+=[\w-]{43}; HttpOnly; Path=/; SameSite=strict", cookie)
+    assert re.fullmatch(r"alkstore-\w+=[\w-]{43}; HttpOnly; SameSite=strict", cookie)
     assert browser.get("/").text == "inside"
     assert browser.get(link).headers["location"] == "./"  # and the token is gone from the address
 
@@ -94,6 +94,11 @@ def test_the_link_is_good_for_one_browser(door: ASGIApp, links: list[str]) -> No
     assert len(links) == 2
     assert another.get(links[1]).status_code == 200
     assert another.get("/").text == browser.get("/").text == "inside"
+
+
+def test_the_cookie_is_secure_for_an_https_link(page: ASGIApp, links: list[str]) -> None:
+    browser = client(require_login_link(page, "https://dashboard.example", links.append))
+    assert browser.get(links[0]).headers["set-cookie"].endswith("; Secure")
 
 
 @pytest.mark.parametrize("given", ["", "x", "ä", "%00"])

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import re
 from collections.abc import Iterable
 
 from ...errors import Unavailable
@@ -11,6 +12,7 @@ from ..errors import UsageError
 from ..shared_arguments import Subparsers, add_command, add_url
 
 _LOOPBACK = ("127.0.0.1", "localhost")
+_PUBLIC_URL = re.compile(r"https?://([\w.-]+|\[[0-9a-f:]+\])(:\d{1,5})?(/[^\s?#]*)?", re.ASCII)
 
 
 def register(commands: Subparsers) -> None:
@@ -49,6 +51,12 @@ def register(commands: Subparsers) -> None:
         action="store_true",
         help="disable the login link; use only behind a reverse proxy that authenticates users",
     )
+    command.add_argument(
+        "--public-url",
+        type=_parse_public_url,
+        metavar="URL",
+        help="the dashboard's address on a reverse proxy, such as https://example.org/jobs/",
+    )
     add_url(command)
 
 
@@ -58,6 +66,14 @@ def _parse_port(text: str) -> int:
             f"invalid port {text!r}: expected a number from 0 to 65535"
         )
     return int(text)
+
+
+def _parse_public_url(text: str) -> str:
+    if not _PUBLIC_URL.fullmatch(text):
+        raise argparse.ArgumentTypeError(
+            f"expected an HTTP or HTTPS URL with only a host, port and path, but got {text!r}"
+        )
+    return text.rstrip("/")
 
 
 def _web(options: argparse.Namespace) -> Iterable[str]:
@@ -82,5 +98,6 @@ def _web(options: argparse.Namespace) -> Iterable[str]:
         host=options.host,
         port=options.port,
         behind_login=options.behind_login,
+        public_url=options.public_url,
     )
     return []
