@@ -86,6 +86,12 @@ def _queue_gauges(now: int, stats: dict[str, Row], workers: Sequence[Row]) -> It
         ((queue, now - (row["oldest_ready_at"] or now)) for queue, row in stats.items()),
     )
     yield _gauge(
+        "alkstore_queue_paused",
+        "1 if the queue is paused, otherwise 0.",
+        ("queue",),
+        ((queue, int(row["paused"])) for queue, row in stats.items()),
+    )
+    yield _gauge(
         "alkstore_workers",
         "Number of workers that checked in recently.",
         ("queue",),
