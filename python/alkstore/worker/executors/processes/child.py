@@ -27,7 +27,17 @@ from ...outcomes import Fail, Retry, outcome_of
 from ...routes import Routes
 from ..in_process import exit_forked_child
 from .logs import forward_logs
-from .messages import HEADER, Finished, Ready, Settling, Setup, Started, StartFailed, encode
+from .messages import (
+    ACK,
+    ENCODED_ACK,
+    HEADER,
+    Finished,
+    Ready,
+    Settling,
+    Setup,
+    StartFailed,
+    encode,
+)
 from .process import SHUTDOWN_SIGNALS
 
 if TYPE_CHECKING:
@@ -41,7 +51,6 @@ class _Channel:
 
     def __init__(self, descriptor: int) -> None:
         self._socket = socket.socket(fileno=descriptor)
-        self._socket.setblocking(True)
         self._socket.set_inheritable(False)
         self._reader = self._socket.makefile("rb")
         self._lock = threading.RLock()
@@ -53,7 +62,7 @@ class _Channel:
 
     def send(self, message: object) -> None:
         if not self.is_forked():
-            data = encode(message)
+            data = ENCODED_ACK if message is ACK else encode(message)
             with self._lock, suppress(ConnectionError):  # the watchdog deals with a dead worker
                 self._socket.sendall(data)
 
@@ -68,7 +77,8 @@ class _Channel:
         return pickle.loads(self._reader.read(size))
 
 
-def main(descriptor: int) -> None:
+def main(descriptor: int, receipts: int) -> None:
+    os.set_inheritable(receipts, False)
     channel = _Channel.current = _ChildJob.channel = _Channel(descriptor)
     with default_signals_in_children(), ExitStack() as cleanup:
         child = _Child(channel, cleanup)
@@ -82,8 +92,8 @@ def main(descriptor: int) -> None:
             return
         channel.send(Ready())
         while size := channel.next_size():
-            # Report this first, so that a payload which exhausts the memory uses up its attempts.
-            channel.send(Started())
+            # This comes first, so that a payload which exhausts the memory uses up its attempts.
+            os.write(receipts, b"\0")
             channel.send(child.run(channel.read(size)))
 
 
@@ -147,7 +157,7 @@ class _Child:
         if self._channel.is_forked():
             exit_forked_child(ClaimedJob(job, 0.0), error)
         if error is None:
-            return Finished("ack")
+            return ACK
         outcome = outcome_of(ClaimedJob(job, 0.0), error, self._tracebacks)
         interrupted = self._is_signalled and not isinstance(error, Retry | Fail)
         # The text may be of a subclass of str, which the worker should not have to import.

@@ -1,8 +1,11 @@
 """The messages between the worker and a child process. Each is a pickle, preceded by its length.
 
 The worker sends `Setup`, and the child answers with `Ready` or `StartFailed`. For each job, the
-worker then sends the fields of its handle, and the child answers with `Started` and `Finished`.
+worker then sends the fields of its handle, and the child answers with `Finished`.
 The child can send `Logged` and `Settling` at any time. It exits when the worker stops sending.
+
+Before it reads a job, the child writes a receipt of one byte to a separate socket. If the child
+dies, the job loses an attempt only if there is a receipt. Unlike a message, it wakes no thread.
 """
 
 from __future__ import annotations
@@ -40,10 +43,6 @@ class StartFailed(NamedTuple):
     reason: str
 
 
-class Started(NamedTuple):
-    """The child has begun to read a job. If it dies from now on, the job loses an attempt."""
-
-
 class Settling(NamedTuple):
     """The handler is about to settle its job or, if `call` is set, has done so with that call."""
 
@@ -73,8 +72,16 @@ def encode(message: object) -> bytes:
     return HEADER.pack(len(body)) + body
 
 
+# Most jobs end with this message, so both sides skip pickle for it.
+ACK = Finished("ack")
+ENCODED_ACK = encode(ACK)
+
+
 def take_message(buffer: bytearray) -> object | None:
     """Remove the first message from `buffer` and return it, or return None if it is incomplete."""
+    if buffer == ENCODED_ACK:
+        buffer.clear()
+        return ACK
     if len(buffer) < HEADER.size:
         return None
     end = HEADER.size + HEADER.unpack_from(buffer)[0]

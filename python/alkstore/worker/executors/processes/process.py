@@ -9,7 +9,7 @@ import socket
 import subprocess
 import sys
 import time
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from functools import partial
 from multiprocessing import spawn, util
 from typing import NamedTuple
@@ -22,7 +22,7 @@ SHUTDOWN_SIGNALS = (signal.SIGINT, signal.SIGTERM)
 _PATH_VARIABLE = "ALKSTORE_CHILD_PATH"
 _BOOTSTRAP = (
     f"import os, sys; sys.path[:] = os.environ.pop({_PATH_VARIABLE!r}).split(os.pathsep); "
-    f"from {__package__}.child import main; main(int(sys.argv[1]))"
+    f"from {__package__}.child import main; main(*map(int, sys.argv[1:]))"
 )
 _READ_BYTES = 65536
 _LONGEST_POLL_S = 3600.0  # poll() rejects very long timeouts
@@ -55,12 +55,17 @@ class ChildProcess:
         self._interrupt = interrupt
         self._incoming = bytearray()
         self._outgoing = memoryview(b"")
-        self._channel, child_end = socket.socketpair()
-        with child_end:
-            self._control, watchdog_end = socket.socketpair()
-            with watchdog_end:
-                self._watchdog = _start_watchdog(watchdog_end.fileno(), child_end.fileno())
-        self._channel.setblocking(False)
+        self._has_last_receipt = False  # what the receipts socket held when the child had ended
+        with ExitStack() as ours, ExitStack() as theirs:
+            pairs = []
+            for _ in range(3):
+                our_end, their_end = socket.socketpair()
+                our_end.setblocking(False)
+                their_end.setblocking(True)
+                pairs.append((ours.enter_context(our_end), theirs.enter_context(their_end)))
+            self._control, self._channel, self._receipts = (end for end, _ in pairs)
+            self._watchdog = _start_watchdog(*(end.fileno() for _, end in pairs))
+            self._sockets = ours.pop_all()
         self._poll = select.poll()
         for source in (self._channel, self._control, interrupt):
             self._poll.register(source, select.POLLIN)
@@ -98,6 +103,10 @@ class ChildProcess:
         unread = iter(partial(take_message, self._incoming.copy()), None)
         return any(isinstance(message, kind) for message in unread)
 
+    def take_receipt(self) -> bool:
+        """True if the child has begun to read the last job. Call this once, when that job ends."""
+        return self._read_receipt() if self.exited is None else self._has_last_receipt
+
     def request_exit(self) -> None:
         """Ask an idle child to exit normally."""
         with suppress(OSError):
@@ -134,6 +143,12 @@ class ChildProcess:
         self._incoming += data
         return bool(data)
 
+    def _read_receipt(self) -> bool:
+        try:
+            return bool(self._receipts.recv(1))
+        except OSError:
+            return False
+
     def _collect(self) -> None:
         """Wait for the watchdog's report, buffer the child's last messages, and clean up."""
         self._control.setblocking(True)
@@ -147,15 +162,15 @@ class ChildProcess:
         self.exited = Exited(int(report) if report else code)
         while self._read():
             pass
-        self._channel.close()
-        self._control.close()
+        self._has_last_receipt = self._read_receipt()
+        self._sockets.close()
 
 
-def _start_watchdog(control: int, channel: int) -> subprocess.Popen[bytes]:
+def _start_watchdog(control: int, channel: int, receipts: int) -> subprocess.Popen[bytes]:
     python = os.fsdecode(spawn.get_executable())
     options: list[str] = vars(util)["_args_from_interpreter_flags"]()  # such as -O and -W
-    child = [python, *options, "-P", "-c", _BOOTSTRAP, str(channel)]
-    arguments = [str(os.getpid()), str(control), str(channel), *child]
+    child = [python, *options, "-P", "-c", _BOOTSTRAP, str(channel), str(receipts)]
+    arguments = [str(os.getpid()), str(control), *child]
     # New processes inherit the mask, so a shutdown signal cannot kill them while they start.
     mask = signal.pthread_sigmask(signal.SIG_BLOCK, SHUTDOWN_SIGNALS)
     try:
@@ -163,7 +178,7 @@ def _start_watchdog(control: int, channel: int) -> subprocess.Popen[bytes]:
             [python, "-S", "-P", watchdog.__file__, *arguments],
             stdin=subprocess.DEVNULL,
             env=os.environ | {_PATH_VARIABLE: os.pathsep.join(map(str, sys.path))},
-            pass_fds=(control, channel),
+            pass_fds=(control, channel, receipts),
             start_new_session=True,  # Ctrl-C must not reach the programs that handlers run
         )
     finally:

@@ -9,24 +9,24 @@ import threading
 import time
 from contextlib import suppress
 from math import inf
+from typing import Any
 
 from ....errors import AlkstoreError
+from ....job import JobHandle
 from ...outcomes import Outcome, outcome_of, outcome_of_lost_claim, timeout_error
 from ...settings import Settings
 from ...shutdown import Shutdown
 from . import logs
-from .messages import Finished, Logged, Ready, Settling, Started, StartFailed, encode
+from .messages import Finished, Logged, Ready, Settling, StartFailed, encode
 from .process import ChildProcess, Exited
 from .submissions import Submission, Submissions
 
 log = logging.getLogger("alkstore")
 
 EXIT_TIMEOUT_S = 3.0  # how long an idle child may take to exit before it is killed
-_RECEIPT_TIMEOUT_S = 30.0  # an idle child that takes longer to receive a job is stuck
 _MAX_DEATHS_AT_START = 3  # the worker gives up when this many children in a row die while starting
 _RESTART_PAUSE_S = 1.0  # after a child that was ready died without having run a job
 _SIGNAL_DELAY_S = 1.0  # how much later than its children the worker may notice a signal
-_LOCAL = ("_store", "payload")  # the attributes of a job that stay in the worker
 
 
 class Slot:
@@ -127,34 +127,29 @@ class Slot:
 
     def _run(self, child: ChildProcess, submission: Submission) -> Outcome:
         """Run a job. If it has to be stopped, return only after its processes are gone."""
-        claimed, timeout_s = submission.claimed, submission.timeout_s or inf
+        claimed = submission.claimed
         if self._must_stop(submission):
             return Outcome(claimed, "release")
-        fields = {name: value for name, value in vars(claimed.job).items() if name not in _LOCAL}
         try:
-            child.send(encode(fields))
+            child.send(encode(_portable_fields(claimed.job)))
         except MemoryError:
             return _failure(submission, "the worker has no memory to send the payload to a child")
-        deadline = time.monotonic() + _RECEIPT_TIMEOUT_S
+        deadline = time.monotonic() + (submission.timeout_s or inf)
         is_killed = False
-        while True:
-            match self._receive(child, deadline):
-                case Started():
-                    submission.is_started = True
-                    deadline = time.monotonic() + timeout_s
-                case Finished() as finished:
-                    return self._outcome_of_handler(submission, finished)
-                case Exited() if not submission.is_started:
-                    return Outcome(claimed, "release")
-                case Exited() if is_killed:
-                    return self._outcome_of_kill(submission)
-                case Exited() as exited:
-                    return _failure(submission, f"the handler's process {exited}")
+        while not isinstance(end := self._receive(child, deadline), Finished | Exited):
             if submission.is_cancelled and (claimed.job._is_settling or child.has_unread(Settling)):
                 submission.is_cancelled = False  # the handler itself has ended the claim
             if not child.exited and (self._must_stop(submission) or time.monotonic() >= deadline):
                 child.kill()
                 is_killed = True
+        submission.is_started = child.take_receipt()
+        if isinstance(end, Finished):
+            return self._outcome_of_handler(submission, end)
+        if not submission.is_started:
+            return Outcome(claimed, "release")
+        if is_killed:
+            return self._outcome_of_kill(submission)
+        return _failure(submission, f"the handler's process {end}")
 
     def _must_stop(self, submission: Submission) -> bool:
         return submission.is_cancelled or self._submissions.is_closed
@@ -204,6 +199,13 @@ class Slot:
                 if message.call:
                     claimed.job._record_settled(message.call, True)
         return message
+
+
+def _portable_fields(job: JobHandle[Any]) -> dict[str, object]:
+    fields = vars(job).copy()
+    del fields["_store"]
+    fields.pop("payload", None)  # a HandlerLookup may have decoded it
+    return fields
 
 
 def _log_idle_death(exited: Exited) -> None:

@@ -72,7 +72,8 @@ class Submissions:
         self._on_outcome(outcome)
         with self._changed:
             del self._unfinished[outcome.claimed]
-            self._changed.notify_all()
+            if self.is_closed:
+                self._changed.notify_all()
 
     def cancel(self, claimed: ClaimedJob) -> None:
         with self._changed:
@@ -89,6 +90,7 @@ class Submissions:
                 wake()
 
     def wait_until_finished(self, timeout_s: float) -> None:
+        """After `close`, wait for the outcomes of all jobs."""
         with self._changed:
             self._changed.wait_for(lambda: not self._unfinished, timeout_s)
 

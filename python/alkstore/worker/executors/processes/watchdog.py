@@ -1,6 +1,6 @@
 """The program that starts a child process, and later kills it together with its descendants.
 
-    python watchdog.py WORKER_PID CONTROL_FD CHANNEL_FD COMMAND...
+    python watchdog.py WORKER_PID CONTROL_FD COMMAND...
 
 It acts when the child exits, when the worker shuts down the control socket, or when the worker
 dies. Once all descendants are gone, it writes the child's exit code to the control socket.
@@ -23,7 +23,7 @@ _WORKER_CHECK_INTERVAL_MS = 250
 _KILL_INTERVAL_S = 0.002
 
 
-def main(worker: int, control: int, channel: int, command: list[str]) -> None:
+def main(worker: int, control: int, command: list[str]) -> None:
     os.set_inheritable(control, False)
     # Become the parent of orphaned descendants, so that even a daemon can be found later.
     _prctl(_PR_SET_CHILD_SUBREAPER, 1)
@@ -31,7 +31,6 @@ def main(worker: int, control: int, channel: int, command: list[str]) -> None:
     if not (child := os.fork()):
         _prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)  # in case both worker and watchdog are killed
         os.execv(command[0], command)  # the signals that the worker blocked stay blocked
-    os.close(channel)
     signal.pthread_sigmask(signal.SIG_SETMASK, signal.valid_signals() - {signal.SIGCHLD})
 
     status = _wait(child, worker, control, exits)
@@ -116,4 +115,4 @@ def _children_by_parent() -> dict[int, list[int]]:
 
 
 if __name__ == "__main__":
-    main(int(sys.argv[1]), int(sys.argv[2]), int(sys.argv[3]), sys.argv[4:])
+    main(int(sys.argv[1]), int(sys.argv[2]), sys.argv[3:])
