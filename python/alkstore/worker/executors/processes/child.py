@@ -36,6 +36,7 @@ from .messages import (
     Settling,
     Setup,
     StartFailed,
+    decode_job,
     encode,
 )
 from .process import SHUTDOWN_SIGNALS
@@ -73,8 +74,8 @@ class _Channel:
                 return int(HEADER.unpack(header)[0])
         return 0
 
-    def read(self, size: int) -> Any:
-        return pickle.loads(self._reader.read(size))
+    def read(self, size: int) -> bytes:
+        return self._reader.read(size)
 
 
 def main(descriptor: int, receipts: int) -> None:
@@ -85,7 +86,7 @@ def main(descriptor: int, receipts: int) -> None:
         if not (size := channel.next_size()):
             return
         try:
-            child.load(channel.read(size))
+            child.load(pickle.loads(channel.read(size)))
         except BaseException as error:
             summary = "".join(format_exception_only(error)).strip()
             channel.send(StartFailed(f"{summary}\n{format_exc().rstrip()}"))
@@ -94,7 +95,7 @@ def main(descriptor: int, receipts: int) -> None:
         while size := channel.next_size():
             # This comes first, so that a payload which exhausts the memory uses up its attempts.
             os.write(receipts, b"\0")
-            channel.send(child.run(channel.read(size)))
+            channel.send(child.run(decode_job(channel.read(size))))
 
 
 def refuse_in_child() -> None:

@@ -1,4 +1,4 @@
-"""The messages between the worker and a child process. Each is a pickle, preceded by its length.
+"""The messages between the worker and a child process. Each is preceded by its length.
 
 The worker sends `Setup`, and the child answers with `Ready` or `StartFailed`. For each job, the
 worker then sends the fields of its handle, and the child answers with `Finished`.
@@ -10,11 +10,16 @@ dies, the job loses an attempt only if there is a receipt. Unlike a message, it 
 
 from __future__ import annotations
 
+import marshal
 import pickle
+from datetime import datetime
 from struct import Struct
 from typing import Any, NamedTuple
 
+from ....job import JobHandle
+
 HEADER = Struct("!Q")
+_TIMESTAMPS = ("created_at", "run_at", "expires_at", "claimed_at", "claim_expires_at")
 
 
 class Setup(NamedTuple):
@@ -75,6 +80,24 @@ def encode(message: object) -> bytes:
 # Most jobs end with this message, so both sides skip pickle for it.
 ACK = Finished("ack")
 ENCODED_ACK = encode(ACK)
+
+
+def encode_job(job: JobHandle[Any]) -> bytes:
+    """Encode a job's fields. Pickle is slow for timestamps, so this uses marshal."""
+    fields = vars(job).copy()
+    del fields["_store"]
+    fields.pop("payload", None)  # a HandlerLookup may have decoded it
+    for name in _TIMESTAMPS:
+        fields[name] = fields[name] and fields[name].isoformat()
+    body = marshal.dumps(fields)
+    return HEADER.pack(len(body)) + body
+
+
+def decode_job(body: bytes) -> dict[str, Any]:
+    fields: dict[str, Any] = marshal.loads(body)
+    for name in _TIMESTAMPS:
+        fields[name] = fields[name] and datetime.fromisoformat(fields[name])
+    return fields
 
 
 def take_message(buffer: bytearray) -> object | None:

@@ -9,15 +9,13 @@ import threading
 import time
 from contextlib import suppress
 from math import inf
-from typing import Any
 
 from ....errors import AlkstoreError
-from ....job import JobHandle
 from ...outcomes import Outcome, outcome_of, outcome_of_lost_claim, timeout_error
 from ...settings import Settings
 from ...shutdown import Shutdown
 from . import logs
-from .messages import Finished, Logged, Ready, Settling, StartFailed, encode
+from .messages import Finished, Logged, Ready, Settling, StartFailed, encode_job
 from .process import ChildProcess, Exited
 from .submissions import Submission, Submissions
 
@@ -131,7 +129,7 @@ class Slot:
         if self._must_stop(submission):
             return Outcome(claimed, "release")
         try:
-            child.send(encode(_portable_fields(claimed.job)))
+            child.send(encode_job(claimed.job))
         except MemoryError:
             return _failure(submission, "the worker has no memory to send the payload to a child")
         deadline = time.monotonic() + (submission.timeout_s or inf)
@@ -199,13 +197,6 @@ class Slot:
                 if message.call:
                     claimed.job._record_settled(message.call, True)
         return message
-
-
-def _portable_fields(job: JobHandle[Any]) -> dict[str, object]:
-    fields = vars(job).copy()
-    del fields["_store"]
-    fields.pop("payload", None)  # a HandlerLookup may have decoded it
-    return fields
 
 
 def _log_idle_death(exited: Exited) -> None:
