@@ -5,10 +5,11 @@ from __future__ import annotations
 from typing import Any
 
 from django.apps import AppConfig
-from django.db import DEFAULT_DB_ALIAS
+from django.db import connections
 from django.db.models.signals import pre_migrate
 
-from .database import install
+from . import store
+from .database import alias, install
 
 
 class AlkstoreConfig(AppConfig):
@@ -16,10 +17,42 @@ class AlkstoreConfig(AppConfig):
     label = "alkstore"
 
     def ready(self) -> None:
-        pre_migrate.connect(_install, sender=self)
+        self._configured = {name: _location(name) for name in connections}
+        pre_migrate.connect(self._install, sender=self)
+
+    def _install(self, using: str, **_: Any) -> None:
+        """Install or upgrade before the migrations run, because they may enqueue jobs."""
+        if self._holds_alkstore(using):
+            install(using)
+            if self._is_test_database(using):
+                _disconnect_before_drop(connections[using].creation)
+
+    def _holds_alkstore(self, using: str) -> bool:
+        """True for `ALKSTORE_DATABASE`, and for a test database that it shares with another alias.
+
+        The test runner only migrates the primary of a mirror, and only the first of several
+        aliases for one database.
+        """
+        own = alias()
+        is_mirrored = connections.settings[own]["TEST"]["MIRROR"] == using
+        is_shared = is_mirrored or self._configured.get(using) == self._configured.get(own)
+        return using == own or (is_shared and self._is_test_database(using))
+
+    def _is_test_database(self, using: str) -> bool:
+        """True if the test runner has pointed the alias at another database since startup."""
+        return using in self._configured and self._configured[using] != _location(using)
 
 
-def _install(using: str, **_: Any) -> None:
-    """Install or upgrade before the migrations run, because they may enqueue jobs."""
-    if using == DEFAULT_DB_ALIAS:
-        install()
+def _disconnect_before_drop(creation: Any) -> None:
+    """PostgreSQL cannot drop a test database while the store still has connections to it."""
+    destroy = creation.destroy_test_db
+
+    def disconnect_and_destroy(*args: Any, **options: Any) -> None:
+        store._disconnect()
+        destroy(*args, **options)
+
+    creation.destroy_test_db = disconnect_and_destroy
+
+
+def _location(using: str) -> list[object]:
+    return [connections.settings[using][key] for key in ("ENGINE", "HOST", "PORT", "NAME")]

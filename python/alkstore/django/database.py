@@ -5,30 +5,32 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
-from functools import cached_property
+from functools import partial
 from typing import Any, TypeVar
 
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
-from django.db import DEFAULT_DB_ALIAS, close_old_connections, connection, connections, transaction
+from django.db import DEFAULT_DB_ALIAS, connections, transaction
 
 from ..calls import Call, Calls, Operation
+from ..calls.transaction import Transaction
 from ..engines.adapters import POSTGRES, SQLITE, execute_on
 from ..engines.installers import installer
 from ..engines.interface import Engine
 from ..engines.migrations import split_sqlite
-from ..engines.sqlite import errors as sqlite_errors
 from ..engines.sqlite import installation as sqlite_installation
 from ..engines.sqlite.engine import SqliteEngine
 from ..engines.sqlite.inspection import inspect, installer_preamble
 from ..store import Store, open, postgres_engine
-from ..target import postgres_url
+from ..target.postgres import RenewableUrl, postgres_url
+from .task_connections import for_task, provider_failure
+from .transactions import errors_by_code, joined_transaction
 
 T = TypeVar("T")
 
 
 class DjangoStore(Store):
-    """A `Store` for `DATABASES["default"]`. Use the instance `alkstore.django.store`.
+    """A `Store` for the `ALKSTORE_DATABASE` database. Use the instance `alkstore.django.store`.
 
     Calls run on Django's connection, inside its current transaction. Long-running operations,
     such as a worker, a lock or `listen`, open their own connections when they need them.
@@ -39,21 +41,41 @@ class DjangoStore(Store):
         self._engines = {}
         self._closed = False
 
+    @contextmanager
+    def transaction(self) -> Iterator[Transaction]:
+        """Open a transaction on Django's connection, or a savepoint inside `atomic()`.
+
+        ORM writes in the block commit or roll back with it. `tx.connection` is the driver's
+        connection that Django uses.
+
+        Raises:
+            TransactionAborted: The block ended normally, but the transaction had already failed,
+                ended, or been marked for rollback.
+        """
+        with joined_transaction(_connection()) as tx:
+            yield tx
+
     def _connect(self) -> Engine:
         return open(target())._engine
 
-    @cached_property
+    def _disconnect(self) -> None:
+        """Close the store's own connections. Unlike after `close()`, it can open new ones."""
+        if engine := self._engines.pop(os.getpid(), None):
+            engine.close()
+
+    @property
     def _calls(self) -> Calls:  # type: ignore[override]
-        # Computed on first use, because the store may be created before the settings are loaded.
-        return (postgres_engine() if _dialect() == POSTGRES else SqliteEngine).calls
+        # A property, because the store may be created before the settings are loaded.
+        return (postgres_engine() if _connection().vendor == POSTGRES else SqliteEngine).calls
 
     def _execute(self, describe: Callable[[], Operation[Any]]) -> Any:
         return describe()(self._execute_call)
 
     def _execute_call(self, call: Call[T]) -> T:
+        connection = _connection()
         tx = call.tx or connection
-        with _errors_by_code(tx):
-            return call.read(execute_on(tx, call, _dialect()))
+        with errors_by_code(connection.vendor, tx):
+            return call.read(execute_on(tx, call, connection.vendor))
 
 
 def alias() -> str:
@@ -67,69 +89,80 @@ def alias() -> str:
     return name
 
 
-@contextmanager
-def fresh_connections() -> Iterator[None]:
-    """Give a task working connections, and clean up after it."""
-    close_old_connections()
-    try:
-        yield
-    finally:
-        close_old_connections()
+def fresh_connections() -> AbstractContextManager[None]:
+    """Return a context manager that gives a task working connections, and cleans up after it."""
+    return for_task(connections[alias()])
 
 
-def install() -> None:
+def install(using: str | None = None) -> None:
     """Install the schema, upgrade an older one, or recreate missing objects."""
-    if _dialect() == POSTGRES:
+    connection = _connection(using)
+    if connection.vendor == POSTGRES:
         with connection.cursor() as cursor:
             cursor.execute(installer("postgres"))
         return
     connection.ensure_connection()
     if connection.connection.in_transaction:
-        _install_in_transaction()
+        _install_in_transaction(connection)
     else:
         sqlite_installation.install(connection.connection)
 
 
-def _install_in_transaction() -> None:
+def _install_in_transaction(connection: Any) -> None:
     """Run the SQLite installer statement by statement: a script would commit the transaction."""
     state = inspect(connection.connection)
     if not state.needs_install:
         return
     script = installer_preamble(connection.connection, state, accept_data_loss=False)
     script += installer("sqlite", transaction=False)
-    with transaction.atomic():
+    with transaction.atomic(using=connection.alias):
         for statement in split_sqlite(script):
             connection.connection.execute(statement).fetchall()
 
 
 def target() -> str:
-    """Return the `alkstore.open` target for Django's database, or its test database in tests."""
-    if _dialect() == SQLITE:
+    """Return the `alkstore.open` target for Django's database, or its test database in tests.
+
+    On PostgreSQL, every connection to this target asks Django for the current parameters.
+    """
+    connection = _connection()
+    if connection.vendor == SQLITE:
         return str(connection.settings_dict["NAME"])
+    parameters = _parameters(connection.alias)
+    url = RenewableUrl(postgres_url(parameters))
+    url.renew = partial(_renewed_url, connection.alias, parameters.get("dbname", ""))
+    return url
+
+
+def _renewed_url(using: str, dbname: str) -> str:
+    # The name is fixed, so that a store never moves from a test database to the real one.
+    return postgres_url({**_parameters(using), "dbname": dbname})
+
+
+def _parameters(using: str) -> dict[str, Any]:
+    """Ask Django for the libpq parameters of a new connection."""
     from psycopg.pq import Conninfo
 
+    connection = connections[using]  # this thread's own object; it does not connect
+    try:
+        params = connection.get_connection_params()
+    except Exception as error:
+        raise provider_failure(using, error) from None
     known = {option.keyword.decode() for option in Conninfo.get_defaults()}
-    params = connection.get_connection_params()
     given = {key: value for key, value in params.items() if key in known and value is not None}
     if role := connection.settings_dict["OPTIONS"].get("assume_role"):
         escaped = role.replace("\\", "\\\\").replace(" ", "\\ ")
         options = given.get("options", os.environ.get("PGOPTIONS", ""))
         given["options"] = f"{options} -c role={escaped}"
-    return postgres_url(given)
+    return given
 
 
-def _dialect() -> str:
+def _connection(using: str | None = None) -> Any:
+    """Return this thread's Django connection, by default to the database that holds alkstore."""
+    connection = connections[using or alias()]
     if connection.vendor not in (POSTGRES, SQLITE):
         raise ImproperlyConfigured(
-            f"alkstore requires PostgreSQL or SQLite, "
-            f"but DATABASES['default'] is {connection.vendor}"
+            f"alkstore requires PostgreSQL or SQLite, but DATABASES[{connection.alias!r}] is "
+            f"{connection.vendor}: set ALKSTORE_DATABASE to another alias"
         )
-    return connection.vendor
-
-
-def _errors_by_code(tx: object) -> AbstractContextManager[None]:
-    if _dialect() == SQLITE:
-        return sqlite_errors.errors_by_code(tx)
-    from ..engines.postgres import errors as postgres_errors
-
-    return postgres_errors.errors_by_code(tx)
+    return connection

@@ -39,6 +39,8 @@ def is_postgres(target: Target) -> bool:
 
 def url(target: Target) -> str:
     """The URL that libpq takes for a PostgreSQL target. Raises InvalidOption, Unavailable."""
+    if isinstance(target, postgres.RenewableUrl):
+        return target
     if not is_postgres(target):
         raise InvalidOption(
             "invalid_option: the database target names an SQLite file: use a postgresql:// URL"

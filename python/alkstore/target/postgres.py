@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from urllib.parse import quote, unquote, urlencode
 
 from ..errors import Unavailable
@@ -35,6 +35,15 @@ _OTHER_DRIVERS_PARAMETERS = {
     "ssl",
 }
 _ESCAPE_HINT = "in a password, write @ as %40 and / as %2F"
+
+
+class RenewableUrl(str):
+    """A URL whose credentials may expire. `renew` returns the URL for the next connection.
+
+    `renew` is called from any thread. It must be picklable, and raise Unavailable if it fails.
+    """
+
+    renew: Callable[[], str]
 
 
 def is_url(text: str) -> bool:

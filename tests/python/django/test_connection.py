@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.python.django.test_django import database, manage, output, python
 
 __all__ = ["database", "manage", "python"]  # fixtures
@@ -10,3 +12,32 @@ __all__ = ["database", "manage", "python"]  # fixtures
 def test_the_store_on_django_s_connection(manage):
     program = "import connection_cases; connection_cases.run()"
     assert "all cases passed" in output(manage("shell", "--command", program))
+
+
+@pytest.fixture
+def run_cases(python, manage, monkeypatch, tmp_path):
+    """Runs test modules of the project in two_databases/. `manage` sets the environment."""
+    (tmp_path / "login").touch()
+    monkeypatch.setenv("DJANGO_SETTINGS_MODULE", "two_databases.settings")
+    monkeypatch.setenv("LOGIN_FILE", str(tmp_path / "login"))
+
+    def run(*modules):
+        labels = [f"two_databases.{module}" for module in modules]
+        command = [python, "-m", "django", "test", "--noinput", *labels]
+        assert "\nOK" in output(command)
+
+    return run
+
+
+def test_a_second_database(run_cases):
+    run_cases("store_cases", "connections_cases")
+
+
+@pytest.mark.parametrize(
+    ("python", "engine", "alias"),
+    [("here", "sqlite", "mirror"), ("here", "postgres", "same")],
+    indirect=["python"],
+)
+def test_a_test_database_that_two_aliases_share(run_cases, monkeypatch, alias):
+    monkeypatch.setenv("ALKSTORE_ALIAS", alias)
+    run_cases("shared_cases")

@@ -14,7 +14,7 @@ from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from psycopg.rows import TupleRow
 
 from ...errors import TransactionAborted, Unavailable
-from ...target.postgres import invalid, unknown_parameter
+from ...target.postgres import RenewableUrl, invalid, unknown_parameter
 from .errors import one_line, server_message
 
 # How long a background thread waits for a response before it treats the connection as lost. No call
@@ -137,7 +137,12 @@ def has_pending_input(connection: Connection) -> bool:
 
 
 def parameters(url: str) -> dict[str, Any]:
-    """Return the arguments of `psycopg.connect` for a URL, including alkstore's defaults."""
+    """Return the arguments of `psycopg.connect` for a URL, including alkstore's defaults.
+
+    Call this for every connection, because the credentials may have changed.
+    """
+    if isinstance(url, RenewableUrl):
+        url = url.renew()
     try:
         from_url = conninfo_to_dict(url)
     except UnicodeError:

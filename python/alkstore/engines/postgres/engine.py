@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
-from functools import partial
 from typing import TypeVar
 from weakref import WeakSet
 
@@ -59,13 +58,12 @@ class PostgresEngine(_PooledSession, Engine):
 
     def __init__(self, url: str, schema: str, pool_size: int) -> None:
         self._schema = pg.quoted(schema)
-        parameters = pg.parameters(url)
         state = self.inspect(url, schema)
         if state.missing:
             raise state.error(schema)
-        self._parameters = parameters
+        self._url = url
         self._sessions: WeakSet[PostgresSession] = WeakSet()  # closed with the store
-        self._pool = Pool(partial(pg.connect, parameters), pool_size)
+        self._pool = Pool(lambda: pg.connect(pg.parameters(url)), pool_size)
         self.log_throttled = LogThrottle()
         self.notifier = PostgresNotifier(
             self._connect, pg.schema_prefix(schema), self.log_throttled
@@ -151,7 +149,10 @@ class PostgresEngine(_PooledSession, Engine):
     @contextmanager
     def session(self, worker_id: str = "") -> Iterator[PostgresSession]:
         """Open a session outside the store's pool, for background threads."""
-        connect = partial(pg.connect_background, pg.with_worker_id(self._parameters, worker_id))
+
+        def connect() -> pg.Connection:
+            return pg.connect_background(pg.with_worker_id(pg.parameters(self._url), worker_id))
+
         # The second connection is only opened if a call arrives while the first is in use.
         pool = Pool(connect, 2, _SKIP_PING_S)
         with closing(PostgresSession(pool, self._schema)) as session:
@@ -168,7 +169,7 @@ class PostgresEngine(_PooledSession, Engine):
     def _connect(self) -> pg.Connection:
         if self._pool.closed:
             raise StoreClosed("the store is closed")
-        return pg.connect_background(self._parameters)
+        return pg.connect_background(pg.parameters(self._url))
 
 
 class PostgresSession(_PooledSession):

@@ -200,7 +200,8 @@ def test_without_a_listener_it_polls(
 ) -> None:
     server = urlsplit(pg_url)
     with Proxy("127.0.0.1", server.port or 0) as proxy:
-        parameters = {**store._engine._parameters, "port": proxy.port, "connect_timeout": 2}
+        parameters = _postgres_connection.parameters(store._engine._url)
+        parameters |= {"port": proxy.port, "connect_timeout": 2}
         monkeypatch.setattr(
             store._engine.notifier,
             "_connect",

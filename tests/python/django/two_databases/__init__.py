@@ -1,0 +1,1 @@
+"""A Django project that keeps alkstore in a second database. test_connection.py runs its tests."""

@@ -1,0 +1,193 @@
+"""Stale connections, abandoned transactions and rotating credentials."""
+
+import logging
+import os
+import time
+from contextlib import ExitStack, closing, contextmanager, suppress
+from importlib.util import find_spec
+from pathlib import Path
+from threading import Thread
+from unittest import skipUnless
+from unittest.mock import patch
+
+import django
+import psycopg
+from django.db import OperationalError, connections, transaction
+from django.test import TransactionTestCase
+
+import alkstore
+from alkstore.django import task_connections
+from alkstore.django.database import fresh_connections, target
+from alkstore.engines.log_throttle import LogThrottle
+from alkstore.ops.connections import connect_views
+from alkstore.testing import enqueued
+
+from .handlers import record_login
+from .models import Note
+
+LOGIN = Path(os.environ["LOGIN_FILE"])
+connection, notes = connections["jobs"], Note.objects.using("jobs")
+
+
+def until(condition):
+    deadline = time.monotonic() + 60
+    while not condition():
+        assert time.monotonic() < deadline, "timed out waiting for the condition"
+        time.sleep(0.01)
+
+
+def set_login(login):
+    LOGIN.with_suffix(".new").write_text(login)
+    LOGIN.with_suffix(".new").replace(LOGIN)
+
+
+class AbandonedTransactions(TransactionTestCase):
+    databases = {"jobs"}
+
+    def test_the_next_task_is_not_affected(self):
+        def closed_in_atomic():
+            transaction.atomic(using="jobs").__enter__()
+            connection.close()
+
+        for begin in (
+            lambda: transaction.atomic(using="jobs").__enter__(),
+            lambda: connection.cursor().execute("BEGIN"),
+            closed_in_atomic,
+        ):
+            for is_broken in (False, True):
+                with self.assertLogs("alkstore", "WARNING"), fresh_connections():
+                    begin()
+                    with suppress(django.db.Error):
+                        for _ in range(1 + is_broken):
+                            notes.create(id=1)
+                with fresh_connections():
+                    notes.create(id=2)
+                connection.close()
+                assert [note.id for note in notes.all()] == [2]
+                notes.all().delete()
+
+
+@skipUnless(connection.vendor == "postgresql", "SQLite has no server")
+class Server(TransactionTestCase):
+    databases = {"jobs", "same"}
+
+    def setUp(self):
+        self.admin = self.enterContext(psycopg.connect(target(), autocommit=True))
+        self.addCleanup(connections.close_all)
+        self.addCleanup(set_login, "")
+
+    def disconnect_all(self):
+        sql = """
+            SELECT pid, pg_terminate_backend(pid) FROM pg_stat_activity
+            WHERE datname = current_database() AND pid <> pg_backend_pid()
+              AND backend_type = 'client backend'"""
+        pids = [pid for pid, _ in self.admin.execute(sql)]
+        remaining = "SELECT FROM pg_stat_activity WHERE pid = ANY(%s)"
+        until(lambda: not self.admin.execute(remaining, [pids]).rowcount)
+
+    def create_role(self, name):
+        role = f"{name}_{os.getpid()}"
+        self.admin.execute(f"CREATE ROLE {role} LOGIN PASSWORD 'secret'")
+        self.addCleanup(self.admin.execute, f"DROP OWNED BY {role}; DROP ROLE {role}")
+        self.admin.execute("SELECT alkstore.grant_operator(%s)", [role])
+        return role
+
+    @contextmanager
+    def on_warning(self, action):
+        """Call `action` for each warning, and collect the messages."""
+        messages = []
+
+        def record(entry):
+            messages.append(logging.Formatter().format(entry))
+            action()
+
+        with patch.object(logging.getLogger("alkstore"), "filters", [record]):
+            yield messages
+
+    def test_stale_connections_are_replaced(self):
+        for number in range(2):
+            with fresh_connections():
+                with transaction.atomic(using="jobs"):
+                    notes.create(id=number)
+                assert Note.objects.using("same").count() == number + 1
+            self.disconnect_all()
+
+    def test_only_a_reused_connection_is_checked_and_only_once(self):
+        connection.close()
+        with patch.object(connection, "is_usable", wraps=connection.is_usable) as check:
+            for queries, checks in ((2, 0), (0, 0), (2, 1)):
+                with fresh_connections():
+                    for _ in range(queries):
+                        notes.count()
+                assert check.call_count == checks
+
+    @skipUnless(find_spec("psycopg_pool"), "psycopg_pool is not installed")
+    def test_a_pool_full_of_stale_connections(self):
+        pooled = connections["same"]
+        pooled.close()
+        options = {"CONN_MAX_AGE": 0, "OPTIONS": {"pool": {"min_size": 8, "timeout": 20}}}
+        with patch.dict(pooled.settings_dict, options), ExitStack() as cleanup:
+            cleanup.callback(pooled.close_pool)
+            pooled.pool.open(wait=True)
+            self.disconnect_all()
+            with fresh_connections():
+                assert Note.objects.using("same").count() == 0
+
+    def test_a_task_waits_until_it_can_connect(self):
+        for login, reason in (("sealed", "RuntimeError at "), ("nobody", '"nobody"')):
+            connection.close()
+            set_login(login)
+            with (
+                patch.object(task_connections, "_log_throttled", LogThrottle()),
+                self.on_warning(lambda: set_login("")) as messages,
+                fresh_connections(),
+            ):
+                assert notes.count() == 0
+            [message] = messages
+            assert reason in message and "hunter2" not in message
+
+    def test_a_task_does_not_wait_forever(self):
+        connection.close()
+        set_login("nobody")
+        with (
+            patch.object(task_connections, "_CONNECT_TIMEOUT_S", 0),
+            self.assertRaisesRegex(OperationalError, "nobody"),
+            fresh_connections(),
+        ):
+            notes.count()
+
+    def test_every_connection_uses_the_current_credentials(self):
+        old, new = self.create_role("old"), self.create_role("new")
+        set_login(old)
+        database, stop = target(), alkstore.StopToken()
+        own = self.enterContext(alkstore.open(database))
+        handlers = {"q": record_login}
+        worker = alkstore.Worker(own, handlers, processes=1, initializer=django.setup, stop=stop)
+        threads = [Thread(target=worker.run), Thread(target=own.run_schedules, args=[stop])]
+
+        def run_job():
+            self.admin.execute("SELECT alkstore.enqueue('q', '1')")
+            until(lambda: own.queue("q").next_due() is None)
+
+        with self.on_warning(lambda: None) as messages, ExitStack() as cleanup:
+            for thread in threads:
+                thread.start()
+                cleanup.callback(thread.join)
+            cleanup.callback(stop.set)
+            run_job()
+            set_login("sealed")
+            self.admin.execute(f"ALTER ROLE {old} NOLOGIN")
+            self.disconnect_all()
+            until(lambda: any("DATABASES['jobs']: RuntimeError" in text for text in messages))
+            with self.assertRaises(alkstore.Unavailable):
+                own.queue("q").enqueue(1)
+            set_login(new)
+            run_job()
+            assert enqueued(own, "logins") == [old, new]
+            with connect_views(database, "alkstore") as views:
+                assert list(views.rows("SELECT session_user", ())) == [(new,)]
+            # This needs the listener's connection.
+            with closing(own.listen("news")) as news:
+                own.notify("news", 1)
+                assert next(news) == 1
+        assert not any("hunter2" in text for text in messages)

@@ -1,0 +1,1 @@
+"""A database backend that fetches the login of each connection."""
