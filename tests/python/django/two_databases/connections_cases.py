@@ -1,5 +1,7 @@
 """Stale connections, abandoned transactions and rotating credentials."""
 
+# ruff: noqa: PT027  (Django runs these tests, without pytest)
+
 import logging
 import os
 import time
@@ -42,7 +44,7 @@ def set_login(login):
 
 
 class AbandonedTransactions(TransactionTestCase):
-    databases = {"jobs"}
+    databases = frozenset({"jobs"})
 
     def test_the_next_task_is_not_affected(self):
         def closed_in_atomic():
@@ -69,7 +71,7 @@ class AbandonedTransactions(TransactionTestCase):
 
 @skipUnless(connection.vendor == "postgresql", "SQLite has no server")
 class Server(TransactionTestCase):
-    databases = {"jobs", "same"}
+    databases = frozenset({"jobs", "same"})
 
     def setUp(self):
         self.admin = self.enterContext(psycopg.connect(target(), autocommit=True))
@@ -144,7 +146,8 @@ class Server(TransactionTestCase):
             ):
                 assert notes.count() == 0
             [message] = messages
-            assert reason in message and "hunter2" not in message
+            assert reason in message
+            assert "hunter2" not in message
 
     def test_a_task_does_not_wait_forever(self):
         connection.close()

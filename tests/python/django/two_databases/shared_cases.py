@@ -8,7 +8,7 @@ from alkstore.testing import enqueued
 
 
 class SharedTestDatabase(TransactionTestCase):
-    databases = {"jobs", alias()}
+    databases = frozenset({"jobs", alias()})
 
     def test_the_queue_starts_empty(self):
         store.queue("q").enqueue(1)

@@ -1,5 +1,7 @@
 """The alias, `store.transaction()` and `flush`."""
 
+# ruff: noqa: PT027  (Django runs these tests, without pytest)
+
 import json
 import sqlite3
 from contextlib import closing, suppress
@@ -35,7 +37,7 @@ def contents():
 
 
 class TransactionCases:
-    databases = {alias()}
+    databases = frozenset({alias()})
 
     def test_a_job_belongs_to_the_transaction_of_its_alias(self):
         with transaction.atomic(using=alias()):
@@ -147,7 +149,7 @@ class OutsideATransaction(TransactionCases, TransactionTestCase):
 
 
 class Flush(TransactionTestCase):
-    databases = {"default", alias()}
+    databases = frozenset({"default", alias()})
 
     def flush(self, **options):
         call_command("flush", **{"database": alias(), "interactive": False, **options})
