@@ -42,8 +42,8 @@ TOPICS = {
     "alembic:exclude_alkstore sqlite_utils_plugin:migrations __version__",
     "Testing": "testing: testing:enqueued testing:drain testing:adrain testing:use_database "
     "pytest_plugin:alkstore_url",
-    "Django": "django:store django.tasks:AlkstoreBackend django.testing:run_tasks "
-    "django.urls:urlpatterns",
+    "Django": "django:store django.tasks:AlkstoreBackend django.tasks:task_options "
+    "django.tasks:run django.testing:run_tasks django.urls:urlpatterns",
     "Dashboard and command line": "web:app cli:main cli:parser",
     "Exceptions": "AlkstoreError InvalidName InvalidPayload InvalidOption InvalidSpec Busy "
     "Unavailable StoreClosed TransactionAborted NotInstalled MissingObjects VersionMismatch "

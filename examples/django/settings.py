@@ -23,7 +23,7 @@ INSTALLED_APPS = ["alkstore.django", "shop"]
 TASKS = {
     "default": {
         "BACKEND": "alkstore.django.tasks.AlkstoreBackend",
-        "QUEUES": ["emails"],
+        "QUEUES": ["default", "emails"],
         "OPTIONS": {"max_attempts": 5, "backoff_base_s": 1},
     }
 }

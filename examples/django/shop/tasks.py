@@ -3,6 +3,8 @@ try:
 except ImportError:  # before Django 6: pip install django-tasks
     from django_tasks import task
 
+from alkstore.django.tasks import Daily, task_options
+
 from .models import Order
 
 
@@ -12,3 +14,9 @@ def confirm(order_id):
     print("Sending confirmation to", order.email)  # send the email here
     order.confirmed = True
     order.save()
+
+
+@task_options(max_attempts=10, timeout_s=60, schedule=Daily("03:00", "Europe/Berlin"))
+@task
+def report():
+    print("Unconfirmed orders:", Order.objects.filter(confirmed=False).count())

@@ -1,54 +1,131 @@
-"""A backend for Django's tasks framework, and the worker handler that runs its tasks."""
+"""A backend for Django's tasks framework, and the options that it adds to tasks."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
-from traceback import format_exception
+import inspect
+import sys
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, fields, replace
 from typing import Any
 
 from django.core.exceptions import ImproperlyConfigured
 from django.utils import timezone
-from django.utils.module_loading import import_string
 
+from ..calls.durations import Duration, seconds
 from ..job import JobHandle
+from ..runner.declarations import QUEUE_ARGUMENTS, check_periodic_call, job_options
+from ..runner.periodic import Daily, PeriodicTask, Schedule, validate_schedule
+from ..runner.timers import is_timer_job, run_timer_job
 from . import store
+from ._framework import BaseTaskBackend, Task, TaskResult, task_backends, task_enqueued
+from .execution import execute, find_task, new_result
 
-try:
-    from django.tasks import TaskContext, TaskResult, TaskResultStatus, task_backends
-    from django.tasks.backends.base import BaseTaskBackend
-    from django.tasks.base import Task, TaskError
-    from django.tasks.signals import task_enqueued, task_finished, task_started
-except ImportError:  # before Django 6
-    from django_tasks import TaskContext, TaskResult, TaskResultStatus, task_backends
-    from django_tasks.backends.base import BaseTaskBackend
-    from django_tasks.base import Task, TaskError
-    from django_tasks.signals import task_enqueued, task_finished, task_started
+__all__ = ["AlkstoreBackend", "Daily", "run", "task_options"]
+
+
+_JOB_OPTIONS = ("unique_key", "serial_key", "expires_s", *QUEUE_ARGUMENTS)
+
+_schedules: dict[str, tuple[AlkstoreTask, Schedule]] = {}  # by the task's name
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AlkstoreTask(Task):
-    """A Django task whose `using()` also accepts `unique_key` and `serial_key`.
-
-    For example: `sync.using(serial_key="user 7").enqueue(7)`.
-    """
+    """A Django task with the options of an alkstore job. Other backends ignore them."""
 
     unique_key: str | None = None
     serial_key: str | None = None
+    timeout_s: Duration | None = None
+    max_attempts: int | None = None
+    expires_s: Duration | None = None
+    visibility_timeout_s: Duration | None = None
+    backoff_base_s: Duration | None = None
+    dead_letter_retention_s: Duration | None = None
+
+    def __post_init__(self) -> None:
+        Task.__post_init__(self)
+        job_options(_options_of(self))
+        if self.timeout_s is not None:
+            seconds("timeout_s", self.timeout_s)
 
     def using(
-        self, *, unique_key: str | None = None, serial_key: str | None = None, **changes: Any
+        self,
+        *,
+        unique_key: str | None = None,
+        serial_key: str | None = None,
+        max_attempts: int | None = None,
+        expires_s: Duration | None = None,
+        **changes: Any,
     ) -> AlkstoreTask:
         """Return a copy of the task with different options.
 
         Args:
             unique_key: Enqueue nothing if a job with this key is waiting for its first claim.
             serial_key: Run the tasks that have this key one at a time, in order.
+            max_attempts: How many attempts the job gets.
+            expires_s: The time from now after which the job is no longer started.
             **changes: The arguments of Django's `Task.using`.
         """
-        keys = {"unique_key": unique_key, "serial_key": serial_key}
-        given = {name: key for name, key in keys.items() if key is not None}
-        return replace(Task.using(self, **changes), **given)
+        options: dict[str, Any] = {
+            "unique_key": unique_key,
+            "serial_key": serial_key,
+            "max_attempts": max_attempts,
+            "expires_s": expires_s,
+        }
+        task: AlkstoreTask = Task.using(self, **changes)
+        return replace(task, **_given(options))
+
+
+def task_options(
+    *,
+    timeout_s: Duration | None = None,
+    schedule: str | Daily | None = None,
+    max_attempts: int | None = None,
+    expires_s: Duration | None = None,
+    visibility_timeout_s: Duration | None = None,
+    backoff_base_s: Duration | None = None,
+    dead_letter_retention_s: Duration | None = None,
+) -> Callable[[Any], AlkstoreTask]:
+    """Set the options of a Django task. Put this decorator above `@task`.
+
+        @task_options(max_attempts=10, timeout_s=30)
+        @task
+        def charge(order_id): ...
+
+    Options that are not listed below are the same as for `Queue.enqueue()` and `Store.queue()`, and
+    override the backend's `OPTIONS`. Django's immediate and dummy backends ignore all of them.
+
+    Args:
+        timeout_s: How long an attempt may run. None uses the worker's `--timeout-s`.
+        schedule: Also run the task periodically, without arguments. Pass an interval such as
+            `"@every 5m"`, or a `Daily`.
+
+    Raises:
+        InvalidOption: An option is out of range, or a periodic task has required parameters.
+        InvalidSpec: `schedule` is invalid.
+        TypeError: The decorator is not above `@task`.
+    """
+    options = {
+        "timeout_s": timeout_s,
+        "max_attempts": max_attempts,
+        "expires_s": expires_s,
+        "visibility_timeout_s": visibility_timeout_s,
+        "backoff_base_s": backoff_base_s,
+        "dead_letter_retention_s": dead_letter_retention_s,
+    }
+
+    def decorate(task: Any) -> AlkstoreTask:
+        if not isinstance(task, Task):
+            raise TypeError(f"{task!r} is not a Django task: put @task_options(...) above @task")
+        if not isinstance(task, AlkstoreTask):  # its backend is another one, as in many tests
+            task = AlkstoreTask(**{each.name: getattr(task, each.name) for each in fields(Task)})
+        declared: AlkstoreTask = replace(task, **_given(options))
+        if schedule is not None:
+            name, context = _name_of(declared), [None] if declared.takes_context else []
+            check_periodic_call(name, inspect.signature(declared.func), *context)
+            _schedules[name] = declared, validate_schedule(schedule)
+        return declared
+
+    return decorate
 
 
 class AlkstoreBackend(BaseTaskBackend):
@@ -64,65 +141,76 @@ class AlkstoreBackend(BaseTaskBackend):
 
     def enqueue(self, task: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
         self.validate_task(task)
-        result = _result(task, args, kwargs, status=TaskResultStatus.READY)
-        job_id = store.queue(task.queue_name, **self.options).enqueue(
-            {"task": task.module_path, "args": result.args, "kwargs": result.kwargs},
-            priority=task.priority,
+        result = new_result(task, self.alias, args, kwargs)
+        payload = {"task": _name_of(task), "args": result.args, "kwargs": result.kwargs}
+        declared = getattr(sys.modules.get(task.func.__module__), task.name, task)
+        if getattr(declared, "backend", self.alias) != self.alias:
+            payload["backend"] = self.alias
+        options = _options_of(task)
+        queue_options = {name: options.pop(name) for name in QUEUE_ARGUMENTS if name in options}
+        job_id = store.queue(task.queue_name, **{**self.options, **queue_options}).enqueue(
+            payload,
+            priority=int(task.priority),
             run_at=task.run_after and task.run_after.astimezone(),  # naive without USE_TZ
-            unique_key=task.unique_key,
-            serial_key=task.serial_key,
+            **options,
         )
         result = replace(result, id=str(job_id or ""), enqueued_at=timezone.now())
         task_enqueued.send(type(self), task_result=result)
         return result
 
 
+def backends() -> list[AlkstoreBackend]:
+    return [backend for backend in task_backends.all() if isinstance(backend, AlkstoreBackend)]
+
+
 def queues() -> list[str]:
     """Return the `QUEUES` of all alkstore backends in `TASKS`, or raise `ImproperlyConfigured`."""
-    backends = (backend for backend in task_backends.all() if isinstance(backend, AlkstoreBackend))
-    if names := sorted({queue for backend in backends for queue in backend.queues}):
+    if names := sorted({queue for backend in backends() for queue in backend.queues}):
         return names
     raise ImproperlyConfigured(
         "TASKS lists no QUEUES for AlkstoreBackend: add them, or pass the queue names as arguments"
     )
 
 
+def periodic_tasks() -> list[PeriodicTask]:
+    """Return the imported tasks that have a schedule and an alkstore backend."""
+    return [
+        PeriodicTask(
+            name=name,
+            schedule=schedule,
+            queue=task.queue_name,
+            payload={"task": name, "args": [], "kwargs": {}},
+            options={**backend.options, **_options_of(task), "priority": int(task.priority)},
+        )
+        for name, (task, schedule) in _schedules.items()
+        if isinstance(backend := task.get_backend(), AlkstoreBackend)
+    ]
+
+
 def run(job: JobHandle[Any]) -> None:
-    """Run the Django task that a job contains. Use this as the handler of your own `Worker`."""
-    task = import_string(job.payload["task"]).using(queue_name=job.queue)
-    args, kwargs = job.payload.get("args", []), job.payload.get("kwargs", {})
-    now = timezone.now()
-    result = _result(
-        task,
-        args,
-        kwargs,
-        status=TaskResultStatus.RUNNING,
-        id=str(job.id),
-        enqueued_at=job.created_at,
-        started_at=now,
-        last_attempted_at=now,
-        # Django derives the attempt number from the length of this list.
-        worker_ids=[job.worker_id] * job.attempt,
-    )
-    signal_args = {"sender": type(task.get_backend())}
-    task_started.send(**signal_args, task_result=result)
-    context = [TaskContext(task_result=result)] if task.takes_context else []
-    status, errors = TaskResultStatus.SUCCESSFUL, []
-    try:
-        task.call(*context, *args, **kwargs)
-    except BaseException as error:
-        kind = type(error)
-        path = f"{kind.__module__}.{kind.__qualname__}"
-        errors = [TaskError(exception_class_path=path, traceback="".join(format_exception(error)))]
-        status = TaskResultStatus.FAILED
-        raise
-    finally:
-        finished = replace(result, status=status, finished_at=timezone.now(), errors=errors)
-        task_finished.send(**signal_args, task_result=finished)
+    """Run the Django task that a job contains. Use this as the handler of your own `Worker`.
+
+    The worker's `timeout_s` applies instead of the task's, and async tasks are not interrupted.
+    """
+    if is_timer_job(job):
+        run_timer_job(job)
+    else:
+        task = find_task(job)
+        execute(task, job, task.call)
 
 
-def _result(task: Any, args: Sequence[Any], kwargs: Mapping[str, Any], **fields: Any) -> TaskResult:
-    timestamps = dict.fromkeys(("enqueued_at", "started_at", "finished_at", "last_attempted_at"))
-    lists: dict[str, Any] = {"errors": [], "worker_ids": []}
-    values = {"id": "", **timestamps, **lists, **fields}
-    return TaskResult(task=task, args=args, kwargs=kwargs, backend=task.backend, **values)
+def _name_of(task: Any) -> str:
+    module, _, name = task.module_path.partition(".")
+    # A worker's child process imports the main script under another name.
+    return f"{'__main__' if module == '__mp_main__' else module}.{name}"
+
+
+def _options_of(task: Any) -> dict[str, Any]:
+    """Return the job options that a task sets. Tasks of other backends have none."""
+    if not isinstance(task, AlkstoreTask):
+        return {}
+    return _given({name: getattr(task, name) for name in _JOB_OPTIONS})
+
+
+def _given(options: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: value for name, value in options.items() if value is not None}

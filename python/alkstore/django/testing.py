@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from typing import Any
 
-from django.db import DatabaseError, connection
+from django.db import DatabaseError, connections
 
 from ..job import JobHandle
 from ..testing import drain
@@ -16,7 +18,8 @@ def run_tasks(*queue: str) -> int:
     """Run all ready tasks, including any that they enqueue, on the test's database connection.
 
     Tasks that `run_after` delays stay in the queue. If a task raises an exception, the task is
-    scheduled for a retry and the exception propagates to the test.
+    scheduled for a retry and the exception propagates to the test. Each task starts with the
+    default language and time zone, and the test keeps its own. Time limits do not apply.
 
     Args:
         *queue: The queues to run. The default is all `QUEUES` in the `TASKS` setting.
@@ -31,9 +34,18 @@ def run_tasks(*queue: str) -> int:
 
 
 def _run(job: JobHandle[Any]) -> None:
-    savepoint = connection.savepoint()  # None if the test is not in a transaction
-    try:
+    with ExitStack() as savepoints:
+        for connection in connections.all(initialized_only=True):
+            if connection.in_atomic_block:
+                savepoints.enter_context(_savepoint(connection))
         run(job)
+
+
+@contextmanager
+def _savepoint(connection: Any) -> Iterator[None]:
+    savepoint = connection.savepoint()
+    try:
+        yield
     finally:
         try:
             connection.savepoint_commit(savepoint)

@@ -4,6 +4,8 @@ It imports neither the tasks layer nor Django. A command declares its options wi
 `options.add_options`, and calls `run.run` with a function that loads its `Application`.
 
 application   what the runner needs to know about an application
+declarations  checking the options that a task declares
+attempts      checking a job's payload, and logging its attempts
 options       the command-line options
 run           loading the application and running its worker
 scheduling    running the scheduler beside the worker

@@ -6,7 +6,7 @@ from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from ..calls.arguments import public_name
+from ..calls.arguments import at_least, public_name
 from ..calls.durations import seconds
 from ..errors import AlkstoreError, InvalidOption
 from ..ops.durations import duration
@@ -115,6 +115,8 @@ def add_options(parser: ArgumentParser) -> None:
 def read_options(parsed: Mapping[str, Any]) -> Options:
     """Collect the options from the parsed arguments. Raises InvalidOption."""
     options = Options(*(parsed[name] for name in Options._fields))
+    if options.concurrency is not None:  # Django's call_command() bypasses the parser
+        at_least(1, "--concurrency", options.concurrency)
     if options.burst and options.reload:
         raise InvalidOption(
             "--burst exits when the queues are empty, but --reload keeps running: pass only one"

@@ -18,7 +18,7 @@ from .options import Options
 from .output import configure_logging, flush_each_line
 from .periodic import with_periodic
 from .scheduling import scheduling
-from .termination import limit_wait_at_exit, stop_on_signals
+from .termination import limit_wait_at_exit, restoring_signals, stop_on_signals
 
 log = logging.getLogger("alkstore")
 
@@ -31,11 +31,25 @@ _SHORTEST_EXIT_WAIT_S = 1.0  # idle thread pools need a moment to end
 _handlers: dict[str, Handler | HandlerLookup] = {}
 
 
-def run(load: Load, options: Options) -> None:
-    """Run the worker and the scheduler. Call this in the main thread, and exit afterward.
+def run(
+    load: Load,
+    options: Options,
+    *,
+    exits: bool = True,
+    on_start: Callable[[Worker[Any]], None] | None = None,
+) -> None:
+    """Run the worker and the scheduler. Call this in the main thread.
 
-    `load` must be picklable, because each child process calls it too.
+    `load` must be picklable, because each child process calls it too. `exits` says that the process
+    exits afterward. Otherwise, its signal handlers are restored and its exit is left alone.
     """
+    with nullcontext() if exits else restoring_signals():
+        _run(load, options, exits, on_start)
+
+
+def _run(
+    load: Load, options: Options, exits: bool, on_start: Callable[[Worker[Any]], None] | None
+) -> None:
     stop = StopToken()
     stop_on_signals(stop)
     if options.reload and not reload.follow_supervisor(stop):
@@ -45,6 +59,8 @@ def run(load: Load, options: Options) -> None:
     stop_on_signals(stop)  # again, in case the application installed its own handlers
     worker = _create_worker(application, load, options, stop)
     _log_start(application, worker, options)
+    if on_start is not None:
+        on_start(worker)
     scheduler = scheduling(application, stop, once=options.burst)
     status, exit_wait_s = 1, _SHORTEST_EXIT_WAIT_S
     try:
@@ -58,7 +74,8 @@ def run(load: Load, options: Options) -> None:
         status = int(second_signal.code or 0)
         raise
     finally:
-        limit_wait_at_exit(status, exit_wait_s)
+        if exits:
+            limit_wait_at_exit(status, exit_wait_s)
 
 
 def _prepare_process(load: Load, options: Options) -> Application:

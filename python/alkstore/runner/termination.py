@@ -8,7 +8,8 @@ import os
 import signal
 import sys
 import threading
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from types import FrameType
 from typing import NoReturn
 
@@ -34,6 +35,17 @@ def stop_on_signals(stop: StopToken) -> None:
 
     for number in _SIGNALS:
         signal.signal(number, handle)
+
+
+@contextmanager
+def restoring_signals() -> Iterator[None]:
+    """Undo `stop_on_signals` at the end of the block."""
+    handlers = {number: signal.getsignal(number) for number in _SIGNALS}
+    try:
+        yield
+    finally:
+        for number, handler in handlers.items():
+            signal.signal(number, signal.SIG_DFL if handler is None else handler)
 
 
 def limit_wait_at_exit(status: int, wait_s: float) -> None:

@@ -2,27 +2,36 @@
 
 # ruff: noqa: PT027 (there is no pytest)
 
-from datetime import timedelta
+from contextlib import contextmanager
+from datetime import datetime, timedelta
+from functools import partial
 from unittest import skipUnless
 from unittest.mock import patch
 
 import psycopg
 from django.core.exceptions import ImproperlyConfigured
 from django.db import IntegrityError, connection, transaction
-from django.test import TestCase, TransactionTestCase
-from django.utils import timezone
+from django.test import TestCase, TransactionTestCase, override_settings
+from django.utils import timezone, translation
 from shop.models import Order
 
+from alkstore import InvalidOption, InvalidSpec
 from alkstore.django import store
 from alkstore.django.database import target
-from alkstore.django.tasks import task_finished, task_started
+from alkstore.django.tasks import task_options
 from alkstore.django.testing import run_tasks
 from alkstore.testing import enqueued
 
 try:
     from django.tasks import task
+    from django.tasks.signals import task_finished, task_started
 except ImportError:
     from django_tasks import task
+    from django_tasks.signals import task_finished, task_started
+
+ALKSTORE = "alkstore.django.tasks.AlkstoreBackend"
+BACKENDS = f"{task.__module__.removesuffix('.base')}.backends"
+IMMEDIATE, DUMMY = f"{BACKENDS}.immediate.ImmediateBackend", f"{BACKENDS}.dummy.DummyBackend"
 
 
 @task(queue_name="emails")
@@ -46,6 +55,45 @@ async def tell(context, word):
 def refuse():
     Order.objects.create(pk=1000)
     Order(pk=1000).save(force_insert=True)
+
+
+@task_options(max_attempts=9, expires_s=timedelta(hours=1), visibility_timeout_s=77)
+@task
+def echo(value=None):
+    return value, b"bytes"
+
+
+@task
+def switch_locale():
+    before = translation.get_language(), timezone.get_current_timezone_name()
+    translation.activate("de")
+    timezone.activate("Europe/Berlin")
+    return before
+
+
+@task
+def create():
+    return Order.objects.create(email="created")
+
+
+def not_a_task(to="nobody"):
+    Order.objects.create(email=to)
+
+
+@contextmanager
+def connected(signal, receiver):
+    signal.connect(receiver)
+    try:
+        yield
+    finally:
+        signal.disconnect(receiver)
+
+
+def results_of_run():
+    results = []
+    with connected(task_finished, lambda task_result, **_: results.append(task_result)):
+        run_tasks()
+    return results
 
 
 def sent():
@@ -91,7 +139,7 @@ class Tasks(TestCase):
 
     def test_what_a_task_raises_is_the_test_s(self):
         told = []
-        with patch.object(task_finished, "send", lambda task_result, **_: told.append(task_result)):
+        with connected(task_finished, lambda task_result, **_: told.append(task_result)):
             result = refuse.enqueue()
             with self.assertRaises(IntegrityError):
                 run_tasks()
@@ -158,6 +206,116 @@ class Tasks(TestCase):
         with self.assertNumQueries(1):
             send.enqueue("100 %")
         assert "100 %" in connection.queries_log[-1]["sql"]
+
+
+class Options(TestCase):
+    def job(self, result):
+        return store.queue("default").get_job(int(result.id))
+
+    def test_using_overrides_the_task_which_overrides_the_backend(self):
+        job = self.job(echo.enqueue())
+        assert (job.max_attempts, job.visibility_timeout_s) == (9, 77)
+        assert round((job.expires_at - job.created_at) / timedelta(minutes=1)) == 60
+        job = self.job(echo.using(max_attempts=2, expires_s=60).using(priority=1.0).enqueue())
+        assert (job.max_attempts, job.visibility_timeout_s, job.priority) == (2, 77, 1)
+        assert round((job.expires_at - job.created_at) / timedelta(minutes=1)) == 1
+
+    def test_mistakes_fail_at_import(self):
+        with self.assertRaisesRegex(TypeError, "above @task"):
+            task_options()(not_a_task)
+        with self.assertRaisesRegex(InvalidOption, "max_attempts must be from 1"):
+            task_options(max_attempts=0)(echo)
+        with self.assertRaisesRegex(InvalidOption, "timeout_s"):
+            task_options(timeout_s=-1)(echo)
+        with self.assertRaisesRegex(InvalidOption, "needs a default"):
+            task_options(schedule="@every 1h")(send)
+        with self.assertRaises(InvalidSpec):
+            task_options(schedule="0 3 * * *")(echo)
+
+    def test_other_backends_ignore_the_options(self):
+        for backend, status in ((IMMEDIATE, "SUCCESSFUL"), (DUMMY, "READY")):
+            with override_settings(TASKS={"default": {"BACKEND": backend}}):
+                declared_now = task_options(max_attempts=2, timeout_s=1)(task(echo.func))
+                for each in (echo, declared_now):
+                    assert each.using(unique_key="k", max_attempts=1).enqueue().status == status
+        assert enqueued(store, "default") == []
+
+
+class DjangoApi(TestCase):
+    @override_settings(
+        TASKS={
+            "default": {"BACKEND": ALKSTORE},
+            "patient": {"BACKEND": ALKSTORE, "QUEUES": ["default", "slow"]},
+            "now": {"BACKEND": IMMEDIATE},
+        }
+    )
+    def test_using_another_backend(self):
+        assert echo.using(backend="now").enqueue(1).return_value == [1, "bytes"]
+        echo.using(backend="patient").enqueue()
+        echo.using(backend="patient", queue_name="slow").enqueue()
+        with patch(f"{__name__}.echo", task(backend="now")(echo.func)):
+            echo.using(backend="default").enqueue()
+            results = results_of_run()
+        assert [(each.status, each.backend, each.task.queue_name) for each in results] == [
+            ("SUCCESSFUL", "patient", "default"),
+            ("SUCCESSFUL", "default", "default"),
+            ("SUCCESSFUL", "patient", "slow"),
+        ]
+
+    def test_the_result_describes_the_job(self):
+        echo.using(priority=7).enqueue(1)
+        store.queue("default").claim_one("w").release()
+        [result] = results_of_run()
+        assert (result.attempts, result.task.priority, result.return_value) == (1, 7, [1, "bytes"])
+
+    def test_a_job_from_sql_may_exceed_django_s_limits(self):
+        store.queue("unlisted").enqueue({"task": echo.module_path, "args": None}, priority=1000)
+        assert run_tasks("unlisted") == 1
+        assert enqueued(store, "unlisted") == []
+
+    def test_a_return_value_need_not_be_json(self):
+        create.enqueue()
+        assert [each.return_value for each in results_of_run()] == [Order.objects.get()]
+
+    @override_settings(USE_TZ=False)
+    def test_times_are_naive_without_use_tz(self):
+        echo.using(run_after=datetime.now() - timedelta(minutes=1)).enqueue()
+        echo.using(run_after=datetime.now() + timedelta(minutes=30)).enqueue()
+        [result] = results_of_run()
+        assert abs(result.finished_at - result.enqueued_at) < timedelta(minutes=30)
+
+    def test_a_failing_receiver_does_not_rerun_the_task(self):
+        def fail(**_):
+            raise ValueError("receiver")
+
+        for receiver in (fail, partial(fail)):
+            send.enqueue("ada")
+            with connected(task_finished, receiver), self.assertLogs("alkstore", "ERROR"):
+                assert run_tasks() == 1
+        assert (sent(), enqueued(store, "emails")) == (["ada", "ada"], [])
+        send.enqueue("bob")
+        with connected(task_started, fail), self.assertRaisesRegex(ValueError, "receiver"):
+            run_tasks()
+        assert (sent(), len(enqueued(store, "emails"))) == (["ada", "ada"], 1)
+
+    def test_language_and_time_zone_do_not_leak(self):
+        switch_locale.enqueue()
+        switch_locale.enqueue()
+        with translation.override("fr"), timezone.override("Asia/Tokyo"):
+            values = [each.return_value for each in results_of_run()]
+            assert translation.get_language() == "fr"
+            assert timezone.get_current_timezone_name() == "Asia/Tokyo"
+        assert values == [["en-us", "America/Chicago"]] * 2
+
+    def test_malformed_payloads_die_and_unknown_tasks_wait(self):
+        queue = store.queue("default")
+        queue.enqueue_batch([7, {"task": echo.module_path, "args": "ab"}])
+        names = (f"{__name__}.not_a_task", f"{__name__}.missing", "missing.module", "", ".x")
+        unknown = queue.enqueue_batch({"task": name} for name in names)
+        run_tasks()
+        assert [job.last_error[:15] for job in queue.dead_jobs()] == ["invalid_payload"] * 2
+        assert [queue.get_job(each).retry_error[:12] for each in unknown] == ["unknown task"] * 5
+        assert sent() == []
 
 
 class WithoutTransaction(TransactionTestCase):

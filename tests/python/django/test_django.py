@@ -70,7 +70,7 @@ def output(command: list[str]) -> str:
 
 
 def test_the_project_s_tests(manage: Manage) -> None:
-    assert "\nOK" in output(manage("test", "--noinput", "shop", "promises"))
+    assert "\nOK" in output(manage("test", "--noinput", "shop", "promises", "check_cases"))
 
 
 def test_migrate_upgrades(manage: Manage, engine: str, database: str) -> None:
@@ -115,7 +115,7 @@ def test_a_shop_and_its_worker(manage: Manage, database: str) -> None:
     shop = running(manage("runserver", "--noreload", str(port)))
     with shop, running(manage("alkstore_worker")) as worker:
         assert worker.stdout is not None
-        assert worker.stdout.readline().endswith(" started; queues: emails\n")
+        assert worker.stdout.readline().endswith(" started; queues: default, emails\n")
         assert until(lambda: order("ada@example.org")) == 1
         assert worker.stdout.readline() == "Sending confirmation to ada@example.org\n"
         if "://" in database:

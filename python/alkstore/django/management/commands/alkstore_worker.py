@@ -2,22 +2,17 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
-from threading import Thread
+from contextlib import ExitStack
 from typing import Any
 
+from django.core.exceptions import ImproperlyConfigured
 from django.core.management.base import BaseCommand, CommandError, CommandParser
-from django.db import close_old_connections
 
-from ....errors import AlkstoreError, LeadershipLost
-from ....job import JobHandle
-from ....stop import StopToken
-from ....store import Store, open
-from ....worker.worker import Worker
-from ...database import target
-from ...tasks import queues, run
-
-_SWEEP_S = 60.0
+from ....errors import AlkstoreError
+from ....runner.options import add_options, read_options
+from ....runner.run import run
+from ....worker import Worker
+from ...project import Loader
 
 
 class Command(BaseCommand):
@@ -27,45 +22,21 @@ class Command(BaseCommand):
         parser.add_argument(
             "queue", nargs="*", help="queues to process (default: all QUEUES in TASKS)"
         )
-        parser.add_argument(
-            "--concurrency",
-            type=int,
-            default=1,
-            help="number of tasks to run concurrently (default: 1)",
-        )
+        add_options(parser)
 
-    def handle(self, *, queue: list[str], concurrency: int, **_: Any) -> None:
-        handlers = dict.fromkeys(queue or queues(), _run)
-        stop = StopToken.on_signals()
+    def handle(self, *, queue: list[str], queues: list[str] | str | None, **parsed: Any) -> None:
+        if isinstance(queues, str):  # call_command() does not parse keyword arguments
+            queues = [name.strip() for name in queues.split(",")]
         try:
-            with open(target()) as store:
-                worker = Worker(
-                    store, handlers, concurrency=concurrency, stop=stop, sweep_s=_SWEEP_S
-                )
-                self.stdout.write(
-                    f"worker {worker.worker_id} started; queues: {', '.join(handlers)}"
-                )
-                scheduler = Thread(target=_run_schedules, args=[store, stop])
-                scheduler.start()
-                try:
-                    worker.run()
-                finally:
-                    stop.set()
-                    scheduler.join()
-        except AlkstoreError as error:
+            options = read_options({**parsed, "queues": [*queue, *(queues or ())] or None})
+            with ExitStack() as cleanup:
+                exits = self._called_from_command_line
+                run(Loader(options, cleanup), options, exits=exits, on_start=self._report_start)
+        except (AlkstoreError, ImproperlyConfigured) as error:
             raise CommandError(error) from error
 
-
-def _run_schedules(store: Store, stop: StopToken) -> None:
-    while not stop.is_set():
-        with suppress(LeadershipLost):  # another worker is the leader now
-            store.run_schedules(stop)
-
-
-def _run(job: JobHandle[Any]) -> None:
-    """Run a task, closing broken or expired connections around it as Django does for requests."""
-    close_old_connections()
-    try:
-        run(job)
-    finally:
-        close_old_connections()
+    def _report_start(self, worker: Worker[Any]) -> None:
+        # The project's LOGGING may hide the runner's own message.
+        self.stdout.write(
+            f"worker {worker.worker_id} started; queues: {', '.join(worker.handlers)}"
+        )

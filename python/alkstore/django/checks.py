@@ -1,0 +1,118 @@
+"""System checks. A problem is an error only if no task could be enqueued, and else a warning."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import Any
+
+from django.conf import settings
+from django.core import checks
+from django.core.exceptions import ImproperlyConfigured
+from django.db import connections
+
+from ..calls.arguments import public_name
+from ..errors import AlkstoreError
+from ..runner.declarations import QUEUE_ARGUMENTS, job_options
+from .database import alias
+
+
+def check_settings(**_: Any) -> list[checks.CheckMessage]:
+    backends = _backends()
+    messages = list(_check_database(has_backend=bool(backends)))
+    for backend in backends:
+        messages += [*_check_options(backend), *_check_queues(backend)]
+    return messages
+
+
+checks.register(check_settings, "alkstore")
+
+
+def _backends() -> list[Any]:
+    """Return the alkstore backends in TASKS. A project that uses only the store has none."""
+    found = []
+    for name in getattr(settings, "TASKS", None) or ():
+        # The tasks framework may be missing, and it reports backends that it cannot load itself.
+        with suppress(ImportError, ImproperlyConfigured, KeyError):
+            if settings.TASKS[name]["BACKEND"].startswith(("django.", "django_tasks.")):
+                continue  # avoids loading the worker for Django's default setting
+            from ._framework import task_backends
+            from .tasks import AlkstoreBackend
+
+            if isinstance(task_backends[name], AlkstoreBackend):
+                found.append(task_backends[name])
+    return found
+
+
+def _check_database(*, has_backend: bool) -> Iterator[checks.CheckMessage]:
+    try:
+        name = alias()
+    except ImproperlyConfigured as error:
+        hint = "Set ALKSTORE_DATABASE to a key of DATABASES, or remove it to use 'default'."
+        yield checks.Error(str(error), hint, id="alkstore.E001")
+        return
+    connection = connections[name]
+    # The vendor is unknown if no database is configured, as when an image is built.
+    is_error = has_backend and connection.vendor != "unknown"
+    message, level = (checks.Error, "E") if is_error else (checks.Warning, "W")
+    if connection.vendor not in ("postgresql", "sqlite"):
+        yield message(
+            f"alkstore requires PostgreSQL or SQLite, but DATABASES[{name!r}] uses "
+            f"{connection.settings_dict['ENGINE']}.",
+            "Set ALKSTORE_DATABASE to the alias of a PostgreSQL or SQLite database.",
+            id=f"alkstore.{level}002",
+        )
+    elif connection.vendor == "postgresql" and connection.Database.__name__ == "psycopg2":
+        yield message(
+            f"alkstore requires psycopg 3, but DATABASES[{name!r}] uses psycopg2.",
+            "Run pip install 'alkstore[postgres]'. Django then uses psycopg 3 as well.",
+            id=f"alkstore.{level}003",
+        )
+    elif connection.vendor == "sqlite" and not connection.is_in_memory_db():
+        mode = connection.settings_dict["OPTIONS"].get("transaction_mode")
+        if str(mode).upper() not in ("IMMEDIATE", "EXCLUSIVE"):
+            yield checks.Warning(
+                f"DATABASES[{name!r}] uses deferred transactions. One that reads before it writes "
+                "fails with 'database is locked' if a worker writes in between.",
+                "Add 'transaction_mode': 'IMMEDIATE' to the database's OPTIONS.",
+                id="alkstore.W004",
+            )
+
+
+def _check_options(backend: Any) -> Iterator[checks.CheckMessage]:
+    setting = f"TASKS[{backend.alias!r}]['OPTIONS']"
+    hint = f"The options are {', '.join(QUEUE_ARGUMENTS)}."
+    if not hasattr(backend.options, "items"):
+        problem = f"{setting} must be a dict, not {backend.options!r}."
+        yield checks.Error(problem, hint, id="alkstore.E006")
+        return
+    for name, value in backend.options.items():
+        if name not in QUEUE_ARGUMENTS:
+            yield checks.Error(
+                f"{setting} has the unknown option {name!r}.",
+                f"{hint} Set others with @task_options, or pass them to alkstore_worker.",
+                id="alkstore.E005",
+            )
+            continue
+        try:
+            job_options({name: value})
+        except AlkstoreError as error:
+            yield checks.Error(
+                f"{setting} is invalid: {str(error).removeprefix('invalid_option: ')}.",
+                "Correct the value, or remove the option to use its default.",
+                id="alkstore.E006",
+            )
+
+
+def _check_queues(backend: Any) -> Iterator[checks.CheckMessage]:
+    setting = f"TASKS[{backend.alias!r}]['QUEUES']"
+    hint = "Use a list of queue names, such as ['default', 'emails']."
+    if isinstance(given := settings.TASKS[backend.alias].get("QUEUES"), str) and given:
+        yield checks.Warning(f"{setting} is the string {given!r}.", hint, id="alkstore.W007")
+        return
+    for queue in sorted(backend.queues, key=str):
+        try:
+            public_name("queue", queue)
+        except AlkstoreError as error:
+            problem = f"{setting} is invalid: {str(error).removeprefix('invalid_name: ')}."
+            yield checks.Warning(problem, hint, id="alkstore.W007")

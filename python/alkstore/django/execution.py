@@ -1,0 +1,133 @@
+"""Finds and runs the Django task that a job names, and sends Django's signals for it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import fields
+from traceback import format_exception
+from typing import Any
+
+from django.conf import settings
+from django.utils import timezone, translation
+from django.utils.module_loading import import_string
+
+from ..job import JobHandle
+from ..runner.attempts import log, logged_attempt, task_name, unknown_task
+from ..worker.handlers import check_result
+from ._framework import (
+    Task,
+    TaskContext,
+    TaskError,
+    TaskResult,
+    TaskResultStatus,
+    normalize_json,
+    task_backends,
+    task_finished,
+    task_started,
+)
+
+
+def find_task(job: JobHandle[Any]) -> Any:
+    """Return the task as it was enqueued. Raises Fail if malformed, and Retry if unknown."""
+    name = task_name(job)
+    try:
+        declared = import_string(name)
+    except Exception as error:
+        raise unknown_task(job, name, f"the worker cannot import it ({error})") from error
+    if not issubclass(type(declared), Task):  # isinstance() would evaluate a lazy object
+        raise unknown_task(job, name, "it is not declared with @task")
+    enqueued = {
+        "queue_name": job.queue,
+        "priority": job.priority,
+        "serial_key": job.serial_key,
+        "max_attempts": job.max_attempts,
+    }
+    if job.payload.get("backend") in list(task_backends):
+        enqueued["backend"] = job.payload["backend"]
+    # using() would validate the copy. A stored job must run even if its queue has left QUEUES, or
+    # if it was enqueued from SQL with a priority outside Django's range.
+    task = object.__new__(type(declared))
+    _update(task, **{f.name: enqueued.get(f.name, getattr(declared, f.name)) for f in fields(task)})
+    return task
+
+
+def execute(task: Any, job: JobHandle[Any], call: Callable[..., Any]) -> None:
+    """Make one attempt. `call` takes the task's arguments and runs its function to the end."""
+    args, kwargs = job.payload.get("args") or [], job.payload.get("kwargs") or {}
+    result, now = new_result(task, task.backend, args, kwargs), timezone.now()
+    created_at = job.created_at
+    _update(
+        result,
+        id=str(job.id),
+        status=TaskResultStatus.RUNNING,
+        enqueued_at=created_at if settings.USE_TZ else created_at.astimezone().replace(tzinfo=None),
+        started_at=now,
+        last_attempted_at=now,
+        # Django derives the attempt number from the length of this list.
+        worker_ids=[job.worker_id] * job.counted_attempt,
+    )
+    context = [TaskContext(task_result=result)] if task.takes_context else []
+    sender = type(task.get_backend())
+    with logged_attempt(job.payload["task"], job), _default_locale():
+        try:
+            task_started.send(sender, task_result=result)
+            value = call(*context, *result.args, **result.kwargs)
+            check_result(value)
+        except BaseException as error:
+            path = f"{type(error).__module__}.{type(error).__qualname__}"
+            traceback = "".join(format_exception(error))
+            result.errors.append(TaskError(exception_class_path=path, traceback=traceback))
+            # Receivers read the exception from sys.exc_info(), so this belongs in the handler.
+            _finish(sender, result, TaskResultStatus.FAILED)
+            raise
+        with suppress(Exception):  # the value is not stored, so it need not be valid JSON
+            value = normalize_json(value)
+        _update(result, _return_value=value)
+        _finish(sender, result, TaskResultStatus.SUCCESSFUL)
+
+
+def new_result(
+    task: Any, backend: str, args: Sequence[Any], kwargs: Mapping[str, Any]
+) -> TaskResult:
+    return TaskResult(
+        task=task,
+        id="",
+        status=TaskResultStatus.READY,
+        enqueued_at=None,
+        started_at=None,
+        finished_at=None,
+        last_attempted_at=None,
+        args=args,
+        kwargs=kwargs,
+        backend=backend,
+        errors=[],
+        worker_ids=[],
+    )
+
+
+def _finish(sender: type, result: TaskResult, status: TaskResultStatus) -> None:
+    """Send task_finished. A receiver that raises does not change the outcome of the attempt."""
+    _update(result, status=status, finished_at=timezone.now())
+    try:
+        responses = [each for _, each in task_finished.send_robust(sender, task_result=result)]
+    except Exception as error:  # Django fails to log a receiver without a name, such as a partial
+        responses = [error]
+    for response in responses:
+        if isinstance(response, Exception):
+            message = "job %s: a receiver of task_finished raised an exception"
+            log.error(message, result.id, exc_info=response)
+
+
+@contextmanager
+def _default_locale() -> Iterator[None]:
+    """Start with the default language and time zone, and restore the caller's afterward."""
+    with translation.override(None), timezone.override(None):
+        translation.deactivate()  # override(None) turns translation off instead
+        yield
+
+
+def _update(frozen: object, **values: Any) -> None:
+    """Change a frozen dataclass in place, as Django's own backends do with results."""
+    for name, value in values.items():
+        object.__setattr__(frozen, name, value)

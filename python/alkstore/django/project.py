@@ -1,0 +1,123 @@
+"""Describes the Django project to the runner, in the worker's process and in its children."""
+
+from __future__ import annotations
+
+import logging
+import pickle
+from collections.abc import Sequence
+from contextlib import ExitStack, suppress
+from functools import partial
+from importlib import import_module
+from pathlib import Path
+from typing import Any
+
+import django
+from django.apps import apps
+from django.conf import settings
+from django.core.exceptions import ImproperlyConfigured
+from django.db import DEFAULT_DB_ALIAS, connections
+from django.utils.module_loading import module_has_submodule
+
+from ..runner.application import Application
+from ..runner.options import Options
+from ..store import Store, open
+from ..target import display_name
+from ..worker import HandlerLookup
+from . import store
+from .database import alias, target
+from .handlers import route
+from .tasks import backends, periodic_tasks, queues
+
+log = logging.getLogger("alkstore")
+
+_SCHEDULE_OWNER = "django"
+_DEFAULT_POOL_SIZE = 4  # psycopg_pool's min_size, which is also the default of max_size
+
+
+class Loader:
+    """The runner's `load` function. The store that it opens is closed with `cleanup`."""
+
+    def __init__(self, options: Options, cleanup: ExitStack) -> None:
+        self._options = options
+        self._cleanup = cleanup
+
+    def __call__(self) -> Application:
+        _import_tasks_modules()
+        _check_pools(1 if self._options.processes else self._options.concurrency or 1)
+        database = target()
+        application = _describe(self._cleanup.enter_context(open(database)), self._options.queues)
+        return application._replace(database=display_name(database))
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """Become a function that first sets Django up, because a child process starts afresh."""
+        names = {name: each.get("NAME") for name, each in connections.settings.items()}
+        return partial, (_load_in_child, _configured_settings(), names, self._options.queues)
+
+
+def _describe(store: Store, selected: Sequence[str] | None) -> Application:
+    periodic = periodic_tasks()
+    if not selected:
+        names = queues()
+    else:
+        names = sorted({queue for backend in backends() for queue in backend.queues})
+        if not names or not all(backend.queues for backend in backends()):
+            names += selected  # a backend without QUEUES accepts any queue
+    names += [task.queue for task in periodic]
+    return Application(_SCHEDULE_OWNER, store, dict.fromkeys(names, HandlerLookup(route)), periodic)
+
+
+def _import_tasks_modules() -> None:
+    for app in apps.get_app_configs():
+        if not module_has_submodule(app.module, "tasks"):
+            continue
+        try:
+            import_module(f"{app.name}.tasks")
+        except ImportError as error:
+            # Third-party apps often have a tasks module for an optional queue, such as Celery.
+            if {"site-packages", "dist-packages"}.isdisjoint(Path(app.path).parts):
+                raise
+            log.warning("skipped %s.tasks, which cannot be imported: %s", app.name, error)
+
+
+def _check_pools(concurrency: int) -> None:
+    """Each running task keeps its connection, so tasks beyond a pool's size would time out."""
+    for name, database in connections.settings.items():
+        if not (pool := database["OPTIONS"].get("pool")):
+            continue
+        if not connections[name].in_atomic_block:
+            connections[name].close()  # return a connection that the startup may have taken
+        sizes = pool if isinstance(pool, dict) else {}
+        size = sizes.get("max_size") or sizes.get("min_size", _DEFAULT_POOL_SIZE)
+        if size < concurrency:
+            problem = (
+                f"the connection pool of DATABASES[{name!r}] has a size of {size}, which is less "
+                f"than --concurrency {concurrency}: set the pool's max_size to at least "
+                f"{concurrency}, or lower --concurrency"
+            )
+            if name in (DEFAULT_DB_ALIAS, alias()):
+                raise ImproperlyConfigured(problem)
+            log.warning("%s", problem)  # few tasks may use this database
+
+
+def _configured_settings() -> bytes | None:
+    """Return the pickled arguments of settings.configure(), if it was used and they allow it."""
+    if settings.SETTINGS_MODULE is None:
+        names = (name for name in dir(settings) if name.isupper() and settings.is_overridden(name))
+        with suppress(Exception):
+            return pickle.dumps({name: getattr(settings, name) for name in names})
+    return None
+
+
+def _load_in_child(
+    configured: bytes | None, database_names: dict[str, Any], selected: Sequence[str] | None
+) -> Application:
+    # The child has imported the main script, and has inherited --settings and --pythonpath.
+    if not settings.configured and configured is not None:
+        settings.configure(**pickle.loads(configured))
+    for name, database_name in database_names.items():
+        if name in settings.DATABASES:  # under a test runner, this is the test database
+            settings.DATABASES[name]["NAME"] = database_name
+    if not apps.ready:
+        django.setup()
+    _import_tasks_modules()
+    return _describe(store, selected)  # a child needs only the handlers, so it opens no store

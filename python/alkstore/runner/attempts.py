@@ -1,0 +1,75 @@
+"""What every attempt at a task does: checking the payload, waiting for a deploy, and logging."""
+
+from __future__ import annotations
+
+import logging
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+from ..calls.arguments import short_repr
+from ..errors import InvalidPayload
+from ..job import JobHandle
+from ..worker.outcomes import Fail, Retry
+
+log = logging.getLogger("alkstore.tasks")
+
+# The default backoff would use up a job's attempts in 15 seconds, long before a rolling deploy
+# ends. An unknown task therefore waits longer, and longest before its last attempt.
+_UNKNOWN_TASK_DELAY_S = 60
+_UNKNOWN_TASK_LAST_DELAY_S = 600
+
+_OPTIONAL_KEYS = {"args": (list, "array"), "kwargs": (dict, "object"), "metadata": (dict, "object")}
+
+
+def task_name(job: JobHandle[Any]) -> str:
+    """Return the name of the job's task. Raises Fail if the payload is malformed."""
+    try:
+        return _name_in(job.payload)
+    except InvalidPayload as error:
+        log.warning("job %d in queue %r is not a task: %s", job.id, job.queue, error)
+        raise Fail(str(error)) from None
+
+
+def _name_in(payload: Any) -> str:
+    """Check the structure of a payload, and return the name of its task."""
+    if not isinstance(payload, dict) or not isinstance(payload.get("task"), str):
+        raise InvalidPayload(
+            "invalid_payload: the payload must be a JSON object with the task's name as "
+            f'"task", not {short_repr(payload)}'
+        )
+    for key, (kind, json_kind) in _OPTIONAL_KEYS.items():
+        if payload.get(key) is not None and not isinstance(payload[key], kind):
+            raise InvalidPayload(
+                f'invalid_payload: "{key}" of task {short_repr(payload["task"])} must be a JSON '
+                f"{json_kind}, not {short_repr(payload[key])}"
+            )
+    return str(payload["task"])
+
+
+def unknown_task(job: JobHandle[Any], name: str, explanation: str) -> Retry:
+    """Log that this worker does not have a task, and return the exception to raise."""
+    reason = f"unknown task {short_repr(name)}: {explanation}"
+    log.warning("job %d in queue %r: %s", job.id, job.queue, reason)
+    is_last = job.counted_attempt + 1 >= job.max_attempts
+    return Retry(reason, _UNKNOWN_TASK_LAST_DELAY_S if is_last else _UNKNOWN_TASK_DELAY_S)
+
+
+@contextmanager
+def logged_attempt(name: str, job: JobHandle[Any]) -> Iterator[None]:
+    """Log the start and the end of the block."""
+    attempt = (name, job.id, job.counted_attempt)
+    log.info("task %s (job %d, attempt %d) started", *attempt)
+    started_at = time.monotonic()
+    try:
+        yield
+    except BaseException as error:
+        # The worker logs the message and the traceback, but does not know the task's name.
+        level = logging.INFO if isinstance(error, Retry) else logging.WARNING
+        message = "task %s (job %d, attempt %d) failed with %s after %.3f s"
+        log.log(level, message, *attempt, type(error).__name__, time.monotonic() - started_at)
+        raise
+    else:
+        duration_s = time.monotonic() - started_at
+        log.info("task %s (job %d, attempt %d) succeeded in %.3f s", *attempt, duration_s)

@@ -1,0 +1,50 @@
+"""Tests of the system checks. test_django.py runs them inside examples/django."""
+
+from datetime import timedelta
+from unittest.mock import patch
+
+from django.db import connection
+from django.test import SimpleTestCase, override_settings
+
+from alkstore.django.checks import check_settings
+
+
+def found(**backend):
+    backend = {"BACKEND": "alkstore.django.tasks.AlkstoreBackend", **backend}
+    with override_settings(TASKS={"default": backend}):
+        messages = check_settings()
+    assert all(message.hint for message in messages)
+    return [message.id.removeprefix("alkstore.") for message in messages]
+
+
+class Checks(SimpleTestCase):
+    def test_valid_settings(self):
+        assert check_settings() == []
+        options = {
+            "max_attempts": None,
+            "backoff_base_s": 0.5,
+            "visibility_timeout_s": timedelta(1),
+        }
+        assert found(OPTIONS=options, QUEUES=[]) == []
+
+    def test_options(self):
+        assert found(OPTIONS={"max_retries": 3, "max_attempts": 0}) == ["E005", "E006"]
+        assert found(OPTIONS={"backoff_base_s": "5s"}) == found(OPTIONS=None) == ["E006"]
+
+    def test_queues(self):
+        assert found(QUEUES="emails") == found(QUEUES=["emails", ""]) == ["W007"]
+
+    def test_an_unknown_alias(self):
+        with override_settings(ALKSTORE_DATABASE="jobs"):
+            assert found() == ["E001"]
+
+    def test_an_unsupported_database_is_an_error_only_with_a_backend(self):
+        with patch.object(connection, "vendor", "mysql"):
+            assert found() == ["E002"]
+            assert found(BACKEND="missing.Backend") == ["W002"]
+        with patch.object(connection, "vendor", "unknown"):
+            assert found() == ["W002"]
+
+    def test_deferred_transactions(self):
+        with patch.dict(connection.settings_dict, NAME="shop.db", OPTIONS={}):
+            assert found() == (["W004"] if connection.vendor == "sqlite" else [])

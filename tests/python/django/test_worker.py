@@ -1,0 +1,99 @@
+"""`manage.py alkstore_worker`. Most cases are in worker_project.py, and share one process."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+import alkstore
+from tests.harness.pythons import ROOT
+from tests.python.django.test_django import EXAMPLE, database, manage, output, python, running
+
+__all__ = ["database", "manage", "python"]  # fixtures
+
+SETTINGS = """
+INSTALLED_APPS = ["alkstore.django", "blog"]
+TASKS = {"default": {"BACKEND": "alkstore.django.tasks.AlkstoreBackend"}}
+DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "blog.db"}}
+"""
+TASKS = """
+from django_tasks import task
+
+@task
+def greet():
+    print("hello")
+"""
+DJANGO_ADMIN = [sys.executable, "-m", "django"]
+PROJECT = ["--settings=blog.settings", "--pythonpath=src"]
+
+
+def test_a_single_file_project(manage, python, database, monkeypatch):
+    settings = {"ENGINE": "django.db.backends.sqlite3", "NAME": database}
+    if "://" in database:
+        settings = {"ENGINE": "django.db.backends.postgresql", "NAME": os.environ["PGDATABASE"]}
+    monkeypatch.setenv("DATABASE", json.dumps(settings))
+    monkeypatch.setenv("PYTHONPATH", f"{ROOT / 'python'}:{EXAMPLE}")
+    log = output([python, Path(__file__).with_name("worker_project.py")])
+    assert "all cases passed" in log
+    assert "task __main__.switch_locale (job 1, attempt 1) succeeded" in log
+
+
+@pytest.fixture
+def blog(tmp_path, monkeypatch):
+    """The queue of a project that is found only through --settings and --pythonpath."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("PYTHONPATH", str(ROOT / "python"))
+    Path("src/blog").mkdir(parents=True)
+    Path("src/blog/settings.py").write_text(SETTINGS)
+    Path("src/blog/tasks.py").write_text(TASKS)
+    with alkstore.open("blog.db") as store:
+        queue = store.queue("default")
+        queue.enqueue({"task": "blog.tasks.greet"})
+        yield queue
+
+
+def test_reload_and_processes_keep_the_settings_option(blog):
+    command = [*DJANGO_ADMIN, "alkstore_worker", "--reload", "--processes=1", *PROJECT]
+    with running(command) as worker:
+        assert " started; " in worker.stdout.readline()
+        assert worker.stdout.readline() == "hello\n"
+        Path("src/blog/tasks.py").write_text(TASKS.replace("hello", "hello again"))
+        assert " started; " in worker.stdout.readline()
+        blog.enqueue({"task": "blog.tasks.greet"})
+        assert worker.stdout.readline() == "hello again\n"
+        worker.terminate()
+        assert worker.wait(60) == 0
+
+
+def test_a_child_gets_settings_that_were_configured_in_a_function(blog):
+    program = f"""
+import sys, django
+from django.conf import settings
+from django.core.management import call_command
+sys.path.append("src")
+exec({SETTINGS!r}, {{}}, values := {{}})
+settings.configure(**values)
+django.setup()
+call_command("alkstore_worker", processes=1, burst=True)
+"""
+    assert "hello\n" in output([sys.executable, "-c", program])
+
+
+def test_only_a_third_party_tasks_module_may_fail_to_import(blog, monkeypatch):
+    Path("site-packages/other").mkdir(parents=True)
+    Path("site-packages/other/tasks.py").write_text("import missing_queue")
+    monkeypatch.setenv("PYTHONPATH", f"{ROOT / 'python'}:site-packages")
+    Path("src/blog/settings.py").write_text(f"{SETTINGS}INSTALLED_APPS.insert(0, 'other')")
+    Path("src/blog/tasks.py").write_text("import typo")
+    command = [*DJANGO_ADMIN, "alkstore_worker", "--burst", *PROJECT]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=120)
+    assert "skipped other.tasks, which cannot be imported" in done.stderr
+    assert (done.returncode, done.stderr.splitlines()[-1]) == (
+        1,
+        "ModuleNotFoundError: No module named 'typo'",
+    )

@@ -1,0 +1,177 @@
+"""A single-file project that checks `alkstore_worker`. test_worker.py runs it as a script."""
+
+import asyncio
+import json
+import os
+import signal
+import sys
+import time
+from importlib import import_module
+
+import django
+from django.conf import settings
+from django.core.management import CommandError, call_command
+from django.db import connection
+from django.utils import timezone, translation
+
+import alkstore
+from alkstore.django import store
+from alkstore.django.database import target
+from alkstore.django.tasks import run, task_options
+
+settings.configure(
+    INSTALLED_APPS=["alkstore.django", "shop"],
+    DATABASES={"default": json.loads(os.environ["DATABASE"])},
+    TASKS={
+        "default": {
+            "BACKEND": "alkstore.django.tasks.AlkstoreBackend",
+            "QUEUES": ["default", "emails"],
+            "OPTIONS": {"max_attempts": 1},
+        }
+    },
+    TIME_ZONE="UTC",
+)
+django.setup()
+task = import_module("django.tasks" if django.VERSION >= (6,) else "django_tasks").task
+Order = import_module("shop.models").Order
+
+
+@task_options(schedule="@every 1s")
+@task(queue_name="emails", takes_context=True)
+def tick(context):
+    Order.objects.create(email=f"tick {context.attempt}")
+
+
+@task
+def switch_locale():
+    Order.objects.create(email=f"{translation.get_language()} {timezone.get_current_timezone()}")
+    translation.activate("de")
+    timezone.activate("Europe/Berlin")
+
+
+@task
+def crash():
+    raise ValueError("no stock")
+
+
+@task_options(timeout_s=0.2)
+@task
+async def overrun():
+    try:
+        await asyncio.Event().wait()
+    finally:
+        await Order.objects.acreate(email="stopped")
+
+
+@task(takes_context=True)
+async def cancel_itself(context):
+    try:
+        await asyncio.to_thread(cancel, int(context.task_result.id))
+        await asyncio.Event().wait()
+    finally:
+        await Order.objects.acreate(email="cancelled")
+
+
+def cancel(job_id):
+    with alkstore.open(target()) as own:
+        own.queue("default").cancel(job_id)
+
+
+@task
+async def leave():
+    sys.exit(3)
+
+
+@task_options(timeout_s=0.2)
+@task
+def hang():
+    signal.pause()
+
+
+@task
+def enqueue_in_child():
+    switch_locale.enqueue()
+
+
+def take_notes():
+    notes = sorted(Order.objects.values_list("email", flat=True))
+    Order.objects.all().delete()
+    return notes
+
+
+def take_errors():
+    queue = store.queue("default")
+    jobs = sorted(queue.dead_jobs(), key=lambda job: job.id)
+    queue.discard([job.id for job in jobs])
+    return [job.last_error for job in jobs]
+
+
+def schedules():
+    view = "alkstore_schedules" if connection.vendor == "sqlite" else "alkstore.schedules"
+    with connection.cursor() as cursor:
+        cursor.execute(f"SELECT name FROM {view} ORDER BY name")
+        return [name for (name,) in cursor.fetchall()]
+
+
+def threads():
+    handler = signal.getsignal(signal.SIGINT)
+    for each in (switch_locale, switch_locale, crash, overrun, leave, cancel_itself):
+        each.enqueue()
+    call_command("alkstore_worker", "default", burst=True)
+    # The worker does not wait long for a stopped task, so its last write may come later.
+    while Order.objects.count() < 4:
+        time.sleep(0.01)
+    assert take_notes() == ["cancelled", "en-us UTC", "en-us UTC", "stopped"]
+    crashed, timed_out, left = take_errors()
+    assert crashed.startswith("ValueError: no stock\nTraceback")
+    assert timed_out.startswith("TimeoutError: the handler took longer than 0.2 s")
+    assert left.startswith("SystemExit: 3")
+    assert signal.getsignal(signal.SIGINT) is handler
+
+
+def periodic():
+    assert schedules() == ["django:__main__.tick", "django:shop.tasks.report"]
+    while not Order.objects.exists():
+        call_command("alkstore_worker", queues="emails", burst=True)
+    assert set(take_notes()) == {"tick 1"}
+
+
+def own_worker():
+    while not store.fire_schedules("django:__main__.tick") and not store.queue("emails").next_due():
+        time.sleep(0.01)
+    with alkstore.open(target()) as own:
+        alkstore.Worker(own, {"emails": run}, burst=True).run()
+    assert set(take_notes()) == {"tick 1"}
+
+
+def processes():
+    hang.enqueue()
+    enqueue_in_child.enqueue()
+    call_command("alkstore_worker", "--processes=1", "--burst", "--no-scheduler", "default")
+    assert take_notes() == ["en-us UTC"]
+    assert [error[:12] for error in take_errors()] == ["TimeoutError"]
+
+
+def refusal(**options):
+    try:
+        call_command("alkstore_worker", burst=True, **options)
+    except CommandError as error:
+        return str(error)
+    return None
+
+
+def mistakes():
+    assert "--concurrency" in refusal(concurrency=0)
+    if connection.vendor == "postgresql" and django.VERSION < (6,):  # only it has psycopg_pool
+        connection.close()
+        connection.settings_dict["OPTIONS"]["pool"] = {"min_size": 2}
+        assert "size of 2, which is less than --concurrency 3" in refusal(concurrency=3)
+        assert refusal(concurrency=2) is None
+        connection.close_pool()
+
+
+if __name__ == "__main__":
+    call_command("migrate", verbosity=0)
+    for case in (threads, periodic, own_worker, processes, mistakes):
+        case()
+    print("all cases passed")
