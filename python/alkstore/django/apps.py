@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from importlib import import_module
 from typing import Any
 
 from django.apps import AppConfig
@@ -17,6 +18,7 @@ class AlkstoreConfig(AppConfig):
     label = "alkstore"
 
     def ready(self) -> None:
+        import_module(".checks", __package__)  # registers the system checks
         self._configured = {name: _location(name) for name in connections}
         pre_migrate.connect(self._install, sender=self)
 

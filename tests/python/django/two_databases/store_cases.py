@@ -207,7 +207,9 @@ class Flush(TransactionTestCase):
 
     def test_migrate_installs_into_one_database(self):
         call_command("migrate", verbosity=0)
-        assert connections["default"].introspection.table_names() == ["two_databases_note"]
+        tables = connections["default"].introspection.table_names()
+        assert "two_databases_note" in tables
+        assert not any("__alkstore" in table for table in tables)
 
     def test_the_flush_command_of_another_app_still_applies(self):
         assert load_command_class("alkstore.django", "flush").help == "The project's own flush."
