@@ -18,7 +18,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help demo test test-quick lint build install uninstall clean venv test-sql-sqlite test-sql-postgres \
 	test-python test-postgres test-front test-clients coverage matrix test-docker docs torture \
-	test-torture torture-sqlite torture-postgres compare instructions
+	test-in-background test-in-foreground torture-sqlite torture-postgres compare instructions
 
 help:
 	@awk -F ':.*## ' '/^[a-z-]+:.*##/ { printf "make %-12s%s\n", $$1, $$2 }' Makefile
@@ -39,10 +39,21 @@ $(DEMO_READY): pyproject.toml $(shell find python sql -name '*.py' -o -name '*.s
 demo: $(DEMO_READY) ## Run the demo on SQLite (options: DIR=folder, ALKSTORE_URL=postgresql://...)
 	$(DEMO_VENV)/bin/python examples/demo.py
 
-# .ci/run runs the same four targets, in a different order.
+# The SQLite suites do not depend on timing, so they use the CPU time that the other steps leave idle.
 test: venv ## Run all tests on SQLite and a temporary PostgreSQL server (option: PG=14 to 18)
 	$(PY) $(INSTALL_PACKAGES) sqlite3 cc pgtap
-	$(MAKE) --no-print-directory test-sql-sqlite test-sql-postgres test-python test-torture
+	$(PY) $(INSTALL_PACKAGES) --optional plpgsql_check pgbouncer chromium
+	$(MAKE) --no-print-directory --jobs=4 test-in-background test-in-foreground
+
+test-in-background:
+	nice -n 19 $(MAKE) --no-print-directory test-sql-sqlite > build/sqlite.log 2>&1; \
+		status=$$?; cat build/sqlite.log; exit $$status
+
+# MAKEFLAGS is cleared because some tests run make. The last three steps run at once,
+# because each torture test spends much of its minute waiting.
+test-in-foreground:
+	MAKEFLAGS= $(MAKE) --no-print-directory test-python
+	$(MAKE) --no-print-directory --output-sync=recurse test-sql-postgres torture-sqlite torture-postgres
 
 # Whole directories, so that new tests are included, without their slowest files.
 SLOW_TESTS := binding/test_locks.py calls/test_payload_limits.py binding/test_releases.py \
@@ -181,10 +192,6 @@ ENGINE ?= sqlite
 MINUTES ?= 1
 torture: venv
 	$(PY) -m tests.torture $(ENGINE) --minutes $(MINUTES)
-
-# Both engines at once, because each spends much of its minute waiting.
-test-torture: venv
-	$(MAKE) --no-print-directory --jobs=2 torture-sqlite torture-postgres
 
 torture-sqlite torture-postgres: torture-%:
 	$(MAKE) --no-print-directory torture ENGINE=$*

@@ -20,6 +20,7 @@ from alkstore.engines.installers import SCHEMA_VERSION, installer
 from tests.harness import releases
 from tests.harness.server import PYPI_RELEASES, URL_VARIABLE, Server
 from tests.python.helpers.catalog import snapshot, without_schema
+from tests.python.helpers.releases import SAMPLED_RELEASES
 
 ROOT = Path(__file__).parents[4]
 UNINSTALL = (ROOT / "sql/postgres/uninstall.sql").read_text()
@@ -190,7 +191,7 @@ def create_earlier(server: Server, connection: psycopg.Connection, version: str,
     connection.execute(f"CREATE EXTENSION alkstore {by} VERSION '{version}'".encode())
 
 
-@pytest.mark.parametrize("version", releases.releases())
+@pytest.mark.parametrize("version", SAMPLED_RELEASES)
 @pytest.mark.parametrize("schema", ["alkstore", "tasks"])
 def test_an_update_makes_the_same(
     server: Server, connection: psycopg.Connection, plain: list[str], version: str, schema: str

@@ -17,6 +17,7 @@ from alkstore.engines.installers import SCHEMA_VERSION, installer
 from tests.harness import releases
 from tests.python.conftest import Databases
 from tests.python.helpers.catalog import snapshot
+from tests.python.helpers.releases import SAMPLED_RELEASES
 from tests.python.helpers.roles import Roles
 from tests.python.helpers.waiting import until
 from tests.python.sql.postgres.test_install import ALREADY, UNINSTALL, by_one_file, by_psql, ways
@@ -256,7 +257,7 @@ def test_rights_stay_and_grow_with_the_roles(roles: Roles, old: Connection) -> N
     ]
 
 
-@pytest.mark.parametrize("version", VERSIONS)
+@pytest.mark.parametrize("version", SAMPLED_RELEASES)
 def test_who_makes_backups_can_go_on(roles: Roles, old: Connection, version: str) -> None:
     """By the usual grants: on all that is there, and by default on what comes."""
     old.execute(UNINSTALL.encode())

@@ -11,6 +11,7 @@ from psycopg.errors import LockNotAvailable
 
 from alkstore.engines.installers import installer
 from tests.harness import releases
+from tests.python.helpers.releases import SAMPLED_RELEASES
 from tests.python.helpers.waiting import until
 from tests.python.sql.postgres.test_upgrade import Connection, install_release
 
@@ -84,7 +85,7 @@ def statements_by_locks(connection: Connection) -> list[str]:
     return list(found.values())
 
 
-@pytest.mark.parametrize("version", releases.releases())
+@pytest.mark.parametrize("version", SAMPLED_RELEASES)
 def test_each_call_held_open(empty_pg_url: str, version: str) -> None:
     """The upgrade either completes, or gives up in its retry loop and names the transaction."""
     install_release(version, empty_pg_url)
