@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fcntl
 import shutil
 import subprocess
 import sys
@@ -27,10 +28,14 @@ def environment(version: str, *packages: str) -> Path | None:
     Returns None if the Python version is not installed.
     """
     program, folder = python(version), ROOT / "build" / f"venv-{version}"
+    if program is None:
+        return None
     stamp = folder / "made-of"
-    if program and not (stamp.exists() and stamp.read_text() == f"{packages}"):
-        subprocess.run([program, "-m", "venv", "--clear", folder], check=True)
-        pip = [str(folder / "bin/python"), "-m", "pip", "install", "--quiet"]
-        subprocess.run([*pip, *packages], check=True)
-        stamp.write_text(f"{packages}")
-    return folder / "bin/python" if program else None
+    with open(f"{folder}.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # several test processes may need the same environment
+        if not (stamp.exists() and stamp.read_text() == f"{packages}"):
+            subprocess.run([program, "-m", "venv", "--clear", folder], check=True)
+            pip = [str(folder / "bin/python"), "-m", "pip", "install", "--quiet"]
+            subprocess.run([*pip, *packages], check=True)
+            stamp.write_text(f"{packages}")
+    return folder / "bin/python"

@@ -1,7 +1,5 @@
 """Stale connections, abandoned transactions and rotating credentials."""
 
-# ruff: noqa: PT027  (Django runs these tests, without pytest)
-
 import logging
 import os
 import time

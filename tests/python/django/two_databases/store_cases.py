@@ -1,7 +1,5 @@
 """The alias, `store.transaction()` and `flush`."""
 
-# ruff: noqa: PT027  (Django runs these tests, without pytest)
-
 import json
 import sqlite3
 from contextlib import closing, suppress
