@@ -19,6 +19,8 @@ from pathlib import Path
 from typing import Any, get_origin
 
 import python_api as api
+from django.conf import settings
+from django.utils.functional import empty
 
 PAGE = Path(__file__).parents[1] / "reference" / "python.md"
 COMMAND = "python docs/site/python_reference.py"
@@ -43,7 +45,7 @@ TOPICS = {
     "Testing": "testing: testing:enqueued testing:drain testing:adrain testing:use_database "
     "pytest_plugin:alkstore_url",
     "Django": "django:store django.tasks:AlkstoreBackend django.tasks:task_options "
-    "django.tasks:run django.testing:run_tasks django.urls:urlpatterns",
+    "django.tasks:Daily django.tasks:run django.testing:run_tasks django.urls:urlpatterns",
     "Dashboard and command line": "web:app cli:main cli:parser",
     "Exceptions": "AlkstoreError InvalidName InvalidPayload InvalidOption InvalidSpec Busy "
     "Unavailable StoreClosed TransactionAborted NotInstalled MissingObjects VersionMismatch "
@@ -67,6 +69,7 @@ class Reference:
         self.undocumented: list[str] = []
         self._described: dict[tuple[type, str], str] = {}  # the heading of each member
         self._contents: list[str] = []
+        _import_django_urls()
         body = [block for topic in TOPICS for block in self._topic(topic)]
         blocks = [
             "# Python API reference",
@@ -120,7 +123,7 @@ class Reference:
         if name == "Store":
             members = [each for each in members if each.owner.__module__ not in STORE_TOPICS]
         methods = [each.name for each in members if each.function and self._is_new(each)]
-        listed = ", ".join(link(f"`{method}`", f"{name}.{method}") for method in methods)
+        listed = ", ".join(link(f"`{method}`", _heading(name, method)) for method in methods)
         title = link(f"`{path.removeprefix('alkstore.')}`", path)
         self._contents.append(wrap(f"{title}: {listed}" if listed else title, "    - "))
         yield from self._members(name, path, doc, members)
@@ -151,7 +154,7 @@ class Reference:
 
     def _method(self, name: str, member: api.Member, level: str) -> Iterator[str]:
         heading = self._described[member.owner, member.name] = f"{name}.{member.name}"
-        yield f"{level} `{heading}`"
+        yield f"{level} {_heading(name, member.name)}"
         yield fenced(api.signature(member.name, member.function))
         yield from self._doc(heading, member.doc)
 
@@ -184,6 +187,21 @@ def _overrides(member: api.Member) -> bool:
     """True if the member leaves its documentation to a base class from another library."""
     bases = (base for base in member.owner.__mro__ if not base.__module__.startswith("alkstore"))
     return not member.doc and any(member.name in vars(base) for base in bases)
+
+
+def _heading(owner: str, method: str) -> str:
+    """Anchors ignore case, so the methods of Django's `store` need other headings than `Store`."""
+    return f"`{owner}.{method}`{' in Django' if owner == 'store' else ''}"
+
+
+def _import_django_urls() -> None:
+    """Import the module that needs settings, and leave Django unconfigured for other tests."""
+    if not settings.configured:
+        settings.configure()
+        try:
+            import_module("alkstore.django.urls")
+        finally:
+            settings._wrapped = empty
 
 
 def _aliases() -> Iterator[str]:

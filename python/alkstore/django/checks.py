@@ -36,7 +36,7 @@ def _backends() -> list[Any]:
         with suppress(ImportError, ImproperlyConfigured, KeyError):
             if settings.TASKS[name]["BACKEND"].startswith(("django.", "django_tasks.")):
                 continue  # avoids loading the worker for Django's default setting
-            from ._framework import task_backends
+            from .framework import task_backends
             from .tasks import AlkstoreBackend
 
             if isinstance(task_backends[name], AlkstoreBackend):

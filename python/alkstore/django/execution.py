@@ -15,7 +15,7 @@ from django.utils.module_loading import import_string
 from ..job import JobHandle
 from ..runner.attempts import log, logged_attempt, task_name, unknown_task
 from ..worker.handlers import check_result
-from ._framework import (
+from .framework import (
     Task,
     TaskContext,
     TaskError,

@@ -17,8 +17,8 @@ from ..runner.declarations import QUEUE_ARGUMENTS, check_periodic_call, job_opti
 from ..runner.periodic import Daily, PeriodicTask, Schedule, validate_schedule
 from ..runner.timers import is_timer_job, run_timer_job
 from . import store
-from ._framework import BaseTaskBackend, Task, TaskResult, task_backends, task_enqueued
 from .execution import execute, find_task, new_result
+from .framework import BaseTaskBackend, Task, TaskResult, task_backends, task_enqueued
 
 __all__ = ["AlkstoreBackend", "Daily", "run", "task_options"]
 

@@ -325,4 +325,4 @@ class WithoutTransaction(TransactionTestCase):
         with self.assertRaises(IntegrityError):
             run_tasks()
         assert sorted(sent()) == ["", "ada"]
-        assert store.queue("emails").cancel(int(result.id))  # Django empties its own tables alone
+        assert store.queue("emails").cancel(int(result.id))

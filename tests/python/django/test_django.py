@@ -37,7 +37,7 @@ Manage = Callable[..., list[str]]
 def python(request: pytest.FixtureRequest) -> str:
     if request.param == "here":
         return sys.executable
-    found = environment("3.12", "django>=6", "psycopg[binary]")
+    found = environment("3.12", "django>=6", "psycopg[binary,pool]")
     return found or pytest.skip("there is no Python 3.12")
 
 
@@ -136,3 +136,14 @@ def restart(database: str) -> None:
         connection.execute("""
             SELECT pg_terminate_backend(pid) FROM pg_stat_activity
             WHERE datname = current_database() AND pid <> pg_backend_pid()""")
+
+
+def test_psycopg2_alone_fails_the_checks(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(EXAMPLE)
+    monkeypatch.setenv("PGDATABASE", "unused")
+    program = (
+        "import runpy, sys; sys.modules['psycopg'] = None; "
+        "runpy.run_path('manage.py', run_name='__main__')"
+    )
+    done = subprocess.run([sys.executable, "-c", program, "check"], capture_output=True, text=True)
+    assert "(alkstore.E003) alkstore requires psycopg 3" in done.stderr

@@ -162,7 +162,7 @@ def refusal(**options):
 
 def mistakes():
     assert "--concurrency" in refusal(concurrency=0)
-    if connection.vendor == "postgresql" and django.VERSION < (6,):  # only it has psycopg_pool
+    if connection.vendor == "postgresql":
         connection.close()
         connection.settings_dict["OPTIONS"]["pool"] = {"min_size": 2}
         assert "size of 2, which is less than --concurrency 3" in refusal(concurrency=3)
