@@ -7,8 +7,10 @@ from contextlib import ExitStack, contextmanager
 from typing import Any
 
 from django.db import DatabaseError, connections
+from django.utils.module_loading import import_string
 
 from ..job import JobHandle
+from ..runner.timers import is_timer_job
 from ..testing import drain
 from . import store
 from .tasks import queues, run
@@ -34,6 +36,8 @@ def run_tasks(*queue: str) -> int:
 
 
 def _run(job: JobHandle[Any]) -> None:
+    if not is_timer_job(job):
+        import_string(job.payload["task"])  # a worker would only retry this, but a test should fail
     with ExitStack() as savepoints:
         for connection in connections.all(initialized_only=True):
             if connection.in_atomic_block:

@@ -14,6 +14,7 @@ from ..calls.durations import Duration, seconds
 from ..errors import InvalidName, InvalidOption
 from ..job import JobHandle
 from ..runner.application import Application
+from ..runner.declarations import job_options
 from ..runner.periodic import PeriodicTask
 from ..store import DEFAULT_BUSY_TIMEOUT_S, Store, validate_schema
 from ..target import Target
@@ -24,7 +25,7 @@ from .database import Database
 from .execution import route
 from .middleware import Middleware, validate_middleware
 from .modules import find_variable, import_name
-from .options import TaskOptions, job_options, periodic_task
+from .options import TaskOptions, periodic_task
 from .task import Definition, Task
 from .worker import AppWorker
 

@@ -18,9 +18,9 @@ from shop.models import Order
 from alkstore import InvalidOption, InvalidSpec
 from alkstore.django import store
 from alkstore.django.database import target
-from alkstore.django.tasks import task_options
+from alkstore.django.tasks import run, task_options
 from alkstore.django.testing import run_tasks
-from alkstore.testing import enqueued
+from alkstore.testing import drain, enqueued
 
 try:
     from django.tasks import task
@@ -312,10 +312,15 @@ class DjangoApi(TestCase):
         queue.enqueue_batch([7, {"task": echo.module_path, "args": "ab"}])
         names = (f"{__name__}.not_a_task", f"{__name__}.missing", "missing.module", "", ".x")
         unknown = queue.enqueue_batch({"task": name} for name in names)
-        run_tasks()
+        drain(store, {"default": run})
         assert [job.last_error[:15] for job in queue.dead_jobs()] == ["invalid_payload"] * 2
         assert [queue.get_job(each).retry_error[:12] for each in unknown] == ["unknown task"] * 5
         assert sent() == []
+
+    def test_a_task_that_cannot_be_imported_fails_the_test(self):
+        store.queue("default").enqueue({"task": "missing.module"})
+        with self.assertRaises(ImportError):
+            run_tasks()
 
 
 class WithoutTransaction(TransactionTestCase):
