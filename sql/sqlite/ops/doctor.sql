@@ -18,8 +18,11 @@
 --   entered that condition. `silent` is the number of claims of a suspected poison job: one that has no retry_error, and whose
 --   lease has expired at least twice. A single expired lease is not reported, because replacing the workers can cause it.
 -- - `behind` counts the claimable jobs of each queue, and names the finding that applies if they have waited too long.
--- - `dead` groups the dead jobs by the first line of their error, cut to 100 characters. `is_over` marks those that are more
---   than a minute past their retention period.
+-- - `errors` groups the dead jobs by the first line of their error. `is_over` marks those that are more than a minute past
+--   their retention period.
+-- - `dead` merges the errors whose first 100 characters are equal without URLs and email addresses. SQLite has no regular
+--   expressions, so each `step` trims the characters around one :// or @. An @ that is not part of an address becomes a line
+--   break. The number of steps is limited, because substr and instr count characters differently in invalid UTF-8.
 -- - `found` has one branch per check. Its thresholds are in seconds, and docs/contract.md lists them. If a finding has a
 --   `since`, the final SELECT puts the elapsed time ("2 minutes") in front of its detail.
 --
@@ -60,11 +63,32 @@ behind AS MATERIALIZED (
     END AS finding
   FROM work GROUP BY queue
 ),
-dead AS MATERIALIZED (
+errors AS (
   SELECT
     d.queue, coalesce(d.prune_at < c.now - 60, false) AS is_over,
-    substr(d.last_error, 1, min(100, instr(d.last_error || char(10), char(10)) - 1)) AS error, count(*) AS jobs
-  FROM __alkstore_clock c CROSS JOIN __alkstore_dead_job d GROUP BY d.queue, is_over, error
+    substr(d.last_error, 1, min(500, instr(d.last_error || char(10), char(10)) - 1)) AS line, count(*) AS jobs,
+    'abcdefghijklmnopqrstuvwxyz0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ' AS alnum
+  FROM __alkstore_clock c CROSS JOIN __alkstore_dead_job d GROUP BY d.queue, is_over, line
+),
+dead AS MATERIALIZED (
+  SELECT queue, is_over, min(substr(line, 1, 100)) AS error, max(substr(line, 1, 100)) AS other_error, sum(jobs) AS jobs
+  FROM errors
+  GROUP BY queue, is_over, substr(iif(instr(line, '@') + instr(line, '/') = 0, line, (
+    WITH RECURSIVE step(n, rest) AS (
+      SELECT 0, replace(line, 'url: /', 'url://')
+      UNION ALL
+      SELECT n + 1, CASE
+        WHEN instr(rest, '://') THEN
+          rtrim(substr(rest, 1, instr(rest, '://') - 1), alnum) || '*'
+          || ltrim(substr(rest, instr(rest, '://') + 3), alnum || '/.?=&%#:@_~+*$!,;()[]-')
+        WHEN substr(rest, instr(rest, '@') - 1, 1) GLOB '[A-Za-z0-9._+''-]'
+          AND ltrim(ltrim(substr(rest, instr(rest, '@') + 1), alnum || '-'), '.0123456789') GLOB '[A-Za-z]*' THEN
+          rtrim(substr(rest, 1, instr(rest, '@') - 1), alnum || '._+''-') || '*'
+          || ltrim(substr(rest, instr(rest, '@') + 1), alnum || '._+''-')
+        ELSE substr(rest, 1, instr(rest, '@') - 1) || char(10) || substr(rest, instr(rest, '@') + 1)
+      END
+      FROM step WHERE n < 500 AND instr(rest, '://') + instr(rest, '@') > 0)
+    SELECT rest FROM step WHERE n = 500 OR instr(rest, '://') + instr(rest, '@') = 0)), 1, 100)
 ),
 found(severity, finding, subject, since, detail, remedy) AS (
   SELECT
@@ -108,7 +132,8 @@ found(severity, finding, subject, since, detail, remedy) AS (
   UNION ALL
   SELECT
     'warning', 'dead letters', queue, NULL,
-    sum(jobs) || iif(sum(jobs) = 1, ' dead job,', ' dead jobs, ' || max(jobs)) || ' with the error: ' || error,
+    sum(jobs) || iif(sum(jobs) = 1, ' dead job,', ' dead jobs, ' || max(jobs))
+      || iif(error = other_error, ' with the error: ', ' with an error like: ') || error,
     'SELECT job_id, substr(last_error, 1, instr(last_error || char(10), char(10)) - 1) AS error '
       || 'FROM alkstore_dead_jobs WHERE queue = %quoted;  -- to retry them (or use alkstore_discard to delete '
       || 'them): INSERT INTO alkstore_revive(queue, job_id) SELECT queue, job_id FROM alkstore_dead_jobs WHERE queue = %quoted;'

@@ -1,0 +1,112 @@
+"""Errors that differ only by an email address or URL form one group, on both engines."""
+
+import re
+import sqlite3
+from contextlib import closing
+
+import pytest
+
+from alkstore.ops import error_groups
+from alkstore.ops.connections import connect_views
+
+# Each group's text in the dashboard, and its errors.
+SIMILAR = {
+    "550 <...>: no such user": [
+        "550 <ann@example.com>: no such user",
+        "550 <o'brien+news@mail.163.example>: no such user\nTraceback",
+    ],
+    "{'...': (550, b'unknown')}": [
+        "{'a@example.com': (550, b'unknown')}",
+        "{'b.c_d@example.co.uk': (550, b'unknown')}",
+    ],
+    "GET ...: 404, told ....": [
+        "GET https://example.com/a%20b?x[]=1&y=ann@example.com#top: 404, told a@example.com.",
+        f"GET s3://bucket/{'long/' * 70}: 404, told b@example.org.",
+    ],
+    "Max retries exceeded with url: ... (Caused by Timeout)": [
+        "Max retries exceeded with url: /hooks/ann (Caused by Timeout)",
+        "Max retries exceeded with url: / (Caused by Timeout)",
+    ],
+}
+DISTINCT = [
+    ("GET https://example.com/a 404", "GET https://example.com/a 500"),
+    ("bad to=a@example.com", "bad from=a@example.com"),
+    ('{"url":"http://example.com","status":404}', '{"url":"http://example.com","status":500}'),
+    ("a@example.com:blocked", "a@example.com:unknown"),
+    ("lodash@4.17.21 failed in a.js", "react@4.17.21 failed in a.js"),
+    ("Order@f is null", "User@f is null"),
+    ("@app.task is missing", "@app.route is missing"),
+    ("cannot read /etc/a", "cannot read /etc/b"),
+    ("无法发送a@example.com", "已经退订a@example.com"),
+]
+
+
+def fail_with(queue, errors):
+    queue.enqueue_batch(errors)
+    for job in queue.claim_batch("w", len(errors)):
+        job.fail(job.payload)
+
+
+def read(target):
+    """Return the dashboard's groups as (queue, text, jobs), and doctor's detail for each queue."""
+    with connect_views(target, "alkstore") as views:
+        groups = [(g["queue"], g["error"], g["jobs"]) for g in views.dead_errors(None, 99)[1]]
+        found = [row for row in views.findings()[1] if row["finding"] == "dead letters"]
+    return groups, {row["subject"]: row["detail"] for row in found}
+
+
+def test_errors_that_differ_by_an_address_form_one_group(target, store):
+    for text, errors in SIMILAR.items():
+        fail_with(store.queue(text), [*errors, "other"])
+    groups, details = read(target)
+    assert {group for group in groups if group[1] != "other"} == {(t, t, 2) for t in SIMILAR}
+    assert details == {
+        text: f"3 dead jobs, 2 with an error like: {min(errors).splitlines()[0][:100]}"
+        for text, errors in SIMILAR.items()
+    }
+
+
+def test_other_differences_keep_errors_apart(target, store):
+    for number, (first, second) in enumerate(DISTINCT):
+        fail_with(store.queue(str(number)), [first, first, second])
+    groups, details = read(target)
+    assert len(groups) == 2 * len(DISTINCT)
+    assert details == {
+        str(number): f"3 dead jobs, 2 with the error: {first}"
+        for number, (first, _) in enumerate(DISTINCT)
+    }
+
+
+def test_both_engines_compute_the_same_text(target, store):
+    errors = [
+        "jürgen@müller.example, иван@пример.рф and 東京@example.com",
+        "(see http://[::1]:80/a_(b)), 100% of 12:30:00-0500 a@b@c.de ://x a://",
+        *(f"{part * 5000} a@example.com" for part in ("a", "@", "a@", "a.", "a'", "a://", "1:")),
+    ]
+    for number, error in enumerate(errors):
+        fail_with(store.queue(str(number)), [error])
+    groups, details = read(target)
+    texts = [error_groups.error_group(error.encode()) for error in errors]
+    assert sorted(groups) == [(str(number), text, 1) for number, text in enumerate(texts)]
+    assert texts[0] == "..., ... and 東京@example.com"
+    assert len(details) == len(errors)
+
+
+@pytest.mark.parametrize("engine", ["sqlite"])
+def test_doctor_finishes_on_an_error_that_is_not_utf8(target, store):
+    fail_with(store.queue("q"), ["x"])
+    with closing(sqlite3.connect(target)) as connection, connection:
+        connection.execute(
+            "UPDATE __alkstore_dead_job SET last_error = CAST(? AS text)",
+            (b"\x80\x80\x80 a://b \x80\x80 a@b.cd @",),
+        )
+    assert read(target)[1]["q"].startswith("1 dead job, with the error: ")
+
+
+def test_the_patterns_take_linear_time():
+    """In quadratic time, each of these searches would outlast the test's timeout."""
+    patterns = [error_groups._NUMBERS, *(pattern for pattern, _ in error_groups._ADDRESSES)]
+    for start, part in [("", "a"), ("", "a'"), ("", "a@"), ("a@", "1."), ("a://", ".")]:
+        text = start + part * 300_000
+        for pattern in patterns:
+            assert re.search(pattern, text) is None
