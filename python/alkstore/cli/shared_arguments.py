@@ -110,11 +110,18 @@ def add_json(command: argparse.ArgumentParser, shape: str) -> None:
     command.add_argument("--json", action="store_true", help=f"print JSON ({shape})")
 
 
-def add_queue(command: argparse.ArgumentParser) -> None:
-    command.add_argument("queue", metavar="QUEUE", help="the name of the queue")
+def add_queue(command: argparse.ArgumentParser, *, required: bool = True) -> None:
+    add_positional(command, "queue", required, metavar="QUEUE", help="the name of the queue")
     command.add_argument(
         "--outbox", action="store_true", help="treat QUEUE as the name of an outbox"
     )
+
+
+def add_positional(
+    command: argparse.ArgumentParser, name: str, required: bool, **settings: Any
+) -> None:
+    # With nargs="?", argparse would reject an option between two positional arguments.
+    command.add_argument(name, **settings).required = required
 
 
 def add_job(command: argparse.ArgumentParser) -> None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import zlib
 from base64 import urlsafe_b64decode, urlsafe_b64encode
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import accumulate, groupby, islice, pairwise
@@ -38,6 +38,8 @@ _CONDITIONS = {"revive": "dead", "discard": "dead", "cancel": "live"}
 _PREVIEW_JOBS = 100_000
 _DIGITS = 21  # of a 64-bit integer, with its sign and a separator
 _ROUTER_CHECK_JOBS = 100_000
+_LIVE_JOBS = "alkstore.jobs WHERE state <> 'dead'"
+_DEAD_JOBS = "alkstore.dead_jobs WHERE true"
 
 
 @dataclass(frozen=True)
@@ -101,6 +103,21 @@ def matching_ids(
             raise TimeoutError
 
 
+def dead_ids(
+    views: Views, filter: JobFilter, last_error: str, died_before: int | None
+) -> Iterator[int]:
+    """Yield the matching dead jobs that have a text in their last_error and died before a time."""
+    if filter.queue is not None and filter == JobFilter(filter.queue, filter.condition):
+        yield from views.dead_ids(filter.queue, last_error, died_before)  # reads no payloads
+        return
+    criteria = {
+        f"{views.find_function}(last_error, %s) > 0": last_error or None,
+        f"{views.to_unix_sql.format('died_at')} < %s": died_before,
+    }
+    for chunk in _chunks(matching_ids(views, "revive", filter), batches.BATCH_SIZE):
+        yield from (job_id for _, job_id in _select(views, _DEAD_JOBS, chunk, criteria))
+
+
 def in_order(action: str, job_ids: Iterable[int]) -> Iterator[int]:
     """Yield each ID once, in the order in which to apply the action.
 
@@ -123,8 +140,7 @@ def apply_to_found(
     matching = partial(_still_matching, views, action, filter, found_at)
     if is_router(views.rows, views.connection):
         # A router reads all jobs for every query, and cannot roll a call back.
-        remaining = iter(job_ids)
-        chunks = iter(lambda: [*islice(remaining, _ROUTER_CHECK_JOBS)], [])
+        chunks = _chunks(job_ids, _ROUTER_CHECK_JOBS)
         return apply_to(store, action, (job for chunk in chunks for job in matching(chunk)))
 
     def change(batch: list[int], tx: Transaction) -> list[int]:
@@ -144,21 +160,31 @@ def _still_matching(
     views: Views, action: str, filter: JobFilter, found_at: int, job_ids: list[int]
 ) -> list[Job]:
     """Check the criteria that can change during the life of a job."""
-    if not job_ids:
-        return []
     criteria: dict[str, str | int | None] = {"queue = %s": filter.queue}
     if action == "cancel":
-        source = "alkstore.jobs WHERE state <> 'dead'"
         criteria["condition = %s"] = None if filter.condition == "live" else filter.condition
         criteria[f"{views.find_function}(retry_error, %s) > 0"] = filter.error
     else:
         # A dead job changes only if it is revived and dies again.
-        source = "alkstore.dead_jobs WHERE true"
         criteria[f"{views.to_unix_sql.format('died_at')} <= %s"] = found_at
+    return _select(views, _LIVE_JOBS if action == "cancel" else _DEAD_JOBS, job_ids, criteria)
+
+
+def _select(
+    views: Views, source: str, job_ids: list[int], criteria: Mapping[str, str | int | None]
+) -> list[Job]:
+    """Return the jobs that pass each SQL test whose parameter is not None."""
+    if not job_ids:
+        return []
     given = {test: value for test, value in criteria.items() if value is not None}
     tests = " AND ".join([f"job_id IN ({', '.join(map(str, job_ids))})", *given])
     sql = f"SELECT queue, job_id FROM {source} AND {tests}"
     return sorted(retrying(views.rows)(sql, [*given.values()]))
+
+
+def _chunks(job_ids: Iterable[int], size: int) -> Iterator[list[int]]:
+    remaining = iter(job_ids)
+    return iter(lambda: [*islice(remaining, size)], [])
 
 
 def _in_batches(

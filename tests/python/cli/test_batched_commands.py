@@ -40,14 +40,15 @@ def test_jobs_that_die_during_a_revive_stay_dead(command, store, monkeypatch):
     queue = store.queue("q")
     bury(queue, 7)
 
-    def fail_again_and_add_more(results):
+    def fail_again_and_add_more(calls, elapsed_s):
         for job in queue.claim_batch("w", 9):
             job.fail("again")
         bury(queue, 3)
+        return 0
 
-    record_results(monkeypatch, "for_each_job", fail_again_and_add_more)
+    monkeypatch.setattr("alkstore.calls.batches.pause_after", fail_again_and_add_more)
     assert command("revive", "q", "--all") == (0, "dead jobs revived: 7\n", "")
-    assert len(dead_ids(queue)) == 6 + 3 * 3
+    assert len(dead_ids(queue)) == 6 + 2 * 3
 
 
 def test_discard_deletes_only_the_confirmed_jobs(command, store, monkeypatch):

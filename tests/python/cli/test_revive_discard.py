@@ -98,7 +98,7 @@ def test_it_must_be_clear_which_are_meant(
 ) -> None:
     says = (
         "alkstore: select the jobs in exactly one way: "
-        "by ID, with --error and/or --before, or with --all\n"
+        "by ID, with filters such as --error, or with --all\n"
     )
     assert command(*call, "q", *choice) == (2, "", says)
     assert dead(queue) == [1, 2, 3, 4]

@@ -3,17 +3,17 @@
 Each module has a function `register(commands)` that declares its commands with `add_command`.
 Most modules are named after their command. These hold several, or have a longer name:
 
+    change_jobs     revive, discard, cancel
     get_job         get
     list_jobs       jobs, dead
     pause_resume    pause, resume
-    revive_discard  revive, discard
     schedules       schedule, unschedule, schedules, run-schedules
     streams         streams, tail, publish, trim
     workers         worker, workers
 """
 
 from . import (
-    cancel,
+    change_jobs,
     doctor,
     enqueue,
     get_job,
@@ -23,7 +23,6 @@ from . import (
     metrics,
     move,
     pause_resume,
-    revive_discard,
     schedules,
     sql,
     stats,
@@ -46,10 +45,9 @@ COMMAND_MODULES = (
     list_jobs,
     get_job,
     enqueue,
-    cancel,
+    change_jobs,
     sweep,
     pause_resume,
-    revive_discard,
     schedules,
     locks,
     streams,

@@ -1,79 +1,82 @@
-"""The `jobs` and `dead` commands, which list the jobs of a queue."""
+"""The `jobs` and `dead` commands, which list or search the jobs of a queue."""
 
 from __future__ import annotations
 
 import argparse
 import sys
-from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
+from collections.abc import Generator, Iterator
 from contextlib import closing
+from dataclasses import dataclass
 from itertools import islice
-from shutil import get_terminal_size
 from tempfile import SpooledTemporaryFile
+from time import monotonic
 
-from ...ops.formatting import (
-    Column,
-    decode_escapes,
-    json_line,
-    printable,
-    relative_time,
-    table,
-    truncate,
-)
+from ...ops.durations import duration
+from ...ops.formatting import json_line, printable
+from ...ops.job_filter import CONDITIONS
+from ...ops.job_search import find_jobs
 from ...ops.views import Row, Views
+from .. import job_tables
 from ..database import open_views
+from ..errors import UsageError
+from ..job_filters import add_queue_and_filters, describe_scope, given_filters, job_filter
 from ..listing import without_now
-from ..queue_names import describe_queue, queue_name
-from ..shared_arguments import Subparsers, add_command, add_json, add_queue, add_url
+from ..queue_names import queue_name
+from ..shared_arguments import Subparsers, add_command, add_json, add_url
 from ..typos import warn_if_unknown_queue
 
 # The default limit fits a 24-line terminal, together with the header and the closing note.
 _DEFAULT_LIMIT = 20
-# Long lists are printed as tables of this many rows, because column widths are computed in memory.
-_ROWS_PER_TABLE = 1000
-_TRUNCATED_NOTE = "more jobs are not shown; use --limit N or --all"
+_DEFAULT_TIME_LIMIT_S = 10
+_PAGE_SIZE = 200  # with --json, this many whole payloads are in memory
 
-_ID, _ATTEMPTS, _PRIORITY = (Column(title, right=True) for title in ("ID", "ATTEMPTS", "PRIORITY"))
-_WORKER_OR_ERROR, _ERROR, _PAYLOAD = (
-    Column(t, truncate=truncate) for t in ("WORKER/ERROR", "ERROR", "PAYLOAD")
-)
-_LIVE_COLUMNS = (
-    _ID,
-    Column("STATE"),
-    Column("WHEN"),
-    _ATTEMPTS,
-    _PRIORITY,
-    _WORKER_OR_ERROR,
-    _PAYLOAD,
-)
-_DEAD_COLUMNS = (_ID, Column("DIED"), _ATTEMPTS, _ERROR, _PAYLOAD)
+
+@dataclass
+class _End:
+    """Why a list is incomplete, which is known once its rows have been read."""
+
+    note: str | None = None
+    timed_out: bool = False
 
 
 def register(commands: Subparsers) -> None:
     command = add_command(
         commands,
         "jobs",
-        _jobs,
+        _list,
         "list the pending and running jobs in a queue",
-        ["alkstore jobs emails", "alkstore jobs emails --all --json | jq 'select(.attempts > 1)'"],
+        [
+            "alkstore jobs emails",
+            "alkstore jobs emails --condition processing",
+            "alkstore jobs --all-queues --condition any --payload ann@example.com",
+            "alkstore jobs emails --all --json | jq 'select(.attempts > 1)'",
+        ],
         grant="viewer",
-        details="Jobs that can be claimed now come first, in claim order. The others follow in "
-        "the order in which they become due.",
+        details="Without filters, jobs that can be claimed now come first, in claim order. The "
+        "others follow in the order in which they become due.",
     )
+    command.set_defaults(listed="live")
+    add_queue_and_filters(command, (*CONDITIONS, "any"))
     _add_list_arguments(command)
 
     command = add_command(
         commands,
         "dead",
-        _dead,
+        _list,
         "list the dead jobs in a queue with their errors, newest first",
-        ["alkstore dead emails", "alkstore dead emails --limit 5 --json | jq -r .last_error"],
+        [
+            "alkstore dead emails",
+            "alkstore dead --all-queues --error TimeoutError",
+            "alkstore dead emails --limit 5 --json | jq -r .last_error",
+        ],
         grant="viewer",
     )
+    command.set_defaults(listed="dead")
+    add_queue_and_filters(command, ["dead"])
     _add_list_arguments(command)
 
 
 def _add_list_arguments(command: argparse.ArgumentParser) -> None:
-    add_queue(command)
     count = command.add_mutually_exclusive_group()
     count.add_argument(
         "--limit",
@@ -83,6 +86,15 @@ def _add_list_arguments(command: argparse.ArgumentParser) -> None:
         help=f"list at most N jobs (default: {_DEFAULT_LIMIT})",
     )
     count.add_argument("--all", action="store_true", help="list all jobs")
+    command.add_argument(
+        "--after", metavar="CURSOR", help="continue a search from the cursor that it printed"
+    )
+    command.add_argument(
+        "--time-limit-s",
+        type=duration,
+        metavar="DURATION",
+        help=f"stop a search after this long (default: {_DEFAULT_TIME_LIMIT_S}s; never with --all)",
+    )
     add_json(command, "one line per job")
     add_url(command)
 
@@ -95,85 +107,72 @@ def _parse_limit(text: str) -> int:
     )
 
 
-def _jobs(options: argparse.Namespace) -> Iterable[str]:
-    return _list(options, Views.live, _LIVE_COLUMNS, _live_cells, "pending or running")
-
-
-def _dead(options: argparse.Namespace) -> Iterable[str]:
-    return _list(options, Views.dead, _DEAD_COLUMNS, _dead_cells, "dead")
-
-
-def _list(
-    options: argparse.Namespace,
-    read: Callable[..., Generator[Row, None, None]],
-    columns: Sequence[Column],
-    cells: Callable[[Row], list[str]],
-    kind: str,
-) -> Iterator[str]:
-    queue = queue_name(options)
-    limit = None if options.all else options.limit
+def _list(options: argparse.Namespace) -> Iterator[str]:
+    is_search = bool(given_filters(options)) or options.all_queues
+    if options.after is not None and not is_search:
+        raise UsageError("--after continues a search: repeat the filters of that search")
+    if options.time_limit_s is not None and options.time_limit_s <= 0:
+        raise UsageError(f"--time-limit-s must be greater than 0, not {options.time_limit_s}")
+    read, end = _search if is_search else _read_queue, _End()
+    layout = job_tables.DEAD if options.listed == "dead" else job_tables.LIVE
     with SpooledTemporaryFile(1 << 20, "w+", encoding="utf-8") as spool:
         # Read all rows before printing any. A pager can stay open for hours, and a statement that
         # stayed open with it would block vacuum on PostgreSQL and let the WAL grow on SQLite.
-        count = None if limit is None else limit + 1  # an extra row shows whether there are more
-        with (
-            open_views(options) as views,
-            closing(read(views, queue, count, whole=options.json)) as rows,
-        ):
-            shown = islice(rows, limit)
+        with open_views(options) as views, closing(read(views, options, end)) as rows:
             for text in (
-                (json_line(without_now(row)) for row in shown)
+                (json_line(without_now(row)) for row in rows)
                 if options.json
-                else _tables(shown, columns, cells)
+                else job_tables.tables(rows, layout, with_queue=options.all_queues)
             ):
                 spool.write(f"{text}\n")
-            has_more = next(rows, None) is not None
         empty = spool.tell() == 0
         spool.seek(0)
         yield from (line.removesuffix("\n") for line in spool)
-    if empty:
+    if empty and not options.all_queues:
         warn_if_unknown_queue(options)
-    if options.json:
-        if has_more:
-            print(f"alkstore: {_TRUNCATED_NOTE}", file=sys.stderr)
-    elif empty:
-        yield f"no {kind} jobs in {printable(describe_queue(options))}"
-    elif has_more:
-        yield f"\n{_TRUNCATED_NOTE}"
+    if end.note and (options.json or end.timed_out):
+        print(f"alkstore: {end.note}", file=sys.stderr)
+    elif end.note:
+        yield f"\n{end.note}"
+    elif empty and not options.json:
+        kind = "dead" if options.listed == "dead" else "pending or running"
+        if is_search:
+            kind = "matching" if options.condition else f"matching {kind}"
+        yield f"no {kind} jobs in {printable(describe_scope(options))}"
 
 
-def _tables(
-    rows: Iterator[Row], columns: Sequence[Column], cells: Callable[[Row], list[str]]
-) -> Iterator[str]:
-    width = get_terminal_size().columns
-    gap = ""
-    while block := [cells(row) for row in islice(rows, _ROWS_PER_TABLE)]:
-        yield gap + table(columns, block, width)
-        gap = "\n"
+def _read_queue(views: Views, options: argparse.Namespace, end: _End) -> Generator[Row, None, None]:
+    read = views.dead if options.listed == "dead" else views.live
+    limit = None if options.all else options.limit
+    count = None if limit is None else limit + 1  # an extra row shows whether there are more
+    with closing(read(queue_name(options), count, whole=options.json)) as rows:
+        yield from islice(rows, limit)
+        if next(rows, None) is not None:
+            end.note = "more jobs are not shown; use --limit N or --all"
 
 
-def _live_cells(job: Row) -> list[str]:
-    is_claimed = job["state"] == "processing"
-    time_column = "claim_expires_at" if is_claimed else "run_at"
-    return [
-        str(job["job_id"]),
-        job["condition"],
-        relative_time(
-            job["expires_at" if job["condition"] == "expired" else time_column], job["now"]
-        ),
-        _attempts(job),
-        str(job["priority"]),
-        (job["worker_id"] if is_claimed else job["retry_error"]) or "",
-        decode_escapes(job["payload"]),
-    ]
-
-
-def _dead_cells(job: Row) -> list[str]:
-    died = relative_time(job["died_at"], job["now"])
-    payload = decode_escapes(job["payload"])
-    return [str(job["job_id"]), died, _attempts(job), job["last_error"], payload]
-
-
-def _attempts(job: Row) -> str:
-    """Format the attempts that count toward max_attempts, which excludes released claims."""
-    return f"{job['attempts'] - job['released']}/{job['max_attempts']}"
+def _search(views: Views, options: argparse.Namespace, end: _End) -> Generator[Row, None, None]:
+    condition = options.condition or options.listed
+    filter = job_filter(options, None if condition == "any" else condition, options.error)
+    time_limit_s = options.time_limit_s or (None if options.all else _DEFAULT_TIME_LIMIT_S)
+    wanted = sys.maxsize if options.all else options.limit
+    started_at, after, left_s = monotonic(), options.after, time_limit_s
+    while True:
+        limit = min(wanted, _PAGE_SIZE)
+        page = find_jobs(
+            views, filter, after=after, limit=limit, whole=options.json, time_limit_s=left_s
+        )
+        yield from page.jobs
+        if (after := page.next) is None:
+            return
+        # With an equals sign, because a cursor may start with a dash.
+        if not (wanted := wanted - len(page.jobs)):
+            end.note = f"more jobs may match; use --after={after}, --limit N or --all"
+            return
+        if time_limit_s and (left_s := started_at + time_limit_s - monotonic()) <= 0:
+            end.timed_out = True
+            end.note = (
+                f"the search stopped early, after {time_limit_s:g}s, so more jobs "
+                f"may match; continue with --after={after}, or raise --time-limit-s"
+            )
+            return

@@ -1,0 +1,204 @@
+"""The `revive`, `discard` and `cancel` commands, which retry or delete jobs."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from collections.abc import Iterable
+
+from ...calls import batches
+from ...calls.arguments import name_text, unix_seconds
+from ...errors import AlkstoreError
+from ...ops import bulk_jobs
+from ...ops.formatting import json_line, printable
+from ...ops.id_spool import id_spool
+from ...ops.job_filter import CONDITIONS
+from ...store import Store
+from ..database import open_store, open_views
+from ..errors import NotFoundError, UsageError
+from ..job_filters import add_queue_and_filters, describe_scope, given_filters, job_filter
+from ..progress import Progress
+from ..queue_names import describe_queue, queue_name, queue_or_outbox
+from ..shared_arguments import Subparsers, add_command, add_json, add_positional, add_url
+from ..timestamps import timestamp
+from ..typos import warn_if_unknown_queue
+
+_SELECTION_HELP = "Select the jobs by ID, with filters, or with --all."
+_ONE_WAY = "select the jobs in exactly one way: by ID, with filters such as --error, or with --all"
+_PAST = {"revive": "revived", "discard": "discarded", "cancel": "cancelled"}
+_QUESTIONS = {
+    "revive": "Retry {count} dead {jobs} in {scope}?",
+    "discard": "Permanently delete {count} dead {jobs} from {scope}?",
+    "cancel": "Permanently delete {count} {condition} {jobs} from {scope}?",
+}
+
+
+def register(commands: Subparsers) -> None:
+    command = add_command(
+        commands,
+        "cancel",
+        _cancel,
+        "delete pending or running jobs",
+        ["alkstore cancel emails 7", "alkstore cancel emails --condition delayed --key user-7"],
+        grant="operator",
+        details=f"{_SELECTION_HELP} The command asks for confirmation, except for an ID. A running "
+        "handler is not interrupted, but its worker loses the claim. To delete dead jobs, use "
+        "discard.",
+    )
+    add_queue_and_filters(command, [name for name in CONDITIONS if name != "dead"])
+    add_positional(command, "job_id", False, metavar="ID", type=int, help="the ID of the job")
+    _add_common(command, "cancel", "pending and running")
+
+    command = add_command(
+        commands,
+        "revive",
+        _revive_or_discard,
+        "retry dead jobs, keeping their IDs and resetting their attempts",
+        ["alkstore revive emails 7 8", "alkstore revive emails --error 'no route to host'"],
+        grant="operator",
+        details=f"{_SELECTION_HELP} The command asks for confirmation with --all-queues, and with "
+        "filters other than --error and --before.",
+    )
+    _add_dead_selection(command, "revive")
+
+    command = add_command(
+        commands,
+        "discard",
+        _revive_or_discard,
+        "permanently delete dead jobs",
+        ["alkstore discard emails 7", "alkstore discard emails --before 2030-01-31 --yes"],
+        grant="operator",
+        details=f"{_SELECTION_HELP} The command asks for confirmation first.",
+    )
+    _add_dead_selection(command, "discard")
+
+
+def _add_dead_selection(command: argparse.ArgumentParser, operation: str) -> None:
+    add_queue_and_filters(command, ["dead"])
+    command.add_argument(
+        "job_ids", metavar="ID", type=int, nargs="*", default=[], help="the IDs of dead jobs"
+    )
+    command.add_argument(
+        "--before", type=timestamp, metavar="TIME", help="select jobs that died before TIME"
+    )
+    _add_common(command, operation, "dead")
+
+
+def _add_common(command: argparse.ArgumentParser, operation: str, kind: str) -> None:
+    command.add_argument("--all", action="store_true", help=f"select all {kind} jobs")
+    command.add_argument("--yes", action="store_true", help="do not ask for confirmation")
+    add_json(command, "one object")
+    add_url(command)
+    command.set_defaults(operation=operation)
+
+
+def _cancel(options: argparse.Namespace) -> Iterable[str]:
+    if bool(given_filters(options)) + (options.job_id is not None) + options.all != 1:
+        options.usage_error(_ONE_WAY)
+    with open_store(options) as store:
+        if options.job_id is None:
+            return _report(options, _apply_to_matches(store, options))
+        changed = queue_or_outbox(store, options).cancel(options.job_id)
+    if not changed:
+        raise NotFoundError(
+            f"no pending or running job {options.job_id} in {describe_queue(options)}"
+        )
+    if options.json:
+        return [json_line({"queue": queue_name(options), "job_id": options.job_id})]
+    return [f"cancelled job {options.job_id} in {printable(describe_queue(options))}"]
+
+
+def _revive_or_discard(options: argparse.Namespace) -> Iterable[str]:
+    filters = given_filters(options)
+    has_filter = bool(filters) or options.before is not None
+    if bool(options.job_ids) + has_filter + options.all != 1:
+        raise UsageError(_ONE_WAY)
+    if options.operation == "revive" and filters <= {"error"} and not options.all_queues:
+        options.yes = True  # scripts rely on these forms not asking
+    with open_store(options) as store:
+        count = (_apply_to_ids if options.job_ids else _apply_to_matches)(store, options)
+    return _report(options, count)
+
+
+def _apply_to_ids(store: Store, options: argparse.Namespace) -> int:
+    """Revive or discard the jobs given by ID, all or none, in one transaction."""
+    apply = getattr(queue_or_outbox(store, options), options.operation)
+    _confirm(options, len(options.job_ids))
+    job_ids, size = sorted(options.job_ids), batches.BATCH_SIZE
+    with store.transaction() as tx:
+        found = [
+            i
+            for start in range(0, len(job_ids), size)
+            for i in apply(job_ids[start : start + size], tx=tx)
+        ]
+        if missing := sorted(set(job_ids).difference(found)):
+            missing_ids = ", ".join(map(str, missing))
+            raise NotFoundError(
+                f"no dead job {missing_ids} in {describe_queue(options)}; "
+                f"no jobs were {_PAST[options.operation]}"
+            )
+    return len(found)
+
+
+def _apply_to_matches(store: Store, options: argparse.Namespace) -> int:
+    """Change the jobs that match the filters, committing each batch.
+
+    The IDs are collected first, so that jobs that match only later are not affected.
+    """
+    if not options.all_queues:
+        queue_or_outbox(store, options)  # checks the name before the search
+    action = options.operation
+    filter = job_filter(options, options.condition, options.error if action == "cancel" else None)
+    with id_spool() as job_ids:
+        with (
+            open_views(options) as views,
+            Progress(f"{_noun(options)} found", commits=False) as progress,
+        ):
+            if action == "cancel":
+                found = bulk_jobs.matching_ids(views, action, filter)
+            else:
+                error = name_text("--error", options.error or "")
+                before = unix_seconds("--before", options.before)
+                found = bulk_jobs.dead_ids(views, filter, error, before)
+            job_ids.extend(bulk_jobs.in_order(action, progress.counted(found)))
+            found_at = views.now()
+        _confirm(options, len(job_ids))
+        with (
+            open_views(options) as views,
+            Progress(f"{_noun(options)} {_PAST[action]}", len(job_ids)) as progress,
+        ):
+            for count in bulk_jobs.apply_to_found(store, views, action, filter, job_ids, found_at):
+                progress.add(count)
+    return progress.done
+
+
+def _confirm(options: argparse.Namespace, count: int) -> None:
+    if options.yes or not count:
+        return
+    question = _QUESTIONS[options.operation].format(
+        count=count,
+        condition="pending or running"
+        if options.condition in (None, "live")
+        else options.condition,
+        jobs="job" if count == 1 else "jobs",
+        scope=describe_scope(options),
+    )
+    print(f"{printable(question)} [y/N] ", end="", file=sys.stderr, flush=True)
+    if sys.stdin.readline().strip().lower() not in ("y", "yes"):
+        raise AlkstoreError(
+            f"no jobs were {_PAST[options.operation]}; "
+            "answer y, or pass --yes to skip the confirmation"
+        )
+
+
+def _report(options: argparse.Namespace, count: int) -> Iterable[str]:
+    queue = None if options.all_queues else queue_name(options)
+    if queue is not None and not count:
+        warn_if_unknown_queue(options)
+    if options.json:
+        return [json_line({"queue": queue, _PAST[options.operation]: count})]
+    return [f"{_noun(options)} {_PAST[options.operation]}: {count}"]
+
+
+def _noun(options: argparse.Namespace) -> str:
+    return "jobs" if options.operation == "cancel" else "dead jobs"

@@ -1,0 +1,71 @@
+"""The options that select jobs, which the commands that list and change jobs share."""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Sequence
+
+from ..errors import InvalidOption
+from ..ops.job_filter import JobFilter
+from .errors import UsageError
+from .queue_names import describe_queue, queue_name
+from .shared_arguments import add_queue
+
+_TEXT_FILTERS = {
+    "task": ("NAME", "select the jobs of this task"),
+    "key": ("KEY", "select jobs with this unique key or serial key"),
+    "payload": ("TEXT", "select jobs with TEXT in their payload"),
+    "error": ("TEXT", "select jobs with TEXT in their error or traceback"),
+}
+
+
+def add_queue_and_filters(command: argparse.ArgumentParser, conditions: Sequence[str]) -> None:
+    add_queue(command, required=False)
+    command.add_argument(
+        "--all-queues", action="store_true", help="search all queues and outboxes; omit QUEUE"
+    )
+    command.add_argument(
+        "--condition",
+        choices=conditions,
+        metavar="NAME",
+        help=f"select jobs in this condition: {', '.join(conditions)}",
+    )
+    command.add_argument("--id", type=int, metavar="ID", help="select the job with this ID")
+    for name, (metavar, help_text) in _TEXT_FILTERS.items():
+        command.add_argument(f"--{name}", metavar=metavar, help=help_text)
+    command.set_defaults(usage_error=command.error)
+
+
+def given_filters(options: argparse.Namespace) -> set[str]:
+    """Check the queue and the filters, and return the names of the filters that were given."""
+    if options.all_queues and (options.queue is not None or options.outbox):
+        raise UsageError("--all-queues cannot be combined with QUEUE, a job ID or --outbox")
+    if options.queue is None and not options.all_queues:
+        options.usage_error("the following arguments are required: QUEUE or --all-queues")
+    for name in _TEXT_FILTERS:
+        # It would match every job, and is usually an unset shell variable.
+        if getattr(options, name) == "":
+            raise UsageError(f"--{name} is empty: give it a value, or omit the option")
+    names = ("condition", "id", *_TEXT_FILTERS)
+    return {name for name in names if getattr(options, name) is not None}
+
+
+def job_filter(options: argparse.Namespace, condition: str | None, error: str | None) -> JobFilter:
+    """Return the filter of a command line. The commands differ in these two criteria."""
+    try:
+        return JobFilter(
+            queue=None if options.all_queues else queue_name(options),
+            condition=condition,
+            task=options.task,
+            key=options.key,
+            job_id=options.id,
+            payload=options.payload,
+            error=error,
+        )
+    except InvalidOption as invalid:
+        raise UsageError(str(invalid)) from invalid
+
+
+def describe_scope(options: argparse.Namespace) -> str:
+    """Return a phrase for messages, such as "queue emails" or "all queues"."""
+    return "all queues" if options.all_queues else describe_queue(options)
