@@ -52,6 +52,8 @@ def test_every_command_and_option_is_documented() -> None:
     common = section("Common options") + section("JSON output")
     for name, parser in parsers().items():
         told = section(name) + common
+        if "(#finding-jobs)" in section(name):
+            told += section("Finding jobs")
         for action in parser._actions:
             if not isinstance(action, argparse._HelpAction):
                 for option in action.option_strings:

@@ -162,6 +162,9 @@ def _apply_to_matches(store: Store, options: argparse.Namespace) -> int:
                 found = bulk_jobs.dead_ids(views, filter, error, before)
             job_ids.extend(bulk_jobs.in_order(action, progress.counted(found)))
             found_at = views.now()
+        if not job_ids and action != "cancel" and not options.all_queues:
+            # A missing privilege is reported even if no job matches.
+            getattr(queue_or_outbox(store, options), action)([])
         _confirm(options, len(job_ids))
         with (
             open_views(options) as views,
