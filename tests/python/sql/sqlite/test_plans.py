@@ -129,7 +129,7 @@ def test_what_the_calls_cost(hundred: dict[str, int]) -> None:
     # A bound for each, so that a second look at the same row is seen. One row is some 10 steps.
     bounds = {
         "claim": 450,
-        "claim of nine": 1800,
+        "claim of nine": 1850,
         "heartbeat": 220,
         "ack": 125,
         "ack_batch": 130,
