@@ -1,4 +1,4 @@
-"""Take the README's screenshots of the dashboard: docs/web.png and docs/web-dark.png.
+"""Take the screenshots of the dashboard: docs/web.png, web-dark.png and web-jobs.png.
 
 They show a sample shop with several problems. Requires Chromium and the Inter font.
 """
@@ -25,13 +25,18 @@ def main() -> None:
             clock = Clock(target)
             create_sample_data(store, clock)
             clock.hide()
-        with served(target) as link, browsing() as browser:
-            page = browser.new_page(viewport={"width": 1080, "height": 720})
+        with served(target, "--write") as link, browsing() as browser:
+            page = browser.new_page(viewport={"width": 1140, "height": 720})
             page.goto(link)
             page.get_by_role("table").wait_for()
             for scheme, name in (("light", "web.png"), ("dark", "web-dark.png")):
                 page.emulate_media(color_scheme=scheme)
                 page.screenshot(path=ROOT / "docs" / name, full_page=True)
+            page.emulate_media(color_scheme="light")
+            page.goto(f"{page.url}jobs?condition=dead&error=Timeout")
+            for box in page.get_by_role("checkbox").all()[1:3]:
+                box.check()
+            page.screenshot(path=ROOT / "docs/web-jobs.png")
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ ACTIONS = {
     "sweep": "queue",
     "pause": "queue",
     "resume": "queue",
-    "fire": "workers",
+    "fire": "schedules",
 }
 
 
@@ -29,18 +29,23 @@ def perform_action(target: Target, schema: str, action: str, params: Mapping[str
 
     A job or queue whose state has changed since the page was rendered may not be counted.
     """
-    affected = 0
     with open_existing_store(target, schema) as store:
-        try:
-            for count in _batches(store, target, schema, action, params):
-                affected += count
-        except AlkstoreError as error:
-            if not affected:
-                raise
-            raise AlkstoreError(
-                f"The action '{action}' stopped after at least {affected} jobs: {error}. "
-                "Repeat it to continue."
-            ) from error
+        return total_affected(action, _batches(store, target, schema, action, params))
+
+
+def total_affected(action: str, batches: Iterator[int]) -> int:
+    """Run the batches and add up their counts. An error reports the progress so far."""
+    affected = 0
+    try:
+        for count in batches:
+            affected += count
+    except AlkstoreError as error:
+        if not affected:
+            raise
+        raise AlkstoreError(
+            f"The action '{action}' stopped after at least {affected} jobs: {error}. "
+            "Repeat it to continue."
+        ) from error
     return affected
 
 

@@ -39,17 +39,14 @@ class HourlyActivity:
         return max(map(sum, zip(self.done, self.failed, strict=True)))
 
 
-def quantile(histogram: Sequence[int], fraction: float) -> float | None:
-    """Estimate a quantile in milliseconds, or return None if the histogram is empty.
+def quantile_range(histogram: Sequence[int], fraction: float) -> tuple[int, int] | None:
+    """Return the milliseconds between which a quantile lies, or None if the histogram is empty.
 
-    Bucket n holds durations from 2^(n-1) to 2^n ms, and bucket 0 those below 1 ms. The estimate
-    interpolates linearly within a bucket.
+    Bucket n holds durations from 2^(n-1) to 2^n ms, and bucket 0 those below 1 ms.
     """
     remaining = fraction * sum(histogram)
     for n, count in enumerate(histogram):
         if count and remaining <= count:
-            upper = float(1 << n)
-            lower = upper / 2 if n else 0.0
-            return lower + (upper - lower) * remaining / count
+            return (1 << n) // 2, 1 << n
         remaining -= count
     return None

@@ -7,6 +7,7 @@ from functools import partial
 from pathlib import Path
 
 from starlette.applications import Starlette
+from starlette.concurrency import run_in_threadpool
 from starlette.exceptions import HTTPException
 from starlette.middleware import Middleware
 from starlette.requests import Request
@@ -17,7 +18,9 @@ from starlette.staticfiles import StaticFiles
 from ..errors import AlkstoreError, InvalidName, InvalidOption
 from ..target import Target, display_name, is_postgres
 from .actions import ACTIONS, perform_action
+from .bulk_actions import confirm_page, perform_confirmed, read_form
 from .cached_views import CachedViews
+from .job_list import jobs_page
 from .pages import MAX_JOBS, PAGES, Page
 from .redirects import RelativeRedirectMiddleware
 from .rendering import create_renderer, page_url
@@ -34,8 +37,9 @@ def app(
 
     By default the dashboard uses read-only connections. With `write=True` it has buttons to retry,
     discard and cancel jobs, to sweep, pause and resume queues, and to run due schedules.
-    `payloads=False` hides job payloads. `target` and `schema` are the same as for `alkstore.open`.
-    The dashboard does not connect to the database until it receives a request.
+    `payloads=False` hides job payloads, including task names and arguments, and refuses to search
+    them. `target` and `schema` are the same as for `alkstore.open`. The dashboard does not connect
+    to the database until it receives a request.
     """
     cache = CachedViews(target, schema)
     render = create_renderer(
@@ -48,6 +52,26 @@ def app(
             return HTMLResponse(render(page.template, page.load(cache, params), params))
 
         return Route("/" if name == "queues" else f"/{name}", endpoint)
+
+    def list_jobs(request: Request) -> Response:
+        params = request.query_params
+        return HTMLResponse(render("jobs", jobs_page(cache, params, payloads=payloads), params))
+
+    async def confirm(request: Request) -> Response:
+        params = request.query_params
+        form = await read_form(request) if request.method == "POST" else None
+        context = await run_in_threadpool(confirm_page, cache, params, form, payloads=payloads)
+        return HTMLResponse(render("confirm", context, params))
+
+    async def apply(request: Request) -> Response:
+        params, form = request.query_params, await read_form(request)
+        try:
+            url = await run_in_threadpool(
+                perform_confirmed, target, schema, params, form, payloads=payloads
+            )
+        finally:
+            cache.clear()  # a failed action may also have changed some jobs
+        return RedirectResponse(url, 303)
 
     def handle_action(action: str, request: Request) -> Response:
         params = request.query_params
@@ -70,7 +94,17 @@ def app(
     def error_page(request: Request, error: Exception) -> Response:
         status = getattr(error, "status_code", 503)
         message = getattr(error, "detail", str(error))
-        return HTMLResponse(render("error", {"message": message}, request.query_params), status)
+        # A page recovers from an outage by refreshing itself, but a search must not be repeated.
+        can_recover = status == 503 and request.method == "GET"
+        is_search = request.url.path.endswith(("/jobs", "/confirm"))
+        context = {"message": message, "live": can_recover and not is_search}
+        return HTMLResponse(render("error", context, request.query_params), status)
+
+    write_routes = [
+        *(Route(f"/{name}", partial(handle_action, name), methods=["POST"]) for name in ACTIONS),
+        Route("/confirm", confirm, methods=["GET", "POST"]),
+        Route("/apply", apply, methods=["POST"]),
+    ]
 
     handled_errors = [HTTPException, AlkstoreError, sqlite3.Error]
     if is_postgres(target):
@@ -80,12 +114,9 @@ def app(
     return Starlette(
         routes=[
             *(page_route(name, page) for name, page in PAGES.items()),
+            Route("/jobs", list_jobs),
             Mount("/static", StaticFiles(directory=Path(__file__).parent / "static")),
-            *(
-                Route(f"/{action}", partial(handle_action, action), methods=["POST"])
-                for action in ACTIONS
-                if write
-            ),
+            *(write_routes if write else []),
         ],
         exception_handlers=dict.fromkeys(handled_errors, error_page),
         middleware=[Middleware(SecurityMiddleware), Middleware(RelativeRedirectMiddleware)],

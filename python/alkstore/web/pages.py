@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from typing import Any, NamedTuple, TypeAlias
 
 from starlette.exceptions import HTTPException
@@ -11,6 +13,8 @@ from starlette.exceptions import HTTPException
 from ..calls.batches import timed_out
 from ..errors import Busy
 from ..ops.views import COUNTS, EMPTY_STATS, Row, Views
+from ..runner.daily import Daily
+from ..runner.timers import Timer
 from .activity import MINUTES, HourlyActivity
 from .cached_views import CachedViews
 
@@ -25,7 +29,9 @@ _MAX_PAYLOAD_CHARS = 100_000
 # The page that a finding links to. Other findings link to their queue's page, if they have one.
 _FINDING_PAGES = {
     "dead letters": "dead",
-    **dict.fromkeys(("overdue schedule", "failing schedule", "idle consumer"), "workers"),
+    "overdue schedule": "schedules",
+    "failing schedule": "schedules",
+    "idle consumer": "streams",
 }
 
 
@@ -127,7 +133,9 @@ def _read_error_group(views: Views, queue: str, error: str) -> tuple[int, list[R
 def _error_group_page(cache: CachedViews, params: QueryParams) -> Context:
     queue, error = params.get("queue", ""), params.get("error", "")
     now, jobs = cache(_read_error_group, queue, error)
-    return {"now": now, "queue": queue, "error": error, "jobs": jobs}
+    # A group's text has "..." where its errors differ, so only a part of it can be searched for.
+    common_text = max(re.split(r"\.{3,}", error), key=len).strip()
+    return {"now": now, "queue": queue, "error": error, "jobs": jobs, "common_text": common_text}
 
 
 def _read_job(views: Views, queue: str, job_id: int) -> Row | None:
@@ -160,13 +168,27 @@ def _workers_page(cache: CachedViews, params: QueryParams) -> Context:
     by_name: dict[str, list[Row]] = defaultdict(list)
     for row in workers:
         by_name[row["worker_id"]].append(row)
-    return {
-        "now": now,
-        "workers": by_name,
-        "schedules": cache(Views.schedules)[1],
-        "locks": cache(Views.locks)[1],
-        "streams": cache(Views.streams)[1],
-    }
+    return {"now": now, "workers": by_name, "locks": cache(Views.locks)[1]}
+
+
+def _schedules_page(cache: CachedViews, params: QueryParams) -> Context:
+    now, schedules = cache(Views.schedules)
+    return {"now": now, "schedules": [row | _periodic_task(row) for row in schedules]}
+
+
+def _periodic_task(schedule: Row) -> Row:
+    """Return the `task` that a schedule runs and its `daily` time. Either may be None."""
+    with suppress(ValueError, RecursionError):  # valid JSON can exceed the limits of the parser
+        timer = Timer.parse(schedule["queue"], schedule["payload"])
+        if timer is not None and timer.name == schedule["name"]:
+            daily = timer.schedule if isinstance(timer.schedule, Daily) else None
+            return {"task": timer.task, "daily": daily}
+    return {"task": None, "daily": None}
+
+
+def _streams_page(cache: CachedViews, params: QueryParams) -> Context:
+    now, streams = cache(Views.streams)
+    return {"now": now, "streams": streams}
 
 
 # The pages by URL path. "queues" is served at the root.
@@ -177,4 +199,6 @@ PAGES: dict[str, Page] = {
     "alike": Page("error_group", _error_group_page),
     "job": Page("job", _job_page),
     "workers": Page("workers", _workers_page),
+    "schedules": Page("schedules", _schedules_page),
+    "streams": Page("streams", _streams_page),
 }

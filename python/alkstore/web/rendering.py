@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Mapping, Sequence
 from itertools import zip_longest
 from typing import Any
-from urllib.parse import urlencode
+from urllib.parse import quote, urlencode
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup, escape
@@ -15,14 +14,11 @@ from ..calls.arguments import queue_argument
 from ..engines.installers import SCHEMA_VERSION
 from ..ops.formatting import decode_escapes, format_duration, format_utc, printable, relative_time
 from ..ops.views import Row
-from .activity import quantile
+from .activity import quantile_range
+from .payloads import indented, task_call
 
 # Renders a page, given its template's name, the template context and the URL's query parameters.
 Renderer = Callable[[str, Mapping[str, Any], Mapping[str, str]], str]
-
-# Indentation stops growing at this depth, because a payload can be nested thousands of levels deep.
-_MAX_INDENT = 20
-_TOKENS = re.compile(r'"(?:[^"\\]|\\.)*"?|[][{},:]|[^][{},:"\s]+')
 
 
 def create_renderer(**settings: Any) -> Renderer:
@@ -37,9 +33,9 @@ def create_renderer(**settings: Any) -> Renderer:
     )
     environment.filters |= {
         "ago": _ago,
-        "indented": _indented,
+        "indented": indented,
         "decode_escapes": decode_escapes,
-        "ms": _ms,
+        "field_value": _field_value,
         "number": _number,
         "verbatim": _verbatim,
         "duration": format_duration,
@@ -48,11 +44,14 @@ def create_renderer(**settings: Any) -> Renderer:
         **settings,
         "bar_path": _bar_path,
         "queue_argument": queue_argument,
-        "quantile": quantile,
+        "run_time": _run_time,
+        "task_call": task_call,
+        "selection_value": _selection_value,
         "page_url": page_url,
         "utc": format_utc,
         "job_time": _job_time,
         "version": SCHEMA_VERSION,
+        "live": True,  # whether the page refreshes itself; a page's context can override it
     }
 
     def render(name: str, context: Mapping[str, Any], params: Mapping[str, str]) -> str:
@@ -62,6 +61,7 @@ def create_renderer(**settings: Any) -> Renderer:
             current_page=name,
             last_action=params.get("did"),
             affected=params.get("took", ""),
+            confirmed=params.get("of", ""),
         )
 
     return render
@@ -90,6 +90,16 @@ def _verbatim(remedy: str) -> Markup:
     return escape(remedy.encode("utf-8", "backslashreplace").decode())
 
 
+def _field_value(text: str) -> Markup:
+    """Escape the value of a form field so that the browser submits it unchanged."""
+    return Markup().join(c if c.isprintable() else Markup("&#{};").format(ord(c)) for c in text)
+
+
+def _selection_value(job: Row) -> str:
+    """Identify a job in a form. The queue is quoted, because browsers change line breaks."""
+    return f"{job['job_id']}:{quote(job['queue'], errors='replace')}"
+
+
 def _ago(timestamp: int | None, now: int) -> Markup | str:
     if timestamp is None:
         return ""
@@ -98,13 +108,14 @@ def _ago(timestamp: int | None, now: int) -> Markup | str:
     )
 
 
-def _job_time(job: Row) -> int:
-    """Return the time that job lists show: of death, expiry, lease expiry or the next run."""
-    by_condition = {"dead": "died_at", "expired": "expires_at"}
-    column = by_condition.get(job["condition"]) or (
-        "claim_expires_at" if job["claim_expires_at"] else "run_at"
-    )
-    return int(job[column])
+def _job_time(job: Row) -> tuple[str, int]:
+    """Return the event that job lists show for a job, and its time."""
+    return {
+        "dead": ("died", job["died_at"]),
+        "expired": ("expired", job["expires_at"]),
+        "processing": ("lease ends", job["claim_expires_at"]),
+        "lapsed": ("lease ended", job["claim_expires_at"]),
+    }.get(job["condition"], ("due", job["run_at"]))
 
 
 def _number(count: int | None) -> str:
@@ -112,12 +123,15 @@ def _number(count: int | None) -> str:
     return f"{count:,}" if count else ""
 
 
-def _ms(milliseconds: float | None) -> str:
-    if milliseconds is None:
+def _run_time(histogram: Sequence[int], fraction: float) -> str:
+    """Format a percentile as a range, because the histogram is no more precise than that."""
+    bounds = quantile_range(histogram, fraction)
+    if bounds is None:
         return ""
-    if milliseconds >= 60_000:
-        return format_duration(int(milliseconds / 1000))
-    return f"{milliseconds:.0f} ms" if milliseconds < 1000 else f"{milliseconds / 1000:.1f} s"
+    lower, upper = bounds
+    unit, size = ("min", 60_000) if lower > 60_000 else ("s", 1000) if upper > 1000 else ("ms", 1)
+    start, end = (f"{ms / size:.{int(0 < ms < size)}f}" for ms in (lower, upper))
+    return f"{start}\N{EN DASH}{end} {unit}"
 
 
 def _bar_path(counts: Sequence[int], peak: int, below: Sequence[int] = ()) -> str:
@@ -131,19 +145,3 @@ def _bar_path(counts: Sequence[int], peak: int, below: Sequence[int] = ()) -> st
             height = 100 * count / peak
             bars.append(f"M{n} {100 - 100 * base / peak:.1f}h.7v-{height:.1f}h-.7z")
     return "".join(bars)
-
-
-def _indented(payload: str) -> str:
-    """Pretty-print JSON that may be truncated. It is not parsed, so numbers and keys stay exact."""
-    lines, depth, previous = [""], 0, ""
-    for token in _TOKENS.findall(payload):
-        if token in ("}", "]"):
-            depth -= 1
-            if previous not in ("{", "["):
-                lines.append("  " * min(depth, _MAX_INDENT))
-        elif previous in ("{", "[", ","):
-            lines.append("  " * min(depth, _MAX_INDENT))
-        lines[-1] += token + (" " if token == ":" else "")
-        depth += token in ("{", "[")
-        previous = token
-    return decode_escapes("\n".join(lines))

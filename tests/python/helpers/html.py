@@ -15,7 +15,7 @@ def client(app: ASGIApp, root: str = "http://testserver") -> TestClient:
 
 
 class Page(HTMLParser):
-    """A parsed page: its text, table rows, link targets and form actions."""
+    """A parsed page: its text, table rows, link targets, form actions and fields."""
 
     def __init__(self, html: str) -> None:
         super().__init__()
@@ -23,6 +23,8 @@ class Page(HTMLParser):
         self.texts: list[str] = []
         self.links: list[str] = []
         self.forms: list[str] = []
+        self.fields: dict[str, list[str]] = {}  # the values of the inputs, by name
+        self.next: str | None = None  # the link to the next page
         self.said = ""  # the status message shown after an action
         self._in_cell = self._in_status = False
         self.feed(html)
@@ -41,6 +43,10 @@ class Page(HTMLParser):
         self._in_status = attributes.get("role") == "status"
         if tag == "a":
             self.links.append(attributes["href"] or "")
+        if attributes.get("rel") == "next":
+            self.next = attributes["href"]
+        if tag == "input":
+            self.fields.setdefault(attributes["name"] or "", []).append(attributes["value"] or "")
         if tag == "form":
             self.forms.append(attributes["action"] or "")
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 import random
 
 import alkstore
+from alkstore.runner.daily import Daily
+from alkstore.runner.timers import Timer
 from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.clock import Clock
 
@@ -15,8 +17,16 @@ WORK |= {"webhooks": (60, 160, 0.04), "reports": (3, 9000, 0)}
 TRACEBACK = """\
 SMTPRecipientsRefused: {'ada@example.com': (550, b'no such user')}
 Traceback (most recent call last):
-  File "mail.py", line 31, in send
-    smtp.sendmail(sender, [to], text)"""
+  File "/srv/shop/tasks.py", line 48, in send_receipt
+    mail.send(to, render("receipt.txt", order=order))
+  File "/srv/shop/mail.py", line 31, in send
+    smtp.sendmail(sender, [to], text)
+smtplib.SMTPRecipientsRefused: {'ada@example.com': (550, b'no such user')}"""
+
+
+def task(name: str, *args: object, **kwargs: object) -> dict[str, object]:
+    """Return the payload of a task."""
+    return {"task": f"shop.{name}", "args": args, "kwargs": kwargs}
 
 
 def create_sample_data(store: alkstore.Store, clock: Clock) -> None:
@@ -24,7 +34,8 @@ def create_sample_data(store: alkstore.Store, clock: Clock) -> None:
     rng = random.Random(7)
     hooks = store.queue("webhooks", max_attempts=1)
     store.lead_schedules("shop-1:4011", 4000)
-    store.schedule("daily-digest", "@every 1d", "emails", {"template": "digest"})
+    daily = Daily("03:00", "Europe/Berlin")
+    Timer("shop", "shop.send_digest", daily, "emails", task("send_digest"), {}).save(store)
     store.acquire_lock("reindex-search", "shop-1:4011", 4000)
     orders = store.stream("orders")
     orders.subscribe("billing")
@@ -48,24 +59,26 @@ def create_sample_data(store: alkstore.Store, clock: Clock) -> None:
             ] * 31
             errors += ["TimeoutError: no answer from hooks.example.com, order {}"] * 12
             errors += ["KeyError: 'customer'"] * 4
-            hooks.enqueue_batch([{"event": "order.paid", "order": 7000 + n} for n in range(47)])
+            hooks.enqueue_batch([task("notify", "order.paid", order=7000 + n) for n in range(47)])
             for job, error in zip(hooks.claim_batch("shop-1:4011", 47), errors, strict=True):
-                job.fail(error.format(job.payload["order"]))
+                job.fail(error.format(job.payload["kwargs"]["order"]))
         if minute == 48:
-            store.queue("reports").enqueue_batch([{"month": n} for n in range(1, 13)])
+            store.queue("reports").enqueue_batch(
+                [task("sales_report", month=n) for n in range(1, 13)]
+            )
             store.schedule("exchange-rates", "@every 5m", "imports", {"source": "ecb"})
-            store.queue("emails").enqueue({"to": "ada@example.com", "order": 4711})
+            store.queue("emails").enqueue(task("send_receipt", 4711, to="ada@example.com"))
             email = store.queue("emails").claim_one("shop-2:88")
             assert email is not None
             email.fail(TRACEBACK)
         if minute == 30:
             orders.publish_batch([{"order": n} for n in range(17)])
         if minute == 54:  # a worker claims this job and then dies
-            store.queue("imports").enqueue({"file": "catalogue.xml", "rows": 418_220})
+            store.queue("imports").enqueue(task("import_catalog", "catalog.xml"))
             store.queue("imports").claim_one("shop-3:17")
         clock.advance(60 if minute < 60 else 30)
-    store.queue("invoices").enqueue_batch([{"invoice": n} for n in range(40)], delay_s=5400)
-    store.queue("thumbnails").enqueue_batch([{"picture": n} for n in range(9)])
+    store.queue("invoices").enqueue_batch([task("bill", n) for n in range(40)], delay_s=5400)
+    store.queue("thumbnails").enqueue_batch([task("resize", n, width=320) for n in range(9)])
     store.queue("thumbnails").claim_batch("shop-1:4011", 5)
     store.outbox("crm").enqueue({"contact": 12, "changed": ["phone"]})
     for worker in ("shop-1:4011", "shop-2:88"):

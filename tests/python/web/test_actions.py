@@ -80,7 +80,7 @@ def test_queues_and_outboxes(store: alkstore.Store, clock: Clock, press: Press) 
 def test_overdue_schedules(store: alkstore.Store, clock: Clock, press: Press) -> None:
     store.schedule("s", "@every 1h", "q", 1)
     clock.advance(7200)
-    assert press("/workers", "fire") == "Periodic jobs enqueued: 2"
+    assert press("/schedules", "fire") == "Periodic jobs enqueued: 2"
     assert [job.id for job in store.queue("q").claim_batch("w", 9)] == [1, 2]
 
 
@@ -103,7 +103,7 @@ def test_what_is_no_longer_so_takes_nothing(store: alkstore.Store, target: str) 
         "discard?queue=q&id=1": "dead?queue=q&did=discard&took=0",
         "cancel?queue=q&id=1": "queue?queue=q&did=cancel&took=0",
         "resume?queue=q": "queue?queue=q&did=resume&took=0",
-        "fire": "workers?did=fire&took=0",
+        "fire": "schedules?did=fire&took=0",
     }.items():
         answer = app.post(f"/{form}", headers=SAME_ORIGIN_HEADERS)
         assert (answer.status_code, answer.headers["location"]) == (303, says)
@@ -115,7 +115,7 @@ def test_a_page_for_reading_offers_nothing_and_takes_nothing(
     die(store.queue("q"), "a")
     store.schedule("s", "@every 1h", "q", 1)
     app = client(web.app(target))
-    for path in ("/", "/dead", "/workers", "/queue?queue=q", "/job?queue=q&id=1"):
+    for path in ("/", "/dead", "/schedules", "/queue?queue=q", "/job?queue=q&id=1"):
         assert Page(app.get(path).text).forms == []
     assert app.post("/discard?queue=q&id=1", headers=SAME_ORIGIN_HEADERS).status_code == 404
     assert [job.id for job in store.queue("q").dead_jobs()] == [1]

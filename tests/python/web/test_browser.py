@@ -6,13 +6,13 @@ import re
 from collections.abc import Iterator
 
 import pytest
-from playwright.sync_api import Browser, Page
+from playwright.sync_api import Browser, Page, expect
 
 import alkstore
 from tests.python.helpers.browser import CHROMIUM, browsing, served
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.outage import outage
-from tests.python.helpers.sample_data import create_sample_data
+from tests.python.helpers.sample_data import create_sample_data, task
 from tests.python.helpers.waiting import until
 
 pytestmark = pytest.mark.skipif(CHROMIUM is None, reason="there is no chromium on this machine")
@@ -90,12 +90,19 @@ def test_every_page_fits_in_light_and_dark(
             papers.add(page.evaluate("getComputedStyle(document.body).backgroundColor"))
         assert len(papers) == 2
         paths = ["", "dead", "workers", f"queue?queue={long}", f"job?queue={long}&id={job_id}"]
+        paths += ["schedules", "streams", f"jobs?queue={long}", f"confirm?action=cancel&key={long}"]
         for width in (1280, 390):
             page.set_viewport_size({"width": width, "height": 800})
             for path in paths:
                 page.goto(root + path)
                 page.evaluate("document.querySelectorAll('.confirm').forEach((d) => d.open = true)")
                 assert page.evaluate("document.documentElement.scrollWidth") == width, path
+        for path in ("jobs?queue=emails", "dead?queue=emails", "job?queue=emails&id=60"):
+            page.goto(root + path)
+            box = page.get_by_text("SMTPRecipientsRefused").first.bounding_box()
+            assert box is not None
+            assert 0 <= box["x"] < box["x"] + box["width"] <= 390, path
+            assert box["y"] + box["height"] < 800, path
 
 
 def test_it_says_when_the_database_is_away(
@@ -134,3 +141,62 @@ def test_it_says_when_there_is_no_answer(page: Page, store: alkstore.Store, targ
             return page.locator("#refresh-error").text_content() or ""
 
         assert until(trouble).endswith(": no answer")
+
+
+@pytest.mark.parametrize("engine", ["sqlite"], indirect=True)
+def test_find_and_cancel_jobs_without_javascript(browser, store, clock, target):
+    queue = store.queue("emails")
+    queue.enqueue_batch([task("send", n, to=f"u{n % 100}@example.com") for n in range(3363)])
+    running = queue.claim_batch("w", 4)
+    with served(target, "--write") as link, browser.new_page(java_script_enabled=False) as page:
+        page.goto(link)
+        row = page.get_by_role("row").filter(has_text="3,359")
+        row.get_by_role("link", name="4", exact=True).click()
+        expect(page.get_by_role("checkbox")).to_have_count(4)
+        page.get_by_role("link", name=str(running[1].id), exact=True).click()
+        expect(page.get_by_role("heading", level=1)).to_have_text("emails job 2 processing")
+
+        page.get_by_role("link", name="Jobs", exact=True).click()
+        page.get_by_label("Condition").select_option("ready")
+        page.get_by_label("Payload contains").fill("u7@")
+        page.get_by_role("button", name="Search").click()
+        expect(page.get_by_role("checkbox")).to_have_count(34)
+        page.get_by_label("Select job 8", exact=True).check()
+        page.get_by_label("Select job 108", exact=True).check()
+        page.get_by_role("button", name="Cancel selected jobs").click()
+        page.get_by_role("button", name="Cancel 2 jobs").click()
+        expect(page.get_by_role("status")).to_have_text("Jobs cancelled: 2")
+        expect(page.get_by_label("Payload contains")).to_have_value("u7@")
+        page.get_by_role("link", name="Cancel all matching jobs").click()
+        page.get_by_role("button", name="Cancel 32 jobs").click()
+        expect(page.get_by_role("status")).to_have_text("Jobs cancelled: 32")
+        expect(page.get_by_text("No jobs match this filter.")).to_be_visible()
+    assert [queue.get_job(job_id) is None for job_id in (7, 8, 208)] == [False, True, True]
+
+
+@pytest.mark.parametrize("engine", ["sqlite"], indirect=True)
+def test_a_refresh_keeps_input_and_repeats_no_search(page, store, target):
+    store.queue("q").enqueue("text")
+    with served(target, "--write") as link:
+        page.goto(link)
+        page.wait_for_url("**/")
+        root = page.url
+
+        def is_refreshed(path, edit="", edit_while_loading=""):
+            page.goto(root + path)
+            return page.evaluate(f"""async () => {{
+                const main = document.querySelector("main");
+                const field = (name) => main.querySelector(`[name=${{name}}]`);
+                {edit};
+                const done = refresh();
+                {edit_while_loading};
+                await done;
+                return !main.isConnected;
+            }}""")
+
+        assert is_refreshed("jobs?queue=q&condition=ready")
+        assert not is_refreshed("jobs", "field('error').value = 'typed'")
+        assert not is_refreshed("jobs", "field('condition').value = 'dead'")
+        assert not is_refreshed("jobs", edit_while_loading="field('job').checked = true")
+        assert not is_refreshed("jobs?payload=text")
+        assert not is_refreshed("confirm?action=cancel")

@@ -11,12 +11,13 @@ import pytest
 import alkstore
 from alkstore import web
 from alkstore.target import display_name
-from alkstore.web.activity import quantile
+from alkstore.web.activity import quantile_range
+from alkstore.web.payloads import task_call
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import trouble
 from tests.python.helpers.html import Page, client
 from tests.python.helpers.roles import PASSWORD, Roles
-from tests.python.helpers.sample_data import create_sample_data
+from tests.python.helpers.sample_data import TRACEBACK, create_sample_data
 
 EVIL = "<img src=x onerror=alert(1)>'\"&\n\u202e{{ 'a' * 9 }}"
 
@@ -53,6 +54,8 @@ def test_an_empty_database(target: str, store: alkstore.Store) -> None:
     assert seen(target, "/dead").text.endswith("There are no dead jobs.")
     assert seen(target, "/queue?queue=q").text.endswith("has no pending or running jobs.")
     assert seen(target, "/workers").rows == []
+    assert seen(target, "/schedules").text.endswith("There are no schedules.")
+    assert seen(target, "/streams").text.endswith("There are no streams.")
 
 
 def test_an_hour_of_work(target: str, store: alkstore.Store, clock: Clock) -> None:
@@ -62,29 +65,41 @@ def test_an_hour_of_work(target: str, store: alkstore.Store, clock: Clock) -> No
     assert " 1 hour ago Peak: 798 attempts/min 02:47:10 UTC " in page.text
     # fmt: off
     assert page.rows == [
-        ["Queue", "Last hour", "Jobs/min", "p50 run time", "p95 run time", "Workers",
-         "Ready", "Longest wait", "Delayed", "Processing", "Lapsed", "Dead"],
+        ["Queue", "Last hour", "Jobs/min", "p50 run time (estimate)", "p95 run time (estimate)",
+         "Workers", "Ready", "Longest wait", "Delayed", "Processing", "Lapsed", "Dead"],
         ["crm outbox", "", "", "", "", "", "1", "", "", "", "", ""],
-        ["emails", "", "100", "88 ms", "226 ms", "2", "", "", "", "", "", "1"],
+        ["emails", "", "100", "64\u2013128 ms", "128\u2013256 ms", "2", "", "", "", "", "", "1"],
         ["imports", "", "", "", "", "2", "", "", "", "", "1", ""],
-        ["invoices", "", "9", "974 ms", "2.0 s", "2", "", "", "40", "", "", ""],
+        ["invoices", "", "9", "0.5\u20131 s", "1\u20132 s", "2", "", "", "40", "", "", ""],
         ["reports", "", "", "", "", "", "12", "12m 30s", "", "", "", ""],
-        ["thumbnails", "", "57", "371 ms", "942 ms", "2", "4", "", "", "5", "", ""],
-        ["webhooks", "", "39", "169 ms", "443 ms", "2", "", "", "", "", "", "47"],
+        ["thumbnails", "", "57", "256\u2013512 ms", "0.5\u20131 s", "2", "4", "", "", "5", "", ""],
+        ["webhooks", "", "39", "128\u2013256 ms", "256\u2013512 ms", "2", "", "", "", "", "", "47"],
     ]
     # fmt: on
     assert seen(target, "/workers").rows == [
         ["Worker", "Busy handlers", "Last seen", "Queues"],
         ["shop-1:4011", "5 of 8", "now", "emails, imports, invoices, thumbnails, webhooks"],
         ["shop-2:88", "0 of 8", "now", "emails, imports, invoices, thumbnails, webhooks"],
-        ["Schedule", "Interval", "Queue", "Next run", "Last error"],
-        ["daily-digest", "1d", "emails", "in 22h 59m", ""],
-        ["exchange-rates", "5m", "imports", "7m 30s ago", ""],
-        ["Stream", "Consumer", "Unread events", "Oldest unread", "Offset saved"],
-        ["orders", "billing", "17", "30m 30s ago", "1h ago"],
         ["Lock", "Owner", "Acquired", "Expires"],
         ["Scheduler leader", "shop-1:4011", "1h ago", "in 6m 10s"],
         ["reindex-search", "shop-1:4011", "1h ago", "in 6m 10s"],
+    ]
+    assert seen(target, "/schedules").rows == [
+        ["Schedule", "Runs", "Queue", "Next run", "Details"],
+        ["exchange-rates", "every 5m", "imports", "7m 30s ago", ""],
+        [
+            "shop:shop.send_digest",
+            "daily at 03:00 Europe/Berlin",
+            "emails",
+            "in 22h 59m",
+            "Task shop.send_digest",
+        ],
+    ]
+    hidden = seen(target, "/schedules", payloads=False)
+    assert hidden.rows[2][1:] == ["every 1d", "emails", "in 22h 59m", ""]
+    assert seen(target, "/streams").rows == [
+        ["Stream", "Consumer", "Unread events", "Oldest unread", "Offset saved"],
+        ["orders", "billing", "17", "30m 30s ago", "1h ago"],
     ]
 
 
@@ -104,41 +119,89 @@ def test_the_jobs_of_a_queue(target: str, store: alkstore.Store, clock: Clock) -
     counts = "Workers 1 Ready 2 Delayed 2 Processing 1 Lapsed 1 Expired 1 Dead 1"
     assert f" emails {counts} " in page.text
     assert page.rows == [
-        ["Job", "State", "Time", "Attempts", "Worker or error", "Payload"],
-        ["6", "ready", "20s ago", "0/3", "", '{"to": 6}'],
-        ["1", "lapsed", "1m ago", "1/3", "host-1:71", '{"to": 1}'],
-        ["7", "ready", "20s ago", "0/3", "", '{"to": 7}'],
-        ["8", "delayed", "in 30s", "0/3", "", '{"to": 8}'],
-        ["5", "processing", "in 40s", "1/3", "host-2:5", '{"to": 5}'],
-        ["3", "delayed", "in 1h 58m", "1/3", "no route to host", '{"to": 3}'],
-        ["4", "expired", "1m 30s ago", "0/3", "", '{"to": 4}'],
+        ["Job", "Condition", "Time", "Attempts", "Details"],
+        ["6", "ready", "due 20s ago", "0/3", '{"to": 6}'],
+        ["1", "lapsed", "lease ended 1m ago", "1/3", '{"to": 1} Claimed by host-1:71'],
+        ["7", "ready", "due 20s ago", "0/3", '{"to": 7}'],
+        ["8", "delayed", "due in 30s", "0/3", '{"to": 8}'],
+        ["5", "processing", "lease ends in 40s", "1/3", '{"to": 5} Claimed by host-2:5'],
+        ["3", "delayed", "due in 1h 58m", "1/3", '{"to": 3} no route to host'],
+        ["4", "expired", "expired 1m 30s ago", "0/3", '{"to": 4}'],
     ]
 
 
 @pytest.mark.parametrize(
-    ("job_id", "story"),
+    ("job_id", "state", "story"),
     [
-        (1, "lapsed 2m ago Enqueued 2m ago Claimed by host-1:71, attempt 1 of 3 1m ago The lease"),
+        (
+            1,
+            "lapsed",
+            "2m ago Enqueued 2m ago Claimed by host-1:71, attempt 1 of 3 1m ago The lease",
+        ),
         (
             2,
-            "dead 2m ago Enqueued 2m ago Claimed by host-1:71, attempt 1 of 3 2m ago Moved to the "
-            "dead-letter queue no such",
+            "dead no such address",
+            "2m ago Enqueued 2m ago Claimed by host-1:71, attempt 1 of 3 2m ago Moved to the "
+            "dead-letter queue",
         ),
-        (3, "delayed 2m ago Enqueued 1 of 3 attempts failed Most recent error no "),
+        (3, "delayed no route to host", "2m ago Enqueued 1 of 3 attempts failed in 1h 58m Ready"),
         (
             4,
-            "expired 2m ago Enqueued 1m 30s ago Expired. The next sweep moves the job to the "
+            "expired",
+            "2m ago Enqueued 1m 30s ago Expired. The next sweep moves the job to the "
             "dead-letter queue. Expires 1m 30s",
         ),
-        (5, "processing 20s ago Enqueued 20s ago Claimed by host-2:5, attempt 1 of 3 in 40s The "),
-        (6, 'ready 20s ago Enqueued 20s ago Ready to run Priority 5 { "to": 6 }'),
+        (
+            5,
+            "processing",
+            "20s ago Enqueued 20s ago Claimed by host-2:5, attempt 1 of 3 in 40s The ",
+        ),
+        (6, "ready", "20s ago Enqueued 20s ago Ready to run Priority 5"),
     ],
 )
 def test_the_story_of_a_job(
-    target: str, store: alkstore.Store, clock: Clock, job_id: int, story: str
+    target: str, store: alkstore.Store, clock: Clock, job_id: int, state: str, story: str
 ) -> None:
     trouble(store, clock)
-    assert f" emails job {job_id} {story}" in seen(target, f"/job?queue=emails&id={job_id}").text
+    text = seen(target, f"/job?queue=emails&id={job_id}").text
+    assert f' emails job {job_id} {state} Payload {{ "to": {job_id} }} History {story}' in text
+
+
+@pytest.mark.parametrize("engine", ["sqlite"], indirect=True)
+def test_a_job_page_shows_task_arguments_and_traceback(target, store):
+    queue = store.queue("q")
+    queue.enqueue(alkstore.RawJson('{"task":"pay","args":[1.50,[2]],"kwargs":{"to":"\\u00fc"}}'))
+    queue.claim_one("w").fail(TRACEBACK)
+    summary, trace = TRACEBACK.partition("\n")[0], " ".join(TRACEBACK.split())
+    page = seen(target, "/job?queue=q&id=1")
+    assert f'dead {summary} Task pay Argument 1 1.50 Argument 2 [ 2 ] to "ü" Whole' in page.text
+    assert f" Traceback {trace} History " in page.text
+    assert "jobs?task=pay" in page.links
+    assert seen(target, "/jobs").rows[1][-1] == f'pay (1.50, [2], to="ü") {summary}'
+    hidden = seen(target, "/job?queue=q&id=1", payloads=False)
+    assert f" dead {summary} Traceback {trace} History " in hidden.text
+
+
+@pytest.mark.parametrize(
+    ("payload", "call"),
+    [
+        ('{"task": "t"}', ("t", [], [])),
+        (
+            ' { "kwargs" : { "a:b" : {"c": [1, 2]} } , "task" : "t" }',
+            ("t", [], [("a:b", '{"c": [1, 2]}')]),
+        ),
+        ('{"task": "t", "args": ["],", 1e400], "trace": 1}', ("t", ['"],"', "1e400"], [])),
+        ('{"task": "t", "args": [1, "trunca', ("t", ["1", '"trunca'], [])),
+        ('{"task": "t", "kwargs": {"trunca', ("t", [], [("trunca", "")])),
+        ('{"task": "wash", "room": 3}', None),
+        ('{"task": 1, "args": []}', None),
+        ('{"task": "t", "args": 1}', None),
+        ('["task", "t"]', None),
+        ("{}", None),
+    ],
+)
+def test_the_task_in_a_payload(payload, call):
+    assert task_call(payload) == call
 
 
 def test_keys_and_a_payload_as_it_was_written(target: str, store: alkstore.Store) -> None:
@@ -188,6 +251,7 @@ def test_names_errors_and_payloads_come_out_as_text(target: str, store: alkstore
     store.schedule(EVIL, "@every 1h", EVIL, EVIL)
     store.acquire_lock(EVIL, EVIL, 60)
     store.stream(EVIL).subscribe(EVIL)
+    store.queue("tasks").enqueue({"task": EVIL, "args": [EVIL], "kwargs": {EVIL: EVIL}})
     app = client(web.app(target, write=True))
     todo, met = ["./"], set()
     while todo:
@@ -201,7 +265,8 @@ def test_names_errors_and_payloads_come_out_as_text(target: str, store: alkstore
             assert "aaaaaaaaa" not in Page(answer.text).text
             todo += Page(answer.text).links
     assert {path.partition("?")[0] for path in met} == {
-        *("./", "dead", "workers", "queue", "alike", "job")
+        *("./", "dead", "workers", "queue", "alike", "job"),
+        *("jobs", "confirm", "schedules", "streams"),
     }
 
 
@@ -238,20 +303,20 @@ def test_what_is_not_there(target: str, store: alkstore.Store, path: str) -> Non
     assert client(web.app(target)).get(path).status_code == 404
 
 
-def test_how_long_things_took() -> None:
-    assert quantile([], 0.5) is None
-    assert quantile([0, 0], 0.5) is None
-    assert quantile([4], 0.5) == 0.5  # of the first millisecond
-    assert quantile([0, 0, 0, 4], 0.5) == 6  # between 4 and 8
-    assert quantile([1, 0, 0, 1, 0], 0.5) == 1
-    assert quantile([1, 0, 0, 1, 0], 1) == 8
+def test_a_quantile_is_the_range_of_its_bucket() -> None:
+    assert quantile_range([], 0.5) is None
+    assert quantile_range([0, 0], 0.5) is None
+    assert quantile_range([4], 0.5) == (0, 1)
+    assert quantile_range([0, 0, 0, 4], 0.5) == (4, 8)
+    assert quantile_range([1, 0, 0, 1, 0], 0.5) == (0, 1)
+    assert quantile_range([1, 0, 0, 1, 0], 1) == (4, 8)
 
 
 @pytest.mark.parametrize("engine", ["postgres"], indirect=True)
 def test_who_may_look_needs_no_more(store: alkstore.Store, roles: Roles) -> None:
     store.queue("q").enqueue(1)
     viewer, stranger = roles.create("viewer"), roles.create()
-    for path in ("/", "/queue?queue=q", "/dead", "/job?queue=q&id=1", "/workers"):
+    for path in ("/", "/queue?queue=q", "/dead", "/job?queue=q&id=1", "/workers", "/jobs"):
         assert PASSWORD not in seen(viewer, path).text
         answer = client(web.app(stranger)).get(path)
         assert answer.status_code == 503

@@ -2,15 +2,28 @@
 const errorBanner = document.getElementById("refresh-error");
 let refreshedAt = new Date();
 
+function isEdited(field) {
+  if (field.options) return [...field.options].some((option) => option.selected !== option.defaultSelected);
+  return field.type === "checkbox" ? field.checked : field.value !== field.defaultValue;
+}
+
+function isInUse(main) {
+  return (
+    main.querySelector(":active, :focus-visible, select:focus") ||
+    !getSelection().isCollapsed ||
+    [...main.querySelectorAll("input, select")].some(isEdited)
+  );
+}
+
 async function refresh() {
   const main = document.querySelector("main");
-  const busy = main.querySelector(":active, :focus-visible") || !getSelection().isCollapsed;
-  if (document.hidden || busy) return;
+  if (document.hidden || !("live" in main.dataset) || isInUse(main)) return;
   const response = await fetch(location.href, { signal: AbortSignal.timeout(30000) });
   if (response.redirected) return location.reload(); // the session expired, so show the login page
   const page = new DOMParser().parseFromString(await response.text(), "text/html");
   const fresh = page.querySelector("main");
   if (!response.ok || !fresh) throw (fresh ?? page.body).textContent.trim();
+  if (isInUse(main)) return; // the user began while the page was loading
   // Keep each section expanded or collapsed as the user left it.
   const open = new Map([...main.querySelectorAll("details")].map((d) => [d.dataset.key, d.open]));
   for (const d of fresh.querySelectorAll("details")) d.open = open.get(d.dataset.key) ?? d.open;
