@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import mmap
 import multiprocessing
 import os
 import pickle
@@ -78,8 +79,9 @@ class _Channel:
         return self._reader.read(size)
 
 
-def main(descriptor: int, receipts: int) -> None:
-    os.set_inheritable(receipts, False)
+def main(descriptor: int, receipt_descriptor: int) -> None:
+    receipt = mmap.mmap(receipt_descriptor, 1)
+    os.close(receipt_descriptor)
     channel = _Channel.current = _ChildJob.channel = _Channel(descriptor)
     with default_signals_in_children(), ExitStack() as cleanup:
         child = _Child(channel, cleanup)
@@ -94,7 +96,7 @@ def main(descriptor: int, receipts: int) -> None:
         channel.send(Ready())
         while size := channel.next_size():
             # This comes first, so that a payload which exhausts the memory uses up its attempts.
-            os.write(receipts, b"\0")
+            receipt[0] = 1
             channel.send(child.run(decode_job(channel.read(size))))
 
 

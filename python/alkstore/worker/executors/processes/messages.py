@@ -4,8 +4,8 @@ The worker sends `Setup`, and the child answers with `Ready` or `StartFailed`. F
 worker then sends the fields of its handle, and the child answers with `Finished`.
 The child can send `Logged` and `Settling` at any time. It exits when the worker stops sending.
 
-Before it reads a job, the child writes a receipt of one byte to a separate socket. If the child
-dies, the job loses an attempt only if there is a receipt. Unlike a message, it wakes no thread.
+Before it reads a job, the child sets a byte of shared memory as a receipt. If the child dies, the
+job loses an attempt only if there is a receipt. Unlike a message, it costs no system call.
 """
 
 from __future__ import annotations

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import mmap
 import os
 import select
 import signal
@@ -12,7 +13,8 @@ import time
 from contextlib import ExitStack, suppress
 from functools import partial
 from multiprocessing import spawn, util
-from typing import NamedTuple
+from tempfile import TemporaryFile
+from typing import IO, NamedTuple
 
 from . import watchdog
 from .messages import take_message
@@ -55,16 +57,19 @@ class ChildProcess:
         self._interrupt = interrupt
         self._incoming = bytearray()
         self._outgoing = memoryview(b"")
-        self._has_last_receipt = False  # what the receipts socket held when the child had ended
         with ExitStack() as ours, ExitStack() as theirs:
             pairs = []
-            for _ in range(3):
+            for _ in range(2):
                 our_end, their_end = socket.socketpair()
                 our_end.setblocking(False)
                 their_end.setblocking(True)
                 pairs.append((ours.enter_context(our_end), theirs.enter_context(their_end)))
-            self._control, self._channel, self._receipts = (end for end, _ in pairs)
-            self._watchdog = _start_watchdog(*(end.fileno() for _, end in pairs))
+            self._control, self._channel = (end for end, _ in pairs)
+            receipt = theirs.enter_context(_anonymous_file())
+            receipt.truncate(1)
+            self._receipt = mmap.mmap(receipt.fileno(), 1)  # it is read after the child has ended
+            control, channel = (end.fileno() for _, end in pairs)
+            self._watchdog = _start_watchdog(control, channel, receipt.fileno())
             self._sockets = ours.pop_all()
         self._poll = select.poll()
         for source in (self._channel, self._control, interrupt):
@@ -105,7 +110,8 @@ class ChildProcess:
 
     def take_receipt(self) -> bool:
         """True if the child has begun to read the last job. Call this once, when that job ends."""
-        return self._read_receipt() if self.exited is None else self._has_last_receipt
+        has_receipt, self._receipt[0] = self._receipt[0], 0
+        return bool(has_receipt)
 
     def request_exit(self) -> None:
         """Ask an idle child to exit normally."""
@@ -143,12 +149,6 @@ class ChildProcess:
         self._incoming += data
         return bool(data)
 
-    def _read_receipt(self) -> bool:
-        try:
-            return bool(self._receipts.recv(1))
-        except OSError:
-            return False
-
     def _collect(self) -> None:
         """Wait for the watchdog's report, buffer the child's last messages, and clean up."""
         self._control.setblocking(True)
@@ -162,14 +162,20 @@ class ChildProcess:
         self.exited = Exited(int(report) if report else code)
         while self._read():
             pass
-        self._has_last_receipt = self._read_receipt()
         self._sockets.close()
 
 
-def _start_watchdog(control: int, channel: int, receipts: int) -> subprocess.Popen[bytes]:
+def _anonymous_file() -> IO[bytes]:
+    if sys.platform == "linux":  # containers may have no writable temporary directory
+        with suppress(AttributeError, OSError):
+            return open(os.memfd_create("alkstore"), "r+b")
+    return TemporaryFile()
+
+
+def _start_watchdog(control: int, channel: int, receipt: int) -> subprocess.Popen[bytes]:
     python = os.fsdecode(spawn.get_executable())
     options: list[str] = vars(util)["_args_from_interpreter_flags"]()  # such as -O and -W
-    child = [python, *options, "-P", "-c", _BOOTSTRAP, str(channel), str(receipts)]
+    child = [python, *options, "-P", "-c", _BOOTSTRAP, str(channel), str(receipt)]
     arguments = [str(os.getpid()), str(control), *child]
     # New processes inherit the mask, so a shutdown signal cannot kill them while they start.
     mask = signal.pthread_sigmask(signal.SIG_BLOCK, SHUTDOWN_SIGNALS)
@@ -178,7 +184,7 @@ def _start_watchdog(control: int, channel: int, receipts: int) -> subprocess.Pop
             [python, "-S", "-P", watchdog.__file__, *arguments],
             stdin=subprocess.DEVNULL,
             env=os.environ | {_PATH_VARIABLE: os.pathsep.join(map(str, sys.path))},
-            pass_fds=(control, channel, receipts),
+            pass_fds=(control, channel, receipt),
             start_new_session=True,  # Ctrl-C must not reach the programs that handlers run
         )
     finally:
