@@ -17,7 +17,7 @@ from ..runner.application import Application
 from ..runner.declarations import job_options
 from ..runner.periodic import PeriodicTask
 from ..store import DEFAULT_BUSY_TIMEOUT_S, Store, validate_schema
-from ..target import Target
+from ..target import Target, is_postgres
 from ..worker import HandlerLookup, Route, Worker
 from ..worker.handlers import validate_handler
 from .arguments import Parameters
@@ -251,6 +251,8 @@ def _import_app(
         )
     if (target, schema) != (app._database.target, app._database.options["schema"]):
         app._database.switch(target, schema)  # the parent may be inside use_database()
+    if not is_postgres(target):
+        app._database.store()  # resolves a relative path before a task can change the directory
     return app
 
 

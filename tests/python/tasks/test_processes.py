@@ -37,6 +37,8 @@ from core import app
 
 @app.task
 def charge(price: Decimal):
+    os.makedirs("scratch", exist_ok=True)
+    os.chdir("scratch")  # the app must keep its database
     with app.store.transaction() as tx:
         acked = current_job().ack(tx=tx)
     in_child = os.environ["WORKER_PID"] != str(os.getpid())
@@ -69,6 +71,7 @@ def test_a_child_runs_the_tasks_of_a_script_with_middleware_from_another_module(
     assert middleware == "middleware"
     assert json.loads(task) == ["shop.charge", "Decimal('1.50')", True, True]
     assert "unused.db" not in os.listdir(tmp_path)
+    assert os.listdir(tmp_path / "scratch") == []
 
 
 def test_middleware_that_a_child_would_lack_is_an_error(tmp_path):
