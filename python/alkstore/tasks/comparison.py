@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import dataclasses
 from collections import deque
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from datetime import datetime, time
 from decimal import Decimal
 from enum import Enum
@@ -33,6 +33,8 @@ def difference(path: str, original: Any, restored: Any) -> str | None:
             f"{path} is a secret, which would be stored as asterisks. Payloads are not encrypted, "
             "so let the task look it up"
         )
+    if isinstance(original, Iterator):  # pydantic turns every Iterable into one
+        return f"{path} is an iterator or is annotated as Iterable. Use a list instead"
     return (
         f"{path} is {_describe(original)}, but the task would receive {_describe(restored)}. "
         "Annotate it with its exact type, or convert the value"

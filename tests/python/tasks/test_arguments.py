@@ -6,7 +6,7 @@ import dataclasses
 import enum
 import functools
 import math
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from pathlib import Path
@@ -204,6 +204,7 @@ def test_a_partial_model_stays_partial(declare):
         (str, "\ud800", "value"),
         (str | UUID, str(ID), "would receive"),
         (Sequence[int], (1,), "would receive"),
+        (Iterable[int], [1], "value is an iterator or is annotated as Iterable"),
         (Line, SaleLine(Decimal(1)), "SaleLine"),
         (Line, Line("cheap"), r"value\.price"),
         (Loose, Loose(ID), r"value\.value is UUID"),
