@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import logging
+import sys
 import time
 from collections.abc import Callable
 from contextlib import nullcontext
 from functools import partial
 from typing import Any
 
+from ..errors import AlkstoreError
 from ..job import JobHandle
 from ..stop import StopToken
 from ..worker import Handler, HandlerLookup, Route, Worker
@@ -66,7 +68,7 @@ def _run(
     try:
         with scheduler if options.scheduler else nullcontext():
             exit_wait_s = 0  # if run() raises, it leaves its running handlers behind
-            worker.run()
+            _run_worker(worker)
             exit_wait_s = _exit_wait_s(stop, options.drain_s)
         log.info("worker %s stopped", worker.worker_id)
         status = 0
@@ -76,6 +78,18 @@ def _run(
     finally:
         if exits:
             limit_wait_at_exit(status, exit_wait_s)
+
+
+def _run_worker(worker: Worker[Any]) -> None:
+    """Print the traceback of a child that cannot start, because a command's error is one line."""
+    try:
+        worker.run()
+    except AlkstoreError as error:
+        summary, found, frames = str(error).partition("\nTraceback")
+        if not found:
+            raise
+        print(f"Traceback{frames}", file=sys.stderr)
+        raise AlkstoreError(summary) from None
 
 
 def _prepare_process(load: Load, options: Options) -> Application:

@@ -106,3 +106,32 @@ def test_without_periodic_tasks_the_worker_role_is_enough(pg_project, roles):
     worker.wait_for("hello Ada")
     worker.process.terminate()
     assert worker.status() == 0
+
+
+ONLY_IN_CHILDREN = """
+if os.environ.setdefault("WORKER_PID", str(os.getpid())) != str(os.getpid()):
+    {}
+"""
+
+
+def test_a_replacement_child_waits_for_a_database_that_is_unavailable(project):
+    volume = project.directory / "volume"
+    volume.mkdir()
+    project.write(ONLY_IN_CHILDREN.format('App("volume/other.db").store.close()'))
+    worker = project.start("--processes", "1", "--max-jobs-per-process", "2")
+    project.enqueue("greet", "ada", queue="emails")
+    worker.wait_for("hello ada")
+    volume.rename(project.directory / "unmounted")
+    project.enqueue("greet", "eve", queue="emails")
+    worker.wait_for("a child process could not start")
+    project.enqueue("greet", "bob", queue="emails", max_attempts=1)
+    volume.mkdir()
+    worker.wait_for("hello bob")
+
+
+def test_the_traceback_of_a_child_that_cannot_start_is_readable(project):
+    project.write(ONLY_IN_CHILDREN.format('App("absent/other.db").store.close()'))
+    worker = project.start("--processes", "1")
+    assert worker.status() == 1
+    assert worker.log.splitlines()[-1].startswith("alkstore: a child process could not start")
+    assert "\\n" not in worker.log

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from ....calls import Call
 from ....consume.claimed_job import ClaimedJob
-from ....errors import AlkstoreError
+from ....errors import AlkstoreError, Busy, Unavailable
 from ....job import JobHandle
 from ...forks import default_signals_in_children
 from ...handlers import check_result
@@ -91,13 +91,18 @@ def main(descriptor: int, receipt_descriptor: int) -> None:
             child.load(pickle.loads(channel.read(size)))
         except BaseException as error:
             summary = "".join(format_exception_only(error)).strip()
-            channel.send(StartFailed(f"{summary}\n{format_exc().rstrip()}"))
+            channel.send(StartFailed(f"{summary}\n{format_exc().rstrip()}", _is_transient(error)))
             return
         channel.send(Ready())
         while size := channel.next_size():
             # This comes first, so that a payload which exhausts the memory uses up its attempts.
             receipt[0] = 1
             channel.send(child.run(decode_job(channel.read(size))))
+
+
+def _is_transient(error: BaseException) -> bool:
+    # `alkstore worker` wraps an error that the application raises at import.
+    return any(isinstance(each, Busy | Unavailable) for each in (error, error.__context__))
 
 
 def refuse_in_child() -> None:

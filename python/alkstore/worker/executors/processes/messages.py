@@ -46,6 +46,7 @@ class StartFailed(NamedTuple):
     """The child cannot load the handlers."""
 
     reason: str
+    is_transient: bool = False  # a database was unavailable or busy
 
 
 class Settling(NamedTuple):

@@ -23,7 +23,7 @@ log = logging.getLogger("alkstore")
 
 EXIT_TIMEOUT_S = 3.0  # how long an idle child may take to exit before it is killed
 _MAX_DEATHS_AT_START = 3  # the worker gives up when this many children in a row die while starting
-_RESTART_PAUSE_S = 1.0  # after a child that was ready died without having run a job
+_RESTART_PAUSE_S = 1.0  # before replacing a child that has not run a job
 _SIGNAL_DELAY_S = 1.0  # how much later than its children the worker may notice a signal
 
 
@@ -97,6 +97,11 @@ class Slot:
                 case Ready():
                     self._deaths_at_start = 0
                     return True
+                case StartFailed(reason, is_transient=True) if self.ready.is_set():
+                    # The worker outlasts a database outage, even if it has to replace a child.
+                    log.warning("%s; trying again", _start_error(reason.partition("\n")[0]))
+                    self._shutdown.stop.wait(_RESTART_PAUSE_S)
+                    break
                 case StartFailed(reason):
                     raise _start_error(reason)
                 case Exited() as exited:
