@@ -21,6 +21,7 @@ from ..engines.migrations import split_sqlite
 from ..engines.sqlite import installation as sqlite_installation
 from ..engines.sqlite.engine import SqliteEngine
 from ..engines.sqlite.inspection import inspect, installer_preamble
+from ..errors import InvalidOption
 from ..store import Store, open, postgres_engine
 from ..target.postgres import RenewableUrl, postgres_url
 from .task_connections import for_task, provider_failure
@@ -127,7 +128,14 @@ def target() -> str:
     """
     connection = _connection()
     if connection.vendor == SQLITE:
-        return str(connection.settings_dict["NAME"])
+        name = str(connection.settings_dict["NAME"])
+        if name.startswith("file:") and connection.is_in_memory_db():
+            raise InvalidOption(
+                f"invalid_option: DATABASES[{connection.alias!r}] is an in-memory database, but "
+                "locks, consumers, workers and the dashboard need a file: for tests, add "
+                '"TEST": {"NAME": "test.sqlite3"} to its settings'
+            )
+        return name
     parameters = _parameters(connection.alias)
     url = RenewableUrl(postgres_url(parameters))
     url.renew = partial(_renewed_url, connection.alias, parameters.get("dbname", ""))

@@ -331,3 +331,9 @@ class WithoutTransaction(TransactionTestCase):
             run_tasks()
         assert sorted(sent()) == ["", "ada"]
         assert store.queue("emails").cancel(int(result.id))
+
+    @skipUnless(connection.vendor == "sqlite", "only SQLite has in-memory test databases")
+    def test_a_lock_explains_that_it_needs_a_test_database_file(self):
+        advice = r"DATABASES\['default'\] is an in-memory.*\"TEST\": \{\"NAME\""
+        with self.assertRaisesRegex(InvalidOption, advice), store.lock("report", ttl_s=60):
+            pass
