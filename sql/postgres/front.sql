@@ -152,7 +152,7 @@ SELECT format(
 FROM pg_catalog.pg_class c
 JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND NOT a.attisdropped
 CROSS JOIN format('%s.%I', CASE c.relkind WHEN 'v' THEN 'alkstore_front' ELSE 'alkstore' END, c.relname) t (name)
-WHERE c.relnamespace = 'alkstore'::regnamespace AND c.relkind IN ('c', 'v') AND c.relname !~ '^_'
+WHERE c.relnamespace = 'alkstore'::regnamespace AND c.relkind IN ('c', 'v') AND c.relname !~ '^_(?!jobs_by_)'
 GROUP BY t.name ORDER BY t.name;
 
 -- Each view and call needs two functions: an inner PL/Proxy function, and a wrapper that does what PL/Proxy cannot. The wrapper
@@ -172,7 +172,7 @@ EXCEPTION WHEN OTHERS THEN
   RAISE;
 END $$;$outer$ AS outer \gset
 
--- Each view returns the rows of all shards. The doctor view also keeps its ORDER BY.
+-- Each public view, and each view of ops/job_order.sql, returns the rows of all shards. The doctor view also keeps its ORDER BY.
 SELECT format(
   $view$
 CREATE OR REPLACE FUNCTION alkstore_front.%1$I() RETURNS SETOF alkstore_front.%1$I LANGUAGE plproxy
@@ -185,7 +185,7 @@ COMMENT ON VIEW alkstore.%1$I IS %4$L;$view$,
     :'outer', 'alkstore_front.view_' || v.relname, '', 'SETOF alkstore_front.' || v.relname, '',
     format('RETURN QUERY SELECT * FROM alkstore_front.%I()', v.relname)),
   obj_description(v.oid, 'pg_class'), CASE v.relname WHEN 'doctor' THEN substring(pg_get_viewdef(v.oid), '( ORDER BY [^\n]*);$') END)
-FROM pg_catalog.pg_class v WHERE v.relnamespace = 'alkstore'::regnamespace AND v.relkind = 'v' AND v.relname !~ '^_'
+FROM pg_catalog.pg_class v WHERE v.relnamespace = 'alkstore'::regnamespace AND v.relkind = 'v' AND v.relname !~ '^_(?!jobs_by_)'
 ORDER BY v.relname;
 
 -- The calls. Each wrapper has up to four steps: reject a write in a read-only transaction, call the inner function, send a
@@ -273,6 +273,11 @@ BEGIN
     -- USAGE on its schema.
     SELECT format('GRANT EXECUTE ON FUNCTION %s TO PUBLIC', p.oid::regprocedure)
     FROM pg_proc p WHERE p.pronamespace = 'alkstore_front'::regnamespace AND p.proname ~ '^view_'
+    UNION ALL
+    -- Roles that can read the jobs view also need the views that put jobs in order, which an earlier router did not have.
+    SELECT format('GRANT SELECT ON %s TO %s', v.oid::regclass, CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END)
+    FROM pg_class j, aclexplode(j.relacl) a, pg_class v
+    WHERE j.oid = 'alkstore.jobs'::regclass AND a.privilege_type = 'SELECT' AND v.relnamespace = j.relnamespace AND v.relname ~ '^_jobs_by_'
     UNION ALL
     -- A function that has gained optional arguments replaces its earlier overload and inherits its grants.
     SELECT concat(

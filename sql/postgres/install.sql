@@ -117,6 +117,7 @@ SET LOCAL client_min_messages = warning;
 -- Views and health checks. get_job is here because it returns a row of the jobs view.
 \ir ops/dead_jobs.sql
 \ir ops/jobs.sql
+\ir ops/job_order.sql
 \ir ops/queue_stats.sql
 \ir ops/schedules.sql
 \ir ops/locks.sql

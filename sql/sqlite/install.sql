@@ -112,6 +112,7 @@ SAVEPOINT alkstore_install;
 -- Monitoring views
 .read sql/sqlite/ops/dead_jobs.sql
 .read sql/sqlite/ops/jobs.sql
+.read sql/sqlite/ops/job_order.sql
 .read sql/sqlite/ops/queue_stats.sql
 .read sql/sqlite/ops/schedules.sql
 .read sql/sqlite/ops/locks.sql

@@ -99,7 +99,7 @@ def name_text(label: str, value: str) -> str:
     """Check that a name is text that both engines can store. `label` is used in the error."""
     if not isinstance(value, str):
         raise InvalidName(f"invalid_name: {label} must be a string, not {short_repr(value)}")
-    if not _is_storable(value):
+    if not is_storable(value):
         raise InvalidName(
             f"invalid_name: {label} must be text without NUL characters or unpaired surrogates, "
             f"not {short_repr(value)}"
@@ -150,7 +150,7 @@ def queue_argument(queue: str) -> dict[str, str]:
 
 
 def spec_text(spec: str) -> str:
-    if not isinstance(spec, str) or not _is_storable(spec):
+    if not isinstance(spec, str) or not is_storable(spec):
         raise invalid_spec(spec)
     return spec
 
@@ -176,7 +176,7 @@ def payload_text(payload: Any) -> str:
     JSON allows unpaired surrogates, but they can be stored only as ASCII escapes.
     """
     if isinstance(payload, RawJson):
-        if not isinstance(payload.text, str) or not _is_storable(payload.text):
+        if not isinstance(payload.text, str) or not is_storable(payload.text):
             raise InvalidPayload(
                 "invalid_payload: RawJson takes a string without NUL characters or unpaired "
                 f"surrogates, not {short_repr(payload.text)}"
@@ -237,7 +237,7 @@ def error_text(error: str | BaseException | None) -> str | None:
     return str(error)[:_MAX_ERROR_CHARACTERS].split("\0", 1)[0].encode("utf-8", "replace").decode()
 
 
-def _is_storable(text: str) -> bool:
+def is_storable(text: str) -> bool:
     if text.isascii():  # isascii() takes constant time, and this avoids encoding a copy
         return "\0" not in text
     try:

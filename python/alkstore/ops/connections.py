@@ -3,23 +3,36 @@
 from __future__ import annotations
 
 import os
+import re
 import sqlite3
+import time
 from collections.abc import Generator, Iterator, Sequence
 from contextlib import closing, contextmanager
 from typing import Any
 
+from ..calls.arguments import is_storable
+from ..calls.batches import timed_out
 from ..engines.inspection import Inspection, check_version, install_command
 from ..engines.sqlite.connections import connected
-from ..engines.sqlite.errors import errors_by_code
+from ..engines.sqlite.errors import errors_by_code, primary_code
 from ..engines.sqlite.inspection import inspect
-from ..errors import NotInstalled
+from ..errors import Busy, NotInstalled
 from ..store import Store, open, postgres_engine, validate_schema
 from ..target import Target, is_postgres, path, url
 from .error_groups import error_group, postgres_error_group
-from .views import PREVIEW_CHARS, Row, Views
+from .views import PREVIEW_CHARS, Row, StepTimeout, Views
 
 # How long a query waits for a locked PostgreSQL table. It matches the busy timeout on SQLite.
 _LOCK_TIMEOUT = "5s"
+# The statistics of a queue are outdated almost at once, so the planner is left no choice but to
+# read an index in order. The cost that it adds to the remaining sorts would trigger JIT.
+_FOLLOW_INDEXES = """
+    SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off; SET LOCAL enable_sort = off;
+    SET LOCAL jit = off; SET LOCAL max_parallel_workers_per_gather = 0"""
+_LOWER_TIMEOUT = """
+    SELECT set_config('statement_timeout', %(ms)s::text, true)
+    WHERE extract(epoch FROM current_setting('statement_timeout')::interval) * 1000
+      NOT BETWEEN 1 AND %(ms)s"""
 
 
 @contextmanager
@@ -67,6 +80,10 @@ def _check_readable(inspection: Inspection, schema: str, unneeded: Sequence[str]
         raise inspection.error(schema)
 
 
+def _has_match(text: bytes, pattern: str) -> bool:
+    return re.search(pattern, text.decode("utf-8", "surrogateescape")) is not None
+
+
 class _SqliteViews(Views):
     clock_sql = "SELECT now FROM __alkstore_clock"
     version_sql = "SELECT version FROM alkstore.version"
@@ -81,13 +98,44 @@ class _SqliteViews(Views):
     error_group_sql = "error_group(CAST(last_error AS blob))"
     payload_sql = "NULL"
     omitted_column = "payload"
+    regexp_sql = "has_match(CAST({0} AS blob), {1})"
+    in_query_sql = "IN ({})"
+    is_postgres = False
 
     def __init__(self, path: str) -> None:
         self.connection = _connect_sqlite(path)
         self.connection.create_function("error_group", 1, error_group, deterministic=True)
+        self.connection.create_function("has_match", 2, _has_match, deterministic=True)
+
+    def literal(self, text: str) -> str:
+        try:
+            return f"CAST(x'{text.encode('utf-8', 'surrogateescape').hex()}' AS text)"
+        except UnicodeEncodeError:
+            return "NULL"
+
+    @contextmanager
+    def search_step(self, timeout_s: float | None) -> Iterator[None]:
+        with self.snapshot():
+            if timeout_s is None:
+                yield
+                return
+            deadline = time.monotonic() + timeout_s
+            self.connection.set_progress_handler(lambda: time.monotonic() > deadline, 200)
+            try:
+                yield
+            except sqlite3.OperationalError as error:
+                # The driver also reports Ctrl-C in the handler as an interrupted query.
+                if primary_code(error) != sqlite3.SQLITE_INTERRUPT:
+                    raise
+                if time.monotonic() <= deadline:
+                    raise KeyboardInterrupt from None
+                raise StepTimeout("the search timed out") from error
+            finally:
+                self.connection.set_progress_handler(None, 0)
 
     def rows(self, sql: str, values: Sequence[Any]) -> Iterator[tuple[Any, ...]]:
-        sql = sql.replace("alkstore.", "alkstore_").replace("%s", "?")
+        sql = sql.replace("alkstore._", "__alkstore_").replace("alkstore.", "alkstore_")
+        sql = sql.replace("%s", "?")
         with errors_by_code():
             yield from self.connection.execute(sql, values)
 
@@ -126,6 +174,9 @@ class _PostgresViews(Views):
     first_line_sql = "split_part({0}, chr(10), 1)"
     error_group_sql = postgres_error_group("last_error")
     payload_sql = "payload::text"
+    regexp_sql = "{0} ~ {1}"
+    in_query_sql = "= ANY (ARRAY({}))"
+    is_postgres = True
     _in_snapshot = False
 
     def __init__(self, url: str, schema: str) -> None:
@@ -144,6 +195,25 @@ class _PostgresViews(Views):
         # of a pooler.
         self.connection.read_only = True
         self.connection.isolation_level = psycopg.IsolationLevel.REPEATABLE_READ
+
+    def literal(self, text: str) -> str:
+        if not is_storable(text):
+            return "NULL"
+        escaped = re.sub("[^0-9A-Za-z]", lambda match: f"\\U{ord(match[0]):08x}", text)
+        return f"E'{escaped}'"
+
+    @contextmanager
+    def search_step(self, timeout_s: float | None) -> Iterator[None]:
+        try:
+            with self.snapshot():
+                self.connection.execute(_FOLLOW_INDEXES)
+                if timeout_s is not None:
+                    self.connection.execute(_LOWER_TIMEOUT, {"ms": int(timeout_s * 1000)})
+                yield
+        except Busy as error:
+            if timed_out(error):
+                raise StepTimeout(*error.args) from error.__cause__
+            raise
 
     def rows(self, sql: str, values: Sequence[Any]) -> Iterator[tuple[Any, ...]]:
         sql = sql.replace("alkstore.", self._prefix)

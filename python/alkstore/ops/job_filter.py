@@ -6,7 +6,8 @@ from dataclasses import dataclass
 
 from ..calls.arguments import integer_or_none, short_repr
 from ..errors import InvalidOption
-from .views import COUNTS
+from .payload_text import ESCAPED_BACKSLASH, TASK_CHARS, json_pattern
+from .views import COUNTS, Views
 
 CONDITIONS = (*COUNTS, "live")
 _MAX_CHARS = 1000
@@ -36,6 +37,41 @@ class JobFilter:
         integer_or_none("job_id", self.job_id)
         for name in ("queue", "task", "key", "payload", "error"):
             _check_text(name, getattr(self, name))
+
+
+def text_criteria(views: Views, filter: JobFilter) -> list[str]:
+    """Return the task, key, payload and error criteria as SQL conditions on the jobs view.
+
+    The condition for the task only finds its name somewhere in the payload, because the JSON
+    functions of both engines fail on some valid payloads. The caller compares the row's `task`.
+    """
+    criteria = []
+    payload = "CAST(payload AS text)"
+    if filter.key is not None:
+        criteria.append(f"{views.literal(filter.key)} IN (unique_key, serial_key)")
+    if filter.error is not None:
+        found = (_contains(views, name, filter.error) for name in ("last_error", "retry_error"))
+        criteria.append(f"({' OR '.join(found)})")
+    if filter.task is not None:
+        start = f"substr({payload}, 1, {TASK_CHARS})"
+        criteria.append(_json_contains(views, start, f'"{filter.task}"'))
+    if filter.payload is not None:
+        criteria.append(_json_contains(views, payload, filter.payload))
+    return criteria
+
+
+def _contains(views: Views, sql: str, text: str) -> str:
+    return f"{views.find_function}({sql}, {views.literal(text)}) > 0"
+
+
+def _json_contains(views: Views, sql: str, text: str) -> str:
+    """Return a condition that finds the text in JSON, whether or not it is escaped there."""
+    has_escapes = _contains(views, sql, "\\")
+    pair, replacement = views.literal("\\\\"), views.literal(ESCAPED_BACKSLASH)
+    matches = views.regexp_sql.format(
+        f"replace({sql}, {pair}, {replacement})", views.literal(json_pattern(text))
+    )
+    return f"({_contains(views, sql, text)} OR {has_escapes} AND {matches})"
 
 
 def _check_text(name: str, text: object) -> None:

@@ -1,16 +1,32 @@
-"""Finds the jobs that match a filter, one page at a time."""
+"""Finds the jobs that match a filter, one page at a time.
+
+A search is a series of steps. Each step examines a bounded number of jobs in a snapshot of its own,
+so a long search neither exceeds a statement_timeout nor holds back vacuum or WAL checkpoints.
+"""
 
 from __future__ import annotations
 
-import json
-from collections.abc import Generator
-from contextlib import closing
-from typing import NamedTuple
+import math
+import time
+from collections.abc import Callable
+from functools import partial
+from typing import NamedTuple, TypeAlias
 
-from ..calls.arguments import at_least, short_repr
-from ..errors import InvalidOption
-from .job_filter import JobFilter
-from .views import Row, Views
+from ..calls.arguments import at_least
+from . import job_cursor
+from .job_cursor import Position
+from .job_filter import JobFilter, text_criteria
+from .job_order import JobOrder, Reading
+from .views import Row, StepTimeout, Views
+
+_MAX_FOUND = 1000  # the most jobs that a step returns
+_MAX_EXAMINED = 10_000  # the most jobs that a step examines
+_ALL = 2**62
+_QUICK_STEP_S = 0.05  # the next step is larger if a step takes less than this
+_STEP_TIMEOUT_S = 0.5  # under a time limit, a slower step is repeated with fewer jobs
+_RETRIES = 3  # for a step that times out although it cannot be made smaller
+
+Matches: TypeAlias = list[tuple[Position, Row]]
 
 
 class JobPage(NamedTuple):
@@ -29,40 +45,99 @@ def find_jobs(
     whole: bool = False,
     time_limit_s: float | None,
 ) -> JobPage:
-    """Return up to `limit` matching jobs that follow the cursor `after`."""
+    """Return up to `limit` matching jobs that follow the cursor `after`, as rows of Views.jobs.
+
+    Live jobs come first, queue by queue: claimable jobs in claim order, delayed and running jobs by
+    the time they become due, waiting jobs by serial key, and expired jobs. Dead jobs follow, most
+    recent first. A job that does not change appears on exactly one page.
+
+    The time limit is checked after each step, so every call makes progress. Raises InvalidOption
+    for a cursor that a search with this filter did not return.
+    """
     at_least(1, "limit", limit)
-    if after is not None and not (after.isascii() and after.isdigit() and len(after) < 19):
-        raise InvalidOption(f"invalid_option: {short_repr(after)} is not a cursor of this search")
-    jobs: list[Row] = []
-    with views.snapshot():
-        sql = f"SELECT queue, job_id FROM alkstore.jobs WHERE job_id > {after or 0} ORDER BY job_id"
-        with closing(_read(views, [*views.rows(sql, ())])) as found:
-            for job in found:
-                if _matches(filter, job):
-                    if len(jobs) == limit:
-                        return JobPage(views.now(), jobs, str(jobs[-1]["job_id"]), False)
-                    where = f"job_id = {job['job_id']:d}"
-                    [row] = views._jobs(where, "job_id", whole, [job["queue"]], 1)
-                    jobs.append(row | {"task": job["task"]})
-        return JobPage(views.now(), jobs, None, False)
+    deadline = time.monotonic() + (math.inf if time_limit_s is None else time_limit_s)
+    order, search = JobOrder(views, filter), f"{views.is_postgres} {filter!a}"
+    position = None if after is None else job_cursor.decode(after, search)
+    if position is not None and not order.is_valid(position):
+        raise job_cursor.invalid_cursor(after)
+    if filter.job_id is not None:
+        where = " AND ".join(["TRUE", *text_criteria(views, filter)])
+        jobs = views.jobs([filter.job_id], where, whole=whole)
+        return JobPage(views.now(), [job for job in jobs if _matches(filter, job)], None, False)
+
+    # One job more than the limit shows whether there is a next page.
+    found: Matches = []
+    wanted = min(limit + 1, _MAX_FOUND)
+    step = partial(_step, views, filter, order, wanted, whole)
+    pace = _Pace(views, wanted, is_timed=time_limit_s is not None)
+    while True:
+        matches, position = pace.run(partial(step, position))
+        found += matches
+        if len(found) > limit:
+            position = found[limit - 1][0]
+        if position is None or len(found) > limit or time.monotonic() >= deadline:
+            break
+    cursor = None if position is None else job_cursor.encode(position, search)
+    jobs = [job for _, job in found[:limit]]
+    return JobPage(views.now(), jobs, cursor, cursor is not None and len(jobs) < limit)
 
 
-def _read(views: Views, keys: list[tuple[str, int]]) -> Generator[Row, None, None]:
-    for queue, job_id in keys:
-        job = views.job(queue, job_id) or {}
-        payload = json.loads(job["payload"])
-        task = payload.get("task") if isinstance(payload, dict) else None
-        yield job | {"task": task if isinstance(task, str) else None}
+def _step(
+    views: Views,
+    filter: JobFilter,
+    order: JobOrder,
+    wanted: int,
+    whole: bool,
+    position: Position | None,
+    size: int,
+) -> tuple[Matches, Reading]:
+    """Examine up to `size` jobs after the position, or from the start if that is None."""
+    position = position or order.first()
+    if position is None:
+        return [], Reading([], None)
+    reading = order.read(position, size, wanted)
+    if not reading.candidates:
+        return [], reading
+    by_id = {int(candidate.key[-1]): candidate for candidate in reading.candidates}
+    rows = views.jobs([*by_id], order.state_sql(position), whole=whole)
+    jobs = {job["job_id"]: job for job in rows if _matches(filter, job)}
+    return [(at, jobs[job_id]) for job_id, at in by_id.items() if job_id in jobs], reading
 
 
 def _matches(filter: JobFilter, job: Row) -> bool:
-    errors = (job["last_error"] or "", job["retry_error"] or "")
+    """Apply the criteria that the queries only approximate."""
+    conditions = (job["condition"], "dead" if job["state"] == "dead" else "live")
     return (
         filter.queue in (None, job["queue"])
-        and filter.condition in (None, job["condition"], job["state"] != "dead" and "live")
         and filter.task in (None, job["task"])
-        and (filter.key is None or filter.key in (job["unique_key"], job["serial_key"]))
-        and filter.job_id in (None, job["job_id"])
-        and (filter.payload or "") in job["payload"]
-        and any((filter.error or "") in error for error in errors)
+        and filter.condition in (None, *conditions)
     )
+
+
+class _Pace:
+    """Sizes a search's steps, which grow while they find too little and shrink at a timeout."""
+
+    def __init__(self, views: Views, size: int, *, is_timed: bool) -> None:
+        self._views, self._size, self._is_timed = views, size, is_timed
+
+    def run(
+        self, step: Callable[[int], tuple[Matches, Reading]]
+    ) -> tuple[Matches, Position | None]:
+        if self._views.is_router:  # a query costs the same there, however few jobs it asks for
+            matches, reading = step(_ALL)
+            return matches, reading.next
+        retries = _RETRIES
+        while True:
+            started_at = time.monotonic()
+            timeout_s = _STEP_TIMEOUT_S if self._is_timed and self._size > 1 else None
+            try:
+                with self._views.search_step(timeout_s):
+                    matches, reading = step(self._size)
+            except StepTimeout:  # the payloads may be large, or the statement_timeout short
+                if self._size == 1 and (retries := retries - 1) < 0:
+                    raise
+                self._size = max(1, self._size // 16)
+                continue
+            if reading.is_too_small and time.monotonic() - started_at < _QUICK_STEP_S:
+                self._size = min(self._size * 2, _MAX_EXAMINED)
+            return matches, reading.next

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import json
-import sqlite3
 from abc import ABC, abstractmethod
 from collections.abc import Generator, Iterator, Sequence
 from contextlib import AbstractContextManager
+from functools import cached_property
 from typing import Any, TypeAlias
 
 from ..engines.installers import SCHEMA_VERSION, parse_version
-from .dead_scan import Query, id_ranges, largest_groups, retrying
+from ..errors import Busy
+from .dead_scan import Query, id_ranges, is_router, largest_groups, retrying
+from .payload_text import TASK_CHARS, task_name
 
 Row: TypeAlias = dict[str, Any]
 
@@ -71,6 +73,10 @@ _CLAIM_ORDER = """
   priority DESC, run_at, job_id"""
 
 
+class StepTimeout(Busy):
+    """A step of a search exceeded its own timeout, or the server's statement_timeout."""
+
+
 class Views(ABC):
     """Queries on one database. Rows are dicts by column name, and timestamps are Unix seconds.
 
@@ -90,6 +96,22 @@ class Views(ABC):
     payload_sql: str  # the expression that job lists select as the payload
     omitted_column = ""  # a column that job lists do not read from the view
     install_command = "alkstore install"  # the command that upgrades the schema
+    regexp_sql: str  # true if the text {0} contains a match of the regular expression {1}
+    in_query_sql: str  # follows a column, and looks up each result of the query {} in its index
+    is_postgres: bool
+
+    @cached_property
+    def is_router(self) -> bool:
+        """True for a PL/Proxy router, whose views fetch all rows of all shards for every query."""
+        return is_router(self.rows, self.connection)
+
+    @abstractmethod
+    def literal(self, text: str) -> str:
+        """Return the text as an SQL constant, or NULL if the database cannot contain it."""
+
+    @abstractmethod
+    def search_step(self, timeout_s: float | None) -> AbstractContextManager[None]:
+        """Like `snapshot`, for queries that follow an index. Raises StepTimeout at a timeout."""
 
     @abstractmethod
     def rows(self, sql: str, values: Sequence[Any]) -> Iterator[tuple[Any, ...]]:
@@ -242,8 +264,7 @@ class Views(ABC):
 
     def _scan_dead(self, query: Query, sql: str, *values: Any) -> Iterator[tuple[Any, ...]]:
         """Run a query for each range of dead jobs. Its first two parameters are the range."""
-        is_postgres = not isinstance(self.connection, sqlite3.Connection)
-        for id_range in id_ranges(query, is_postgres=is_postgres):
+        for id_range in id_ranges(query, is_postgres=self.is_postgres):
             # Fetched whole, so that no statement stays open if the caller stops early.
             yield from [*query(sql, (*id_range, *values))]
 
@@ -268,6 +289,26 @@ class Views(ABC):
         """Return a live or dead job, or None if the queue has no job with that ID. SQL: jobs."""
         rows = list(self._jobs(f"job_id = {job_id:d}", "job_id", True, [queue], 1))
         return rows[0] if rows else None
+
+    def jobs(self, job_ids: Sequence[int], where: str, *, whole: bool) -> list[Row]:
+        """Return the jobs with these IDs that meet an SQL condition, in any order. SQL: jobs.
+
+        Each row also has `now` and `task`. Unless `whole`, errors are cut to their first line and
+        long texts are truncated.
+        """
+        text = "CAST(payload AS text)"
+        payload = text if whole else f"substr({text}, 1, {TASK_CHARS})"
+        columns = (payload if c == "payload" else self._column_sql(c, whole) for c in _JOB_COLUMNS)
+        sql = f"""
+            SELECT {self.to_unix_sql.format(f"({self.clock_sql})")}, {", ".join(columns)}
+            FROM alkstore.jobs
+            WHERE job_id IN ({", ".join(f"{job_id:d}" for job_id in job_ids)}) AND {where}"""
+        jobs = [dict(zip(("now", *_JOB_COLUMNS), row, strict=True)) for row in self.rows(sql, ())]
+        for job in jobs:
+            job["task"] = task_name(job["payload"])
+            if not whole:
+                job["payload"] = job["payload"][:PREVIEW_CHARS]
+        return jobs
 
     def _jobs(
         self, where: str, order: str, whole: bool, values: Sequence[str], limit: int | None

@@ -92,6 +92,14 @@ BEGIN
     EXECUTE format(
       'GRANT EXECUTE ON FUNCTION %s._doctor_jobs TO %s', schema_id, CASE given.grantee WHEN 0 THEN 'PUBLIC' ELSE given.grantee::regrole::text END);
   END LOOP;
+  -- The dashboard and the CLI list jobs through the _jobs_by_* views, and their role may have been granted the jobs view by hand.
+  FOR given IN
+    SELECT DISTINCT v.oid::regclass AS item, g.grantee
+    FROM json_to_recordset(current_setting('alkstore.grants')::json) g (name text, grantee oid, privilege text), pg_catalog.pg_class v
+    WHERE g.name = 'jobs' AND g.privilege = 'SELECT' AND v.relnamespace = schema_id AND starts_with(v.relname, '_jobs_by_')
+  LOOP
+    EXECUTE format('GRANT SELECT ON %s TO %s', given.item, CASE given.grantee WHEN 0 THEN 'PUBLIC' ELSE given.grantee::regrole::text END);
+  END LOOP;
   -- A role that had every privilege of a role kind (producer, worker and so on) also gets the ones that this version adds.
   FOR given IN
     WITH had AS (

@@ -86,3 +86,7 @@ CREATE TABLE IF NOT EXISTS alkstore._dead_job (
 );
 
 CREATE INDEX IF NOT EXISTS _dead_job_prune ON alkstore._dead_job (queue, prune_at) WHERE prune_at IS NOT NULL;
+-- These two list the most recent dead jobs (ops/job_order.sql). Their conditions are always true. They reserve each index for
+-- the view that repeats the condition, because a query that pages by ID would read a whole queue if it chose one of them.
+CREATE INDEX IF NOT EXISTS _dead_job_died ON alkstore._dead_job (died_at, id) WHERE attempts >= 0;
+CREATE INDEX IF NOT EXISTS _dead_job_queue_died ON alkstore._dead_job (queue, died_at, id) WHERE max_attempts >= 0;

@@ -75,6 +75,10 @@ CREATE TABLE IF NOT EXISTS __alkstore_dead_job (
 );
 
 CREATE INDEX IF NOT EXISTS __alkstore_dead_job_prune ON __alkstore_dead_job (queue, prune_at) WHERE prune_at IS NOT NULL;
+-- These two list the most recent dead jobs (ops/job_order.sql). Their conditions are always true. They reserve each index for
+-- the view that repeats the condition, because a query that pages by ID would read a whole queue if it chose one of them.
+CREATE INDEX IF NOT EXISTS __alkstore_dead_job_died ON __alkstore_dead_job (died_at) WHERE attempts >= 0;
+CREATE INDEX IF NOT EXISTS __alkstore_dead_job_queue_died ON __alkstore_dead_job (queue, died_at) WHERE max_attempts >= 0;
 
 -- Payloads of more than 2000 bytes, for both live and dead jobs, keyed by job ID. SQLite rewrites the whole row on an update,
 -- so a large payload in the job's row would be written again by every claim, retry and move to the dead-letter queue.

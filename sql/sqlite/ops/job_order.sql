@@ -1,0 +1,33 @@
+-- The __alkstore_jobs_by_* views list job IDs in the order of an index, so that the dashboard and the CLI can read one page of
+-- jobs without reading the rest. alkstore_jobs cannot do that, because its condition column is computed.
+-- python/alkstore/ops/job_order.py explains how they are combined.
+--
+-- The views are private, but the Python package of an earlier release reads them, so keep their names and columns.
+
+-- The ready index, by (queue, priority DESC, run_at, job_id). A claimed job in this index has lapsed.
+CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_claim AS
+SELECT queue, id AS job_id, priority, run_at, expires_at, claim_expires_at IS NOT NULL AS claimed
+FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready WHERE ready = 1;
+
+-- The due index, by (queue, due_at, job_id).
+CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_due AS
+SELECT queue, id AS job_id, priority, run_at, expires_at, claim_expires_at IS NOT NULL AS claimed, due_at
+FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE ready = 0;
+
+-- By (queue, expires_at, job_id). The index has `ready` before expires_at. Listing its values lets SQLite seek to each of them,
+-- and stop there at the query's LIMIT.
+CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_expiry AS
+SELECT queue, id AS job_id, expires_at
+FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires WHERE ready IN (-1, 0, 1, 2) AND expires_at IS NOT NULL;
+
+-- By (queue, serial_key, job_id).
+CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_serial_key AS
+SELECT k.queue, k.id AS job_id, k.serial_key, (SELECT j.ready = 2 FROM __alkstore_job_2 j WHERE j.id = k.id) AS blocked
+FROM __alkstore_key k INDEXED BY __alkstore_key_serial WHERE k.serial_key IS NOT NULL;
+
+-- Dead jobs, by (died_at, job_id) and by (queue, died_at, job_id). The conditions are those of the indexes.
+CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_death AS
+SELECT id AS job_id, died_at FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_died WHERE attempts >= 0;
+
+CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_queue_death AS
+SELECT queue, id AS job_id, died_at FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_queue_died WHERE max_attempts >= 0;

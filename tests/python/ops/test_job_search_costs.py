@@ -1,0 +1,36 @@
+"""The cost of a page of jobs does not depend on the number of jobs."""
+
+from functools import partial
+
+import pytest
+
+from alkstore.ops import job_order, job_search
+from alkstore.ops.connections import connect_views
+from alkstore.ops.job_filter import JobFilter
+from alkstore.ops.job_search import find_jobs
+from tests.python.helpers.job_mixes import PAGE, cost, fill, filters, pages
+
+BACKLOG = 20_000
+# The most that a page may cost: 1.5 times the measured value, and less than a scan.
+LIMITS = {"sqlite": 30_000, "postgres": 320}
+
+
+@pytest.mark.parametrize(
+    "mix", ["ready", "dead in another queue", "delayed to one second", "waiting", "expired"]
+)
+def test_the_cost_of_a_page(store, engine, target, mix, monkeypatch):
+    monkeypatch.setattr(job_order, "_MAX_TIED", 200)
+    with connect_views(target, "alkstore") as views:
+        fill(store, views, mix, BACKLOG)
+        costs = {
+            (filter.queue, filter.condition, number): cost(views, read)
+            for filter in filters(mix)
+            for number, read in enumerate(pages(views, filter))
+        }
+        search = partial(find_jobs, views, limit=PAGE)
+        # With a time limit of zero, a search takes one step.
+        monkeypatch.setattr(job_search, "_STEP_TIMEOUT_S", None)
+        text = JobFilter(task="t", key="k", payload="p", error="e")
+        costs["step"] = cost(views, lambda: search(text, time_limit_s=0))
+        costs["ID"] = cost(views, lambda: search(JobFilter(job_id=9), time_limit_s=None))
+    assert {page: cost for page, cost in costs.items() if cost > LIMITS[engine]} == {}
