@@ -1,11 +1,12 @@
 """Compares the cost of a page of jobs among a million jobs with its cost among a thousand.
 
-    python -m bench.find_jobs [--jobs 1000000] [--engine sqlite] [--verbose]
+    python -m bench.find_jobs [--jobs 1000000] [--engine sqlite] [--work-only]
 
 For each mix of jobs, it reads the first two pages of every condition, for one queue and for all
-queues, and prints the largest ratio. Work is counted in pages on PostgreSQL and in virtual machine
-steps on SQLite, which machine load does not affect. Times are medians of alternating runs. The last
-columns show the searches that have to read all jobs.
+queues, and a page far into the list. It prints the largest ratio. Work is counted in pages on
+PostgreSQL and in virtual machine steps on SQLite, which machine load does not affect. Times are
+medians of alternating runs. The last columns show the searches that have to read all jobs.
+`--work-only` skips everything that is timed.
 """
 
 from __future__ import annotations
@@ -25,7 +26,16 @@ from alkstore.ops.job_search import find_jobs
 from alkstore.ops.views import Views
 from bench.databases import SETTINGS, Postgres
 from tests.harness.server import Server
-from tests.python.helpers.job_mixes import MIXES, PAGE, UNBOUNDED, cost, fill, filters, pages
+from tests.python.helpers.job_mixes import (
+    MIXES,
+    PAGE,
+    UNBOUNDED,
+    cost,
+    deep_page,
+    fill,
+    filters,
+    pages,
+)
 
 ROUNDS = 7
 
@@ -36,27 +46,34 @@ def seconds(read: Callable[[], object]) -> float:
     return time.perf_counter() - started_at
 
 
-def compare(mix: str, small: Views, large: Views, verbose: bool) -> str:
+def compare(mix: str, small: Views, large: Views, work_only: bool) -> str:
     """Return the cells of a mix's row."""
-    work, times, slowest = [], [], 0.0
-    for filter in filters(mix):
-        for few, many in zip(pages(small, filter), pages(large, filter), strict=True):
-            rounds = [(seconds(few), seconds(many)) for _ in range(ROUNDS)]
-            few_s, many_s = map(median, zip(*rounds, strict=True))
-            work.append(cost(large, many) / max(cost(small, few), 1))
-            times.append(many_s / few_s)
-            slowest = max(slowest, many_s)
-            if verbose:
-                print(f"  {filter.queue} {filter.condition}: {work[-1]:.2f}, {times[-1]:.2f}")
+    pairs = [
+        (f"{filter.queue} {filter.condition}", *pair)
+        for filter in filters(mix)
+        for pair in zip(pages(small, filter), pages(large, filter), strict=True)
+    ]
+    pairs.append(("deep", deep_page(small, mix, 500), deep_page(large, mix, 50_000)))
+    work, name = max(
+        (cost(large, many) / max(cost(small, few), 1), name) for name, few, many in pairs
+    )
+    if work_only:
+        return f"{work:.2f} ({name}) | | | |"
+    times, slowest = [], 0.0
+    for _, few, many in pairs:
+        rounds = [(seconds(few), seconds(many)) for _ in range(ROUNDS)]
+        few_s, many_s = map(median, zip(*rounds, strict=True))
+        times.append(many_s / few_s)
+        slowest = max(slowest, many_s)
     scan = partial(find_jobs, large, limit=PAGE, time_limit_s=None)
     search = f"{seconds(partial(scan, JobFilter(payload='absent'))):.1f} s"
     unbounded = ""
     if condition := UNBOUNDED.get(MIXES[mix][0]):
         unbounded = f"{condition}: {seconds(partial(scan, JobFilter(condition=condition))):.1f} s"
-    return f"{max(work):.2f} | {max(times):.2f} | {slowest * 1000:.0f} ms | {search} | {unbounded}"
+    return f"{work:.2f} | {max(times):.2f} | {slowest * 1000:.0f} ms | {search} | {unbounded}"
 
 
-def measure(engine: str, jobs: int, verbose: bool) -> None:
+def measure(engine: str, jobs: int, work_only: bool) -> None:
     sizes = {"small": 1000, "large": jobs}
     with ExitStack() as stack:
         postgres = None
@@ -80,7 +97,7 @@ def measure(engine: str, jobs: int, verbose: bool) -> None:
                 if postgres:
                     postgres.tidy(name)
             print(
-                f"| {mix} | {compare(mix, views['small'], views['large'], verbose)} |", flush=True
+                f"| {mix} | {compare(mix, views['small'], views['large'], work_only)} |", flush=True
             )
 
 
@@ -88,10 +105,10 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--jobs", type=int, default=1_000_000)
     parser.add_argument("--engine", choices=("postgres", "sqlite"))
-    parser.add_argument("--verbose", action="store_true", help="print the ratios of every page")
+    parser.add_argument("--work-only", action="store_true")
     arguments = parser.parse_args()
     for engine in [arguments.engine] if arguments.engine else ["postgres", "sqlite"]:
-        measure(engine, arguments.jobs, arguments.verbose)
+        measure(engine, arguments.jobs, arguments.work_only)
 
 
 if __name__ == "__main__":

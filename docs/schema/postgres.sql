@@ -1387,7 +1387,8 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
     -- A scheduler reads schedules and locks to sleep until the next run is due or the leader's lock expires. Functions that a
     -- view calls, such as _now, run with the privileges of the role that reads the view, so they must be granted too.
     ('scheduler', '{schedule,unschedule,fire_schedules,lead_schedules,resign_schedules,payload_limit,schedules,locks,_now}'),
-    ('viewer', '{jobs,dead_jobs,queue_stats,schedules,locks,streams,consumers,workers,activity,doctor,_now,_rights,_doctor_jobs}'),
+    ('viewer', '{jobs,dead_jobs,queue_stats,schedules,locks,streams,consumers,workers,activity,doctor,_now,_rights,_doctor_jobs,
+      _jobs_by_claim,_jobs_by_death,_jobs_by_due,_jobs_by_expiry,_jobs_by_id,_jobs_by_queue_death,_jobs_by_serial_key}'),
     ('operator', '{cancel,outbox_cancel,revive,discard,pause,resume,unsubscribe,set_payload_limit,notify_default,set_notify_default}'),
     (_rights.kind, '{version}')) r (kind, names), unnest(r.names) name
   WHERE _rights.kind IN (r.kind, 'operator')
@@ -3402,7 +3403,7 @@ UNION ALL
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_schedule","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_consumer_pkey","_dead_job_pkey","_dead_job_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claimed_job","fired_schedule","stream_event"], "view" : ["_doctor_claims","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","activity","consumers","dead_jobs","doctor","jobs","locks","queue_stats","schedules","streams","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_serial","_check_ttl","_choose","_claim","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_enqueue","_enqueue_keyed","_fire_keyed","_grant","_in_step","_interval_s","_is_unchecked","_leave","_mark_key","_mark_scope","_notify","_notify_if_always","_now","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_merged","_pick_slowly","_place_batch","_prepare_publishing","_promote","_prune_locks","_publish","_put_aside","_refuse_name","_rejoin","_release_lock","_request_lock_pruning","_revoke_defaults","_rights","_rows_read","_set_mark","_settled_offset","_shorten_walk","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_wake","_wake_key","ack","ack_batch","acquire_lock","cancel","check_in","check_out","claim","discard","enqueue","enqueue_batch","fail","fire_schedules","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release_lock","renew_lock","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_notify_default","set_payload_limit","subscribe","sweep_expired","sweep_expired","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_schedule","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claimed_job","fired_schedule","stream_event"], "view" : ["_doctor_claims","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","activity","consumers","dead_jobs","doctor","jobs","locks","queue_stats","schedules","streams","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_serial","_check_ttl","_choose","_claim","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_enqueue","_enqueue_keyed","_fire_keyed","_grant","_in_step","_interval_s","_is_unchecked","_leave","_mark_key","_mark_scope","_notify","_notify_if_always","_now","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_merged","_pick_slowly","_place_batch","_prepare_publishing","_promote","_prune_locks","_publish","_put_aside","_refuse_name","_rejoin","_release_lock","_request_lock_pruning","_revoke_defaults","_rights","_rows_read","_set_mark","_settled_offset","_shorten_walk","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_wake","_wake_key","ack","ack_batch","acquire_lock","cancel","check_in","check_out","claim","discard","enqueue","enqueue_batch","fail","fire_schedules","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release_lock","renew_lock","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_notify_default","set_payload_limit","subscribe","sweep_expired","sweep_expired","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -3689,14 +3690,26 @@ CREATE VIEW alkstore._doctor_queues AS
            FROM live l,
             clock c
           WHERE (since < (now - '00:01:00'::interval))
-        ), dead AS MATERIALIZED (
+        ), errors AS (
          SELECT queue,
             (prune_at < (now - '00:01:00'::interval)) AS is_over,
-            "left"(split_part(last_error, chr(10), 1), 100) AS error,
+            ("left"(split_part(last_error, chr(10), 1), 500) COLLATE "C") AS line,
             count(*) AS jobs
            FROM alkstore._dead_job d,
             clock c
-          GROUP BY queue, (prune_at < (now - '00:01:00'::interval)), ("left"(split_part(last_error, chr(10), 1), 100))
+          GROUP BY queue, (prune_at < (now - '00:01:00'::interval)), ("left"(split_part(last_error, chr(10), 1), 500) COLLATE "C")
+        ), dead AS MATERIALIZED (
+         SELECT queue,
+            is_over,
+            min("left"(line, 100)) AS error,
+            max("left"(line, 100)) AS other_error,
+            sum(jobs) AS jobs
+           FROM errors e
+          GROUP BY queue, is_over, ("left"(
+                CASE
+                    WHEN ((strpos(line, '@'::text) + strpos(line, '/'::text)) = 0) THEN line
+                    ELSE regexp_replace(regexp_replace(replace(line, 'url: /'::text, 'url://'::text), '(?<![A-Za-z0-9])[A-Za-z0-9]*://[][A-Za-z0-9/.?=&%#:@_~+*$!,;()-]*'::text, '*'::text, 'g'::text), '(?<![A-Za-z0-9._+''-])[A-Za-z0-9._+''-]+@(?=[A-Za-z0-9-]*[.][.0-9]*[A-Za-z])[A-Za-z0-9._+''-]*'::text, '*'::text, 'g'::text)
+                END, 100))
         )
  SELECT
         CASE
@@ -3769,9 +3782,13 @@ UNION ALL
     NULL::timestamp with time zone AS since,
     format(
         CASE sum(jobs)
-            WHEN 1 THEN '1 dead job, with the error: %3$s'::text
-            ELSE '%s dead jobs, %s with the error: %s'::text
-        END, sum(jobs), max(jobs), (array_agg(error ORDER BY jobs DESC, error))[1]) AS detail,
+            WHEN 1 THEN '1 dead job, with %3$s'::text
+            ELSE '%s dead jobs, %s with %s'::text
+        END, sum(jobs), max(jobs), (array_agg((
+        CASE error
+            WHEN other_error THEN 'the error: '::text
+            ELSE 'an error like: '::text
+        END || error) ORDER BY jobs DESC, error))[1]) AS detail,
     'SELECT job_id, split_part(last_error, chr(10), 1) AS error FROM %1$dead_jobs WHERE queue = %2$s;  -- to retry them (or use discard to delete them): DO $revive$ DECLARE d record; BEGIN FOR d IN SELECT queue, job_id FROM %1$dead_jobs WHERE queue = %2$s LOOP PERFORM %1$revive(queue, job_id); END LOOP; END $revive$;'::text AS remedy
    FROM dead d
   WHERE (is_over IS NOT TRUE)
@@ -4223,6 +4240,58 @@ ALTER TABLE alkstore._job ALTER COLUMN id ADD GENERATED BY DEFAULT AS IDENTITY (
     CACHE 1
 );
 
+CREATE VIEW alkstore._jobs_by_claim AS
+ SELECT queue,
+    id AS job_id,
+    (- priority) AS rank,
+    run_at,
+    expires_at,
+    (claim_expires_at IS NOT NULL) AS claimed
+   FROM alkstore._job j
+  WHERE ready;
+
+CREATE VIEW alkstore._jobs_by_death AS
+ SELECT id AS job_id,
+    died_at
+   FROM alkstore._dead_job d
+  WHERE (attempts >= 0);
+
+CREATE VIEW alkstore._jobs_by_due AS
+ SELECT queue,
+    id AS job_id,
+    (- priority) AS rank,
+    run_at,
+    expires_at,
+    (claim_expires_at IS NOT NULL) AS claimed,
+    due_at
+   FROM alkstore._job j
+  WHERE (NOT ready);
+
+CREATE VIEW alkstore._jobs_by_expiry AS
+ SELECT queue,
+    id AS job_id,
+    expires_at
+   FROM alkstore._job j
+  WHERE (expires_at IS NOT NULL);
+
+CREATE VIEW alkstore._jobs_by_id AS
+ SELECT queue,
+    id AS job_id,
+    expires_at,
+    (claim_expires_at IS NOT NULL) AS claimed,
+        CASE
+            WHEN (NOT ready) THEN due_at
+            ELSE NULL::timestamp with time zone
+        END AS due_at
+   FROM alkstore._job j;
+
+CREATE VIEW alkstore._jobs_by_queue_death AS
+ SELECT queue,
+    id AS job_id,
+    died_at
+   FROM alkstore._dead_job d
+  WHERE (max_attempts >= 0);
+
 CREATE TABLE alkstore._keyed_job (
     job_id bigint NOT NULL,
     queue text NOT NULL COLLATE pg_catalog."C",
@@ -4231,6 +4300,15 @@ CREATE TABLE alkstore._keyed_job (
     turn smallint NOT NULL
 )
 WITH (autovacuum_vacuum_scale_factor='0.01');
+
+CREATE VIEW alkstore._jobs_by_serial_key AS
+ SELECT queue,
+    job_id,
+    serial_key,
+    turn,
+    (turn = 2) AS blocked
+   FROM alkstore._keyed_job k
+  WHERE (serial_key IS NOT NULL);
 
 CREATE TABLE alkstore._setting (
     name text NOT NULL COLLATE pg_catalog."C",
@@ -4491,7 +4569,11 @@ ALTER TABLE ONLY alkstore._schedule
 ALTER TABLE ONLY alkstore._setting
     ADD CONSTRAINT _setting_pkey PRIMARY KEY (name);
 
+CREATE INDEX _dead_job_died ON alkstore._dead_job USING btree (died_at, id) WHERE (attempts >= 0);
+
 CREATE INDEX _dead_job_prune ON alkstore._dead_job USING btree (queue, prune_at) WHERE (prune_at IS NOT NULL);
+
+CREATE INDEX _dead_job_queue_died ON alkstore._dead_job USING btree (queue, died_at, id) WHERE (max_attempts >= 0);
 
 CREATE INDEX _job_due ON alkstore._job USING btree (queue, due_at) WHERE (NOT ready);
 

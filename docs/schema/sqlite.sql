@@ -205,6 +205,10 @@ CREATE TABLE __alkstore_dead_job (
 
 CREATE INDEX __alkstore_dead_job_prune ON __alkstore_dead_job (queue, prune_at) WHERE prune_at IS NOT NULL;
 
+CREATE INDEX __alkstore_dead_job_died ON __alkstore_dead_job (died_at) WHERE attempts >= 0;
+
+CREATE INDEX __alkstore_dead_job_queue_died ON __alkstore_dead_job (queue, died_at) WHERE max_attempts >= 0;
+
 CREATE TABLE __alkstore_payload (
   id      INTEGER PRIMARY KEY,
   payload TEXT NOT NULL
@@ -1371,6 +1375,28 @@ SELECT
   died_at, released, +condition, unique_key, serial_key
 FROM alkstore_dead_jobs;
 
+CREATE VIEW __alkstore_jobs_by_claim AS
+SELECT queue, id AS job_id, priority, run_at, expires_at, claim_expires_at IS NOT NULL AS claimed
+FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready WHERE ready = 1;
+
+CREATE VIEW __alkstore_jobs_by_due AS
+SELECT queue, id AS job_id, priority, run_at, expires_at, claim_expires_at IS NOT NULL AS claimed, due_at
+FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE ready = 0;
+
+CREATE VIEW __alkstore_jobs_by_expiry AS
+SELECT queue, id AS job_id, ready, expires_at
+FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires WHERE expires_at IS NOT NULL;
+
+CREATE VIEW __alkstore_jobs_by_serial_key AS
+SELECT k.queue, k.id AS job_id, k.serial_key, (SELECT j.ready = 2 FROM __alkstore_job_2 j WHERE j.id = k.id) AS blocked
+FROM __alkstore_key k INDEXED BY __alkstore_key_serial WHERE k.serial_key IS NOT NULL;
+
+CREATE VIEW __alkstore_jobs_by_death AS
+SELECT id AS job_id, died_at FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_died WHERE attempts >= 0;
+
+CREATE VIEW __alkstore_jobs_by_queue_death AS
+SELECT queue, id AS job_id, died_at FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_queue_died WHERE max_attempts >= 0;
+
 CREATE VIEW alkstore_queue_stats AS
 SELECT
   queue,
@@ -1436,27 +1462,29 @@ FROM json_each('{
     "__alkstore_payload", "__alkstore_schedule_2", "__alkstore_setting", "__alkstore_swept", "__alkstore_trimmed",
     "__alkstore_worker", "alkstore_enqueue"],
   "index": [
-    "__alkstore_dead_job_prune", "__alkstore_event_stream", "__alkstore_job_2_alone", "__alkstore_job_2_due",
-    "__alkstore_job_2_expires", "__alkstore_job_2_ready", "__alkstore_key_serial", "__alkstore_key_unique",
-    "__alkstore_lock_expires"],
+    "__alkstore_dead_job_died", "__alkstore_dead_job_prune", "__alkstore_dead_job_queue_died", "__alkstore_event_stream",
+    "__alkstore_job_2_alone", "__alkstore_job_2_due", "__alkstore_job_2_expires", "__alkstore_job_2_ready", "__alkstore_key_serial",
+    "__alkstore_key_unique", "__alkstore_lock_expires"],
   "view": [
     "__alkstore_acquire_lock", "__alkstore_add_activity", "__alkstore_add_keys", "__alkstore_bury", "__alkstore_check_consumer",
     "__alkstore_check_count", "__alkstore_check_histogram", "__alkstore_check_keys", "__alkstore_check_name",
     "__alkstore_check_option", "__alkstore_check_options", "__alkstore_check_payload", "__alkstore_check_public_name",
     "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_claim", "__alkstore_clock", "__alkstore_discard",
-    "__alkstore_fire", "__alkstore_fire_schedule", "__alkstore_forget_event", "__alkstore_held", "__alkstore_missing",
-    "__alkstore_move", "__alkstore_past_activity", "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_locks",
-    "__alkstore_refuse_payload", "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_sweep_expired",
-    "__alkstore_take", "__alkstore_trim_stream", "alkstore_ack", "alkstore_ack_batch", "alkstore_acquire_lock", "alkstore_activity",
-    "alkstore_cancel", "alkstore_check_in", "alkstore_check_out", "alkstore_claim", "alkstore_claimed", "alkstore_claimed_brief",
-    "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_jobs", "alkstore_discard", "alkstore_doctor", "alkstore_events",
-    "alkstore_fail", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_jobs", "alkstore_lead_schedules",
-    "alkstore_locks", "alkstore_messages", "alkstore_next_due", "alkstore_notify", "alkstore_pause", "alkstore_payload_limit",
-    "alkstore_publish", "alkstore_queue_stats", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock",
-    "alkstore_resign_schedules", "alkstore_resume", "alkstore_retry", "alkstore_revive", "alkstore_save_offset",
-    "alkstore_schedule", "alkstore_schedules", "alkstore_set_payload_limit", "alkstore_streams", "alkstore_subscribe",
-    "alkstore_sweep_expired", "alkstore_swept", "alkstore_trim_stream", "alkstore_trimmed", "alkstore_unread",
-    "alkstore_unschedule", "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
+    "__alkstore_fire", "__alkstore_fire_schedule", "__alkstore_forget_event", "__alkstore_held", "__alkstore_jobs_by_claim",
+    "__alkstore_jobs_by_death", "__alkstore_jobs_by_due", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death",
+    "__alkstore_jobs_by_serial_key", "__alkstore_missing", "__alkstore_move", "__alkstore_past_activity", "__alkstore_postpone",
+    "__alkstore_promote", "__alkstore_prune_locks", "__alkstore_refuse_payload", "__alkstore_schedule_failed",
+    "__alkstore_schedule_set", "__alkstore_sweep_expired", "__alkstore_take", "__alkstore_trim_stream", "alkstore_ack",
+    "alkstore_ack_batch", "alkstore_acquire_lock", "alkstore_activity", "alkstore_cancel", "alkstore_check_in",
+    "alkstore_check_out", "alkstore_claim", "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json",
+    "alkstore_consumers", "alkstore_dead_jobs", "alkstore_discard", "alkstore_doctor", "alkstore_events", "alkstore_fail",
+    "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_locks",
+    "alkstore_messages", "alkstore_next_due", "alkstore_notify", "alkstore_pause", "alkstore_payload_limit", "alkstore_publish",
+    "alkstore_queue_stats", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock", "alkstore_resign_schedules",
+    "alkstore_resume", "alkstore_retry", "alkstore_revive", "alkstore_save_offset", "alkstore_schedule", "alkstore_schedules",
+    "alkstore_set_payload_limit", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired", "alkstore_swept",
+    "alkstore_trim_stream", "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe",
+    "alkstore_version", "alkstore_workers"],
   "trigger": [
     "__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check",
     "__alkstore_add_activity_call", "__alkstore_add_keys_call", "__alkstore_bury_call", "__alkstore_cancel_call",
@@ -1512,11 +1540,32 @@ behind AS MATERIALIZED (
     END AS finding
   FROM work GROUP BY queue
 ),
-dead AS MATERIALIZED (
+errors AS (
   SELECT
     d.queue, coalesce(d.prune_at < c.now - 60, false) AS is_over,
-    substr(d.last_error, 1, min(100, instr(d.last_error || char(10), char(10)) - 1)) AS error, count(*) AS jobs
-  FROM __alkstore_clock c CROSS JOIN __alkstore_dead_job d GROUP BY d.queue, is_over, error
+    substr(d.last_error, 1, min(500, instr(d.last_error || char(10), char(10)) - 1)) AS line, count(*) AS jobs,
+    'abcdefghijklmnopqrstuvwxyz0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ' AS alnum
+  FROM __alkstore_clock c CROSS JOIN __alkstore_dead_job d GROUP BY d.queue, is_over, line
+),
+dead AS MATERIALIZED (
+  SELECT queue, is_over, min(substr(line, 1, 100)) AS error, max(substr(line, 1, 100)) AS other_error, sum(jobs) AS jobs
+  FROM errors
+  GROUP BY queue, is_over, substr(iif(instr(line, '@') + instr(line, '/') = 0, line, (
+    WITH RECURSIVE step(n, rest) AS (
+      SELECT 0, replace(line, 'url: /', 'url://')
+      UNION ALL
+      SELECT n + 1, CASE
+        WHEN instr(rest, '://') THEN
+          rtrim(substr(rest, 1, instr(rest, '://') - 1), alnum) || '*'
+          || ltrim(substr(rest, instr(rest, '://') + 3), alnum || '/.?=&%#:@_~+*$!,;()[]-')
+        WHEN substr(rest, instr(rest, '@') - 1, 1) GLOB '[A-Za-z0-9._+''-]'
+          AND ltrim(ltrim(substr(rest, instr(rest, '@') + 1), alnum || '-'), '.0123456789') GLOB '[A-Za-z]*' THEN
+          rtrim(substr(rest, 1, instr(rest, '@') - 1), alnum || '._+''-') || '*'
+          || ltrim(substr(rest, instr(rest, '@') + 1), alnum || '._+''-')
+        ELSE substr(rest, 1, instr(rest, '@') - 1) || char(10) || substr(rest, instr(rest, '@') + 1)
+      END
+      FROM step WHERE n < 500 AND instr(rest, '://') + instr(rest, '@') > 0)
+    SELECT rest FROM step WHERE n = 500 OR instr(rest, '://') + instr(rest, '@') = 0)), 1, 100)
 ),
 found(severity, finding, subject, since, detail, remedy) AS (
   SELECT
@@ -1560,7 +1609,8 @@ found(severity, finding, subject, since, detail, remedy) AS (
   UNION ALL
   SELECT
     'warning', 'dead letters', queue, NULL,
-    sum(jobs) || iif(sum(jobs) = 1, ' dead job,', ' dead jobs, ' || max(jobs)) || ' with the error: ' || error,
+    sum(jobs) || iif(sum(jobs) = 1, ' dead job,', ' dead jobs, ' || max(jobs))
+      || iif(error = other_error, ' with the error: ', ' with an error like: ') || error,
     'SELECT job_id, substr(last_error, 1, instr(last_error || char(10), char(10)) - 1) AS error '
       || 'FROM alkstore_dead_jobs WHERE queue = %quoted;  -- to retry them (or use alkstore_discard to delete '
       || 'them): INSERT INTO alkstore_revive(queue, job_id) SELECT queue, job_id FROM alkstore_dead_jobs WHERE queue = %quoted;'

@@ -37,8 +37,9 @@ class Reading(NamedTuple):
 class _Stage(NamedTuple):
     view: str
     order: tuple[str, ...]  # the terms of an ORDER BY that follows the view's index
-    bound: str = "TRUE"  # the range of the index to read
-    keep: str = "TRUE"  # selects the jobs in that range that belong to the stage
+    bound: str = "TRUE"  # a condition on the first column of the order that limits the scan
+    keep: str = "TRUE"  # selects the scanned jobs that belong to the stage
+    part: str = "TRUE"  # fixes an index column between the queue and the order
 
     @property
     def columns(self) -> list[str]:
@@ -56,17 +57,20 @@ def _live_stages(condition: str | None, is_postgres: bool) -> list[_Stage]:
     claim = _Stage("claim", (priority, "run_at", "job_id"), keep=keep)
     future = overdue._replace(bound="due_at > {as_of}")
     waiting = _Stage("serial_key", ("serial_key", *turn, "job_id"), keep="blocked")
-    expired = _Stage("expiry", ("expires_at", "job_id"), "expires_at < {as_of}")
+    expiry = _Stage("expiry", ("expires_at", "job_id"), "expires_at < {as_of}")
+    # On SQLite, claims move expired jobs only toward the end of this list, so none is skipped.
+    parts = ["TRUE"] if is_postgres else ["ready = 0", "ready = 1", "ready = -1"]
+    expired = [expiry._replace(part=part) for part in parts]
     stages: dict[str | None, list[_Stage]] = {
         "ready": [overdue, claim],
         "lapsed": [overdue, claim],
         "delayed": [future],
         "processing": [future],
         "waiting": [waiting],
-        "expired": [expired],
+        "expired": expired,
         "dead": [],
     }
-    return stages.get(condition, [overdue, claim, future, waiting, expired])
+    return stages.get(condition, [overdue, claim, future, waiting, *expired])
 
 
 class JobOrder:
@@ -110,6 +114,10 @@ class JobOrder:
     def read(self, position: Position, size: int, limit: int) -> Reading:
         """Examine up to `size` jobs after the position, and return up to `limit` likely matches."""
         stage = self._stages[position.stage]
+        # Given two conditions on a column, a scan might start at the less selective one.
+        has_equality = len(position.key) > 1 and not self._views.is_postgres
+        if has_equality or (position.key and ">" in stage.bound):
+            stage = stage._replace(bound="TRUE")
         where = [self._range(stage, position)]
         after_window = None
         if position.crowded_at is not None:
@@ -125,7 +133,7 @@ class JobOrder:
             return Reading(found, found[-1])
         if last is not None:
             return Reading(found, position._replace(key=last), is_too_small=True)
-        if len(position.key) > 1 and not self._views.is_postgres:
+        if has_equality:
             return Reading(found, position._replace(key=position.key[:-1]))  # see _beyond
         return Reading(found, after_window or self._next_stage(position))
 
@@ -233,7 +241,7 @@ class JobOrder:
         if stage.view == "death":
             return "TRUE"
         bound = stage.bound.format(as_of=self._constant("due_at", position.as_of))
-        return f"{self._compare('queue', '=', position.queue)} AND {bound}"
+        return f"{self._compare('queue', '=', position.queue)} AND {stage.part} AND {bound}"
 
     def _compare(self, column: str, operator: str, value: int | str) -> str:
         return f"{column} {operator} {self._constant(column, value)}"

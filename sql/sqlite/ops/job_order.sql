@@ -14,11 +14,10 @@ CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_due AS
 SELECT queue, id AS job_id, priority, run_at, expires_at, claim_expires_at IS NOT NULL AS claimed, due_at
 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE ready = 0;
 
--- By (queue, expires_at, job_id). The index has `ready` before expires_at. Listing its values lets SQLite seek to each of them,
--- and stop there at the query's LIMIT.
+-- By (queue, ready, expires_at, job_id).
 CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_expiry AS
-SELECT queue, id AS job_id, expires_at
-FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires WHERE ready IN (-1, 0, 1, 2) AND expires_at IS NOT NULL;
+SELECT queue, id AS job_id, ready, expires_at
+FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires WHERE expires_at IS NOT NULL;
 
 -- By (queue, serial_key, job_id).
 CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_serial_key AS

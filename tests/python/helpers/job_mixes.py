@@ -66,7 +66,9 @@ def fill(store: Store, views: Views, mix: str, count: int) -> None:
         numbers = f"""WITH RECURSIVE ids (n) AS (
             SELECT {first} UNION ALL SELECT n + 1 FROM ids WHERE n < {last})"""
         row = {
-            "id": "n", "queue": f"'{name}'", "payload": """'{"task": "send", "args": [1]}'""",
+            "id": "n",
+            "queue": f"'{name}'",
+            "payload": """'{"task": "send", "args": [1]}'""",
             **dict.fromkeys(("priority", "attempts", "released", "created_at", "run_at"), "0"),
             **dict.fromkeys(("max_attempts", "visibility_timeout_s", "backoff_base_s"), "5"),
             **kinds[kind],
@@ -109,6 +111,14 @@ def pages(views: Views, filter: JobFilter) -> Iterator[Callable[[], JobPage]]:
     yield read
     if cursor := read().next:
         yield lambda: read(cursor)
+
+
+def deep_page(views: Views, mix: str, skipped: int) -> Callable[[], JobPage]:
+    """Return a function that reads a page far into the numerous jobs of a mix."""
+    kind, queue = MIXES[mix]
+    filter = JobFilter(queue=queue, condition="delayed" if kind == "crowded" else kind)
+    after = find_jobs(views, filter, limit=skipped, time_limit_s=None).next
+    return lambda: find_jobs(views, filter, after=after, limit=PAGE, time_limit_s=None)
 
 
 def cost(views: Views, read: Callable[[], object]) -> int:

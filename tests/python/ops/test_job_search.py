@@ -139,7 +139,8 @@ def test_a_step_that_times_out_is_made_smaller(pg_url, statement_timeout_ms, tim
         views.connection.execute(f"SET statement_timeout = {statement_timeout_ms}")
         views.connection.commit()
         page = next(read_pages(views, 100, time_limit_s, queue="q", condition="ready"))
-        assert page.jobs and page.stopped_early == (time_limit_s == 0)
+        assert page.jobs
+        assert page.stopped_early == (time_limit_s == 0)
         assert [job["job_id"] for job in page.jobs] == job_ids[: len(page.jobs)]
         assert (len(page.jobs) < 60) == page.stopped_early
         assert views.connection.info.transaction_status == psycopg.pq.TransactionStatus.IDLE

@@ -8,7 +8,7 @@ from alkstore.ops import job_order, job_search
 from alkstore.ops.connections import connect_views
 from alkstore.ops.job_filter import JobFilter
 from alkstore.ops.job_search import find_jobs
-from tests.python.helpers.job_mixes import PAGE, cost, fill, filters, pages
+from tests.python.helpers.job_mixes import PAGE, cost, deep_page, fill, filters, pages
 
 BACKLOG = 20_000
 # The most that a page may cost: 1.5 times the measured value, and less than a scan.
@@ -16,7 +16,8 @@ LIMITS = {"sqlite": 30_000, "postgres": 320}
 
 
 @pytest.mark.parametrize(
-    "mix", ["ready", "dead in another queue", "delayed to one second", "waiting", "expired"]
+    "mix",
+    ["ready", "dead in another queue", "delayed", "delayed to one second", "waiting", "expired"],
 )
 def test_the_cost_of_a_page(store, engine, target, mix, monkeypatch):
     monkeypatch.setattr(job_order, "_MAX_TIED", 200)
@@ -27,6 +28,7 @@ def test_the_cost_of_a_page(store, engine, target, mix, monkeypatch):
             for filter in filters(mix)
             for number, read in enumerate(pages(views, filter))
         }
+        costs["deep"] = cost(views, deep_page(views, mix, BACKLOG // 2))
         search = partial(find_jobs, views, limit=PAGE)
         # With a time limit of zero, a search takes one step.
         monkeypatch.setattr(job_search, "_STEP_TIMEOUT_S", None)
