@@ -1,6 +1,7 @@
 """Roles that could list jobs before an upgrade can still list them."""
 
 import psycopg
+import pytest
 from psycopg import sql
 from psycopg.conninfo import conninfo_to_dict
 
@@ -11,20 +12,21 @@ from alkstore.ops.job_search import find_jobs
 from tests.harness import front
 
 
-def test_readers_of_the_jobs_view_get_the_views_that_order_jobs(pg_url, roles):
-    with alkstore.open(pg_url) as store:
+@pytest.mark.parametrize("engine", ["postgres"])  # also selects the test for the router
+def test_readers_of_the_jobs_view_get_the_views_that_order_jobs(target, roles):
+    with alkstore.open(target) as store:
         job_id = store.queue("q").enqueue(1)
     viewer, by_hand = roles.create("viewer"), roles.create()
     grants = """
         GRANT USAGE ON SCHEMA alkstore TO {0}; GRANT SELECT ON alkstore.jobs TO {0};
         GRANT EXECUTE ON FUNCTION alkstore._now TO {0}"""
-    with psycopg.connect(pg_url) as owner:
+    with psycopg.connect(target) as owner:
         owner.execute(sql.SQL(grants).format(sql.Identifier(conninfo_to_dict(by_hand)["user"])))
         owner.execute("DROP VIEW alkstore._jobs_by_claim, alkstore._jobs_by_death")
-    if shards := front.shards_of(pg_url):
-        front.make(pg_url, shards)
+    if shards := front.shards_of(target):
+        front.make(target, shards)
     else:
-        alkstore.install(pg_url)
+        alkstore.install(target)
     for url in (viewer, by_hand):
         with connect_views(url, "alkstore") as views:
             page = find_jobs(views, JobFilter(), limit=9, time_limit_s=None)

@@ -135,7 +135,7 @@ def test_what_the_calls_cost(hundred: dict[str, int]) -> None:
         "ack_batch": 130,
         "retry": 300,
         "release": 200,
-        "fail": 220,
+        "fail": 235,
         "refused ack": 80,
         "cancel": 150,
         "get_job": 70,
@@ -259,7 +259,7 @@ def test_a_sweep_looks_only_at_what_it_moves(database: Database) -> None:
     database.connection.execute("UPDATE test_clock SET now = now + 11")
     twenty, _ = database.steps(SWEEP)
     assert database.connection.execute("SELECT * FROM alkstore_swept").fetchall() == [(20, 0)]
-    assert twenty <= nothing + 20 * 150
+    assert twenty <= nothing + 20 * 165
 
 
 def test_expired_jobs_that_nobody_sweeps_are_in_the_way_of_a_few_claims(

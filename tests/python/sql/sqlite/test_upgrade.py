@@ -416,12 +416,12 @@ JOBS = """
 BURY = f"{CLOCK.format(-60)} INSERT INTO alkstore_sweep_expired(queue) VALUES ('q'); VACUUM"
 
 
-def test_dead_jobs_cost_an_upgrade_nothing(tmp_path: Path) -> None:
+def test_an_upgrade_indexes_dead_jobs_but_does_not_copy_them(tmp_path: Path) -> None:
     former = releases.installer("0.1.0", "sqlite")
     few, many = (
         pages(tmp_path / str(n), former, f"{JOBS.format(n)}; {BURY}") for n in (100, 10_000)
     )
-    assert few == many
+    assert many - few <= 70  # the two indexes by died_at
 
 
 def test_again_it_costs_the_same_with_any_number_of_jobs(tmp_path: Path) -> None:
