@@ -60,7 +60,8 @@ def test_a_group_of_dead_letters_is_run_again(
         page.get_by_role("link").click()
         page.get_by_role("link", name="Dead jobs").first.click()
         group = page.get_by_role("article").filter(has_text="TimeoutError")
-        group.get_by_role("button", name="Retry all").click()
+        group.get_by_text("Retry all").click()
+        group.get_by_role("button", name="Retry").click()
         assert page.get_by_role("status").inner_text() == "Jobs queued for retry: 12"
         assert len(webhooks.dead_jobs()) == 35
         group = page.get_by_role("article").filter(has_text="KeyError")
