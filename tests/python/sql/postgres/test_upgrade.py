@@ -190,8 +190,8 @@ def test_jobs_in_every_state(old: Connection, old_url: str) -> None:
         assert record.last_error == "max attempts exceeded"
 
 
-def test_dead_jobs_are_not_looked_at(old: Connection) -> None:
-    """So it takes as long with ten million of them."""
+def test_dead_jobs_are_read_only_to_index_them(old: Connection) -> None:
+    """The table is not rewritten, and is scanned once for each of the two indexes by died_at."""
     old.execute("SELECT alkstore.enqueue('q', '1'), alkstore.claim('q', 'w')")
     old.execute("SELECT alkstore.fail('q', 1, 1)")
     look = """
@@ -199,9 +199,16 @@ def test_dead_jobs_are_not_looked_at(old: Connection) -> None:
         WHERE oid IN ('alkstore._dead_job'::regclass, 'alkstore._dead_job_pkey'::regclass)
         ORDER BY oid"""
     with old.transaction():  # between two, the counts may begin anew
-        before = old.execute(look).fetchall()
+        [(file, scans), primary_key] = old.execute(look).fetchall()
         old.execute(installer("postgres").encode())
-        assert old.execute(look).fetchall() == before
+        assert old.execute(look).fetchall() == [(file, scans + 2), primary_key]
+
+
+# Every role that can read the jobs view gets these, so that it can still list jobs.
+ORDER_VIEWS = {
+    f"_jobs_by_{name}"
+    for name in ("claim", "death", "due", "expiry", "id", "queue_death", "serial_key")
+}
 
 
 def rights(connection: Connection, url: str) -> set[str]:
@@ -248,7 +255,7 @@ def test_rights_stay_and_grow_with_the_roles(roles: Roles, old: Connection) -> N
         assert rights(old, url) == rights(old, fresh[kind])
         assert rights(old, url) >= before[kind]
     assert "mute" in rights(old, of_kinds["worker"])
-    assert rights(old, single) == {"USAGE", "claim*", "_now*", "jobs"}
+    assert rights(old, single) == {"USAGE", "claim*", "_now*", "jobs", *ORDER_VIEWS}
     assert rights(old, passed_on) == {"claim"}
     assert old.execute("""
         SELECT proname FROM pg_proc, aclexplode(proacl)
@@ -274,7 +281,7 @@ def test_who_makes_backups_can_go_on(roles: Roles, old: Connection, version: str
     before = rights(old, backup)
     assert before > {"_job", "_job_id_seq", "_dead_job", "jobs"}
     old.execute(installer("postgres").encode())
-    assert rights(old, backup) == before
+    assert rights(old, backup) == before | ORDER_VIEWS
 
 
 def test_all_belongs_to_who_owned_it(roles: Roles) -> None:
