@@ -1557,7 +1557,7 @@ dead AS MATERIALIZED (
       SELECT n + 1, CASE
         WHEN instr(rest, '://') THEN
           rtrim(substr(rest, 1, instr(rest, '://') - 1), alnum) || '*'
-          || ltrim(substr(rest, instr(rest, '://') + 3), alnum || '/.?=&%#:@_~+*$!,;()[]-')
+          || ltrim(substr(rest, instr(rest, '://') + 3), alnum || char(63) || '/.=&%#:@_~+*$!,;()[]-')
         WHEN substr(rest, instr(rest, '@') - 1, 1) GLOB '[A-Za-z0-9._+''-]'
           AND ltrim(ltrim(substr(rest, instr(rest, '@') + 1), alnum || '-'), '.0123456789') GLOB '[A-Za-z]*' THEN
           rtrim(substr(rest, 1, instr(rest, '@') - 1), alnum || '._+''-') || '*'

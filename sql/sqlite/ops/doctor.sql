@@ -23,6 +23,7 @@
 -- - `dead` merges the errors whose first 100 characters are equal without URLs and email addresses. SQLite has no regular
 --   expressions, so each `step` trims the characters around one :// or @. An @ that is not part of an address becomes a line
 --   break. The number of steps is limited, because substr and instr count characters differently in invalid UTF-8.
+--   char(63) is a question mark, which some migration tools would take for a placeholder.
 -- - `found` has one branch per check. Its thresholds are in seconds, and docs/contract.md lists them. If a finding has a
 --   `since`, the final SELECT puts the elapsed time ("2 minutes") in front of its detail.
 --
@@ -80,7 +81,7 @@ dead AS MATERIALIZED (
       SELECT n + 1, CASE
         WHEN instr(rest, '://') THEN
           rtrim(substr(rest, 1, instr(rest, '://') - 1), alnum) || '*'
-          || ltrim(substr(rest, instr(rest, '://') + 3), alnum || '/.?=&%#:@_~+*$!,;()[]-')
+          || ltrim(substr(rest, instr(rest, '://') + 3), alnum || char(63) || '/.=&%#:@_~+*$!,;()[]-')
         WHEN substr(rest, instr(rest, '@') - 1, 1) GLOB '[A-Za-z0-9._+''-]'
           AND ltrim(ltrim(substr(rest, instr(rest, '@') + 1), alnum || '-'), '.0123456789') GLOB '[A-Za-z]*' THEN
           rtrim(substr(rest, 1, instr(rest, '@') - 1), alnum || '._+''-') || '*'
