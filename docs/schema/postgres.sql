@@ -3708,7 +3708,7 @@ CREATE VIEW alkstore._doctor_queues AS
           GROUP BY queue, is_over, ("left"(
                 CASE
                     WHEN ((strpos(line, '@'::text) + strpos(line, '/'::text)) = 0) THEN line
-                    ELSE regexp_replace(regexp_replace(replace(line, 'url: /'::text, 'url://'::text), '(?<![A-Za-z0-9])[A-Za-z0-9]*://[][A-Za-z0-9/.?=&%#:@_~+*$!,;()-]*'::text, '*'::text, 'g'::text), '(?<![A-Za-z0-9._+''-])[A-Za-z0-9._+''-]+@(?=[A-Za-z0-9-]*[.][.0-9]*[A-Za-z])[A-Za-z0-9._+''-]*'::text, '*'::text, 'g'::text)
+                    ELSE regexp_replace(regexp_replace(replace(line, 'url: /'::text, 'url://'::text), replace('(Q<![A-Za-z0-9])[A-Za-z0-9]*://[][A-Za-z0-9/.Q=&%#:@_~+*$!,;()-]*'::text, 'Q'::text, chr(63)), '*'::text, 'g'::text), replace('(Q<![A-Za-z0-9._+''-])[A-Za-z0-9._+''-]+@(Q=[A-Za-z0-9-]*[.][.0-9]*[A-Za-z])[A-Za-z0-9._+''-]*'::text, 'Q'::text, chr(63)), '*'::text, 'g'::text)
                 END, 100))
         )
  SELECT

@@ -33,8 +33,6 @@ PROJECT = ["--settings=blog.settings", "--pythonpath=src"]
 
 
 def test_a_single_file_project(manage, python, database, monkeypatch):
-    if (python == sys.executable) == ("://" in database):
-        pytest.skip("each Django version runs on one engine, to save time")
     settings = {"ENGINE": "django.db.backends.sqlite3", "NAME": database}
     if "://" in database:
         settings = {"ENGINE": "django.db.backends.postgresql", "NAME": os.environ["PGDATABASE"]}
