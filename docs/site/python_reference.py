@@ -19,8 +19,6 @@ from pathlib import Path
 from typing import Any, get_origin
 
 import python_api as api
-from django.conf import settings
-from django.utils.functional import empty
 
 PAGE = Path(__file__).parents[1] / "reference" / "python.md"
 COMMAND = "python docs/site/python_reference.py"
@@ -69,7 +67,6 @@ class Reference:
         self.undocumented: list[str] = []
         self._described: dict[tuple[type, str], str] = {}  # the heading of each member
         self._contents: list[str] = []
-        _import_django_urls()
         body = [block for topic in TOPICS for block in self._topic(topic)]
         blocks = [
             "# Python API reference",
@@ -192,16 +189,6 @@ def _overrides(member: api.Member) -> bool:
 def _heading(owner: str, method: str) -> str:
     """Anchors ignore case, so the methods of Django's `store` need other headings than `Store`."""
     return f"`{owner}.{method}`{' in Django' if owner == 'store' else ''}"
-
-
-def _import_django_urls() -> None:
-    """Import the module that needs settings, and leave Django unconfigured for other tests."""
-    if not settings.configured:
-        settings.configure()
-        try:
-            import_module("alkstore.django.urls")
-        finally:
-            settings._wrapped = empty
 
 
 def _aliases() -> Iterator[str]:

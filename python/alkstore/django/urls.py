@@ -35,7 +35,7 @@ def _non_atomic(view: Callable[..., HttpResponse]) -> Callable[..., HttpResponse
 
     The dashboard has its own connections. On SQLite, they would wait for the request's write lock.
     """
-    for alias in settings.DATABASES:
+    for alias in settings.DATABASES if settings.configured else ():  # tools import without settings
         view = transaction.non_atomic_requests(using=alias)(view)
     return view
 

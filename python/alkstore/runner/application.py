@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
+from ..job import Handler
 from ..store import Store
-from ..worker import Handler, HandlerLookup
+from ..worker import HandlerLookup
 from .periodic import PeriodicTask
 
 

@@ -109,7 +109,7 @@ def _changed_files(stop: StopToken) -> Iterator[list[str]]:
         import watchfiles
     except ImportError:
         raise AlkstoreError(
-            "--reload requires the watchfiles package: pip install 'alkstore[reload]'"
+            "--reload requires the watchfiles package: pip install watchfiles"
         ) from None
     is_source = watchfiles.PythonFilter()
     # With a watch_filter, nothing would be yielded while an SQLite database keeps changing.

@@ -11,9 +11,9 @@ from functools import partial
 from typing import Any
 
 from ..errors import AlkstoreError
-from ..job import JobHandle
+from ..job import Handler, JobHandle
 from ..stop import StopToken
-from ..worker import Handler, HandlerLookup, Route, Worker
+from ..worker import HandlerLookup, Route, Worker
 from . import reload
 from .application import Application
 from .options import Options

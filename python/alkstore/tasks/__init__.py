@@ -9,7 +9,7 @@
 
     welcome.enqueue(user.id)
 
-This module needs the `tasks` extra: `pip install 'alkstore[tasks]'`.
+This module needs pydantic, which the `tasks` extra installs.
 """
 
 from importlib import import_module
@@ -18,7 +18,7 @@ try:
     import_module("pydantic.type_adapter")  # version 1 does not have this module
 except ImportError as error:
     raise ImportError(
-        f"alkstore.tasks requires pydantic 2: run pip install 'alkstore[tasks]' ({error})"
+        f"alkstore.tasks requires pydantic 2: run pip install 'pydantic>=2.11' ({error})"
     ) from error
 
 from ..runner.periodic import Daily

@@ -13,6 +13,10 @@ import alkstore
 from alkstore import InvalidOption, Retry, StopToken, Worker
 from alkstore.calls.durations import Duration
 from alkstore.queue_base import Options
+from alkstore.tasks import App
+from alkstore.tasks.options import TaskOptions
+from alkstore.tasks.task import CallOptions
+from alkstore.worker import Route
 from tests.python.helpers.clock import after
 from tests.releases.surface import python as public
 
@@ -31,6 +35,16 @@ def claimed(store):
 def hold(store, **ttl_s):
     with store.lock("block", **ttl_s):
         pass
+
+
+def open_app(**options):
+    App(":memory:", **options).store.close()
+
+
+def enqueue_task(declared, **options):
+    app = App(":memory:")
+    with app.store:
+        app.task(lambda: None, name="t", **declared).using(**options).enqueue()
 
 
 def calls(store):
@@ -57,6 +71,10 @@ def calls(store):
         "StopToken.wait": stopped().wait,
         "Retry": partial(Retry, "429"),
         "Worker": partial(Worker, store, {"q": print}),
+        "Route": partial(Route, print),
+        "App": open_app,
+        "App.task": lambda **given: enqueue_task(given),
+        "Task.using": partial(enqueue_task, {}),
     }
 
 
@@ -78,7 +96,12 @@ def parameters():
 def test_every_duration_parameter_takes_all_three_types(store, parameters):
     known = calls(store)
     # An async twin and Django's store share the methods of the sync class.
-    names = {(path.partition(":")[2].removeprefix("Async"), name) for path, name in parameters}
+    # Django's task options need a project, and are validated by the same code as those of App.task.
+    names = {
+        (path.partition(":")[2].removeprefix("Async"), name)
+        for path, name in parameters
+        if not path.startswith("alkstore.django.tasks")
+    }
     names = {(path.replace("store.", "Store."), name) for path, name in names}
     assert {path for path, _ in names} == known.keys()
     for path, name in sorted(names):
@@ -90,7 +113,8 @@ def test_every_duration_parameter_takes_all_three_types(store, parameters):
 
 
 def test_every_duration_parameter_is_annotated_as_one(parameters):
-    options = get_type_hints(Options)
+    kinds = (Options, TaskOptions, CallOptions)
+    options = {name: hint for kind in kinds for name, hint in get_type_hints(kind).items()}
     for path, name in parameters:
         value = pkgutil.resolve_name(path)
         parameter = inspect.signature(get_origin(value) or value).parameters.get(name)

@@ -150,10 +150,10 @@ def test_each_kind_of_removal_from_the_package_is_found(current, tmp_path):
 
 
 def test_an_internal_module_may_be_renamed(current, tmp_path):
-    *folders, name = alkstore.RawJson.__module__.split(".")  # internal, but defines a public class
+    name = alkstore.RawJson.__module__.split(".")[-1]  # internal, but defines a public class
     copy_checkout(tmp_path, [(f".{name} import", ".renamed import")])
-    folder = tmp_path.joinpath("python", *folders)
-    (folder / f"{name}.py").rename(folder / "renamed.py")
+    for file in list(tmp_path.rglob(f"{name}.py")):
+        file.rename(file.with_name("renamed.py"))
     assert removals(current.surface, package.of_checkout(tmp_path, current.paths).surface) == []
 
 

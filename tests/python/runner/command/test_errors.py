@@ -137,7 +137,7 @@ def test_invalid_options_are_refused_before_the_import(capsys, options, message)
 
 def test_reload_names_the_extra_that_it_needs(capsys, monkeypatch):
     monkeypatch.setitem(sys.modules, "watchfiles", None)
-    assert "alkstore[reload]" in failure(capsys, "worker", "shop:app", "--reload")
+    assert "pip install watchfiles" in failure(capsys, "worker", "shop:app", "--reload")
 
 
 @pytest.mark.parametrize(

@@ -112,7 +112,7 @@ def test_pages_of_a_job(journal_mode: str, tmp_path: Path) -> None:
         "retry": 2 + first,
         # and the index, or the table, that the job moves to
         "release": 3 + first,
-        "fail": 3 + first,
+        "fail": 5 + first,  # includes the two indexes that list dead jobs
         "cancel": 2 + first,
         # the worker, the minute
         "check-in": 2 + first,
@@ -134,7 +134,7 @@ def test_pages_of_a_job_with_a_long_payload(journal_mode: str, tmp_path: Path) -
         "heartbeat": 2 + first,
         "retry": 2 + first,
         "release": 3 + first,
-        "fail": 3 + first,
+        "fail": 5 + first,  # includes the two indexes that list dead jobs
         # The payload's leaf, the first page, and the list of free pages.
         "ack": 7,
         "cancel": 7,
