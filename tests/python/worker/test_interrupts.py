@@ -11,6 +11,7 @@ import pytest
 
 from alkstore import Store, Worker
 from alkstore.worker.completer import Completer
+from alkstore.worker.outcomes import Outcome
 from tests.python.helpers.workers import count
 
 
@@ -18,9 +19,9 @@ from tests.python.helpers.workers import count
 def test_a_ctrl_c_during_a_call_strands_nothing(
     store: Store, engine: str, monkeypatch: pytest.MonkeyPatch, call: str
 ) -> None:
-    """Jobs are claimed, and the worker has not heard of it yet; or they are not acked yet."""
+    """The signal arrives before the worker has read a claim's result, or before it sends acks."""
     queue = store.queue("q")
-    queue.enqueue_batch(range(20))
+    job_ids = queue.enqueue_batch(range(20))
     made = getattr(store._calls, call)
     signals = [signal.SIGINT]
 
@@ -33,12 +34,22 @@ def test_a_ctrl_c_during_a_call_strands_nothing(
     monkeypatch.setattr(store._calls, call, interrupted)
     if call == "update_claims":  # or all acks might go with claims
         monkeypatch.setattr(Completer, "pending_acks", lambda outcomes, queue: [])
-    done: list[int] = []
+
+    # Ctrl-C releases a job until its outcome is recorded, even after its handler's last statement.
+    finished: set[int] = set()
+    add = Completer.add
+
+    def record_outcome(completer: Completer, outcome: Outcome) -> bool:
+        if outcome.call == "ack":
+            finished.add(outcome.claimed.job.id)
+        return add(completer, outcome)
+
+    monkeypatch.setattr(Completer, "add", record_outcome)
     with pytest.raises(KeyboardInterrupt):
-        Worker(store, {"q": lambda job: done.append(job.id)}).run()
+        Worker(store, {"q": lambda job: None}).run()
     assert count(store, engine, "state = 'processing'") == 0
     assert count(store, engine, "attempts <> released") == 0
-    assert [job_id for job_id in done if queue.get_job(job_id)] == []
+    assert {job_id for job_id in job_ids if queue.get_job(job_id) is None} == finished
 
 
 # The fork ends the handler in one of the usual ways.

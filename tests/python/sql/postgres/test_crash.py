@@ -124,7 +124,7 @@ class Log:
 def drain(url: str, worker_id: str) -> Log:
     """Claim three at a time and ack, every tenth one fails, until the server goes away."""
     log = Log()
-    connection = psycopg.connect(url, autocommit=True)
+    connection = psycopg.connect(url, autocommit=True, application_name="drain")
     claim = "SELECT job_id, attempt FROM alkstore.claim('q', %s, 3)"
     try:
         while True:
@@ -145,10 +145,14 @@ def drain(url: str, worker_id: str) -> Log:
 
 def test_a_server_stopped_in_the_middle_of_a_drain_loses_nothing(server: Server, url: str) -> None:
     with psycopg.connect(url, autocommit=True) as connection:
-        numbers = "SELECT json_agg(n) FROM generate_series(1, %s) n"
-        connection.execute(f"SELECT alkstore.enqueue_batch('q', ({numbers}))", [COUNT])
         with ProcessPoolExecutor(4, SPAWN) as pool:
             workers = [pool.submit(drain, url, f"worker {n}") for n in range(4)]
+            # Enqueue only now, or the server could stop before the slowest worker has connected.
+            polling = """SELECT count(*) FROM pg_stat_activity
+                WHERE application_name = 'drain' AND query LIKE '%alkstore.claim%'"""
+            until(lambda: connection.execute(polling).fetchall() == [(4,)])
+            numbers = "SELECT json_agg(n) FROM generate_series(1, %s) n"
+            connection.execute(f"SELECT alkstore.enqueue_batch('q', ({numbers}))", [COUNT])
             count = "SELECT count(*) FROM alkstore._job"
             until(lambda: connection.execute(count).fetchall() <= [(COUNT * 2 // 3,)])
             server.stop("immediate")
