@@ -74,6 +74,8 @@ def test_what_has_lapsed_before_its_turn_is_not_begun(
     store: Store, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("alkstore.worker.in_flight._STALE_AFTER_S", 60)
+    # Prefetch all jobs, however long the first one takes on a busy machine.
+    monkeypatch.setattr("alkstore.worker.in_flight._PREFETCH_WINDOW_S", LONG_S)
     queue = store.queue("q", visibility_timeout_s=1, max_attempts=100)
     begun: Counter[int] = Counter()
     go_on = threading.Event()
