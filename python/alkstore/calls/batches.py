@@ -7,7 +7,7 @@ SQLite it would also keep all other writers waiting until it ends.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sized
 from itertools import islice
 from typing import TypeVar
 
@@ -68,13 +68,22 @@ def for_each_job(
     calls: Calls, execute: Execute, name: str, queue: str, job_ids: Iterable[int]
 ) -> Iterator[int]:
     """Revive or discard dead jobs. Yields how many jobs of each batch were still dead."""
-    remaining = iter(job_ids)
-    pending: list[int] = []  # kept until their batch succeeds, because it may be repeated
+    return change_in_batches(
+        calls, job_ids, lambda batch: execute(calls.for_each_job(name, queue, batch))
+    )
+
+
+def change_in_batches(
+    calls: Calls, items: Iterable[T], change: Callable[[list[T]], Sized]
+) -> Iterator[int]:
+    """Call `change` for each batch of `items`, and yield how many results it returned."""
+    remaining = iter(items)
+    pending: list[T] = []  # kept until their batch succeeds, because it may be repeated
 
     def batch(n: int) -> tuple[int, int]:
         pending.extend(islice(remaining, max(0, n - len(pending))))
         sent = pending[:n]
-        changed = execute(calls.for_each_job(name, queue, sent))
+        changed = change(sent)
         del pending[:n]
         return len(sent), len(changed)
 

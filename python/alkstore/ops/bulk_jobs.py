@@ -9,6 +9,7 @@ from __future__ import annotations
 import zlib
 from base64 import urlsafe_b64decode, urlsafe_b64encode
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import accumulate, groupby, islice, pairwise
@@ -191,23 +192,14 @@ def _in_batches(
     store: Store, items: Iterable[T], change: Callable[[list[T], Transaction], list[int]]
 ) -> Iterator[int]:
     """Call `change` for each batch in a transaction, and yield how many IDs it returned."""
-    remaining = iter(items)
-    pending: list[T] = []  # kept until their batch commits, because it may be repeated
 
-    def batch(n: int) -> tuple[int, int]:
-        pending.extend(islice(remaining, max(0, n - len(pending))))
-        sent = pending[:n]
-        while sent:
-            try:
-                with store.transaction() as tx:
-                    changed = change(sent, tx)
-            except _Changed:
-                continue
-            del pending[:n]
-            return len(sent), len(changed)
-        return 0, 0
+    def commit(batch: list[T]) -> list[int]:
+        while batch:
+            with suppress(_Changed), store.transaction() as tx:
+                return change(batch, tx)
+        return []
 
-    return (count for _, count in batches.in_batches(store._calls, batch, itemgetter(0)))
+    return batches.change_in_batches(store._calls, items, commit)
 
 
 def _change(store: Store, action: str, jobs: list[Job], tx: Transaction) -> list[int]:
