@@ -139,7 +139,8 @@ class AsyncStore(StoreCalls[AsyncTx]):
             self._wrapped.close()
 
         self._closed = True
-        await asyncio.to_thread(close)
+        # Shielded, because cancelling the task would drop a call that has not started yet.
+        await asyncio.shield(asyncio.get_running_loop().run_in_executor(None, close))
 
     @property
     def _threads(self) -> Executor:
@@ -185,7 +186,7 @@ class AsyncStore(StoreCalls[AsyncTx]):
                     yield item
             finally:
                 stop.set()
-                await run_in_thread(thread, iterator.close)
+                await run_in_thread(thread, iterator.close, if_skipped=iterator.close)
 
     def _context(self, block: AbstractContextManager[Any]) -> AbstractAsyncContextManager[Any]:
         return enter_in_thread(self._threads, block)

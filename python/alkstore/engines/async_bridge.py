@@ -36,11 +36,13 @@ async def run_in_thread(
     function: Callable[..., T],
     *args: object,
     undo: Callable[[T], object] | None = None,
+    if_skipped: Callable[[], object] | None = None,
 ) -> T:
     """Call a blocking function in `thread` and return its result.
 
     Cancellation cannot stop a function that has started. If the task is cancelled and the function
-    still succeeds, `undo` is called with its result, also in `thread`.
+    still succeeds, `undo` is called with its result. If the function had not started, it never
+    does, and `if_skipped` is called instead. Both run in `thread`.
     """
     try:
         future = thread.submit(function, *args)
@@ -61,6 +63,9 @@ async def run_in_thread(
     try:
         return await asyncio.wrap_future(future)
     except asyncio.CancelledError:
+        if if_skipped is not None and future.cancel():
+            with suppress(RuntimeError):  # the store may be closing
+                thread.submit(if_skipped)
         future.add_done_callback(undo_result)
         raise
 
@@ -100,17 +105,18 @@ class DedicatedThread(Executor):
 async def enter_in_thread(thread: Executor, context: AbstractContextManager[T]) -> AsyncIterator[T]:
     """Adapt a blocking context manager for `async with`, entering and exiting it in `thread`."""
 
-    def exit_cancelled(_: T) -> None:
+    def exit_cancelled() -> None:
         error = asyncio.CancelledError()
         context.__exit__(type(error), error, None)
 
-    value = await run_in_thread(thread, context.__enter__, undo=exit_cancelled)
+    async def run_exit(*error: object) -> bool | None:
+        return await run_in_thread(thread, context.__exit__, *error, if_skipped=exit_cancelled)
+
+    value = await run_in_thread(thread, context.__enter__, undo=lambda _: exit_cancelled())
     try:
         yield value
     except BaseException as error:
-        if not await run_in_thread(
-            thread, context.__exit__, type(error), error, error.__traceback__
-        ):
+        if not await run_exit(type(error), error, error.__traceback__):
             raise
     else:
-        await run_in_thread(thread, context.__exit__, None, None, None)
+        await run_exit(None, None, None)

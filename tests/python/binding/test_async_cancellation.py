@@ -6,13 +6,15 @@ import asyncio
 import os
 import subprocess
 import sys
+import threading
 from collections.abc import Callable, Coroutine
-from pathlib import Path
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import pytest
 
 import alkstore
+from alkstore.engines.async_bridge import DedicatedThread
 from tests.harness.front import rows, shards_of
 from tests.python.helpers.workers import locked
 
@@ -152,6 +154,102 @@ def test_a_runner_resigns_and_a_lock_is_released(target: str, engine: str) -> No
     asyncio.run(main())
 
 
+@pytest.mark.parametrize("raises", [False, True])
+def test_a_transaction_is_rolled_back_if_its_exit_was_still_queued(
+    target: str, raises: bool
+) -> None:
+    async def main() -> None:
+        async with alkstore.open_async(target, busy_timeout_s=60, pool_size=1) as store:
+            queue, exiting, unblock = store.queue("q"), asyncio.Event(), threading.Event()
+            blockers = []
+
+            async def work() -> None:
+                async with store.transaction() as tx:
+                    await queue.enqueue(1, tx=tx)
+                    blockers.append(asyncio.create_task(tx._run(unblock.wait)))
+                    await asyncio.sleep(0)
+                    exiting.set()
+                    if raises:
+                        raise ValueError
+
+            task = asyncio.create_task(work())
+            await exiting.wait()
+            task.cancel()
+            # The traceback is kept, so that garbage collection cannot end the transaction.
+            with pytest.raises(asyncio.CancelledError) as _kept:
+                await task
+            unblock.set()
+            await asyncio.gather(*blockers)
+            await queue.enqueue(2)
+            assert [job.payload for job in await queue.claim_batch("w", 9)] == [2]
+
+    asyncio.run(main())
+
+
+def test_a_lock_is_released_if_its_exit_was_still_queued(target: str) -> None:
+    async def main() -> None:
+        async with alkstore.open_async(target, pool_size=1) as store:
+            exiting, unblock = asyncio.Event(), threading.Event()
+
+            async def hold() -> None:
+                async with store.lock("nightly", 600):
+                    store._threads.submit(unblock.wait)
+                    exiting.set()
+
+            task = asyncio.create_task(hold())
+            await exiting.wait()
+            task.cancel()
+            with pytest.raises(asyncio.CancelledError) as _kept:
+                await task
+            unblock.set()
+            assert await store.acquire_lock("nightly", "another", 60) is True
+
+    asyncio.run(main())
+
+
+def test_a_consume_loop_releases_its_jobs_if_its_exit_was_still_queued(
+    target: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def main() -> None:
+        async with alkstore.open_async(target) as store:
+            queue, thread, unblock = store.queue("q"), DedicatedThread(), threading.Event()
+            monkeypatch.setattr("alkstore.awaited.DedicatedThread", lambda: thread)
+            _, prefetched = await queue.enqueue_batch([1, 2])
+            jobs = queue.consume("w", batch=2)
+            await anext(jobs)
+            thread.submit(unblock.wait)
+            task = asyncio.ensure_future(jobs.aclose())
+            await asyncio.sleep(0)
+            task.cancel()
+            with pytest.raises(asyncio.CancelledError) as _kept:
+                await task
+            unblock.set()
+
+            async def released() -> bool:
+                return (await queue.get_job(prefetched)).released == 1
+
+            await until(released)
+
+    asyncio.run(main())
+
+
+def test_a_store_is_closed_if_the_call_was_still_queued(target: str) -> None:
+    async def main() -> alkstore.AsyncStore:
+        store, unblock = await alkstore.open_async(target), threading.Event()
+        threads = ThreadPoolExecutor(1)
+        threads.submit(unblock.wait)
+        asyncio.get_running_loop().set_default_executor(threads)
+        closing = asyncio.create_task(store.close())
+        await asyncio.sleep(0)
+        await cancelled(closing)
+        unblock.set()
+        return store
+
+    store = asyncio.run(main())
+    with pytest.raises(alkstore.StoreClosed):
+        store._sync_store.queue("q").next_due()
+
+
 def test_a_closed_store_says_so(target: str) -> None:
     async def main() -> None:
         async with alkstore.open_async(target) as store:
@@ -183,19 +281,27 @@ def test_a_claim_in_a_transaction_that_goes_on_is_released(target: str) -> None:
     asyncio.run(main())
 
 
-def test_a_store_that_was_still_to_open_or_close_is_closed(sqlite_path: Path) -> None:
-    async def main() -> None:
-        opening = asyncio.create_task(alkstore.open_async(sqlite_path).__aenter__())
-        await asyncio.sleep(0)
-        await cancelled(opening)
-        store = await alkstore.open_async(sqlite_path)
-        await store.queue("q").enqueue(1)
-        closing = asyncio.create_task(store.close())
-        await asyncio.sleep(0)
-        await cancelled(closing)
+def test_a_store_that_was_still_opening_is_closed(
+    target: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    stores, opened, unblock = [], threading.Event(), threading.Event()
 
-        async def closed() -> bool:  # by whom the file was open, and its WAL there
-            return not Path(f"{sqlite_path}-wal").exists()
+    def open_slowly(*arguments: Any, **options: Any) -> alkstore.Store:
+        stores.append(alkstore.open(*arguments, **options))
+        opened.set()
+        unblock.wait()
+        return stores[0]
+
+    monkeypatch.setattr("alkstore.awaited.open", open_slowly)
+
+    async def main() -> None:
+        opening = asyncio.create_task(alkstore.open_async(target).__aenter__())
+        assert await asyncio.to_thread(opened.wait, 60)
+        await cancelled(opening)
+        unblock.set()
+
+        async def closed() -> bool:
+            return stores[0]._closed
 
         await until(closed)
 
