@@ -144,19 +144,18 @@ def drain(url: str, worker_id: str) -> Log:
 
 
 def test_a_server_stopped_in_the_middle_of_a_drain_loses_nothing(server: Server, url: str) -> None:
-    with psycopg.connect(url, autocommit=True) as connection:
-        with ProcessPoolExecutor(4, SPAWN) as pool:
-            workers = [pool.submit(drain, url, f"worker {n}") for n in range(4)]
-            # Enqueue only now, or the server could stop before the slowest worker has connected.
-            polling = """SELECT count(*) FROM pg_stat_activity
-                WHERE application_name = 'drain' AND query LIKE '%alkstore.claim%'"""
-            until(lambda: connection.execute(polling).fetchall() == [(4,)])
-            numbers = "SELECT json_agg(n) FROM generate_series(1, %s) n"
-            connection.execute(f"SELECT alkstore.enqueue_batch('q', ({numbers}))", [COUNT])
-            count = "SELECT count(*) FROM alkstore._job"
-            until(lambda: connection.execute(count).fetchall() <= [(COUNT * 2 // 3,)])
-            server.stop("immediate")
-            logs = [worker.result() for worker in workers]
+    with psycopg.connect(url, autocommit=True) as connection, ProcessPoolExecutor(4, SPAWN) as pool:
+        workers = [pool.submit(drain, url, f"worker {n}") for n in range(4)]
+        # Enqueue only now, or the server could stop before the slowest worker has connected.
+        polling = """SELECT count(*) FROM pg_stat_activity
+            WHERE application_name = 'drain' AND query LIKE '%alkstore.claim%'"""
+        until(lambda: connection.execute(polling).fetchall() == [(4,)])
+        numbers = "SELECT json_agg(n) FROM generate_series(1, %s) n"
+        connection.execute(f"SELECT alkstore.enqueue_batch('q', ({numbers}))", [COUNT])
+        count = "SELECT count(*) FROM alkstore._job"
+        until(lambda: connection.execute(count).fetchall() <= [(COUNT * 2 // 3,)])
+        server.stop("immediate")
+        logs = [worker.result() for worker in workers]
     server.start()
 
     claimed = Counter(claim for log in logs for claim in log.claimed)
