@@ -129,6 +129,7 @@ class Maintenance:
 
     def _check_out(self, session: Session) -> None:
         """Send the remaining counts, and remove the worker from the `workers` view."""
+        self._aggregate()
         if self._has_checked_in or any(counters.calls for counters in self._activity.values()):
             self._check_in(session)
         if self._has_checked_in:

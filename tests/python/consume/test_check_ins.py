@@ -110,6 +110,21 @@ def test_a_worker_tells_how_attempts_ended(
     until(lambda: activity() == [("q", 3, 2, 3, 8, 8)])
 
 
+def test_the_last_check_in_includes_attempts_that_were_not_aggregated_yet(
+    store: Store, activity: Rows, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    run = maintenance.Maintenance._run
+
+    def start_late(thread: maintenance.Maintenance) -> None:
+        until(lambda: thread._stopping)
+        run(thread)
+
+    monkeypatch.setattr(maintenance.Maintenance, "_run", start_late)
+    store.queue("q").enqueue_batch([1, 2])
+    Worker(store, {"q": lambda job: None}, burst=True).run()
+    until(lambda: activity() == [("q", 2, 0, 0, 2, 2)])
+
+
 def test_a_handler_that_was_given_up_counts_once(store: Store, activity: Rows, gate: Gate) -> None:
     queue = store.queue("q", max_attempts=1)
     job_id = queue.enqueue(1)
@@ -157,7 +172,12 @@ def test_a_loop_that_goes_on_is_done_with_its_job(store: Store, activity: Rows) 
     until(lambda: activity() == [("q", 2, 1, 1, 4, 4)])
 
 
-def test_who_awaits_is_counted_likewise(store: Store, target: str, activity: Rows) -> None:
+def test_who_awaits_is_counted_likewise(
+    store: Store, target: str, activity: Rows, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # The async store is closed right after its loop, which would cut off a slow last check-in.
+    monkeypatch.setattr(maintenance, "_JOIN_TIMEOUT_S", LONG_S)
+
     async def handle(job: alkstore.AsyncJobHandle) -> None:
         if job.payload == "retry":
             await job.retry(delay_s=600)
