@@ -48,6 +48,8 @@ class Rounds:
 def test_what_waits_behind_a_long_job_is_given_back_once(
     store: Store, target: str, gate: Gate, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    # Prefetch all jobs, however long the short ones take on a busy machine.
+    monkeypatch.setattr("alkstore.worker.in_flight._PREFETCH_WINDOW_S", LONG_S)
     rounds = Rounds(monkeypatch)
     queue = store.queue("q")
 
@@ -58,9 +60,9 @@ def test_what_waits_behind_a_long_job_is_given_back_once(
     with running(store, {"q": handle}, concurrency=8):
         short = queue.enqueue_batch(range(50))
         until(lambda: is_gone(queue, *short))
-        longs = queue.enqueue_batch(["long"] * 8, priority=1)
-        until(lambda: len(gate.begun) == 8)
-        behind = queue.enqueue_batch(range(20))
+        # One batch, because a worker stops prefetching soon after its handlers are all busy.
+        jobs = queue.enqueue_batch([*["long"] * 8, *range(20)])
+        longs, behind = jobs[:8], jobs[8:]
         until(lambda: all(record(queue, job_id).released for job_id in behind))
         rounds.pass_by(3)  # in which it could claim them again
         assert {(record(queue, id).state, record(queue, id).released) for id in behind} == {
