@@ -280,7 +280,7 @@ def test_each_job_is_given_to_one(queue: Queue, target: str, seen: ConsumerSpy) 
 
 @pytest.mark.usefixtures("silent")  # a commit before the claim is a second wake
 def test_one_wake_rings_one_consumer(
-    queue: Queue, target: str, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
+    queue: Queue, engine: str, target: str, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ignore_other_transactions(monkeypatch)
     at_work, go_on = threading.Event(), threading.Event()
@@ -294,6 +294,9 @@ def test_one_wake_rings_one_consumer(
         for number in range(5):
             stack.enter_context(Consumer(queue, f"w{number}", work=work))
         until_idle(seen, target, 5)
+        if engine == "sqlite":
+            # A commit during the notifier's first poll is seen by that poll and by the next one.
+            until(lambda: seen.polls >= 2)
         seen.clear()
         queue.enqueue(1)
         assert at_work.wait(60)

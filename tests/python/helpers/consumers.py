@@ -20,6 +20,7 @@ from alkstore.consume import queue as queue_consumer
 from alkstore.consume import stream as stream_consumer
 from alkstore.engines.notifier import Notifier
 from alkstore.engines.postgres.notifier import _Channels
+from alkstore.engines.sqlite.engine import SqliteSession
 from alkstore.engines.wakeup import Wakeup
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import JOBS, execute
@@ -113,10 +114,12 @@ class ConsumerSpy:
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.looks: list[tuple[str, int]] = []  # worker ID and number of jobs found
         self.claims: list[str] = []  # worker IDs of the claims, each of which takes a lock
+        self.polls = 0  # that SQLite's notifiers have started
         self._wakeups: set[Wakeup] = set()
         self._requested: dict[Notifier, set[str]] = {}
         self._watch_wakeups(monkeypatch)
         self._watch_listeners(monkeypatch)
+        self._watch_polls(monkeypatch)
         for calls in (sqlite, postgres):
             self._watch_looks(monkeypatch, calls)
             self._watch_claims(monkeypatch, calls)
@@ -160,6 +163,15 @@ class ConsumerSpy:
             return pause_s
 
         monkeypatch.setattr(_Channels, "listen", watched)
+
+    def _watch_polls(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        data_version = SqliteSession.data_version
+
+        def watched(session: SqliteSession) -> tuple[int, int]:
+            self.polls += 1
+            return data_version(session)
+
+        monkeypatch.setattr(SqliteSession, "data_version", watched)
 
     def _watch_looks(self, monkeypatch: pytest.MonkeyPatch, calls: Any) -> None:
         look = calls.ack_and_claim
