@@ -231,6 +231,8 @@ class Dispatcher:
 
     def _start_jobs(self) -> None:
         """Submit prefetched jobs to their executors while handlers are free."""
+        if self._shutdown.is_requested():
+            return
         for claimed in self._in_flight.start_jobs():
             route = self._routes.find(claimed.job)
             executor = self._executors[route._is_async]
