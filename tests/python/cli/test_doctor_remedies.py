@@ -15,7 +15,7 @@ from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, objects
 from tests.python.helpers.doctor import behind
 from tests.python.helpers.waiting import until
-from tests.python.helpers.workers import execute
+from tests.python.helpers.workers import count, execute
 
 NAMES = [
     "high priority", "Grüße", "it's", "-x", "--outbox", "$(x)", "two\nlines\n", "-\t",
@@ -43,12 +43,16 @@ def typed(target: str, remedy: str) -> Iterator[None]:
     path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
     environment = os.environ | {"ALKSTORE_URL": target, "PATH": path}
     with subprocess.Popen(["bash", "-c", f"exec {command}"], env=environment) as process:
-        yield
-        process.terminate()
+        try:
+            yield
+        finally:
+            process.terminate()
     assert process.returncode == 0
 
 
-def test_a_command_mends_it(command: Command, clock: Clock, store: Store, target: str) -> None:
+def test_a_command_mends_it(
+    command: Command, clock: Clock, store: Store, engine: str, target: str
+) -> None:
     """[doctor]"""
 
     def remedies() -> dict[tuple[str, str], str]:
@@ -73,6 +77,8 @@ def test_a_command_mends_it(command: Command, clock: Clock, store: Store, target
         if trouble in remedies():  # starting a worker fixes two findings
             with typed(target, remedy):
                 until(lambda trouble=trouble: trouble not in remedies())
+                # A claim already clears the finding, but a shutdown would release the job again.
+                until(lambda: count(store, engine, "condition = 'processing'") == 0)
     assert remedies() == {}
 
 
