@@ -22,7 +22,7 @@ from .calls.durations import Duration, whole_seconds_or_none
 from .calls.methods import call_method, execute_in_tx
 from .calls.transaction import AsyncTx, SyncTx, Tx
 from .engines.base_store import BaseStore
-from .job import JobRecord, Swept
+from .job import JobRecord, Limit, Swept
 
 
 class Options(TypedDict, total=False):
@@ -216,6 +216,46 @@ class QueueBase(Generic[Tx]):
             False if the queue was not paused.
         """
         return self._store._calls.boolean("resume", queue=self._queue).within(tx)
+
+    @call_method
+    def set_limit(
+        self,
+        *,
+        concurrency: int | None = None,
+        rate: int | None = None,
+        per_s: Duration | None = None,
+        tx: Tx | None = None,
+    ) -> Call[bool]:
+        """Replace the queue's limits, which the database enforces across all workers.
+
+        None means no limit, so a call without arguments removes both. The limits are stored in the
+        database until the next call, and also apply to jobs that are already enqueued.
+
+        Args:
+            concurrency: The maximum number of jobs that are claimed at one time, from 1 to 1000.
+            rate: The maximum number of jobs that are claimed in `per_s` seconds, from 1 to
+                1,000,000. They are spread evenly over the period.
+            per_s: The period of `rate`, rounded up to whole seconds. The default is 1.
+
+        Returns:
+            False if the queue already had these limits.
+
+        Raises:
+            InvalidOption: A value is out of range, or `per_s` is given without `rate`.
+        """
+        return self._store._calls.boolean(
+            "set_limit",
+            queue=self._queue,
+            concurrency=integer_or_none("concurrency", concurrency),
+            rate=integer_or_none("rate", rate),
+            per_s=whole_seconds_or_none("per_s", per_s),
+        ).within(tx)
+
+    @call_method
+    def get_limit(self, *, tx: Tx | None = None) -> Call[Limit | None]:
+        """Return the queue's limits, or None if it has none."""
+        call = self._store._calls.limits(self._queue)
+        return call.then(lambda rows: Limit(*rows[0]) if rows else None).within(tx)
 
     @call_method
     def sweep_expired(self, *, n: int | None = None, tx: Tx | None = None) -> Operation[Swept]:

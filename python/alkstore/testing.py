@@ -181,7 +181,7 @@ def _settling(store: BaseStore[Any], job: JobHandle[Any]) -> Iterator[None]:
     try:
         yield
     except BaseException as error:
-        store._execute(outcome_of(ClaimedJob(job, 0.0), error).failure_call)
+        store._execute(outcome_of(ClaimedJob(job, 0.0), error).own_call)
         if not isinstance(error, Retry | Fail):
             raise
     else:

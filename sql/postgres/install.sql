@@ -52,6 +52,7 @@ SET LOCAL client_min_messages = warning;
 \ir upgrades/0.3.0.sql
 \ir upgrades/0.5.0.sql
 \ir upgrades/0.7.0.sql
+\ir upgrades/0.8.0.sql
 
 -- Shared helpers: the clock, argument validation, wake-up notifications
 \ir core/clock.sql
@@ -66,6 +67,8 @@ SET LOCAL client_min_messages = warning;
 -- The job queue
 \ir queue/tables.sql
 \ir queue/pause.sql
+\ir queue/set_limit.sql
+\ir queue/admit.sql
 \ir queue/bury.sql
 \ir queue/keys.sql
 \ir queue/enqueue.sql
@@ -119,6 +122,7 @@ SET LOCAL client_min_messages = warning;
 \ir ops/jobs.sql
 \ir ops/job_order.sql
 \ir ops/queue_stats.sql
+\ir ops/limits.sql
 \ir ops/schedules.sql
 \ir ops/locks.sql
 \ir ops/streams.sql

@@ -69,9 +69,11 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/queue/keys.sql
 .read sql/sqlite/queue/bury.sql
 .read sql/sqlite/queue/pause.sql
+.read sql/sqlite/queue/set_limit.sql
 .read sql/sqlite/queue/enqueue.sql
 .read sql/sqlite/queue/promote.sql
 .read sql/sqlite/queue/claim.sql
+.read sql/sqlite/queue/admit.sql
 .read sql/sqlite/queue/ack.sql
 .read sql/sqlite/queue/retry.sql
 .read sql/sqlite/queue/release.sql
@@ -114,6 +116,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/ops/jobs.sql
 .read sql/sqlite/ops/job_order.sql
 .read sql/sqlite/ops/queue_stats.sql
+.read sql/sqlite/ops/limits.sql
 .read sql/sqlite/ops/schedules.sql
 .read sql/sqlite/ops/locks.sql
 .read sql/sqlite/ops/streams.sql

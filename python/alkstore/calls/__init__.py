@@ -51,9 +51,9 @@ class WorkerLoad(NamedTuple):
     """How busy a worker is when it claims, which limits the jobs that it can accept.
 
     If a claim returns more jobs than there are idle handlers, some of them have to wait. Such a
-    claim must not include a job that has only one attempt, or one with a `serial_key`, which would
-    delay the other jobs of its key. A job that must run alone is refused while the worker has other
-    jobs.
+    claim must not include a job that has only one attempt, one with a `serial_key`, which would
+    delay the other jobs of its key, or one that counts toward its queue's limit. A job that must
+    run alone is refused while the worker has other jobs.
     """
 
     free: int  # the number of idle handlers
@@ -184,6 +184,12 @@ class Calls(Protocol):
 
     def next_due(self, queue: str) -> Call[int | None]:
         """Return the Unix time at which a claim will next find a job, or None."""
+
+    def limits(self, queue: str) -> Call[Rows]:
+        """Return a (concurrency, rate, per_s) row if the queue has a limit."""
+
+    def limited_backlogs(self) -> Call[set[str]]:
+        """Return the limited queues in which a claim would find a job if they had no limit."""
 
     def schedule(
         self, name: str, spec: str, queue: str, payload: str, **options: int | str

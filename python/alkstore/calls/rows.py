@@ -37,6 +37,7 @@ CLAIM_COLUMNS = (
     "alone",
     "serial_key",
     "counted_attempt",
+    "limited",
 )
 JOB_COLUMNS = (
     *("job_id", "queue", "payload", "priority", "attempts", *_SHARED_COLUMNS),

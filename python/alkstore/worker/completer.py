@@ -113,11 +113,11 @@ class Completer:
         """Return the result for each claim, and whether calls without one may have committed."""
         outcome, queue = batch[0], batch[0].claimed.job.queue
         try:
-            if outcome.call in ("ack", "release"):
+            if not outcome.has_arguments:
                 keys = [each.claimed.key for each in batch]
                 results = session.calls.update_claims(session.execute, outcome.call, queue, keys)
                 return results, False
-            return {outcome.claimed.key: session.execute(outcome.failure_call())}, False
+            return {outcome.claimed.key: session.execute(outcome.own_call())}, False
         except StoreClosed:
             raise
         except Exception as error:
@@ -166,7 +166,7 @@ def _rejection_is_harmless(outcome: Outcome) -> bool:
 
 
 def _batches(outcomes: list[Outcome]) -> Iterable[list[Outcome]]:
-    """Group outcomes into calls: acks by queue, each retry or fail alone, then releases by queue.
+    """Group outcomes into calls: acks by queue, each retry or fail alone, then the releases.
 
     Finished work goes first, because it would be repeated if the flush ran out of time.
     """
@@ -174,5 +174,5 @@ def _batches(outcomes: list[Outcome]) -> Iterable[list[Outcome]]:
     batches: dict[object, list[Outcome]] = defaultdict(list)
     for outcome in sorted(outcomes, key=lambda o: batched_order.get(o.call, 1)):
         key = (outcome.call, outcome.claimed.job.queue)
-        batches[key if outcome.call in batched_order else id(outcome)].append(outcome)
+        batches[id(outcome) if outcome.has_arguments else key].append(outcome)
     return batches.values()

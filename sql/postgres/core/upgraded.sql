@@ -111,7 +111,9 @@ BEGIN
     WHERE owner.id = quote_ident(current_user)::regrole AND had.id <> owner.id
       -- Without this check, _grant would give access to the schema to a role that only has default privileges.
       AND has_schema_privilege(had.id, schema_id, 'USAGE')
-      AND had.names @> ARRAY(SELECT unnest(alkstore._rights(k.kind)) INTERSECT SELECT unnest(owner.names))
+      -- _now existed before 0.8.0, but workers did not need it.
+      AND had.names @> ARRAY(
+        SELECT unnest(alkstore._rights(k.kind)) INTERSECT SELECT unnest(owner.names) EXCEPT SELECT '_now' WHERE k.kind = 'worker')
       -- If many objects had been dropped, holding all of the remaining ones proves nothing. The role must also hold a privilege
       -- that is specific to this kind.
       AND had.names && ARRAY(

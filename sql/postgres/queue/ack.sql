@@ -2,7 +2,7 @@
 --
 -- Changes: _job. For a job with a serial_key, also _keyed_job and the next job of that key.
 -- Locks: the job's row in _job, then for a serial_key its row in _keyed_job and the next job (keys.sql). Waits for each.
---   ack_batch locks the jobs without a serial_key in ID order, then the others in ID order.
+--   ack_batch locks the jobs without a serial_key or a slot (admit.sql) in ID order, then the others in ID order.
 
 CREATE OR REPLACE FUNCTION alkstore.ack(queue text, job_id bigint, attempt bigint) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -15,7 +15,7 @@ BEGIN
   -- A unique_key needs no cleanup here, because the first claim removed it from _keyed_job.
   DELETE FROM alkstore._job j
   WHERE j.id = ack.job_id AND j.queue = ack.queue AND j.attempts = ack.attempt AND j.claim_expires_at >= moment
-    AND j.serial_key IS NULL;
+    AND j.serial_key IS NULL AND j.slot IS NULL;
   IF FOUND THEN
     RETURN FOUND;
   END IF;
@@ -69,12 +69,12 @@ BEGIN
     -- usually at its expected position. Otherwise the list is searched, and the limit of 1000 IDs bounds that quadratic cost.
     DELETE FROM alkstore._job j
     WHERE j.id BETWEEN first_id AND last_id AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
-      AND j.serial_key IS NULL AND j.attempts = common_attempt
+      AND j.serial_key IS NULL AND j.slot IS NULL AND j.attempts = common_attempt
       AND (j.id = job_ids[j.id - first_id + 1] OR j.id = ANY (job_ids));
   ELSE
     DELETE FROM alkstore._job j
     WHERE j.id = ANY (ack_batch.job_ids) AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
-      AND j.serial_key IS NULL
+      AND j.serial_key IS NULL AND j.slot IS NULL
       AND (
         j.attempts = common_attempt
         OR (j.id, j.attempts) IN (SELECT unnest(ack_batch.job_ids), unnest(ack_batch.attempts))
@@ -83,11 +83,12 @@ BEGIN
           WHERE g.attempt IS NULL));
   END IF;
   GET DIAGNOSTICS accepted = ROW_COUNT;
-  -- The remaining IDs are invalid claims or jobs with a serial_key.
+  -- The remaining IDs are invalid claims, or jobs that have a serial_key or a slot.
   IF accepted < cardinality(ack_batch.job_ids) THEN
+    -- A subquery looks up each ID, because a join might read the whole table.
     FOR keyed IN
       SELECT g.id, g.attempt FROM unnest(ack_batch.job_ids, ack_batch.attempts) g (id, attempt)
-      WHERE (SELECT true FROM alkstore._keyed_job k WHERE k.job_id = g.id)  -- a join might read the whole table
+      WHERE (SELECT true FROM alkstore._job j WHERE j.id = g.id AND (j.serial_key IS NOT NULL OR j.slot IS NOT NULL))
       ORDER BY g.id
     LOOP
       accepted := accepted + alkstore._end_keyed(ack_batch.queue, keyed.id, keyed.attempt, moment)::int;

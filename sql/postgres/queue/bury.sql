@@ -12,6 +12,7 @@ AS $$
 DECLARE
   buried bigint;
   keyed bigint[];
+  freed_queue text;  -- set if one of the jobs had a slot (admit.sql)
   taken bigint[];
   replacements bigint[];
 BEGIN
@@ -40,8 +41,12 @@ BEGIN
       to_timestamp(date_part('epoch', moment) + g.dead_letter_retention_s), g.unique_key, g.serial_key
     FROM gone g
   )
-  SELECT count(*), array_agg(g.id) FILTER (WHERE coalesce(g.unique_key, g.serial_key) IS NOT NULL) INTO buried, keyed
+  SELECT count(*), array_agg(g.id) FILTER (WHERE coalesce(g.unique_key, g.serial_key) IS NOT NULL), min(g.queue) FILTER (WHERE g.slot)
+  INTO buried, keyed, freed_queue
   FROM gone g;
+  IF freed_queue IS NOT NULL THEN
+    freed_queue := alkstore._wake(freed_queue);
+  END IF;
   IF keyed IS NOT NULL THEN
     PERFORM alkstore._leave(keyed);
   END IF;

@@ -9,7 +9,7 @@ LANGUAGE plpgsql VOLATILE
 AS $$
 BEGIN
   DELETE FROM alkstore._job j
-  WHERE j.id = _cancel.job_id AND j.queue = _cancel.queue AND coalesce(j.unique_key, j.serial_key) IS NULL;
+  WHERE j.id = _cancel.job_id AND j.queue = _cancel.queue AND coalesce(j.unique_key, j.serial_key) IS NULL AND j.slot IS NULL;
   IF FOUND THEN
     RETURN true;
   END IF;

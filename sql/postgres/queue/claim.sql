@@ -1,8 +1,9 @@
 -- claim leases up to n ready jobs to a worker, each for its own visibility timeout.
 --
--- Changes: _job. The slow paths can also change _keyed_job and _dead_job.
+-- Changes: _job. The slow paths can also change _keyed_job and _dead_job. On a limited queue, also _queue_limit.
 -- Locks: rows of _job in claim order, then rows of _keyed_job. Locked rows are skipped, so claims do not wait for each other,
---   except for 1 ms at a time when two of them start the same serial_key (choose.sql).
+--   except for 1 ms at a time when two of them start the same serial_key (choose.sql). On a limited queue, claims first take
+--   turns on an advisory lock (admit.sql).
 --
 -- Between enqueue and ack (tables.sql explains the columns and indexes):
 --   1. enqueue inserts the job into the ready index, or into the due index if it is delayed.
@@ -44,7 +45,8 @@ BEGIN
     created_at       timestamptz,
     alone            boolean,
     serial_key       text,
-    counted_attempt  bigint
+    counted_attempt  bigint,
+    limited          boolean
   );
 EXCEPTION WHEN duplicate_object THEN  -- in an upgrade the type exists, and the upgrade step adds new fields
 END $$;
@@ -60,7 +62,8 @@ COMMENT ON TYPE alkstore.claimed_job IS
 - `alone`: true if an earlier lease on the job expired and this is its last attempt. The job may be crashing its
   workers, so the worker should run no other job at the same time.
 - `counted_attempt`: the attempt number that `max_attempts` limits, as in "attempt 2 of 3". Unlike `attempt`, it does
-  not include released claims, and it starts at 1 again after a revive.';
+  not include released claims, and it starts at 1 again after a revive.
+- `limited`: true if the queue has a limit. Start such a job immediately, and do not prefetch more of them.';
 
 -- The current code does not call _alone or _pick. A claim that is blocked during an upgrade from a release before 0.4.0 resumes
 -- with its old function body, which calls them.
@@ -85,12 +88,25 @@ DECLARE
   rows_read bigint := alkstore._rows_read();
   picked bigint[];
   epoch_s float8;
+  is_limited boolean;
+  held bigint[];  -- the jobs that count toward a concurrency limit, or NULL without one
 BEGIN
   worker_id := alkstore._check_name('worker_id', worker_id);
-  -- The size check is explained in pause.sql. The conditions are nested so that the common case evaluates no subquery.
+  -- The size checks are explained in pause.sql. The conditions are nested so that the common case evaluates no subquery.
   IF wanted <= 0 OR pg_relation_size('alkstore._paused_queue'::regclass, 'main') > 0 THEN
     IF wanted <= 0 OR EXISTS (SELECT FROM alkstore._paused_queue p WHERE p.queue = _claim.queue) THEN
       RETURN;
+    END IF;
+  END IF;
+  IF pg_relation_size('alkstore._queue_limit'::regclass, 'main') > 0 THEN
+    SELECT true INTO is_limited FROM alkstore._queue_limit l WHERE l.queue = _claim.queue;
+    IF is_limited THEN
+      SELECT a.wanted, a.moment, a.held INTO wanted, moment, held FROM alkstore._admit(_claim.queue, wanted) a;
+      IF wanted <= 0 THEN
+        RETURN;
+      END IF;
+      pages := alkstore._pages_read();  -- the limit's reads are not part of the scan
+      rows_read := alkstore._rows_read();
     END IF;
   END IF;
   -- After a long scan, the session has a mark that says where to start (walk.sql).
@@ -130,6 +146,9 @@ BEGIN
   -- before the wait could already have expired.
   moment := alkstore._now();
   epoch_s := date_part('epoch', moment);  -- Citus rejects the sum of an interval and a column in an UPDATE
+  IF is_limited THEN
+    PERFORM alkstore._record_admitted(queue, moment, held, picked);
+  END IF;
   RETURN QUERY
   UPDATE alkstore._job j SET
     worker_id = _claim.worker_id,
@@ -137,13 +156,14 @@ BEGIN
     attempts = j.attempts + 1,
     claim_expires_at = to_timestamp(epoch_s + j.visibility_timeout_s),
     ready = false,
+    slot = CASE WHEN held IS NOT NULL THEN true END,
     due_at = to_timestamp(epoch_s + j.visibility_timeout_s + 1),
     lapsed = j.lapsed OR j.claim_expires_at IS NOT NULL
   WHERE j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment)
   RETURNING
     j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
     j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key,
-    j.attempts - j.released;
+    j.attempts - j.released, is_limited IS TRUE;
   IF NOT FOUND THEN  -- every picked job has expired in the meantime, so start over
     RETURN QUERY SELECT * FROM alkstore._claim(queue, worker_id, n);
   END IF;
@@ -169,7 +189,8 @@ for the job''s visibility timeout. If the lease expires, any worker can claim th
 - `n`: the maximum number of jobs. Default: 1. With 0 or less, no job is claimed.
 
 Returns one `claimed_job` row for each job, and no rows if no job is ready. Jobs that other transactions have locked
-are skipped. A job that must run `alone` is always returned by itself.
+are skipped. A job that must run `alone` is always returned by itself. A queue''s limits can reduce the number of
+jobs; see `set_limit`.
 
 Errors: AK001 invalid_name.
 

@@ -16,12 +16,13 @@ BEGIN
     extend_s := alkstore._check_option('extend_s', extend_s, 1);
   END IF;
   -- ready is reset because a claim may have promoted the job after this call read the clock. tables.sql explains due_at.
+  -- In the same way, a claim may have given the job's slot to another job (admit.sql).
   UPDATE alkstore._job j SET
     claim_expires_at = to_timestamp(date_part('epoch', moment) + coalesce(heartbeat.extend_s, j.visibility_timeout_s)),
     ready = false,
     due_at = to_timestamp(date_part('epoch', moment) + coalesce(heartbeat.extend_s, j.visibility_timeout_s) + 1)
   WHERE j.id = heartbeat.job_id AND j.queue = heartbeat.queue AND j.attempts = heartbeat.attempt
-    AND j.claim_expires_at >= moment;
+    AND j.claim_expires_at >= moment AND j.slot IS NOT FALSE;
   -- If the update waited for the row, the new lease could already have expired. Extend it by the length of the wait.
   waited_s := date_part('epoch', alkstore._now() - moment);
   IF FOUND AND waited_s > 0 THEN

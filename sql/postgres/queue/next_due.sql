@@ -10,6 +10,7 @@ AS $$
 DECLARE
   moment timestamptz := alkstore._now();
   ready_since timestamptz;
+  due timestamptz;
 BEGIN
   -- The size check is explained in pause.sql.
   IF pg_relation_size('alkstore._paused_queue'::regclass, 'main') > 0 THEN
@@ -29,18 +30,22 @@ BEGIN
       SELECT min(greatest(j.due_at, least(j.run_at, moment))) FROM alkstore._job j
       WHERE j.queue = next_due.queue AND j.ready AND (j.expires_at IS NULL OR j.expires_at >= greatest(j.due_at, moment)));
   END IF;
-  RETURN least(
+  due := least(
     ready_since,
     (SELECT j.due_at FROM alkstore._job j
      WHERE j.queue = next_due.queue AND NOT j.ready
        AND (j.expires_at IS NULL OR j.expires_at >= greatest(j.due_at, moment))
      ORDER BY j.due_at
      LIMIT 1));
+  IF due IS NULL OR pg_relation_size('alkstore._queue_limit'::regclass, 'main') = 0 THEN
+    RETURN due;
+  END IF;
+  RETURN greatest(due, (SELECT alkstore._opens_at(l) FROM alkstore._queue_limit l WHERE l.queue = next_due.queue));
 END $$;
 COMMENT ON FUNCTION alkstore.next_due(text) IS
 'Returns the earliest time at which a claim on `queue` would find a job. A worker can use it to decide how long to
 sleep. If a job is ready, the time is now or earlier. Otherwise it is when the next delayed job is due or the next
-lease expires.
+lease expires. If the queue has a limit, the time is no earlier than when the limit next allows a claim.
 
 Returns NULL if the queue is paused or none of its jobs will become ready as time passes.
 

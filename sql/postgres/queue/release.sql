@@ -1,4 +1,4 @@
--- release makes a claimed job ready again without counting the attempt toward max_attempts.
+-- release makes a claimed job pending again, optionally after a delay, without counting the attempt toward max_attempts.
 --
 -- Changes: _job.
 -- Locks: the job's row in _job. Waits for it.
@@ -42,3 +42,38 @@ Errors: AK001 invalid_name.
 
 Example:
   SELECT alkstore.release(''emails'', 1, 1);';
+
+-- This is an overload and not a default argument, so that objects that depend on the three-argument function survive an upgrade.
+CREATE OR REPLACE FUNCTION alkstore.release(queue text, job_id bigint, attempt bigint, delay_s bigint) RETURNS boolean
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off
+AS $$
+DECLARE
+  due timestamptz;
+BEGIN
+  queue := alkstore._check_name('queue', queue);
+  delay_s := alkstore._check_option('delay_s', delay_s, 0);
+  IF NOT alkstore.release(queue, job_id, attempt) THEN
+    RETURN false;
+  END IF;
+  IF delay_s > 0 THEN
+    due := alkstore._now() + make_interval(secs => delay_s);  -- the release may have waited, and the delay starts after that
+    UPDATE alkstore._job j SET run_at = due, ready = false, due_at = due WHERE j.id = release.job_id;
+  END IF;
+  RETURN true;
+END $$;
+COMMENT ON FUNCTION alkstore.release(text, bigint, bigint, bigint) IS
+'Returns a claimed job to its queue after a delay, for example when a remote service asks the worker to slow down. The
+claim does not count toward `max_attempts`.
+
+- `queue`, `job_id`, `attempt`: the values that the claim returned.
+- `delay_s`: seconds until the job can be claimed again, which becomes its `run_at`. With 0 or NULL, the job is ready
+  immediately and keeps its `run_at`.
+
+Returns true if the claim is still valid, and false if the lease has expired or the job is no longer processing under
+that attempt. In that case nothing changes.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.release(''emails'', 1, 1, delay_s => 30);';

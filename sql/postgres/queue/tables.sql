@@ -47,7 +47,8 @@ CREATE TABLE IF NOT EXISTS alkstore._job (
   claim_expires_at        timestamptz,
   retry_error             text COLLATE "C",
   unique_key              text COLLATE "C",
-  serial_key              text COLLATE "C"
+  serial_key              text COLLATE "C",
+  slot                    boolean  -- whether the latest claim counts toward a concurrency limit (admit.sql)
 )
 -- Autovacuum starts at 1% dead rows instead of 20%, which halves the pages that a claim reads (bench/storage_parameters.py).
 -- The fillfactor keeps its default. Every update changes an index, so free space would not allow HOT updates.

@@ -21,7 +21,8 @@ WITH lost(name, holds) AS (
     ('__alkstore_schedule_2', 'schedules', 3, NULL),
     ('__alkstore_event', 'events', 3, NULL),
     ('__alkstore_consumer', 'consumer offsets', 3, NULL),
-    ('__alkstore_setting', 'settings', 5, NULL)),
+    ('__alkstore_setting', 'settings', 5, NULL),
+    ('__alkstore_queue_limit', 'queue limits', 8, NULL)),
   ours AS MATERIALIZED (SELECT type, name, sql FROM sqlite_schema WHERE name GLOB '__alkstore_*' OR name GLOB 'alkstore_*'),
   had(minor) AS MATERIALIZED (
     SELECT min(

@@ -17,6 +17,9 @@ BEGIN
     WHEN 'batch size' THEN RAISE(ABORT, 'AK003 invalid_option: n must be a whole number from 1 to 2147483647')
     WHEN 'delay_s' THEN RAISE(ABORT, 'AK003 invalid_option: delay_s must be a whole number from 0 to 2147483647')
     WHEN 'extend_s' THEN RAISE(ABORT, 'AK003 invalid_option: extend_s must be a whole number from 1 to 2147483647')
+    WHEN 'concurrency' THEN RAISE(ABORT, 'AK003 invalid_option: concurrency must be a whole number from 1 to 1000')
+    WHEN 'rate' THEN RAISE(ABORT, 'AK003 invalid_option: rate must be a whole number from 1 to 1000000')
+    WHEN 'per_s' THEN RAISE(ABORT, 'AK003 invalid_option: per_s must be a whole number from 1 to 2147483647')
     WHEN 'ttl_s' THEN RAISE(ABORT, 'AK003 invalid_option: ttl_s must be a whole number from 1 to 2147483647')
   END;
 END;

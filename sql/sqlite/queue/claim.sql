@@ -8,7 +8,8 @@
 -- - `outbox`: the name of an outbox, given instead of `queue`.
 --
 -- Read the jobs from `alkstore_claimed_json` in `RETURNING`, or from `alkstore_claimed` in the same transaction. Make
--- only one claim per statement. A job that must run `alone` is always returned by itself.
+-- only one claim per statement. A job that must run `alone` is always returned by itself. A queue's limits can reduce
+-- the number of jobs; see `alkstore_set_limit`.
 --
 -- Errors: AK001 invalid_name, AK003 invalid_option.
 --
@@ -45,6 +46,7 @@ CREATE TABLE IF NOT EXISTS __alkstore_claimed (
 --   so the worker should run no other job at the same time.
 -- - `counted_attempt`: the attempt number that `max_attempts` limits, as in "attempt 2 of 3". Unlike `attempt`, it does
 --   not include released claims, and it starts at 1 again after a revive.
+-- - `limited`: 1 if the queue has a limit. Start such a job immediately, and do not prefetch more of them.
 --
 -- Example:
 --   SELECT job_id, attempt, payload FROM alkstore_claimed;
@@ -53,7 +55,8 @@ SELECT
   j.id AS job_id, j.queue, coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS payload,
   j.attempts AS attempt, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at, j.run_at, j.expires_at,
   j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts AS alone,
-  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, j.attempts - j.released AS counted_attempt
+  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, j.attempts - j.released AS counted_attempt,
+  EXISTS (SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = j.queue) AS limited
 FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id
 ORDER BY c.position;
 
@@ -68,7 +71,8 @@ SELECT
   j.id AS job_id, j.queue, j.payload,
   j.attempts AS attempt, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at, j.run_at, j.expires_at,
   j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts AS alone,
-  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, j.attempts - j.released AS counted_attempt
+  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, j.attempts - j.released AS counted_attempt,
+  EXISTS (SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = j.queue) AS limited
 FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id
 ORDER BY c.position;
 
@@ -91,7 +95,7 @@ SELECT json_group_array(json_object(
   'job_id', job_id, 'queue', queue, 'payload', payload, 'attempt', attempt, 'claim_expires_at', claim_expires_at,
   'priority', priority, 'max_attempts', max_attempts, 'worker_id', worker_id, 'claimed_at', claimed_at, 'run_at', run_at,
   'expires_at', expires_at, 'created_at', created_at, 'alone', alone, 'serial_key', serial_key,
-  'counted_attempt', counted_attempt))
+  'counted_attempt', counted_attempt, 'limited', limited))
 FROM (SELECT * FROM alkstore_claimed LIMIT -1)
 WHERE length(CAST(payload AS BLOB)) <= 499000000
   OR 2 * length(CAST(payload AS BLOB)) - length(CAST(
@@ -131,7 +135,8 @@ BEGIN
   WHERE id = NEW.id;
 END;
 
--- Claims up to `n` jobs. The caller has validated the arguments and read the clock.
+-- Claims up to `n` jobs. The caller has validated the arguments and read the clock. A claim on a limited queue goes to admit.sql
+-- instead, which calls this view again with a lower `n` and `admitted` set.
 --
 -- The query checks due_at although ready = 1, because the clock may have moved backward since the job was promoted. It checks
 -- expires_at because more jobs may have expired than one call of __alkstore_promote moves.
@@ -139,10 +144,11 @@ END;
 -- The LIMIT is `n` unless the _alone index contains a possible poison job. In that case the subquery looks for the first such
 -- job among the next `n`. The batch ends just before that job or, if the job comes first, consists of only that job. If it then
 -- crashes the worker, no other job of the batch loses an attempt.
-CREATE VIEW IF NOT EXISTS __alkstore_claim(queue, worker_id, n, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW IF NOT EXISTS __alkstore_claim(queue, worker_id, n, now, admitted) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_claim_call INSTEAD OF INSERT ON __alkstore_claim
 WHEN NEW.n > 0 AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue)
+  AND (NEW.admitted OR NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
 BEGIN
   INSERT INTO __alkstore_promote(queue, now) VALUES (NEW.queue, NEW.now);
 

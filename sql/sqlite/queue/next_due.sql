@@ -1,6 +1,7 @@
 -- alkstore_next_due: Shows, for each `queue`, the earliest time (`next_due`) at which a claim would find a job. A worker
 -- can use it to decide how long to sleep. If a job is ready, the time is now or earlier. Otherwise it is when the next
--- delayed job is due or the next lease expires.
+-- delayed job is due or the next lease expires. If the queue has a limit, the time is no earlier than when the limit
+-- next allows a claim.
 --
 -- The value is NULL, or there is no row, if the queue is paused or none of its jobs will become ready as time passes.
 --
@@ -16,6 +17,9 @@
 --       clock has moved backward and none is claimable.
 --    0  The first delay or lease that ends before its job expires.
 --   -1  A job that was set aside as expired, but is valid again because the clock has moved backward.
+--
+-- The second argument of max() is the time from which the limits allow a claim: the rate's next tick, and the lapse that brings
+-- the valid claims below the concurrency. Without limits it is a time before year 1, because NULL would make the result NULL.
 CREATE VIEW IF NOT EXISTS alkstore_next_due(queue, next_due) AS
 WITH RECURSIVE each(queue, now) AS (
   SELECT '', (SELECT now FROM __alkstore_clock)
@@ -29,7 +33,7 @@ WITH RECURSIVE each(queue, now) AS (
       SELECT (SELECT min(j.queue) FROM __alkstore_job_2 j WHERE j.expires_at IS NOT NULL AND j.queue > e.queue))),
     e.now
   FROM each e WHERE e.queue IS NOT NULL)
-SELECT e.queue, (
+SELECT e.queue, max((
   SELECT min(due_at) FROM (
     SELECT coalesce(
       (SELECT min(j.run_at, e.now) FROM __alkstore_job_2 j
@@ -45,6 +49,13 @@ SELECT e.queue, (
     UNION ALL
     SELECT
       (SELECT min(max(j.due_at, e.now)) FROM __alkstore_job_2 j
-       WHERE j.queue = e.queue AND j.ready = -1 AND j.expires_at >= e.now AND j.expires_at >= j.due_at)))
+       WHERE j.queue = e.queue AND j.ready = -1 AND j.expires_at >= e.now AND j.expires_at >= j.due_at))),
+  coalesce((
+    SELECT max(coalesce(l.next_tick / l.rate, -99999999999), coalesce(iif(json_array_length(l.held) >= l.concurrency, (
+      SELECT deadline + 1 FROM (
+        SELECT deadline, row_number() OVER (ORDER BY deadline DESC) AS position FROM (
+          SELECT (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) AS deadline FROM json_each(l.held) h))
+      WHERE position = l.concurrency), NULL), -99999999999))
+    FROM __alkstore_queue_limit l WHERE l.queue = e.queue), -99999999999))
 FROM each e
 WHERE e.queue <> '' AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.queue);

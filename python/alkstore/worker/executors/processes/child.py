@@ -24,7 +24,7 @@ from ....errors import AlkstoreError, Busy, Unavailable
 from ....job import JobHandle
 from ...forks import default_signals_in_children
 from ...handlers import check_result
-from ...outcomes import Fail, Retry, outcome_of
+from ...outcomes import Fail, Retry, Snooze, outcome_of
 from ...routes import Routes
 from ..in_process import exit_forked_child
 from .logs import forward_logs
@@ -167,7 +167,7 @@ class _Child:
         if error is None:
             return ACK
         outcome = outcome_of(ClaimedJob(job, 0.0), error, self._tracebacks)
-        interrupted = self._is_signalled and not isinstance(error, Retry | Fail)
+        interrupted = self._is_signalled and not isinstance(error, Retry | Snooze | Fail)
         # The text may be of a subclass of str, which the worker should not have to import.
         text = None if outcome.error is None else str.__str__(outcome.error)
         return Finished(outcome.call, text, outcome.delay_s, interrupted)

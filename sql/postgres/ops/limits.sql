@@ -1,0 +1,48 @@
+-- The limits view shows the limits that set_limit has stored, and limit_usage shows whether they are holding jobs back.
+CREATE OR REPLACE VIEW alkstore.limits AS
+SELECT l.queue, l.concurrency, l.rate, CASE WHEN l.rate IS NOT NULL THEN l.per_s END AS per_s
+FROM alkstore._queue_limit l;
+COMMENT ON VIEW alkstore.limits IS
+'Lists the queues that have a limit; see `set_limit`.
+
+- `queue`: the queue name.
+- `concurrency`: the maximum number of valid claims at one time, or NULL.
+- `rate`, `per_s`: at most `rate` jobs are claimed in `per_s` seconds. Both are NULL without a rate limit.
+
+Example:
+  SELECT queue, concurrency, rate, per_s FROM alkstore.limits;';
+
+-- The rate also counts as used up if the previous second's allowance was. Otherwise a busy queue would appear free at the start of
+-- each second. The sorted subqueries stop at the first index entry; for EXISTS, the planner might scan the table.
+CREATE OR REPLACE VIEW alkstore.limit_usage AS
+SELECT
+  l.queue, u.slots_in_use, u.has_backlog,
+  CASE
+    WHEN u.has_backlog AND u.slots_in_use >= l.concurrency THEN 'concurrency'
+    WHEN u.has_backlog AND l.next_tick >= date_part('epoch', clock.now)::bigint * l.rate THEN 'rate'
+  END AS held_by
+FROM alkstore._queue_limit l, (SELECT alkstore._now() AS now) clock, LATERAL (
+  SELECT
+    CASE WHEN l.concurrency IS NOT NULL THEN (
+      SELECT count(*) FROM alkstore._job j WHERE j.id = ANY (l.held) AND j.claim_expires_at >= clock.now AND j.slot IS NOT FALSE)
+    END AS slots_in_use,
+    NOT EXISTS (SELECT FROM alkstore._paused_queue p WHERE p.queue = l.queue) AND coalesce(
+      (SELECT true FROM alkstore._job j
+       WHERE j.queue = l.queue AND j.ready AND j.due_at <= clock.now AND (j.expires_at IS NULL OR j.expires_at >= clock.now)
+       ORDER BY -j.priority, j.run_at, j.id LIMIT 1),
+      (SELECT true FROM alkstore._job j
+       WHERE j.queue = l.queue AND NOT j.ready AND j.due_at <= clock.now AND (j.expires_at IS NULL OR j.expires_at >= clock.now)
+       ORDER BY j.due_at LIMIT 1),
+      false) AS has_backlog
+  OFFSET 0) u;
+COMMENT ON VIEW alkstore.limit_usage IS
+'Shows, for each queue that has a limit, whether the limit is holding jobs back.
+
+- `queue`: the queue name.
+- `slots_in_use`: the number of valid claims that count toward `concurrency`. NULL without a concurrency limit.
+- `has_backlog`: true if a claim would find a job if the queue had no limit.
+- `held_by`: NULL without a backlog. Otherwise `concurrency` if all slots are in use, `rate` if the jobs allowed in this
+  second or the previous one were all claimed, and NULL if workers are not reaching the limits.
+
+Example:
+  SELECT queue, slots_in_use, held_by FROM alkstore.limit_usage;';

@@ -1,0 +1,93 @@
+-- The part of claim that enforces a queue's limits (set_limit.sql). It lowers the claim's n, and records the jobs that it took.
+--
+-- Changes: _queue_limit, and the column slot in _job.
+-- Locks: the queue's advisory lock until commit, unless the limits allow no claim or no job is due. Waits up to 250 ms for it.
+--   Then the rows of lapsed claims in _job, skipping locked ones, and the queue's row in _queue_limit.
+--
+-- _job.slot is NULL for a claim on a queue without a concurrency limit. It is true for a claim that holds a slot, so that the call
+-- that ends the claim sends a wake-up notification. It is false once the claim has lapsed and its slot has been taken back.
+
+-- Returns the time from which the limits allow a claim if nothing else happens. It may be in the past, or NULL for any time.
+CREATE OR REPLACE FUNCTION alkstore._opens_at(l alkstore._queue_limit) RETURNS timestamptz
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  deadline timestamptz;
+BEGIN
+  IF cardinality(l.held) >= l.concurrency THEN
+    deadline := (
+      SELECT j.claim_expires_at FROM alkstore._job j WHERE j.id = ANY (l.held) AND j.claim_expires_at IS NOT NULL
+      ORDER BY j.claim_expires_at DESC OFFSET l.concurrency - 1 LIMIT 1);
+  END IF;
+  RETURN greatest(deadline + interval '1 s', to_timestamp(l.next_tick / l.rate));
+END $$;
+
+-- Lowers `wanted` to what the limits allow at `moment`, which is read after the wait. `held` lists the jobs that hold a slot, and
+-- is NULL without a concurrency limit.
+--
+-- The lock is advisory, so that a claim that finds nothing writes nothing. It is not skipped: a worker whose claim was empty sleeps,
+-- and would leave the allowance unused. A transaction with an older snapshot fails with 40001 in _record_admitted.
+CREATE OR REPLACE FUNCTION alkstore._admit(queue text, INOUT wanted bigint, OUT moment timestamptz, OUT held bigint[])
+LANGUAGE plpgsql VOLATILE SET lock_timeout = '250ms'
+AS $$
+DECLARE
+  l alkstore._queue_limit%ROWTYPE;
+  has_lapsed boolean;
+  tick bigint;
+BEGIN
+  SELECT * INTO l FROM alkstore._queue_limit q WHERE q.queue = _admit.queue;
+  moment := alkstore._now();
+  IF alkstore._opens_at(l) > moment THEN
+    wanted := 0::bigint;
+    RETURN;
+  END IF;
+  -- The ORDER BY makes the probe use the ready index.
+  IF (SELECT j.id FROM alkstore._job j WHERE j.queue = _admit.queue AND j.ready ORDER BY -j.priority, j.run_at, j.id LIMIT 1) IS NULL
+    AND NOT EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _admit.queue AND NOT j.ready AND j.due_at <= moment)
+  THEN
+    wanted := 0::bigint;
+    RETURN;
+  END IF;
+  IF NOT pg_try_advisory_xact_lock(alkstore._limit_key(queue)) THEN  -- an exception block is only worth its cost for a wait
+    BEGIN
+      PERFORM pg_advisory_xact_lock(alkstore._limit_key(queue));
+    EXCEPTION WHEN lock_not_available THEN
+      wanted := 0::bigint;
+      RETURN;
+    END;
+  END IF;
+
+  SELECT * INTO l FROM alkstore._queue_limit q WHERE q.queue = _admit.queue;
+  moment := alkstore._now();
+  IF l.concurrency IS NOT NULL THEN
+    SELECT coalesce(array_agg(j.id), '{}'), bool_or(j.claim_expires_at < moment) INTO held, has_lapsed
+    FROM alkstore._job j WHERE j.id = ANY (l.held) AND j.claim_expires_at IS NOT NULL AND j.slot IS NOT FALSE;
+    IF has_lapsed THEN
+      -- A heartbeat that read the clock before the deadline may still be running. If it has locked the row, the job keeps its
+      -- slot. Otherwise slot = false makes the heartbeat fail.
+      WITH freed AS (
+        UPDATE alkstore._job j SET slot = false
+        WHERE j.id = ANY (ARRAY(
+          SELECT o.id FROM alkstore._job o WHERE o.id = ANY (held) AND o.claim_expires_at < moment
+          FOR NO KEY UPDATE SKIP LOCKED))
+        RETURNING j.id)
+      SELECT ARRAY(SELECT unnest(held) EXCEPT SELECT f.id FROM freed f) INTO held;
+    END IF;
+  END IF;
+  -- The rate allows each job whose first tick falls within this second. Ticks before this second are lost, so there is no burst.
+  tick := date_part('epoch', moment)::bigint * l.rate;
+  wanted := least(wanted, l.concurrency - cardinality(held), (tick + l.rate - greatest(l.next_tick, tick) + l.per_s - 1) / l.per_s);
+END $$;
+
+-- Charges the jobs in `picked` to the limits. `held` is the result of _admit.
+CREATE OR REPLACE FUNCTION alkstore._record_admitted(queue text, moment timestamptz, held bigint[], picked bigint[]) RETURNS void
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  epoch_s bigint := date_part('epoch', moment)::bigint;
+BEGIN
+  UPDATE alkstore._queue_limit l SET
+    next_tick = CASE WHEN l.rate IS NULL THEN 0 ELSE greatest(l.next_tick, epoch_s * l.rate) + l.per_s * cardinality(picked) END,
+    held = CASE WHEN l.concurrency IS NULL THEN '{}' ELSE _record_admitted.held || picked END
+  WHERE l.queue = _record_admitted.queue;
+END $$;

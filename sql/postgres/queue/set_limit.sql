@@ -1,0 +1,96 @@
+-- set_limit sets how many claims a queue may have at once, and how many may start in a period. admit.sql enforces the limits.
+--
+-- Changes: _queue_limit, and the column slot of the queue's claimed jobs in _job.
+-- Locks: none if the limits are unchanged. Otherwise the queue's advisory lock until commit, so the call waits for the queue's
+--   uncommitted claims and later ones wait for it. Then the queue's row in _queue_limit, and rows of _job. Locked jobs are skipped.
+
+-- One row for each limited queue. As with _paused_queue (pause.sql), claim and next_due check the table's size first.
+--
+-- No counter is decremented when a claim ends, so a slot cannot leak. `held` lists the jobs that were claimed, and their own rows
+-- show which of those claims are still valid. Counting them in the due index instead would read every delayed job.
+CREATE TABLE IF NOT EXISTS alkstore._queue_limit (
+  queue       text COLLATE "C" PRIMARY KEY,
+  concurrency bigint,
+  rate        bigint,
+  per_s       bigint NOT NULL,
+  next_tick   bigint NOT NULL,  -- the Unix time from which the next job may start, in 1/rate seconds; each job adds per_s ticks
+  held        bigint[] NOT NULL
+);
+
+-- The key of the advisory lock that serializes a limited queue's claims. The table's OID separates installations in one database.
+CREATE OR REPLACE FUNCTION alkstore._limit_key(queue text) RETURNS bigint
+LANGUAGE sql STABLE
+AS $$ SELECT hashtextextended(queue, 'alkstore._queue_limit'::regclass::oid::bigint) $$;
+
+CREATE OR REPLACE FUNCTION alkstore.set_limit(
+  queue text, concurrency bigint DEFAULT NULL, rate bigint DEFAULT NULL, per_s bigint DEFAULT NULL)
+RETURNS boolean
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off
+AS $$
+DECLARE
+  old alkstore._queue_limit%ROWTYPE;
+  claims bigint[] := '{}';
+  tick bigint := 0::bigint;
+BEGIN
+  queue := alkstore._check_name('queue', queue);
+  -- Each claim reads the rows of the claims that are held, which is why the concurrency is bounded.
+  IF concurrency NOT BETWEEN 1 AND 1000 THEN
+    RAISE EXCEPTION 'invalid_option: concurrency must be a whole number from 1 to 1000'
+      USING ERRCODE = 'AK003', HINT = format('The value is %s. To remove the limit, pass NULL. To stop all claims, pause the queue.', concurrency);
+  ELSIF rate NOT BETWEEN 1 AND 1000000 THEN
+    RAISE EXCEPTION 'invalid_option: rate must be a whole number from 1 to 1000000'
+      USING ERRCODE = 'AK003', HINT = format('The value is %s. To remove the limit, pass NULL. To stop all claims, pause the queue.', rate);
+  ELSIF per_s IS NOT NULL AND rate IS NULL THEN
+    RAISE EXCEPTION 'invalid_option: per_s requires a rate'
+      USING ERRCODE = 'AK003', HINT = 'The queue is limited to rate jobs in per_s seconds.';
+  END IF;
+  per_s := alkstore._check_option('per_s', coalesce(per_s, 1), 1);
+
+  -- The first comparison takes no lock, so that processes that repeat the call at startup do not hold up claims.
+  FOR is_locked IN 0..1 LOOP
+    SELECT * INTO old FROM alkstore._queue_limit l WHERE l.queue = set_limit.queue;
+    IF (old.concurrency, old.rate, coalesce(old.per_s, 1)) IS NOT DISTINCT FROM (concurrency, rate, per_s) THEN
+      RETURN false;
+    END IF;
+    PERFORM pg_advisory_xact_lock(alkstore._limit_key(set_limit.queue)) WHERE is_locked = 0;
+  END LOOP;
+
+  IF concurrency IS NOT NULL THEN  -- the claims that are held now count too
+    claims := ARRAY(
+      SELECT j.id FROM alkstore._job j WHERE j.queue = set_limit.queue AND NOT j.ready AND j.claim_expires_at IS NOT NULL);
+    UPDATE alkstore._job j SET slot = true
+    WHERE j.id = ANY (ARRAY(
+      SELECT o.id FROM alkstore._job o WHERE o.id = ANY (claims) AND o.slot IS NULL FOR NO KEY UPDATE SKIP LOCKED));
+  END IF;
+  IF (old.rate, old.per_s) = (rate, per_s) THEN
+    tick := old.next_tick;
+  ELSIF old.rate IS NOT NULL AND rate IS NOT NULL THEN  -- the old rate may have used this second already
+    tick := (date_part('epoch', alkstore._now())::bigint + 1) * rate;
+  END IF;
+  IF concurrency IS NULL AND rate IS NULL THEN
+    DELETE FROM alkstore._queue_limit l WHERE l.queue = set_limit.queue;
+  ELSE
+    INSERT INTO alkstore._queue_limit VALUES (set_limit.queue, set_limit.concurrency, set_limit.rate, set_limit.per_s, tick, claims)
+    ON CONFLICT ON CONSTRAINT _queue_limit_pkey DO UPDATE SET
+      concurrency = excluded.concurrency, rate = excluded.rate, per_s = excluded.per_s, next_tick = excluded.next_tick,
+      held = excluded.held;
+  END IF;
+  queue := alkstore._wake(queue);
+  RETURN true;
+END $$;
+COMMENT ON FUNCTION alkstore.set_limit(text, bigint, bigint, bigint) IS
+'Replaces the limits of a queue. Claims enforce them, so they apply to all workers together. NULL (the default) means
+no limit, so a call with only `queue` removes both.
+
+- `queue`: the queue name.
+- `concurrency`: the maximum number of valid claims at one time, from 1 to 1000.
+- `rate`: the maximum number of jobs claimed in `per_s` seconds, from 1 to 1000000. They are spread evenly.
+- `per_s`: the period of `rate`, in seconds. Default: 1.
+
+Returns true if the call changed the limits, and false if the queue already had them.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.set_limit(''emails'', concurrency => 3, rate => 100, per_s => 60);';

@@ -1,0 +1,45 @@
+-- alkstore_limits: Lists the queues that have a limit; see `alkstore_set_limit`.
+--
+-- - `queue`: the queue name.
+-- - `concurrency`: the maximum number of valid claims at one time, or NULL.
+-- - `rate`, `per_s`: at most `rate` jobs are claimed in `per_s` seconds. Both are NULL without a rate limit.
+--
+-- Example:
+--   SELECT queue, concurrency, rate, per_s FROM alkstore_limits;
+CREATE VIEW IF NOT EXISTS alkstore_limits AS
+SELECT queue, concurrency, rate, iif(rate IS NULL, NULL, per_s) AS per_s FROM __alkstore_queue_limit;
+
+-- alkstore_limit_usage: Shows, for each queue that has a limit, whether the limit is holding jobs back.
+--
+-- - `queue`: the queue name.
+-- - `slots_in_use`: the number of valid claims that count toward `concurrency`. NULL without a concurrency limit.
+-- - `has_backlog`: 1 if a claim would find a job if the queue had no limit, otherwise 0.
+-- - `held_by`: NULL without a backlog. Otherwise `concurrency` if all slots are in use, `rate` if the jobs allowed in this
+--   second or the previous one were all claimed, and NULL if workers are not reaching the limits.
+--
+-- Example:
+--   SELECT queue, slots_in_use, held_by FROM alkstore_limit_usage;
+
+-- The rate also counts as used up if the previous second's allowance was. Otherwise a busy queue would appear free at the start of
+-- each second. The three probes for a backlog correspond to the candidates in queue/next_due.sql.
+CREATE VIEW IF NOT EXISTS alkstore_limit_usage AS
+SELECT
+  queue, slots_in_use, has_backlog,
+  CASE WHEN has_backlog AND slots_in_use >= concurrency THEN 'concurrency' WHEN has_backlog AND is_rate_used THEN 'rate' END AS held_by
+FROM (
+  SELECT
+    l.queue, l.concurrency, l.next_tick >= c.now * l.rate AS is_rate_used,
+    iif(l.concurrency IS NULL, NULL, (
+      SELECT count(*) FROM json_each(l.held) h
+      WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= c.now)) AS slots_in_use,
+    NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = l.queue) AND (
+      EXISTS (
+        SELECT 1 FROM __alkstore_job_2 j
+        WHERE j.queue = l.queue AND j.ready = 1 AND j.due_at <= c.now AND (j.expires_at IS NULL OR j.expires_at >= c.now))
+      OR EXISTS (
+        SELECT 1 FROM __alkstore_job_2 j
+        WHERE j.queue = l.queue AND j.ready = 0 AND j.due_at <= c.now AND (j.expires_at IS NULL OR j.expires_at >= c.now))
+      OR EXISTS (
+        SELECT 1 FROM __alkstore_job_2 j
+        WHERE j.queue = l.queue AND j.ready = -1 AND j.due_at <= c.now AND j.expires_at >= c.now)) AS has_backlog
+  FROM __alkstore_queue_limit l, __alkstore_clock c);

@@ -1,0 +1,36 @@
+-- The part of a claim that enforces a queue's limits (set_limit.sql). It repeats the claim with a lower n, and records the jobs
+-- that it took. The write lock keeps other claims out.
+--
+-- Changes: __alkstore_queue_limit, if the claim takes a job.
+CREATE VIEW IF NOT EXISTS __alkstore_admit(queue, worker_id, n, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+-- The rate allows each job whose first tick falls within this second. Ticks before this second are lost, so there is no burst.
+CREATE TRIGGER IF NOT EXISTS __alkstore_admit_call INSTEAD OF INSERT ON __alkstore_admit
+BEGIN
+  INSERT INTO __alkstore_claim(queue, worker_id, n, now, admitted)
+  VALUES (NEW.queue, NEW.worker_id, (
+    SELECT min(
+      NEW.n,
+      coalesce(l.concurrency - (
+        SELECT count(*) FROM json_each(l.held) h
+        WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= NEW.now), NEW.n),
+      coalesce(((NEW.now + 1) * l.rate - max(l.next_tick, NEW.now * l.rate) + l.per_s - 1) / l.per_s, NEW.n))
+    FROM __alkstore_queue_limit l WHERE l.queue = NEW.queue), NEW.now, 1);
+
+  UPDATE __alkstore_queue_limit SET
+    next_tick = coalesce(max(next_tick, NEW.now * rate) + per_s * (SELECT count(*) FROM __alkstore_claimed), 0),
+    held = iif(concurrency IS NULL, '[]', (
+      SELECT json_group_array(job_id) FROM (
+        SELECT h.value AS job_id FROM json_each(held) h
+        WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= NEW.now
+        UNION
+        SELECT job_id FROM __alkstore_claimed)))
+  WHERE queue = NEW.queue AND EXISTS (SELECT 1 FROM __alkstore_claimed);
+END;
+
+-- Every claim evaluates this trigger, and pays for its size even if the condition is false. It therefore only passes the claim on.
+CREATE TRIGGER IF NOT EXISTS __alkstore_claim_limited INSTEAD OF INSERT ON __alkstore_claim
+WHEN NEW.admitted IS NULL AND EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue)
+BEGIN
+  INSERT INTO __alkstore_admit(queue, worker_id, n, now) VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.now);
+END;

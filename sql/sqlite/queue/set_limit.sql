@@ -1,0 +1,57 @@
+-- alkstore_set_limit: Replaces the limits of a queue. Claims enforce them, so they apply to all workers together. NULL
+-- (the default) means no limit, so a call with only `queue` removes both.
+--
+-- - `queue`: the queue name.
+-- - `concurrency`: the maximum number of valid claims at one time, from 1 to 1000.
+-- - `rate`: the maximum number of jobs claimed in `per_s` seconds, from 1 to 1000000. They are spread evenly.
+-- - `per_s`: the period of `rate`, in seconds. Default: 1.
+--
+-- With `RETURNING`, the statement returns a row if the call changed the limits, and no row if the queue already had them.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_set_limit(queue, concurrency, rate, per_s) VALUES ('emails', 3, 100, 60) RETURNING queue;
+
+-- Changes: __alkstore_queue_limit, which has one row for each limited queue. admit.sql enforces the limits.
+--
+-- No counter is decremented when a claim ends, so a slot cannot leak. `held` lists the jobs that were claimed, and their own rows
+-- show which of those claims are still valid. Counting them in the _due index instead would read every delayed job.
+CREATE TABLE IF NOT EXISTS __alkstore_queue_limit (
+  queue       TEXT PRIMARY KEY,
+  concurrency INTEGER,
+  rate        INTEGER,
+  per_s       INTEGER NOT NULL,
+  next_tick   INTEGER NOT NULL, -- the Unix time from which the next job may start, in 1/rate seconds; each job adds per_s ticks
+  held        TEXT NOT NULL     -- a JSON array of job IDs
+) WITHOUT ROWID;
+
+CREATE VIEW IF NOT EXISTS alkstore_set_limit(queue, concurrency, rate, per_s) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_set_limit_call INSTEAD OF INSERT ON alkstore_set_limit
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  -- Each claim reads the rows of the claims that are held, which is why the concurrency is bounded.
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('concurrency', NEW.concurrency, 1, 1000);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('rate', NEW.rate, 1, 1000000);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: per_s requires a rate') WHERE NEW.per_s IS NOT NULL AND NEW.rate IS NULL;
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('per_s', NEW.per_s, 1, 2147483647);
+
+  SELECT RAISE(IGNORE) FROM (SELECT 1) LEFT JOIN __alkstore_queue_limit l ON l.queue = NEW.queue
+  WHERE l.concurrency IS CAST(NEW.concurrency AS INTEGER) AND l.rate IS CAST(NEW.rate AS INTEGER)
+    AND coalesce(l.per_s, 1) = coalesce(CAST(NEW.per_s AS INTEGER), 1);
+
+  -- The claims that are held now count too. A changed rate starts in the next second, because the old one may have used this one.
+  INSERT INTO __alkstore_queue_limit(queue, concurrency, rate, per_s, next_tick, held)
+  VALUES (NEW.queue, NEW.concurrency, NEW.rate, coalesce(NEW.per_s, 1), 0, (
+    SELECT json_group_array(id) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
+    WHERE queue = NEW.queue AND ready = 0 AND claim_expires_at IS NOT NULL AND NEW.concurrency IS NOT NULL))
+  ON CONFLICT (queue) DO UPDATE SET
+    concurrency = excluded.concurrency, rate = excluded.rate, per_s = excluded.per_s, held = excluded.held,
+    next_tick = CASE
+      WHEN rate IS NULL OR excluded.rate IS NULL THEN 0
+      WHEN rate = CAST(NEW.rate AS INTEGER) AND per_s = coalesce(CAST(NEW.per_s AS INTEGER), 1) THEN next_tick
+      ELSE ((SELECT now FROM __alkstore_clock) + 1) * CAST(NEW.rate AS INTEGER)
+    END;
+  DELETE FROM __alkstore_queue_limit WHERE queue = NEW.queue AND concurrency IS NULL AND rate IS NULL;
+END;
