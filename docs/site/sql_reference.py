@@ -60,6 +60,11 @@ TOPICS = {
         "sweep_expired": "sweep batch-size",
         "swept": "sweep",
     },
+    "Concurrency and rate limits": {
+        "set_limit": "limit limit-concurrency limit-rate limit-wait",
+        "limits": "limit",
+        "limit_usage": "limit-usage",
+    },
     "Inspecting jobs": {
         "get_job": "get-job",
         "jobs": "condition",

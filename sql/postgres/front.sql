@@ -44,13 +44,22 @@ CREATE SCHEMA IF NOT EXISTS alkstore;
 CREATE SCHEMA IF NOT EXISTS alkstore_front;
 COMMENT ON SCHEMA alkstore IS 'alkstore router for several shards. Each call commits on its shard immediately.';
 
+-- The functions and views that the router has so far. The last step gives existing roles access to the others.
+DO $$
+BEGIN
+  PERFORM set_config('alkstore.known', ARRAY(
+    SELECT p.proname FROM pg_proc p WHERE p.pronamespace = 'alkstore'::regnamespace
+    UNION SELECT v.relname FROM pg_class v WHERE v.relnamespace = 'alkstore'::regnamespace)::text, true);
+END $$;
+
 -- For set_notify_default: the router sends the wake-ups, so it keeps that setting itself.
 CREATE TABLE IF NOT EXISTS alkstore._setting (name text COLLATE "C" PRIMARY KEY, value bigint NOT NULL);
 
 CREATE OR REPLACE FUNCTION alkstore_front.names(shard integer) RETURNS SETOF text LANGUAGE plproxy
 AS $$
   CLUSTER 'alkstore'; RUN ON $1;
-  SELECT queue FROM alkstore.queue_stats UNION SELECT queue FROM alkstore.schedules UNION SELECT stream FROM alkstore.streams;
+  SELECT queue FROM alkstore.queue_stats UNION SELECT queue FROM alkstore.schedules UNION SELECT queue FROM alkstore.limits
+  UNION SELECT stream FROM alkstore.streams;
 $$;
 
 -- Returns the last job ID that a shard has assigned. Shard n uses the IDs from n * range upwards; a shard whose sequence is still
@@ -211,10 +220,12 @@ WITH call AS (
       ELSE '$1'
     END AS route,
     -- The queue to notify. Listeners connect to the router and do not receive the shards' notifications. Calls that end a job
-    -- also notify, because the next job with its serial_key may have become ready.
+    -- also notify, because the next job with its serial_key may have become ready, or a slot of a concurrency limit free.
     CASE
-      WHEN p.proname IN ('enqueue', 'enqueue_batch', 'retry', 'release', 'revive', 'resume', 'ack', 'ack_batch', 'fail', 'cancel') THEN '$1'
-      WHEN p.proname IN ('outbox_enqueue', 'outbox_cancel') THEN '''__alkstore_outbox_'' || $1'
+      WHEN p.proname IN (
+        'enqueue', 'enqueue_batch', 'retry', 'release', 'revive', 'resume', 'set_limit', 'ack', 'ack_batch', 'fail', 'cancel',
+        'sweep_expired') THEN '$1'
+      WHEN p.proname IN ('outbox_enqueue', 'outbox_cancel', 'outbox_sweep_expired') THEN '''__alkstore_outbox_'' || $1'
       WHEN p.proname IN ('publish', 'publish_batch') THEN '''__alkstore_stream_'' || $1'
     END AS wakes
   FROM pg_catalog.pg_proc p
@@ -255,6 +266,7 @@ SELECT
           WHEN c.shape = 'void' THEN 'PERFORM FROM %s'
         END, c.inner_call),
       'PERFORM alkstore._wake(' || c.wakes || ')' || CASE
+        WHEN c.name ~ 'sweep_expired$' THEN ' WHERE expired > 0'
         WHEN c.result = 'boolean' THEN ' WHERE answer' WHEN c.result = 'bigint' THEN ' WHERE answer > 0' ELSE ' WHERE FOUND' END,
       CASE c.shape WHEN 'value' THEN 'RETURN answer' END))
 FROM call c ORDER BY c.name;
@@ -266,9 +278,27 @@ SELECT $script$
 REVOKE ALL ON ALL FUNCTIONS IN SCHEMA alkstore, alkstore_front FROM PUBLIC;
 DO $$
 DECLARE
+  known text[] := current_setting('alkstore.known');
   statement text;
 BEGIN
   FOR statement IN
+    WITH had AS (
+      SELECT a.grantee, array_agg(o.name::text) AS names
+      FROM (
+        SELECT p.proname, p.proacl FROM pg_proc p WHERE p.pronamespace = 'alkstore'::regnamespace
+        UNION ALL SELECT v.relname, v.relacl FROM pg_class v WHERE v.relnamespace = 'alkstore'::regnamespace
+      ) o (name, acl), aclexplode(o.acl) a
+      GROUP BY a.grantee)
+    -- As in core/upgraded.sql, a role that had every privilege of a role kind also gets the new ones.
+    SELECT format('SELECT alkstore._grant(%L, %L)', r.rolname, kind)
+    FROM had JOIN pg_roles r ON r.oid = had.grantee, unnest('{producer,worker,scheduler,viewer,operator}'::text[]) kind
+    WHERE r.rolname <> current_user AND has_schema_privilege(r.oid, 'alkstore', 'USAGE')
+      AND had.names @> ARRAY(SELECT unnest(alkstore._rights(kind)) INTERSECT SELECT unnest(known) EXCEPT SELECT '_now' WHERE kind = 'worker')
+    UNION ALL
+    -- Workers and the dashboard read the views on limits, and their role may have been granted its privileges by hand.
+    SELECT format('GRANT SELECT ON alkstore.limits, alkstore.limit_usage TO %s', CASE had.grantee WHEN 0 THEN 'PUBLIC' ELSE had.grantee::regrole::text END)
+    FROM had WHERE had.names && '{claim,outbox_claim,queue_stats}' AND 'limits' <> ALL (known)
+    UNION ALL
     -- A view calls its function with the reader's privileges. The function cannot be called directly, because no other role has
     -- USAGE on its schema.
     SELECT format('GRANT EXECUTE ON FUNCTION %s TO PUBLIC', p.oid::regprocedure)
@@ -283,7 +313,7 @@ BEGIN
     SELECT concat(
       (SELECT string_agg(format('GRANT EXECUTE ON FUNCTION %s TO %s; ', n.oid::regprocedure, a.grantee::regrole), '')
        FROM aclexplode(o.proacl) a),
-      CASE WHEN o.proname !~ 'sweep_expired$' THEN 'DROP FUNCTION ' || o.oid::regprocedure::text END)  -- these keep both overloads
+      CASE WHEN o.proname !~ 'sweep_expired$|^release$' THEN 'DROP FUNCTION ' || o.oid::regprocedure::text END)  -- these keep both overloads
     FROM pg_proc o JOIN pg_proc n ON (n.pronamespace, n.proname) = (o.pronamespace, o.proname) AND n.pronargs > o.pronargs
     WHERE o.pronamespace IN ('alkstore'::regnamespace, 'alkstore_front'::regnamespace)
   LOOP

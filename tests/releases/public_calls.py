@@ -147,12 +147,24 @@ def keys(store: alkstore.Store) -> None:
     assert boundary == start.replace(microsecond=0)
 
 
-def limits(store: alkstore.Store) -> None:
+def size_limits(store: alkstore.Store) -> None:
     store.set_payload_limit(100_000_000)
     assert store.payload_limit() == 100_000_000
     assert store.queue("emails").sweep_expired(n=10) == (0, 0)
     assert store.stream("nothing").trim_to(n=10) == 0
     assert store.fire_schedules(n=10) == []
+
+
+def queue_limits(store: alkstore.Store) -> None:
+    queue = store.queue("limited")
+    assert queue.set_limit(concurrency=1, rate=1000)
+    assert queue.get_limit() == alkstore.Limit(1, 1000, 1)
+    queue.enqueue_batch([1, 2])
+    (job,) = queue.claim_batch("worker", 2)
+    assert job.limited
+    assert job.release(60)
+    assert [job.payload for job in queue.claim_batch("worker", 2)] == [2]
+    assert queue.set_limit()
 
 
 async def async_calls(url: str) -> None:
@@ -175,6 +187,8 @@ if __name__ == "__main__":
             keys(store)
             streams(store)
         if version >= [0, 5]:
-            limits(store)
+            size_limits(store)
+        if version >= [0, 8]:
+            queue_limits(store)
     asyncio.run(async_calls(sys.argv[1]))
     print(alkstore.__version__)

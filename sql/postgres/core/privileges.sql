@@ -124,8 +124,8 @@ COMMENT ON FUNCTION alkstore.grant_worker(text) IS
 'Allows `role` to process jobs, use locks and consume streams. It grants `claim`, `heartbeat`, `ack`, `ack_batch`,
 `retry`, `release`, `fail`, `get_job`, `next_due`, `wake_channel`, `mute`, `sweep_expired`, `outbox_claim`,
 `outbox_get_job`, `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`,
-`last_offset`, `save_offset`, `trim_stream`, `check_in`, `check_out` and `version`. Only the owner of the schema can
-call this function.
+`last_offset`, `save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits` and
+`limit_usage`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_worker(''example_app'');';
@@ -156,8 +156,8 @@ LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT alkstore._revoke_defaults(grant_operator.role); SELECT alkstore._grant(grant_operator.role, 'operator') $$;
 COMMENT ON FUNCTION alkstore.grant_operator(text) IS
 'Gives `role` the privileges of a producer, worker, scheduler and viewer. It also grants `cancel`, `outbox_cancel`,
-`revive`, `discard`, `pause`, `resume`, `unsubscribe`, `set_payload_limit`, `notify_default` and `set_notify_default`.
-Only the owner of the schema can call this function.
+`revive`, `discard`, `pause`, `resume`, `set_limit`, `unsubscribe`, `set_payload_limit`, `notify_default` and
+`set_notify_default`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_operator(''example_app'');';

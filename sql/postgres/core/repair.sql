@@ -2,7 +2,7 @@
 -- cannot, and makes the remaining rows consistent with tables that were recreated empty (listed in alkstore.lost). It runs before
 -- the views are created, because they refer to the sequences.
 --
--- Changes: _keyed_job if it or _job was lost; _place if _event was lost.
+-- Changes: _keyed_job if it or _job was lost; _queue_limit if _job was lost; _place if _event was lost.
 -- Locks: ACCESS EXCLUSIVE on each table that it alters, waiting up to the lock_timeout set by core/upgrade.sql.
 DO $$
 DECLARE
@@ -37,6 +37,7 @@ BEGIN
 
   IF strpos(current_setting('alkstore.lost'), '"_job"') > 0 THEN
     DELETE FROM alkstore._keyed_job;  -- the key of a lost job would block its serial_key forever
+    UPDATE alkstore._queue_limit SET held = '{}';  -- another queue's job could reuse a lost job's ID, and occupy its slot
   END IF;
   IF strpos(current_setting('alkstore.lost'), '"_keyed_job"') > 0 THEN
     -- Rebuild the rows from the keys stored in _job. For each serial_key, at most one job that has been claimed gets turn 0

@@ -1,6 +1,7 @@
 -- Makes the remaining rows consistent with tables that the installer had to recreate.
 --
--- Changes: sqlite_sequence and, after accepted data loss, __alkstore_key, __alkstore_job_2 and __alkstore_payload.
+-- Changes: sqlite_sequence and, after accepted data loss, __alkstore_key, __alkstore_job_2, __alkstore_queue_limit and
+--   __alkstore_payload.
 
 -- Dropping alkstore_enqueue also drops the job ID counter. Restart it 1,000,000 above the highest stored ID, to avoid reusing
 -- the IDs of recent jobs that have already been acked. GROUP BY NULL yields no row if there is nothing to repair.
@@ -28,6 +29,11 @@ WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_dat
 UPDATE main.__alkstore_job_2 SET ready = 1
 WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
   AND ready = 2 AND id NOT IN (SELECT id FROM main.__alkstore_key);
+
+-- Another queue's job could reuse a lost job's ID, and occupy its slot.
+UPDATE main.__alkstore_queue_limit SET held = '[]'
+WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+  AND NOT EXISTS (SELECT 1 FROM main.__alkstore_job_2);
 
 DELETE FROM main.__alkstore_payload
 WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')

@@ -237,6 +237,28 @@ def test_what_remains_works_after_a_loss(database, engine, target):
         assert [event.payload for event in store.stream("s").read("reader")] == ["new"]
 
 
+def test_lost_limits_are_reported(database, engine, target):
+    table = {"sqlite": "__alkstore_queue_limit", "postgres": "_queue_limit"}[engine]
+    database.drop("table", table)
+    assert f": {table} (queue limits). " in database.refusal()
+    assert alkstore.install(target, accept_data_loss=True)
+    with alkstore.open(target) as store:
+        assert len(drain(store)) == 2
+
+
+def test_lost_jobs_hold_no_slots(database, engine, target):
+    with alkstore.open(target) as store:
+        store.queue("q").set_limit(concurrency=1)
+        assert store.queue("q").claim_one("w")
+    database.drop("table", JOBS[engine])
+    database.drop("table", "alkstore_enqueue")  # SQLite's job ID counter
+    assert alkstore.install(target, accept_data_loss=True)
+    with alkstore.open(target) as store:
+        for queue in map(store.queue, ("other", "q")):  # the first reuses the lost job's ID
+            queue.enqueue_batch([1, 2])
+            assert len(queue.claim_batch("w", 2)) == (1 if queue.name == "q" else 2)
+
+
 @pytest.mark.parametrize("release", ["0.1.0", releases.releases()[-1]])
 def test_an_upgrade_says_so_and_does_not_hide_a_lost_table(
     engine, release, sqlite_path, request, command

@@ -16,6 +16,7 @@ from tests.python.helpers.releases import SAMPLED_RELEASES
 from tests.torture.upgrade import Outcome, upgrade
 
 PUBLIC_CALLS = ROOT / "tests/releases/public_calls.py"
+OBEYS_LIMIT = ROOT / "tests/releases/obeys_limit.py"
 # 0.1.0 opens no schema but its own.
 COMPATIBLE = [version for version in releases() if version != "0.1.0"]
 
@@ -69,6 +70,26 @@ def test_its_processes_work_on_through_an_upgrade(empty: str, release: str) -> N
     kept = 100 + 20 + 4  # live jobs, dead ones, schedules and locks
     assert outcome == Outcome(kept, outcome.acked, changed=0, lost=0, twice=0, refused=0, errors=[])
     assert outcome.acked >= 6  # by three processes of either release
+
+
+@ENGINES
+@pytest.mark.parametrize("release", ["0.4.1", "0.7.0"])
+def test_an_open_store_obeys_a_limit_after_the_upgrade(empty: str, release: str) -> None:
+    assert run(unpacked(release), "-m", "alkstore", "install", empty).returncode == 0
+    with subprocess.Popen(
+        [sys.executable, OBEYS_LIMIT, empty],
+        env={**os.environ, "PYTHONPATH": str(unpacked(release))},
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        text=True,
+    ) as old:
+        assert old.stdout is not None
+        assert old.stdout.readline() == f"{release} holds 2 claims\n"
+        assert alkstore.install(empty)
+        with alkstore.open(empty) as store:
+            assert store.queue("q").set_limit(concurrency=3)
+        assert old.communicate("\n", timeout=60) == ("done\n", None)
+    assert old.returncode == 0
 
 
 def test_the_story_has_every_public_call() -> None:

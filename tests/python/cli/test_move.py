@@ -123,6 +123,27 @@ def test_all_is_there_and_goes_on(
         assert (event.offset > 6, event.payload) == (True, "next")
 
 
+def test_limits_are_kept_and_a_rate_keeps_its_pace(capsys, sqlite_path, pg_url):
+    with alkstore.open(sqlite_path) as file, alkstore.open(pg_url) as server:
+        here, there = Clock(str(sqlite_path)), Clock(pg_url)
+        file.queue("slots").set_limit(concurrency=2)
+        file.queue("paced").set_limit(rate=1, per_s=60)
+        for name in ("slots", "paced"):
+            queue = file.queue(name, visibility_timeout_s=10)
+            queue.enqueue_batch(range(5))
+            assert queue.claim_batch("gone", 5)
+        for clock in (here, there):
+            clock.advance(59)  # the claims have lapsed
+        assert run(capsys, "move", str(sqlite_path), pg_url)[0] == 0
+
+        slots, paced = server.queue("slots"), server.queue("paced")
+        assert (slots.get_limit(), paced.get_limit()) == ((2, None, None), (None, 1, 60))
+        assert len(slots.claim_batch("w", 5)) == 2
+        assert paced.claim_batch("w", 5) == []
+        there.advance(1)
+        assert len(paced.claim_batch("w", 5)) == 1
+
+
 def test_every_table_is_thought_of(pg_url: str) -> None:
     sql = "SELECT tablename FROM pg_tables WHERE schemaname = 'alkstore'"
     with psycopg.connect(pg_url) as connection:

@@ -7,6 +7,7 @@ from datetime import timedelta
 
 import psycopg
 import pytest
+from psycopg.conninfo import conninfo_to_dict
 
 import alkstore
 from alkstore.calls import ClaimRefused, WorkerLoad, postgres
@@ -18,7 +19,9 @@ from tests.python.helpers.clock import Clock, after
 from tests.python.helpers.every_call import make_every_call
 from tests.python.helpers.outage import outage
 from tests.python.helpers.roles import KINDS, Roles
+from tests.python.sql.postgres.test_notifications import Listener
 from tests.python.sql.postgres.test_notify_always import is_heard
+from tests.python.sql.postgres.test_upgrade import LIMIT_VIEWS, rights
 
 QUEUES = ("b", "a")  # on shard 0, and on shard 1
 FACE = """
@@ -53,6 +56,8 @@ def test_it_has_the_calls_and_views_of_a_shard(pg_url: str, shards: list[str]) -
         "enqueue('q', '1', delay_s => -1)",
         "outbox_claim(NULL, 'w')",
         "unschedule('')",
+        "set_limit('q', concurrency => 0)",
+        "release('q', 1, 1, delay_s => -1)",
         "schedule('s', '] REMOTE ERROR: ', 'q', '1')",
     ],
 )
@@ -153,6 +158,10 @@ def test_roles_may_what_they_were_granted(roles: Roles, kind: str) -> None:
         "alkstore.claim('q', 'w')": ("worker", "operator"),
         "alkstore.schedules": ("scheduler", "viewer", "operator"),
         "alkstore.jobs": ("viewer", "operator"),
+        "alkstore.set_limit('q', 1)": ("operator",),
+        "alkstore.release('q', 1, 1, 60)": ("worker", "operator"),
+        "alkstore.limits": ("worker", "viewer", "operator"),
+        "alkstore.limit_usage": ("worker", "viewer", "operator"),
         "alkstore_front.view_jobs()": (),
     }.items():
         if kind in who:
@@ -274,6 +283,43 @@ def test_a_batch_size_reaches_the_shard(pg_url: str) -> None:
         assert [rows(pg_url, f"SELECT {call.format(n)}") for n in (batch, "")] == [[(2,)], [(1,)]]
 
 
+def test_a_limit_is_stored_with_its_queue(pg_url: str, shards: list[str]) -> None:
+    for queue in QUEUES:
+        rows(pg_url, f"SELECT alkstore.set_limit('{queue}', concurrency => 2)")
+        rows(pg_url, f"SELECT alkstore.enqueue_batch('{queue}', '[1, 2, 3]')")
+        assert (
+            rows(pg_url, f"SELECT limited FROM alkstore.claim('{queue}', 'w', 3)") == [(True,)] * 2
+        )
+    limits = [rows(shard, "TABLE alkstore.limits") for shard in shards]
+    assert limits == [[(queue, 2, None, None)] for queue in QUEUES]
+    usage = rows(pg_url, "TABLE alkstore.limit_usage ORDER BY queue")
+    assert usage == [(queue, 2, True, "concurrency") for queue in sorted(QUEUES)]
+
+
+def test_a_limit_on_the_wrong_shard_is_refused(shards: list[str], empty_pg_url: str) -> None:
+    rows(shards[0], "SELECT alkstore.set_limit('a', 1)")
+    with pytest.raises(RuntimeError, match="shard 0 holds 'a', which would be routed to a"):
+        front.make(empty_pg_url, shards)
+
+
+def test_a_changed_limit_and_a_freed_slot_wake_workers(pg_url: str) -> None:
+    clock = Clock(pg_url)
+    rows(pg_url, "SELECT alkstore.enqueue_batch('b', '[1, 2]', expires_s => 5)")
+    rows(pg_url, "SELECT alkstore.claim('b', 'w', 2)")
+    with closing(Listener(pg_url, "b")) as listener:
+        for call, wakes in (
+            ("set_limit('b', 2)", ["b"]),
+            ("set_limit('b', 2)", []),
+            ("release('b', 1, 1, 60)", ["b"]),
+            ("sweep_expired('b')", []),
+        ):
+            rows(pg_url, f"SELECT alkstore.{call}")
+            assert (call, listener.wakes()) == (call, wakes)
+        clock.advance(6)
+        rows(pg_url, "SELECT alkstore.sweep_expired('b', 10)")
+        assert listener.wakes() == ["b"]
+
+
 def test_a_router_of_the_last_release_is_upgraded(databases: Databases, empty_pg_url: str) -> None:
     release = releases.releases()[-1]
     name = databases.create()
@@ -283,15 +329,25 @@ def test_a_router_of_the_last_release_is_upgraded(databases: Databases, empty_pg
     generator = releases.unpacked(release) / "alkstore/sql/postgres/front.sql"
     front.psql(empty_pg_url, front.psql(shard, generator.read_text()))
     with closing(Roles(empty_pg_url)) as roles:
-        operator = roles.create("operator")
+        granted = {kind: roles.create(kind) for kind in KINDS}
+        operator, by_hand = granted["operator"], roles.create()
+        grants = """
+            GRANT USAGE ON SCHEMA alkstore TO "{0}";
+            GRANT EXECUTE ON FUNCTION alkstore.claim, alkstore.release, alkstore.pause TO "{0}\""""
+        roles.owner.execute(grants.format(conninfo_to_dict(by_hand)["user"]))
         rows(operator, "SELECT alkstore.enqueue('q', '1')")
         alkstore.install(shard)
         released = "SELECT alkstore.release(queue, job_id, attempt) FROM alkstore.claim('q', 'w')"
         assert rows(operator, released) == [(True,)]  # the old router still works
         front.make(empty_pg_url, [shard])
         assert rows(empty_pg_url, FACE) == rows(shard, FACE)
-        claim = "SELECT job_id, attempt, counted_attempt FROM alkstore.claim('q', 'w')"
-        assert rows(operator, claim) == [(1, 2, 1)]
+        for kind, url in granted.items():
+            assert rights(roles.owner, url) == rights(roles.owner, roles.create(kind)), kind
+        assert rights(roles.owner, by_hand) == {"USAGE", "claim", "release", "pause", *LIMIT_VIEWS}
+        assert rows(operator, "SELECT alkstore.set_limit('q', 1)") == [(True,)]
+        claim = "SELECT job_id, attempt, counted_attempt, limited FROM alkstore.claim('q', 'w')"
+        assert rows(operator, claim) == [(1, 2, 1, True)]
+        assert rows(by_hand, "SELECT alkstore.release('q', 1, 2, 60)") == [(True,)]
         assert rows(operator, "SELECT alkstore.trim_stream('s', n => 5)") == [(0,)]
         assert rows(operator, "SELECT * FROM alkstore.sweep_expired('q', 5)") == [(0, 0)]
     with psycopg.connect(empty_pg_url, autocommit=True) as connection:

@@ -81,6 +81,15 @@ def make_every_call(connection: psycopg.Connection, schema: str = "alkstore") ->
     late = call("enqueue", queue, payload, delay_s=60)
     assert call("next_due", queue) is not None
     assert call("cancel", queue, late) is True
+    assert call("set_limit", queue, concurrency=1) is True
+    snoozed, waiting = (call("enqueue", queue, payload) for _ in range(2))
+    assert call.claim(queue) == (snoozed, 1)
+    assert call("claim", queue, "worker") == []
+    assert call("release", queue, snoozed, 1, delay_s=60) is True
+    assert call.claim(queue) == (waiting, 1)
+    assert call("ack", queue, waiting, 1) is True
+    assert call("cancel", queue, snoozed) is True
+    assert call("set_limit", queue) is True
     assert call("sweep_expired", queue)[0][0] == 0
     assert call("wake_channel", queue) == queue
     assert call("mute", queue) in (True, False)  # a pooler may have given it another session

@@ -38,11 +38,13 @@ _ACTIVITY = """(
 _TABLES: dict[str, tuple[str, dict[str, str]]] = {
     "_job": (
         "__alkstore_job_2",
-        {**_SIDE_TABLE_COLUMNS, "ready": "iif(ready = 2, NULL, ready <> 0)"},
+        {**_SIDE_TABLE_COLUMNS, "ready": "iif(ready = 2, NULL, ready <> 0)", "slot": "NULL"},
     ),
     "_dead_job": ("__alkstore_dead_job", _SIDE_TABLE_COLUMNS),
     "_keyed_job": (_KEYED_JOBS, {}),
     "_paused_queue": ("__alkstore_paused_queue", {}),
+    # No job is in flight, so none holds a slot. next_tick is copied, so a rate keeps its pace.
+    "_queue_limit": ("__alkstore_queue_limit", {"held": "'[]'"}),
     "_schedule": ("__alkstore_schedule_2", {}),
     "_event": (_EVENTS, {}),
     "_place": (_EVENTS, {}),

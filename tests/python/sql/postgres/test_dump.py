@@ -60,6 +60,7 @@ def source(empty_pg_url: str, schema: str) -> Iterator[psycopg.Connection]:
         call("publish_batch", "s", '[1, {"b":1, "a":[1.0,1e2]}, 3]')
         call("subscribe", "s", "reader", 2)
         call("trim_stream", "s")
+        call("set_limit", "q", concurrency=5, rate=1000)
         call("check_in", "worker", "q", 8, done=3, took=[0, 1, 2])
         yield connection
 
@@ -93,6 +94,8 @@ def contents(connection: psycopg.Connection, schema: str) -> dict[str, list[str]
             "streams",
             "consumers",
             "activity",
+            "limits",
+            "limit_usage",
         )
     }
 

@@ -21,6 +21,7 @@ BEFORE = """
     SELECT alkstore.claim('q', 'w');
     SELECT alkstore.fail('q', 1, 1);
     SELECT alkstore.enqueue('later', '{}', unique_key => 'a', delay_s => 3600);
+    SELECT alkstore.set_limit('later', concurrency => 2, rate => 10);
     SELECT alkstore.subscribe('s', 'billing'), alkstore.publish_batch('s', '[1, 2, 3]')"""
 BEHIND = "SELECT severity, subject, remedy FROM alkstore.doctor WHERE finding = 'sequence behind'"
 
@@ -97,3 +98,8 @@ def test_the_documented_step(old: DoctorDatabase, new: str) -> None:
             connection.execute(statement)
         assert connection.execute(BEHIND).fetchall() == []
         assert connection.execute("SELECT alkstore.enqueue('q', '1')").fetchall() == [(3,)]
+
+
+def test_limits_are_replicated(new: str) -> None:
+    with alkstore.open(new) as store:
+        assert store.queue("later").get_limit() == (2, 10, 1)

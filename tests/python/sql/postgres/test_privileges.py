@@ -51,14 +51,16 @@ def test_each_role_can_call_its_own_functions_and_no_other(roles: Roles) -> None
     assert can["producer"] == adds | {"payload_limit", "version"}
     assert can["worker"] >= {"claim", "ack", "sweep_expired", "acquire_lock", "version"}
     assert can["worker"] & can["producer"] == {"version"}
-    assert can["scheduler"] & (can["worker"] | can["producer"]) == {"payload_limit", "version"}
+    assert can["scheduler"] & (can["worker"] | can["producer"]) == {
+        *("payload_limit", "version", "_now")
+    }
     assert can["viewer"] == {"version", "_now", "_rights", "_doctor_jobs"}
     assert can["operator"] == (public - OWNER_ONLY) | {"_now", "_rights", "_doctor_jobs"}
     others = can["producer"] | can["worker"] | can["scheduler"] | can["viewer"]
     dead_or_paused = {"revive", "discard", "pause", "resume"}
     assert can["operator"] - others == {
         *("cancel", "outbox_cancel", "unsubscribe", "set_payload_limit"),
-        *("notify_default", "set_notify_default"),
+        *("notify_default", "set_notify_default", "set_limit"),
         *dead_or_paused,
     }
     assert can["stranger"] == set()
@@ -100,8 +102,10 @@ WORK = """
     SELECT alkstore.enqueue('q', '{"a": 1}', delay_s => 0, priority => 5, expires_s => 100);
     SELECT alkstore.enqueue_batch('q', '[1, 2, 3, 4, 5, 6]', run_at => '2001-01-01');
     SELECT alkstore.enqueue(pg_catalog.repeat('n', 70), '1'), alkstore.wake_channel(pg_catalog.repeat('n', 70));
-    SELECT alkstore.next_due('q');
+    SELECT alkstore.set_limit('q', 9, 1000), alkstore.next_due('q');
     SELECT * FROM alkstore.claim('q', 'w', 5);
+    SELECT * FROM alkstore.limits; SELECT * FROM alkstore.limit_usage;
+    SELECT alkstore.set_limit('q', 8, 2000), alkstore.release('q', 0, 1, 60);
     SELECT alkstore.heartbeat('q', 1, 1, 60), alkstore.release('q', 2, 1), alkstore.retry('q', 3, 1, 'e'),
         alkstore.fail('q', 4, 1, 'e'), alkstore.ack('q', 5, 1), alkstore.ack_batch('q', '{1}', '{1}'),
         alkstore.cancel('q', 6);

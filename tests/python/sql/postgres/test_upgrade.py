@@ -18,7 +18,7 @@ from tests.harness import releases
 from tests.python.conftest import Databases
 from tests.python.helpers.catalog import snapshot
 from tests.python.helpers.releases import SAMPLED_RELEASES
-from tests.python.helpers.roles import Roles
+from tests.python.helpers.roles import KINDS, Roles
 from tests.python.helpers.waiting import until
 from tests.python.sql.postgres.test_install import ALREADY, UNINSTALL, by_one_file, by_psql, ways
 
@@ -209,6 +209,8 @@ ORDER_VIEWS = {
     f"_jobs_by_{name}"
     for name in ("claim", "death", "due", "expiry", "id", "queue_death", "serial_key")
 }
+# Every role that can claim jobs or read queue_stats gets these.
+LIMIT_VIEWS = {"limits", "limit_usage"}
 
 
 def rights(connection: Connection, url: str) -> set[str]:
@@ -255,8 +257,8 @@ def test_rights_stay_and_grow_with_the_roles(roles: Roles, old: Connection) -> N
         assert rights(old, url) == rights(old, fresh[kind])
         assert rights(old, url) >= before[kind]
     assert "mute" in rights(old, of_kinds["worker"])
-    assert rights(old, single) == {"USAGE", "claim*", "_now*", "jobs", *ORDER_VIEWS}
-    assert rights(old, passed_on) == {"claim"}
+    assert rights(old, single) == {"USAGE", "claim*", "_now*", "jobs", *ORDER_VIEWS, *LIMIT_VIEWS}
+    assert rights(old, passed_on) == {"claim", "_now", *LIMIT_VIEWS}
     assert old.execute("""
         SELECT proname FROM pg_proc, aclexplode(proacl)
         WHERE pronamespace = 'alkstore'::regnamespace AND grantee = 0""").fetchall() == [
@@ -281,7 +283,7 @@ def test_who_makes_backups_can_go_on(roles: Roles, old: Connection, version: str
     before = rights(old, backup)
     assert before > {"_job", "_job_id_seq", "_dead_job", "jobs"}
     old.execute(installer("postgres").encode())
-    assert rights(old, backup) == before | ORDER_VIEWS
+    assert rights(old, backup) == before | ORDER_VIEWS | LIMIT_VIEWS | {"_queue_limit"}
 
 
 def test_all_belongs_to_who_owned_it(roles: Roles) -> None:
@@ -503,3 +505,28 @@ def test_a_reader_of_doctor_who_was_granted_it_by_hand_keeps_it(empty_pg_url):
         with psycopg.connect(reader) as connection:
             findings = connection.execute("SELECT finding FROM alkstore.doctor").fetchall()
         assert ("short sight",) in findings
+
+
+def test_roles_of_0_7_0_can_use_limits_and_delayed_releases(empty_pg_url):
+    install_release("0.7.0", empty_pg_url)
+    with closing(Roles(empty_pg_url)) as roles:
+        granted = {kind: roles.create(kind) for kind in KINDS}
+        by_hand = roles.create()
+        name = sql.Identifier(str(psycopg.conninfo.conninfo_to_dict(by_hand)["user"]))
+        grants = """
+            GRANT USAGE ON SCHEMA alkstore TO {0};
+            GRANT EXECUTE ON FUNCTION alkstore.claim, alkstore.release, alkstore.pause TO {0}"""
+        roles.owner.execute(sql.SQL(grants).format(name))
+        roles.owner.execute(installer("postgres").encode())
+        for kind, url in granted.items():
+            assert rights(roles.owner, url) == rights(roles.owner, roles.create(kind)), kind
+        roles.owner.execute("SELECT alkstore.set_limit('q', 1), alkstore.enqueue('q', '1')")
+        with psycopg.connect(by_hand, autocommit=True) as worker:
+            usage = "SELECT queue, slots_in_use, has_backlog FROM alkstore.limit_usage"
+            assert worker.execute(usage).fetchall() == [("q", 0, True)]
+            snooze = (
+                "SELECT alkstore.release(queue, job_id, attempt, 60) FROM alkstore.claim('q', 'w')"
+            )
+            assert worker.execute(snooze).fetchall() == [(True,)]
+            with pytest.raises(psycopg.errors.InsufficientPrivilege):
+                worker.execute("SELECT alkstore.set_limit('q')")

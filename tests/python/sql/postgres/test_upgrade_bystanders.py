@@ -33,6 +33,7 @@ CALLS = (
     "discard('held', 0)",
     "pause('held')",
     "resume('held')",
+    "set_limit('held', 1)",
     "outbox_enqueue('held', '1')",
     "outbox_claim('held', 'w')",
     "outbox_cancel('held', 0)",

@@ -1,6 +1,6 @@
 -- privileges: what each role may do, and that nobody else may do anything
 BEGIN;
-SELECT plan(31);
+SELECT plan(32);
 
 -- Every right of a grantee on anything in the schema; with no grantee, of everybody but the owner. PUBLIC is 0.
 CREATE FUNCTION pg_temp.rights(grantee oid DEFAULT NULL) RETURNS SETOF text
@@ -59,7 +59,7 @@ SELECT is(pg_temp.calls('producer'), '{enqueue,enqueue_batch,notify,outbox_enque
   '[privileges] a producer can enqueue, publish and notify, and nothing else');
 SELECT is(
   pg_temp.calls('worker'),
-  '{ack,ack_batch,acquire_lock,check_in,check_out,claim,fail,get_job,heartbeat,last_offset,mute,next_due,outbox_claim,outbox_get_job,
+  '{_now,ack,ack_batch,acquire_lock,check_in,check_out,claim,fail,get_job,heartbeat,last_offset,mute,next_due,outbox_claim,outbox_get_job,
     outbox_sweep_expired,read_stream,release,release_lock,renew_lock,retry,save_offset,subscribe,sweep_expired,trim_stream,version,wake_channel}',
   '[privileges] a worker can claim, settle, look at a job, sweep, lock, check in, and read and trim streams, and nothing else');
 SELECT is(pg_temp.calls('scheduler'), '{_now,fire_schedules,lead_schedules,payload_limit,resign_schedules,schedule,unschedule,version}',
@@ -72,9 +72,9 @@ SELECT is(
   ARRAY(
     SELECT unnest(pg_temp.calls('producer')) UNION SELECT unnest(pg_temp.calls('worker'))
     UNION SELECT unnest(pg_temp.calls('scheduler')) UNION SELECT unnest(pg_temp.calls('viewer'))
-    UNION SELECT unnest('{cancel,outbox_cancel,revive,discard,pause,resume,unsubscribe,set_payload_limit,notify_default,set_notify_default}'::text[])
+    UNION SELECT unnest('{cancel,outbox_cancel,revive,discard,pause,resume,set_limit,unsubscribe,set_payload_limit,notify_default,set_notify_default}'::text[])
     ORDER BY 1),
-  '[privileges] an operator can do all of that, cancel, revive, discard, pause, resume and unsubscribe');
+  '[privileges] an operator can do all of that, cancel, revive, discard, pause, resume, set limits and unsubscribe');
 SELECT is(
   ARRAY(
     SELECT p.proname::text FROM pg_proc p
@@ -92,9 +92,11 @@ SELECT is(
     UNION ALL
     SELECT 'scheduler SELECT relation ' || v FROM unnest('{locks,schedules}'::text[]) v
     UNION ALL
+    SELECT 'worker SELECT relation ' || v FROM unnest('{limit_usage,limits}'::text[]) v
+    UNION ALL
     SELECT r || ' USAGE schema alkstore' FROM unnest('{operator,producer,scheduler,viewer,worker}'::text[]) r
     ORDER BY 1),
-  '[privileges] beside calls there is the use of the schema, and all views for viewer and operator, two of them for the scheduler');
+  '[privileges] beside calls there is the use of the schema, and all views for viewer and operator, two each for scheduler and worker');
 SELECT is(ARRAY(SELECT pg_temp.rights(0)), '{}', '[privileges] no grant gives PUBLIC anything');
 
 -- The same, tried.
@@ -144,8 +146,12 @@ SELECT is(
       unnest('{producer,worker,scheduler,viewer,operator}'::text[]) r, pg_class c,
       LATERAL (SELECT pg_temp.tried(r, format('SELECT * FROM %s', c.oid::regclass))) tried (answer)
     WHERE c.relnamespace = 'alkstore'::regnamespace AND c.relkind = 'v' AND c.relname !~ '^_' AND tried.answer <> CASE
-      WHEN r IN ('viewer', 'operator') OR r = 'scheduler' AND c.relname IN ('locks', 'schedules') THEN 'done' ELSE '42501' END),
-  '{}', '[viewer] the views answer viewer and operator, two of them the scheduler, and nobody else');
+      WHEN r IN ('viewer', 'operator') OR r = 'scheduler' AND c.relname IN ('locks', 'schedules')
+        OR r = 'worker' AND c.relname IN ('limits', 'limit_usage') THEN 'done' ELSE '42501' END),
+  '{}', '[viewer] the views answer viewer and operator, two each the scheduler and the worker, and nobody else');
+SELECT is(
+  ARRAY(SELECT pg_temp.tried(r, 'UPDATE alkstore.limits SET concurrency = 9') FROM unnest('{worker,viewer,operator}'::text[]) r),
+  '{42501,42501,42501}', '[privileges] a limit cannot be changed through its view');
 SELECT is(
   pg_temp.tried('operator', 'INSERT INTO alkstore.locks VALUES (''l'', ''o'', now(), now())'), '42501',
   '[privileges] the views take no writes');
