@@ -22,13 +22,26 @@ BEGIN
   RETURN greatest(deadline + interval '1 s', to_timestamp(l.next_tick / l.rate));
 END $$;
 
+-- Waits for the queue's advisory lock, and returns whether it got the lock. This is a function of its own so that the timeout
+-- applies to nothing else: a claim must keep waiting for a table lock, such as that of an upgrade. A deadlock is detected before
+-- the timeout only if deadlock_timeout is shorter.
+CREATE OR REPLACE FUNCTION alkstore._wait_for_turn(queue text) RETURNS boolean
+LANGUAGE plpgsql VOLATILE SET lock_timeout = '250ms'
+AS $$
+BEGIN
+  PERFORM pg_advisory_xact_lock(alkstore._limit_key(queue));
+  RETURN true;
+EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+  RETURN false;
+END $$;
+
 -- Lowers `wanted` to what the limits allow at `moment`, which is read after the wait. `held` lists the jobs that hold a slot, and
 -- is NULL without a concurrency limit.
 --
 -- The lock is advisory, so that a claim that finds nothing writes nothing. It is not skipped: a worker whose claim was empty sleeps,
 -- and would leave the allowance unused. A transaction with an older snapshot fails with 40001 in _record_admitted.
 CREATE OR REPLACE FUNCTION alkstore._admit(queue text, INOUT wanted bigint, OUT moment timestamptz, OUT held bigint[])
-LANGUAGE plpgsql VOLATILE SET lock_timeout = '250ms'
+LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
   l alkstore._queue_limit%ROWTYPE;
@@ -41,20 +54,19 @@ BEGIN
     wanted := 0::bigint;
     RETURN;
   END IF;
-  -- The ORDER BY makes the probe use the ready index.
-  IF (SELECT j.id FROM alkstore._job j WHERE j.queue = _admit.queue AND j.ready ORDER BY -j.priority, j.run_at, j.id LIMIT 1) IS NULL
+  -- The probe reads the ready index backward, because dead entries collect at its front (walk.sql).
+  IF (SELECT j.id FROM alkstore._job j WHERE j.queue = _admit.queue AND j.ready
+      ORDER BY -j.priority DESC, j.run_at DESC, j.id DESC LIMIT 1) IS NULL
     AND NOT EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _admit.queue AND NOT j.ready AND j.due_at <= moment)
   THEN
     wanted := 0::bigint;
     RETURN;
   END IF;
   IF NOT pg_try_advisory_xact_lock(alkstore._limit_key(queue)) THEN  -- an exception block is only worth its cost for a wait
-    BEGIN
-      PERFORM pg_advisory_xact_lock(alkstore._limit_key(queue));
-    EXCEPTION WHEN lock_not_available THEN
+    IF NOT alkstore._wait_for_turn(queue) THEN
       wanted := 0::bigint;
       RETURN;
-    END;
+    END IF;
   END IF;
 
   SELECT * INTO l FROM alkstore._queue_limit q WHERE q.queue = _admit.queue;

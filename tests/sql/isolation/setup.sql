@@ -9,12 +9,16 @@ CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz
 LANGUAGE sql VOLATILE
 AS $$ SELECT to_timestamp(pg_sequence_last_value('public.clock')) $$;
 
+-- Claims on a limited queue wait without a timeout, so that no result depends on the speed of the machine. The timeout is tested in
+-- tests/python/sql/postgres/test_limit_waits.py.
+ALTER FUNCTION alkstore._wait_for_turn(text) SET lock_timeout = 0;
+
 -- Empties the tables, restarts IDs at 1, and sets the clock to Unix time 1000000000.
 CREATE PROCEDURE public.reset()
 LANGUAGE sql
 AS $$
   TRUNCATE alkstore._job, alkstore._dead_job, alkstore._schedule, alkstore._lock, alkstore._paused_queue, alkstore._keyed_job,
-    alkstore._event, alkstore._place, alkstore._consumer, alkstore._activity RESTART IDENTITY;
+    alkstore._event, alkstore._place, alkstore._consumer, alkstore._activity, alkstore._queue_limit RESTART IDENTITY;
   SELECT setval('public.clock', 1000000000);
 $$;
 

@@ -104,6 +104,12 @@ CALLS = [
     ("pause('q')", []),
     ("resume('q')", ["q"]),
     ("resume('q')", []),
+    ("set_limit('p', 1)", ["p"]),
+    ("set_limit('p', 1)", []),
+    ("claim('p', 'w')", []),
+    ("release('p', 8, 1, 60)", ["p"]),
+    ("release('p', 8, 1, 60)", []),
+    ("set_limit('p')", ["p"]),
     ("outbox_enqueue('o', '10')", ["__alkstore_outbox_o"]),
     ("outbox_claim('o', 'w')", []),
     ("outbox_get_job('o', 10)", []),
@@ -147,9 +153,11 @@ def test_every_call_is_listed(caller: psycopg.Connection) -> None:
     assert {call.partition("(")[0] for call, _ in CALLS} == {name for (name,) in rows.fetchall()}
 
 
-def told_by_calls(listener: Listener, caller: psycopg.Connection) -> list[tuple[str, list[str]]]:
+def told_by_calls(
+    listener: Listener, caller: psycopg.Connection, calls: list[tuple[str, list[str]]] = CALLS
+) -> list[tuple[str, list[str]]]:
     told = []
-    for call, _ in CALLS:
+    for call, _ in calls:
         caller.execute(f"SELECT alkstore.{call}".encode())
         told.append((call, listener.wakes()))
     return told
@@ -210,6 +218,50 @@ def test_to_bury_jobs_wakes_nobody(
     caller.execute("SELECT alkstore.claim('q', 'w')")
     assert count(caller, "dead") == 2
     assert listener.wakes() == []
+
+
+@pytest.mark.parametrize("limit_first", [True, False])
+def test_every_call_that_frees_a_slot_wakes_its_queue(
+    pg_url: str, listener: Listener, caller: psycopg.Connection, limit_first: bool
+) -> None:
+    """[limit-wait] This includes claims that were made before the limit was set."""
+    calls = [
+        ("heartbeat('q', 1, 1)", []),
+        ("ack('q', 1, 1)", ["q"]),
+        ("ack('q', 1, 1)", []),
+        ("ack_batch('q', '{2, 3}', '{1, 1}')", ["q"]),
+        ("ack_batch('q', '{4, 1}')", ["q"]),
+        ("retry('q', 5, 1)", ["q"]),  # no attempts left: dead
+        ("fail('q', 6, 1)", ["q"]),
+        ("cancel('q', 7)", ["q"]),
+        ("release('q', 8, 1)", ["q"]),
+        ("release('q', 9, 1, 60)", ["q"]),
+        ("sweep_expired('q')", ["q"]),
+        ("cancel('q', 11)", []),  # never claimed
+    ]
+    clock = Clock(pg_url)
+    caller.execute("""
+        SELECT alkstore.enqueue('q', '0', max_attempts => 1, expires_s => CASE n WHEN 10 THEN 5 END)
+        FROM generate_series(1, 11) n""")
+    setup = ["set_limit('q', 10)", "claim('q', 'w', 10)"]
+    for call in setup if limit_first else reversed(setup):
+        caller.execute(f"SELECT alkstore.{call}".encode())
+    clock.advance(6)
+    listener.wakes()
+    assert told_by_calls(listener, caller, calls) == calls
+
+
+def test_an_ack_wakes_nobody_if_the_queue_has_only_a_rate(
+    listener: Listener, caller: psycopg.Connection
+) -> None:
+    calls = [
+        ("set_limit('q', rate => 5)", ["q"]),
+        ("enqueue('q', '1')", ["q"]),
+        ("claim('q', 'w')", []),
+        ("ack('q', 1, 1)", []),
+    ]
+    assert told_by_calls(listener, caller, calls) == calls
+    assert count(caller, "pending") == count(caller, "processing") == 0
 
 
 def test_many_in_one_transaction_are_one_wake_a_queue(

@@ -1,4 +1,7 @@
-"""[waits] An open transaction blocks neither claims nor enqueues, whichever call it has made."""
+"""[waits] An open transaction blocks neither claims nor enqueues, whichever call it has made.
+
+The exceptions are a claim and a change of limits on a limited queue (test_limit_waits.py).
+"""
 
 import psycopg
 
@@ -32,6 +35,7 @@ CALLS = [
     "claim('q', 'holder')",
     "claim('q', 'holder', 100)",
     *(f"{call}('q', {job}, 1)" for call in ("ack", "retry", "release", "fail") for job in (4, 7)),
+    "release('q', 4, 1, 60)",
     "heartbeat('q', 4, 1)",
     "ack_batch('q', '{4, 7}')",
     *(f"cancel('q', {job})" for job in (1, 2, 3, 4, 5, 7, 9, 10, 11, 12, 13)),
@@ -40,6 +44,7 @@ CALLS = [
     "sweep_expired('q')",
     "pause('q')",
     "resume('paused')",
+    "set_limit('q', 1, 1)",
     "outbox_enqueue('o', '0')",
     "outbox_claim('o', 'holder')",
     "outbox_cancel('o', 14)",
@@ -100,6 +105,23 @@ def test_claims_and_enqueues_go_on(session: Session) -> None:
                     UNION ALL SELECT payload FROM alkstore.outbox_claim('o', 'other', 100)""")
                 assert {("plain",), ("unique",), ("serial",), ("out",)} <= set(claimed), call
                 session.run("SELECT alkstore.sweep_expired('q'), alkstore.fire_schedules()")
+
+
+def test_claims_on_a_limited_queue_go_on(session: Session) -> None:
+    """[limit-wait]"""
+    session.run("SET lock_timeout = '5s'; SELECT alkstore.set_limit('q', 1000, 1000000)")
+    with Session(session.url) as holder:
+        for call in CALLS:
+            if call.startswith(("claim", "set_limit")):
+                continue
+            session.run(BEFORE)
+            session.advance(2)
+            holder.advance(2)
+            with holder.connection.transaction(force_rollback=True):
+                holder.run(f"SELECT alkstore.{call}")
+                session.run("""SELECT alkstore.enqueue('q', '"plain"')""")
+                claimed = session.run("SELECT payload FROM alkstore.claim('q', 'other', 100)")
+                assert ("plain",) in claimed, call
 
 
 def test_a_worker_goes_on_while_one_ack_waits_for_an_open_cancel(pg_url: str) -> None:
