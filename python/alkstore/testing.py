@@ -16,25 +16,28 @@ from collections.abc import Coroutine, Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager
 from contextvars import copy_context
 from functools import partial
-from typing import TYPE_CHECKING, Any, overload
+from typing import TYPE_CHECKING, Any, cast, overload
 
 from .calls.rows import decode_payload
 from .calls.transaction import AsyncTx, SyncTx
 from .consume.claimed_job import ClaimedJob
 from .consume.large_payloads import claim_jobs
 from .engines.base_store import BaseStore
-from .job import JobHandle
+from .job import JobHandle, Limit
 from .queue_base import QueueBase
 from .runner.periodic import with_periodic
+from .store import Store
 from .target import Target
 from .worker.executors.coroutines import as_async_store
 from .worker.handlers import Handler, check_result
-from .worker.outcomes import Fail, Retry, outcome_of
+from .worker.outcomes import Fail, Retry, Snooze, outcome_of
 from .worker.routes import HandlerLookup, Route, Routes
 from .worker.worker import queue_name
 
 if TYPE_CHECKING:  # tasks need pydantic, and this module does not
     from .tasks import App, Task
+
+_SET_ASIDE_S = 86_400  # longer than any test
 
 
 @overload
@@ -83,9 +86,10 @@ def drain(
 ) -> Any:
     """Run all ready jobs in the calling thread, including the jobs that they enqueue.
 
-    Delayed jobs stay in the queue, as do jobs that are waiting for a retry. `Retry` and `Fail` work
-    as they do in a worker. Any other exception from a handler counts as a failed attempt and then
-    propagates to the caller.
+    Delayed jobs stay in the queue, as do jobs that are waiting for a retry. `Retry`, `Snooze` and
+    `Fail` work as they do in a worker, except that one call never runs a snoozed job again. Any
+    other exception from a handler counts as a failed attempt and then propagates to the caller.
+    Rate and concurrency limits are ignored.
 
     Args:
         store: An `App`, a `Store`, or an `AsyncStore`, in which case you await the result.
@@ -104,16 +108,16 @@ def drain(
         raise TypeError("call drain(store, handlers), drain(app) or drain(app, queues=[...])")
     by_queue = {queue_name(queue): handler for queue, handler in handlers.items()}
     routes = Routes(by_queue)
-    jobs = _claims(store._sync_store, list(by_queue))
+    jobs = _Jobs(store._sync_store, list(by_queue))
     if store is not store._sync_store:
         return _drain_async(store, jobs, routes)
     count = 0
     # The loop runs only during async handlers, so that sync handlers can start their own.
-    with closing(asyncio.Runner()) as runner:
+    with closing(jobs), closing(asyncio.Runner()) as runner:
         for job in jobs:
             count += 1
             route = routes.find(job)
-            with _settling(store, job):
+            with jobs.settling(job):
                 if route._is_async:
                     runner.run(_await_handler(store, job, route), context=copy_context())
                 else:
@@ -144,30 +148,19 @@ def use_database(app: App, target: Target) -> Iterator[App]:
         database.switch(*original)
 
 
-async def _drain_async(
-    store: BaseStore[Any], jobs: Iterator[JobHandle[Any]], routes: Routes
-) -> int:
+async def _drain_async(store: BaseStore[Any], jobs: _Jobs, routes: Routes) -> int:
     count = 0
-    for job in jobs:
-        count += 1
-        route = routes.find(job)
-        with _settling(store._sync_store, job):
-            if route._is_async:
-                await asyncio.create_task(_await_handler(store, job, route))  # copies the context
-            else:
-                check_result(copy_context().run(route.handler, job))
+    with closing(jobs):
+        for job in jobs:
+            count += 1
+            route = routes.find(job)
+            with jobs.settling(job):
+                if route._is_async:
+                    # A task copies the context.
+                    await asyncio.create_task(_await_handler(store, job, route))
+                else:
+                    check_result(copy_context().run(route.handler, job))
     return count
-
-
-def _claims(store: BaseStore[Any], queues: list[str]) -> Iterator[JobHandle[Any]]:
-    """Claim one job at a time until all queues are empty, including jobs that handlers add."""
-    found = True
-    while found:
-        found = False
-        for queue in queues:
-            while jobs := store._execute(partial(claim_jobs, store, queue, "drain", 1)):
-                found = True
-                yield jobs[0]
 
 
 async def _await_handler(store: BaseStore[Any], job: JobHandle[Any], route: Route) -> None:
@@ -175,14 +168,59 @@ async def _await_handler(store: BaseStore[Any], job: JobHandle[Any], route: Rout
     check_result(await route.handler(job))
 
 
-@contextmanager
-def _settling(store: BaseStore[Any], job: JobHandle[Any]) -> Iterator[None]:
-    """Ack, retry or fail the job according to how the block ends."""
-    try:
-        yield
-    except BaseException as error:
-        store._execute(outcome_of(ClaimedJob(job, 0.0), error).own_call)
-        if not isinstance(error, Retry | Fail):
-            raise
-    else:
-        store._execute(lambda: job._call("ack"))
+class _Jobs:
+    """Claims and settles the jobs of one call of `drain`."""
+
+    def __init__(self, store: BaseStore[Any], queues: list[str]) -> None:
+        self._store = cast(Store, store)
+        self._queues = queues
+        self._snoozed: set[tuple[str, int]] = set()
+        self._set_aside: list[JobHandle[Any]] = []
+
+    def __iter__(self) -> Iterator[JobHandle[Any]]:
+        """Claim one job at a time until all queues are empty, including jobs that handlers add."""
+        found = True
+        while found:
+            found = False
+            for queue in self._queues:
+                while jobs := self._claim(queue):
+                    if (queue, jobs[0].id) in self._snoozed:
+                        # It could snooze forever. Keep it claimed, to reach the jobs behind it.
+                        self._set_aside.append(jobs[0])
+                        jobs[0].heartbeat(_SET_ASIDE_S)
+                    else:
+                        found = True
+                        yield jobs[0]
+
+    @contextmanager
+    def settling(self, job: JobHandle[Any]) -> Iterator[None]:
+        """Ack, retry, release or fail the job according to how the block ends."""
+        try:
+            yield
+        except BaseException as error:
+            self._store._execute(outcome_of(ClaimedJob(job, 0.0), error).own_call)
+            if isinstance(error, Snooze):
+                self._snoozed.add((job.queue, job.id))
+            elif not isinstance(error, Retry | Fail):
+                raise
+        else:
+            self._store._execute(lambda: job._call("ack"))
+
+    def close(self) -> None:
+        for job in self._set_aside:
+            job.release()
+
+    def _claim(self, queue: str) -> list[JobHandle[Any]]:
+        store, calls = self._store, self._store._calls
+        claim = partial(claim_jobs, store, queue, "drain", 1)
+        jobs: list[JobHandle[Any]] = store._execute(claim)
+        if jobs or queue not in store._execute(calls.limited_backlogs):
+            return jobs
+        # Lift the limit for one claim. The transaction hides that from handlers and other workers.
+        limit = Limit(*store._execute(lambda: calls.limits(queue))[0])
+        set_limit = partial(calls.boolean, "set_limit", queue=queue)
+        with store.transaction() as tx:
+            store._execute(lambda: set_limit().within(tx))
+            admitted: list[JobHandle[Any]] = store._execute(lambda: claim(tx))
+            store._execute(lambda: set_limit(**limit._asdict()).within(tx))
+        return admitted

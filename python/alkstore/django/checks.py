@@ -1,4 +1,4 @@
-"""System checks. A problem is an error only if no task could be enqueued, and else a warning."""
+"""System checks. A problem is an error only if tasks could not be enqueued or run."""
 
 from __future__ import annotations
 
@@ -13,8 +13,9 @@ from django.db import connections
 
 from ..calls.arguments import public_name
 from ..errors import AlkstoreError
-from ..runner.declarations import QUEUE_ARGUMENTS, job_options
+from ..runner.declarations import NO_LIMIT, QUEUE_ARGUMENTS, job_options
 from .database import alias
+from .limits import declared_limits
 
 
 def check_settings(**_: Any) -> list[checks.CheckMessage]:
@@ -22,7 +23,7 @@ def check_settings(**_: Any) -> list[checks.CheckMessage]:
     messages = list(_check_database(has_backend=bool(backends)))
     for backend in backends:
         messages += [*_check_options(backend), *_check_queues(backend)]
-    return messages
+    return [*messages, *_check_limits(backends)]
 
 
 checks.register(check_settings, "alkstore")
@@ -116,3 +117,22 @@ def _check_queues(backend: Any) -> Iterator[checks.CheckMessage]:
         except AlkstoreError as error:
             problem = f"{setting} is invalid: {str(error).removeprefix('invalid_name: ')}."
             yield checks.Warning(problem, hint, id="alkstore.W007")
+
+
+def _check_limits(backends: list[Any]) -> Iterator[checks.CheckMessage]:
+    try:
+        limits = declared_limits()
+    except ImproperlyConfigured as error:
+        hint = "Use a dict such as {'emails': {'concurrency': 3, 'rate': 10, 'per_s': 1}}."
+        yield checks.Error(f"{error}.", hint, id="alkstore.E008")
+        return
+    # Test settings often have no alkstore backend, and a backend without QUEUES accepts any queue.
+    if not backends or not all(backend.queues for backend in backends):
+        return
+    for queue, limit in limits.items():
+        if limit != NO_LIMIT and not any(queue in backend.queues for backend in backends):
+            yield checks.Warning(
+                f"ALKSTORE_LIMITS has a limit for {queue!r}, which is not in the QUEUES of TASKS.",
+                "Correct the name. If only the store uses this queue, silence this check.",
+                id="alkstore.W009",
+            )

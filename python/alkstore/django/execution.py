@@ -15,6 +15,7 @@ from django.utils.module_loading import import_string
 from ..job import JobHandle
 from ..runner.attempts import log, logged_attempt, task_name, unknown_task
 from ..worker.handlers import check_result
+from ..worker.outcomes import Snooze
 from .framework import (
     Task,
     TaskContext,
@@ -74,6 +75,8 @@ def execute(task: Any, job: JobHandle[Any], call: Callable[..., Any]) -> None:
             task_started.send(sender, task_result=result)
             value = call(*context, *result.args, **result.kwargs)
             check_result(value)
+        except Snooze:
+            raise  # the task has neither failed nor finished
         except BaseException as error:
             path = f"{type(error).__module__}.{type(error).__qualname__}"
             traceback = "".join(format_exception(error))

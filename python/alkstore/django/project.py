@@ -26,6 +26,7 @@ from ..worker import HandlerLookup
 from . import store
 from .database import alias, target
 from .handlers import route
+from .limits import declared_limits
 from .tasks import backends, periodic_tasks, queues
 
 log = logging.getLogger("alkstore")
@@ -44,9 +45,9 @@ class Loader:
     def __call__(self) -> Application:
         _import_tasks_modules()
         _check_pools(1 if self._options.processes else self._options.concurrency or 1)
-        database = target()
+        limits, database = declared_limits(), target()
         application = _describe(self._cleanup.enter_context(open(database)), self._options.queues)
-        return application._replace(database=display_name(database))
+        return application._replace(database=display_name(database), limits=limits)
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Become a function that first sets Django up, because a child process starts afresh."""

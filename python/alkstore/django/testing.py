@@ -19,9 +19,10 @@ from .tasks import queues, run
 def run_tasks(*queue: str) -> int:
     """Run all ready tasks, including any that they enqueue, on the test's database connection.
 
-    Tasks that `run_after` delays stay in the queue. If a task raises an exception, the task is
+    Tasks that `run_after` delays or that raise `Snooze` stay in the queue. If a task fails, it is
     scheduled for a retry and the exception propagates to the test. Each task starts with the
-    default language and time zone, and the test keeps its own. Time limits do not apply.
+    default language and time zone, and the test keeps its own. Time limits, rate limits and
+    concurrency limits do not apply.
 
     Args:
         *queue: The queues to run. The default is all `QUEUES` in the `TASKS` setting.

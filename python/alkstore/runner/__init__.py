@@ -4,10 +4,11 @@ It imports neither the tasks layer nor Django. A command declares its options wi
 `options.add_options`, and calls `run.run` with a function that loads its `Application`.
 
 application   what the runner needs to know about an application
-declarations  checking the options that a task declares
+declarations  checking the options and limits that an application declares
 attempts      checking a job's payload, and logging its attempts
 options       the command-line options
 run           loading the application and running its worker
+limits        storing the declared limits before the worker starts
 scheduling    running the scheduler beside the worker
 periodic      storing periodic tasks as schedules
 daily         schedules at a local time of day

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from ..job import Handler
+from ..job import Handler, Limit
 from ..store import Store
 from ..worker import HandlerLookup
 from .periodic import PeriodicTask
 
 
 class Application(NamedTuple):
-    """An application's database, handlers and periodic tasks."""
+    """An application's database, handlers, periodic tasks and limits."""
 
     name: str  # identifies the schedules that the application owns
     store: Store
@@ -20,3 +20,5 @@ class Application(NamedTuple):
     periodic: Sequence[PeriodicTask]
     task_names: Sequence[str] = ()  # for the log
     database: str = ""  # for the log, so without a password
+    limits: Mapping[str, Limit] = {}  # by queue
+    task_queues: Sequence[str] = ()  # if given, a limit on any other queue causes a warning

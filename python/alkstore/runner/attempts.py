@@ -11,7 +11,7 @@ from typing import Any
 from ..calls.arguments import short_repr
 from ..errors import InvalidPayload
 from ..job import JobHandle
-from ..worker.outcomes import Fail, Retry
+from ..worker.outcomes import Fail, Retry, Snooze
 
 log = logging.getLogger("alkstore.tasks")
 
@@ -64,6 +64,10 @@ def logged_attempt(name: str, job: JobHandle[Any]) -> Iterator[None]:
     started_at = time.monotonic()
     try:
         yield
+    except Snooze:
+        duration_s = time.monotonic() - started_at
+        log.info("task %s (job %d, attempt %d) snoozed after %.3f s", *attempt, duration_s)
+        raise
     except BaseException as error:
         # The worker logs the message and the traceback, but does not know the task's name.
         level = logging.INFO if isinstance(error, Retry) else logging.WARNING

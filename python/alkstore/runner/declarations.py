@@ -1,4 +1,4 @@
-"""The checks that make a mistake in a task's declaration fail at import."""
+"""The checks that make a mistake in the declaration of a task or a limit fail at import."""
 
 from __future__ import annotations
 
@@ -7,8 +7,9 @@ from inspect import Signature
 from typing import Any
 
 from ..calls.arguments import integer
-from ..calls.durations import whole_seconds
+from ..calls.durations import Duration, whole_seconds
 from ..errors import InvalidOption
+from ..job import Limit
 
 # The arguments of Store.queue.
 QUEUE_ARGUMENTS = (
@@ -28,19 +29,44 @@ _MINIMUMS = {
     "backoff_base_s": 0,
     "dead_letter_retention_s": 0,
 }
+_MAX_CONCURRENCY = 1000
+_MAX_RATE = 1_000_000
+
+NO_LIMIT = Limit(None, None, None)
 
 
 def job_options(options: Mapping[str, Any]) -> dict[str, int]:
     """Validate the options that are stored with each job, and drop those that are None."""
-    numbers = {}
-    for name, minimum in _MINIMUMS.items():
-        if (value := options.get(name)) is not None:
-            numbers[name] = (whole_seconds if name.endswith("_s") else integer)(name, value)
-            if not minimum <= numbers[name] <= _MAXIMUM:
-                raise InvalidOption(
-                    f"invalid_option: {name} must be from {minimum} to {_MAXIMUM}, not {value!r}"
-                )
-    return numbers
+    return {
+        name: _in_range(name, options[name], minimum, _MAXIMUM)
+        for name, minimum in _MINIMUMS.items()
+        if options.get(name) is not None
+    }
+
+
+def queue_limit(
+    concurrency: int | None = None, rate: int | None = None, per_s: Duration | None = None
+) -> Limit:
+    """Validate the arguments of `set_limit`, and return the limit as the database stores it."""
+    if concurrency is not None:
+        concurrency = _in_range("concurrency", concurrency, 1, _MAX_CONCURRENCY)
+    if rate is not None:
+        period_s = 1 if per_s is None else _in_range("per_s", per_s, 1, _MAXIMUM)
+        return Limit(concurrency, _in_range("rate", rate, 1, _MAX_RATE), period_s)
+    if per_s is not None:
+        raise InvalidOption(
+            f"invalid_option: per_s is {per_s!r}, but there is no rate: add a rate, or omit per_s"
+        )
+    return Limit(concurrency, None, None)
+
+
+def _in_range(name: str, value: Any, minimum: int, maximum: int) -> int:
+    number = (whole_seconds if name.endswith("_s") else integer)(name, value)
+    if not minimum <= number <= maximum:
+        raise InvalidOption(
+            f"invalid_option: {name} must be from {minimum} to {maximum}, not {value!r}"
+        )
+    return number
 
 
 def check_periodic_call(name: str, signature: Signature, *args: object) -> None:

@@ -16,6 +16,7 @@ from ..stop import StopToken
 from ..worker import HandlerLookup, Route, Worker
 from . import reload
 from .application import Application
+from .limits import apply_limits
 from .options import Options
 from .output import configure_logging, flush_each_line
 from .periodic import with_periodic
@@ -66,10 +67,11 @@ def _run(
     scheduler = scheduling(application, stop, once=options.burst)
     status, exit_wait_s = 1, _SHORTEST_EXIT_WAIT_S
     try:
-        with scheduler if options.scheduler else nullcontext():
-            exit_wait_s = 0  # if run() raises, it leaves its running handlers behind
-            _run_worker(worker)
-            exit_wait_s = _exit_wait_s(stop, options.drain_s)
+        if apply_limits(application, worker.handlers, stop):
+            with scheduler if options.scheduler else nullcontext():
+                exit_wait_s = 0  # if run() raises, it leaves its running handlers behind
+                _run_worker(worker)
+                exit_wait_s = _exit_wait_s(stop, options.drain_s)
         log.info("worker %s stopped", worker.worker_id)
         status = 0
     except SystemExit as second_signal:

@@ -12,9 +12,9 @@ from typing import Any, ParamSpec, Protocol, TypeVar, Unpack, overload
 from ..calls.arguments import at_least, public_name, sized_name
 from ..calls.durations import Duration, seconds
 from ..errors import InvalidName, InvalidOption
-from ..job import JobHandle
+from ..job import JobHandle, Limit
 from ..runner.application import Application
-from ..runner.declarations import job_options
+from ..runner.declarations import job_options, queue_limit
 from ..runner.periodic import PeriodicTask
 from ..store import DEFAULT_BUSY_TIMEOUT_S, Store, validate_schema
 from ..target import Target, is_postgres
@@ -72,6 +72,7 @@ class App:
         self._definitions: dict[str, Definition] = {}
         self._queues: set[str] = set()
         self._periodic: list[PeriodicTask] = []
+        self._limits: dict[str, Limit] = {}
         self._middleware: list[Middleware] = []
         self._modules = [module]  # those that a child process must import to get the same app
 
@@ -118,6 +119,38 @@ class App:
             return lambda function: self._declare(function, options, sys._getframe(1))
         return self._declare(function, options, sys._getframe(1))
 
+    def limit(
+        self,
+        queue: str,
+        *,
+        concurrency: int | None = None,
+        rate: int | None = None,
+        per_s: Duration | None = None,
+    ) -> None:
+        """Declare a queue's limit, which applies to all workers together.
+
+        This does not use the database. Each worker of the app stores the limit when it starts, as
+        `Queue.set_limit()` does. A declaration without values removes the stored limit, whereas
+        deleting the declaration leaves it in place.
+
+        Args:
+            queue: The name of the queue.
+            concurrency: The most jobs that run at once, from 1 to 1000.
+            rate: The most jobs that start in `per_s` seconds, from 1 to 1,000,000.
+            per_s: The period of `rate`. The default is one second.
+
+        Raises:
+            InvalidName: The queue name is invalid.
+            InvalidOption: A value is out of range, `per_s` is given without `rate`, or the app
+                already declares a different limit for the queue.
+        """
+        queue, limit = public_name("queue", queue), queue_limit(concurrency, rate, per_s)
+        if (declared := self._limits.setdefault(queue, limit)) != limit:
+            raise InvalidOption(
+                f"invalid_option: the app already declares {declared} for queue {queue!r}: give "
+                "concurrency and rate in a single call of limit()"
+            )
+
     def use(self, middleware: M) -> M:
         """Add middleware around every enqueue call and every attempt. This is also a decorator.
 
@@ -139,6 +172,8 @@ class App:
         self, queues: Iterable[str] | None = None, *, scheduler: bool = True, **options: Any
     ) -> Worker:
         """Return a `Worker` for the app's tasks, to run inside your own program.
+
+        Its `run()` first stores the limits that `limit()` declares.
 
         Args:
             queues: The queues to serve. The default is every queue that a task declares.
@@ -199,7 +234,15 @@ class App:
         for definition in self._definitions.values():
             definition.parameters.resolve()
         handlers = self._handlers(queues)
-        return Application(self.name, self.store, handlers, self._periodic, list(self._definitions))
+        return Application(
+            self.name,
+            self.store,
+            handlers,
+            self._periodic,
+            list(self._definitions),
+            limits=self._limits,
+            task_queues=sorted(self._queues),
+        )
 
     def _handlers(self, queues: Iterable[str] | None) -> dict[str, HandlerLookup]:
         if isinstance(queues, str):

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 
 from ..job import JobHandle
+from ..worker.outcomes import Snooze
 from .middleware import TaskContext
 
 try:
@@ -24,6 +25,7 @@ class OpenTelemetry:
 
     Each enqueue call gets a producer span, and each attempt gets a consumer span that is its child.
     The trace context and baggage are stored in the payload's metadata, under the key `trace`.
+    An attempt that raises `Snooze` has the attribute `alkstore.snoozed`, and records no error.
 
     Args:
         tracer_provider: The provider to use instead of the global one.
@@ -56,13 +58,20 @@ class OpenTelemetry:
         token = attach(
             propagate.extract({key: text for key, text in items if isinstance(text, str)})
         )
+        snooze = None
         try:
             with self._span("process", trace.SpanKind.CONSUMER, context) as span:
                 span.set_attribute("messaging.message.id", str(job.id))
                 span.set_attribute("alkstore.attempt", job.counted_attempt)
-                yield
+                try:
+                    yield
+                except Snooze as raised:  # the span would record it as an error
+                    span.set_attribute("alkstore.snoozed", True)
+                    snooze = raised
         finally:
             detach(token)
+        if snooze is not None:
+            raise snooze
 
     def _span(
         self, operation: str, kind: trace.SpanKind, context: TaskContext

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from ..runner.application import Application
+from ..runner.limits import apply_limits
 from ..runner.periodic import with_periodic
 from ..runner.scheduling import scheduling
 from ..stop import StopToken, UntilStopped
@@ -12,7 +13,7 @@ from ..worker import Worker
 
 
 class AppWorker(Worker[Any]):
-    """A `Worker` that also runs the scheduler, as the `alkstore worker` command does."""
+    """A `Worker` that also sets limits and runs the scheduler, as `alkstore worker` does."""
 
     def __init__(self, application: Application, scheduler: bool, **options: Any) -> None:
         handlers = with_periodic(application.handlers)
@@ -24,8 +25,13 @@ class AppWorker(Worker[Any]):
         work = super()._until_stopped()
 
         def run(stop: StopToken) -> None:
+            if not apply_limits(self._application, self.handlers, stop):
+                return
+            if not self._scheduler:
+                work.run(stop)
+                return
             # The scheduler sets its token when it ends. The caller's token may have other users.
             with stop._follower() as own, scheduling(self._application, own, once=self.burst):
                 work.run(own)
 
-        return UntilStopped(run, work.stop) if self._scheduler else work
+        return UntilStopped(run, work.stop)

@@ -34,6 +34,29 @@ class Checks(SimpleTestCase):
     def test_queues(self):
         assert found(QUEUES="emails") == found(QUEUES=["emails", ""]) == ["W007"]
 
+    def test_valid_limits(self):
+        ALKSTORE_LIMITS = {"emails": {"concurrency": 3, "rate": 100, "per_s": 60}}
+        with override_settings(ALKSTORE_LIMITS=ALKSTORE_LIMITS):
+            assert found(QUEUES=["emails"]) == found(QUEUES=[]) == []
+            assert found(BACKEND="missing.Backend") == []
+            assert found(QUEUES=["email"]) == ["W009"]
+        with override_settings(ALKSTORE_LIMITS={"removed": {}}):
+            assert found() == []
+
+    def test_invalid_limits(self):
+        for limits, problem in [
+            (["emails"], "ALKSTORE_LIMITS must be a dict, not ['emails']"),
+            ({"emails": 10}, "ALKSTORE_LIMITS['emails'] must be a dict, not 10"),
+            ({"emails": {"RATE": 10}}, "has the unknown key 'RATE'"),
+            ({"emails": {"rate": "10/m"}}, "rate must be an integer, not '10/m'"),
+            ({"emails": {"per_s": 60}}, "there is no rate"),
+            ({"": {"rate": 1}}, "ALKSTORE_LIMITS[''] is invalid"),
+            ({7: {"rate": 1}}, "ALKSTORE_LIMITS[7] is invalid"),
+        ]:
+            with override_settings(ALKSTORE_LIMITS=limits):
+                assert found() == ["E008"]
+                assert problem in check_settings()[0].msg
+
     def test_an_unknown_alias(self):
         with override_settings(ALKSTORE_DATABASE="jobs"):
             assert found() == ["E001"]

@@ -15,7 +15,7 @@ from django.test import TestCase, TransactionTestCase, override_settings
 from django.utils import timezone, translation
 from shop.models import Order
 
-from alkstore import InvalidOption, InvalidSpec
+from alkstore import InvalidOption, InvalidSpec, Limit, Snooze
 from alkstore.django import store
 from alkstore.django.database import target
 from alkstore.django.tasks import run, task_options
@@ -76,6 +76,16 @@ def create():
     return Order.objects.create(email="created")
 
 
+@task
+def snooze(delay_s):
+    raise Snooze(delay_s)
+
+
+@task
+async def snooze_async(delay_s):
+    raise Snooze(delay_s)
+
+
 def not_a_task(to="nobody"):
     Order.objects.create(email=to)
 
@@ -126,6 +136,19 @@ class Tasks(TestCase):
         job = store.queue("emails").get_job(int(delayed.id))
         assert job.run_at == later.replace(microsecond=0)
         assert job.max_attempts == 5  # of OPTIONS
+
+    def test_a_snoozed_task_neither_fails_nor_finishes(self):
+        snooze.using(max_attempts=1).enqueue(0)
+        snooze_async.using(max_attempts=1).enqueue(3600)
+        assert results_of_run() == []
+        assert len(enqueued(store, "default")) == 2
+        assert run_tasks() == 1
+
+    def test_a_limit_does_not_hold_tasks_back(self):
+        store.queue("emails").set_limit(concurrency=1, rate=1, per_s=3600)
+        send_twice.enqueue("eve")
+        assert run_tasks() == 3
+        assert store.queue("emails").get_limit() == Limit(1, 1, 3600)
 
     def test_what_a_task_enqueues_runs_too(self):
         send_twice.enqueue("eve")

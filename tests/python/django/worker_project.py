@@ -12,6 +12,7 @@ import django
 from django.conf import settings
 from django.core.management import CommandError, call_command
 from django.db import connection
+from django.test import override_settings
 from django.utils import timezone, translation
 
 import alkstore
@@ -93,6 +94,16 @@ def enqueue_in_child():
     switch_locale.enqueue()
 
 
+@task
+def snooze():
+    raise alkstore.Snooze(3600)
+
+
+@task
+async def snooze_async():
+    raise alkstore.Snooze(3600)
+
+
 def take_notes():
     notes = sorted(Order.objects.values_list("email", flat=True))
     Order.objects.all().delete()
@@ -152,6 +163,22 @@ def processes():
     assert [error[:12] for error in take_errors()] == ["TimeoutError"]
 
 
+def limits_and_snooze():
+    queue = store.queue("default")
+    for limits, options, expected in [
+        ({"concurrency": 1}, {"processes": 1}, alkstore.Limit(1, None, None)),
+        ({}, {}, None),
+    ]:
+        job_ids = [int(each.enqueue().id) for each in (snooze, snooze_async)]
+        with override_settings(ALKSTORE_LIMITS={"default": limits}):
+            call_command("alkstore_worker", "default", burst=True, scheduler=False, **options)
+        assert queue.get_limit() == expected
+        jobs = [queue.get_job(job_id) for job_id in job_ids]
+        assert [(job.state, job.attempts, job.last_error) for job in jobs] == [
+            ("pending", 1, None)
+        ] * 2
+
+
 def refusal(**options):
     try:
         call_command("alkstore_worker", burst=True, **options)
@@ -162,6 +189,8 @@ def refusal(**options):
 
 def mistakes():
     assert "--concurrency" in refusal(concurrency=0)
+    with override_settings(ALKSTORE_LIMITS={"default": {"rate": 0}}):  # call_command skips checks
+        assert "ALKSTORE_LIMITS['default'] is invalid: rate must be from 1" in refusal()
     if connection.vendor == "postgresql":
         connection.close()
         connection.settings_dict["OPTIONS"]["pool"] = {"min_size": 2}
@@ -172,6 +201,6 @@ def mistakes():
 
 if __name__ == "__main__":
     call_command("migrate", verbosity=0)
-    for case in (threads, periodic, own_worker, processes, mistakes):
+    for case in (threads, periodic, own_worker, processes, limits_and_snooze, mistakes):
         case()
     print("all cases passed")

@@ -4,6 +4,7 @@ import re
 from contextlib import closing
 from types import ModuleType
 
+from alkstore import Limit
 from alkstore.testing import drain, enqueued
 from tests.python.documents.guides import read
 from tests.python.documents.test_readme import blocks, run_python
@@ -22,6 +23,7 @@ def test_the_examples_run_as_one_program(engine, target):
         assert len(enqueued(page.welcome)) == 3 + 99
         run_python(worker, target, vars(page))
         assert enqueued(page.welcome) == [{"user_id": page.user_id, "joined": page.now}]  # delayed
+        assert app.store.queue("sms").get_limit() == Limit(3, 10, 1)
 
         [sql] = blocks(PAGE, "sql")
         execute(app.store, sql if engine == "sqlite" else re.search("SELECT .*", sql)[0])
@@ -36,3 +38,7 @@ def test_the_examples_run_as_one_program(engine, target):
         assert drain(app) == 3
         assert tenants == ["acme", None]
         assert app.store.queue("default").dead_jobs() == []
+
+        job_id = page.import_file.enqueue("no such file")
+        assert drain(app) == 1
+        assert app.store.queue("imports").get_job(job_id).state == "pending"

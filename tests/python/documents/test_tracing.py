@@ -14,7 +14,7 @@ from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 from sentry_sdk.transport import Transport
 
-from alkstore import Retry
+from alkstore import Retry, Snooze
 from alkstore.testing import drain
 from tests.python.documents.guides import (
     loaded,
@@ -30,14 +30,16 @@ def page(target: str) -> Iterator[ModuleType]:
         yield page
 
 
-def work_twice(page: ModuleType, handler: Callable[[Any], object]) -> None:
-    """Attempts of a job that fails at the first."""
+def run_attempts(page: ModuleType, handler: Callable[[Any], object]) -> None:
+    """Run a job that first fails, then snoozes, and then succeeds."""
 
     def send(job: Any) -> None:
         if job.attempt == 1:
             raise Retry("no route", delay_s=0)
+        if job.attempt == 2:
+            raise Snooze(0)
 
-    assert drain(page.store, {"welcome": handler(send)}) == 2
+    assert [drain(page.store, {"welcome": handler(send)}) for _ in range(2)] == [2, 1]
 
 
 def test_opentelemetry_sees_request_and_attempts_as_one_trace(page: ModuleType) -> None:
@@ -47,14 +49,12 @@ def test_opentelemetry_sees_request_and_attempts_as_one_trace(page: ModuleType) 
     page.tracer = provider.get_tracer("a test")
     with page.tracer.start_as_current_span("request"):
         page.welcome("ada")
-    work_twice(page, page.traced)
-    request, first, second = exporter.get_finished_spans()
-    assert [span.name for span in (request, first, second)] == [
-        *("request", "process welcome", "process welcome")
-    ]
-    assert [span.attributes["attempt"] for span in (first, second)] == [1, 2]
-    assert [span.parent.span_id for span in (first, second)] == [request.context.span_id] * 2
-    assert [span.status.is_ok for span in (first, second)] == [False, True]
+    run_attempts(page, page.traced)
+    request, *attempts = exporter.get_finished_spans()
+    assert [span.name for span in (request, *attempts)] == ["request", *["process welcome"] * 3]
+    assert [span.attributes["attempt"] for span in attempts] == [1, 2, 2]
+    assert [span.parent.span_id for span in attempts] == [request.context.span_id] * 3
+    assert [span.status.is_ok for span in attempts] == [False, True, True]
 
 
 def test_the_app_of_the_tasks_example_runs_tasks_without_a_configured_sdk(page: ModuleType) -> None:
@@ -83,10 +83,11 @@ def test_sentry_sees_request_and_attempts_as_one_trace(page: ModuleType) -> None
         with sentry_sdk.start_span(name="request"):
             headers = page.sentry_headers()
             page.store.queue("welcome").enqueue({"trace": headers})
-        work_twice(page, page.reported)
+        run_attempts(page, page.reported)
         sentry_sdk.flush()
         sentry_sdk.init(None)
     assert [(span["name"], span["status"]) for span in spans] == [
-        *(("request", "ok"), ("process welcome", "error"), ("process welcome", "ok"))
+        *(("request", "ok"), ("process welcome", "error")),
+        *[("process welcome", "ok")] * 2,
     ]
     assert len({span["trace_id"] for span in spans}) == 1

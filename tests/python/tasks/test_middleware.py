@@ -9,7 +9,7 @@ from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 from opentelemetry.trace import SpanKind
 
-from alkstore import InvalidOption, Retry
+from alkstore import InvalidOption, Retry, Snooze
 from alkstore.tasks import current_job
 from alkstore.tasks.tracing import OpenTelemetry
 from alkstore.testing import drain, enqueued
@@ -105,3 +105,34 @@ def test_a_job_without_valid_trace_headers_starts_a_trace(app, tracing, metadata
     drain(app)
     [span] = tracing[1]()
     assert (span.name, span.parent) == ("process mail", None)
+
+
+@pytest.mark.parametrize("source", ["sync", "async", "middleware"])
+def test_a_snooze_is_not_a_failure(app, tracing, source, caplog):
+    _, finished = tracing
+
+    def work():
+        raise Snooze(3600)
+
+    async def awaited():
+        work()
+
+    @contextmanager
+    def snooze_first(context):
+        if context.job is not None:
+            work()
+        yield
+
+    if source == "middleware":
+        app.use(snooze_first)
+    function = {"sync": work, "async": awaited, "middleware": lambda: None}[source]
+    job_id = app.task(function, name="mail", max_attempts=1).enqueue()
+    with caplog.at_level("INFO"):
+        app.worker(burst=True).run()
+    job = app.store.queue("default").get_job(job_id)
+    assert (job.state, job.last_error) == ("pending", None)
+    _, attempt = finished()
+    assert (attempt.status.is_ok, attempt.events) == (True, ())
+    assert attempt.attributes["alkstore.snoozed"] is True
+    assert f"task mail (job {job_id}, attempt 1) snoozed after " in caplog.text
+    assert {record.levelname for record in caplog.records} == {"INFO"}

@@ -167,6 +167,7 @@ class Flush(TransactionTestCase):
         job_id = queue.enqueue("x" * 5000, unique_key="u", serial_key="s")
         queue.enqueue("blocked", serial_key="s")
         queue.pause()
+        queue.set_limit(rate=1)
         store.schedule("report", "@every 1h", "q", 1)
         assert store.acquire_lock("report", "me", 60)
         store.stream("s").publish(1)
