@@ -94,6 +94,47 @@ def test_they_are_answered_as_ever(empty_pg_url: str, version: str, used: bool) 
         session.close()
 
 
+@pytest.mark.parametrize("version", ["0.4.1", "0.7.0"])
+def test_calls_on_jobs_with_keys_resume_in_new_sessions(empty_pg_url: str, version: str) -> None:
+    """The old functions go on to call private functions of the new version."""
+    install_release(version, empty_pg_url)
+    calls = {
+        "SELECT alkstore.ack('held', 1, 1)": True,
+        "SELECT alkstore.ack_batch('held', '{2}', '{1}')": 1,
+        "SELECT alkstore.retry('held', 3, 1, 'e', 60)": True,
+        "SELECT alkstore.release('held', 4, 1)": True,
+        "SELECT alkstore.fail('held', 5, 1)": True,
+        "SELECT alkstore.cancel('held', 6)": True,
+        "SELECT alkstore.revive('held', 7)": True,
+        "SELECT state FROM alkstore.get_job('ready', 9)": "pending",
+        "SELECT job_id FROM alkstore.claim('ready', 'w', 2)": 8,
+        "SELECT alkstore.enqueue('new', '1', unique_key => 'u', serial_key => 's')": 10,
+    }
+
+    def answer(call: str) -> list[object]:
+        with psycopg.connect(empty_pg_url, autocommit=True) as session:
+            return [value for (value,) in session.execute(call.encode())]
+
+    with (
+        ThreadPoolExecutor(len(calls)) as pool,
+        psycopg.connect(empty_pg_url, autocommit=True) as owner,
+        psycopg.connect(empty_pg_url) as upgrade,
+    ):
+        owner.execute("""
+            SELECT alkstore.enqueue('held', '1', serial_key => n::text)
+            FROM generate_series(1, 7) n;
+            SELECT alkstore.claim('held', 'w', 7); SELECT alkstore.fail('held', 7, 1);
+            SELECT alkstore.enqueue_batch('ready', '[8, 9]', serial_key => 's')""")
+        upgrade.execute(installer("postgres").encode())
+        answers = {call: pool.submit(answer, call) for call in calls}
+        waiting = f"SELECT count(DISTINCT pid) {WAITING}"
+        until(lambda: owner.execute(waiting).fetchall() == [(len(calls),)])
+        upgrade.commit()
+        assert {call: answers[call].result() for call in calls} == {
+            call: [value] for call, value in calls.items()
+        }
+
+
 @pytest.mark.parametrize("version", releases.releases())
 def test_a_statement_of_several_enqueues_is_whole_or_nothing(
     empty_pg_url: str, version: str
