@@ -151,6 +151,20 @@ def test_an_enqueue_that_adds_nothing_writes_nothing(journal_mode: str, tmp_path
     assert database.connection.status(apsw.SQLITE_DBSTATUS_CACHE_WRITE)[0] == 0
 
 
+@pytest.mark.parametrize("limits", ["9, NULL, NULL", "NULL, 1, 86400"], ids=["slots", "rate"])
+def test_a_claim_without_allowance_writes_nothing(
+    limits: str, journal_mode: str, tmp_path: Path
+) -> None:
+    """[idle] Otherwise the workers of a limited queue would keep waking each other."""
+    database = Database(tmp_path / "app.db", journal_mode, SHORT)
+    set_limit = f"INSERT INTO alkstore_set_limit VALUES ('q', {limits})"
+    database.run(set_limit)
+    database.claim()  # uses up the rate
+    assert database.run(CLAIM, "q", 9) == [("[]",)]  # clears the list of the last claim
+    assert database.claim(9) == 0
+    assert database.written(f"{set_limit}; SELECT 1") == 0
+
+
 def test_pages_read(tmp_path: Path) -> None:
     """By a connection that has read nothing but the schema."""
     path = tmp_path / "app.db"
