@@ -302,7 +302,7 @@ SELECT is(
   ARRAY['job_id|bigint', 'queue|text', 'payload|json', 'attempt|bigint', 'claim_expires_at|timestamp with time zone', 'priority|bigint',
     'max_attempts|bigint', 'worker_id|text', 'claimed_at|timestamp with time zone', 'run_at|timestamp with time zone',
     'expires_at|timestamp with time zone', 'created_at|timestamp with time zone', 'alone|boolean', 'serial_key|text',
-    'counted_attempt|bigint'],
+    'counted_attempt|bigint', 'limited|boolean'],
   '[claim-stamps] the columns of a claim');
 
 SELECT pg_temp.fresh();
@@ -310,7 +310,7 @@ SELECT alkstore.enqueue('q', '{"a": 1}', delay_s => 5, priority => 2, expires_s 
 SELECT pg_temp.advance(10);
 SELECT is(
   pg_temp.lines($$ SELECT * FROM alkstore.claim('q', 'w') $$),
-  ARRAY['1|q|{"a": 1}|1|1000000070|2|4|w|1000000010|1000000005|1000000900|1000000000|false|NULL|1'],
+  ARRAY['1|q|{"a": 1}|1|1000000070|2|4|w|1000000010|1000000005|1000000900|1000000000|false|NULL|1|false'],
   '[claim-stamps] a claim returns the job as claimed');
 SELECT is(
   pg_temp.lines('SELECT state, attempts, worker_id, claimed_at, claim_expires_at, released FROM alkstore.jobs'),

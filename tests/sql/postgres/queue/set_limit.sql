@@ -38,6 +38,7 @@ SELECT pg_temp.expect_effect($$ alkstore.set_limit('q', rate => 5) $$, 'false, u
 SELECT pg_temp.expect_effect($$ alkstore.set_limit('q', rate => 5, per_s => 1) $$, 'false, untouched');
 SELECT alkstore.set_limit('q', concurrency => 2, rate => 5, per_s => 9);
 SELECT alkstore.enqueue('q', '1');
+SELECT pg_temp.advance(1);
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q', 'w', 1) $$, '1');
 SELECT pg_temp.expect_effect($$ alkstore.set_limit('q', concurrency => 2, rate => 5, per_s => 9) $$, 'false, untouched');
 SELECT pg_temp.verdict('[limit] setting the same limits again returns false and writes nothing');

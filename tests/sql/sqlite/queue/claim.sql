@@ -380,18 +380,18 @@ SELECT * FROM alkstore_claimed;
 
 -- [claim-stamps] the columns of a claim
 SELECT group_concat(name, ' ') FROM pragma_table_info('alkstore_claimed');
---> job_id queue payload attempt claim_expires_at priority max_attempts worker_id claimed_at run_at expires_at created_at alone serial_key counted_attempt
+--> job_id queue payload attempt claim_expires_at priority max_attempts worker_id claimed_at run_at expires_at created_at alone serial_key counted_attempt limited
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 SELECT group_concat(job.key, ' ') FROM alkstore_claimed_json, json_each(jobs) jobs, json_each(jobs.value) job;
---> job_id queue payload attempt claim_expires_at priority max_attempts worker_id claimed_at run_at expires_at created_at alone serial_key counted_attempt
+--> job_id queue payload attempt claim_expires_at priority max_attempts worker_id claimed_at run_at expires_at created_at alone serial_key counted_attempt limited
 
 -- [claim-stamps] a claim returns the job as claimed
 INSERT INTO alkstore_enqueue(queue, payload, delay_s, priority, expires_s, max_attempts, visibility_timeout_s)
 VALUES ('q', '{"a": 1}', 5, 2, 900, 4, 60);
 UPDATE test_clock SET now = now + 10;
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w') RETURNING (SELECT jobs FROM alkstore_claimed_json);
---> [{"job_id":1,"queue":"q","payload":"{\"a\": 1}","attempt":1,"claim_expires_at":1000000070,"priority":2,"max_attempts":4,"worker_id":"w","claimed_at":1000000010,"run_at":1000000005,"expires_at":1000000900,"created_at":1000000000,"alone":0,"serial_key":null,"counted_attempt":1}]
+--> [{"job_id":1,"queue":"q","payload":"{\"a\": 1}","attempt":1,"claim_expires_at":1000000070,"priority":2,"max_attempts":4,"worker_id":"w","claimed_at":1000000010,"run_at":1000000005,"expires_at":1000000900,"created_at":1000000000,"alone":0,"serial_key":null,"counted_attempt":1,"limited":0}]
 SELECT * FROM alkstore_claimed;
 --> 1|q|{"a": 1}|1|1000000070|2|4|w|1000000010|1000000005|1000000900|1000000000|0|NULL|1
 

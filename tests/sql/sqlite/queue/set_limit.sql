@@ -63,6 +63,7 @@ SELECT total_changes() - changes FROM before;
 --> 0
 INSERT INTO alkstore_set_limit(queue, concurrency, rate, per_s) VALUES ('q', 2, 5, 9);
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
+UPDATE test_clock SET now = now + 1;
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1) RETURNING (SELECT count(*) FROM alkstore_claimed);
 --> 1
 UPDATE before SET changes = total_changes() + 1;
