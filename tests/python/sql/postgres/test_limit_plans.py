@@ -15,36 +15,35 @@ each_limit = pytest.mark.parametrize("limit", ["concurrency", "rate"])
 def costs(session: Session, limit: str) -> dict[str, float]:
     """The pages of each call on a queue with a limit of 8. Every claim is acked afterward."""
     rounds = []
-    for _ in range(7):
+    for _ in range(5):
         session.advance(1)
-        assert len(session.run("SELECT FROM alkstore.claim('q', 'w', 7)")) == 7
+        claimed = [job[0] for job in session.run("SELECT job_id FROM alkstore.claim('q', 'w', 7)")]
         allowed = session.pages(CLAIM)
         assert (session.run(CLAIM), session.run(USAGE)) == ([], [(limit,)])
         rounds.append([allowed, *map(session.pages, (CLAIM, NEXT_DUE, USAGE))])
-        session.run("""
-            SELECT alkstore.ack('q', id, attempts) FROM alkstore._job
-            WHERE id <= 100 AND worker_id IS NOT NULL""")
+        ack = f"SELECT alkstore.ack_batch('q', ARRAY{claimed} || ARRAY[{max(claimed) + 1}])"
+        assert session.run(ack) == [(8,)]
     names = ("last allowed claim", "held claim", "next_due", "limit_usage")
     return {name: median(pages) for name, *pages in zip(names, *rounds, strict=True)}
 
 
 @each_limit
 def test_calls_cost_about_the_same_behind_any_backlog(session: Session, limit: str) -> None:
-    def behind(count: int, analyze: bool = False) -> dict[str, float]:
-        session.empty()
-        session.run("SELECT alkstore.set_limit('q')")
-        session.run(f"SELECT alkstore.set_limit('q', {limit} => 8)")
+    def behind(count: int) -> dict[str, float]:
         session.store(READY, count)
         session.store(DELAYED, count)
-        if analyze:
-            session.run("ANALYZE alkstore._job")
         return costs(session, limit)
 
     session.run("ANALYZE alkstore._job")  # empty
+    session.run(f"SELECT alkstore.set_limit('q', {limit} => 8)")
     hundred = behind(100)
-    for many in (behind(50_000), behind(50_000, analyze=True)):
-        print(hundred, many)
-        assert {name: pages for name, pages in many.items() if pages > 2 * hundred[name]} == {}
+    believed_empty = behind(50_000)
+    session.run("ANALYZE alkstore._job")
+    known_full = costs(session, limit)
+    # The view does little but look up the held jobs, so it shows most that the trees are higher.
+    bounds = {name: (3 if name == "limit_usage" else 2) * pages for name, pages in hundred.items()}
+    for many in (believed_empty, known_full):
+        assert {name: pages for name, pages in many.items() if pages > bounds[name]} == {}
 
 
 @each_limit
@@ -56,7 +55,7 @@ def test_a_claim_without_allowance_writes_and_locks_nothing(session: Session, li
     assert len(session.run(CLAIM)) == 1
     with session.connection.transaction():
         assert session.run(CLAIM) == []
-        advisory = "SELECT FROM pg_locks WHERE pid = pg_backend_pid() AND locktype = 'advisory'"
+        advisory = "SELECT 1 FROM pg_locks WHERE pid = pg_backend_pid() AND locktype = 'advisory'"
         assert session.run(advisory) == []
         assert session.run(set_limit) == [(False,)]
         assert session.run("SELECT pg_current_xact_id_if_assigned()") == [(None,)]

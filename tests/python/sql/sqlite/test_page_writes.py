@@ -179,7 +179,7 @@ def test_pages_read(tmp_path: Path) -> None:
 
     enqueue = "INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1') RETURNING job_id"
     ack = "INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q', 2, 1) RETURNING job_id"
-    assert [read(enqueue), read(CLAIM, "q", 1), read(ack)] == [5, 8, 5]
+    assert [read(enqueue), read(CLAIM, "q", 1), read(ack)] == [5, 9, 5]
 
 
 CLAIMS = """

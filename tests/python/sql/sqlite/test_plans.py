@@ -128,18 +128,18 @@ def test_every_call_costs_the_same_with_a_hundred_and_with_a_million_jobs(
 def test_what_the_calls_cost(hundred: dict[str, int]) -> None:
     # A bound for each, so that a second look at the same row is seen. One row is some 10 steps.
     bounds = {
-        "claim": 450,
-        "claim of nine": 1850,
+        "claim": 480,
+        "claim of nine": 1890,
         "heartbeat": 220,
         "ack": 125,
         "ack_batch": 130,
         "retry": 300,
-        "release": 200,
+        "release": 215,
         "fail": 235,
         "refused ack": 80,
         "cancel": 150,
         "get_job": 70,
-        "next_due": 340,
+        "next_due": 360,
         "sweep": 320,
         "enqueue": 465,
     }

@@ -103,12 +103,8 @@ INSERT INTO alkstore_enqueue(queue, payload) SELECT 'q', '1' FROM number;
 INSERT INTO alkstore_set_limit(queue, rate) VALUES ('q', 2);
 SELECT slots_in_use, has_backlog, held_by FROM alkstore_limit_usage;
 --> NULL|1|NULL
-INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1) RETURNING (SELECT count(*) FROM alkstore_claimed);
---> 1
-SELECT slots_in_use, has_backlog, held_by FROM alkstore_limit_usage;
---> NULL|1|NULL
-INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1) RETURNING (SELECT count(*) FROM alkstore_claimed);
---> 1
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 2) RETURNING (SELECT count(*) FROM alkstore_claimed);
+--> 2
 SELECT slots_in_use, has_backlog, held_by FROM alkstore_limit_usage;
 --> NULL|1|rate
 UPDATE test_clock SET now = now + 1;
