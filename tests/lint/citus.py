@@ -115,12 +115,9 @@ def query_problems(
     tree: Any, functions: Mapping[str, Function], views: Mapping[str, Statement]
 ) -> Iterator[str]:
     rows = tables(tree)
-    for name, arguments in calls(tree):
-        if (
-            name in functions
-            and functions[name].uses_tables
-            and relations_read(tree, views) & MOVED
-        ):
+    # A query on the coordinator's own tables is not sent anywhere, so it may call anything.
+    for name, arguments in calls(tree) if relations_read(tree, views) & MOVED else ():
+        if name in functions and functions[name].uses_tables:
             yield f"{name}, which uses tables, is called in a query on tables"
         if any(isinstance(a, ast.ColumnRef) and path(a) in rows for a in arguments):
             yield f"{name} is called with a row of a table"

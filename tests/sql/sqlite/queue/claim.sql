@@ -393,7 +393,7 @@ UPDATE test_clock SET now = now + 10;
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w') RETURNING (SELECT jobs FROM alkstore_claimed_json);
 --> [{"job_id":1,"queue":"q","payload":"{\"a\": 1}","attempt":1,"claim_expires_at":1000000070,"priority":2,"max_attempts":4,"worker_id":"w","claimed_at":1000000010,"run_at":1000000005,"expires_at":1000000900,"created_at":1000000000,"alone":0,"serial_key":null,"counted_attempt":1,"limited":0}]
 SELECT * FROM alkstore_claimed;
---> 1|q|{"a": 1}|1|1000000070|2|4|w|1000000010|1000000005|1000000900|1000000000|0|NULL|1
+--> 1|q|{"a": 1}|1|1000000070|2|4|w|1000000010|1000000005|1000000900|1000000000|0|NULL|1|0
 
 -- [claim-stamps] the job is processing, its attempt counted
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 60);
