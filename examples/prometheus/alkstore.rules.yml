@@ -3,7 +3,8 @@
 groups:
   - name: alkstore
     rules:
-      # Custom workers do not have to check in, so a running job also counts as a worker.
+      # Custom workers do not have to check in, so a running job also counts as a worker. A queue
+      # is held only while it has a worker, so a limited queue that loses its workers still alerts.
       - alert: AlkstoreNoWorker
         expr: |
           alkstore_workers == 0
@@ -12,6 +13,7 @@ groups:
           )
           unless ignoring (condition) alkstore_jobs{condition="processing"} > 0
           unless alkstore_queue_paused == 1
+          unless alkstore_queue_held == 1
         for: 5m
         labels:
           severity: critical
@@ -20,7 +22,10 @@ groups:
           description: Start a worker, or check the queue name in the code that enqueues the jobs.
 
       - alert: AlkstoreQueueBehind
-        expr: alkstore_oldest_ready_age_seconds > 15 * 60 unless alkstore_queue_paused == 1
+        expr: |
+          alkstore_oldest_ready_age_seconds > 15 * 60
+          unless alkstore_queue_paused == 1
+          unless alkstore_queue_held == 1
         for: 5m
         labels:
           severity: warning

@@ -1,4 +1,4 @@
-"""The `sqlite-utils alkstore` subcommands: install, enqueue, stats, jobs and dead."""
+"""The `sqlite-utils alkstore` subcommands: install, enqueue, stats, jobs, dead and limits."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def commands() -> click.Group:
     # Not imported at the top: importing sqlite_utils.cli is what calls this function.
     from sqlite_utils.cli import output_options
 
-    for listing in (stats, jobs, dead):
+    for listing in (stats, jobs, dead, limits):
         alkstore.command()(output_options(listing))
     return alkstore
 
@@ -123,6 +123,13 @@ def jobs(path: str, queue: str | None, **output: Any) -> None:
 def dead(path: str, queue: str | None, **output: Any) -> None:
     """List dead jobs with their last error, optionally only those in QUEUE"""
     _print_view(path, "alkstore_dead_jobs", queue, output)
+
+
+@_existing_database_path
+@click.argument("queue", required=False)
+def limits(path: str, queue: str | None, **output: Any) -> None:
+    """List concurrency and rate limits, optionally only those of QUEUE"""
+    _print_view(path, "alkstore_limits", queue, output)
 
 
 def _print_view(path: str, view: str, queue: str | None, output: dict[str, Any]) -> None:

@@ -33,6 +33,10 @@ _LOWER_TIMEOUT = """
     SELECT set_config('statement_timeout', %(ms)s::text, true)
     WHERE extract(epoch FROM current_setting('statement_timeout')::interval) * 1000
       NOT BETWEEN 1 AND %(ms)s"""
+_COUNT_READABLE = """
+    SELECT count(*) FROM pg_catalog.pg_class c
+    JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+    WHERE n.nspname = %s AND c.relname = ANY (%s) AND has_table_privilege(c.oid, 'SELECT')"""
 
 
 @contextmanager
@@ -106,6 +110,9 @@ class _SqliteViews(Views):
         self.connection = _connect_sqlite(path)
         self.connection.create_function("error_group", 1, error_group, deterministic=True)
         self.connection.create_function("has_match", 2, _has_match, deterministic=True)
+
+    def can_read(self, *names: str) -> bool:
+        return True
 
     def literal(self, text: str) -> str:
         try:
@@ -186,6 +193,7 @@ class _PostgresViews(Views):
         from ..engines.postgres import errors as pg_errors
 
         self._errors_by_code = pg_errors.errors_by_code
+        self._schema = schema
         self._prefix = pg.schema_prefix(schema)
         self.install_command = install_command(schema)
         with pg_errors.errors_by_code():
@@ -195,6 +203,10 @@ class _PostgresViews(Views):
         # of a pooler.
         self.connection.read_only = True
         self.connection.isolation_level = psycopg.IsolationLevel.REPEATABLE_READ
+
+    def can_read(self, *names: str) -> bool:
+        [(readable,)] = self.rows(_COUNT_READABLE, (self._schema, list(names)))
+        return bool(readable == len(names))
 
     def literal(self, text: str) -> str:
         if not is_storable(text):

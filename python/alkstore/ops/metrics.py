@@ -47,6 +47,7 @@ def read_metrics(views: Views) -> list[Metric]:
     kinds = Counter((row["severity"], row["finding"]) for row in findings)
     return [
         *_queue_gauges(now, stats, workers),
+        *_limit_gauges(stats),
         *_attempt_metrics(activity),
         _gauge(
             "alkstore_consumer_lag",
@@ -105,6 +106,28 @@ def _queue_gauges(now: int, stats: dict[str, Row], workers: Sequence[Row]) -> It
         for worker in workers:
             sums[worker["queue"]] += worker[column]
         yield _gauge(name, help_text, ("queue",), sums.items())
+
+
+def _limit_gauges(stats: dict[str, Row]) -> Iterator[Metric]:
+    """Yield the gauges of queue limits. A limit that is not set has no series."""
+    yield _gauge(
+        "alkstore_queue_held",
+        "1 if the queue's limit holds back its jobs, so that more workers would not help.",
+        ("queue",),
+        ((queue, int(row["held"])) for queue, row in stats.items()),
+    )
+    yield _gauge(
+        "alkstore_queue_concurrency_limit",
+        "Number of the queue's jobs that may run at once.",
+        ("queue",),
+        ((queue, row["concurrency"]) for queue, row in stats.items() if row["concurrency"]),
+    )
+    yield _gauge(
+        "alkstore_queue_rate_limit",
+        "Number of the queue's jobs that may be claimed per second.",
+        ("queue",),
+        ((queue, row["rate"] / row["per_s"]) for queue, row in stats.items() if row["rate"]),
+    )
 
 
 def _attempt_metrics(activity: Sequence[Row]) -> Iterator[Metric]:

@@ -12,6 +12,7 @@ from typing import Any, TypeAlias
 from ..engines.installers import SCHEMA_VERSION, parse_version
 from ..errors import Busy
 from .dead_scan import Query, id_ranges, is_router, largest_groups, retrying
+from .limits import LIMIT_COLUMNS, USAGE_COLUMNS, USAGE_SOURCE, is_held
 from .payload_text import TASK_CHARS, task_name
 
 Row: TypeAlias = dict[str, Any]
@@ -25,6 +26,8 @@ EMPTY_STATS: Row = {
     "paused": False,
     "workers": 0,
     "done_per_minute": 0,
+    **dict.fromkeys(LIMIT_COLUMNS),
+    "held": False,
 }
 
 # The columns of the jobs view, in the order of docs/contract.md.
@@ -106,6 +109,10 @@ class Views(ABC):
         return is_router(self.rows, self.connection)
 
     @abstractmethod
+    def can_read(self, *names: str) -> bool:
+        """Return whether the role may read these views. A failed query would end the snapshot."""
+
+    @abstractmethod
     def literal(self, text: str) -> str:
         """Return the text as an SQL constant, or NULL if the database cannot contain it."""
 
@@ -160,15 +167,19 @@ class Views(ABC):
         return now, rows
 
     def stats(self) -> tuple[int, list[Row]]:
-        """Return one row per queue that has jobs, workers or recent activity, sorted by name.
+        """Return one row per queue that has jobs, workers, limits or recent activity, by name.
 
-        `done_per_minute` refers to the last full minute. SQL: queue_stats, workers, activity.
+        `done_per_minute` refers to the last full minute. `held` is true if the queue's limit holds
+        back its jobs. SQL: queue_stats, workers, activity, limits, limit_usage.
         """
         columns = ("queue", *COUNTS, "oldest_ready_at", "paused")
         with self.snapshot():
             now, counts = self._select(columns, "alkstore.queue_stats")
             _, workers = self.workers()
             _, activity = self.activity(2)
+            # A role that was granted the other views by hand gets its stats without limits.
+            sees_limits = self.can_read("limits", "limit_usage")
+            limits = self._select(USAGE_COLUMNS, USAGE_SOURCE)[1] if sees_limits else []
         queues = {
             row["queue"]: {**EMPTY_STATS, **row, "paused": bool(row["paused"])} for row in counts
         }
@@ -177,7 +188,15 @@ class Views(ABC):
         for row in activity:
             if row["minute"] == now // 60 * 60 - 60:
                 queues.setdefault(row["queue"], dict(EMPTY_STATS))["done_per_minute"] = row["done"]
+        for usage in limits:
+            row = queues.setdefault(usage["queue"], dict(EMPTY_STATS))
+            row |= {name: usage[name] for name in LIMIT_COLUMNS}
+            row["held"] = is_held(usage, row["processing"])
         return now, [{"queue": name, **queues[name]} for name in sorted(queues)]
+
+    def limits(self) -> tuple[int, list[Row]]:
+        """Return one row per limited queue, sorted by name. SQL: limits."""
+        return self._select(("queue", *LIMIT_COLUMNS), "alkstore.limits ORDER BY queue")
 
     def schedules(self) -> tuple[int, list[Row]]:
         """Return the schedules, sorted by name. SQL: schedules."""

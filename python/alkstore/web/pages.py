@@ -76,7 +76,7 @@ def _queues_page(cache: CachedViews, params: QueryParams) -> Context:
     overview = cache(_read_overview)
     queues = overview.queues.values()
     sums = {count: sum(row[count] for row in queues) for count in COUNTS}
-    waits = (row["oldest_ready_at"] for row in queues if not row["paused"])
+    waits = (row["oldest_ready_at"] for row in queues if not (row["paused"] or row["held"]))
     return {
         "now": overview.now,
         "hour": overview.hour,

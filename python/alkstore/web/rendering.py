@@ -13,6 +13,7 @@ from markupsafe import Markup, escape
 from ..calls.arguments import queue_argument
 from ..engines.installers import SCHEMA_VERSION
 from ..ops.formatting import decode_escapes, format_duration, format_utc, printable, relative_time
+from ..ops.limits import describe_limit
 from ..ops.views import Row
 from .activity import quantile_range
 from .payloads import indented, task_call
@@ -43,6 +44,7 @@ def create_renderer(**settings: Any) -> Renderer:
     environment.globals |= {
         **settings,
         "bar_path": _bar_path,
+        "describe_limit": describe_limit,
         "queue_argument": queue_argument,
         "run_time": _run_time,
         "task_call": task_call,

@@ -17,6 +17,10 @@
 -- - `work` reads all live jobs once, and groups them by queue, condition and worker. `since` is when the group's oldest job
 --   entered that condition. `silent` is the number of claims of a suspected poison job: one that has no retry_error, and whose
 --   lease has expired at least twice. A single expired lease is not reported, because replacing the workers can cause it.
+-- - `held` lists the queues whose backlog is held by their limit, so that more workers would not help. A slot is free for a
+--   moment after each ack, so the concurrency also counts as reached if the workers have enough handlers to fill it, apart from
+--   those that are busy with other queues. A rate can stay used up long after the last worker has stopped, so it counts only with
+--   a worker or a running job, or if no worker has ever checked in. python/alkstore/ops/limits.py applies the same rule.
 -- - `behind` counts the claimable jobs of each queue, and names the finding that applies if they have waited too long.
 -- - `errors` groups the dead jobs by the first line of their error. `is_over` marks those that are more than a minute past
 --   their retention period.
@@ -53,12 +57,26 @@ work AS MATERIALIZED (
     LIMIT -1)  -- prevents flattening, which would compute the condition again for each use
   GROUP BY queue, condition, worker_id, silent
 ),
+held AS MATERIALIZED (
+  SELECT l.queue, l.concurrency, l.rate, l.per_s
+  FROM alkstore_limits l JOIN alkstore_limit_usage u ON u.queue = l.queue
+  LEFT JOIN (
+    SELECT queue, sum(max(handlers, 0)) AS handlers
+    FROM (SELECT queue, handlers + busy - sum(busy) OVER (PARTITION BY worker_id) AS handlers FROM alkstore_workers)
+    GROUP BY queue) w ON w.queue = l.queue
+  WHERE u.has_backlog AND (
+    u.held_by = 'concurrency' OR w.handlers >= l.concurrency
+    OR u.held_by = 'rate' AND (
+      w.queue IS NOT NULL OR l.queue NOT IN (SELECT queue FROM alkstore_activity)
+      OR l.queue IN (SELECT queue FROM work WHERE condition = 'processing')))
+),
 behind AS MATERIALIZED (
   SELECT
     queue, min(since) FILTER (WHERE condition IN ('ready', 'lapsed')) AS since,
     sum(jobs) FILTER (WHERE condition IN ('ready', 'lapsed')) AS jobs,
     CASE
       WHEN queue IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused'
+      WHEN queue IN (SELECT queue FROM held) THEN 'held by limit'
       WHEN max(condition = 'processing') OR queue IN (SELECT queue FROM alkstore_workers) THEN 'falls behind'
       ELSE 'no worker'
     END AS finding
@@ -114,6 +132,17 @@ found(severity, finding, subject, since, detail, remedy) AS (
   FROM behind, __alkstore_clock WHERE finding = 'falls behind' AND since < now - 300
   UNION ALL
   SELECT
+    'notice', finding, queue, since,
+    'held by its limit of ' || coalesce(concurrency || ' at once' || iif(rate IS NULL, '', ' and '), '')
+      || coalesce(rate || ' per ' || CASE per_s
+        WHEN 1 THEN 'second' WHEN 60 THEN 'minute' WHEN 3600 THEN 'hour' WHEN 86400 THEN 'day' ELSE per_s || ' seconds' END, '')
+      || ': ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
+    'SELECT * FROM alkstore_limits WHERE queue = %quoted;  -- to raise the limit, for example: '
+      || 'INSERT INTO alkstore_set_limit(queue, concurrency, rate, per_s) VALUES (%quoted, '
+      || quote(min(2 * concurrency, 1000)) || ', ' || quote(min(2 * rate, 1000000)) || ', ' || quote(per_s) || ');'
+  FROM behind JOIN held USING (queue), __alkstore_clock WHERE since < now - 300
+  UNION ALL
+  SELECT
     'notice', finding, queue, since, 'waiting in a paused queue: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
     'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
   FROM behind, __alkstore_clock WHERE finding = 'paused' AND since < now - 3600
@@ -143,7 +172,9 @@ found(severity, finding, subject, since, detail, remedy) AS (
   SELECT
     'warning', 'lost workers', queue, min(since),
     'since a lease expired: ' || group_concat(worker_id, ', ') || ' did not finish ' || sum(jobs) || iif(sum(jobs) = 1, ' job', ' jobs'),
-    '-- start a worker, which will claim these jobs again:  alkstore work %command'
+    iif(queue IN (SELECT queue FROM held),
+      'SELECT * FROM alkstore_limits WHERE queue = %quoted;  -- these jobs will be claimed again when the limit allows it',
+      '-- start a worker, which will claim these jobs again:  alkstore work %command')
   FROM (
     SELECT queue, worker_id, sum(jobs) AS jobs, min(since) AS since
     FROM work WHERE condition = 'lapsed' GROUP BY queue, worker_id ORDER BY queue, worker_id)

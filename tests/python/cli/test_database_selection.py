@@ -35,6 +35,7 @@ QUEUE_COMMANDS = [
     ("discard", "q", "--all", "--yes"),
     ("pause", "q"),
     ("resume", "q"),
+    ("limit", "q", "--rate", "1"),
 ]
 SCHEDULE_COMMANDS = [("schedule", "s", "@every 1h", "q", "1"), ("unschedule", "s")]
 WITH_OUTBOX = [*QUEUE_COMMANDS, *((*command, "--outbox") for command in QUEUE_COMMANDS[1:])]
@@ -49,7 +50,7 @@ GRANTS = {
     **dict.fromkeys(
         (*(name for (name,) in LOOKS), "stats", "jobs", "dead", "get", "web"), "viewer"
     ),
-    **dict.fromkeys(("cancel", "revive", "discard", "pause", "resume"), "operator"),
+    **dict.fromkeys(("cancel", "revive", "discard", "pause", "resume", "limit"), "operator"),
     **dict.fromkeys(("sweep", "work", "worker", "trim", "tail"), "worker"),
     **dict.fromkeys(("enqueue", "publish"), "producer"),
     **dict.fromkeys(("run-schedules", "schedule", "unschedule"), "scheduler"),
@@ -193,7 +194,7 @@ def test_what_is_no_database(
     assert "9.9.9" in failure(capsys, *command, "--url", str(file))
 
 
-@pytest.mark.parametrize("command", [*LOOKS, *QUEUE_COMMANDS[:4]], ids=" ".join)
+@pytest.mark.parametrize("command", [*LOOKS, *QUEUE_COMMANDS[:4], ("limit", "q")], ids=" ".join)
 def test_a_look_leaves_the_file_as_it_is(
     capsys: pytest.CaptureFixture[str], sqlite_path: Path, command: tuple[str, ...]
 ) -> None:

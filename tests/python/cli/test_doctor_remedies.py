@@ -139,3 +139,33 @@ def test_statements_work_for_any_name(
             if commented := behind(remedy.replace(";  -- b", "", 1)):
                 execute(store, commented)
         assert findings(command, finding) == {}
+
+
+def test_a_limit_is_raised_for_any_name(
+    command: Command, clock: Clock, store: Store, engine: str
+) -> None:
+    """[doctor]"""
+    claim_outbox = {
+        "postgres": "SELECT alkstore.outbox_claim('{}', 'w')",
+        "sqlite": "INSERT INTO alkstore_claim(outbox, worker_id) VALUES ('{}', 'w')",
+    }[engine]
+    clock.hide()
+    queues = [kind(name) for name in NAMES for kind in (store.queue, store.outbox)]
+    for queue in queues:
+        queue.enqueue(1)
+        queue.enqueue(2)
+        queue.set_limit(concurrency=600, rate=1, per_s=60)
+    clock.advance(301)
+    for name in NAMES:
+        assert store.queue(name).claim_one("w")
+        execute(store, claim_outbox.format(name.replace("'", "''")))
+    assert command("doctor")[0] == 0
+    remedies = findings(command, "held by limit")
+    assert len(remedies) == len(queues)
+    for remedy in remedies.values():
+        assert remedy.isprintable()
+        execute(store, remedy)
+    assert {queue.get_limit() for queue in queues} == {(600, 1, 60)}
+    for remedy in remedies.values():
+        execute(store, behind(remedy.replace(";  -- b", "", 1)))
+    assert {queue.get_limit() for queue in queues} == {(1000, 2, 60)}

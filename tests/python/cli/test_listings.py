@@ -98,6 +98,8 @@ def test_stats_for_machines(command: Command, store: alkstore.Store, clock: Cloc
                     "paused": False,
                     "workers": 1,
                     "done_per_minute": 12,
+                    **dict.fromkeys(("concurrency", "rate", "per_s")),
+                    "held": False,
                 },
                 {
                     "queue": "reports",
@@ -106,6 +108,8 @@ def test_stats_for_machines(command: Command, store: alkstore.Store, clock: Cloc
                     "paused": False,
                     "workers": 0,
                     "done_per_minute": 0,
+                    **dict.fromkeys(("concurrency", "rate", "per_s")),
+                    "held": False,
                 },
             ],
         }

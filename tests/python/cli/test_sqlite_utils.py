@@ -102,3 +102,11 @@ def test_the_schema_is_a_migration_set_too(sqlite_path: Path) -> None:
             queue.enqueue(2, tx=database.conn)
             raise ZeroDivisionError
         assert [job.payload for job in queue.claim_batch("w", 9)] == [1]
+
+
+def test_limits(sqlite_path):
+    with alkstore.open(sqlite_path) as store:
+        store.queue("a").set_limit(concurrency=3)
+        store.queue("b").set_limit(rate=10)
+    assert sorted(column("queue", "limits", sqlite_path)) == ["a", "b"]
+    assert column("rate", "limits", sqlite_path, "b") == [10]

@@ -215,3 +215,17 @@ def test_wrong_usage(capsys: pytest.CaptureFixture[str], store: Store, target: s
         assert error == f"alkstore: invalid_option: {says}\n"
     error = failure(capsys, "work", "__alkstore_x", "--exec", "true", "--url", target)
     assert error.startswith("alkstore: invalid_name: ")
+
+
+def test_the_limit_of_the_queue_caps_the_commands(
+    store: Store, start: Start, tmp_path: Path
+) -> None:
+    queue = store.queue("q")
+    queue.set_limit(concurrency=1)
+    job_ids = queue.enqueue_batch(range(12))
+    # mkdir fails if another command is between its own mkdir and rmdir.
+    process = start(f"mkdir '{tmp_path}/slot' && cat && rmdir '{tmp_path}/slot'", "--concurrency=4")
+    until(lambda: is_gone(queue, *job_ids))
+    status, output, error = stopped(process)
+    assert (status, output) == (0, "".join(map(str, range(12))))
+    assert "exit status" not in error

@@ -10,6 +10,7 @@ import yaml
 
 from tests.harness.unpacked_programs import program
 from tests.python.helpers.check_ins import check_in
+from tests.python.helpers.limited_queues import BEHIND, create_limited_queues
 
 ROOT = Path(__file__).parents[3]
 RULES = ROOT / "examples/prometheus/alkstore.rules.yml"
@@ -120,6 +121,14 @@ def test_slow_lost_and_custom_workers(store, clock, scrape, tmp_path):
     assert_alerts(
         tmp_path, [paused] * 6 + [scrape()] * 6, {1: [], 5: alerts, 10: alerts, 11: resumed}
     )
+
+
+@pytest.mark.parametrize("engine", ["sqlite"])
+def test_a_limit_silences_the_backlog_alerts_only_while_it_holds(store, clock, scrape, tmp_path):
+    create_limited_queues(store, clock, waited_s=1200)
+    alerts = ["CriticalFinding no worker", "NoWorker abandoned", "NoWorker unserved"]
+    alerts += [f"QueueBehind {name}" for name in BEHIND]
+    assert_alerts(tmp_path, [scrape()] * 6, {5: alerts})
 
 
 @pytest.mark.parametrize("engine", ["sqlite"])

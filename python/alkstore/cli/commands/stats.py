@@ -23,6 +23,7 @@ from ...ops.formatting import (
     truncate,
     truncate_middle,
 )
+from ...ops.limits import describe_limit
 from ...ops.views import COUNTS, Row
 from ..database import open_views
 from ..queue_names import queue_as_arguments
@@ -48,7 +49,8 @@ def register(commands: Subparsers) -> None:
         ],
         grant="viewer",
         details=f"Jobs are counted as {', '.join(COUNTS)}. A lapsed job is one whose lease has "
-        "expired, and a waiting job is blocked by an earlier job with the same serial key.",
+        "expired, and a waiting job is blocked by an earlier job with the same serial key. "
+        'LIMIT starts with "held" if the limit holds back jobs, so more workers would not help.',
     )
     command.add_argument(
         "--watch",
@@ -151,4 +153,8 @@ def _table_lines(now: int, queues: list[Row], *, truncate_names: bool = False) -
         cells.append([queue_as_arguments(row["queue"]), ready, oldest, *others])
     name = Column("QUEUE", truncate=truncate_middle if truncate_names else None)
     columns = (name, *(Column(title, right=True) for title in (*titles, *map(str.upper, optional))))
+    if any(map(describe_limit, queues)):
+        columns = (*columns, Column("LIMIT", truncate=truncate))
+        for line, row in zip(cells, queues, strict=True):
+            line.append(("held: " if row["held"] else "") + (describe_limit(row) or "-"))
     yield from table(columns, cells, get_terminal_size().columns).split("\n")
