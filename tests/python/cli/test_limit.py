@@ -90,13 +90,14 @@ def test_bad_arguments_change_nothing(command, store):
     assert store.queue("q").get_limit() == (3, None, None)
 
 
-def test_stats_doctor_and_metrics_agree_on_the_held_queues(command, store, clock, target):
+def test_stats_doctor_and_metrics_agree_on_the_held_queues(command, store, clock, engine, target):
     clock.hide()
     create_limited_queues(store, clock, waited_s=301)
     [stats] = objects(command("stats", "--json")[1])
     assert {row["queue"] for row in stats["queues"] if row["held"]} == HELD
     findings = {row["subject"]: row["finding"] for row in objects(command("doctor", "--json")[1])}
-    if front.shards_of(target):  # a shard does not see the handlers that are busy on another
+    # Behind a router, a shard does not see the handlers that are busy on another shard.
+    if engine == "postgres" and front.shards_of(target):
         findings["crowded out"] = "falls behind"
     assert {name for name in findings if findings[name] == "held by limit"} == HELD
     assert {name for name in findings if findings[name] in ("no worker", "falls behind")} == BEHIND
