@@ -20,6 +20,7 @@ from .large_payloads import fetch_medium_payloads
 log = logging.getLogger("alkstore")
 
 _UNLIMITED = 2**31
+_LIMIT_WAIT_S = 0.25  # how long PostgreSQL lets a claim on a limited queue wait for its turn
 
 
 class Claimer:
@@ -41,6 +42,9 @@ class Claimer:
         self._poll_s = poll_s
         self._poll_at = 0.0
         self.found_empty = False  # the last claim found no job that is ready, not even a locked one
+        self.has_later_jobs = False  # the last empty claim reported a `next_due` time
+        self.is_limited = False  # the last jobs that were claimed counted toward a limit
+        self._turn_backoff = Backoff()
         self._backoff = Backoff()
         self._backoff_until = 0.0
         self._max_batch = _UNLIMITED  # reduced after large payloads and after errors
@@ -95,7 +99,10 @@ class Claimer:
         if self._backoff.reset():
             log.info("queue %r: claims are succeeding again", self.queue)
         self._subscription.report_claim(found_jobs=bool(jobs))
-        if not jobs:
+        if jobs:
+            self.is_limited = jobs[0].limited
+            self._turn_backoff.reset()
+        else:
             self._schedule_poll(requested_at, due_s)
         return [ClaimedJob(job, requested_at, self.activity) for job in jobs]
 
@@ -123,10 +130,16 @@ class Claimer:
         now = time.monotonic()
         self._poll_at = now + self._poll_s
         self.found_empty = due_s is None or due_s > 0
+        self.has_later_jobs = due_s is not None
+        if due_s is None:
+            return
         # A job that was already due when the claim began is locked by another transaction.
         # Claiming again at once would spin until that transaction ends.
-        if due_s is not None and due_s > requested_at - now:
+        if due_s > requested_at - now:
             self._poll_at = min(now + due_s, self._poll_at)
+        elif now - requested_at >= _LIMIT_WAIT_S:
+            # The claim may have timed out behind another claim, whose commit sends no wake-up.
+            self._poll_at = min(now + self._turn_backoff.next_s(), self._poll_at)
 
     def _back_off(self, error: Exception) -> None:
         delay_s = self._backoff.next_s()

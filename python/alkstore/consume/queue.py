@@ -43,7 +43,7 @@ def consume(
                     if wait_s > 0:
                         wakeup.wait(wait_s)
                         continue
-                    prefetched.extend(claimer.claim(session, batch))
+                    prefetched.extend(claimer.claim(session, 1 if claimer.is_limited else batch))
                     while prefetched and not stop.is_set():
                         # Fetch before popping, so that an exception still releases the job.
                         has_payload = prefetched[0].size or _fetch(engine, session, prefetched[0])

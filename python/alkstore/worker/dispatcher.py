@@ -22,6 +22,7 @@ from ..engines.backoff import is_permanent
 from ..engines.interface import Session
 from ..engines.wakeup import Wakeup
 from ..errors import Unavailable, WorkerStalled
+from .burst import Burst
 from .completer import Completer
 from .executors import Executor, start_executors
 from .forks import default_signals_in_children
@@ -55,8 +56,9 @@ class Dispatcher:
         self._routes = Routes(settings.handlers, settings.timeout_s)
         self._executors: dict[bool, Executor] = {}  # by whether the handler is async
         self._stall: WorkerStalled | None = None
-        self._has_run_jobs = False  # since a burst last started to check that it is done
         self._claimers: deque[Claimer] = deque()  # one for each queue, least recently used first
+        self._burst = Burst(self._in_flight, self._claimers)
+        self._freed_queues: deque[str] = deque()  # one entry for each limited job that finished
 
     def run(self) -> None:
         """Process jobs, then shut down: drain the running handlers and release what is left."""
@@ -116,14 +118,15 @@ class Dispatcher:
     def _run_round(self, session: Session) -> None:
         """Claim from every queue that is due, if there is capacity. Otherwise flush or sleep."""
         self._enforce_time_limits()
-        if self._settings.burst and self._burst_is_done():
+        if self._settings.burst and self._burst.is_done(session):
             self._shutdown.request()
         if self._shutdown.is_requested():
             return
         if self._in_flight.unfetched:
             self._fetch_payloads(session)
-        capacity = self._in_flight.capacity()
-        due = [claimer for claimer in self._claimers if claimer.due_in_s() == 0]
+        due = self._due_claimers()
+        # A limited job needs an idle handler, and prefetching for any queue would leave none.
+        capacity = self._in_flight.capacity(may_prefetch=not any(c.is_limited for c in due))
         if capacity and due:
             self._complete_and_claim(session, due, capacity)
             return
@@ -133,15 +136,13 @@ class Dispatcher:
         self._release(self._in_flight.take_stale_prefetched())
         _ = self._settings._store._engine  # raises StoreClosed if the store has been closed
 
-    def _burst_is_done(self) -> bool:
-        """True if every queue was found empty after the last job had been settled."""
-        if self._in_flight.claims() or self._in_flight.running():
-            return False
-        if self._has_run_jobs:  # they may have enqueued or unblocked others
-            self._has_run_jobs = False
-            for claimer in self._claimers:
+    def _due_claimers(self) -> list[Claimer]:
+        """Return the queues to claim from. The ack of a limited job may free a slot for a claim."""
+        freed = {self._freed_queues.popleft() for _ in range(len(self._freed_queues))}
+        for claimer in self._claimers:
+            if claimer.queue in freed:
                 claimer.recheck()
-        return all(claimer.found_empty for claimer in self._claimers)
+        return [claimer for claimer in self._claimers if claimer.due_in_s() == 0]
 
     def _flush_or_sleep(self, session: Session, has_capacity: bool) -> None:
         flush_in_s = self._completer.due_in_s()
@@ -177,7 +178,7 @@ class Dispatcher:
             self._in_flight.add(claims)
             must_run_alone = bool(claims) and claims[0].job.alone
             capacity = 0 if must_run_alone or self._in_flight.is_full() else capacity - len(claims)
-            self._has_run_jobs = self._has_run_jobs or bool(claims)
+            self._burst.has_run_jobs |= bool(claims)
             self._start_jobs()
             if self._heartbeats:
                 for claimed in claims:
@@ -245,6 +246,8 @@ class Dispatcher:
         self._time_limits.finished(outcome.claimed)
         starts_batch = self._in_flight.finish(outcome.claimed, outcome)
         self._start_jobs()
+        if outcome.claimed.job.limited:
+            self._freed_queues.append(outcome.claimed.job.queue)
         if starts_batch or self._in_flight.needs_refill() or self._in_flight.unfetched:
             self._wakeup.notify()
 

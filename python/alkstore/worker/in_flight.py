@@ -181,7 +181,7 @@ class InFlight:
             claims = {*self._prefetched, *self._unfinished(), *self._completer.claims()}
         return {claimed for claimed in claims if not claimed.lost}
 
-    def capacity(self) -> int:
+    def capacity(self, may_prefetch: bool = True) -> int:
         """Return how many jobs to claim now."""
         claims = self.claims()
         with self._lock:
@@ -189,7 +189,7 @@ class InFlight:
                 return 0
             if claims - self._stragglers and time.monotonic() < (self._idle_deadline or 0.0):
                 return 0
-            target = 0 if self.is_full() else self._prefetch_target()
+            target = self._prefetch_target() if may_prefetch and not self.is_full() else 0
             self._refill_level = target // 2  # refilling at half keeps the claims large
             held = len(self._prefetched) + len(self._running)
             if not self.needs_refill() and held >= self._concurrency:

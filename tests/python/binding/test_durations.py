@@ -67,6 +67,10 @@ def calls(store):
         "Outbox.enqueue": partial(store.outbox("o").enqueue, {}),
         "Stream.consume": partial(store.stream("s").consume, "c", stop=stopped()),
         "JobHandle.retry": lambda **given: claimed(store).retry(**given),
+        "Queue.set_limit": partial(store.queue("limited").set_limit, rate=1),
+        "Outbox.set_limit": partial(store.outbox("limited").set_limit, rate=1),
+        "JobHandle.release": lambda **given: claimed(store).release(**given),
+        "Snooze": alkstore.Snooze,
         "JobHandle.heartbeat": lambda **given: claimed(store).heartbeat(**given),
         "StopToken.wait": stopped().wait,
         "Retry": partial(Retry, "429"),
@@ -87,7 +91,8 @@ def parameters():
             for key, signatures in public.surface(public.public_paths()).items()
             for signature in signatures
             for parameter in signature
-            if (parameter.name or "").endswith("_s") and ":JobRecord" not in key  # a result
+            if (parameter.name or "").endswith("_s")
+            and not key.endswith((":JobRecord", ":Limit"))  # results
         }
     )
 

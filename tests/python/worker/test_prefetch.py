@@ -34,9 +34,9 @@ class Rounds:
         self.number = 0
         capacity = InFlight.capacity
 
-        def counted(in_flight: InFlight) -> int:
+        def counted(in_flight: InFlight, **options: bool) -> int:
             self.number += 1
-            return capacity(in_flight)
+            return capacity(in_flight, **options)
 
         monkeypatch.setattr(InFlight, "capacity", counted)
 
