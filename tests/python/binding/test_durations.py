@@ -77,6 +77,7 @@ def calls(store):
         "Worker": partial(Worker, store, {"q": print}),
         "Route": partial(Route, print),
         "App": open_app,
+        "App.limit": lambda **given: App(":memory:").limit("q", rate=1, **given),
         "App.task": lambda **given: enqueue_task(given),
         "Task.using": partial(enqueue_task, {}),
     }
