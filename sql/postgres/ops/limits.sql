@@ -13,13 +13,14 @@ Example:
   SELECT queue, concurrency, rate, per_s FROM alkstore.limits;';
 
 -- The rate also counts as used up if the previous second's allowance was. Otherwise a busy queue would appear free at the start of
--- each second. The sorted subqueries stop at the first index entry; for EXISTS, the planner might scan the table.
+-- each second. next_tick matters only after the clock has moved backward.
+-- The sorted subqueries stop at the first index entry; for EXISTS, the planner might scan the table.
 CREATE OR REPLACE VIEW alkstore.limit_usage AS
 SELECT
   l.queue, u.slots_in_use, u.has_backlog,
   CASE
     WHEN u.has_backlog AND u.slots_in_use >= l.concurrency THEN 'concurrency'
-    WHEN u.has_backlog AND l.next_tick >= date_part('epoch', clock.now)::bigint * l.rate THEN 'rate'
+    WHEN u.has_backlog AND greatest(l.reopens_at, l.next_tick / l.rate - 1) >= date_part('epoch', clock.now) THEN 'rate'
   END AS held_by
 FROM alkstore._queue_limit l, (SELECT alkstore._now() AS now) clock, LATERAL (
   SELECT

@@ -9,7 +9,7 @@
 
 -- Returns the time from which the limits allow a claim if nothing else happens. It may be in the past, or NULL for any time.
 CREATE OR REPLACE FUNCTION alkstore._opens_at(l alkstore._queue_limit) RETURNS timestamptz
-LANGUAGE plpgsql VOLATILE
+LANGUAGE plpgsql STABLE
 AS $$
 DECLARE
   deadline timestamptz;
@@ -100,6 +100,8 @@ DECLARE
 BEGIN
   UPDATE alkstore._queue_limit l SET
     next_tick = CASE WHEN l.rate IS NULL THEN 0 ELSE greatest(l.next_tick, epoch_s * l.rate) + l.per_s * cardinality(picked) END,
+    reopens_at = coalesce(  -- the second of the new next_tick, if that is not the current second
+      nullif((greatest(l.next_tick, epoch_s * l.rate) + l.per_s * cardinality(picked)) / l.rate, epoch_s), l.reopens_at),
     held = CASE WHEN l.concurrency IS NULL THEN '{}' ELSE _record_admitted.held || picked END
   WHERE l.queue = _record_admitted.queue;
 END $$;

@@ -14,7 +14,8 @@ CREATE TABLE IF NOT EXISTS alkstore._queue_limit (
   rate        bigint,
   per_s       bigint NOT NULL,
   next_tick   bigint NOT NULL,  -- the Unix time from which the next job may start, in 1/rate seconds; each job adds per_s ticks
-  held        bigint[] NOT NULL
+  held        bigint[] NOT NULL,
+  reopens_at  bigint NOT NULL DEFAULT 0  -- for limit_usage: the second after the latest one whose rate allowance was used up
 );
 
 -- The key of the advisory lock that serializes a limited queue's claims. The table's OID separates installations in one database.
@@ -30,7 +31,7 @@ SET enable_seqscan = off
 AS $$
 DECLARE
   old alkstore._queue_limit%ROWTYPE;
-  claims bigint[] := '{}';
+  claims bigint[] := '{}'::bigint[];
   tick bigint := 0::bigint;
 BEGIN
   queue := alkstore._check_name('queue', queue);
@@ -71,10 +72,13 @@ BEGIN
   IF concurrency IS NULL AND rate IS NULL THEN
     DELETE FROM alkstore._queue_limit l WHERE l.queue = set_limit.queue;
   ELSE
-    INSERT INTO alkstore._queue_limit VALUES (set_limit.queue, set_limit.concurrency, set_limit.rate, set_limit.per_s, tick, claims)
+    INSERT INTO alkstore._queue_limit AS l (queue, concurrency, rate, per_s, next_tick, held)
+    VALUES (set_limit.queue, set_limit.concurrency, set_limit.rate, set_limit.per_s, tick, claims)
     ON CONFLICT ON CONSTRAINT _queue_limit_pkey DO UPDATE SET
       concurrency = excluded.concurrency, rate = excluded.rate, per_s = excluded.per_s, next_tick = excluded.next_tick,
-      held = excluded.held;
+      held = excluded.held,
+      reopens_at = CASE WHEN (l.rate, l.per_s) = (excluded.rate, excluded.per_s) THEN l.reopens_at
+        ELSE coalesce(tick / excluded.rate, 0) END;
   END IF;
   queue := alkstore._wake(queue);
   RETURN true;

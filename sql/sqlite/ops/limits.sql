@@ -21,14 +21,15 @@ SELECT queue, concurrency, rate, iif(rate IS NULL, NULL, per_s) AS per_s FROM __
 --   SELECT queue, slots_in_use, held_by FROM alkstore_limit_usage;
 
 -- The rate also counts as used up if the previous second's allowance was. Otherwise a busy queue would appear free at the start of
--- each second. The three probes for a backlog correspond to the candidates in queue/next_due.sql.
+-- each second. next_tick matters only after the clock has moved backward.
+-- The three probes for a backlog correspond to the candidates in queue/next_due.sql.
 CREATE VIEW IF NOT EXISTS alkstore_limit_usage AS
 SELECT
   queue, slots_in_use, has_backlog,
   CASE WHEN has_backlog AND slots_in_use >= concurrency THEN 'concurrency' WHEN has_backlog AND is_rate_used THEN 'rate' END AS held_by
 FROM (
   SELECT
-    l.queue, l.concurrency, l.next_tick >= c.now * l.rate AS is_rate_used,
+    l.queue, l.concurrency, max(l.reopens_at, l.next_tick / l.rate - 1) >= c.now AS is_rate_used,
     iif(l.concurrency IS NULL, NULL, (
       SELECT count(*) FROM json_each(l.held) h
       WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= c.now)) AS slots_in_use,

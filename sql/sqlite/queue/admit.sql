@@ -19,6 +19,8 @@ BEGIN
 
   UPDATE __alkstore_queue_limit SET
     next_tick = coalesce(max(next_tick, NEW.now * rate) + per_s * (SELECT count(*) FROM __alkstore_claimed), 0),
+    reopens_at = coalesce(  -- the second of the new next_tick, if that is not the current second
+      nullif((max(next_tick, NEW.now * rate) + per_s * (SELECT count(*) FROM __alkstore_claimed)) / rate, NEW.now), reopens_at),
     held = iif(concurrency IS NULL, '[]', (
       SELECT json_group_array(job_id) FROM (
         SELECT h.value AS job_id FROM json_each(held) h

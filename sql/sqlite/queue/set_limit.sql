@@ -23,7 +23,8 @@ CREATE TABLE IF NOT EXISTS __alkstore_queue_limit (
   rate        INTEGER,
   per_s       INTEGER NOT NULL,
   next_tick   INTEGER NOT NULL, -- the Unix time from which the next job may start, in 1/rate seconds; each job adds per_s ticks
-  held        TEXT NOT NULL     -- a JSON array of job IDs
+  held        TEXT NOT NULL,    -- a JSON array of job IDs
+  reopens_at  INTEGER NOT NULL DEFAULT 0 -- for limit_usage: the second after the latest one whose rate allowance was used up
 ) WITHOUT ROWID;
 
 CREATE VIEW IF NOT EXISTS alkstore_set_limit(queue, concurrency, rate, per_s) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
@@ -52,6 +53,11 @@ BEGIN
       WHEN rate IS NULL OR excluded.rate IS NULL THEN 0
       WHEN rate = CAST(NEW.rate AS INTEGER) AND per_s = coalesce(CAST(NEW.per_s AS INTEGER), 1) THEN next_tick
       ELSE ((SELECT now FROM __alkstore_clock) + 1) * CAST(NEW.rate AS INTEGER)
+    END,
+    reopens_at = CASE
+      WHEN rate IS NULL OR excluded.rate IS NULL THEN 0
+      WHEN rate = CAST(NEW.rate AS INTEGER) AND per_s = coalesce(CAST(NEW.per_s AS INTEGER), 1) THEN reopens_at
+      ELSE (SELECT now FROM __alkstore_clock) + 1
     END;
   DELETE FROM __alkstore_queue_limit WHERE queue = NEW.queue AND concurrency IS NULL AND rate IS NULL;
 END;

@@ -1,6 +1,6 @@
 -- The view limit_usage
 BEGIN;
-SELECT plan(10);
+SELECT plan(14);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -110,6 +110,52 @@ SELECT pg_temp.expect($$ SELECT slots_in_use, has_backlog, held_by FROM alkstore
 SELECT pg_temp.advance(1);
 SELECT pg_temp.expect($$ SELECT slots_in_use, has_backlog, held_by FROM alkstore.limit_usage $$, 'NULL|true|NULL');
 SELECT pg_temp.verdict('[limit-usage] held_by is rate throughout the gap between two jobs of a low rate');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '1') FROM generate_series(1, 9);
+SELECT alkstore.set_limit('q', rate => 3);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q', 'w', 2) $$, '2');
+SELECT pg_temp.expect($$ SELECT slots_in_use, has_backlog, held_by FROM alkstore.limit_usage $$, 'NULL|true|NULL');
+SELECT pg_temp.advance(1);
+SELECT pg_temp.expect($$ SELECT slots_in_use, has_backlog, held_by FROM alkstore.limit_usage $$, 'NULL|true|NULL');
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q', 'w', 2) $$, '2');
+SELECT pg_temp.expect($$ SELECT slots_in_use, has_backlog, held_by FROM alkstore.limit_usage $$, 'NULL|true|NULL');
+SELECT pg_temp.verdict('[limit-usage] held_by is NULL while workers claim less than the rate');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '1') FROM generate_series(1, 9);
+SELECT alkstore.set_limit('q', rate => 3);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q', 'w', 3) $$, '3');
+SELECT pg_temp.advance(1);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q', 'w', 1) $$, '1');
+SELECT alkstore.set_limit('q', concurrency => 9, rate => 3);
+SELECT pg_temp.expect($$ SELECT slots_in_use, has_backlog, held_by FROM alkstore.limit_usage $$, '4|true|rate');
+SELECT pg_temp.advance(1);
+SELECT pg_temp.expect($$ SELECT slots_in_use, has_backlog, held_by FROM alkstore.limit_usage $$, '4|true|NULL');
+SELECT pg_temp.verdict('[limit-usage] held_by stays rate during the claims that follow a used-up second');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '1') FROM generate_series(1, 9);
+SELECT alkstore.set_limit('q', rate => 1, per_s => 3600);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q', 'w', 1) $$, '1');
+SELECT alkstore.set_limit('q', rate => 3);
+SELECT pg_temp.expect($$ SELECT slots_in_use, has_backlog, held_by FROM alkstore.limit_usage $$, 'NULL|true|rate');
+SELECT pg_temp.advance(2);
+SELECT pg_temp.expect($$ SELECT slots_in_use, has_backlog, held_by FROM alkstore.limit_usage $$, 'NULL|true|NULL');
+SELECT alkstore.set_limit('q', rate => 1, per_s => 3600);
+SELECT pg_temp.advance(1);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q', 'w', 1) $$, '1');
+SELECT alkstore.set_limit('q', concurrency => 9);
+SELECT pg_temp.expect($$ SELECT slots_in_use, has_backlog, held_by FROM alkstore.limit_usage $$, '2|true|NULL');
+SELECT pg_temp.verdict('[limit-usage] a changed rate ignores the allowance that the old rate had used up');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '1') FROM generate_series(1, 2);
+SELECT alkstore.set_limit('q', rate => 3);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q', 'w', 1) $$, '1');
+SELECT pg_temp.advance(-100);
+SELECT pg_temp.expect($$ SELECT slots_in_use, has_backlog, held_by FROM alkstore.limit_usage $$, 'NULL|true|rate');
+SELECT pg_temp.verdict('[limit-usage] held_by is rate while the queue waits for a clock that moved back');
 
 SELECT * FROM finish();
 ROLLBACK;

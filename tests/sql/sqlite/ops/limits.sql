@@ -128,3 +128,64 @@ SELECT slots_in_use, has_backlog, held_by FROM alkstore_limit_usage;
 UPDATE test_clock SET now = now + 1;
 SELECT slots_in_use, has_backlog, held_by FROM alkstore_limit_usage;
 --> NULL|1|NULL
+
+-- [limit-usage] held_by is NULL while workers claim less than the rate
+WITH RECURSIVE number(n) AS (VALUES (1) UNION ALL SELECT n + 1 FROM number WHERE n < 9)
+INSERT INTO alkstore_enqueue(queue, payload) SELECT 'q', '1' FROM number;
+INSERT INTO alkstore_set_limit(queue, rate) VALUES ('q', 3);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 2) RETURNING (SELECT count(*) FROM alkstore_claimed);
+--> 2
+SELECT slots_in_use, has_backlog, held_by FROM alkstore_limit_usage;
+--> NULL|1|NULL
+UPDATE test_clock SET now = now + 1;
+SELECT slots_in_use, has_backlog, held_by FROM alkstore_limit_usage;
+--> NULL|1|NULL
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 2) RETURNING (SELECT count(*) FROM alkstore_claimed);
+--> 2
+SELECT slots_in_use, has_backlog, held_by FROM alkstore_limit_usage;
+--> NULL|1|NULL
+
+-- [limit-usage] held_by stays rate during the claims that follow a used-up second
+WITH RECURSIVE number(n) AS (VALUES (1) UNION ALL SELECT n + 1 FROM number WHERE n < 9)
+INSERT INTO alkstore_enqueue(queue, payload) SELECT 'q', '1' FROM number;
+INSERT INTO alkstore_set_limit(queue, rate) VALUES ('q', 3);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 3) RETURNING (SELECT count(*) FROM alkstore_claimed);
+--> 3
+UPDATE test_clock SET now = now + 1;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1) RETURNING (SELECT count(*) FROM alkstore_claimed);
+--> 1
+INSERT INTO alkstore_set_limit(queue, concurrency, rate) VALUES ('q', 9, 3);
+SELECT slots_in_use, has_backlog, held_by FROM alkstore_limit_usage;
+--> 4|1|rate
+UPDATE test_clock SET now = now + 1;
+SELECT slots_in_use, has_backlog, held_by FROM alkstore_limit_usage;
+--> 4|1|NULL
+
+-- [limit-usage] a changed rate ignores the allowance that the old rate had used up
+WITH RECURSIVE number(n) AS (VALUES (1) UNION ALL SELECT n + 1 FROM number WHERE n < 9)
+INSERT INTO alkstore_enqueue(queue, payload) SELECT 'q', '1' FROM number;
+INSERT INTO alkstore_set_limit(queue, rate, per_s) VALUES ('q', 1, 3600);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1) RETURNING (SELECT count(*) FROM alkstore_claimed);
+--> 1
+INSERT INTO alkstore_set_limit(queue, rate) VALUES ('q', 3);
+SELECT slots_in_use, has_backlog, held_by FROM alkstore_limit_usage;
+--> NULL|1|rate
+UPDATE test_clock SET now = now + 2;
+SELECT slots_in_use, has_backlog, held_by FROM alkstore_limit_usage;
+--> NULL|1|NULL
+INSERT INTO alkstore_set_limit(queue, rate, per_s) VALUES ('q', 1, 3600);
+UPDATE test_clock SET now = now + 1;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1) RETURNING (SELECT count(*) FROM alkstore_claimed);
+--> 1
+INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q', 9);
+SELECT slots_in_use, has_backlog, held_by FROM alkstore_limit_usage;
+--> 2|1|NULL
+
+-- [limit-usage] held_by is rate while the queue waits for a clock that moved back
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '1');
+INSERT INTO alkstore_set_limit(queue, rate) VALUES ('q', 3);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1) RETURNING (SELECT count(*) FROM alkstore_claimed);
+--> 1
+UPDATE test_clock SET now = now - 100;
+SELECT slots_in_use, has_backlog, held_by FROM alkstore_limit_usage;
+--> NULL|1|rate
