@@ -132,6 +132,9 @@ def query_problems(
         and (any(changes(tree)) or find_nodes(tree, ast.LockingClause))
     ):
         yield "rows are changed or locked in a query on tables of two servers"
+    for select in find_nodes(tree, ast.SelectStmt):
+        if is_correlated_across_servers(select, views):
+            yield "a subquery on jobs refers to a table of the coordinator"
     for change in changes(tree):
         for name, _ in calls(change):
             if name in functions and not functions[name].immutable:
@@ -144,6 +147,23 @@ def query_problems(
                 and any(dot and source in sources for source, dot, _ in columns)
             ):
                 yield "an interval and a column are added in a data-modifying statement"
+
+
+def is_correlated_across_servers(select: Any, views: Mapping[str, Statement]) -> bool:
+    """Whether a query on a coordinator's table passes its columns to a subquery on jobs."""
+    local = {
+        table.alias.aliasname if table.alias else table.relname
+        for table in select.fromClause or ()
+        if isinstance(table, ast.RangeVar)
+        and table.schemaname == SCHEMA
+        and table.relname not in MOVED | views.keys()
+    }
+    return any(
+        path(column).partition(".")[0] in local - tables(subquery)
+        for subquery in find_nodes(select, ast.SubLink, ast.RangeSubselect)
+        if relations_read(subquery, views) & MOVED
+        for column in find_nodes(subquery, ast.ColumnRef)
+    )
 
 
 def changes(tree: Any) -> Iterator[Any]:

@@ -22,12 +22,15 @@ SELECT
     WHEN u.has_backlog AND u.slots_in_use >= l.concurrency THEN 'concurrency'
     WHEN u.has_backlog AND greatest(l.reopens_at, l.next_tick / l.rate - 1) >= date_part('epoch', clock.now) THEN 'rate'
   END AS held_by
-FROM alkstore._queue_limit l, (SELECT alkstore._now() AS now) clock, LATERAL (
+FROM (
+  -- A separate subquery, because Citus cannot correlate the coordinator's tables with the jobs on another node.
+  SELECT q.*, q.queue IN (SELECT p.queue FROM alkstore._paused_queue p) AS is_paused FROM alkstore._queue_limit q OFFSET 0
+) l, (SELECT alkstore._now() AS now) clock, LATERAL (
   SELECT
     CASE WHEN l.concurrency IS NOT NULL THEN (
       SELECT count(*) FROM alkstore._job j WHERE j.id = ANY (l.held) AND j.claim_expires_at >= clock.now AND j.slot IS NOT FALSE)
     END AS slots_in_use,
-    NOT EXISTS (SELECT FROM alkstore._paused_queue p WHERE p.queue = l.queue) AND coalesce(
+    NOT l.is_paused AND coalesce(
       (SELECT true FROM alkstore._job j
        WHERE j.queue = l.queue AND j.ready AND j.due_at <= clock.now AND (j.expires_at IS NULL OR j.expires_at >= clock.now)
        ORDER BY -j.priority, j.run_at, j.id LIMIT 1),

@@ -61,6 +61,11 @@ AS $$ DECLARE ids bigint[]; moment timestamptz; BEGIN {body} END $$;"""
             "DELETE FROM alkstore._job j WHERE EXISTS (SELECT FROM alkstore._paused_queue);",
             "rows are changed or locked in a query on tables of two servers",
         ),
+        (
+            "PERFORM (SELECT count(*) FROM alkstore._job j WHERE j.id = ANY (l.held))"
+            " FROM alkstore._queue_limit l;",
+            "a subquery on jobs refers to a table of the coordinator",
+        ),
     ],
 )
 def test_what_citus_refuses(body: str, complaint: str) -> None:
