@@ -213,6 +213,9 @@ class Calls(Protocol):
     def next_due_s(self, queue: str) -> Call[float | None]:
         """Return the seconds until `next_due`, by the database's clock."""
 
+    def due_in_s(self, queues: Sequence[str]) -> Call[dict[str, float]]:
+        """Return `next_due_s` by queue, without the queues for which it is None."""
+
     def next_boundary_s(self) -> Call[float | None]:
         """Return the seconds until the next schedule is due, or None without schedules.
 
