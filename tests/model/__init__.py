@@ -10,6 +10,7 @@ The model:
 
     reference       queues and the job life cycle
     job             one job and its derived properties
+    limits          the concurrency and rate limits of one queue
     schedules       schedules, with their part of the SQL drivers
     streams         streams, with their part of the SQL drivers
 
@@ -24,8 +25,9 @@ The state machine:
     machine_base    shared state, ID mapping and the step log
     claim_steps     claim, ack, retry, release, fail and heartbeat
     admin_steps     cancel, sweep, revive, discard, pause and resume
+    limit_steps     set_limit
     stream_steps    publish, subscribe, read and trim
-    comparison      the comparison of job state after every step
+    comparison      the comparison of jobs and limits after every step
 
 Related tools:
 

@@ -19,6 +19,7 @@ from tests.model.drivers import (
     Snapshot,
     Sqlite,
 )
+from tests.model.machine_base import QUEUES
 
 QUEUE_OPTIONS = ("visibility_timeout_s", "backoff_base_s", "dead_letter_retention_s")
 
@@ -125,6 +126,14 @@ class BindingDriver(Driver):
 
     def set_paused(self, call: str, queue: str) -> bool:
         return bool(getattr(self._by_stored_name(queue), call)(tx=self._tx))
+
+    def set_limit(self, queue: str, *settings: int | None) -> bool:
+        named = dict(zip(("concurrency", "rate", "per_s"), settings, strict=True))
+        return bool(self._by_stored_name(queue).set_limit(**named, tx=self._tx))
+
+    def limits(self) -> list[Row]:
+        found = {q: self._by_stored_name(q).get_limit(tx=self._tx) for q in sorted(QUEUES)}
+        return [(queue, *limit) for queue, limit in found.items() if limit is not None]
 
     def _by_stored_name(self, queue: str) -> Any:
         """Return the Queue or Outbox for a queue name as the database stores it."""

@@ -29,12 +29,12 @@ class ClaimSteps(MachineBase):
             )
         self.claims += [(queue, job.id, job.attempts) for job in taken]
 
-    @staticmethod
-    def claim_row(job: Job) -> tuple[Any, ...]:
+    def claim_row(self, job: Job) -> tuple[Any, ...]:
         return (
             job.id, job.queue, job.payload, job.attempts, job.claim_expires_at, job.priority,
             job.max_attempts, job.worker_id, job.claimed_at, job.run_at, job.expires_at,
             job.created_at, job.alone, job.serial_key, job.attempts_used,
+            job.queue in self.model.limits,
         )  # fmt: skip
 
     def valid_claims(self) -> list[Handle]:
@@ -73,6 +73,9 @@ class ClaimSteps(MachineBase):
 
     def release(self, rng: Random, handle: Handle | None = None) -> None:
         self.settle("release", handle or self.choose_handle(rng))
+
+    def snooze(self, rng: Random) -> None:
+        self.settle("release", self.choose_handle(rng), rng.choice((None, 0, 1, 1, 3, 400)))
 
     def fail(self, rng: Random, handle: Handle | None = None) -> None:
         self.settle("fail", handle or self.choose_handle(rng), rng.choice((None, "", "Grüße")))

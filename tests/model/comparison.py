@@ -37,7 +37,7 @@ class Comparison(MachineBase):
             for row in filter(self.is_unmarked_blocked, jobs if driver.blocks_lazily else ()):
                 seen[row[1]]["ready"] -= 1
                 seen[row[1]]["waiting"] += 1
-                if seen_due[row[1]] == self.model.now:
+                if seen_due[row[1]] == self.model.opens_at(row[1]):
                     seen_due[row[1]] = due[row[1]]
             if driver.blocks_lazily:
                 jobs, requested = (
@@ -47,6 +47,21 @@ class Comparison(MachineBase):
             return jobs, requested, seen, seen_due
 
         self.assert_agree((rows, requested, stats, due), observe)
+
+    def compare_limits(self) -> None:
+        if not self.uses_limits:
+            return
+        queues = sorted(self.model.limits)
+        settings = [(queue, *self.model.limits[queue].settings) for queue in queues]
+        self.assert_agree(settings, lambda driver: driver.limits())
+        for driver in self.drivers:
+            jobs = self.in_model_ids(driver, driver.jobs()) if driver.blocks_lazily else []
+            seem_ready = {row[1] for row in jobs if self.is_unmarked_blocked(row)}
+            expected = [(q, *self.model.limit_usage(q, q in seem_ready)) for q in queues]
+            actual = driver.limit_usage()
+            assert actual == expected, (
+                f"{type(driver).__name__}: {actual}, but the model has {expected}"
+            )
 
     def is_unmarked_blocked(self, row: Row) -> bool:
         """Return True for a blocked job that shows as ready because no claim has reached it."""

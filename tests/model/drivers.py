@@ -18,7 +18,7 @@ from tests.model.job import CONDITIONS
 CLAIM_COLUMNS = [
     "job_id", "queue", "payload", "attempt", "claim_expires_at", "priority", "max_attempts",
     "worker_id", "claimed_at", "run_at", "expires_at", "created_at", "alone",
-    "serial_key", "counted_attempt",
+    "serial_key", "counted_attempt", "limited",
 ]  # fmt: skip
 JOB_COLUMNS = [
     "job_id", "queue", "state", "payload", "priority", "attempts", "max_attempts",
@@ -83,6 +83,7 @@ class Postgres(Driver, streams.Postgres):
         self.run("DELETE FROM alkstore._dead_job")
         self.run("DELETE FROM alkstore._schedule")
         self.run("DELETE FROM alkstore._paused_queue")
+        self.run("DELETE FROM alkstore._queue_limit")
         self.run("DELETE FROM alkstore._keyed_job")
         self.run("DELETE FROM alkstore._event")
         self.run("DELETE FROM alkstore._place")
@@ -151,6 +152,16 @@ class Postgres(Driver, streams.Postgres):
         """Pause or resume a queue, depending on `call`."""
         return bool(self.run(f"SELECT alkstore.{call}(%s)", queue)[0][0])
 
+    def set_limit(self, queue: str, *settings: int | None) -> bool:
+        sql = "SELECT alkstore.set_limit(%s, %s::bigint, %s::bigint, %s::bigint)"
+        return bool(self.run(sql, queue, *settings)[0][0])
+
+    def limits(self) -> list[Row]:
+        return sorted(self.run("SELECT * FROM alkstore.limits"))
+
+    def limit_usage(self) -> list[Row]:
+        return sorted(self.run("SELECT * FROM alkstore.limit_usage"))
+
     def jobs(self) -> list[Row]:
         return self.run(f"SELECT {_as_numbers(JOB_COLUMNS)} FROM alkstore.jobs ORDER BY job_id")
 
@@ -207,7 +218,7 @@ class Sqlite(Driver, streams.Sqlite):
         return rows
 
     def reset(self) -> None:
-        jobs = ("job_2", "dead_job", "payload", "schedule_2", "paused_queue", "key")
+        jobs = ("job_2", "dead_job", "payload", "schedule_2", "paused_queue", "queue_limit", "key")
         for table in (*jobs, "event", "consumer"):
             self.run(f"DELETE FROM __alkstore_{table}")
 
@@ -246,6 +257,7 @@ class Sqlite(Driver, streams.Sqlite):
 
     def settle(self, call: str, queue: str, id: int, attempt: int | None, *more: Any) -> bool:
         columns = {"retry": ", error, delay_s", "fail": ", error", "heartbeat": ", extend_s"}
+        columns["release"] = ", delay_s" if more else ""
         sql = (
             f"INSERT INTO alkstore_{call}(queue, job_id, attempt{columns.get(call, '')}) "
             f"VALUES (?, ?, ?{', ?' * len(more)}) RETURNING job_id"
@@ -277,6 +289,19 @@ class Sqlite(Driver, streams.Sqlite):
     def set_paused(self, call: str, queue: str) -> bool:
         """Pause or resume a queue, depending on `call`."""
         return bool(self.run(f"INSERT INTO alkstore_{call}(queue) VALUES (?) RETURNING 1", queue))
+
+    def set_limit(self, queue: str, *settings: int | None) -> bool:
+        sql = (
+            "INSERT INTO alkstore_set_limit(queue, concurrency, rate, per_s) "
+            "VALUES (?, ?, ?, ?) RETURNING queue"
+        )
+        return bool(self.run(sql, queue, *settings))
+
+    def limits(self) -> list[Row]:
+        return sorted(self.run("SELECT * FROM alkstore_limits"))
+
+    def limit_usage(self) -> list[Row]:
+        return sorted(self.run("SELECT * FROM alkstore_limit_usage"))
 
     def jobs(self) -> list[Row]:
         return self.run(f"SELECT {', '.join(JOB_COLUMNS)} FROM alkstore_jobs ORDER BY job_id")

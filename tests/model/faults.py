@@ -268,3 +268,28 @@ SQLITE = {
         "AND e.event_offset >= c.event_offset\nORDER BY",
     ),
 }
+
+# Bugs that only the steps in LIMIT_WEIGHTS expose. Each entry has PostgreSQL's mutation and then
+# SQLite's.
+LIMITS = {
+    "claims from before the limit hold no slot": (
+        ("IF concurrency IS NOT NULL THEN  --", "IF false THEN  --"),
+        ("AND NEW.concurrency IS NOT NULL))", "AND 0))"),
+    ),
+    "a batch counts as one job toward the rate": (
+        ("l.per_s * cardinality(picked)", "l.per_s"),
+        ("per_s * (SELECT count(*) FROM __alkstore_claimed), 0)", "per_s, 0)"),
+    ),
+    "a changed rate starts in the same second": (
+        ("::bigint + 1) * rate;", "::bigint) * rate;"),
+        ("+ 1) * CAST(NEW.rate AS INTEGER)", "+ 0) * CAST(NEW.rate AS INTEGER)"),
+    ),
+    "a slot is due a second early": (
+        ("greatest(deadline + interval '1 s',", "greatest(deadline,"),
+        ("SELECT deadline + 1 FROM (", "SELECT deadline FROM ("),
+    ),
+    "a release without a delay changes run_at": (
+        ("IF delay_s > 0 THEN\n    due :=", "IF delay_s >= 0 THEN\n    due :="),
+        ("CAST(NEW.delay_s AS INTEGER) > 0;", "CAST(NEW.delay_s AS INTEGER) >= 0;"),
+    ),
+}

@@ -1,8 +1,8 @@
 """A fuzzer that calls every SQL operation with valid and invalid arguments.
 
 A call may succeed, raise one of AK001 to AK004, or raise a type error of the engine itself. A call
-that fails or reports no effect must change nothing, and no call may store an invalid job. Values
-are SQL expressions, so that their types can be wrong too.
+that fails or reports no effect must change nothing, and no call may store an invalid job or
+limit. Values are SQL expressions, so that their types can be wrong too.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from typing import Any
 
 import psycopg
 
-from tests.model.drivers import JOB_COLUMNS, Postgres, Row, Sqlite
+from tests.model.drivers import JOB_COLUMNS, Postgres, Sqlite
 
 NOW = 1_000_000_000
 
@@ -37,6 +37,8 @@ VALID_VALUES: dict[str, tuple[str, ...]] = {
     "error": ("NULL", "''", "'boom'"),
     "n": ("1", "3", "0", "-1", "9223372036854775807"),
     "delay_s": ("0", "2147483647"),
+    "concurrency": ("1", "1000", "NULL"),
+    "rate": ("1", "1000000", "NULL"),
     "run_at": ("{0}", "{-62135596800}", "{253402300799}"),
     "priority": ("-2147483648", "2147483647"),
     "backoff_base_s": ("0", "2147483647"),
@@ -48,15 +50,15 @@ VALID_VALUES: dict[str, tuple[str, ...]] = {
     **dict.fromkeys(("handlers", "busy", "done", "retried", "failed"), ("0", "8", "2147483647")),
     **dict.fromkeys(("waited", "took"), ("'{0,3}'", "'[0, 3]'")),  # one syntax for each engine
     **dict.fromkeys(
-        ("expires_s", "max_attempts", "visibility_timeout_s", "extend_s", "ttl_s"),
+        ("expires_s", "max_attempts", "visibility_timeout_s", "extend_s", "ttl_s", "per_s"),
         ("1", "2147483647"),
     ),
 }
-NUMERIC = "_s$|^n$|^priority|^job|attempt|^handlers|^busy|^done|^retried|^failed"
+NUMERIC = "_s$|^(n$|priority|job|handlers|busy|done|retried|failed|concurrency|rate)|attempt"
 NUMBERS = (
     "0", "-1", "1", "2147483647", "2147483648", "-2147483649", "4294967297", "9223372036854775807",
     "-9223372036854775808", "9223372036854775808", "1e400", "-1e308", "1.0", "1.5", "-0.0", "1e-9",
-    "(1 + 0)",
+    "(1 + 0)", "1001", "1000001",
 )  # fmt: skip
 TEXTS = (
     "''", "' '", "'1'", "'-1'", "' 1'", "'1.0'", "'1e3'", "'x'", "'NaN'", "'Infinity'", "'NULL'",
@@ -109,7 +111,7 @@ COMMON_CALLS: dict[str, tuple[str, ...]] = {
     "enqueue": ("queue", "payload", *OPTIONS),
     "claim": ("queue", "worker_id", "n"),
     "ack": ("queue", "job_id", "attempt"),
-    "release": ("queue", "job_id", "attempt"),
+    "release": ("queue", "job_id", "attempt", "delay_s"),
     "fail": ("queue", "job_id", "attempt", "error"),
     "retry": ("queue", "job_id", "attempt", "error", "delay_s"),
     "heartbeat": ("queue", "job_id", "attempt", "extend_s"),
@@ -118,6 +120,7 @@ COMMON_CALLS: dict[str, tuple[str, ...]] = {
     "discard": ("queue", "job_id"),
     "pause": ("queue",),
     "resume": ("queue",),
+    "set_limit": ("queue", "concurrency", "rate", "per_s"),
     "sweep_expired": ("queue",),
     "schedule": (
         *("name", "spec", "queue", "payload", "priority", "max_attempts", "expires_s"),
@@ -159,7 +162,7 @@ CALLS: dict[str, dict[str, tuple[str, ...]]] = {
     },
 }
 # Arguments that are usually omitted. Any other argument is omitted in 1% of calls.
-OPTIONAL = {*OPTIONS, *COUNTS, "n", "extend_s", "attempts", "start_at"}
+OPTIONAL = {*OPTIONS, *COUNTS, "n", "extend_s", "attempts", "start_at", "per_s"}
 
 
 class Fuzzer:
@@ -209,8 +212,7 @@ class Fuzzer:
     def fuzz_once(self, rng: Random) -> str:
         """Run one random statement. Return a description of its problems, or "" if none."""
         statement = self.statement(rng)
-        had_effect, error, after, jobs = self.run(statement)
-        problems = list(invariant_violations(jobs))
+        had_effect, error, after, problems = self.run(statement)
         code = error and re.match(r"AK00[1-4]", error)
         if error and not code and not self.native_errors.match(error):
             problems.append(f"unexpected error {error}")
@@ -225,11 +227,11 @@ class Fuzzer:
     def statement(self, rng: Random) -> str:
         raise NotImplementedError
 
-    def run(self, statement: str) -> tuple[bool, str | None, set[str], list[Row]]:
+    def run(self, statement: str) -> tuple[bool, str | None, set[str], list[str]]:
         """Run a statement and roll it back.
 
-        Return whether it had an effect, its error if any, and all rows and all jobs as they were
-        after the statement.
+        Return whether it had an effect, its error if any, all rows as they were after the
+        statement, and the invalid values that it stored.
         """
         raise NotImplementedError
 
@@ -258,19 +260,19 @@ class PostgresFuzzer(Fuzzer):
         named = ", ".join(f"{n} => {value}" for n, value in zip(names, values, strict=True))
         return f"SELECT * FROM alkstore.{call}({named})"
 
-    def run(self, statement: str) -> tuple[bool, str | None, set[str], list[Row]]:
+    def run(self, statement: str) -> tuple[bool, str | None, set[str], list[str]]:
         connection = self.driver.connection
         connection.execute("BEGIN")
         try:
             rows = connection.execute(statement.encode()).fetchall()
             had_effect = any(any(row) for row in rows) and not re.search(READ_ONLY_CALLS, statement)
             had_effect |= "alkstore.check_in(" in statement  # check_in returns no result.
-            after, jobs = self.state(), self.driver.jobs()
+            after, invalid = self.state(), list(invariant_violations(self.driver))
         except psycopg.Error as error:
             connection.execute("ROLLBACK")
             return False, f"{error.sqlstate} {error}", self.state(), []
         connection.execute("ROLLBACK")
-        return had_effect, None, after, jobs
+        return had_effect, None, after, invalid
 
     def state(self) -> set[str]:
         tables = [
@@ -278,6 +280,7 @@ class PostgresFuzzer(Fuzzer):
             "_dead_job",
             "_keyed_job",
             "_paused_queue",
+            "_queue_limit",
             "_schedule",
             "_lock",
             "_activity",
@@ -311,19 +314,19 @@ class SqliteFuzzer(Fuzzer):
         values = ", ".join(f"({', '.join(row)})" for row in rows)
         return f"{insert}({', '.join(names)}) VALUES {values} RETURNING *"
 
-    def run(self, statement: str) -> tuple[bool, str | None, set[str], list[Row]]:
+    def run(self, statement: str) -> tuple[bool, str | None, set[str], list[str]]:
         connection = self.driver.connection
         connection.execute("SAVEPOINT one")
         try:
             had_effect, error = bool(connection.execute(statement).fetchall()), None
         except sqlite3.Error as caught:
             had_effect, error = False, str(caught)
-        after, jobs = self.state(), self.driver.jobs()
+        after, invalid = self.state(), list(invariant_violations(self.driver))
         connection.execute("ROLLBACK TO one")
         connection.execute("RELEASE one")
         if re.search(r"alkstore_(claim|sweep_expired|fire_schedules)\b", statement) and not error:
             had_effect = after != self.before  # These calls return a row even when they do nothing.
-        return had_effect, error, after, jobs
+        return had_effect, error, after, invalid
 
     def state(self) -> set[str]:
         tables = [
@@ -332,6 +335,7 @@ class SqliteFuzzer(Fuzzer):
             "payload",
             "key",
             "paused_queue",
+            "queue_limit",
             "schedule_2",
             "lock",
             "worker",
@@ -344,9 +348,17 @@ class SqliteFuzzer(Fuzzer):
         }
 
 
-def invariant_violations(jobs: list[Row]) -> Iterator[str]:
-    """Yield a message for each stored value that no job may have."""
-    for row in jobs:
+def invariant_violations(driver: Postgres | Sqlite) -> Iterator[str]:
+    """Yield a message for each stored value that no job or limit may have."""
+    for queue, *settings in driver.limits():
+        concurrency, rate, per_s = settings
+        in_range = all(
+            value is None or (type(value) is int and 1 <= value <= maximum)
+            for value, maximum in zip(settings, (1000, 1_000_000, 2**31 - 1), strict=True)
+        )
+        if not (in_range and (concurrency or rate) and (rate is None) == (per_s is None)):
+            yield f"queue {queue!r:.300} has the limit {settings!r:.300}"
+    for row in driver.jobs():
         job = dict(zip(JOB_COLUMNS, row, strict=True))
         for name, minimum in MINIMUMS.items():
             value = job[name]
@@ -369,7 +381,7 @@ def prepare(driver: Postgres | Sqlite) -> None:
     """Create the jobs, schedule and lock that VALID_VALUES refers to.
 
     Job 1 is pending, 2 processing, 3 lapsed, 4 and 5 dead, 6 expired and 7 delayed. Job 8 is in
-    another queue, and job 9 is in the outbox "o".
+    a limited queue, and job 9 is in the outbox "o".
     """
     driver.set_now(NOW)
     options: dict[str, int | None] = {"visibility_timeout_s": 1000, "max_attempts": 1}
@@ -382,6 +394,7 @@ def prepare(driver: Postgres | Sqlite) -> None:
     driver.enqueue("q", "6", {"expires_s": 1})
     driver.enqueue("q", "7", {"delay_s": 2_000_000})
     driver.enqueue("other", "8", options)
+    driver.set_limit("other", 1, 1, None)
     if isinstance(driver, Postgres):
         driver.run("SELECT alkstore.outbox_enqueue('o', '9')")
         driver.run("SELECT alkstore.schedule('s', '@every 5s', 'q', '8')")

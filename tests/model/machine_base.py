@@ -30,6 +30,9 @@ class MachineBase:
         self.claims: list[Handle] = []  # Every claim made so far.
         # The state at the start of each open transaction or savepoint.
         self.saved: list[tuple[Any, ...]] = []
+        self.lapsed_claims: set[Handle] = set()  # Every claim that has ever lapsed.
+        self.earliest_now = 0  # The clock is not put back beyond this second.
+        self.uses_limits = False  # Runs that never set a limit do not compare the limit views.
         self.step_log: list[str] = []
         for driver in drivers:
             driver.reset()

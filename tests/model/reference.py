@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from tests.model.job import CONDITIONS, Job
+from tests.model.limits import Limit
 from tests.model.streams import Streams
 
 
@@ -18,6 +19,7 @@ class Model(Streams):
         self.live: dict[int, Job] = {}
         self.dead: dict[int, Job] = {}
         self.paused: set[str] = set()
+        self.limits: dict[str, Limit] = {}
         self.last_id = 0
 
     # -- Enqueuing
@@ -98,6 +100,8 @@ class Model(Streams):
     ) -> list[Job]:
         """Claim up to `n` jobs. For an engine that may skip jobs, `ids` lists those it took."""
         n = 1 if n is None else n
+        if limit := self.limits.get(queue):
+            n = limit.allowance(n, self.now, len(self.lease_ends(queue)))
         if n <= 0 or queue in self.paused:
             return []
         for job in self.queued(queue):
@@ -118,6 +122,8 @@ class Model(Streams):
             job.claimed_at = self.now
             job.attempts += 1
             job.claim_expires_at = self.now + job.visibility_timeout_s
+            if limit:
+                limit.spend(self.now)
         return taken
 
     def ready(self, job: Job) -> bool:
@@ -168,12 +174,14 @@ class Model(Streams):
             job.immediate = delay_s == 0
         return True
 
-    def release(self, queue: str, id: int, attempt: int | None) -> bool:
+    def release(self, queue: str, id: int, attempt: int | None, delay_s: int | None = None) -> bool:
         job = self.held(queue, id, attempt)
         if job is not None:
             job.unclaim()
             job.released += 1
-            job.immediate = True
+            job.immediate = not delay_s
+            if delay_s:
+                job.run_at = self.now + delay_s
         return job is not None
 
     def fail(self, queue: str, id: int, attempt: int | None, error: str | None) -> bool:
@@ -250,6 +258,43 @@ class Model(Streams):
         self.paused.discard(queue)
         return changed
 
+    # -- Limits
+
+    def set_limit(
+        self, queue: str, concurrency: int | None, rate: int | None, per_s: int | None
+    ) -> bool:
+        old = self.limits.pop(queue, Limit(None, None, None))
+        new = Limit(concurrency, rate, (per_s or 1) if rate else None)
+        new.replace(old, self.now)
+        if concurrency or rate:
+            self.limits[queue] = new
+        return new.settings != old.settings
+
+    def lease_ends(self, queue: str) -> list[int]:
+        """Return the last second of each valid claim."""
+        ends = (job.claim_expires_at for job in self.queued(queue))
+        return [end for end in ends if end is not None and end >= self.now]
+
+    def opens_at(self, queue: str) -> int:
+        """Return the first second, from now on, in which the queue's limits allow a claim."""
+        limit = self.limits.get(queue)
+        return max(self.now, limit.opens_at(self.lease_ends(queue))) if limit else self.now
+
+    def limit_usage(
+        self, queue: str, seems_ready: bool = False
+    ) -> tuple[int | None, bool, str | None]:
+        """Return slots_in_use, has_backlog and held_by for a limited queue.
+
+        As in next_due, a job that the next claim will dead-letter counts as a backlog. So does a
+        blocked job that the engine still shows as ready, which `seems_ready` reports.
+        """
+        limit, valid_claims = self.limits[queue], len(self.lease_ends(queue))
+        has_backlog = queue not in self.paused and (
+            seems_ready or any(map(self.ready, self.queued(queue)))
+        )
+        held_by = limit.held_by(self.now, valid_claims) if has_backlog else None
+        return valid_claims if limit.concurrency else None, has_backlog, held_by
+
     # -- Inspection
 
     def queued(self, queue: str) -> list[Job]:
@@ -262,7 +307,7 @@ class Model(Streams):
             timestamp = max(self.now, (job.unavailable_until or 0) + 1)
             if not job.expired(timestamp) and not job.blocked:
                 timestamps.append(timestamp)
-        return min(timestamps, default=None)
+        return max(min(timestamps), self.opens_at(queue)) if timestamps else None
 
     def queue_stats(self, queue: str) -> dict[str, int]:
         stats = dict.fromkeys(CONDITIONS, 0)

@@ -12,6 +12,7 @@ from tests.model.admin_steps import AdminSteps
 from tests.model.claim_steps import ClaimSteps
 from tests.model.comparison import Comparison
 from tests.model.drivers import dispatch
+from tests.model.limit_steps import LimitSteps
 from tests.model.machine_base import OUTBOX_QUEUE
 from tests.model.stream_steps import StreamSteps
 
@@ -30,13 +31,17 @@ WEIGHTS = {
     "use_reserved_name": 1, "schedule": 4, "unschedule": 1, "fire_schedules": 2, "revive": 6,
     "discard": 1, "pause_or_resume": 1,
 }  # fmt: skip
+LIMIT_WEIGHTS = WEIGHTS | {
+    "set_limit": 12, "snooze": 8, "claim": 20, "enqueue_batch": 8, "move_clock": 6, "retry": 4,
+    "jump_to_deadline": 12, "schedule": 0, "unschedule": 0, "fire_schedules": 0,
+}  # fmt: skip
 STREAM_WEIGHTS = {
     "publish": 6, "subscribe": 3, "unsubscribe": 1, "read_stream": 6, "save_offset": 6,
     "trim_stream": 2, "move_clock": 2, "begin_or_savepoint": 2, "commit_or_rollback": 4,
 }  # fmt: skip
 
 
-class StateMachine(ClaimSteps, AdminSteps, StreamSteps, Comparison):
+class StateMachine(ClaimSteps, AdminSteps, LimitSteps, StreamSteps, Comparison):
     """One test run, starting from an empty database.
 
     With `may_skip_jobs`, there must be only one engine, and its claims may skip ready jobs until
@@ -48,6 +53,8 @@ class StateMachine(ClaimSteps, AdminSteps, StreamSteps, Comparison):
         try:
             getattr(self, name)(rng)
             self.compare_jobs(rng)
+            self.compare_limits()
+            self.note_lapsed_claims()
         except Exception as error:
             error.add_note("\n".join(["Steps so far:", *self.step_log]))
             raise
@@ -212,6 +219,9 @@ class StateMachine(ClaimSteps, AdminSteps, StreamSteps, Comparison):
             add(job.pruned_after, ("sweep_expired",), job.queue)
         for schedule in self.model.schedules.values():
             add(schedule.next_run_at - 1, ("fire_schedules",), schedule.name)
+        for queue, limit in self.model.limits.items():
+            if limit.next_start is not None:
+                add(limit.rate_opens_at - 1, ("claim", "claim"), queue)
         upcoming = [deadline for deadline in deadlines if deadline[0] >= self.model.now]
         if deadlines:
             last, call, target = rng.choice(
@@ -224,7 +234,7 @@ class StateMachine(ClaimSteps, AdminSteps, StreamSteps, Comparison):
         if self.may_skip_jobs:
             # Going back would repeat a second in which jobs may be skipped.
             now = max(now, self.model.now)
-        self.model.now = now
+        self.model.now = now = max(now, self.earliest_now)
         self.on_each_driver(lambda driver: driver.set_now(now))
 
     # -- Transactions

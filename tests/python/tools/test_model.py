@@ -20,7 +20,7 @@ from alkstore.engines.installers import installer
 from tests.model import faults
 from tests.model.binding_driver import BindingDriver
 from tests.model.drivers import Postgres, Sqlite
-from tests.model.state_machine import STREAM_WEIGHTS, WEIGHTS, StateMachine
+from tests.model.state_machine import LIMIT_WEIGHTS, STREAM_WEIGHTS, WEIGHTS, StateMachine
 
 STEPS = int(os.environ.get("STEPS", "3000"))
 STEPS_PER_RUN = 50
@@ -108,11 +108,19 @@ def sqlite(path: str | Path, sql: str) -> Sqlite:
     return driver
 
 
-def test_both_engines_do_what_the_model_does_by_raw_sql(empty_pg_url: str, auto_close: Any) -> None:
+@pytest.mark.parametrize(
+    ("weights", "steps"),
+    [(WEIGHTS, STEPS * 2 // 3), (LIMIT_WEIGHTS, STEPS // 3)],
+    ids=["without limits", "with limits"],
+)
+def test_both_engines_do_what_the_model_does_by_raw_sql(
+    weights: dict[str, int], steps: int, empty_pg_url: str, auto_close: Any
+) -> None:
     install(empty_pg_url, NEVER_COSTLY)
     run(
         [auto_close(postgres(empty_pg_url)), auto_close(sqlite(":memory:", installer("sqlite")))],
-        STEPS,
+        steps,
+        weights,
     )
 
 
@@ -132,7 +140,7 @@ def test_both_engines_do_what_the_model_does_through_the_package(
         BindingDriver(postgres(empty_pg_url), empty_pg_url),
         BindingDriver(raw, str(sqlite_path)),
     ]
-    run([auto_close(driver) for driver in drivers], STEPS // 5)
+    run([auto_close(driver) for driver in drivers], STEPS // 5, LIMIT_WEIGHTS | WEIGHTS)
 
 
 def test_postgres_does_what_the_model_does_when_many_jobs_are_due(
@@ -156,25 +164,31 @@ def test_both_engines_have_the_same_faults_to_be_found() -> None:
     assert list(faults.POSTGRES) == list(faults.SQLITE)
 
 
-@pytest.mark.parametrize("fault", faults.POSTGRES)
+@pytest.mark.parametrize("fault", [*faults.POSTGRES, *faults.LIMITS])
 def test_a_fault_is_found_in_both_engines(fault: str, empty_pg_url: str, auto_close: Any) -> None:
-    faulty = mutate(installer("sqlite"), *faults.SQLITE[fault])
-    seed = first_failing_seed(auto_close(sqlite(":memory:", faulty)), SEEDS)
+    on_postgres, on_sqlite = faults.LIMITS.get(fault) or (
+        faults.POSTGRES[fault],
+        faults.SQLITE[fault],
+    )
+    weights = LIMIT_WEIGHTS if fault in faults.LIMITS else WEIGHTS
+    faulty = mutate(installer("sqlite"), *on_sqlite)
+    seed = first_failing_seed(auto_close(sqlite(":memory:", faulty)), SEEDS, weights)
     assert seed is not None
 
     # The search is much slower on PostgreSQL, where the same seed usually finds the same fault.
-    install(empty_pg_url, NEVER_COSTLY, faults.POSTGRES[fault])
-    assert first_failing_seed(auto_close(postgres(empty_pg_url)), [seed, *SEEDS]) is not None
+    install(empty_pg_url, NEVER_COSTLY, on_postgres)
+    driver = auto_close(postgres(empty_pg_url))
+    assert first_failing_seed(driver, [seed, *SEEDS], weights) is not None
 
 
-def first_failing_seed(driver: Any, seeds: Iterable[int]) -> int | None:
+def first_failing_seed(driver: Any, seeds: Iterable[int], weights: dict[str, int]) -> int | None:
     """Return the first seed whose run ends in a mismatch or a database error."""
     for seed in seeds:
         rng = Random(seed)
         machine = StateMachine([driver])
         try:
             for _ in range(STEPS_PER_RUN):
-                machine.step(rng, STREAM_WEIGHTS if seed % 4 == 3 else WEIGHTS)
+                machine.step(rng, STREAM_WEIGHTS if seed % 4 == 3 else weights)
         except (AssertionError, psycopg.Error, sqlite3.Error):
             return seed
         machine.close()
