@@ -2,37 +2,91 @@
 
 from __future__ import annotations
 
+import re
+import shlex
+import threading
 from collections.abc import Iterator
-from types import ModuleType, SimpleNamespace
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
+from urllib.error import HTTPError
 
 import pytest
 
-from tests.python.documents.guides import (
-    AT_ONCE,
-    at_once,
-    loaded,
-    payloads,
-    read,
-)
+import alkstore
+from alkstore.cli import main as cli
+from alkstore.testing import drain
+from tests.python.documents.guides import assert_transcripts, loaded, read
+from tests.python.documents.test_readme import blocks, checkout
+from tests.python.helpers.clock import Clock, after
 
-PAGE = read("guides/rate-limits", "python", "sql")
+__all__ = ["checkout"]  # the fixture
+
+PAGE = read("guides/rate-limits", "python", "sh", "console")
+
+
+def test_the_shells_answer_as_shown(checkout: Path, empty_pg_url: str) -> None:
+    alkstore.install(empty_pg_url)
+    alkstore.install("app.db")
+    assert_transcripts(PAGE)
+
+
+def test_the_command_sets_a_limit(store: alkstore.Store, target: str) -> None:
+    [command] = blocks(PAGE, "sh")
+    assert cli.main(shlex.split(command.replace("app.db", shlex.quote(target)))[1:]) == 0
+    assert store.queue("sms").get_limit() == (5, 100, 60)
+
+
+class Refusal(BaseHTTPRequestHandler):
+    """Answers with the status and the Retry-After header that the job's payload names."""
+
+    def do_POST(self) -> None:
+        body = self.rfile.read(int(self.headers["Content-Length"])).decode()
+        status, _, retry_after = body.strip('"').partition(" ")
+        self.send_response(int(status))
+        if retry_after:
+            self.send_header("Retry-After", retry_after)
+        self.end_headers()
+
+    def log_message(self, *_: object) -> None:
+        pass
 
 
 @pytest.fixture
-def page(target: str) -> Iterator[ModuleType]:
-    with loaded(PAGE, target) as page:
-        yield page
+def server_url(monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
+    monkeypatch.setenv("no_proxy", "127.0.0.1")
+    with HTTPServer(("127.0.0.1", 0), Refusal) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        yield f"http://127.0.0.1:{server.server_port}"
+        server.shutdown()
 
 
-def test_three_at_once(page: ModuleType) -> None:
-    # Three have been claimed by the page.
-    assert at_once(payloads, [(page, "pages")] * AT_ONCE) == [[]] * AT_ONCE
+def test_only_429_snoozes_a_job(target: str, server_url: str) -> None:
+    delays = {"429 30": 30, "429 0": 1, "429": 60, "429 Fri, 31 Dec 2100 23:59:59 GMT": 60}
+    with loaded(PAGE.replace("http://localhost:8000", server_url), target) as page:
+        Clock(target)
+        queue = page.store.queue("replies", max_attempts=1)
+        sent, *snoozed, failed = queue.enqueue_batch(["204", *delays, "500"])
+        with pytest.raises(HTTPError, match="500"):
+            drain(page.store, {"replies": page.send_sms})
+        assert queue.get_job(sent) is None
+        assert queue.get_job(failed).state == "dead"
+        jobs = [queue.get_job(job_id) for job_id in snoozed]
+        assert [(job.condition, job.run_at) for job in jobs] == [
+            ("delayed", after(delay_s)) for delay_s in delays.values()
+        ]
 
 
-def test_ten_a_second(page: ModuleType) -> None:
-    slept: list[float] = []
-    for now in (1000.0, 1001.0, 2000.0):  # 1.4 seconds are still taken at the second one
-        page.time = SimpleNamespace(time=lambda now=now: now, sleep=slept.append)
-        at_once(page.send_sms, [(None,)] * 24)
-    tenths = sorted(round(10 * pause_s) for pause_s in slept)
-    assert tenths == sorted([*range(1, 25), *range(15, 39), *range(1, 25)])
+def test_the_margins_keep_a_strict_limit(store: alkstore.Store, target: str) -> None:
+    """A period of real time overlaps at most `per_s + 1` seconds of the database's clock."""
+    margins = re.findall(r"`rate=(\d+)(?:, per_s=(\d+))?` for a strict (\d+)", PAGE)
+    assert len(margins) == 2
+    clock = Clock(target)
+    for rate, per_s, strict in margins:
+        queue = store.queue(f"strict {strict}")
+        queue.set_limit(rate=int(rate), per_s=int(per_s or 1))
+        queue.enqueue_batch([None] * 2 * int(strict))
+        claimed = 0
+        for _ in range(int(per_s or 1) + 1):
+            claimed += len(queue.claim_batch("a test", 100))
+            clock.advance(1)
+        assert claimed == int(strict)
