@@ -21,7 +21,7 @@ Running a round:
 Workload:
 
     base_actor        base class of the processes that use raw SQL
-    sql_workload      producers, workers and janitors
+    sql_workload      producers, workers, janitors, and contenders for the limited queues
     stream_workload   publishers and stream readers
     binding_workload  Worker, Outbox.run, Queue.consume and `alkstore work`
     exec_handler      the program that `alkstore work --exec` runs
@@ -32,6 +32,7 @@ Audit:
     audit             entry point, and the checks on individual jobs
     audit_handlers    handler runs and process exits
     audit_keys        unique_key, serial_key and paused queues
+    audit_limits      concurrency and rate limits
     audit_order       claim order
     audit_streams     event delivery and order
 

@@ -6,13 +6,12 @@ either outcome would explain. Times are system times, except those in rows from 
 
 from __future__ import annotations
 
-import math
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from tests.torture import audit_handlers, audit_keys, audit_order, audit_streams
+from tests.torture import audit_handlers, audit_keys, audit_limits, audit_order, audit_streams
 from tests.torture.database import BINDING_QUEUES, PROCESS_QUEUE, is_contention
 from tests.torture.history import CLAIM_OPERATIONS, Claim, History, Job, Operation, Row
 from tests.torture.journal import Call
@@ -45,6 +44,7 @@ def audit(calls: list[Call], final: dict[str, Any]) -> Report:
     report.findings += check_pruning(history)
     report.findings += audit_order.findings(history, report.stats)
     report.findings += audit_keys.findings(history)
+    report.findings += audit_limits.findings(history, final, report.stats)
     report.findings += audit_streams.findings(history, final["effects"], report.stats)
     return report
 
@@ -207,38 +207,8 @@ class JobAudit:
                 continue
             if "claimed_at" not in after.row.keys() & claim.row.keys():
                 continue
-            if after.row["claimed_at"] <= self.earliest_deadline(claim):
+            if after.row["claimed_at"] <= self.history.earliest_deadline(self.job, claim):
                 yield f"attempt {attempt + 1} of {self.job} began while {attempt} was held"
-
-    # -- Lease deadlines, which a heartbeat can either extend or shorten
-
-    def heartbeats(self, attempt: int) -> Iterator[tuple[Call, int]]:
-        """Yield each heartbeat that may have taken effect, with its lease length in seconds."""
-        for operation in self.job.operations:
-            if (
-                operation.name == "heartbeat"
-                and operation.attempt == attempt
-                and operation.possible
-            ):
-                [extend_s] = operation.call.arguments["more"]
-                yield operation.call, extend_s or self.job.options["visibility_timeout_s"]
-
-    def earliest_deadline(self, claim: Claim) -> float:
-        """Return the earliest database time at which the lease may have ended."""
-        beats = self.heartbeats(claim.attempt)
-        deadlines = [self.clock.lower_bound(beat.start) + seconds for beat, seconds in beats]
-        return min([float(claim.row["claim_expires_at"]), *deadlines])
-
-    def latest_deadline(self, attempt: int) -> float:
-        """Return the latest database time at which the lease may have ended."""
-        beats = self.heartbeats(attempt)
-        deadlines = [self.clock.upper_bound(beat.done) + seconds for beat, seconds in beats]
-        for claim in self.job.claims:
-            if claim.attempt == attempt and claim.call.possible:
-                deadlines.append(
-                    math.inf if claim.auto_heartbeat else claim.row["claim_expires_at"]
-                )
-        return max(deadlines, default=math.inf)
 
     # -- ack, retry, release, fail, heartbeat, cancel
 
@@ -268,13 +238,25 @@ class JobAudit:
                 yield f"{self.job} still exists after {description}"
         if attempt is not None:
             yield from self.check_fencing(description, call, attempt)
+            if call.name == "release" and operation.release_delay_s:
+                yield from self.check_delay(description, call, attempt, operation.release_delay_s)
+
+    def check_delay(
+        self, description: str, call: Call, attempt: int, delay_s: int
+    ) -> Iterator[str]:
+        """Check that a job that was released with a delay was not claimed during the delay."""
+        after = self.claims.get(attempt + 1)
+        if after is None or self.maybe_revived(call, after.call):
+            return
+        if after.row["claimed_at"] < self.clock.lower_bound(call.start) + delay_s:
+            yield f"{description} did not delay the job by {delay_s} s"
 
     def check_fencing(self, description: str, call: Call, attempt: int) -> Iterator[str]:
         """Check that an accepted call came from the current attempt, within its lease."""
         for later in self.claims.values():
             if later.attempt > attempt and later.call.end < call.start:
                 yield f"{description} was accepted after attempt {later.attempt} had begun"
-        if self.clock.lower_bound(call.start) > self.latest_deadline(attempt):
+        if self.clock.lower_bound(call.start) > self.history.latest_deadline(self.job, attempt):
             yield f"{description} was accepted after its deadline"
 
     def must_be_accepted(self, operation: Operation) -> bool:
@@ -289,7 +271,8 @@ class JobAudit:
             return False
         if self.job.options["expires_s"] is not None:
             return False  # A sweep may have expired the job.
-        return self.clock.upper_bound(call.done) <= self.earliest_deadline(claim) and not any(
+        deadline = self.history.earliest_deadline(self.job, claim)
+        return self.clock.upper_bound(call.done) <= deadline and not any(
             other.name != "heartbeat"
             and other.call is not call
             and other.call.result is not False

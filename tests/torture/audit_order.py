@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from tests.model.drivers import CLAIM_COLUMNS
 from tests.torture import audit_keys
 from tests.torture.audit_keys import GRACE_S
-from tests.torture.database import BINDING_QUEUES
+from tests.torture.database import BINDING_QUEUES, LIMITS
 from tests.torture.history import Claim, Clock, History, Job, Operation, Row
 from tests.torture.journal import Call
 
@@ -64,7 +64,8 @@ def findings(history: History, stats: Counter[str]) -> Iterator[str]:
             while intervals and intervals[0].start < call.start:
                 waiting.append(intervals.pop(0))
             waiting = [interval for interval in waiting if interval.end > call.start]
-            yield from check_skipped(history.clock, call, waiting, stats)
+            if call.result or queue not in LIMITS:  # A limit can explain an empty result.
+                yield from check_skipped(history.clock, call, waiting, stats)
 
 
 def check_skipped(
@@ -90,9 +91,9 @@ def check_skipped(
 
 
 def uncontended_claims(history: History, queue: str) -> Iterator[Call]:
-    """Yield the claims that overlapped no other claim, sweep, lock or pause on the queue."""
+    """Yield the claims that overlapped no other claim, sweep, lock, pause or change of limits."""
     windows: list[tuple[float, float, Call]] = []
-    for call in history.named("claim", "sweep_expired"):
+    for call in history.named("claim", "sweep_expired", "set_limit"):
         if call.arguments["queue"] == queue:
             # The call of a killed process may have kept running on the server.
             end = call.start + GRACE_S if call.end == math.inf else call.end
@@ -161,7 +162,9 @@ def _ready_after(clock: Clock, job: Job, touch: Claim | Operation) -> float | No
         # If the last attempt lapses, the next claim may dead-letter the job.
         last = touch.attempt >= job.max_attempts
         return None if last or not touch.call.happened else float(touch.row["claim_expires_at"])
-    if touch.accepted and touch.name in ("release", "revive"):
+    if touch.accepted and touch.name == "release":
+        return clock.upper_bound(touch.call.done) + touch.release_delay_s
+    if touch.accepted and touch.name == "revive":
         return clock.upper_bound(touch.call.done)
     # A retry of the last attempt dead-letters the job.
     last = (touch.attempt or math.inf) >= job.max_attempts

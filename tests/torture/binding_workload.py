@@ -32,7 +32,7 @@ CRASHED = 77  # The exit status of a process whose handler crashed on purpose.
 CHILD_TIMEOUT_S = 2  # The time limit of handlers in child processes.
 BEHAVIOR_WEIGHTS = {
     "succeed": 60, "book": 12, "settle": 8, "raise": 6, "retry": 8, "fail": 4, "block": 2,
-    "hang": 1, "crash": 0.3,
+    "snooze": 4, "hang": 1, "crash": 0.3,
 }  # fmt: skip
 
 
@@ -99,6 +99,8 @@ class BindingProcess:
                 raise alkstore.Retry(
                     self.rng.choice((None, text)), self.rng.choice((None, 0, 0, 2))
                 )
+            case "snooze":
+                raise alkstore.Snooze(self.rng.choice((0, 1, 2)))
             case "fail":
                 raise alkstore.Fail(self.rng.choice((None, text)))
             case "block" | "hang" if job.queue == OUTBOX_QUEUE:
@@ -120,8 +122,8 @@ class BindingProcess:
     def settle(self, job: JobHandle, text: str) -> None:
         call, *more = self.rng.choice(
             (
-                ("ack",), ("ack",), ("release",), ("heartbeat", None), ("heartbeat", 9),
-                ("fail", text), ("retry", text, 0), ("retry", None, None),
+                ("ack",), ("ack",), ("release", None), ("release", 1), ("heartbeat", None),
+                ("heartbeat", 9), ("fail", text), ("retry", text, 0), ("retry", None, None),
             )
         )  # fmt: skip
         self.call(call, lambda: getattr(job, call)(*more), job, *more)
@@ -232,6 +234,8 @@ def expected_settlement(error: Exception) -> list[Any]:
     """Return the call that a Worker makes when a handler raises `error`."""
     if isinstance(error, alkstore.Fail):
         return ["fail", str(error) or None]
+    if isinstance(error, alkstore.Snooze):
+        return ["release", error.delay_s]
     if isinstance(error, alkstore.Retry):
         return ["retry", str(error) or None, error.delay_s]
     return ["retry", "".join(format_exception_only(error)).strip(), None]

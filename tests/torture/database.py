@@ -44,10 +44,17 @@ STATS_VIEW = {"postgres": "alkstore.queue_stats", "sqlite": "alkstore_queue_stat
 JOBS_VIEW = {"postgres": "alkstore.jobs", "sqlite": "alkstore_jobs"}
 DEAD_JOBS_VIEW = {"postgres": "alkstore.dead_jobs", "sqlite": "alkstore_dead_jobs"}
 
-QUEUES = ("a", "b", "c", "d")  # Served by the SQL workload.
+QUEUES = ("a", "b", "c", "d", "slots", "paced")  # Served by the SQL workload.
 OUTBOX_QUEUE = OUTBOX + "sent"
 PROCESS_QUEUE = "spawned"  # Served by a Worker with child processes.
 BINDING_QUEUES = ("served", "busy", "consumed", "commanded", PROCESS_QUEUE, OUTBOX_QUEUE)
+
+# The Worker that serves "busy" lets two handlers hang, so that queue needs a third slot.
+LIMITS = {
+    "slots": alkstore.Limit(concurrency=3, rate=None, per_s=None),
+    "paced": alkstore.Limit(concurrency=None, rate=7, per_s=3),
+    "busy": alkstore.Limit(concurrency=3, rate=20, per_s=1),
+}
 
 Driver = Postgres | Sqlite
 
@@ -56,6 +63,8 @@ def set_up(url: str, engine: str) -> None:
     driver = open_driver(url, engine)
     driver.script(installer(engine))
     driver.script(SETUP[engine])
+    for queue, limit in LIMITS.items():
+        driver.set_limit(queue, *limit)
     driver.close()
 
 

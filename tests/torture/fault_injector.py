@@ -21,6 +21,7 @@ from tests.torture.audit_handlers import TIMEOUT_S
 from tests.torture.binding_workload import live_children
 from tests.torture.database import (
     BINDING_QUEUES,
+    LIMITS,
     QUEUES,
     STATS_VIEW,
     Driver,
@@ -263,9 +264,11 @@ class Round:
                 "SELECT stream, consumer, event_offset, token FROM effects "
                 f"WHERE stream IN {tuple(streams(self.folder.name))} ORDER BY id"
             )
+            allowances = self.measure_allowances(driver)
         return {
             "jobs": jobs, "business": business, "booked": booked, "effects": effects,
             "thread_errors": self.thread_errors(), "survivors": self.supervisor.survivors(),
+            "allowances": allowances,
         }  # fmt: skip
 
     def thread_errors(self) -> list[str]:
@@ -297,11 +300,24 @@ class Round:
                     claimed += taken
                     while worker.handles:
                         worker.settle_one("ack", *worker.handles.pop())
+                    if queue in LIMITS and LIMITS[queue].rate:
+                        self.move_clock(1)
             for queue in queues:
                 expired, _ = janitor.sweep(queue)
                 claimed += expired
             if not claimed:
                 break
+
+    def measure_allowances(self, driver: Driver) -> dict[str, int]:
+        """Return how many jobs one claim gets from each limited queue once the queue is idle."""
+        self.move_clock(1000)
+        allowances = {}
+        for queue in LIMITS:
+            ids = driver.enqueue_batch(queue, ["0"] * 10, {"priority": None})
+            allowances[queue] = len(driver.claim(queue, "probe", len(ids)))
+            for id in ids:
+                driver.cancel(queue, id)
+        return allowances
 
     def drain_streams(self, driver: Driver) -> None:
         reader = Reader(self.engine, self.url, self.folder, "last_reader", driver=driver)

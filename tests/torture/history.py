@@ -50,6 +50,10 @@ class Operation:
         return self.accepted is not False
 
     @property
+    def release_delay_s(self) -> int:
+        return int(next(iter(self.call.arguments["more"]), None) or 0)
+
+    @property
     def may_have_removed(self) -> bool:
         """True if this operation may have deleted the job."""
         return self.possible and self.name in ("ack", "ack_batch", "cancel", "discard")
@@ -77,6 +81,13 @@ class Job:
     @property
     def max_attempts(self) -> int:
         return int(self.options["max_attempts"] or 3)
+
+    def heartbeats(self, attempt: int) -> Iterator[tuple[Call, int]]:
+        """Yield each heartbeat that may have taken effect, with its lease length in seconds."""
+        for op in self.operations:
+            if op.name == "heartbeat" and op.attempt == attempt and op.possible:
+                [extend_s] = op.call.arguments["more"]
+                yield op.call, extend_s or self.options["visibility_timeout_s"]
 
     def __str__(self) -> str:
         return f"job {self.id} ({self.token})"
@@ -147,6 +158,27 @@ class History:
                 return None if job.token in self.business else False
             return job.token in self.business
         return job.enqueue.happened
+
+    # -- Lease deadlines, which a heartbeat can either extend or shorten
+
+    def earliest_deadline(self, job: Job, claim: Claim) -> float:
+        """Return the earliest database time at which the lease may have ended."""
+        beats = job.heartbeats(claim.attempt)
+        deadlines = [self.clock.lower_bound(beat.start) + seconds for beat, seconds in beats]
+        return min([float(claim.row["claim_expires_at"]), *deadlines])
+
+    def latest_deadline(self, job: Job, attempt: int) -> float:
+        """Return the latest database time at which the lease may have ended."""
+        beats = job.heartbeats(attempt)
+        deadlines = [self.clock.upper_bound(beat.done) + seconds for beat, seconds in beats]
+        for claim in job.claims:
+            if claim.attempt == attempt and claim.call.possible:
+                deadlines.append(
+                    math.inf if claim.auto_heartbeat else claim.row["claim_expires_at"]
+                )
+        return max(deadlines, default=math.inf)
+
+    # -- Reading the journals
 
     def _collect_enqueued(self) -> None:
         for call in self.named("enqueue"):

@@ -16,7 +16,9 @@ from tests.torture.base_actor import Actor
 from tests.torture.database import (
     BINDING_QUEUES,
     DEAD_JOBS_VIEW,
+    JOB_TABLE,
     JOBS_VIEW,
+    LIMITS,
     OUTBOX_QUEUE,
     QUEUES,
     classify_errors,
@@ -24,6 +26,7 @@ from tests.torture.database import (
 from tests.torture.stream_workload import Publisher, Reader
 
 MAX_LIVE_JOBS = 600  # Producers wait while there are more live jobs than this.
+MAX_LIMITED_JOBS = 30  # The same for each limited queue, whose backlog would crowd out the others.
 OUTBOX_DEFAULTS = {
     "visibility_timeout_s": 300, "backoff_base_s": 5, "dead_letter_retention_s": None,
 }  # fmt: skip
@@ -45,6 +48,8 @@ class Producer(Actor):
         queue = self.rng.choice(self.queues)
         if queue == "commanded" and self.rng.random() < 0.7:
             return  # This queue is slow, because each job starts a process.
+        if queue in LIMITS and self.count_live_jobs(queue) > MAX_LIMITED_JOBS:
+            return
         if len(self.live_job_ids()) > MAX_LIVE_JOBS:
             time.sleep(0.2)
             return
@@ -57,6 +62,11 @@ class Producer(Actor):
                 with self.savepoint():
                     self.enqueue(self.rng.choice(self.queues), business=True)
             self.pause(0.02)
+
+    def count_live_jobs(self, queue: str) -> int:
+        sql = f"SELECT count(*) FROM {JOB_TABLE[self.engine]} WHERE queue = '{queue}'"
+        with classify_errors():
+            return int(self.driver.run(sql)[0][0])
 
     def enqueue(self, queue: str, *, business: bool) -> None:
         choice = self.rng.choice
@@ -155,7 +165,8 @@ class Worker(Actor):
         error = self.rng.choice((None, f"{self.journal.actor}-{self.journal.calls}"))
         call, *more = self.rng.choice(
             (
-                ("ack",), ("ack",), ("ack",), ("ack_batch",), ("release",), ("fail", error),
+                ("ack",), ("ack",), ("ack",), ("ack_batch",), ("fail", error),
+                ("release", self.rng.choice((None, 0, 1, 3))),
                 ("retry", error, None), ("retry", error, 0), ("retry", error, 2),
                 ("heartbeat", None), ("heartbeat", 3), ("forget",),
             )
@@ -186,8 +197,26 @@ class Worker(Actor):
         )
 
 
+class Contender(Worker, Producer):
+    """Keeps the limited queues at their limits, with slow commits so that claims overlap."""
+
+    def step(self) -> None:
+        queue = self.rng.choice([queue for queue in QUEUES if queue in LIMITS])
+        if self.count_live_jobs(queue) < MAX_LIMITED_JOBS:
+            self.enqueue(queue, business=False)
+        if self.engine == "sqlite":  # An open transaction would only block every other process.
+            self.claim(queue, 2)
+        else:
+            with self.transaction():
+                if self.claim(queue, 2):
+                    self.pause(0.3)  # Sometimes longer than other claims wait.
+        self.pause(0.2)
+        while self.handles:
+            self.settle_one("ack", *self.handles.pop())
+
+
 class Janitor(Actor):
-    """Sweeps, cancels, revives, discards and pauses, and checks for duplicate job IDs."""
+    """Sweeps, cancels, revives, discards, pauses, sets limits and looks for duplicate job IDs."""
 
     def step(self) -> None:
         queue = self.rng.choice(self.queues)
@@ -200,6 +229,8 @@ class Janitor(Actor):
             self.revive_or_discard(self.rng.choice(("revive", "revive", "discard")), queue)
         elif roll < 0.8:
             self.pause_and_resume(queue)
+        elif roll < 0.9:
+            self.set_limit(self.rng.choice(list(LIMITS)))
         else:
             duplicates = "SELECT job_id FROM {} GROUP BY job_id HAVING count(*) > 1"
             self.call(
@@ -232,6 +263,15 @@ class Janitor(Actor):
                 call, lambda: self.driver.revive_or_discard(call, queue, id), queue=queue, id=id
             )
 
+    def set_limit(self, queue: str) -> None:
+        """Replace a queue's limits with equivalent ones, so that the audit knows what applies."""
+        concurrency, rate, per_s = LIMITS[queue]
+        if self.rng.random() < 0.5:
+            concurrency, rate = concurrency or 1000, rate or 1_000_000
+        self.call(
+            "set_limit", lambda: self.driver.set_limit(queue, concurrency, rate, per_s), queue=queue
+        )
+
     def pause_and_resume(self, queue: str) -> None:
         """Pause a queue briefly, and journal the interval in which it was certainly paused."""
 
@@ -248,7 +288,7 @@ class Janitor(Actor):
 
 ROLES = {
     "producer": Producer, "worker": Worker, "janitor": Janitor, "publisher": Publisher,
-    "reader": Reader,
+    "reader": Reader, "contender": Contender,
 }  # fmt: skip
 
 

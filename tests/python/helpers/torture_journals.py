@@ -10,6 +10,7 @@ import pytest
 
 from tests.model.drivers import CLAIM_COLUMNS, JOB_COLUMNS
 from tests.torture.audit import Report, audit
+from tests.torture.database import LIMITS
 from tests.torture.journal import Aborted, Journal, read
 from tests.torture.sql_workload import payload
 
@@ -34,6 +35,7 @@ class Scenario:
         self.booked: list[list[Any]] = []
         self.effects: list[list[Any]] = []
         self.thread_errors: list[str] = []
+        self.allowances: dict[str, int] = {}
         monkeypatch.setattr("tests.torture.journal.time.time", lambda: self.now)
 
     def journal(self, actor: str) -> Journal:
@@ -77,11 +79,12 @@ class Scenario:
             "worker_id": "w", "claimed_at": int(self.now), "run_at": job["created_at"],
             "expires_at": None, "created_at": job["created_at"], "alone": False,
             "serial_key": options.get("serial_key"), "counted_attempt": attempt,
+            "limited": job["queue"] in LIMITS,
         }  # fmt: skip
         return [(row | changes)[column] for column in CLAIM_COLUMNS]
 
-    def claim(self, *rows: list[Any], actor: str = "worker", n: int = 1) -> None:
-        self.call(actor, "claim", list(rows), queue="q", worker="w", n=n)
+    def claim(self, *rows: list[Any], actor: str = "worker", n: int = 1, queue: str = "q") -> None:
+        self.call(actor, "claim", list(rows), queue=queue, worker="w", n=n)
 
     def run(self, id: int, attempt: int, *result: Any, actor: str = "serve1") -> None:
         """Journal a handler run. Without a result, the run never finishes."""
@@ -105,10 +108,8 @@ class Scenario:
     def report(self) -> Report:
         jobs = [[row[column] for column in JOB_COLUMNS] for row in self.final]
         final = {"jobs": jobs, "business": self.business, "booked": self.booked}
-        return audit(
-            read(self.folder),
-            final | {"effects": self.effects, "thread_errors": self.thread_errors},
-        )
+        final |= {"effects": self.effects, "thread_errors": self.thread_errors}
+        return audit(read(self.folder), final | {"allowances": self.allowances})
 
     def findings(self) -> list[str]:
         return self.report().findings
