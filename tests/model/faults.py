@@ -277,7 +277,7 @@ LIMITS = {
         ("AND NEW.concurrency IS NOT NULL))", "AND 0))"),
     ),
     "a batch counts as one job toward the rate": (
-        ("l.per_s * cardinality(picked)", "l.per_s"),
+        ("l.per_s * cardinality(picked) END", "l.per_s END"),
         ("per_s * (SELECT count(*) FROM __alkstore_claimed), 0)", "per_s, 0)"),
     ),
     "a changed rate starts in the same second": (
