@@ -188,7 +188,7 @@ test-docker:
 
 # Takes twenty minutes and needs an idle machine. Rewrites the results in docs/performance.md.
 compare: venv
-	$(PY) bench/compare.py
+	$(PY) -m bench compare
 
 ENGINE ?= sqlite
 MINUTES ?= 1
@@ -201,5 +201,5 @@ torture-sqlite torture-postgres: torture-%:
 # The result is committed, so that a diff shows any change in cost. It is reproducible to within 2%.
 instructions: venv
 	$(PY) $(INSTALL_PACKAGES) valgrind
-	$(PY) bench/instructions.py > bench/instructions.md
+	$(PY) -m bench instructions > bench/instructions.md
 	cat bench/instructions.md

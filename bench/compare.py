@@ -25,15 +25,12 @@ from tempfile import TemporaryDirectory
 
 import psycopg
 
-ROOT = Path(__file__).resolve().parents[1]
-sys.path[:0] = [str(ROOT), str(ROOT / "python")]
-
-from bench import page  # noqa: E402
-from bench.contestant import Contestant, Size  # noqa: E402
-from bench.databases import SETTINGS, Postgres, Sqlite  # noqa: E402
-from bench.figures import KINDS, Figures, Kind, Results  # noqa: E402
-from bench.peers import PEERS, Peer, installing  # noqa: E402
-from tests.harness.server import Server  # noqa: E402
+from bench.comparison import page
+from bench.comparison.contestant import Contestant, Size
+from bench.comparison.figures import KINDS, Figures, Kind, Results
+from bench.harness.databases import SETTINGS, Postgres, Sqlite
+from bench.peers import PEERS, Peer, installing
+from tests.harness.server import Server
 
 FULL = Size(seconds=1, jobs=50_000, backlog=1_000_000, wakes=10)
 QUICK = Size(seconds=0.2, jobs=1_000, backlog=10_000, wakes=3)
@@ -82,7 +79,7 @@ def main() -> None:
             one_round(contestants[:: 1 if rounds % 2 == 0 else -1], figures, notes)
             rounds, took = rounds + 1, time.monotonic() - began
             say(f"round {rounds} took {took:.0f} s")
-        titles = {name: f"{name} {database.version}" for name, database in databases.items()}
+        titles = {name: database.title for name, database in databases.items()}
 
     results: dict[str, Results] = {}
     for peer in peers:
@@ -131,7 +128,3 @@ def noting(peer: Peer, notes: dict[str, None]) -> Iterator[None]:
 
 def say(text: str) -> None:
     print(f"{time.strftime('%H:%M:%S')}  {text}", file=sys.stderr, flush=True)
-
-
-if __name__ == "__main__":
-    main()

@@ -12,21 +12,16 @@ from __future__ import annotations
 import argparse
 import re
 import subprocess
-import sys
 from contextlib import ExitStack
-from pathlib import Path
 from statistics import median
 from typing import NamedTuple
 
 import psycopg
 
-ROOT = Path(__file__).resolve().parents[1]
-sys.path[:0] = [str(ROOT), str(ROOT / "python")]
-
-from bench.databases import SETTINGS  # noqa: E402
-from bench.instructions import install  # noqa: E402
-from tests.harness import releases  # noqa: E402
-from tests.harness.server import Server  # noqa: E402
+from bench.harness.databases import SETTINGS
+from bench.instructions import install
+from tests.harness import releases
+from tests.harness.server import Server
 
 
 class Contestant(NamedTuple):
@@ -112,7 +107,3 @@ def main() -> None:
                     spread = f"{min(ratios):.2f} to {max(ratios):.2f}"
                     line += f"  {database} {median(ratios):.2f} ({spread})"
                 print(line, flush=True)
-
-
-if __name__ == "__main__":
-    main()

@@ -10,20 +10,15 @@ death to its next job, and to the end of `pg_ctl promote`, which looks ten times
 from __future__ import annotations
 
 import argparse
-import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from pathlib import Path
 from statistics import median
 
-ROOT = Path(__file__).resolve().parents[1]
-sys.path[:0] = [str(ROOT), str(ROOT / "python")]
-
-import alkstore  # noqa: E402
-from tests.harness.standby import Pair, original, paired  # noqa: E402
-from tests.python.helpers.proxy import Proxy  # noqa: E402
-from tests.python.helpers.waiting import until  # noqa: E402
+import alkstore
+from tests.harness.standby import Pair, original, paired
+from tests.python.helpers.proxy import Proxy
+from tests.python.helpers.waiting import until
 
 # Whether the standby is synchronous, whether the primary falls silent, and more for the URL.
 CASES = {
@@ -75,7 +70,3 @@ def main() -> None:
                     found.append(fail_over(pair, silent, options))
             promoted_s, waited_s = map(median, zip(*found, strict=True))
             print(f"| {case} | {promoted_s:.1f} s | {waited_s:.1f} s |", flush=True)
-
-
-if __name__ == "__main__":
-    main()

@@ -24,7 +24,7 @@ from alkstore.ops.connections import connect_views
 from alkstore.ops.job_filter import JobFilter
 from alkstore.ops.job_search import find_jobs
 from alkstore.ops.views import Views
-from bench.databases import SETTINGS, Postgres
+from bench.harness.databases import SETTINGS, Postgres
 from tests.harness.server import Server
 from tests.python.helpers.job_mixes import (
     MIXES,
@@ -84,7 +84,7 @@ def measure(engine: str, jobs: int, work_only: bool) -> None:
         for name in sizes:
             target = f"{folder}/{name}.db"
             if postgres:
-                postgres.make(name)
+                postgres.create(name)
                 target = postgres.url(name)
             alkstore.install(target)
             stores[name] = stack.enter_context(alkstore.open(target))
@@ -95,7 +95,7 @@ def measure(engine: str, jobs: int, work_only: bool) -> None:
             for name, count in sizes.items():
                 fill(stores[name], views[name], mix, count)
                 if postgres:
-                    postgres.tidy(name)
+                    postgres.vacuum(name)
             print(
                 f"| {mix} | {compare(mix, views['small'], views['large'], work_only)} |", flush=True
             )
@@ -109,7 +109,3 @@ def main() -> None:
     arguments = parser.parse_args()
     for engine in [arguments.engine] if arguments.engine else ["postgres", "sqlite"]:
         measure(engine, arguments.jobs, arguments.work_only)
-
-
-if __name__ == "__main__":
-    main()

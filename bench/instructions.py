@@ -14,11 +14,9 @@ import zipfile
 from collections.abc import Sequence
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[1]
-sys.path[:0] = [str(ROOT), str(ROOT / "python")]
-
-from alkstore.engines.installers import installer  # noqa: E402
-from tests.harness.server import CACHE, Server, unprivileged_user  # noqa: E402
+from alkstore.engines.installers import installer
+from bench.harness import options
+from tests.harness.server import CACHE, Server, unprivileged_user
 
 PGMQ = "1.1.4"  # of the package that brings its SQL
 WARM = 6  # from then on plans are kept
@@ -142,10 +140,13 @@ def install(server: Server) -> None:
         server.psql(sql, database=database)
 
 
-def main(majors: Sequence[str]) -> None:
+def main() -> None:
+    parser = options.parser(__doc__)
+    parser.add_argument("majors", nargs="*", type=int, default=[15, 18], help="server versions")
+    majors = parser.parse_args().majors
     columns = []
     for major in majors:
-        with Server(int(major), own_files=True, settings={"autovacuum": "off"}) as server:
+        with Server(major, own_files=True, settings={"autovacuum": "off"}) as server:
             install(server)
             server.stop()
             columns.append((costs(server, "alkstore"), costs(server, "pgmq")))
@@ -156,7 +157,3 @@ def main(majors: Sequence[str]) -> None:
     for name in columns[0][0]:
         cells = [f"{a[name]:,.0f} | {b[name]:,.0f} | {a[name] / b[name]:.2f}" for a, b in columns]
         print("| " + " | ".join([name, *cells]) + " |")
-
-
-if __name__ == "__main__":
-    main(sys.argv[1:] or ["15", "18"])

@@ -1,27 +1,22 @@
-"""Measures how closely three worker processes reach a queue's limits when it has a backlog.
+"""How closely three worker processes reach a queue's limits when it has a backlog.
 
-    build/venv/bin/python bench/limits.py    # about a minute
+    python -m bench limits    # about a minute
 
-Workers poll only once a minute, so a lost wake-up notification would show in the result.
+Workers poll only once a minute, so a lost wake-up notification would show in the result. A run
+on both engines rewrites the table in docs/performance.md.
 """
 
 from __future__ import annotations
 
 import multiprocessing
-import sys
 import time
 from multiprocessing.queues import SimpleQueue
-from pathlib import Path
-from tempfile import TemporaryDirectory
 from threading import Timer
 from typing import Any
 
-ROOT = Path(__file__).resolve().parents[1]
-sys.path[:0] = [str(ROOT), str(ROOT / "python")]
-
-import alkstore  # noqa: E402
-from bench.databases import SETTINGS, Postgres, Sqlite  # noqa: E402
-from tests.harness.server import Server  # noqa: E402
+import alkstore
+from bench.harness import options, report
+from bench.harness.databases import temporary_databases
 
 WORKERS, HANDLERS = 3, 4
 WARM_UP_S, MEASURED_S = 3, 10
@@ -44,14 +39,14 @@ def work(url: str, job_s: float, until: float, results: SimpleQueue[list[Run]]) 
     results.put(runs)
 
 
-def measure(url: str, job_s: float, **limit: Any) -> tuple[float, float]:
+def measure(url: str, job_s: float, seconds: int, **limit: Any) -> tuple[float, float]:
     """Return the jobs started per second, and the average number of running handlers."""
     alkstore.install(url)
     with alkstore.open(url) as store:
         store.queue("q").set_limit(**limit)
         store.queue("q").enqueue_batch(range(10_000))
     start = int(time.time()) + WARM_UP_S
-    end = start + MEASURED_S
+    end = start + seconds
     context = multiprocessing.get_context("fork")
     results = context.SimpleQueue()
     workers = [
@@ -64,20 +59,23 @@ def measure(url: str, job_s: float, **limit: Any) -> tuple[float, float]:
         worker.join()
     started = sum(start <= began < end for began, _ in runs)
     busy_s = sum(max(0, min(ended, end) - max(began, start)) for began, ended in runs)
-    return started / MEASURED_S, busy_s / MEASURED_S
+    return started / seconds, busy_s / seconds
 
 
 def main() -> None:
-    print("| | share of a rate of 100 jobs/s | share of 4 slots busy with 100 ms jobs |")
-    print("|---|--:|--:|")
-    with Server(durable=True, settings=SETTINGS) as server, TemporaryDirectory() as folder:
-        for name, database in ("PostgreSQL", Postgres(server)), ("SQLite", Sqlite(Path(folder))):
-            database.make("rate")
-            rate, _ = measure(database.url("rate"), 0.01, rate=100)
-            database.make("slots")
-            _, busy = measure(database.url("slots"), 0.1, concurrency=4)
-            print(f"| {name} {database.version} | {rate / 100:.0%} | {busy / 4:.0%} |")
-
-
-if __name__ == "__main__":
-    main()
+    parser = options.parser(__doc__, engine=True)
+    parser.add_argument("--quick", action="store_true", help="one second each, as a smoke test")
+    args = parser.parse_args()
+    seconds = 1 if args.quick else MEASURED_S
+    rows = []
+    with temporary_databases(args.engine) as databases:
+        for database in databases:
+            database.create("rate")
+            rate, _ = measure(database.url("rate"), 0.01, seconds, rate=100)
+            database.create("slots")
+            _, busy = measure(database.url("slots"), 0.1, seconds, concurrency=4)
+            rows.append([database.title, f"{rate / 100:.0%}", f"{busy / 4:.0%}"])
+    header = ["", "share of a rate of 100 jobs/s", "share of 4 slots busy with 100 ms jobs"]
+    text = f"{report.conditions()}.\n\n{report.table(header, rows)}"
+    print(text)
+    report.publish("limits", text, to_page=not (args.quick or args.engine))

@@ -15,21 +15,16 @@ import os
 import re
 import signal
 import subprocess
-import sys
 import time
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import contextmanager
 from multiprocessing import get_context
-from pathlib import Path
 from statistics import median
 
-ROOT = Path(__file__).resolve().parents[1]
-sys.path[:0] = [str(ROOT), str(ROOT / "python")]
-
-import alkstore  # noqa: E402
-from alkstore import StopToken  # noqa: E402
-from tests.harness.server import Server  # noqa: E402
+import alkstore
+from alkstore import StopToken
+from tests.harness.server import Server
 
 CLIENTS = 32
 CASES = {"nobody listens": 0, "three are busy": 3, "three sleep": 3}
@@ -97,7 +92,3 @@ def main() -> None:
         ratios = [a / b for a, b in zip(on, off, strict=True)]
         print(f"{case:16}{median(off):12.0f}{median(on):12.0f}", end="")
         print(f"{median(ratios):8.2f}{min(ratios):6.2f}{max(ratios):6.2f}")
-
-
-if __name__ == "__main__":
-    main()

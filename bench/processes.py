@@ -11,17 +11,13 @@ from __future__ import annotations
 
 import argparse
 import subprocess
-import sys
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
 
-ROOT = Path(__file__).resolve().parents[1]
-sys.path[:0] = [str(ROOT), str(ROOT / "python")]
-
-from bench.databases import SETTINGS, Postgres, Sqlite  # noqa: E402
-from bench.peers import PEERS, installing  # noqa: E402
-from tests.harness.server import Server  # noqa: E402
+from bench.harness.databases import SETTINGS, Postgres, Sqlite
+from bench.peers import PEERS, installing
+from tests.harness.server import Server
 
 CPU_S = 0.05
 
@@ -29,10 +25,10 @@ CPU_S = 0.05
 def jobs_per_second(
     database: Postgres | Sqlite, package: str, processes: int, jobs: int, cpu_s: float
 ) -> float:
-    database.make("processes")
+    database.create("processes")
     arguments = map(str, (package, database.url("processes"), processes, jobs, cpu_s))
-    command = [installing.PYTHON, "-m", "bench.peers.process_workers", *arguments]
-    with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE) as worker:
+    command = [installing.PYTHON, "-m", "bench.programs.process_workers", *arguments]
+    with subprocess.Popen(command, cwd=installing.ROOT, stdout=subprocess.PIPE) as worker:
         assert worker.stdout is not None
         try:
             started, ended = float(worker.stdout.readline()), float(worker.stdout.readline())
@@ -67,7 +63,3 @@ def main() -> None:
                 f"{name}, empty jobs on two processes: {empty:,.0f}/s, Huey {huey:,.0f}/s; "
                 f"ratio {empty / huey:.2f} (target 1)"
             )
-
-
-if __name__ == "__main__":
-    main()

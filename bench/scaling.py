@@ -15,19 +15,15 @@ import json
 import sys
 import time
 from collections import Counter, defaultdict
-from pathlib import Path
 from statistics import median
 
 import psycopg
 
-ROOT = Path(__file__).resolve().parents[1]
-sys.path[:0] = [str(ROOT), str(ROOT / "python")]
-
-import alkstore  # noqa: E402
-from bench.databases import Postgres  # noqa: E402
-from bench.figures import short  # noqa: E402
-from tests.harness import front, system_packages  # noqa: E402
-from tests.harness.server import Server  # noqa: E402
+import alkstore
+from bench.comparison.figures import short
+from bench.harness.databases import Postgres
+from tests.harness import front, system_packages
+from tests.harness.server import Server
 
 PAYLOAD = {"to": "somebody@example.org"}
 CALLS = {1: 500, 100: 100}  # of each kind in a round, by the number of jobs in a call
@@ -103,7 +99,3 @@ def main() -> None:
             roads["Citus"] = options.citus
         print(f"PostgreSQL {one.major}, medians of {options.rounds} rounds\n")
         measure(roads, [ahead, one, other], options.rounds)
-
-
-if __name__ == "__main__":
-    main()

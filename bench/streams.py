@@ -14,15 +14,10 @@ import argparse
 import os
 import re
 import subprocess
-import sys
-from pathlib import Path
 from statistics import median
 
-ROOT = Path(__file__).resolve().parents[1]
-sys.path[:0] = [str(ROOT), str(ROOT / "python")]
-
-import alkstore  # noqa: E402
-from tests.harness.server import Server  # noqa: E402
+import alkstore
+from tests.harness.server import Server
 
 PAYLOAD = '{"n": 1, "to": "somebody@example.org"}'
 FILL = [
@@ -104,7 +99,3 @@ def main() -> None:
         ratios = [a / b for a, b in zip(rates[one], rates[other], strict=True)]
         print(f"{one + ' / ' + other:30}", end="")
         print(f"{median(ratios):6.2f}{min(ratios):6.2f}{max(ratios):6.2f}")
-
-
-if __name__ == "__main__":
-    main()

@@ -19,7 +19,6 @@ from __future__ import annotations
 import argparse
 import os
 import signal
-import sys
 import tempfile
 import time
 from collections import defaultdict
@@ -31,12 +30,9 @@ from pathlib import Path
 from statistics import median, quantiles
 from typing import NamedTuple
 
-ROOT = Path(__file__).resolve().parents[1]
-sys.path[:0] = [str(ROOT), str(ROOT / "python")]
-
-import alkstore  # noqa: E402
-from alkstore import Event, JobHandle, StopToken, Worker  # noqa: E402
-from tests.harness.server import Server  # noqa: E402
+import alkstore
+from alkstore import Event, JobHandle, StopToken, Worker
+from tests.harness.server import Server
 
 REPORT = "report"  # the payload that asks a consumer for what it has noted
 REPORT_WITHIN_S = 60
@@ -237,7 +233,3 @@ def main() -> None:
         print("\nCPU seconds a minute when idle: after work, later, beside unrelated commits")
         for group in cases:
             measure_idle(group, options.idle_seconds)
-
-
-if __name__ == "__main__":
-    main()

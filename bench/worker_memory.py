@@ -1,6 +1,6 @@
 """Peak memory of a worker with one handler and jobs of 1 MB, on both engines.
 
-    build/venv/bin/python bench/worker_memory.py
+    python -m bench worker-memory
 
 The worker runs in a process of its own. Small jobs come first, so that it is prefetching as much as
 it can when it reaches the large ones.
@@ -11,14 +11,10 @@ from __future__ import annotations
 import resource
 import subprocess
 import sys
-import tempfile
-from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[1]
-sys.path[:0] = [str(ROOT), str(ROOT / "python")]
-
-import alkstore  # noqa: E402
-from tests.harness.server import Server  # noqa: E402
+import alkstore
+from bench.harness import options
+from bench.harness.databases import temporary_databases
 
 LARGE_JOBS = 200
 PAYLOADS = {"letters": "x" * 1_000_000, "quotes": '"' * 500_000}
@@ -48,16 +44,14 @@ def measure(engine: str, target: str) -> None:
                 for _ in range(LARGE_JOBS):
                     queue.enqueue(payload)
                 queue.enqueue("last")
-            peak = int(subprocess.check_output([sys.executable, __file__, target]))
+            code = f"from {__name__} import work; work({target!r})"
+            peak = int(subprocess.check_output([sys.executable, "-c", code]))
             print(f"{engine}: {LARGE_JOBS} jobs of {name} behind {small_jobs} small: {peak} MB")
 
 
 def main() -> None:
-    with tempfile.TemporaryDirectory() as folder:
-        measure("SQLite", f"{folder}/app.db")
-    with Server() as server:
-        measure("PostgreSQL", server.url)
-
-
-if __name__ == "__main__":
-    work(sys.argv[1]) if sys.argv[1:] else main()
+    args = options.parser(__doc__, engine=True).parse_args()
+    with temporary_databases(args.engine) as databases:
+        for database in databases:
+            database.create("memory")
+            measure(database.engine, database.url("memory"))

@@ -50,7 +50,7 @@ CREATE TABLE IF NOT EXISTS alkstore._job (
   serial_key              text COLLATE "C",
   slot                    boolean  -- whether the latest claim counts toward a concurrency limit (admit.sql)
 )
--- Autovacuum starts at 1% dead rows instead of 20%, which halves the pages that a claim reads (bench/storage_parameters.py).
+-- Autovacuum starts at 1% dead rows instead of 20%, which halves the pages that a claim reads.
 -- The fillfactor keeps its default. Every update changes an index, so free space would not allow HOT updates.
 WITH (autovacuum_vacuum_scale_factor = 0.01);
 

@@ -8,12 +8,12 @@ from xml.etree import ElementTree
 
 import pytest
 
-from bench import page
-from bench.chart import chart
 from bench.compare import EXERCISES, main
-from bench.contestant import Contestant, Size
-from bench.databases import Postgres, Sqlite
-from bench.figures import HELD, KINDS, ONE, WAKE, Figures
+from bench.comparison import page
+from bench.comparison.chart import chart
+from bench.comparison.contestant import Contestant, Size
+from bench.comparison.figures import HELD, KINDS, ONE, WAKE, Figures
+from bench.harness.databases import Postgres, Sqlite
 from bench.peers import PEERS, installing
 from tests.harness.server import Server
 

@@ -6,13 +6,17 @@ import subprocess
 import sys
 from pathlib import Path
 
-SCRIPT = Path(__file__).parents[3] / "bench" / "wake_latency.py"
+ROOT = Path(__file__).parents[3]
 
 
 def test_every_case_is_measured(pg_url: str) -> None:
     options = ["--samples", "10", "--gap-ms", "5", "--idle-seconds", "0.1", "--url", pg_url]
     done = subprocess.run(
-        [sys.executable, SCRIPT, *options], capture_output=True, text=True, timeout=300
+        [sys.executable, "-m", "bench", "wake-latency", *options],
+        cwd=ROOT,
+        capture_output=True,
+        text=True,
+        timeout=300,
     )
     assert (done.returncode, done.stderr) == (0, "")
     latencies, medians, idle = done.stdout.split("\n\n")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from html import escape
 
-from bench.figures import Figures, Kind, Results, short
+from bench.comparison.figures import Figures, Kind, Results, short
 
 WIDTH, GAP, NAME, VALUE, LINE = 300, 24, 100, 46, 17
 STYLE = """

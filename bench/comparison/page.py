@@ -8,11 +8,11 @@ import re
 from datetime import date
 from pathlib import Path
 
-from bench.chart import chart
-from bench.figures import KINDS, Results
+from bench.comparison.chart import chart
+from bench.comparison.figures import KINDS, Results
 
-DOCS = Path(__file__).resolve().parents[1] / "docs"
-BEGIN, END = "<!-- bench/compare.py writes this -->\n", "<!-- until here -->\n"
+DOCS = Path(__file__).resolve().parents[2] / "docs"
+BEGIN, END = "<!-- python -m bench compare writes this -->\n", "<!-- until here -->\n"
 
 
 def write(text: str, databases: dict[str, Results]) -> None:

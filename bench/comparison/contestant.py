@@ -14,8 +14,8 @@ from statistics import median
 from threading import Timer
 from typing import Any, NamedTuple
 
-from bench.databases import Postgres, Sqlite, stat
-from bench.figures import BACKLOG, CPU, HELD, MANY, ONE, WAKE, WORK, Kind
+from bench.comparison.figures import BACKLOG, CPU, HELD, MANY, ONE, WAKE, WORK, Kind
+from bench.harness.databases import Postgres, Sqlite, stat
 from bench.peers import Peer, installing
 
 PATIENCE_S = 300  # for any answer
@@ -99,13 +99,13 @@ class Contestant:
         self._one, self._some, self._backlog, self._now = (
             f"{peer.package}_{name}" for name in ("one", "some", "backlog", "now")
         )
-        database.make(self._one)
+        database.create(self._one)
         with self._program(self._one) as program:
             program.ask("install")
             program.ask("produce")
             program.ask("now and then", 1, 0)
         for name, jobs in ((self._some, size.jobs), (self._backlog, size.backlog)):
-            database.make(name, self._one)
+            database.create(name, self._one)
             self._add(name, jobs)
 
     def _program(self, name: str) -> Program:
@@ -118,7 +118,7 @@ class Contestant:
             with self._program(name) as program:
                 program.ask("produce")
                 program.ask("fill", jobs)
-        self._database.tidy(name)
+        self._database.vacuum(name)
 
     def _change(self, name: str, sql: str, rows: int = 0) -> None:
         table = self.peer.table
@@ -130,7 +130,7 @@ class Contestant:
     # -- the exercises ----------------------------------------------------------------------------
 
     def enqueue(self) -> Iterator[tuple[Kind, float]]:
-        self._database.make(self._now, self._one)
+        self._database.create(self._now, self._one)
         with self._program(self._now) as program:
             can_many = program.ask("produce")
             jobs, seconds = program.ask("one", self._size.seconds)
@@ -140,7 +140,7 @@ class Contestant:
                 yield MANY, jobs / seconds
 
     def work(self) -> Iterator[tuple[Kind, float]]:
-        self._database.make(self._now, self._some)
+        self._database.create(self._now, self._some)
         rate, cpu_us = self._work(self._now)
         yield WORK, rate
         yield CPU, cpu_us
@@ -152,13 +152,13 @@ class Contestant:
         """As many jobs are done already since another session took a snapshot, and keeps it."""
         if isinstance(self._database, Sqlite):
             return  # it keeps no old versions of rows
-        self._database.make(self._now, self._some)
+        self._database.create(self._now, self._some)
         with self._database.connect(self._now) as holder:
             holder.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
             holder.execute("SELECT 1")
             if self.peer.table:
                 self._change(self._now, REPLACE)
-                self._database.tidy(self._now)
+                self._database.vacuum(self._now)
                 yield HELD, self._work(self._now)[0]
             else:  # only its worker leaves behind what a finished job does, for ten seconds
                 self._add(self._now, self._size.jobs)
@@ -183,7 +183,7 @@ class Contestant:
     def wake(self) -> Iterator[tuple[Kind, float]]:
         """From the call that enqueues to the handler."""
         wakes = self._size.wakes
-        self._database.make(self._now, self._one)
+        self._database.create(self._now, self._one)
         with self._program(self._now) as worker, self._program(self._now) as producer:
             worker.ask("work")
             producer.ask("produce")

@@ -8,19 +8,14 @@ would take longer than any of them, and as long for both.
 
 from __future__ import annotations
 
-import sys
 import time
 from functools import partial
-from pathlib import Path
 
 import psycopg
+from bench.turns import in_turns
 
-ROOT = Path(__file__).resolve().parents[1]
-sys.path[:0] = [str(ROOT), str(ROOT / "python")]
-
-from bench.instructions import CALLS, WARM, install, preparation, with_sums  # noqa: E402
-from bench.turns import in_turns  # noqa: E402
-from tests.harness.server import Server  # noqa: E402
+from bench.instructions import CALLS, WARM, install, preparation, with_sums
+from tests.harness.server import Server
 
 TABLES = {"alkstore": "alkstore._job", "pgmq": "pgmq.q_q"}
 

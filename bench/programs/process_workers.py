@@ -1,6 +1,6 @@
 """One measurement for `bench/processes.py`: enqueue jobs, then run them until SIGTERM.
 
-    python -m bench.peers.process_workers alkstore|huey URL PROCESSES JOBS CPU_S
+    python -m bench.programs.process_workers alkstore|huey URL PROCESSES JOBS CPU_S
 
 Two of the jobs print the time at which they end: the last of the warm-up, and the last of all.
 """

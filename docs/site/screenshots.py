@@ -1,21 +1,21 @@
 """Take the screenshots of the dashboard: docs/web.png, web-dark.png and web-jobs.png.
 
+    python -m docs.site.screenshots
+
 They show a sample shop with several problems. Requires Chromium and the Inter font.
 """
 
 from __future__ import annotations
 
-import sys
 import tempfile
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[1]
-sys.path.insert(0, str(ROOT))
+import alkstore
+from tests.python.helpers.browser import browsing, served
+from tests.python.helpers.clock import Clock
+from tests.python.helpers.sample_data import create_sample_data
 
-import alkstore  # noqa: E402
-from tests.python.helpers.browser import browsing, served  # noqa: E402
-from tests.python.helpers.clock import Clock  # noqa: E402
-from tests.python.helpers.sample_data import create_sample_data  # noqa: E402
+ROOT = Path(__file__).resolve().parents[2]
 
 
 def main() -> None:

@@ -1,0 +1,58 @@
+"""Formats results as Markdown, saves them, and writes them into docs/performance.md."""
+
+from __future__ import annotations
+
+import os
+import platform
+import re
+import sys
+import time
+from collections.abc import Iterable, Sequence
+from datetime import date
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+PAGE = ROOT / "docs" / "performance.md"
+RESULTS = ROOT / "build" / "bench"
+BEGIN, END = "<!-- python -m bench {} writes this -->\n", "<!-- until here -->\n"
+
+
+def short(value: float) -> str:
+    """Round to three significant digits."""
+    value = float(f"{value:.3g}")
+    return f"{value:,.0f}" if value >= 100 else f"{value:g}"
+
+
+def table(header: Sequence[str], rows: Iterable[Sequence[object]]) -> str:
+    """Return a Markdown table. All columns but the first are aligned to the right."""
+    first, *rest = ("| " + " | ".join(map(str, row)) + " |" for row in (header, *rows))
+    return "\n".join([first.replace("|  |", "| |"), "|---|" + "--:|" * (len(header) - 1), *rest])
+
+
+def conditions() -> str:
+    """Return the date and the hardware."""
+    model = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
+    memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30
+    cores = f"{os.cpu_count()} cores of {model[1] if model else platform.machine()}"
+    system = f"{platform.system()} {platform.release().split('-')[0]}"
+    return f"{date.today():%-d %B %Y}, {cores}, {memory:.0f} GB, {system}"
+
+
+def save(file: str, text: str) -> None:
+    RESULTS.mkdir(parents=True, exist_ok=True)
+    (RESULTS / file).write_text(text)
+
+
+def publish(name: str, text: str, *, to_page: bool) -> None:
+    """Save a result as build/bench/NAME.md and, with `to_page`, between its marks in the manual."""
+    save(f"{name}.md", text + "\n")
+    if to_page:
+        before, begin, rest = PAGE.read_text().partition(BEGIN.format(name))
+        _, end, after = rest.partition(END)
+        if not end:
+            raise SystemExit(f"{PAGE} has no marks for {name}. The result is in {RESULTS}.")
+        PAGE.write_text(f"{before}{begin}{text}\n{end}{after}")
+
+
+def progress(text: str) -> None:
+    print(f"{time.strftime('%H:%M:%S')}  {text}", file=sys.stderr, flush=True)

@@ -1,0 +1,51 @@
+"""Interleaved rounds, and the medians and ratios of their results."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from statistics import median
+from typing import NamedTuple, TypeVar
+
+from bench.harness.report import short
+
+Case = TypeVar("Case")
+Result = TypeVar("Result")
+
+
+def in_order(cases: Iterable[Case], number: int) -> list[Case]:
+    """Reverse every second round, so that a drift in the machine's speed affects cases equally."""
+    return list(cases)[:: -1 if number % 2 else 1]
+
+
+def interleave(
+    cases: Iterable[Case], measure: Callable[[Case], Result], rounds: int
+) -> dict[Case, list[Result]]:
+    """Measure every case once in each round, and return the results by case."""
+    results: dict[Case, list[Result]] = {case: [] for case in cases}
+    for number in range(rounds):
+        for case in in_order(results, number):
+            results[case].append(measure(case))
+    return results
+
+
+class Figures(NamedTuple):
+    """One value from each round."""
+
+    rounds: Sequence[float]
+
+    @property
+    def median(self) -> float:
+        return median(self.rounds)
+
+    @property
+    def range(self) -> str:
+        return f"{short(min(self.rounds))} to {short(max(self.rounds))}"
+
+    def __str__(self) -> str:
+        return f"{short(self.median)} ({self.range})"
+
+
+def ratio(values: Sequence[float], baselines: Sequence[float]) -> str:
+    """Divide each value by the baseline of its own round. Return the median and the range."""
+    ratios = [value / baseline for value, baseline in zip(values, baselines, strict=True)]
+    return f"{median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})"

@@ -1,0 +1,131 @@
+"""Worker throughput with many queues, retries, serial keys and coroutines, and idle CPU use.
+
+    python -m bench workloads                                        # under three minutes
+    python -m bench workloads --engine sqlite --rounds 2 queues retries
+
+Each rate is divided by the rate of plain jobs in the same round, both that of this checkout and
+that of release 0.4.1, which runs on its own schema. A run of all workloads on both engines rewrites
+the table in docs/performance.md.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from statistics import median
+from typing import NamedTuple
+
+from bench.harness import options, report
+from bench.harness.databases import Database, temporary_databases
+from bench.harness.rounds import interleave, ratio
+from tests.harness import releases
+
+BASELINE, CHECKOUT = "0.4.1", "checkout"
+WORKLOADS = {
+    "plain": "Plain jobs",
+    "queues": "20 queues",
+    "retries": "10% of jobs retried",
+    "serial": "1,000 serial keys",
+    "coroutines": "Coroutine handlers",
+}
+JOBS = {"serial": 12_000, "idle": 0}
+DEFAULT_JOBS = 60_000
+IDLE_S = 20  # a multiple of the polling and check-in intervals
+
+
+class Case(NamedTuple):
+    database: Database
+    version: str
+    workload: str
+
+    @property
+    def name(self) -> str:
+        return f"{self.version}_{self.workload}"
+
+    def run(self, action: str, name: str, scale: float, seconds: float = 0) -> str:
+        package = report.ROOT / "python" if self.version == CHECKOUT else None
+        jobs = int(JOBS.get(self.workload, DEFAULT_JOBS) * scale)
+        arguments = (action, self.database.url(name), self.workload, str(jobs), str(seconds))
+        return subprocess.check_output(
+            [sys.executable, "-m", "bench.programs.workload", *arguments],
+            cwd=report.ROOT,
+            env=os.environ | {"PYTHONPATH": str(package or releases.unpacked(self.version))},
+            text=True,
+        )
+
+    def prepare(self, scale: float) -> None:
+        self.database.create(self.name)
+        self.run("fill", self.name, scale)
+        self.database.vacuum(self.name)
+
+
+def throughput(databases: list[Database], workloads: list[str], rounds: int, scale: float) -> str:
+    def measure(case: Case) -> float:
+        case.database.create("current", template=case.name)
+        rate = float(case.run("work", "current", scale, seconds=scale))
+        report.progress(f"{case.database.title}, {case.version}, {case.workload}: {rate:,.0f}/s")
+        return rate
+
+    names = [name for name in WORKLOADS if name == "plain" or name in workloads]
+    kinds = [(BASELINE, "plain"), *((CHECKOUT, name) for name in names)]
+    cases = [Case(database, *kind) for database in databases for kind in kinds]
+    with ThreadPoolExecutor(os.cpu_count()) as pool:
+        list(pool.map(lambda case: case.prepare(scale), cases))
+    rates = interleave(cases, measure, rounds)
+    tables = []
+    for database in databases:
+        old, plain = (rates[Case(database, version, "plain")] for version in (BASELINE, CHECKOUT))
+        rows = [[f"Plain jobs in {BASELINE}", report.short(median(old)), "", ""]]
+        for name in names:
+            own = rates[Case(database, CHECKOUT, name)]
+            share = "" if name == "plain" else ratio(own, plain)
+            rows.append([WORKLOADS[name], report.short(median(own)), share, ratio(own, old)])
+        header = [database.title, "jobs/s", "ratio to plain jobs", f"to plain jobs in {BASELINE}"]
+        tables.append(report.table(header, rows))
+    return "\n\n".join(tables)
+
+
+def idle(databases: list[Database], scale: float) -> str:
+    """Measure all idle workers at once: each reports its own CPU time."""
+
+    def measure(case: Case) -> float:
+        case.prepare(scale)
+        return float(case.run("work", case.name, scale, seconds=IDLE_S * scale))
+
+    cases = [Case(each, version, "idle") for each in databases for version in (CHECKOUT, BASELINE)]
+    with ThreadPoolExecutor(len(cases)) as pool:
+        shares = list(pool.map(measure, cases))
+    rows = [
+        [database.title, f"{new:.1%}", f"{old:.1%}", f"{new / old:.2f}"]
+        for database, new, old in zip(databases, shares[::2], shares[1::2], strict=True)
+    ]
+    header = ["Idle worker on 2,000 queues", "share of a core", f"in {BASELINE}", "ratio"]
+    return report.table(header, rows)
+
+
+def main() -> None:
+    known = [*WORKLOADS, "idle"]
+    parser = options.parser(__doc__, rounds=4, engine=True)
+    parser.add_argument("workloads", nargs="*", help=f"any of: {', '.join(known)} (all)")
+    parser.add_argument("--quick", action="store_true", help="one short round, as a smoke test")
+    args = parser.parse_intermixed_args()
+    if unknown := sorted(set(args.workloads) - set(known)):
+        parser.error(f"unknown workload {unknown[0]!r}; choose from {', '.join(known)}")
+    workloads = args.workloads or known
+    rounds, scale = (1, 0.1) if args.quick else (args.rounds, 1)
+    complete = not (args.workloads or args.engine or args.quick)
+
+    parts = [f"{report.conditions()}. Medians of {rounds} rounds, with the range in parentheses."]
+
+    def add(part: str) -> None:
+        parts.append(part)
+        print(f"{part}\n", flush=True)
+        report.publish("workloads", "\n\n".join(parts), to_page=complete)
+
+    with temporary_databases(args.engine) as databases:
+        if set(workloads) != {"idle"}:
+            add(throughput(databases, workloads, rounds, scale))
+        if "idle" in workloads:
+            add(idle(databases, scale))
