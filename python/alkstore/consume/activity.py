@@ -44,6 +44,8 @@ class QueueActivity:
 
     def check_in(self, worker_id: str, queue: str, handlers: int) -> CheckIn:
         """Return the arguments of a check-in that reports the aggregated counts."""
+        if not self.calls:
+            return CheckIn(worker_id, queue, handlers, self.busy, 0, 0, 0, [], [])
         return CheckIn(
             worker_id,
             queue,

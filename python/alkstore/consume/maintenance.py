@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from math import inf
 
-from ..calls import batches
+from ..calls import CheckIn, batches
 from ..engines.interface import Engine, Session
 from ..engines.wakeup import Wakeup
 from ..errors import Busy, StoreClosed, Unavailable
@@ -19,6 +19,7 @@ _INITIAL_DELAY_S = 1.0  # a worker that exits sooner checks in only if it has ru
 _CHECK_IN_INTERVAL_S = 10.0
 # After an error such as a missing privilege. Each attempt adds a line to the server's log.
 _REFUSED_INTERVAL_S = 600.0
+_CHECK_IN_BATCH_SIZE = 100  # queues for each statement, which holds SQLite's write lock
 _AGGREGATE_INTERVAL_S = 1.0
 _JOIN_TIMEOUT_S = 1.0  # how long a shutdown waits for the last check-in
 
@@ -77,10 +78,14 @@ class Maintenance:
         first_at = time.monotonic() + _INITIAL_DELAY_S
         check_in_at = first_at if self._sends_check_ins else inf
         sweep_at = inf if self._sweep_s is None else first_at
+        aggregate_at = first_at
         sweeps: deque[Iterator[object]] = deque()
         with suppress(StoreClosed), self._session.for_other_thread() as session:
             while not self._stopping:
                 now = time.monotonic()
+                if now >= min(aggregate_at, check_in_at):
+                    aggregate_at = now + _AGGREGATE_INTERVAL_S
+                    self._aggregate()
                 if now >= check_in_at:
                     check_in_at = now + self._check_in(session)
                 if self._sweep_s is not None and now >= sweep_at and not sweeps:
@@ -93,39 +98,82 @@ class Maintenance:
                     if next(sweep, None) is not None:
                         sweeps.append(sweep)
                 else:
-                    wake_at = min(check_in_at, sweep_at, now + _AGGREGATE_INTERVAL_S)
-                    self._wakeup.wait(wake_at - time.monotonic())
-                self._aggregate()
+                    self._wakeup.wait(min(check_in_at, sweep_at, aggregate_at) - time.monotonic())
             if self._sends_check_ins:
                 self._check_out(session)
 
     def _aggregate(self) -> None:
         for counters in self._activity.values():
-            counters.aggregate()
+            if counters.finished:
+                counters.aggregate()
 
     def _check_in(self, session: Session) -> float:
         """Check in for each queue, and return the seconds until the next check-in.
 
         Counts that could not be sent are kept, and included in the next check-in.
         """
-        for queue, counters in list(self._activity.items()):
-            report = counters.check_in(self._worker_id, queue, self._handlers)
+        pending = deque(self._batches(session))
+        errors: list[Exception] = []
+        sent_any = previous_failed = False
+        while pending:
+            reports = pending.popleft()
+            started_at = time.monotonic()
             try:
-                session.execute(session.calls.check_in(report))
+                self._send(session, reports)
             except StoreClosed:
                 raise
             except Exception as error:
-                # Try this queue last next time, so that it cannot block the others.
-                self._activity[queue] = self._activity.pop(queue)
-                self._failure_logged = self._failure_logged or self._log_throttled(
-                    "queue %r: check-in failed: %s; jobs are not affected", queue, error
-                )
-                is_transient = isinstance(error, Busy | Unavailable)
-                return _CHECK_IN_INTERVAL_S if is_transient else _REFUSED_INTERVAL_S
-            counters.clear()
-            self._has_checked_in = True
-        self._failure_logged = False
+                if len(reports) > 1:  # find out which queue the error belongs to
+                    pending.extendleft([report] for report in reversed(reports))
+                    continue
+                self._report_failure(reports[0].queue, error)
+                errors.append(error)
+                if previous_failed:  # the cause is probably not the queue
+                    break
+                previous_failed = True
+            else:
+                sent_any, previous_failed = True, False
+                if pending:
+                    time.sleep(batches.pause_after(session.calls, time.monotonic() - started_at))
+        if not errors:
+            self._failure_logged = False
+        elif not sent_any and not isinstance(errors[-1], Busy | Unavailable):
+            return _REFUSED_INTERVAL_S
         return _CHECK_IN_INTERVAL_S
+
+    def _batches(self, session: Session) -> Iterator[list[CheckIn]]:
+        """Yield the reports of all queues, grouped by statement.
+
+        On PostgreSQL, a report with counts has a statement of its own. Through a router, a failed
+        statement may have stored some of its reports, and repeating it would count those twice.
+        """
+        batch: list[CheckIn] = []
+        for queue, counters in self._activity.items():
+            report = counters.check_in(self._worker_id, queue, self._handlers)
+            alone = bool(counters.calls) and not session.calls.SINGLE_WRITER
+            if batch and (alone or len(batch) == _CHECK_IN_BATCH_SIZE):
+                yield batch
+                batch = []
+            if alone:
+                yield [report]
+            else:
+                batch.append(report)
+        if batch:
+            yield batch
+
+    def _send(self, session: Session, reports: list[CheckIn]) -> None:
+        session.execute(session.calls.check_in(reports))
+        self._has_checked_in = True
+        for report in reports:
+            if (counters := self._activity[report.queue]).calls:
+                counters.clear()
+
+    def _report_failure(self, queue: str, error: Exception) -> None:
+        # Try this queue last next time, so that it cannot block the others.
+        self._activity[queue] = self._activity.pop(queue)
+        self._failure_logged = self._failure_logged or self._log_throttled(
+            "queue %r: check-in failed: %s; jobs are not affected", queue, error
+        )
 
     def _check_out(self, session: Session) -> None:
         """Send the remaining counts, and remove the worker from the `workers` view."""

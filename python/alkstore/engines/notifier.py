@@ -16,7 +16,7 @@ import os
 import threading
 import time
 from abc import ABC, abstractmethod
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 from typing import TypeVar
@@ -95,8 +95,12 @@ class Notifier(ABC):
         self._owner_pid = os.getpid()
         self._closed = False
         self._subscriptions: set[Subscription] = set()
-        # The armed subscriptions, as an ordered set: the one armed longest is woken first.
-        self._armed: dict[Subscription, None] = {}
+        self._all_listeners: set[Listener] = set()
+        self._counts: Counter[str] = Counter()  # of the subscriptions, by queue
+        self._queue_names: frozenset[str] | None = None  # the cached result of _queues
+        # The armed subscriptions of each subscribed queue, as an ordered set: the one armed longest
+        # is woken first.
+        self._armed: dict[str, dict[Subscription, None]] = {}
         # The subscriptions whose last claim found no jobs, or that have not claimed yet. SQLite's
         # notifier polls slowly while there are none.
         self._idle: set[Subscription] = set()
@@ -116,7 +120,7 @@ class Notifier(ABC):
                 thread = threading.Thread(target=self._run, name="notifier", daemon=True)
                 thread.start()  # if this raises, the next subscription tries again
                 self._thread = thread
-            self._subscriptions.add(subscription)
+            self._add(subscription)
         self._subscriptions_changed()
         self.report_claim(subscription, found_jobs=False)  # a new subscription starts idle
         try:
@@ -124,13 +128,30 @@ class Notifier(ABC):
         finally:
             if os.getpid() == self._owner_pid:  # a forked child leaves its parent's state alone
                 with self._lock:
-                    self._subscriptions.discard(subscription)
-                    self._idle.discard(subscription)
-                    self._armed.pop(subscription, None)
+                    self._remove(subscription)
                 # This consumer may be the only one that was woken for a job, or that knows when the
                 # next job is due.
                 self.wake(subscription.queue)
                 self._subscriptions_changed()
+
+    def _add(self, subscription: Subscription) -> None:
+        self._subscriptions.add(subscription)
+        if isinstance(subscription, Listener):
+            self._all_listeners.add(subscription)
+        self._counts[subscription.queue] += 1
+        if subscription.queue not in self._armed:
+            self._armed[subscription.queue] = {}
+            self._queue_names = None
+
+    def _remove(self, subscription: Subscription) -> None:
+        self._subscriptions.discard(subscription)
+        self._all_listeners.discard(subscription)
+        self._idle.discard(subscription)
+        self._armed[subscription.queue].pop(subscription, None)
+        self._counts[subscription.queue] -= 1
+        if not self._counts[subscription.queue]:
+            del self._counts[subscription.queue], self._armed[subscription.queue]
+            self._queue_names = None
 
     def close(self) -> None:
         """Stop the thread, and wake every subscriber so that it notices the closed store."""
@@ -143,7 +164,8 @@ class Notifier(ABC):
     def arm(self, subscription: Subscription) -> None:
         with self._lock:
             subscription.woken = False
-            self._armed[subscription] = None
+            if subscription in self._subscriptions:
+                self._armed[subscription.queue][subscription] = None
 
     def report_claim(self, subscription: Subscription, found_jobs: bool) -> None:
         if found_jobs:
@@ -155,25 +177,23 @@ class Notifier(ABC):
 
     def hand_off(self, subscription: Subscription) -> None:
         with self._lock:
-            self._armed.pop(subscription, None)
+            self._armed.get(subscription.queue, {}).pop(subscription, None)
             subscription.woken = False
         self.wake(subscription.queue)
 
     def wake(self, queue: str) -> None:
         """Wake and disarm the subscription to the queue that has been armed longest, if any."""
         with self._lock:
-            for subscription in list(self._armed):
-                if subscription.queue == queue:
-                    del self._armed[subscription]
-                    subscription.notify()
-                    return
+            armed = self._armed.get(queue)
+            if armed and (subscription := next(iter(armed), None)):
+                armed.pop(subscription, None)
+                subscription.notify()
 
     def wake_all(self, queue: str) -> None:
         """Wake every armed subscription to the queue, because wake-ups may have been missed."""
         with self._lock:
-            for subscription in [s for s in self._armed if s.queue == queue]:
-                del self._armed[subscription]
-                subscription.notify()
+            while self._armed.get(queue):
+                self.wake(queue)
 
     def deliver(self, channel: str, message: str) -> None:
         """Deliver a message to every listener of the channel."""
@@ -184,15 +204,25 @@ class Notifier(ABC):
     def _listeners(self, *, is_listening: bool | None) -> list[Listener]:
         """Return the listeners in a state: True for active ones, None for those yet to start."""
         with self._lock:
-            listeners = [s for s in self._subscriptions if isinstance(s, Listener)]
+            listeners = list(self._all_listeners)
         return [listener for listener in listeners if listener.is_listening is is_listening]
 
-    def _queues(self, *, armed_only: bool) -> set[str]:
-        """Return the subscribed queues, or only the armed ones. Raises StoreClosed."""
+    def _queues(self) -> frozenset[str]:
+        """Return the subscribed queues, as the same object until they change.
+
+        Raises StoreClosed.
+        """
         with self._lock:
             if self._closed:
                 raise StoreClosed("the store is closed")
-            return {s.queue for s in (self._armed if armed_only else self._subscriptions)}
+            if self._queue_names is None:
+                self._queue_names = frozenset(self._armed)
+            return self._queue_names
+
+    def _armed_queues(self) -> list[str]:
+        """Return the queues that have an armed subscription."""
+        with self._lock:
+            return [queue for queue, armed in self._armed.copy().items() if armed]
 
     def _run(self) -> None:
         """Run `_serve` while there are subscriptions, and restart it after any error."""

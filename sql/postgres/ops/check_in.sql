@@ -33,6 +33,11 @@ DECLARE
   day_ago timestamptz := moment - interval '1 day';
   last_over timestamptz := date_trunc('minute', moment) - interval '3 minutes';  -- the latest minute that gets no more check-ins
 BEGIN
+  -- A statement that checks in for many queues looks for old rows only once.
+  IF current_setting('alkstore._summed_up_at', true) = moment::text THEN
+    RETURN;
+  END IF;
+  PERFORM set_config('alkstore._summed_up_at', moment::text, true);
   -- Return if that minute has been merged or another call is merging it. Otherwise every worker would scan the rows of all
   -- workers.
   IF EXISTS (SELECT FROM alkstore._activity a WHERE a.worker_id = '' AND a.minute = last_over)

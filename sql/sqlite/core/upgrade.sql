@@ -67,6 +67,7 @@ DROP VIEW IF EXISTS main.__alkstore_move;
 DROP VIEW IF EXISTS main.__alkstore_past_activity;
 DROP VIEW IF EXISTS main.__alkstore_postpone;
 DROP VIEW IF EXISTS main.__alkstore_promote;
+DROP VIEW IF EXISTS main.__alkstore_prune_check_ins;
 DROP VIEW IF EXISTS main.__alkstore_prune_locks;
 DROP VIEW IF EXISTS main.__alkstore_refuse_payload;
 DROP VIEW IF EXISTS main.__alkstore_schedule_failed;

@@ -16,35 +16,52 @@
 --   VALUES ('worker-1', 'emails', 8, 3, 21, '[0, 3, 18]');
 
 -- Changes: __alkstore_activity and __alkstore_worker.
---
--- Each check-in also cleans up: it merges old activity into minute 0, and deletes workers that were last seen more than 60
--- seconds ago. Their rows are needed for that long, so that a worker is counted only once in each minute's `workers`.
 CREATE VIEW IF NOT EXISTS alkstore_check_in(worker_id, queue, handlers, busy, done, retried, failed, waited, took) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_check_in_call INSTEAD OF INSERT ON alkstore_check_in
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id), ('queue', NEW.queue);
-  INSERT INTO __alkstore_check_count(count)
-  VALUES (NEW.handlers), (coalesce(NEW.busy, 0)), (coalesce(NEW.done, 0)), (coalesce(NEW.retried, 0)), (coalesce(NEW.failed, 0));
-  INSERT INTO __alkstore_check_histogram(counts) VALUES (coalesce(NEW.waited, '[]')), (coalesce(NEW.took, '[]'));
+  -- A worker may check in for thousands of queues. Each INSERT has a single row of VALUES, because any other form would
+  -- create a temporary table, which costs more than the rest of the call.
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id);
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_count(count) VALUES (NEW.handlers);
+  INSERT INTO __alkstore_check_count(count) VALUES (coalesce(NEW.busy, 0));
+  INSERT INTO __alkstore_check_count(count) VALUES (coalesce(NEW.done, 0));
+  INSERT INTO __alkstore_check_count(count) VALUES (coalesce(NEW.retried, 0));
+  INSERT INTO __alkstore_check_count(count) VALUES (coalesce(NEW.failed, 0));
+  INSERT INTO __alkstore_check_histogram(counts) VALUES (coalesce(NEW.waited, '[]'));
+  INSERT INTO __alkstore_check_histogram(counts) VALUES (coalesce(NEW.took, '[]'));
 
+  INSERT INTO __alkstore_prune_check_ins(now) VALUES ((SELECT now FROM __alkstore_clock));
+
+  INSERT INTO __alkstore_add_activity(minute, queue, workers, done, retried, failed, waited, took)
+  VALUES (
+    (SELECT now / 60 * 60 FROM __alkstore_clock), NEW.queue,
+    NOT EXISTS (
+      SELECT 1 FROM __alkstore_worker
+      WHERE worker_id = NEW.worker_id AND queue = NEW.queue AND seen_at >= (SELECT now / 60 * 60 FROM __alkstore_clock)),
+    coalesce(NEW.done, 0), coalesce(NEW.retried, 0), coalesce(NEW.failed, 0), coalesce(NEW.waited, '[]'), coalesce(NEW.took, '[]'));
+
+  INSERT INTO __alkstore_worker(worker_id, queue, seen_at, handlers, busy)
+  VALUES (NEW.worker_id, NEW.queue, (SELECT now FROM __alkstore_clock), NEW.handlers, coalesce(NEW.busy, 0))
+  ON CONFLICT DO UPDATE SET seen_at = excluded.seen_at, handlers = excluded.handlers, busy = excluded.busy;
+END;
+
+-- Merges old activity into minute 0, and deletes workers that were last seen more than 60 seconds ago. Their rows are needed
+-- for that long, so that a worker is counted only once in each minute's `workers`. Finding them takes a scan of the table, so
+-- only the first check-in of each minute does it.
+CREATE VIEW IF NOT EXISTS __alkstore_prune_check_ins(now) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_prune_check_ins_call INSTEAD OF INSERT ON __alkstore_prune_check_ins
+WHEN NOT EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute = NEW.now / 60 * 60)
+  OR EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute > 0 AND minute < NEW.now - 86400)
+BEGIN
   INSERT INTO __alkstore_add_activity(minute, queue, workers, done, retried, failed, waited, took)
   SELECT 0, queue, 0, done, retried, failed, waited, took FROM __alkstore_past_activity;
   DELETE FROM __alkstore_activity WHERE (minute, queue) IN (SELECT minute, queue FROM __alkstore_past_activity);
-
-  INSERT INTO __alkstore_add_activity(minute, queue, workers, done, retried, failed, waited, took)
-  SELECT
-    now / 60 * 60, NEW.queue,
-    NOT EXISTS (
-      SELECT 1 FROM __alkstore_worker WHERE worker_id = NEW.worker_id AND queue = NEW.queue AND seen_at >= now / 60 * 60),
-    coalesce(NEW.done, 0), coalesce(NEW.retried, 0), coalesce(NEW.failed, 0), coalesce(NEW.waited, '[]'), coalesce(NEW.took, '[]')
-  FROM __alkstore_clock;
-
-  DELETE FROM __alkstore_worker WHERE seen_at < (SELECT now FROM __alkstore_clock) - 60;
-  INSERT INTO __alkstore_worker(worker_id, queue, seen_at, handlers, busy)
-  SELECT NEW.worker_id, NEW.queue, now, NEW.handlers, coalesce(NEW.busy, 0) FROM __alkstore_clock WHERE true
-  ON CONFLICT DO UPDATE SET seen_at = excluded.seen_at, handlers = excluded.handlers, busy = excluded.busy;
+  DELETE FROM __alkstore_worker
+  WHERE NOT EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute = NEW.now / 60 * 60) AND seen_at < NEW.now - 60;
 END;
 
 -- Raises AK003 unless `count` is a whole number from 0 to 2147483647.
@@ -60,6 +77,7 @@ END;
 CREATE VIEW IF NOT EXISTS __alkstore_check_histogram(counts) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_check_histogram_call INSTEAD OF INSERT ON __alkstore_check_histogram
+WHEN NEW.counts IS NOT '[]'
 BEGIN
   SELECT RAISE(ABORT, 'AK003 invalid_option: waited and took must be JSON arrays of at most 64 numbers')
   WHERE CASE
@@ -90,15 +108,16 @@ BEGIN
     done = done + NEW.done,
     retried = retried + NEW.retried,
     failed = failed + NEW.failed,
-    waited = (
+    waited = iif(NEW.waited = '[]', waited, (
       SELECT json_group_array(n) FROM (
         SELECT sum(value) AS n FROM (
           SELECT key, value FROM json_each(waited) UNION ALL SELECT key, value FROM json_each(NEW.waited))
-        GROUP BY key ORDER BY key)),
-    took = (
+        GROUP BY key ORDER BY key))),
+    took = iif(NEW.took = '[]', took, (
       SELECT json_group_array(n) FROM (
         SELECT sum(value) AS n FROM (
           SELECT key, value FROM json_each(took) UNION ALL SELECT key, value FROM json_each(NEW.took))
-        GROUP BY key ORDER BY key))
-  WHERE minute = NEW.minute AND queue = NEW.queue;
+        GROUP BY key ORDER BY key)))
+  WHERE minute = NEW.minute AND queue = NEW.queue
+    AND (NEW.workers OR NEW.done OR NEW.retried OR NEW.failed OR NEW.waited <> '[]' OR NEW.took <> '[]');
 END;

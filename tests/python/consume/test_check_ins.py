@@ -264,7 +264,7 @@ def test_what_could_not_be_told_is_told_later(
     failed: list[str] = []
 
     def refused(told: Any) -> Any:
-        failed.append(told.queue)
+        failed.append(told[0].queue)
         raise alkstore.Busy("the table is locked")
 
     monkeypatch.setattr(calls, "check_in", refused)

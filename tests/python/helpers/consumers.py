@@ -156,7 +156,7 @@ class ConsumerSpy:
     def _watch_listeners(self, monkeypatch: pytest.MonkeyPatch) -> None:
         listen = _Channels.listen
 
-        def watched(channels: _Channels, wanted: set[str]) -> float:
+        def watched(channels: _Channels, wanted: frozenset[str]) -> float:
             self._requested[channels._notifier] = set()
             pause_s = listen(channels, wanted)
             self._requested[channels._notifier] = set(channels._requested)

@@ -163,5 +163,6 @@ def locked(target: str) -> Iterator[None]:
 
 def is_waiting_for_jobs(store: Store, queues: set[str], number: int = 0) -> bool:
     """Return True if at least `number` consumers, covering these queues, wait for a wake-up."""
-    looking = [subscription.queue for subscription in list(store._engine.notifier._armed)]
+    armed = store._engine.notifier._armed.copy()
+    looking = [queue for queue, subscriptions in armed.items() for _ in range(len(subscriptions))]
     return set(looking) >= queues and len(looking) >= number

@@ -15,12 +15,11 @@ on a timer.
 from __future__ import annotations
 
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import closing, suppress
 from math import inf
 from selectors import EVENT_READ, DefaultSelector
 from time import monotonic
-from typing import Any
 
 from psycopg.errors import LockNotAvailable
 from psycopg.sql import SQL, Identifier
@@ -70,7 +69,7 @@ class PostgresNotifier(Notifier):
                 self._interrupt_sender.setblocking(False)
                 selector.register(connection, EVENT_READ)
                 selector.register(interrupt_receiver, EVENT_READ)
-                while wanted := self._queues(armed_only=False):
+                while wanted := self._queues():
                     new_listeners = self._listeners(is_listening=None)
                     if new_listeners:
                         # New listeners must not receive earlier messages. A round trip makes those
@@ -112,65 +111,104 @@ class _Channels:
         self._notifier = notifier
         self._connection = connection
         self._prefix = prefix
+        self._wanted: frozenset[str] = frozenset()
         self._queues: dict[str, str] = {}  # by channel
+        self._channels: dict[str, str] = {}  # by queue
         self._requested: set[str] = set()  # queues with notifications requested, so not muted
+        self._muted: set[str] = set()  # the other wanted queues
         self._notified_at: dict[str, float] = {}  # the last notification, by queue
         # The IDs of open transactions that may have enqueued before notifications were requested.
         self._older_xids: set[str] = set()
         self._next_poll_at = 0.0
 
-    def listen(self, wanted: set[str]) -> float:
+    def listen(self, wanted: frozenset[str]) -> float:
         """Listen for exactly the `wanted` queues, and wake the consumers that may have jobs.
 
         Returns the number of seconds to wait for notifications before the next call.
         """
         now = monotonic()
-        for channel in [c for c, queue in self._queues.items() if queue not in wanted]:
-            self._unlisten(channel)
-        for queue in wanted - self._requested:
+        if wanted is not self._wanted:
+            self._unlisten(self._wanted - wanted)
+            self._wanted, self._muted = wanted, set(wanted - self._requested)
+        quiet = []
+        for queue in self._muted:
             if now < self._notified_at.get(queue, -inf) + _UNMUTE_AFTER_S:
                 self._notifier.wake(queue)
             else:
-                self._request(queue)
+                quiet.append(queue)
+        if quiet:
+            self._request(quiet)
         busy = self._dispatch(now) & self._requested
         if (busy or self._older_xids) and now >= self._next_poll_at:
             self._next_poll_at = now + _POLL_INTERVAL_S
             self._poll(busy)
             return 0.0  # notifications may have arrived with the query results
-        return _POLL_INTERVAL_S if self._older_xids or self._requested != wanted else _PING_AFTER_S
+        return _POLL_INTERVAL_S if self._older_xids or self._muted else _PING_AFTER_S
 
     def is_listening_for(self, queue: str) -> bool:
-        return queue in self._queues.values()
+        return queue in self._channels
 
-    def _request(self, queue: str) -> None:
-        """Request notifications for a queue, and listen on its channel."""
-        try:
-            channel = self._call("wake_channel", queue)
-        except LockNotAvailable:
-            # Another session holds the queue's advisory lock exclusively. Treat the queue as muted,
-            # so that it is polled and the other queues keep their notifications.
-            self._notified_at[queue] = monotonic()
+    def _request(self, queues: list[str]) -> None:
+        """Request notifications for the queues, and listen on their channels."""
+        channels = self._wake_channels(queues)
+        if not channels:
             return
         # A snapshot only lists transactions older than the newest completed one. Completing a
         # transaction with an ID first makes it list all that are in progress.
         self._connection.execute("SELECT pg_catalog.pg_current_xact_id()")
         self._older_xids |= self._in_progress_xids()
-        self._connection.execute(SQL("LISTEN {}").format(Identifier(channel)))
-        self._queues[channel] = queue
-        self._requested.add(queue)
-        self._notifier.wake_all(queue)  # for jobs committed before the LISTEN
+        self._for_each_channel("LISTEN", channels.values())
+        self._channels |= channels
+        self._requested.update(channels)
+        self._muted.difference_update(channels)
+        for queue, channel in channels.items():
+            self._queues[channel] = queue
+            self._notifier.wake_all(queue)  # for jobs committed before the LISTEN
 
-    def _mute(self, queue: str) -> None:
-        """Withdraw the request for notifications, but keep listening on the channel."""
-        self._call("mute", queue)
-        self._requested.remove(queue)
+    def _wake_channels(self, queues: list[str]) -> dict[str, str]:
+        """Call wake_channel, and return the channel of each queue for which it succeeded."""
+        # A queue that was muted may have been refused, and must not fail the statement of others.
+        if len(queues) > 1 and self._notified_at.keys().isdisjoint(queues):
+            try:
+                return self._call("wake_channel", queues)
+            except LockNotAvailable:
+                # The failed statement keeps the locks that it took, and does not say which they
+                # are. Withdraw all requests, and make them again one by one.
+                self._connection.execute("SELECT pg_catalog.pg_advisory_unlock_all()")
+                self._muted |= self._requested
+                queues = [*queues, *self._requested]
+                self._requested.clear()
+        channels: dict[str, str] = {}
+        for queue in queues:
+            try:
+                channels |= self._call("wake_channel", [queue])
+            except LockNotAvailable:
+                # Another session holds the queue's advisory lock exclusively. Treat the queue as
+                # muted, so that it is polled and the other queues keep their notifications.
+                self._notified_at[queue] = monotonic()
+        return channels
 
-    def _unlisten(self, channel: str) -> None:
-        queue = self._queues.pop(channel)
-        if queue in self._requested:
-            self._mute(queue)
-        self._notified_at.pop(queue, None)
-        self._connection.execute(SQL("UNLISTEN {}").format(Identifier(channel)))
+    def _mute(self, queues: set[str]) -> None:
+        """Withdraw the requests for notifications, but keep listening on the channels."""
+        if queues:
+            self._call("mute", list(queues))
+            self._requested -= queues
+            self._muted |= queues
+
+    def _unlisten(self, queues: frozenset[str]) -> None:
+        self._mute(self._requested & queues)
+        channels = [self._channels.pop(queue) for queue in queues if queue in self._channels]
+        for channel in channels:
+            self._queues.pop(channel, None)
+        for queue in queues:
+            self._notified_at.pop(queue, None)
+        if channels:
+            self._for_each_channel("UNLISTEN", channels)
+
+    def _for_each_channel(self, command: str, channels: Iterable[str]) -> None:
+        """Run LISTEN or UNLISTEN for all the channels in one round trip."""
+        statements = (SQL(command + " {}").format(Identifier(channel)) for channel in channels)
+        self._connection.execute(SQL("; ").join(statements), prepare=False)
 
     def _dispatch(self, now: float) -> set[str]:
         """Dispatch the pending notifications, and return the queues that are busy.
@@ -192,8 +230,7 @@ class _Channels:
     def _poll(self, busy: set[str]) -> None:
         """Mute busy queues under contention, and wake consumers if an older transaction ended."""
         if busy and self._connection.execute(_IS_NOTIFY_CONTENDED).fetchone() == (True,):
-            for queue in busy:
-                self._mute(queue)
+            self._mute(busy)
         if self._older_xids:
             still_open = self._older_xids & self._in_progress_xids()
             if still_open != self._older_xids:
@@ -204,8 +241,7 @@ class _Channels:
     def _in_progress_xids(self) -> set[str]:
         return {xid for (xid,) in self._connection.execute(_IN_PROGRESS_XIDS)}
 
-    def _call(self, function: str, queue: str) -> Any:
-        [(result,)] = self._connection.execute(
-            f"SELECT {self._prefix}{function}(%s::text)".encode(), (queue,)
-        )
-        return result
+    def _call(self, function: str, queues: list[str]) -> dict[str, str]:
+        """Call a function for each queue in one statement, and return the results by queue."""
+        sql = f"SELECT q, {self._prefix}{function}(q)::text FROM pg_catalog.unnest(%s::text[]) q"
+        return dict(self._connection.execute(sql.encode(), (queues,)).fetchall())

@@ -1,8 +1,8 @@
 """Wake-up notifications on SQLite, by polling for the commits of other connections.
 
 Each poll reads `PRAGMA data_version`, which is cheap. Only after a commit, or when a job is due,
-does the notifier query the queues that have armed consumers. Those queries are read-only, so
-unrelated commits never make a consumer take the write lock.
+does the notifier query the queues that have armed consumers. One read-only query covers them
+all, so unrelated commits never make a consumer take the write lock.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from typing import Protocol, TypeVar
 
 from ...calls import Call
 from ...calls.arguments import STREAM_PREFIX
-from ...calls.sqlite import last_offset, messages, next_due_s
+from ...calls.sqlite import due_in_s, last_offset, messages
 from ..log_throttle import LogThrottle
 from ..notifier import Notifier
 
@@ -54,7 +54,7 @@ class SqliteNotifier(Notifier):
     def _serve(self) -> None:
         with self._session() as session:
             last_version: tuple[int, int] | None = None
-            due_at: dict[str, float] = {}
+            due_at: dict[str, float] = {}  # for the queues whose next job is due later
             next_due_at = inf  # the earliest time in due_at
             last_work_at = -inf
             while True:
@@ -62,17 +62,21 @@ class SqliteNotifier(Notifier):
                 # Most polls find no change, and must stay as cheap as possible.
                 if version != last_version or self._must_recheck or next_due_at <= now:
                     self._must_recheck = False
-                    if not self._queues(armed_only=False):
+                    if not self._queues():
                         return
-                    for queue in self._queues(armed_only=True):
-                        if version == last_version and due_at.get(queue, inf) > now:
-                            continue
-                        due_s = self._due_s(session, queue)
-                        due_at[queue] = inf if due_s is None else now + due_s
+                    queues = self._armed_queues()
+                    if version == last_version:
+                        queues = [queue for queue in queues if due_at.get(queue, inf) <= now]
+                        due_at = {queue: at for queue, at in due_at.items() if at > now}
+                    else:
+                        # A consumer that is not armed finds out for itself, with its next claim.
+                        due_at = {}
+                    for queue, due_s in self._due_in_s(session, queues).items():
                         if due_s == 0:
-                            self.wake(queue)
-                            due_at[queue] = inf  # the woken consumer takes over
+                            self.wake(queue)  # the woken consumer takes over
                             last_work_at = now
+                        else:
+                            due_at[queue] = now + due_s
                     next_due_at = min(due_at.values(), default=inf)
                     if self._deliver_messages(session, version != last_version):
                         last_work_at = now
@@ -86,17 +90,20 @@ class SqliteNotifier(Notifier):
                     self._became_idle.wait(_MAX_INTERVAL_S)
                     last_work_at = now
 
-    def _due_s(self, session: PolledSession, queue: str) -> float | None:
-        """Return the seconds until a queue or stream has work, or None if nothing is scheduled."""
-        if not queue.startswith(STREAM_PREFIX):
-            return session.execute(next_due_s(queue))
+    def _due_in_s(self, session: PolledSession, names: list[str]) -> dict[str, float]:
+        """Return the seconds until each queue or stream has work, if any is scheduled."""
+        streams = [name for name in names if name.startswith(STREAM_PREFIX)]
+        due_s = session.execute(due_in_s(names)) if len(names) > len(streams) else {}
+        return due_s | {name: 0.0 for name in streams if self._has_new_events(session, name)}
+
+    def _has_new_events(self, session: PolledSession, queue: str) -> bool:
         offset = session.execute(last_offset(queue.removeprefix(STREAM_PREFIX)))
         if queue not in self._last_offsets:
             # There is no earlier offset to compare with, and an event may have been published since
             # the consumer last read.
             self.wake(queue)
         previous, self._last_offsets[queue] = self._last_offsets.get(queue, offset), offset
-        return None if offset == previous else 0.0
+        return offset != previous
 
     def _deliver_messages(self, session: PolledSession, changed: bool) -> bool:
         """Deliver new messages and start new listeners. Return True if there were new messages.

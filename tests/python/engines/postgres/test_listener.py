@@ -6,13 +6,15 @@ import random
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
+from typing import Any
 
 import psycopg
 import pytest
 
 import alkstore
 from alkstore import Store
+from alkstore.engines.postgres import connections
 from alkstore.engines.postgres import notifier as _postgres_notifier
 from tests.harness.server import Server
 from tests.python.helpers.consumers import Consumer, ConsumerSpy, observer, until_idle
@@ -135,3 +137,38 @@ def test_nothing_is_lost_among_many_transactions(
             pauses_s = [chance.choices([0, 0.02, 0.1], k=3) for _ in range(6)]
             list(producers.map(produce, pauses_s))
             until(lambda jobs=jobs: len(one.jobs + two.jobs) == jobs)
+
+
+def test_listening_on_many_queues_starts_and_stops_in_a_few_statements(
+    store: Store, pg_url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    queues = frozenset({'a "b" 100%s', "x" * 100, *(f"q{number}" for number in range(300))})
+    with closing(connections.connect_background(connections.parameters(pg_url))) as connection:
+        execute, statements = connection.execute, []
+
+        def counted(*arguments: Any, **options: Any) -> Any:
+            statements.append(arguments[0])
+            return execute(*arguments, **options)
+
+        monkeypatch.setattr(connection, "execute", counted)
+        channels = _postgres_notifier._Channels(store._engine.notifier, connection, "alkstore.")
+        listening = "SELECT count(*) FROM pg_listening_channels()"
+        channels.listen(queues)
+        assert execute(listening).fetchone() == (len(queues),)
+        channels.listen(frozenset({"q0"}))
+        assert execute(listening).fetchone() == execute(ASKED).fetchone() == (1,)
+        assert len(statements) <= 8
+
+
+def test_a_refused_queue_leaves_no_extra_requests_behind(store: Store, pg_url: str) -> None:
+    with (
+        observer(pg_url) as stranger,
+        closing(connections.connect_background(connections.parameters(pg_url))) as connection,
+    ):
+        stranger.execute("SELECT pg_advisory_lock(alkstore._wake_key('q'))")
+        channels = _postgres_notifier._Channels(store._engine.notifier, connection, "alkstore.")
+        channels.listen(frozenset({"a"}))
+        channels.listen(frozenset({"a", "q", *(f"q{number}" for number in range(9))}))
+        assert stranger.execute(ASKED).fetchone() == (10,)
+        channels.listen(frozenset({"a"}))
+        assert stranger.execute(ASKED).fetchone() == (1,)

@@ -80,18 +80,18 @@ class Looks:
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.versions = self.questions = 0
-        data_version, next_due_s = SqliteSession.data_version, _sqlite_notifier.next_due_s
+        data_version = SqliteSession.data_version
 
         def counted_version(session: SqliteSession) -> tuple[int, int]:
             self.versions += 1
             return data_version(session)
 
-        def counted_question(queue: str) -> Any:
+        def counted_question(queues: list[str]) -> Any:
             self.questions += 1
-            return next_due_s(queue)
+            return calls.due_in_s(queues)
 
         monkeypatch.setattr(SqliteSession, "data_version", counted_version)
-        monkeypatch.setattr(_sqlite_notifier, "next_due_s", counted_question)
+        monkeypatch.setattr(_sqlite_notifier, "due_in_s", counted_question)
 
     def pass_by(self) -> None:
         """Wait until the watcher has seen everything committed up to now."""
@@ -123,6 +123,26 @@ def test_unrelated_commits_make_no_consumer_look(
         assert (seen.looks, seen.claims) == ([], [])
 
 
+def test_a_commit_costs_one_query_for_many_queues(
+    store: Store, application: Application, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    looks, notifier = Looks(monkeypatch), store._engine.notifier
+    with ExitStack() as stack:
+        subscriptions = [
+            stack.enter_context(notifier.subscribe(f"q{number}", Wakeup())) for number in range(300)
+        ]
+        for subscription in subscriptions:
+            subscription.arm()
+        looks.pass_by()
+        questions = looks.questions
+        application.commit()
+        looks.pass_by()
+        assert looks.questions == questions + 1
+        store.queue("q7").enqueue(1)
+        looks.pass_by()
+        assert [each.queue for each in subscriptions if each.woken] == ["q7"]
+
+
 def test_idle_consumers_write_nothing(
     store: Store, application: Application, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -148,7 +168,7 @@ def test_check_ins_make_nobody_claim(
     check_in = calls.check_in
 
     def counted(of: Any) -> Any:
-        told[of.worker_id] += 1
+        told[of[0].worker_id] += 1
         return check_in(of)
 
     monkeypatch.setattr(calls, "check_in", counted)
@@ -267,9 +287,9 @@ class Database:
     def data_version(self) -> tuple[int, int]:
         return self.version
 
-    def execute(self, call: object) -> float | None:  # which is next_due_s
+    def execute(self, call: object) -> dict[str, float]:  # which is due_in_s
         self.questions += 1
-        return self.due_s
+        return {} if self.due_s is None else {"q": self.due_s}
 
 
 class Watched:
@@ -295,7 +315,7 @@ class Watched:
             def step() -> None:
                 after_pause(len(self.clock.pauses))
                 if len(self.clock.pauses) == pauses:
-                    self.wakes._subscriptions.clear()
+                    self.wakes._queue_names = frozenset()
                     self.wakes._subscriptions_changed()
 
             self.clock.after_pause = step
