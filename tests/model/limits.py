@@ -20,7 +20,6 @@ class Limit:
     used_up_until: int | None = None  # The latest second whose allowance was used up.
     # The second in which each job was claimed under the current rate.
     claimed_at: list[int] = field(default_factory=list)
-    reopens_at: int = 0  # The second after the latest one whose allowance was used up.
 
     @property
     def settings(self) -> tuple[int | None, int | None, int | None]:
@@ -30,15 +29,9 @@ class Limit:
         """Continue an unchanged rate, or start a changed one in the next second."""
         if (self.rate, self.per_s) == (old.rate, old.per_s):
             self.next_start, self.claimed_at = old.next_start, old.claimed_at
-<<<<<<< ours
             self.used_up_until = old.used_up_until
         elif self.rate and old.rate:
             self.next_start, self.used_up_until = Fraction(now + 1), now
-=======
-            self.reopens_at = old.reopens_at
-        elif self.rate and old.rate:
-            self.next_start, self.reopens_at = Fraction(now + 1), now + 1
->>>>>>> theirs
 
     def allowance(self, n: int, now: int, valid_claims: int) -> int:
         """Return how many of `n` jobs a claim may take."""
@@ -55,11 +48,7 @@ class Limit:
             self.next_start = self._start(now) + Fraction(self.per_s, self.rate)
             self.claimed_at.append(now)
             if self.rate_opens_at > now:
-<<<<<<< ours
                 self.used_up_until = self.rate_opens_at - 1
-=======
-                self.reopens_at = self.rate_opens_at
->>>>>>> theirs
             assert sum(second > now - self.per_s for second in self.claimed_at) <= self.rate
             assert self.claimed_at.count(now) <= math.ceil(self.rate / self.per_s)
 
@@ -81,9 +70,5 @@ class Limit:
         """Name the limit that holds back a backlog."""
         if self.concurrency and valid_claims >= self.concurrency:
             return "concurrency"
-<<<<<<< ours
         was_used_up = self.used_up_until is not None and self.used_up_until >= now - 1
         return "rate" if was_used_up or self.rate_opens_at > now else None
-=======
-        return "rate" if self.rate_opens_at > now or self.reopens_at >= now else None
->>>>>>> theirs
