@@ -130,7 +130,10 @@ class QueueBase(Generic[Tx]):
         """
 
         def describe() -> Call[int | None]:
-            job_options = self._options(unique_key=unique_key, **options)
+            if options or unique_key is not None:
+                job_options = self._options(unique_key=unique_key, **options)
+            else:
+                job_options = self._queue_options
             enqueue = self._store._calls.enqueue
             call = enqueue(self._queue, payload_text(payload), **job_options)
             return with_syntax_errors(call, payload).within(tx)

@@ -55,10 +55,14 @@ def integer_or_none(option: str, value: int | None) -> int | None:
 
 def given_options(numbers: Mapping[str, int | None], **keys: str | None) -> dict[str, int | str]:
     """Validate the options and drop those that are None, so that SQL applies its defaults."""
-    return {
-        **{name: integer(name, number) for name, number in numbers.items() if number is not None},
-        **{name: name_text(name, key) for name, key in keys.items() if key is not None},
-    }
+    options: dict[str, int | str] = {}
+    for name, number in numbers.items():
+        if number is not None:
+            options[name] = integer(name, number)
+    for name, key in keys.items():
+        if key is not None:
+            options[name] = name_text(name, key)
+    return options
 
 
 def unix_seconds(option: str, value: datetime | None) -> int | None:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import select
 from collections.abc import Generator, Iterator
 from contextlib import contextmanager
-from selectors import EVENT_READ, DefaultSelector
 from time import monotonic
 from typing import Any, Self, TypeVar
 
@@ -23,6 +23,7 @@ _RESPONSE_TIMEOUT_S = 30.0
 # How long the pool waits for the response to a ping. It can be short, because a false alarm only
 # costs a reconnect.
 PING_TIMEOUT_S = 1.0
+_EMPTY_QUERY = pq.ExecStatus.EMPTY_QUERY
 
 # Used unless the URL, a service file or the environment sets them. An unreachable server is noticed
 # after 20 s: by keepalives while waiting for a response, and by tcp_user_timeout while sending.
@@ -123,17 +124,40 @@ def _with_timeout(gen: Generator[Any, Any, T], seconds: float) -> Generator[Any,
 
 
 def ping(connection: Connection, timeout_s: float) -> None:
-    """Raise OperationalError unless the server responds to an empty query in time."""
-    previous, connection.response_timeout_s = connection.response_timeout_s, timeout_s
-    connection.execute("")
-    connection.response_timeout_s = previous
+    """Raise OperationalError unless the server responds to an empty query in time.
+
+    This uses libpq directly, because a cursor would cost more than the round trip on a local
+    network. The connection must be closed if this raises.
+    """
+    pgconn = connection.pgconn
+    deadline = monotonic() + timeout_s
+    pgconn.send_query(b"")
+    while True:
+        while pgconn.is_busy():
+            if not _is_readable(pgconn.socket, max(deadline - monotonic(), 0)):
+                raise psycopg.OperationalError(f"no response within {timeout_s:g} s")
+            pgconn.consume_input()
+        if (result := pgconn.get_result()) is None:
+            break
+        if result.status != _EMPTY_QUERY:
+            raise psycopg.OperationalError(result.get_error_message())
+    while notification := pgconn.notifies():
+        if pgconn.notify_handler:
+            pgconn.notify_handler(notification)
 
 
 def has_pending_input(connection: Connection) -> bool:
     """True if the server has sent something unrequested, which usually means it disconnected."""
-    with DefaultSelector() as selector:
-        selector.register(connection, EVENT_READ)
-        return bool(selector.select(0))
+    return _is_readable(connection.pgconn.socket, 0)
+
+
+def _is_readable(socket: int, timeout_s: float) -> bool:
+    """Wait until a socket has input or is closed. Return False on a timeout."""
+    if not hasattr(select, "poll"):  # Windows; elsewhere select() fails on descriptors above 1023
+        return bool(select.select([socket], [], [], timeout_s)[0])
+    poll = select.poll()
+    poll.register(socket, select.POLLIN)
+    return bool(poll.poll(timeout_s * 1000))
 
 
 def parameters(url: str) -> dict[str, Any]:

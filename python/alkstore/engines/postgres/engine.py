@@ -18,7 +18,7 @@ from ..installers import SCHEMA_VERSION, inspection_query, installer, parse_vers
 from ..interface import Engine, Session
 from ..log_throttle import LogThrottle
 from . import connections as pg
-from .errors import errors_by_code
+from .errors import errors_by_code, raise_by_code
 from .notifier import PostgresNotifier
 from .pool import Pool
 
@@ -38,12 +38,14 @@ class _PooledSession(Session):
 
     def execute(self, call: Call[T]) -> T:
         call = self._in_schema(call)
-        with errors_by_code(call.tx):
+        try:  # cheaper than errors_by_code() on this hot path
             if call.tx is None:
-                with self._pool.connection() as connection:
-                    rows = postgres_rows(connection, call)
+                rows = self._pool.run(postgres_rows, call)
             else:
                 rows = execute_on(call.tx, call, POSTGRES)
+        except Exception as error:
+            raise_by_code(error, call.tx)
+            raise
         return call.read(rows)
 
     def _in_schema(self, call: Call[T]) -> Call[T]:

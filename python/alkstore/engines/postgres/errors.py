@@ -28,26 +28,31 @@ def errors_by_code(tx: object = None) -> Iterator[None]:
     """
     try:
         yield
-    except AlkstoreError:
+    except Exception as error:
+        raise_by_code(error, tx)
         raise
-    except Exception as raised:
-        cause = driver_error(raised) or raised
-        code = sqlstate(cause)
-        if code in BY_CODE:
-            raise BY_CODE[code](server_message(cause)) from cause
-        if code in _BUSY:
-            raise Busy(one_line(cause)) from cause
-        is_disconnected = isinstance(cause, psycopg.OperationalError) and not code
-        if (
-            is_disconnected
-            or code.startswith(_SERVER_GONE)
-            or (tx is not None and is_lost(raised, tx))
-        ):
-            message = f"PostgreSQL cannot be reached: {one_line(cause)}"
-            raise (Unavailable(message) if tx is None else unavailable(message, raised)) from cause
-        if code.startswith(_UNUSABLE):
-            raise Unavailable(f"PostgreSQL cannot be used: {server_message(cause)}") from cause
-        raise
+
+
+def raise_by_code(raised: Exception, tx: object = None) -> None:
+    """Raise the alkstore exception that corresponds to an error. Return if there is none."""
+    if isinstance(raised, AlkstoreError):
+        return
+    cause = driver_error(raised) or raised
+    code = sqlstate(cause)
+    if code in BY_CODE:
+        raise BY_CODE[code](server_message(cause)) from cause
+    if code in _BUSY:
+        raise Busy(one_line(cause)) from cause
+    is_disconnected = isinstance(cause, psycopg.OperationalError) and not code
+    if (
+        is_disconnected
+        or code.startswith(_SERVER_GONE)
+        or (tx is not None and is_lost(raised, tx))
+    ):
+        message = f"PostgreSQL cannot be reached: {one_line(cause)}"
+        raise (Unavailable(message) if tx is None else unavailable(message, raised)) from cause
+    if code.startswith(_UNUSABLE):
+        raise Unavailable(f"PostgreSQL cannot be used: {server_message(cause)}") from cause
 
 
 def server_message(error: Any) -> str:

@@ -18,11 +18,13 @@ from typing import Any
 import psycopg
 from psycopg import pq
 
+from ...calls import Call, Rows
 from ...errors import Busy, StoreClosed
 from . import connections as pg
 
 _ACQUIRE_TIMEOUT_S = 30.0  # a thread that waits longer for a connection raises Busy
 _MAX_IDLE_S = 600.0  # a connection idle for longer is closed when another one is returned
+_IDLE = pq.TransactionStatus.IDLE
 
 
 class Pool:
@@ -31,6 +33,9 @@ class Pool:
     A connection is pinged before use and replaced if it is dead, so that a lost connection does not
     fail a call. The ping is skipped within `skip_ping_s` of the last use, unless the server has
     sent something in the meantime, as it does when it disconnects.
+
+    The ping cannot share the call's round trip: if neither were answered, the call might have run,
+    and sending it again on a new connection could enqueue a job twice.
     """
 
     def __init__(
@@ -53,18 +58,24 @@ class Pool:
         self._connect_failed_at = 0.0
         self._connect_error_args: tuple[Any, ...] = ()
 
+    def run(self, execute: Callable[[pg.Connection, Call[Any]], Rows], call: Call[Any]) -> Rows:
+        """Execute one call on a connection. This is cheaper than a `connection()` block."""
+        connection = self._check_out()
+        try:
+            return execute(connection, call)
+        except psycopg.errors.ReadOnlySqlTransaction:
+            connection.close()  # after a failover, a new connection may reach the new primary
+            raise
+        finally:
+            self._release(connection)
+
     @contextmanager
     def connection(self) -> Iterator[pg.Connection]:
-        requested_at = monotonic()
-        connection = self._acquire()
+        connection = self._check_out()
         try:
-            if connection is None or not self._is_alive(connection):
-                connection = self._open(requested_at)
             yield connection
         except psycopg.errors.ReadOnlySqlTransaction:
-            # After a failover, a new connection may reach the new primary.
-            if connection is not None:
-                connection.close()
+            connection.close()  # as in run()
             raise
         finally:
             self._release(connection)
@@ -79,6 +90,18 @@ class Pool:
                 self._idle.pop().close()
             while self._waiting:
                 self._waiting.popleft().put(None)
+
+    def _check_out(self) -> pg.Connection:
+        """Return a live connection, which the caller must release."""
+        requested_at = monotonic()
+        connection = self._acquire()
+        try:
+            if connection is None or not self._is_alive(connection):
+                return self._open(requested_at)
+            return connection
+        except BaseException:
+            self._release(connection)
+            raise
 
     def _acquire(self) -> pg.Connection | None:
         """Return an idle connection, or None for a free slot, in which the caller may open one."""
@@ -114,7 +137,7 @@ class Pool:
     def _release(self, connection: pg.Connection | None) -> None:
         """Pass a connection, or its slot if it is unusable, to the next waiter or the pool."""
         if connection is not None:
-            is_idle = connection.info.transaction_status == pq.TransactionStatus.IDLE
+            is_idle = connection.pgconn.transaction_status == _IDLE
             if self.closed or not is_idle:
                 connection.close()
             connection.used_at = monotonic()

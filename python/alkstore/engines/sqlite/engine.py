@@ -17,13 +17,13 @@ from weakref import WeakSet
 
 from ...calls import Call, Operation, Rows, sqlite
 from ...errors import AlkstoreError, Busy, StoreClosed, Unavailable
-from ..adapters import SQLITE, execute_on, execute_on_async
+from ..adapters import SQLITE, execute_on, execute_on_async, sqlite_rows
 from ..inspection import Inspection, check_version, missing_objects
 from ..interface import Engine, Session
 from ..log_throttle import LogThrottle
 from . import forks
 from .connections import connected, switch_to_wal
-from .errors import errors_by_code, raise_by_code
+from .errors import errors_by_code, is_busy, raise_by_code
 from .installation import install
 from .notifier import SqliteNotifier
 from .transaction_guard import Connection
@@ -86,9 +86,14 @@ class SqliteSession(Session):
 
     def execute(self, call: Call[T]) -> T:
         if call.tx is not None:
-            return call.read(_execute_once(call.tx, call))
-        with self as connection:
-            rows = self._execute_retrying(connection, call)
+            try:  # cheaper than errors_by_code() on this hot path
+                rows = execute_on(call.tx, call, SQLITE)
+            except Exception as error:
+                raise_by_code(error, call.tx)
+                raise
+        else:
+            with self as connection:
+                rows = self._execute_retrying(connection, call)
         return call.read(rows)
 
     def atomically(self, operation: Operation[T]) -> T:
@@ -125,11 +130,12 @@ class SqliteSession(Session):
         deadline = time.monotonic() + self._busy_timeout_s
         while True:
             try:
-                return _execute_once(connection, call)
-            except Busy:
-                if time.monotonic() >= deadline:
+                return sqlite_rows(connection, call)
+            except Exception as error:
+                if not is_busy(error) or time.monotonic() >= deadline:
+                    raise_by_code(error, connection)
                     raise
-                time.sleep(0.001)  # for some locks SQLite fails at once, without waiting
+            time.sleep(0.001)  # for some locks SQLite fails at once, without waiting
 
     def data_version(self) -> tuple[int, int]:
         """Return a value that changes whenever another connection commits.
@@ -175,7 +181,7 @@ class SqliteSession(Session):
     # and would be added to every call.
     def __enter__(self) -> Connection:
         """Take the lock and return the connection, opening it if necessary."""
-        if not self._lock.acquire(timeout=self._busy_timeout_s):
+        if not self._lock.acquire(True, self._busy_timeout_s):
             raise Busy(
                 "another thread has had a transaction open on this store for longer than "
                 f"busy_timeout_s ({self._busy_timeout_s:g} s): shorten it, or increase the timeout"
@@ -204,14 +210,6 @@ class SqliteSession(Session):
         if self._closed or must_reconnect:
             self._disconnect()
         self._lock.release()
-
-
-def _execute_once(tx: object, call: Call[Any]) -> Rows:
-    try:  # cheaper than errors_by_code() on this hot path
-        return execute_on(tx, call, SQLITE)
-    except Exception as error:
-        raise_by_code(error, tx)
-        raise
 
 
 class SqliteEngine(SqliteSession, Engine):
