@@ -13,9 +13,12 @@ from psycopg import pq
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from psycopg.rows import TupleRow
 
+from ...calls import Call, Rows
 from ...errors import TransactionAborted, Unavailable
 from ...target.postgres import RenewableUrl, invalid, unknown_parameter
+from ..adapters import postgres_rows
 from .errors import one_line, server_message
+from .statements import PreparedStatements
 
 # How long a background thread waits for a response before it treats the connection as lost. No call
 # that such a thread makes should take this long.
@@ -44,6 +47,7 @@ class Connection(psycopg.Connection[TupleRow]):
 
     response_timeout_s: float | None = None  # for each wait on the server; None is unlimited
     behind_a_pooler = False
+    statements: PreparedStatements | None = None  # with None, calls use a cursor
     used_at = 0.0  # when it was last returned to the pool
     in_block = False  # inside the `with` block of Store.transaction()
     committed = False  # the caller has executed COMMIT, and has not begun another transaction
@@ -88,6 +92,9 @@ def transaction_guard(connection: Connection) -> Iterator[None]:
     PostgreSQL answers the COMMIT of a failed transaction with a rollback and no error, and psycopg
     does not try to commit on a connection that it knows to be lost.
     """
+    # From now on psycopg must manage the prepared statements, because it deallocates all of them
+    # when the application rolls back or drops something.
+    connection.statements = None
     try:
         connection.in_block, connection.committed = True, False
         yield
@@ -121,6 +128,13 @@ def _with_timeout(gen: Generator[Any, Any, T], seconds: float) -> Generator[Any,
     except StopIteration as end:
         result: T = end.value
         return result
+
+
+def execute(connection: Connection, call: Call[Any]) -> Rows:
+    """Execute a call outside a transaction, and return its rows."""
+    if connection.statements is None:
+        return postgres_rows(connection, call)
+    return connection.statements.execute(connection, call)
 
 
 def ping(connection: Connection, timeout_s: float) -> None:
@@ -218,6 +232,8 @@ def connect(parameters: dict[str, Any]) -> Connection:
         if _backend_pid(connection) != connection.info.backend_pid:
             connection.behind_a_pooler = True
             connection.prepare_threshold = None
+        else:
+            connection.statements = PreparedStatements(connection)
         connection.response_timeout_s = None
     except BaseException:
         connection.close()

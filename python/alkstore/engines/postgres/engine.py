@@ -12,7 +12,7 @@ from psycopg.rows import TupleRow
 
 from ...calls import Call, postgres
 from ...errors import NotInstalled, StoreClosed, Unavailable
-from ..adapters import POSTGRES, execute_on, execute_on_async, postgres_rows
+from ..adapters import POSTGRES, execute_on, execute_on_async
 from ..inspection import Inspection, check_version, install_command
 from ..installers import SCHEMA_VERSION, inspection_query, installer, parse_version
 from ..interface import Engine, Session
@@ -40,7 +40,7 @@ class _PooledSession(Session):
         call = self._in_schema(call)
         try:  # cheaper than errors_by_code() on this hot path
             if call.tx is None:
-                rows = self._pool.run(postgres_rows, call)
+                rows = self._pool.execute(call)
             else:
                 rows = execute_on(call.tx, call, POSTGRES)
         except Exception as error:

@@ -58,11 +58,11 @@ class Pool:
         self._connect_failed_at = 0.0
         self._connect_error_args: tuple[Any, ...] = ()
 
-    def run(self, execute: Callable[[pg.Connection, Call[Any]], Rows], call: Call[Any]) -> Rows:
+    def execute(self, call: Call[Any]) -> Rows:
         """Execute one call on a connection. This is cheaper than a `connection()` block."""
         connection = self._check_out()
         try:
-            return execute(connection, call)
+            return pg.execute(connection, call)
         except psycopg.errors.ReadOnlySqlTransaction:
             connection.close()  # after a failover, a new connection may reach the new primary
             raise
@@ -75,7 +75,7 @@ class Pool:
         try:
             yield connection
         except psycopg.errors.ReadOnlySqlTransaction:
-            connection.close()  # as in run()
+            connection.close()  # as in execute()
             raise
         finally:
             self._release(connection)

@@ -13,7 +13,7 @@ import pytest
 
 import alkstore
 from alkstore import JobHandle, StopToken, Store
-from alkstore.engines.postgres import engine
+from alkstore.engines.postgres import connections
 from tests.python.helpers.consumers import assert_no_flood
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import is_gone, running, until_heartbeat
@@ -32,7 +32,7 @@ pytestmark = pytest.mark.parametrize(
 def failed(codes: tuple[str, ...], monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
     """How often each call has failed."""
     failed: Counter[str] = Counter()
-    rows = engine.postgres_rows
+    rows = connections.execute
 
     def fail_at_first(connection: Any, call: Any) -> Any:
         name = call.sql.partition("alkstore.")[2].partition("(")[0]
@@ -43,7 +43,7 @@ def failed(codes: tuple[str, ...], monkeypatch: pytest.MonkeyPatch) -> Counter[s
             raise psycopg.errors.lookup(code)("not now")
         return rows(connection, call)
 
-    monkeypatch.setattr(engine, "postgres_rows", fail_at_first)
+    monkeypatch.setattr(connections, "execute", fail_at_first)
     return failed
 
 
