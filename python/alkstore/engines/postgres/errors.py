@@ -44,11 +44,7 @@ def raise_by_code(raised: Exception, tx: object = None) -> None:
     if code in _BUSY:
         raise Busy(one_line(cause)) from cause
     is_disconnected = isinstance(cause, psycopg.OperationalError) and not code
-    if (
-        is_disconnected
-        or code.startswith(_SERVER_GONE)
-        or (tx is not None and is_lost(raised, tx))
-    ):
+    if is_disconnected or code.startswith(_SERVER_GONE) or (tx is not None and is_lost(raised, tx)):
         message = f"PostgreSQL cannot be reached: {one_line(cause)}"
         raise (Unavailable(message) if tx is None else unavailable(message, raised)) from cause
     if code.startswith(_UNUSABLE):

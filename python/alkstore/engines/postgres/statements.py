@@ -54,7 +54,7 @@ class PreparedStatements:
 
 def _result(connection: Connection[Any]) -> pq.abc.PGresult:
     """Wait for the result of the statement that was sent, and raise its error if it failed."""
-    results = connection.wait(generators.execute(connection.pgconn))
+    results: list[pq.abc.PGresult] = connection.wait(generators.execute(connection.pgconn))
     for result in results:  # an error at commit follows the rows
         if result.status == _FATAL_ERROR:
             raise errors.error_from_result(result)
