@@ -101,12 +101,12 @@ POSTGRES = {
         "RETURN NULL;",
     ),
     "the newest job of a serial_key runs next": (
-        "n.turn = 2\n    ORDER BY n.job_id\n",
-        "n.turn = 2\n    ORDER BY n.job_id DESC\n",
+        "b.turn = 2\n      ORDER BY b.job_id\n",
+        "b.turn = 2\n      ORDER BY b.job_id DESC\n",
     ),
     "a finished job does not unblock its serial_key": (
-        "CONTINUE WHEN ended.serial_key IS NULL OR ended.turn = 2;",
-        "CONTINUE WHEN true;",
+        "IF blocked > 0 THEN",
+        "IF false THEN",
     ),
     "a revived job waits for those of greater ids": (
         "VALUES (_rejoin.job_id, _rejoin.queue, _rejoin.serial_key, 1);",

@@ -2,7 +2,8 @@
 --
 -- Changes: _job. For a job with a serial_key, also _keyed_job and the next job of that key.
 -- Locks: the job's row in _job, then for a serial_key its row in _keyed_job and the next job (keys.sql). Waits for each.
---   ack_batch locks the jobs without a serial_key or a slot (admit.sql) in ID order, then the others in ID order.
+--   ack_batch locks the jobs without a serial_key or a slot (admit.sql) in ID order, then the others in ID order, and then
+--   their keys and next jobs.
 
 CREATE OR REPLACE FUNCTION alkstore.ack(queue text, job_id bigint, attempt bigint) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -48,7 +49,8 @@ DECLARE
   first_id bigint := job_ids[1];
   last_id bigint := job_ids[cardinality(job_ids)];
   accepted bigint;
-  keyed record;
+  ended bigint[];
+  had_slot boolean;
 BEGIN
   queue := alkstore._check_name('queue', queue);
   IF ack_batch.job_ids IS NULL THEN
@@ -60,7 +62,7 @@ BEGIN
       USING ERRCODE = 'AK003',
             HINT = format('Their lengths are %s and %s.', cardinality(ack_batch.job_ids), cardinality(ack_batch.attempts));
   END IF;
-  -- Both statements scan the primary key in ID order, so two batches with the same jobs cannot deadlock.
+  -- All three statements scan the primary key in ID order, so two batches with the same jobs cannot deadlock.
   IF common_attempt IS NOT NULL AND last_id::numeric - first_id < least(cardinality(job_ids), 1000)  -- bigint could overflow
     AND first_id <= ALL (job_ids) AND last_id >= ALL (job_ids)
   THEN
@@ -85,14 +87,26 @@ BEGIN
   GET DIAGNOSTICS accepted = ROW_COUNT;
   -- The remaining IDs are invalid claims, or jobs that have a serial_key or a slot.
   IF accepted < cardinality(ack_batch.job_ids) THEN
-    -- A subquery looks up each ID, because a join might read the whole table.
-    FOR keyed IN
-      SELECT g.id, g.attempt FROM unnest(ack_batch.job_ids, ack_batch.attempts) g (id, attempt)
-      WHERE (SELECT true FROM alkstore._job j WHERE j.id = g.id AND (j.serial_key IS NOT NULL OR j.slot IS NOT NULL))
-      ORDER BY g.id
-    LOOP
-      accepted := accepted + alkstore._end_keyed(ack_batch.queue, keyed.id, keyed.attempt, moment)::int;
-    END LOOP;
+    WITH deleted AS (
+      DELETE FROM alkstore._job j
+      WHERE j.id = ANY (ack_batch.job_ids) AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
+        AND (j.serial_key IS NOT NULL OR j.slot IS NOT NULL)
+        AND (
+          j.attempts = common_attempt
+          OR (j.id, j.attempts) IN (SELECT unnest(ack_batch.job_ids), unnest(ack_batch.attempts))
+          OR j.id IN (
+            SELECT g.id FROM unnest(ack_batch.job_ids, ack_batch.attempts) g (id, attempt)
+            WHERE g.attempt IS NULL))
+      RETURNING j.id, j.slot
+    )
+    SELECT array_agg(d.id), bool_or(d.slot) INTO ended, had_slot FROM deleted d;
+    IF had_slot THEN
+      queue := alkstore._wake(queue);
+    END IF;
+    IF ended IS NOT NULL THEN
+      PERFORM alkstore._leave(ended);
+      accepted := accepted + cardinality(ended);
+    END IF;
   END IF;
   RETURN accepted;
 END $$;

@@ -21,10 +21,14 @@ LANGUAGE plpgsql VOLATILE SET lock_timeout = '1ms'
 AS $$
 DECLARE
   half int := cardinality(job_ids) / 2;
+  started bigint;
 BEGIN
   SET LOCAL lock_timeout = '1ms';  -- Citus forwards a SET statement to the worker node, but not a function's SET clause
-  DELETE FROM alkstore._keyed_job k WHERE k.job_id = ANY (job_ids) AND k.serial_key IS NULL;
-  UPDATE alkstore._keyed_job k SET turn = 0, unique_key = NULL WHERE k.job_id = ANY (job_ids);
+  UPDATE alkstore._keyed_job k SET turn = 0, unique_key = NULL WHERE k.job_id = ANY (job_ids) AND k.serial_key IS NOT NULL;
+  GET DIAGNOSTICS started = ROW_COUNT;
+  IF started < cardinality(job_ids) THEN
+    DELETE FROM alkstore._keyed_job k WHERE k.job_id = ANY (job_ids) AND k.serial_key IS NULL;
+  END IF;
   SET LOCAL lock_timeout TO DEFAULT;  -- for the Citus node; locally, the caller's value is restored on return
   RETURN '{}'::bigint[];
 EXCEPTION WHEN unique_violation OR lock_not_available THEN
@@ -46,11 +50,25 @@ DECLARE
   keyed bigint[];
   refused bigint[];
   moved bigint;
+  can_all_start boolean;
 BEGIN
   picked := ARRAY(SELECT abs(p.id) FROM unnest(picked) p (id));
   -- An enqueue that was deduplicated holds FOR KEY SHARE on the existing job until it commits (_add_keyed). That lock does not
   -- conflict with the one that the fast path took, but it does conflict with FOR UPDATE.
-  free := ARRAY(SELECT j.id FROM alkstore._job j WHERE j.id = ANY (picked) FOR UPDATE SKIP LOCKED);
+  -- The same statement detects the common case, in which every job is the head of its serial_key and none must run alone.
+  SELECT
+    coalesce(array_agg(l.id), '{}'), array_agg(l.id) FILTER (WHERE l.has_key),
+    every(NOT l.alone AND (l.serial_key IS NULL OR l.id IS NOT DISTINCT FROM (
+      SELECT f.job_id FROM alkstore._keyed_job f
+      WHERE f.queue = _choose.queue AND f.serial_key = l.serial_key AND f.turn < 2
+      ORDER BY f.turn, f.job_id
+      LIMIT 1)))
+  INTO free, keyed, can_all_start
+  FROM (
+    SELECT j.id, j.serial_key, j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL AS has_key,
+      (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1 AS alone
+    FROM alkstore._job j WHERE j.id = ANY (picked)
+    FOR UPDATE SKIP LOCKED) l;
   IF cardinality(free) < cardinality(picked) THEN
     -- The locked jobs cannot start yet. Clear their unique_key, or a series of overlapping enqueues could delay them forever.
     UPDATE alkstore._keyed_job k SET unique_key = NULL
@@ -62,68 +80,70 @@ BEGIN
     passed := '{}';
     RETURN;
   END IF;
-  -- One iteration for each serial_key among the picked jobs. Nothing needs to be done if only its head was picked.
-  FOR line IN
-    SELECT l.serial_key, l.job_ids, (
-      SELECT h.job_id FROM alkstore._keyed_job h
-      WHERE h.queue = _choose.queue AND h.serial_key = l.serial_key AND h.turn < 2
-      ORDER BY h.turn, h.job_id
-      LIMIT 1) AS head
-    FROM (
-      SELECT k.serial_key, array_agg(k.job_id) AS job_ids FROM alkstore._keyed_job k
-      WHERE k.job_id = ANY (picked) AND k.serial_key IS NOT NULL
-      GROUP BY k.serial_key) l
-  LOOP
-    CONTINUE WHEN line.job_ids = ARRAY[line.head];
-    picked := ARRAY(SELECT p.id FROM unnest(picked) p (id) WHERE p.id = line.head OR p.id <> ALL (line.job_ids));
-    passed := passed || ARRAY[line.serial_key];
-    -- The other jobs may be blocked only if the head is certain to unblock one when it ends. This lock makes the deletion of the
-    -- head wait for this transaction. If the head is being claimed or deleted right now, the other jobs stay ready.
-    PERFORM FROM alkstore._job j WHERE j.id = line.head FOR KEY SHARE SKIP LOCKED;
-    CONTINUE WHEN NOT FOUND;
-    -- This update changes no value. It gives a transaction that ends the head with an older snapshot a serialization failure,
-    -- since that transaction would not see the blocked jobs.
-    UPDATE alkstore._keyed_job k SET turn = k.turn
-    WHERE k.job_id = (SELECT h.job_id FROM alkstore._keyed_job h WHERE h.job_id = line.head FOR UPDATE SKIP LOCKED);
-    CONTINUE WHEN NOT FOUND;
-    -- Block the picked jobs, and as many further jobs of the key as the budget allows. If only the picked jobs were blocked,
-    -- every claim would meet the next ones. coalesce hides the predicate of the ready index, so that the primary key is used.
-    WITH waiting AS (
-      UPDATE alkstore._job j SET ready = NULL
-      WHERE j.id = ANY (ARRAY(
-        SELECT o.id FROM alkstore._job o
-        WHERE coalesce(o.ready, false) AND o.id <> line.head AND o.id = ANY (ARRAY(
-          SELECT unnest(line.job_ids)
-          UNION ALL (
-            SELECT n.job_id FROM alkstore._keyed_job n
-            WHERE n.queue = _choose.queue AND n.serial_key = line.serial_key AND n.turn = 1
-            ORDER BY n.job_id
-            LIMIT greatest(budget, 0))))
-        ORDER BY o.id
-        FOR UPDATE SKIP LOCKED))
-      RETURNING j.id
-    )
-    UPDATE alkstore._keyed_job k SET turn = 2 FROM waiting w WHERE k.job_id = w.id;
-    GET DIAGNOSTICS moved = ROW_COUNT;
-    budget := budget - moved - 20;  -- the queries for one key take as long as blocking 20 jobs
-    IF budget > 0 AND EXISTS (SELECT FROM alkstore._job j WHERE j.id = line.head AND j.due_at <= moment) THEN
-      passed := trim_array(passed, 1);  -- the head is claimable, so the next round may still pick it
+  IF NOT can_all_start THEN
+    -- One iteration for each serial_key among the picked jobs. Nothing needs to be done if only its head was picked.
+    FOR line IN
+      SELECT l.serial_key, l.job_ids, (
+        SELECT h.job_id FROM alkstore._keyed_job h
+        WHERE h.queue = _choose.queue AND h.serial_key = l.serial_key AND h.turn < 2
+        ORDER BY h.turn, h.job_id
+        LIMIT 1) AS head
+      FROM (
+        SELECT k.serial_key, array_agg(k.job_id) AS job_ids FROM alkstore._keyed_job k
+        WHERE k.job_id = ANY (picked) AND k.serial_key IS NOT NULL
+        GROUP BY k.serial_key) l
+    LOOP
+      CONTINUE WHEN line.job_ids = ARRAY[line.head];
+      picked := ARRAY(SELECT p.id FROM unnest(picked) p (id) WHERE p.id = line.head OR p.id <> ALL (line.job_ids));
+      passed := passed || ARRAY[line.serial_key];
+      -- The other jobs may be blocked only if the head is certain to unblock one when it ends. This lock makes the deletion of the
+      -- head wait for this transaction. If the head is being claimed or deleted right now, the other jobs stay ready.
+      PERFORM FROM alkstore._job j WHERE j.id = line.head FOR KEY SHARE SKIP LOCKED;
+      CONTINUE WHEN NOT FOUND;
+      -- This update changes no value. It gives a transaction that ends the head with an older snapshot a serialization failure,
+      -- since that transaction would not see the blocked jobs.
+      UPDATE alkstore._keyed_job k SET turn = k.turn
+      WHERE k.job_id = (SELECT h.job_id FROM alkstore._keyed_job h WHERE h.job_id = line.head FOR UPDATE SKIP LOCKED);
+      CONTINUE WHEN NOT FOUND;
+      -- Block the picked jobs, and as many further jobs of the key as the budget allows. If only the picked jobs were blocked,
+      -- every claim would meet the next ones. coalesce hides the predicate of the ready index, so that the primary key is used.
+      WITH waiting AS (
+        UPDATE alkstore._job j SET ready = NULL
+        WHERE j.id = ANY (ARRAY(
+          SELECT o.id FROM alkstore._job o
+          WHERE coalesce(o.ready, false) AND o.id <> line.head AND o.id = ANY (ARRAY(
+            SELECT unnest(line.job_ids)
+            UNION ALL (
+              SELECT n.job_id FROM alkstore._keyed_job n
+              WHERE n.queue = _choose.queue AND n.serial_key = line.serial_key AND n.turn = 1
+              ORDER BY n.job_id
+              LIMIT greatest(budget, 0))))
+          ORDER BY o.id
+          FOR UPDATE SKIP LOCKED))
+        RETURNING j.id
+      )
+      UPDATE alkstore._keyed_job k SET turn = 2 FROM waiting w WHERE k.job_id = w.id;
+      GET DIAGNOSTICS moved = ROW_COUNT;
+      budget := budget - moved - 20;  -- the queries for one key take as long as blocking 20 jobs
+      IF budget > 0 AND EXISTS (SELECT FROM alkstore._job j WHERE j.id = line.head AND j.due_at <= moment) THEN
+        passed := trim_array(passed, 1);  -- the head is claimable, so the next round may still pick it
+      END IF;
+    END LOOP;
+    IF cardinality(picked) < wanted AND passed IS NOT NULL AND (budget > 0 OR picked = '{}') THEN
+      picked := NULL;
+      RETURN;
     END IF;
-  END LOOP;
-  IF cardinality(picked) < wanted AND passed IS NOT NULL AND (budget > 0 OR picked = '{}') THEN
-    picked := NULL;
-    RETURN;
+    -- A job that must run alone is claimed by itself if it comes first. Otherwise the batch ends just before that job.
+    picked := ARRAY(
+      SELECT p.id FROM (
+        SELECT j.id, row_number() OVER line AS position, count(*) FILTER (
+          WHERE (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1) OVER line AS alone
+        FROM alkstore._job j WHERE j.id = ANY (picked)
+        WINDOW line AS (ORDER BY -j.priority, j.run_at, j.id)) p
+      WHERE p.alone = 0 OR p.position = 1
+      ORDER BY p.position);
+    keyed := ARRAY(SELECT k.job_id FROM alkstore._keyed_job k WHERE k.job_id = ANY (picked));
   END IF;
-  -- A job that must run alone is claimed by itself if it comes first. Otherwise the batch ends just before that job.
-  picked := ARRAY(
-    SELECT p.id FROM (
-      SELECT j.id, row_number() OVER line AS position, count(*) FILTER (
-        WHERE (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1) OVER line AS alone
-      FROM alkstore._job j WHERE j.id = ANY (picked)
-      WINDOW line AS (ORDER BY -j.priority, j.run_at, j.id)) p
-    WHERE p.alone = 0 OR p.position = 1
-    ORDER BY p.position);
-  keyed := ARRAY(SELECT k.job_id FROM alkstore._keyed_job k WHERE k.job_id = ANY (picked));
   refused := alkstore._begin(keyed);
   IF refused <> '{}' THEN
     picked := ARRAY(

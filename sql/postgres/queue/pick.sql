@@ -81,7 +81,7 @@ BEGIN
     IF 0 > ANY (picked) THEN
       -- The pages that _choose reads are not part of the scan either.
       pages := pages - alkstore._pages_read();
-      SELECT * INTO chosen FROM alkstore._choose(queue, moment, wanted, picked, budget);
+      chosen := alkstore._choose(queue, moment, wanted, picked, budget);
       picked := chosen.picked;
       passed := passed || chosen.passed;
       budget := chosen.budget;

@@ -19,6 +19,7 @@ step rrw       { BEGIN ISOLATION LEVEL REPEATABLE READ; }
 step lookw     { SELECT count(*) FROM alkstore.jobs; }
 step claim     { SELECT payload, attempt FROM alkstore.claim('q', 'w'); }
 step ack       { SELECT alkstore.ack('q', 1, 1); }
+step ack_batch { SELECT alkstore.ack_batch('q', ARRAY[1], ARRAY[1]); }
 step commitw   { COMMIT; }
 step rollbackw { ROLLBACK; }
 
@@ -33,6 +34,9 @@ step claim3    { SELECT payload, attempt FROM alkstore.claim('q', 'w3'); }
 
 session canceller
 step cancel    { SELECT alkstore.cancel('q', 1); }
+step beginc    { BEGIN; }
+step cancel2   { SELECT alkstore.cancel('q', 2); }
+step commitc   { COMMIT; }
 
 # Producers never wait. A job that commits while the first job is being acked can still be claimed.
 permutation claim begin enqueue enqueue2 ack commit claim
@@ -50,3 +54,7 @@ permutation enqueue2 another beginw claim claim2 claim2 commitw claim2
 permutation cancel begin enqueue enqueue2 begin2 claim2 commit claim(*) lookw another claim(*) lookw commit2 claim3 ack2 claim3
 # An ack whose snapshot is from before the next job was blocked fails with 40001, and succeeds when it is repeated.
 permutation claim rrw lookw enqueue2 claim2 ack rollbackw ack claim2
+# A batch of acks also waits for a claim that has blocked the next job.
+permutation claim enqueue2 begin2 claim2 ack_batch commit2 claim
+# The next job is cancelled while the ack waits for it, so the ack unblocks the job after it.
+permutation claim enqueue2 enqueue claim2 beginc cancel2 ack_batch commitc claim

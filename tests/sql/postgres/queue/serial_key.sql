@@ -1,6 +1,6 @@
 -- serial_key
 BEGIN;
-SELECT plan(21);
+SELECT plan(22);
 \ir ../clock.sql
 \ir ../_effects.sql
 
@@ -44,6 +44,16 @@ SELECT is(
     SELECT (SELECT array_agg(job_id) FROM alkstore.claim('q', 'w', 9)), (SELECT array_agg(job_id) FROM alkstore.claim('p', 'w', 9)),
       (SELECT array_agg(job_id) FROM alkstore.outbox_claim('q', 'w', 9)) $$),
   '{"[1]|[2]|[3]"}', '[serial-key] the same key in another queue or an outbox is none of its concern');
+
+-- One batch with several keys: a and b have blocked jobs, c has none, and the claim of d is given with the wrong attempt.
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '1', serial_key => k) FROM unnest('{a,b,c,d,NULL,b,a,d,a}'::text[]) k;
+SELECT is(
+  ARRAY[pg_temp.claim()]
+  || pg_temp.lines($$ SELECT alkstore.ack_batch('q', '{5,4,3,2,1,1,6}', '{1,2,1,NULL,1,1,NULL}') $$)
+  || ARRAY[pg_temp.claim(), pg_temp.claim()],
+  '{"1,2,3,4,5",4,"6,7",-}',
+  '[serial-key] a batch of acks unblocks the next job of each key whose claim was valid');
 
 -- Whatever ends a job.
 SELECT pg_temp.fresh();

@@ -39,6 +39,16 @@ SELECT job_id, condition FROM alkstore_jobs ORDER BY job_id;
 --> 3|ready
 --> 4|waiting
 
+-- [serial-key] a batch of acks unblocks the next job of each key whose claim was valid
+INSERT INTO alkstore_enqueue(queue, payload, serial_key)
+SELECT 'q', '1', value FROM json_each('["a","b","c","d",null,"b","a","d","a"]') ORDER BY key;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9) RETURNING (SELECT group_concat(job_id) FROM alkstore_claimed);
+--> 1,2,3,4,5
+INSERT INTO alkstore_ack_batch(queue, job_id, attempt)
+VALUES ('q', 5, 1), ('q', 4, 2), ('q', 3, 1), ('q', 2, NULL), ('q', 1, 1), ('q', 1, 1), ('q', 6, NULL);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9) RETURNING (SELECT group_concat(job_id) FROM alkstore_claimed);
+--> 6,7
+
 -- [serial-key] the next one's turn comes when a job was acked or cancelled or is dead
 -- One for each way in which a job ends.
 INSERT INTO alkstore_enqueue(queue, payload, serial_key, max_attempts)
