@@ -18,7 +18,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help demo test test-quick lint build install uninstall clean venv test-sql-sqlite test-sql-postgres \
 	test-python test-postgres test-front test-clients coverage matrix test-docker docs torture \
-	test-in-background test-in-foreground torture-sqlite torture-postgres compare instructions
+	test-in-background test-in-foreground torture-sqlite torture-postgres compare sustained instructions
 
 help:
 	@awk -F ':.*## ' '/^[a-z-]+:.*##/ { printf "make %-12s%s\n", $$1, $$2 }' Makefile
@@ -188,7 +188,11 @@ test-docker:
 
 # Takes twenty minutes and needs an idle machine. Rewrites the results in docs/performance.md.
 compare: venv
-	$(PY) -m bench compare
+	$(PY) -m bench compare $(OPTIONS)
+
+# Takes half an hour and needs an idle machine. Rewrites its table in docs/performance.md.
+sustained: venv
+	$(PY) -m bench sustained $(OPTIONS)
 
 ENGINE ?= sqlite
 MINUTES ?= 1

@@ -1,130 +1,134 @@
-"""alkstore beside the queues that people know, on this machine, in one command.
+"""Compares alkstore with other job queues on this machine.
 
-    make compare                                            # 20 minutes
-    build/venv/bin/python bench/compare.py --quick          # a few, only to see that it works
-    build/venv/bin/python bench/compare.py --minutes 3 pgmq  # only that one beside alkstore
+    make compare                                # 18 minutes
+    python -m bench compare --minutes 3 pgmq    # only alkstore and pgmq
+    python -m bench compare --quick             # a smoke test
 
-It gets the others (`peers/`) into build/peers, and starts a PostgreSQL; PG=18 for another version.
-Each exercise (`contestant.py`) is done by all in turn, in as many rounds as there is time for. The
-result of all goes into docs/performance.md. It needs Linux, 10 GB of disk, and a machine that has
-nothing else to do.
+It installs the peers into build/peers and starts a PostgreSQL server (PG=18 selects a version).
+The contestants take turns at each exercise, for as many rounds as there is time. The results are
+saved after every round, and those of a run with all peers also go into docs/performance.md.
+It needs Linux, 10 GB of disk space and an idle machine.
 """
 
 from __future__ import annotations
 
-import argparse
-import sqlite3
-import sys
+import os
 import time
 from collections import defaultdict
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
-from pathlib import Path
-from tempfile import TemporaryDirectory
+from itertools import count
 
-import psycopg
+from bench import enqueue_batch
+from bench.comparison import installation, page
+from bench.comparison.chart import chart
+from bench.comparison.contestant import EXERCISES, Contestant, Size
+from bench.comparison.metrics import Metric, Results
+from bench.harness import options, report
+from bench.harness.databases import Database, temporary_databases
+from bench.harness.rounds import Figures, in_order
+from bench.peers import PEERS, Peer
 
-from bench.comparison import page
-from bench.comparison.contestant import Contestant, Size
-from bench.comparison.figures import KINDS, Figures, Kind, Results
-from bench.harness.databases import SETTINGS, Postgres, Sqlite
-from bench.peers import PEERS, Peer, installing
-from tests.harness.server import Server
+FULL = Size(seconds=1, jobs=50_000, large_backlog=1_000_000, wake_ups=7)
+QUICK = Size(seconds=0.2, jobs=10_000, large_backlog=10_000, wake_ups=1)
 
-FULL = Size(seconds=1, jobs=50_000, backlog=1_000_000, wakes=10)
-QUICK = Size(seconds=0.2, jobs=1_000, backlog=10_000, wakes=3)
-EXERCISES = [
-    Contestant.enqueue,
-    Contestant.work,
-    Contestant.work_under_snapshot,
-    Contestant.work_off_backlog,
-    Contestant.wake,
-]
 
-Rounds = dict[tuple[Peer, Kind], list[float]]
+class Comparison:
+    """The contestants, and what has been measured so far."""
+
+    def __init__(self, databases: list[Database], packages: set[str], size: Size) -> None:
+        self._databases = {database.engine: database for database in databases}
+        self._values: dict[tuple[Peer, Metric], list[float]] = defaultdict(list)
+        self._notes: list[str] = []
+        self._versions: dict[str, str] = {}
+        self._sql_section = ""
+        peers = [p for p in PEERS if p.package in packages and p.engine in self._databases]
+        for peer in peers:
+            with self._noting_errors(f"{peer.package} could not be installed"):
+                self._versions[peer.package] = installation.install(peer)
+        if "pgmq" in packages and "PostgreSQL" in self._databases:
+            with self._noting_errors("The comparison in SQL failed"):
+                self._sql_section = enqueue_batch.measure(3 if size is QUICK else None)
+
+        def prepare(peer: Peer) -> Contestant | None:
+            with self._noting_errors(f"{peer} could not be prepared"):
+                contestant = Contestant(peer, self._databases[peer.engine], size)
+                report.progress(f"{peer} is ready")
+                return contestant
+            return None
+
+        with ThreadPoolExecutor(2 * (os.cpu_count() or 1)) as pool:
+            prepared = pool.map(prepare, [p for p in peers if p.package in self._versions])
+            self._contestants = [contestant for contestant in prepared if contestant]
+
+    @contextmanager
+    def _noting_errors(self, what: str) -> Iterator[None]:
+        """Publish a failure as a note, so that the other measurements continue."""
+        try:
+            yield
+        except Exception as error:
+            note = f"{what}: {' '.join(str(error).split())[:200]}"
+            report.progress(note)
+            if note not in self._notes:
+                self._notes.append(note)
+
+    def run_round(self, number: int) -> None:
+        for database in self._databases.values():
+            database.checkpoint()  # so that none starts during the round
+        for exercise in EXERCISES:
+            report.progress(f"round {number + 1}: {exercise.__name__}")
+            for contestant in in_order(self._contestants, number):
+                if contestant.takes_part(exercise, number):
+                    with self._noting_errors(f"{contestant.peer} failed in {exercise.__name__}"):
+                        for metric, value in exercise(contestant):
+                            self._values[contestant.peer, metric].append(value)
+
+    def publish(self, rounds: int, *, to_page: bool) -> str:
+        engines: dict[str, Results] = {}
+        for (peer, metric), values in self._values.items():
+            results = engines.setdefault(self._databases[peer.engine].title, {})
+            results.setdefault(metric, {})[peer] = Figures(values)
+        parts = [page.markdown(engines, rounds, self._versions)]
+        if self._notes:
+            parts += ["Notes on this run:", "\n".join(f"- {note}" for note in self._notes)]
+        if self._sql_section:
+            parts += ["## Batch enqueue in SQL", self._sql_section]
+        text = "\n\n".join(parts)
+        report.publish("compare", text, to_page=to_page)
+        report.save("performance.svg", picture := chart(engines))
+        if to_page:
+            report.PAGE.with_suffix(".svg").write_text(picture)
+        return text
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("packages", nargs="*", help="only these beside alkstore, printed alone")
-    parser.add_argument("--minutes", type=float, default=18, help="begin no round that ends later")
-    parser.add_argument("--quick", action="store_true", help="one small round, printed alone")
-    options = parser.parse_args()
-    known = {peer.package for peer in PEERS}
-    if unknown := set(options.packages) - known:
-        parser.error(f"no {', '.join(sorted(unknown))}; there are {', '.join(sorted(known))}")
+    known = sorted({peer.package for peer in PEERS})
+    parser = options.parser(__doc__, engine=True)
+    parser.add_argument("packages", nargs="*", help="compare alkstore with only these")
+    parser.add_argument(
+        "--minutes", type=float, default=18, help="start no round that would end later (18)"
+    )
+    parser.add_argument(
+        "--min-rounds", type=options.positive(int), default=3, help="even if time runs out (3)"
+    )
+    parser.add_argument("--quick", action="store_true", help="one short round, as a smoke test")
+    args = parser.parse_intermixed_args()
+    if unknown := sorted(set(args.packages) - set(known)):
+        parser.error(f"unknown package {unknown[0]!r}; choose from {', '.join(known)}")
+    complete = not (args.packages or args.engine or args.quick)
 
-    until = time.monotonic() + 60 * options.minutes
-    notes: dict[str, None] = {}  # each once, in their order
-    versions = install({"alkstore", *(options.packages or known)}, notes)
-    peers = [peer for peer in PEERS if peer.package in versions]
-    with Server(durable=True, settings=SETTINGS) as server, TemporaryDirectory() as folder:
-        databases = {"PostgreSQL": Postgres(server), "SQLite": Sqlite(Path(folder))}
-        size = QUICK if options.quick else FULL
-        contestants: list[Contestant] = []
-
-        def prepare(peer: Peer) -> None:
-            with noting(peer, notes):
-                contestants.append(Contestant(peer, databases[peer.database], size))
-                say(f"{peer} is ready")
-
-        with ThreadPoolExecutor() as pool:
-            list(pool.map(prepare, peers))
-        figures: Rounds = defaultdict(list)
-        rounds, took = 0, 0.0
-        while rounds == 0 or (not options.quick and time.monotonic() + took < until):
-            began = time.monotonic()
-            server.psql("CHECKPOINT")  # and none later in this round
-            one_round(contestants[:: 1 if rounds % 2 == 0 else -1], figures, notes)
-            rounds, took = rounds + 1, time.monotonic() - began
-            say(f"round {rounds} took {took:.0f} s")
-        titles = {name: database.title for name, database in databases.items()}
-
-    results: dict[str, Results] = {}
-    for peer in peers:
-        for kind in KINDS:
-            if measured := figures.get((peer, kind)):
-                of_kind = results.setdefault(titles[peer.database], {}).setdefault(kind, {})
-                of_kind[peer.package] = Figures(measured)
-    text = page.markdown(results, rounds, versions, list(notes))
+    deadline = time.monotonic() + 60 * args.minutes
+    report.progress("installing and preparing the peers")
+    with temporary_databases(args.engine) as databases:
+        packages = {"alkstore", *(args.packages or known)}
+        comparison = Comparison(databases, packages, QUICK if args.quick else FULL)
+        for rounds in count(1):
+            started_at = time.monotonic()
+            comparison.run_round(rounds - 1)
+            text = comparison.publish(rounds, to_page=complete)
+            round_s = time.monotonic() - started_at
+            report.progress(f"round {rounds} took {round_s:.0f} s; its results are saved")
+            if args.quick or (rounds >= args.min_rounds and time.monotonic() + round_s > deadline):
+                break
     print(text)
-    if options.quick:
-        print("One round with few jobs: it shows that all of them run, not who is faster.")
-    elif not options.packages:
-        page.write(text, results)
-
-
-def install(packages: set[str], notes: dict[str, None]) -> dict[str, str]:
-    """The versions of those that could be installed."""
-    versions = {}
-    say("installing")
-    installing.make_environment()
-    for peer in PEERS:
-        if peer.package not in versions and peer.package in packages:
-            try:
-                versions[peer.package] = installing.install(peer)
-            except installing.CannotInstall as error:
-                notes[f"{peer.package} cannot be installed here: {error}"] = None
-    return versions
-
-
-def one_round(contestants: list[Contestant], figures: Rounds, notes: dict[str, None]) -> None:
-    for exercise in EXERCISES:
-        for contestant in contestants:
-            with noting(contestant.peer, notes):
-                for kind, value in exercise(contestant):
-                    figures[contestant.peer, kind].append(value)
-
-
-@contextmanager
-def noting(peer: Peer, notes: dict[str, None]) -> Iterator[None]:
-    """A peer that fails does not keep the others from going on."""
-    try:
-        yield
-    except (RuntimeError, psycopg.Error, sqlite3.Error) as error:
-        notes[f"{peer} failed: {error}"] = None
-
-
-def say(text: str) -> None:
-    print(f"{time.strftime('%H:%M:%S')}  {text}", file=sys.stderr, flush=True)

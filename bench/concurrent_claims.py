@@ -1,24 +1,25 @@
-"""Jobs per second with several clients that claim and ack at once, as a multiple of pgmq's.
+"""Throughput of several SQL clients that claim and ack at once, as a ratio to pgmq's.
 
-    python bench/concurrent_claims.py                  # 2, 8 and 32 clients; PG=18 for that version
-    python bench/concurrent_claims.py --clients 8 --release 0.4.1
+    python -m bench concurrent-claims    # 2, 8 and 32 clients; PG=18 selects a version
+    python -m bench concurrent-claims --clients 8 --release 0.4.1
 
-Each round drains most of a fresh backlog with pgbench, and the contestants take turns. Commits do
-not wait for the disk. In "held snapshot" rounds, an open transaction keeps all dead rows alive.
+Each round drains most of a new backlog with pgbench, and the contestants take turns. Commits do
+not wait for the disk. With `--held`, an open transaction keeps all dead rows from being removed.
 """
 
 from __future__ import annotations
 
-import argparse
-import re
-import subprocess
 from contextlib import ExitStack
+from functools import partial
+from itertools import product
 from statistics import median
 from typing import NamedTuple
 
 import psycopg
 
+from bench.harness import options, pgbench, report
 from bench.harness.databases import SETTINGS
+from bench.harness.rounds import interleave, ratio
 from bench.instructions import install
 from tests.harness import releases
 from tests.harness.server import Server
@@ -70,40 +71,30 @@ def jobs_per_s(server: Server, database: str, n: int, clients: int, held: bool) 
         connection.execute(f"VACUUM ANALYZE {contestant.table}")
         if held:
             connection.execute("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
-        options = ["-n", "-Mprepared", f"-c{clients}", "-j2", f"-t{CLAIMS[n] // clients}", "-f-"]
-        report = subprocess.check_output(
-            [server.bin_dir / "pgbench", *options, url], input=contestant.scripts[n], text=True
-        )
-    return n * float(re.findall(r"^tps = ([\d.]+)", report, re.MULTILINE)[0])
+        size = f"--client={clients}", f"--transactions={CLAIMS[n] // clients}"
+        script = contestant.scripts[n]
+        return n * pgbench.transactions_per_s(server, script, *size, database=database)
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--clients", type=int, nargs="+", default=[2, 8, 32])
-    parser.add_argument("--rounds", type=int, default=9)
+    parser = options.parser(__doc__, rounds=9)
+    parser.add_argument("--clients", type=options.positive(int), nargs="+", default=[2, 8, 32])
     parser.add_argument("--held", action="store_true", help="under a held snapshot")
-    parser.add_argument("--release", choices=releases.releases(), help="measure that one too")
-    options = parser.parse_args()
+    parser.add_argument("--release", choices=releases.releases(), help="also measure this release")
+    args = parser.parse_args()
     settings = SETTINGS | {"autovacuum": "off", "synchronous_commit": "off"}
     with Server(settings=settings) as server:
         install(server)
         databases = ["pgmq", "alkstore"]
-        if options.release:
+        if args.release:
             databases.append("release")
             server.psql("CREATE DATABASE release")
-            server.psql(releases.installer(options.release, "postgres"), database="release")
-        print(f"PostgreSQL {server.major}, median of {options.rounds} rounds (lowest to highest)")
-        for clients in options.clients:
-            for n in CLAIMS:
-                rates: dict[str, list[float]] = {database: [] for database in databases}
-                for number in range(options.rounds):
-                    for database in databases[:: 1 if number % 2 else -1]:
-                        rates[database].append(
-                            jobs_per_s(server, database, n, clients, options.held)
-                        )
-                line = f"{clients:2} clients, claim {n:3}: pgmq {median(rates['pgmq']):7,.0f}/s"
-                for database in databases[1:]:
-                    ratios = [a / b for a, b in zip(rates[database], rates["pgmq"], strict=True)]
-                    spread = f"{min(ratios):.2f} to {max(ratios):.2f}"
-                    line += f"  {database} {median(ratios):.2f} ({spread})"
-                print(line, flush=True)
+            server.psql(releases.installer(args.release, "postgres"), database="release")
+        rows = []
+        for clients, n in product(args.clients, CLAIMS):
+            measure = partial(jobs_per_s, server, n=n, clients=clients, held=args.held)
+            pgmq, *others = interleave(databases, measure, args.rounds).values()
+            case = f"{clients} clients, claim {n}"
+            rows.append([case, report.short(median(pgmq)), *(ratio(own, pgmq) for own in others)])
+    print(f"PostgreSQL {server.major}, medians of {args.rounds} rounds\n")
+    print(report.table(["", "pgmq, jobs/s", *databases[1:]], rows))

@@ -1,26 +1,27 @@
-"""How long does a producer wait when its primary dies, and the standby is promoted at once?
+"""How long a producer waits when its primary fails and the standby is promoted immediately.
 
-    python bench/failover.py [--rounds 5]       # PG=18 for another version
+    python -m bench failover    # PG=18 selects a version
 
-Two servers of its own, with fsync, both in the URL. The primary dies between two calls, and then
-refuses connections, or is silent. The producer tries every 10 ms. Told are the seconds from the
-death to its next job, and to the end of `pg_ctl promote`, which looks ten times a second.
+Both servers run with fsync, and both are in the URL. The primary fails between two calls, and then
+either refuses connections or does not respond. The producer retries every 10 ms. Times are from the
+failure to the next enqueued job, and to the end of `pg_ctl promote`, which polls every 100 ms.
 """
 
 from __future__ import annotations
 
-import argparse
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from statistics import median
 
 import alkstore
+from bench.harness import options, report
+from bench.harness.rounds import interleave
 from tests.harness.standby import Pair, original, paired
 from tests.python.helpers.proxy import Proxy
 from tests.python.helpers.waiting import until
 
-# Whether the standby is synchronous, whether the primary falls silent, and more for the URL.
+# Whether the standby is synchronous, whether the primary stops responding, and URL parameters.
 CASES = {
     "refuses; asynchronous standby": (False, False, ""),
     "refuses; synchronous standby": (True, False, ""),
@@ -29,8 +30,8 @@ CASES = {
 }
 
 
-def fail_over(pair: Pair, silent: bool, options: str) -> tuple[float, float]:
-    """The seconds until the standby is promoted, and until a job is enqueued."""
+def fail_over(pair: Pair, silent: bool, parameters: str) -> tuple[float, float]:
+    """Return the seconds until the standby is promoted, and until a job is enqueued."""
 
     def promote() -> float:
         pair.promote()
@@ -43,30 +44,32 @@ def fail_over(pair: Pair, silent: bool, options: str) -> tuple[float, float]:
 
     with Proxy("127.0.0.1", pair.primary.port) as proxy, ThreadPoolExecutor(1) as pool:
         url = pair.url.replace(f":{pair.primary.port},", f":{proxy.port},") if silent else pair.url
-        with alkstore.open(url + options) as store:
+        with alkstore.open(url + parameters) as store:
             until(enqueue)
             if silent:
                 proxy.swallows = True
             else:
                 pair.crash()
-            died_at = time.monotonic()
+            failed_at = time.monotonic()
             promoted_at = pool.submit(promote)
             until(enqueue)
-            waited_s = time.monotonic() - died_at
-            return promoted_at.result() - died_at, waited_s
+            waited_s = time.monotonic() - failed_at
+            return promoted_at.result() - failed_at, waited_s
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--rounds", type=int, default=5)
-    rounds = parser.parse_args().rounds
+    rounds = options.parser(__doc__, rounds=5).parse_args().rounds
+
+    def measure(case: str) -> tuple[float, float]:
+        synchronous, silent, parameters = CASES[case]
+        with paired(server, synchronous=synchronous) as pair:
+            return fail_over(pair, silent, parameters)
+
     with original(durable=True) as server:
-        print(f"On PostgreSQL {server.major}, promoted at once; medians of {rounds} rounds:\n")
-        print("| the old primary | promoted after | the next job after |\n|---|---|---|")
-        for case, (synchronous, silent, options) in CASES.items():
-            found = []
-            for _ in range(rounds):
-                with paired(server, synchronous=synchronous) as pair:
-                    found.append(fail_over(pair, silent, options))
-            promoted_s, waited_s = map(median, zip(*found, strict=True))
-            print(f"| {case} | {promoted_s:.1f} s | {waited_s:.1f} s |", flush=True)
+        results = interleave(CASES, measure, rounds)
+    rows = [
+        [case, *(f"{median(seconds):.1f} s" for seconds in zip(*times, strict=True))]
+        for case, times in results.items()
+    ]
+    print(f"PostgreSQL {server.major}, medians of {rounds} rounds\n")
+    print(report.table(["The old primary", "promoted after", "next job after"], rows))

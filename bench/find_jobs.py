@@ -1,6 +1,6 @@
-"""Compares the cost of a page of jobs among a million jobs with its cost among a thousand.
+"""Cost of a page of jobs among a million jobs, as a ratio to its cost among a thousand.
 
-    python -m bench.find_jobs [--jobs 1000000] [--engine sqlite] [--work-only]
+    python -m bench find-jobs [--jobs 1000000] [--engine sqlite] [--work-only]
 
 For each mix of jobs, it reads the first two pages of every condition, for one queue and for all
 queues, and a page far into the list. It prints the largest ratio. Work is counted in pages on
@@ -11,21 +11,20 @@ medians of alternating runs. The last columns show the searches that have to rea
 
 from __future__ import annotations
 
-import argparse
 import time
 from collections.abc import Callable
 from contextlib import ExitStack
 from functools import partial
 from statistics import median
-from tempfile import TemporaryDirectory
 
 import alkstore
 from alkstore.ops.connections import connect_views
 from alkstore.ops.job_filter import JobFilter
 from alkstore.ops.job_search import find_jobs
 from alkstore.ops.views import Views
-from bench.harness.databases import SETTINGS, Postgres
-from tests.harness.server import Server
+from bench.harness import options, report
+from bench.harness.databases import Database, temporary_databases
+from bench.harness.rounds import interleave
 from tests.python.helpers.job_mixes import (
     MIXES,
     PAGE,
@@ -46,7 +45,7 @@ def seconds(read: Callable[[], object]) -> float:
     return time.perf_counter() - started_at
 
 
-def compare(mix: str, small: Views, large: Views, work_only: bool) -> str:
+def compare(mix: str, small: Views, large: Views, work_only: bool) -> list[str]:
     """Return the cells of a mix's row."""
     pairs = [
         (f"{filter.queue} {filter.condition}", *pair)
@@ -58,11 +57,10 @@ def compare(mix: str, small: Views, large: Views, work_only: bool) -> str:
         (cost(large, many) / max(cost(small, few), 1), name) for name, few, many in pairs
     )
     if work_only:
-        return f"{work:.2f} ({name}) | | | |"
+        return [f"{work:.2f} ({name})", "", "", "", ""]
     times, slowest = [], 0.0
     for _, few, many in pairs:
-        rounds = [(seconds(few), seconds(many)) for _ in range(ROUNDS)]
-        few_s, many_s = map(median, zip(*rounds, strict=True))
+        few_s, many_s = map(median, interleave([few, many], seconds, ROUNDS).values())
         times.append(many_s / few_s)
         slowest = max(slowest, many_s)
     scan = partial(find_jobs, large, limit=PAGE, time_limit_s=None)
@@ -70,42 +68,33 @@ def compare(mix: str, small: Views, large: Views, work_only: bool) -> str:
     unbounded = ""
     if condition := UNBOUNDED.get(MIXES[mix][0]):
         unbounded = f"{condition}: {seconds(partial(scan, JobFilter(condition=condition))):.1f} s"
-    return f"{work:.2f} | {max(times):.2f} | {slowest * 1000:.0f} ms | {search} | {unbounded}"
+    return [f"{work:.2f}", f"{max(times):.2f}", f"{slowest * 1000:.0f} ms", search, unbounded]
 
 
-def measure(engine: str, jobs: int, work_only: bool) -> None:
+def measure(database: Database, jobs: int, work_only: bool) -> str:
     sizes = {"small": 1000, "large": jobs}
+    stores, views, rows = {}, {}, []
     with ExitStack() as stack:
-        postgres = None
-        if engine == "postgres":
-            postgres = Postgres(stack.enter_context(Server(settings=SETTINGS)))
-        folder = stack.enter_context(TemporaryDirectory())
-        stores, views = {}, {}
         for name in sizes:
-            target = f"{folder}/{name}.db"
-            if postgres:
-                postgres.create(name)
-                target = postgres.url(name)
-            alkstore.install(target)
-            stores[name] = stack.enter_context(alkstore.open(target))
-            views[name] = stack.enter_context(connect_views(target, "alkstore"))
-        print(f"\n| {engine} | work ratio | time ratio | slowest page | text search | unbounded |")
-        print("|---|--:|--:|--:|--:|--:|")
+            database.create(name)
+            alkstore.install(url := database.url(name))
+            stores[name] = stack.enter_context(alkstore.open(url))
+            views[name] = stack.enter_context(connect_views(url, "alkstore"))
         for mix in MIXES:
+            report.progress(f"{database.title}: {mix}")
             for name, count in sizes.items():
                 fill(stores[name], views[name], mix, count)
-                if postgres:
-                    postgres.vacuum(name)
-            print(
-                f"| {mix} | {compare(mix, views['small'], views['large'], work_only)} |", flush=True
-            )
+                database.vacuum(name)
+            rows.append([mix, *compare(mix, views["small"], views["large"], work_only)])
+    columns = ["work ratio", "time ratio", "slowest page", "text search", "unbounded"]
+    return report.table([database.title, *columns], rows)
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--jobs", type=int, default=1_000_000)
-    parser.add_argument("--engine", choices=("postgres", "sqlite"))
+    parser = options.parser(__doc__, engine=True)
+    parser.add_argument("--jobs", type=options.positive(int), default=1_000_000)
     parser.add_argument("--work-only", action="store_true")
-    arguments = parser.parse_args()
-    for engine in [arguments.engine] if arguments.engine else ["postgres", "sqlite"]:
-        measure(engine, arguments.jobs, arguments.work_only)
+    args = parser.parse_args()
+    with temporary_databases(args.engine) as databases:
+        for database in databases:
+            print(measure(database, args.jobs, args.work_only), end="\n\n", flush=True)

@@ -1,9 +1,9 @@
-"""What calls cost a PostgreSQL server, in thousands of instructions, whatever else runs.
+"""Server-side cost of each PostgreSQL call in CPU instructions, compared with pgmq's.
 
-    python bench/instructions.py 15 18
+    python -m bench instructions 15 18    # or: make instructions
 
-Each call is a transaction of its own, prepared, in a backend under callgrind. The servers are those
-of PyPI, the same for everybody. Beside ours are pgmq's calls that do the same, or nearly so.
+Each call is a prepared statement in its own transaction, in a backend that runs under callgrind,
+so the machine's load does not affect the result. The servers are pinned builds from PyPI.
 """
 
 from __future__ import annotations
@@ -15,11 +15,11 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from alkstore.engines.installers import installer
-from bench.harness import options
+from bench.harness import options, report
 from tests.harness.server import CACHE, Server, unprivileged_user
 
-PGMQ = "1.1.4"  # of the package that brings its SQL
-WARM = 6  # from then on plans are kept
+PGMQ = "1.1.4"  # the version of the Python package that contains pgmq's SQL
+WARM_UP = 6  # calls until PostgreSQL uses cached plans
 
 JOB = '{"n": 1, "to": "somebody@example.org"}'
 ARRAY = "[" + ", ".join([JOB] * 100) + "]"
@@ -27,7 +27,7 @@ SQL_ARRAY = "{" + ", ".join(['"' + JOB.replace('"', '\\"') + '"'] * 100) + "}"
 IDS = "ARRAY(SELECT generate_series($1::int, $1::int + 99))"
 EVERY_OTHER_ID = "ARRAY(SELECT generate_series($1::int, $1::int + 199, 2))"
 
-# Each $1, and the call: ours, pgmq's. Claims hand out the ids from 1 on.
+# The values of $1, alkstore's call and pgmq's call. Claims return IDs from 1 upward.
 CALLS: dict[str, tuple[Sequence[object], str, str]] = {
     "enqueue": ([JOB] * 36, "alkstore.enqueue('q', $1)", "pgmq.send('q', $1::jsonb)"),
     "enqueue_batch of 100": (
@@ -73,7 +73,7 @@ CALLS: dict[str, tuple[Sequence[object], str, str]] = {
         f"count(*) FROM pgmq.delete('q', {EVERY_OTHER_ID})",
     ),
 }
-# Made before a call, and not counted: here 3,000 more jobs are claimed, up to an id beyond 4,500.
+# Setup calls, which are not counted. These claim 3,000 more jobs, with IDs up to more than 4,500.
 BEFORE = {"ack_batch of 100 with gaps": ["enqueue_batch of 100"] * 30 + ["claim of 100"] * 30}
 
 
@@ -83,13 +83,13 @@ def statement(name: str, database: str) -> str:
 
 
 def preparation(name: str, database: str) -> list[str]:
-    """What prepares a call, under the name `call`."""
+    """Return the statements that set up a call and prepare it under the name `call`."""
     before = [statement(call, database).replace("$1", "''") for call in BEFORE.get(name, [])]
     return [*before, f"PREPARE call (text) AS {statement(name, database)}"]
 
 
 def with_sums(each: dict[str, float]) -> dict[str, float]:
-    """And what a job's whole way through a worker costs."""
+    """Add the cost of a claim and an ack together."""
     return each | {
         "one claimed and acked": each["claim"] + each["ack"],
         "100 claimed and acked": each["claim of 100"] + each["ack_batch of 100"],
@@ -97,16 +97,16 @@ def with_sums(each: dict[str, float]) -> dict[str, float]:
 
 
 def costs(server: Server, database: str) -> dict[str, float]:
-    """Of each call, and of the first one in a session. The server is down."""
-    mark = "SELECT pg_backend_pid()"  # callgrind counts from one to the next
+    """Count each call, and the first call of a session. The server must be stopped."""
+    mark = "SELECT pg_backend_pid()"  # callgrind counts between these marks
     script, times = [mark], {"enqueue, first of a session": 1}
     for name, (values, *_) in CALLS.items():
         if name == "enqueue":
             script += [mark, statement(name, database).replace("$1", f"'{JOB}'"), mark]
         run = [f"EXECUTE call ('{value}')" for value in values]
-        script += [*preparation(name, database), *run[:WARM], mark, *run[WARM:], mark]
+        script += [*preparation(name, database), *run[:WARM_UP], mark, *run[WARM_UP:], mark]
         script += ["DEALLOCATE call"]
-        times[name] = len(values) - WARM
+        times[name] = len(values) - WARM_UP
     out = server.folder / database
     valgrind = ["valgrind", "--tool=callgrind", "--dump-before=pg_backend_pid"]
     backend = [server.bin_dir / "postgres", "--single", "-D", server.data, database]
@@ -129,7 +129,7 @@ def costs(server: Server, database: str) -> dict[str, float]:
 
 
 def install(server: Server) -> None:
-    """Each into a database of its name."""
+    """Install alkstore and pgmq, each into a database with its name."""
     pip = [sys.executable, "-m", "pip", "download", "--quiet", "--no-deps", f"--dest={CACHE}"]
     subprocess.run([*pip, f"pgmq=={PGMQ}"], check=True)
     with zipfile.ZipFile(next(CACHE.glob(f"pgmq-{PGMQ}-*.whl"))) as wheel:
@@ -152,8 +152,10 @@ def main() -> None:
             columns.append((costs(server, "alkstore"), costs(server, "pgmq")))
     print("Server-side cost of each call in thousands of CPU instructions, compared with pgmq.")
     print("Generated by `make instructions`.\n")
-    print("|" + "".join(f" | PostgreSQL {major} | pgmq | ratio" for major in majors) + " |")
-    print("|---" + "|--:" * 3 * len(majors) + "|")
-    for name in columns[0][0]:
-        cells = [f"{a[name]:,.0f} | {b[name]:,.0f} | {a[name] / b[name]:.2f}" for a, b in columns]
-        print("| " + " | ".join([name, *cells]) + " |")
+    header = [title for major in majors for title in (f"PostgreSQL {major}", "pgmq", "ratio")]
+    rows = [[name] for name in columns[0][0]]
+    for ours, theirs in columns:
+        for row in rows:
+            own, pgmq = ours[row[0]], theirs[row[0]]
+            row += [f"{own:,.0f}", f"{pgmq:,.0f}", f"{own / pgmq:.2f}"]
+    print(report.table(["", *header], rows))

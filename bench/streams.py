@@ -1,22 +1,17 @@
-"""What do streams cost on PostgreSQL? Calls a second, as ratios to others of the same run.
+"""Throughput of stream calls on PostgreSQL, as ratios to plain SQL and to enqueue.
 
-    python bench/streams.py [--rounds 5] [--seconds 5] [--clients 8] [--events 1000000]
+    python -m bench streams
 
-On a PostgreSQL of its own, with fsync, clients of pgbench publish events one by one: beside as many
-that insert rows into a bare table, and jobs into a queue. Then they read 100 events, anywhere in
-a long stream, beside a SELECT of 100 rows from the bare table; and the last 100 of the long stream,
-beside those of one with a thousand events. Each case runs once a round, in turn.
+On a server with fsync, pgbench clients publish single events, insert rows into a bare table, or
+enqueue jobs. They also read 100 events at a random offset of a long stream, 100 rows of the bare
+table, and the last 100 events of the long stream and of a stream with 1,000 events.
 """
 
 from __future__ import annotations
 
-import argparse
-import os
-import re
-import subprocess
-from statistics import median
-
 import alkstore
+from bench.harness import options, pgbench, report
+from bench.harness.rounds import Figures, interleave, ratio
 from tests.harness.server import Server
 
 PAYLOAD = '{"n": 1, "to": "somebody@example.org"}'
@@ -51,51 +46,33 @@ RATIOS = [
 ]
 
 
-def rate(server: Server, script: str, options: argparse.Namespace) -> float:
-    """Calls a second."""
-    file = server.folder / "script.sql"
-    file.write_text(script)
-    pgbench = ["pgbench", "--no-vacuum", "--protocol=prepared", f"--file={file}", "--jobs=2"]
-    pgbench += [f"--client={options.clients}", f"--time={options.seconds}"]
-    env = os.environ | server.environment
-    output = subprocess.run(pgbench, env=env, check=True, capture_output=True, text=True).stdout
-    if not (found := re.search(r"^tps = ([\d.]+)", output, re.MULTILINE)):
-        raise RuntimeError(f"pgbench: {output}")
-    return float(found[1])
-
-
 def main() -> None:
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--seconds", type=int, default=5)
-    parser.add_argument("--clients", type=int, default=8)
-    parser.add_argument("--events", type=int, default=1_000_000)
-    options = parser.parse_args()
+    parser = options.parser(__doc__, rounds=5)
+    parser.add_argument("--seconds", type=options.positive(int), default=5)
+    parser.add_argument("--clients", type=options.positive(int), default=8)
+    parser.add_argument("--events", type=options.positive(int), default=1_000_000)
+    args = parser.parse_args()
 
-    rates: dict[str, list[float]] = {name: [] for name in SCRIPTS}
+    def calls_per_s(name: str) -> float:
+        script = SCRIPTS[name]
+        for placeholder, value in offsets.items():
+            script = script.replace(f"{{{placeholder}}}", str(value))
+        size = f"--client={args.clients}", f"--time={args.seconds}"
+        return pgbench.transactions_per_s(server, script, *size)
+
     with Server(durable=True) as server:
         alkstore.install(server.url)
-        for statement in (PAYLOADS.format(PAYLOAD, options.events), *FILL):
+        for statement in (PAYLOADS.format(PAYLOAD, args.events), *FILL):
             server.psql(statement)
-        first = server.psql("SELECT first_offset FROM alkstore.streams WHERE stream = 'long'")
-        last, short_last = (
-            server.psql(f"SELECT alkstore.last_offset('{stream}')") for stream in ("long", "short")
-        )
-        places = {"first": first, "last": last, "short_last": short_last, "events": options.events}
-        for _ in range(options.rounds):
-            for name, script in SCRIPTS.items():
-                for place, value in places.items():
-                    script = script.replace(f"{{{place}}}", str(value))
-                rates[name].append(rate(server, script, options))
-        print(
-            f"PostgreSQL {server.major}, {options.clients} clients, {options.events} events, ",
-            end="",
-        )
-        print(f"medians of {options.rounds} rounds")
-    for name, values in rates.items():
-        print(f"{name:14}{median(values):10.0f} calls/s")
-    print(f"{'':30}{'ratio':>6}{'from':>6}{'to':>6}")
-    for one, other in RATIOS:
-        ratios = [a / b for a, b in zip(rates[one], rates[other], strict=True)]
-        print(f"{one + ' / ' + other:30}", end="")
-        print(f"{median(ratios):6.2f}{min(ratios):6.2f}{max(ratios):6.2f}")
+        offsets = {
+            "first": server.psql("SELECT first_offset FROM alkstore.streams WHERE stream = 'long'"),
+            "last": server.psql("SELECT alkstore.last_offset('long')"),
+            "short_last": server.psql("SELECT alkstore.last_offset('short')"),
+            "events": args.events,
+        }
+        rates = interleave(SCRIPTS, calls_per_s, args.rounds)
+    print(f"PostgreSQL {server.major}, {args.clients} clients, {args.events} events, ", end="")
+    print(f"medians of {args.rounds} rounds\n")
+    print(report.table(["", "calls/s"], [[name, Figures(rates[name])] for name in SCRIPTS]))
+    rows = [[f"{one} / {other}", ratio(rates[one], rates[other])] for one, other in RATIOS]
+    print("\n" + report.table(["", "ratio"], rows))

@@ -1,11 +1,14 @@
-"""Bars as SVG: a panel for each kind of figure, the best first; a thin line for their range."""
+"""Draws the results as SVG: a bar chart for each metric, best first, with a line for the range."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from html import escape
 
-from bench.comparison.figures import Figures, Kind, Results, short
+from bench.comparison.metrics import BASICS, WORKLOADS, Metric, Results
+from bench.harness.report import short
+from bench.harness.rounds import Figures
+from bench.peers import Peer
 
 WIDTH, GAP, NAME, VALUE, LINE = 300, 24, 100, 46, 17
 STYLE = """
@@ -23,20 +26,20 @@ STYLE = """
 
 
 def chart(databases: dict[str, Results]) -> str:
-    """Three panels side by side, those of each database below its name."""
+    """Lay out three panels in a row, below the name of their engine."""
     y, parts = 0, []
     for database, results in databases.items():
         y += 22
         parts.append(f'<text class="title" x="0" y="{y}" style="font-size: 15px">{database}</text>')
         y += 10
-        panels = list(results.items())
+        panels = [(metric, results[metric]) for metric in BASICS + WORKLOADS if metric in results]
         for first in range(0, len(panels), 3):
             row = panels[first : first + 3]
-            for number, (kind, by_name) in enumerate(row):
+            for number, (metric, by_peer) in enumerate(row):
                 parts.append(f'<g transform="translate({number * (WIDTH + GAP)} {y})">')
-                parts += panel(kind, by_name)
+                parts += panel(metric, by_peer)
                 parts.append("</g>")
-            y += 30 + LINE * max(len(by_name) for _, by_name in row)
+            y += 30 + LINE * max(len(by_peer) for _, by_peer in row)
     size = f'viewBox="0 0 {3 * WIDTH + 2 * GAP} {y}"'
     return (
         "\n".join(
@@ -50,21 +53,21 @@ def chart(databases: dict[str, Results]) -> str:
     )
 
 
-def panel(kind: Kind, by_name: dict[str, Figures]) -> Iterator[str]:
-    less = " (lower is better)" if kind.less_is_better else ""
-    yield f'<text class="title" x="0" y="14">{kind.title}, {kind.unit}{less}</text>'
-    scale = (WIDTH - NAME - VALUE) / max(max(figures.rounds) for figures in by_name.values())
+def panel(metric: Metric, by_peer: dict[Peer, Figures]) -> Iterator[str]:
+    hint = " (lower is better)" if metric.lower_is_better else ""
+    yield f'<text class="title" x="0" y="14">{metric.title}, {metric.unit}{hint}</text>'
+    scale = (WIDTH - NAME - VALUE) / (max(max(each.rounds) for each in by_peer.values()) or 1)
     best_first = sorted(
-        by_name.items(), key=lambda item: item[1].middle, reverse=not kind.less_is_better
+        by_peer.items(), key=lambda item: item[1].median, reverse=not metric.lower_is_better
     )
-    for number, (name, figures) in enumerate(best_first):
+    for number, (peer, figures) in enumerate(best_first):
         y = 22 + number * LINE
-        least, middle, most = (
+        low, middle, high = (
             round(NAME + scale * value, 1)
-            for value in (min(figures.rounds), figures.middle, max(figures.rounds))
+            for value in (min(figures.rounds), figures.median, max(figures.rounds))
         )
-        style = "bar ours" if name == "alkstore" else "bar"
-        yield f'<text x="{NAME - 6}" y="{y + 10}" text-anchor="end">{escape(name)}</text>'
+        style = "bar ours" if peer.package == "alkstore" else "bar"
+        yield f'<text x="{NAME - 6}" y="{y + 10}" text-anchor="end">{escape(peer.name)}</text>'
         yield f'<rect class="{style}" x="{NAME}" y="{y}" width="{middle - NAME:.1f}" height="12"/>'
-        yield f'<path class="range" d="M{least} {y + 6}H{most}"/>'
-        yield f'<text x="{most + 5}" y="{y + 10}">{short(figures.middle)}</text>'
+        yield f'<path class="range" d="M{low} {y + 6}H{high}"/>'
+        yield f'<text x="{high + 5}" y="{y + 10}">{short(figures.median)}</text>'

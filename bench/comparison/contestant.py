@@ -1,193 +1,213 @@
-"""A peer of `compare.py` at its exercises: each gives figures."""
+"""The exercises that each peer runs in the comparison."""
 
 from __future__ import annotations
 
-import json
-import os
-import subprocess
-import tempfile
 import time
-from collections.abc import Iterator
-from contextlib import suppress
-from pathlib import Path
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
 from statistics import median
-from threading import Timer
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from bench.comparison.figures import BACKLOG, CPU, HELD, MANY, ONE, WAKE, WORK, Kind
-from bench.harness.databases import Postgres, Sqlite, stat
-from bench.peers import Peer, installing
+from bench.comparison import metrics
+from bench.comparison.program import PeerError, Program, request_all
+from bench.harness.databases import Database, Sqlite
+from bench.peers import Peer
 
-PATIENCE_S = 300  # for any answer
+WORKER_TIMEOUT_S = 20
+FILL_TIMEOUT_S = 300
 
-# Of tables whose first column numbers the rows.
-COPY = """
+# Both statements need a table whose first column is a generated ID.
+DUPLICATE_JOB = """
     WITH RECURSIVE number(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM number WHERE n < {rows})
     INSERT INTO {table} ({columns})
     SELECT {columns} FROM (SELECT * FROM {table} LIMIT 1) AS one, number"""
-REPLACE = """
+REPLACE_JOBS = """
     WITH old AS (DELETE FROM {table} RETURNING *)
     INSERT INTO {table} ({columns}) SELECT {columns} FROM old"""
 
+Measurements = Iterator[tuple[metrics.Metric, float]]
+
 
 class Size(NamedTuple):
-    seconds: float  # that a measurement takes
-    jobs: int  # that wait for a worker
-    backlog: int
-    wakes: int
+    seconds: float  # of one measurement
+    jobs: int  # in the normal backlog
+    large_backlog: int
+    wake_ups: int
 
 
-class Failed(RuntimeError):
-    """A peer's program ended, or did not answer."""
-
-
-class Program:
-    """A peer in a process of its own; `peers/served.py` has the other end."""
-
-    def __init__(self, peer: Peer, url: str) -> None:
-        self._errors = tempfile.TemporaryFile("w+")  # noqa: SIM115
-        self._process = subprocess.Popen(
-            [*installing.command(peer), url],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            stderr=self._errors,
-            cwd=installing.ROOT,
-            env=installing.environment(),
-            text=True,
-        )
-
-    def ask(self, *request: object) -> Any:
-        assert self._process.stdin is not None
-        assert self._process.stdout is not None
-        timer = Timer(PATIENCE_S, self._process.kill)
-        timer.start()
-        with suppress(BrokenPipeError):
-            print(json.dumps(request), file=self._process.stdin, flush=True)
-        answer = self._process.stdout.readline()
-        timer.cancel()
-        if not answer:
-            self._errors.seek(0)
-            raise Failed(f"{request[0]}: {(self._errors.read() or 'no answer').splitlines()[-1]}")
-        return json.loads(answer)
-
-    def reach(self, jobs: int, seconds: float) -> tuple[float, int]:
-        """Wait until its worker has reached so many, no longer than that: when, and how many."""
-        until = time.monotonic() + seconds
-        while True:
-            at, reached = self.ask("reached")
-            if reached >= jobs or at >= until:
-                return at, reached
-            time.sleep(0.02)
-
-    def cpu_s(self) -> float:
-        return sum(stat(Path(f"/proc/{self._process.pid}"))[1:3]) / os.sysconf("SC_CLK_TCK")
-
-    def __enter__(self) -> Program:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self._process.kill()
-        self._process.communicate()
-        self._errors.close()
+def wait_for(workers: list[Program], jobs: float, at_most_s: float) -> tuple[float, int]:
+    """Wait until the workers have handled so many jobs. Return the time and the actual number."""
+    deadline = time.monotonic() + at_most_s
+    while True:
+        handled, now = sum(request_all(workers, "handled")), time.monotonic()
+        if handled >= jobs or now >= deadline:
+            return now, handled
+        time.sleep(0.02)
 
 
 class Contestant:
-    """A peer, and databases made for it once: with one job, with some, and with a long backlog."""
+    """A peer with its template databases, which are filled once and copied for each exercise."""
 
-    def __init__(self, peer: Peer, database: Postgres | Sqlite, size: Size) -> None:
+    def __init__(self, peer: Peer, database: Database, size: Size) -> None:
         self.peer, self._database, self._size = peer, database, size
-        self._one, self._some, self._backlog, self._now = (
-            f"{peer.package}_{name}" for name in ("one", "some", "backlog", "now")
+        self._one_job, self._backlog, self._large, self._queues, self._current = (
+            f"{peer.name.replace(' ', '_')}_{name}"
+            for name in ("one_job", "backlog", "large", "queues", "current")
         )
-        database.create(self._one)
-        with self._program(self._one) as program:
-            program.ask("install")
-            program.ask("produce")
-            program.ask("now and then", 1, 0)
-        for name, jobs in ((self._some, size.jobs), (self._backlog, size.backlog)):
-            database.create(name, self._one)
-            self._add(name, jobs)
+        database.create(self._one_job)
+        with self._program(self._one_job) as program:
+            program.request("install")
+            program.request("connect")
+            program.request("enqueue_slowly", 1, 0)
+        database.create(self._backlog, self._one_job)
+        self._add_jobs(self._backlog, size.jobs)
+        if peer.large_backlog:
+            database.create(self._large, self._one_job)
+            self._add_jobs(self._large, size.large_backlog)
+        if "queues" in peer.workloads:
+            database.create(self._queues)
+            with self._program(self._queues, "queues") as program:
+                program.request("install")
+                program.request("connect")
+                program.request("fill", size.jobs, timeout_s=FILL_TIMEOUT_S)
+            database.vacuum(self._queues)
 
-    def _program(self, name: str) -> Program:
-        return Program(self.peer, self._database.url(name))
+    def takes_part(self, exercise: Exercise, round_number: int) -> bool:
+        if round_number == 0 or exercise in (Contestant.enqueue, Contestant.throughput):
+            return True
+        return not self.peer.slow and exercise is not Contestant.claimed_jobs
 
-    def _add(self, name: str, jobs: int) -> None:
+    def _program(self, name: str, workload: str = "plain") -> Program:
+        return Program(self.peer, self._database.url(name), workload)
+
+    def _copy(self, template: str) -> str:
+        self._database.create(self._current, template)
+        return self._current
+
+    def _add_jobs(self, name: str, jobs: int) -> None:
         if self.peer.table:
-            self._change(name, COPY, jobs)
+            self._execute(name, DUPLICATE_JOB, jobs)
         else:
             with self._program(name) as program:
-                program.ask("produce")
-                program.ask("fill", jobs)
+                program.request("connect")
+                program.request("fill", jobs, timeout_s=FILL_TIMEOUT_S)
         self._database.vacuum(name)
 
-    def _change(self, name: str, sql: str, rows: int = 0) -> None:
+    def _execute(self, name: str, sql: str, rows: int = 0) -> None:
         table = self.peer.table
         with self._database.connect(name) as connection:
             found = connection.execute(self._database.COLUMNS.format(table)).fetchall()
             columns = ", ".join(f'"{column}"' for (column,) in found)
             connection.execute(sql.format(table=table, columns=columns, rows=rows))
 
-    # -- the exercises ----------------------------------------------------------------------------
+    def _work(
+        self, name: str, workload: str = "plain", processes: int = 1, skip: int = 0
+    ) -> tuple[float, float]:
+        """Return the jobs per second and the CPU microseconds per job, after `skip` jobs."""
+        jobs, seconds = self._size.jobs, self._size.seconds
+        with ExitStack() as stack:
+            workers = [stack.enter_context(self._program(name, workload)) for _ in range(processes)]
 
-    def enqueue(self) -> Iterator[tuple[Kind, float]]:
-        self._database.create(self._now, self._one)
-        with self._program(self._now) as program:
-            can_many = program.ask("produce")
-            jobs, seconds = program.ask("one", self._size.seconds)
-            yield ONE, jobs / seconds
-            if can_many:
-                jobs, seconds = program.ask("many", self._size.seconds)
-                yield MANY, jobs / seconds
+            def cpu_s() -> float:
+                return sum(worker.cpu_s() for worker in workers) + self._database.cpu_s()
 
-    def work(self) -> Iterator[tuple[Kind, float]]:
-        self._database.create(self._now, self._some)
-        rate, cpu_us = self._work(self._now)
-        yield WORK, rate
-        yield CPU, cpu_us
+            request_all(workers, "ping")  # so that the workers start together
+            request_all(workers, "work")
+            for worker in workers:
+                wait_for([worker], 1, WORKER_TIMEOUT_S)
+            wait_for(workers, skip, 10)
+            wait_for(workers, skip + jobs * 0.1, seconds / 3)
+            cpu_before_s = cpu_s()
+            started_at, first = wait_for(workers, 0, 0)
+            ended_at, last = wait_for(workers, skip + jobs * 0.9, seconds)
+            if last == first:
+                ended_at, last = wait_for(workers, first + 1, 5 * seconds)
+            used_s = cpu_s() - cpu_before_s
+        if last == first:
+            raise PeerError(f"no job ran in {ended_at - started_at:.1f} s, after {first} jobs")
+        return (last - first) / (ended_at - started_at), 1e6 * used_s / (last - first)
 
-    def work_off_backlog(self) -> Iterator[tuple[Kind, float]]:
-        yield BACKLOG, self._work(self._backlog)[0]
+    # -- exercises --------------------------------------------------------------------------------
 
-    def work_under_snapshot(self) -> Iterator[tuple[Kind, float]]:
-        """As many jobs are done already since another session took a snapshot, and keeps it."""
+    def enqueue(self) -> Measurements:
+        with self._program(self._copy(self._one_job)) as producer:
+            has_batches = producer.request("connect")
+            yield metrics.SINGLE, producer.request("enqueue_singly", self._size.seconds)
+            if has_batches:
+                yield metrics.BATCH, producer.request("enqueue_batches", self._size.seconds / 2)
+
+    def throughput(self) -> Measurements:
+        rate, cpu_us = self._work(self._copy(self._backlog))
+        yield metrics.THROUGHPUT, rate
+        yield metrics.CPU, cpu_us
+
+    def claimed_jobs(self) -> Measurements:
+        """Repeat the throughput run without timing it, because sampling slows the worker down."""
+        if not self.peer.claimed:
+            return
+        name, peak = self._copy(self._backlog), 0
+        with self._program(name) as worker, self._database.connect(name) as connection:
+            worker.request("work")
+            wait_for([worker], 1, WORKER_TIMEOUT_S)
+            deadline = time.monotonic() + self._size.seconds
+            while time.monotonic() < deadline:
+                [(count,)] = connection.execute(f"SELECT count(*) FROM {self.peer.claimed}")
+                peak = max(peak, count)
+        yield metrics.CLAIMED, peak
+
+    def two_workers(self) -> Measurements:
+        yield metrics.TWO_WORKERS, self._work(self._copy(self._backlog), processes=2)[0]
+
+    def many_queues(self) -> Measurements:
+        if "queues" in self.peer.workloads:
+            yield metrics.QUEUES, self._work(self._copy(self._queues), "queues")[0]
+
+    def retries(self) -> Measurements:
+        if "retries" in self.peer.workloads:
+            yield metrics.RETRIES, self._work(self._copy(self._backlog), "retries")[0]
+
+    def large_backlog(self) -> Measurements:
+        if self.peer.large_backlog:
+            yield metrics.BACKLOG, self._work(self._large)[0]
+
+    def held_snapshot(self) -> Measurements:
+        """Another session holds a snapshot from before a whole backlog of jobs was finished."""
         if isinstance(self._database, Sqlite):
-            return  # it keeps no old versions of rows
-        self._database.create(self._now, self._some)
-        with self._database.connect(self._now) as holder:
+            return  # SQLite's tables keep no old row versions
+        name = self._copy(self._backlog)
+        with self._database.connect(name) as holder:
             holder.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
             holder.execute("SELECT 1")
             if self.peer.table:
-                self._change(self._now, REPLACE)
-                self._database.vacuum(self._now)
-                yield HELD, self._work(self._now)[0]
-            else:  # only its worker leaves behind what a finished job does, for ten seconds
-                self._add(self._now, self._size.jobs)
-                yield HELD, self._work(self._now, done=self._size.jobs)[0]
+                self._execute(name, REPLACE_JOBS)
+                self._database.vacuum(name)
+                yield metrics.SNAPSHOT, self._work(name)[0]
+            else:  # the peer's own worker has to create the dead rows, for up to ten seconds
+                self._add_jobs(name, self._size.jobs)
+                yield metrics.SNAPSHOT, self._work(name, skip=self._size.jobs)[0]
 
-    def _work(self, name: str, done: int = 0) -> tuple[float, float]:
-        """Jobs a second, and microseconds of processor time for each, after so many."""
-        jobs = self._size.jobs
-        with self._program(name) as worker:
-            worker.ask("work")
-            worker.reach(1, PATIENCE_S)
-            worker.reach(done, 10)
-            worker.reach(done + jobs // 10, self._size.seconds / 3)
-            cpu_s = worker.cpu_s() + self._database.cpu_s()
-            began, first = worker.reach(0, 0)
-            ended, last = worker.reach(done + jobs * 9 // 10, self._size.seconds)
-            cpu_s = worker.cpu_s() + self._database.cpu_s() - cpu_s
-        if first == last:
-            raise Failed(f"work: nothing done in {ended - began:.1f} s")
-        return (last - first) / (ended - began), 1e6 * cpu_s / (last - first)
+    def wake_up(self) -> Measurements:
+        """Measure from the start of the enqueue call to the start of the handler."""
+        name, samples = self._copy(self._one_job), self._size.wake_ups
+        with self._program(name) as worker, self._program(name) as producer:
+            worker.request("work")
+            producer.request("connect")
+            wait_for([worker], 1, WORKER_TIMEOUT_S)
+            producer.request("enqueue_slowly", 1 + samples, 0.15)
+            if wait_for([worker], 2 + samples, WORKER_TIMEOUT_S)[1] < 2 + samples:
+                raise PeerError(f"a job did not run within {WORKER_TIMEOUT_S} s")
+            yield metrics.WAKE_UP, 1000 * median(worker.request("latencies")[-samples:])
 
-    def wake(self) -> Iterator[tuple[Kind, float]]:
-        """From the call that enqueues to the handler."""
-        wakes = self._size.wakes
-        self._database.create(self._now, self._one)
-        with self._program(self._now) as worker, self._program(self._now) as producer:
-            worker.ask("work")
-            producer.ask("produce")
-            worker.reach(1, PATIENCE_S)
-            producer.ask("now and then", 1 + wakes, 0.2)
-            worker.reach(2 + wakes, PATIENCE_S)
-            yield WAKE, 1000 * median(worker.ask("delays")[-wakes:])
+
+Exercise = Callable[[Contestant], Measurements]
+EXERCISES: list[Exercise] = [
+    Contestant.enqueue,
+    Contestant.throughput,
+    Contestant.claimed_jobs,
+    Contestant.two_workers,
+    Contestant.many_queues,
+    Contestant.retries,
+    Contestant.held_snapshot,
+    Contestant.large_backlog,
+    Contestant.wake_up,
+]

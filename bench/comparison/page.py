@@ -1,73 +1,75 @@
-"""The result of `compare.py` as Markdown, between two marks of docs/performance.md."""
+"""Formats the results of the comparison as Markdown."""
 
 from __future__ import annotations
 
-import os
-import platform
-import re
-from datetime import date
-from pathlib import Path
+import inspect
 
-from bench.comparison.chart import chart
-from bench.comparison.figures import KINDS, Results
-
-DOCS = Path(__file__).resolve().parents[2] / "docs"
-BEGIN, END = "<!-- python -m bench compare writes this -->\n", "<!-- until here -->\n"
+import alkstore
+from bench.comparison.metrics import BASICS, CLAIMED, WORKLOADS, Metric, Results
+from bench.harness.report import conditions, short, table
+from bench.harness.rounds import Figures
+from bench.peers import Peer
 
 
-def write(text: str, databases: dict[str, Results]) -> None:
-    page = DOCS / "performance.md"
-    before, _, rest = page.read_text().partition(BEGIN)
-    page.write_text(before + BEGIN + text + END + rest.partition(END)[2])
-    (DOCS / "performance.svg").write_text(chart(databases))
-
-
-def markdown(
-    databases: dict[str, Results], rounds: int, versions: dict[str, str], notes: list[str]
-) -> str:
-    lines = [
-        f"{date.today():%-d %B %Y}, {machine()}.",
-        f"Medians of {rounds} rounds; the second line of each cell is the range.",
-        "",
+def markdown(engines: dict[str, Results], rounds: int, versions: dict[str, str]) -> str:
+    parts = [
+        f"{conditions()}.\nMedians of {rounds} rounds; the second line of a cell is the range. "
+        "A cell without one was measured once.",
         "![Bar charts of the tables below](performance.svg)",
     ]
-    for database, results in databases.items():
-        kinds = [kind for kind in KINDS if kind in results]
-        names = {name: None for by_name in results.values() for name in by_name}
-        lines += ["", f"## On {database}", ""]
-        lines.append("| |" + "|".join(f" {kind.title}, {kind.unit} " for kind in kinds) + "|")
-        lines.append("|---|" + "--:|" * len(kinds))
-        for name in names:
-            cells = [str(results[kind].get(name, "-")) for kind in kinds]
-            lines.append(f"| {name} {versions[name]} | " + " | ".join(cells) + " |")
-        if better := behind(results):
-            lines += ["", *better]
-    if notes:
-        lines += ["", *(f"- {note}" for note in notes)]
-    return "\n".join(lines) + "\n"
+    for title, results in engines.items():
+        peers = list({peer: None for by_peer in results.values() for peer in by_peer})
+        parts.append(f"## On {title}")
+        for group in (BASICS, WORKLOADS):
+            if metrics := [metric for metric in group if metric in results]:
+                parts.append(figures_table(results, metrics, peers, versions))
+        parts.append(held_jobs_table(results, peers))
+        if lines := losses(results):
+            parts += ["Where alkstore loses, and by what factor:", "\n".join(lines)]
+    return "\n\n".join(parts)
 
 
-def behind(results: Results) -> list[str]:
-    """Where others are better than alkstore, and how much."""
+def figures_table(
+    results: Results, metrics: list[Metric], peers: list[Peer], versions: dict[str, str]
+) -> str:
+    rows = [
+        [f"{peer.name} {versions[peer.package]}", *(cell(results[m].get(peer)) for m in metrics)]
+        for peer in peers
+    ]
+    return table(["", *(f"{metric.title}, {metric.unit}" for metric in metrics)], rows)
+
+
+def cell(figures: Figures | None) -> str:
+    if figures is None:
+        return "-"
+    return short(figures.median) + (f"<br>{figures.range}" if len(figures.rounds) > 1 else "")
+
+
+def held_jobs_table(results: Results, peers: list[Peer]) -> str:
+    prefetch = inspect.signature(alkstore.Worker).parameters["prefetch"].default
+    peaks = results.get(CLAIMED, {})
+    rows = [
+        [peer.name, peer.holds.format(prefetch=prefetch), cell(peaks.get(peer))] for peer in peers
+    ]
+    return table(["Jobs held by a worker", "configured", CLAIMED.title], rows)
+
+
+def losses(results: Results) -> list[str]:
+    """List the peers with a better median. The tasks layer is compared with other task layers."""
     lines = []
-    for kind, by_name in results.items():
-        if "alkstore" not in by_name:
-            continue
-        ours = by_name["alkstore"].middle
-        ratios = {
-            name: ours / figures.middle if kind.less_is_better else figures.middle / ours
-            for name, figures in by_name.items()
-        }
-        better = [f"{name} {ratio:.1f} times" for name, ratio in ratios.items() if ratio >= 1.05]
-        if better:
-            lines.append(f"- Faster than alkstore at “{kind.title}”: {', '.join(better)}")
+    for name in ("alkstore", "alkstore tasks"):
+        for metric in BASICS + WORKLOADS:
+            medians = {peer: figures.median for peer, figures in results.get(metric, {}).items()}
+            ours = next((peer for peer in medians if peer.name == name), None)
+            if ours is None:
+                continue
+            winners = []
+            for peer, value in medians.items():
+                if peer.package == "alkstore" or (ours.has_tasks and not peer.has_tasks):
+                    continue
+                high, low = (medians[ours], value)[:: 1 if metric.lower_is_better else -1]
+                if low and round(high / low, 2) > 1:
+                    winners.append(f"{peer.name} {high / low:.2f}")
+            if winners:
+                lines.append(f"- {name}, {metric.title}: {', '.join(winners)}")
     return lines
-
-
-def machine() -> str:
-    info = Path("/proc/cpuinfo").read_text()
-    model = re.search(r"model name\s*: (.*)", info)
-    memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30
-    name = model[1] if model else platform.machine()
-    system = f"{platform.system()} {platform.release().split('-')[0]}"
-    return f"{os.cpu_count()} cores of {name}, {memory:.0f} GB, {system}"

@@ -50,6 +50,9 @@ class Postgres:
         with self.connect(name) as connection:
             connection.execute("VACUUM ANALYZE")
 
+    def checkpoint(self) -> None:
+        self.server.psql("CHECKPOINT")
+
     def cpu_s(self) -> float:
         """Return the CPU time of all server processes, including those that have exited."""
         ticks = 0
@@ -90,6 +93,9 @@ class Sqlite:
         with self.connect(name) as connection:
             connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")
 
+    def checkpoint(self) -> None:
+        pass  # each file is checkpointed before it is copied
+
     def cpu_s(self) -> float:
         return 0  # SQLite runs in the client's process
 
@@ -107,6 +113,10 @@ def temporary_databases(engine: str | None = None) -> Iterator[list[Database]]:
         if engine != "postgres":
             databases.append(Sqlite(Path(stack.enter_context(TemporaryDirectory()))))
         yield databases
+
+
+def process_cpu_s(process: Path) -> float:
+    return sum(stat(process)[1:3]) / os.sysconf("SC_CLK_TCK")
 
 
 def stat(process: Path) -> list[int]:

@@ -1,45 +1,153 @@
-"""The queues that are compared, each a program in this folder; `served.py` says how one is asked.
+"""The queues that are compared. Each has a program in this folder, which `protocol.py` describes.
 
-Each is set up as its own documents advise for speed, with a hundred jobs in hand where it can.
+Each is configured for speed as its documentation advises, and claims 100 jobs at once if it can.
 """
 
 from __future__ import annotations
 
 from typing import NamedTuple
 
+CONCURRENCY = 10  # of alkstore's workers, whose other options keep their defaults
+
 
 class Peer(NamedTuple):
-    package: str
+    name: str
     program: str
-    database: str
-    # Where a job is one row, whose first column numbers it, a backlog is made by SQL: it takes
-    # seconds, not minutes. The others enqueue it.
+    engine: str
+    holds: str  # how many jobs a worker is configured to hold
+    # The table with one row for each job, if its first column is a generated ID. SQL then creates
+    # a backlog in seconds. Other peers enqueue theirs.
     table: str | None = None
-    needs: tuple[str, ...] = ()  # for pip, where the package's name is not enough
-    version: str = ""  # the Python that tells it, where the package has another
+    claimed: str | None = None  # what follows FROM in a query for the claimed jobs
+    workloads: tuple[str, ...] = ("queues", "retries")  # supported besides "plain"
+    has_tasks: bool = True  # whether it dispatches jobs to registered functions
+    slow: bool = False  # runs most exercises in the first round only
+    large_backlog: bool = False
+    requirements: tuple[str, ...] = ()  # for pip, if the package name is not enough
+    version: str = ""  # a Python expression, if the package's version is not the one to report
+
+    @property
+    def package(self) -> str:
+        return self.name.split()[0]
 
     def __str__(self) -> str:
-        return f"{self.package} on {self.database}"
+        return f"{self.name} on {self.engine}"
 
 
-CHECKOUT = ("--editable", ".[postgres]")
-PGQUEUER = ("pgqueuer", "asyncpg", "uvloop")
-PGMQ_VERSION = "__import__('pgmq').get_embedded_sql_version()"
-HUEY = ("huey", "psycopg[binary]")
-
+ALKSTORE = Peer(
+    "alkstore",
+    "alkstore.py",
+    "PostgreSQL",
+    f"{CONCURRENCY} running and {{prefetch}} prefetched, plus unsent acks",
+    table="alkstore._job",
+    claimed="alkstore._job WHERE claim_expires_at IS NOT NULL",
+    has_tasks=False,
+    large_backlog=True,
+    requirements=("--editable", ".[postgres,tasks]"),
+)
+ALKSTORE_SQLITE = ALKSTORE._replace(
+    engine="SQLite", table=None, claimed="__alkstore_job_2 WHERE claim_expires_at IS NOT NULL"
+)
+TASKS = {
+    "name": "alkstore tasks",
+    "program": "alkstore_tasks.py",
+    "has_tasks": True,
+    "large_backlog": False,
+}
+HUEY = Peer(
+    "huey",
+    "huey.py",
+    "PostgreSQL",
+    "10 running; a claim deletes the job",
+    table="huey_task",
+    workloads=("retries",),
+    slow=True,
+    requirements=("huey", "psycopg[binary]"),
+)
 
 PEERS = [
-    Peer("alkstore", "alkstore.py", "PostgreSQL", "alkstore._job", CHECKOUT),
-    Peer("pgmq", "pgmq.py", "PostgreSQL", "pgmq.q_q", version=PGMQ_VERSION),
-    Peer("procrastinate", "procrastinate.py", "PostgreSQL", "procrastinate_jobs"),
-    Peer("pgqueuer", "pgqueuer.py", "PostgreSQL", "pgqueuer", PGQUEUER),
-    Peer("awa-pg", "awa.py", "PostgreSQL"),
-    Peer("oban", "oban.py", "PostgreSQL", "oban_jobs"),
-    Peer("graphile-worker", "graphile-worker.js", "PostgreSQL", "graphile_worker._private_jobs"),
-    Peer("pg-boss", "pg-boss.js", "PostgreSQL", "pgboss.job_common"),
-    Peer("huey", "huey.py", "PostgreSQL", "huey_task", HUEY),
-    Peer("alkstore", "alkstore.py", "SQLite"),
-    Peer("honker", "honker.py", "SQLite", "_honker_live"),
-    Peer("huey", "huey.py", "SQLite", "task"),
-    Peer("litequeue", "litequeue.py", "SQLite"),
+    ALKSTORE,
+    ALKSTORE._replace(**TASKS),
+    Peer(
+        "pgmq",
+        "pgmq.py",
+        "PostgreSQL",
+        "one batch of 100",
+        table="pgmq.q_q",
+        claimed="pgmq.q_q WHERE read_ct > 0",
+        has_tasks=False,
+        large_backlog=True,
+        version="__import__('pgmq').get_embedded_sql_version()",
+    ),
+    Peer(
+        "procrastinate",
+        "procrastinate.py",
+        "PostgreSQL",
+        "100 running",
+        table="procrastinate_jobs",
+        claimed="procrastinate_jobs WHERE status = 'doing'",
+        slow=True,
+    ),
+    Peer(
+        "pgqueuer",
+        "pgqueuer.py",
+        "PostgreSQL",
+        "batches of 100 without a limit, plus unsent acks",
+        table="pgqueuer",
+        claimed="pgqueuer WHERE status = 'picked'",
+        large_backlog=True,
+        requirements=("pgqueuer", "asyncpg", "uvloop"),
+    ),
+    Peer("awa-pg", "awa.py", "PostgreSQL", "100 running, plus unsent acks", slow=True),
+    Peer(
+        "oban",
+        "oban.py",
+        "PostgreSQL",
+        "100 running, plus unsent acks",
+        table="oban_jobs",
+        claimed="oban_jobs WHERE state = 'executing'",
+        slow=True,
+    ),
+    Peer(
+        "graphile-worker",
+        "graphile-worker.js",
+        "PostgreSQL",
+        "24 running and a local queue of 100, plus unsent acks",
+        table="graphile_worker._private_jobs",
+        claimed="graphile_worker._private_jobs WHERE locked_at IS NOT NULL",
+        large_backlog=True,
+    ),
+    Peer(
+        "pg-boss",
+        "pg-boss.js",
+        "PostgreSQL",
+        "one batch of 100",
+        table="pgboss.job_common",
+        claimed="pgboss.job_common WHERE state = 'active'",
+        large_backlog=True,
+    ),
+    HUEY,
+    ALKSTORE_SQLITE,
+    ALKSTORE_SQLITE._replace(**TASKS),
+    Peer(
+        "honker",
+        "honker.py",
+        "SQLite",
+        "one batch of 100",
+        table="_honker_live",
+        workloads=(),
+        has_tasks=False,
+        large_backlog=True,
+    ),
+    HUEY._replace(engine="SQLite", table="task"),
+    Peer(
+        "litequeue",
+        "litequeue.py",
+        "SQLite",
+        "1 running",
+        claimed="Queue WHERE status = 1",
+        workloads=(),
+        has_tasks=False,
+        slow=True,
+    ),
 ]

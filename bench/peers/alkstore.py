@@ -1,24 +1,29 @@
-"""alkstore on either database: its Worker, ten handlers at once."""
+"""alkstore's Queue and Worker, on either engine."""
 
 import alkstore
 
-from .served import serve
+from . import CONCURRENCY
+from .protocol import PAYLOAD, QUEUES, RETRY_DELAY_S, serve
 
-# As durable as the others on SQLite are by default.
+# The durability that the other SQLite queues have by default.
 OPTIONS = {"synchronous": "normal"}
 
 
-def producer(url):
-    queue = alkstore.open(url, **OPTIONS).queue("q")
+def producer(url, name):
+    queue = alkstore.open(url, **OPTIONS).queue(name)
     return (
         lambda at: queue.enqueue({"at": at}),
-        lambda jobs: queue.enqueue_batch([{"at": 0}] * jobs),
+        lambda jobs, payload=PAYLOAD: queue.enqueue_batch([payload] * jobs),
     )
 
 
 def work(url, handle):
+    def handler(job):
+        if handle(job.payload["at"]):
+            raise alkstore.Retry("later", delay_s=RETRY_DELAY_S)
+
     with alkstore.open(url, **OPTIONS) as store:
-        alkstore.Worker(store, {"q": lambda job: handle(job.payload["at"])}, concurrency=10).run()
+        alkstore.Worker(store, dict.fromkeys(QUEUES, handler), concurrency=CONCURRENCY).run()
 
 
 serve(alkstore.install, producer, work)

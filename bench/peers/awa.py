@@ -1,16 +1,14 @@
-"""awa, whose engine is written in Rust; many jobs at once go by its COPY."""
+"""awa, whose engine is written in Rust. Batches are enqueued with COPY."""
 
 import asyncio
-from dataclasses import dataclass
+from dataclasses import make_dataclass
 
 import awa
 
-from .served import serve
+from .protocol import QUEUES, RETRY_DELAY_S, serve
 
-
-@dataclass
-class Job:
-    at: float
+# awa binds each job type to one queue.
+JOB_TYPES = {queue: make_dataclass(f"Job{n}", [("at", float)]) for n, queue in enumerate(QUEUES)}
 
 
 async def install(url):
@@ -19,22 +17,23 @@ async def install(url):
     await client.install_queue_storage()
 
 
-def producer(url):
-    client = awa.AsyncClient(url)
+def producer(url, queue):
+    client, job_type = awa.AsyncClient(url), JOB_TYPES[queue]
     return (
-        lambda at: client.insert(Job(at), queue="q"),
-        lambda jobs: client.enqueue_many_copy([Job(0)] * jobs, queue="q"),
+        lambda at: client.insert(job_type(at), queue=queue),
+        lambda jobs: client.enqueue_many_copy([job_type(0)] * jobs, queue=queue),
     )
 
 
 async def work(url, handle):
     client = awa.AsyncClient(url, max_connections=24)
 
-    @client.task(Job, queue="q")
     async def job(job):
-        handle(job.args.at)
+        return awa.RetryAfter(RETRY_DELAY_S) if handle(job.args.at) else None
 
-    await client.start([("q", 100)])
+    for queue in QUEUES:
+        client.task(JOB_TYPES[queue], queue=queue)(job)
+    await client.start([(queue, 100) for queue in QUEUES])
     await asyncio.Event().wait()
 
 

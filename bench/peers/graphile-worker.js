@@ -1,17 +1,17 @@
-// graphile-worker with the batching that its documents advise for many short jobs.
+// graphile-worker with the batching that its documentation advises for many short jobs.
+// Its named queues run jobs serially, so task identifiers take the place of queues.
 const { Logger, makeWorkerUtils, run, runMigrations } = require("graphile-worker");
-const { serve } = require("./served.js");
+const { QUEUES, serve } = require("./protocol.js");
 
 const logger = new Logger(() => () => {});
 
 serve({
   install: (connectionString) => runMigrations({ connectionString, logger }),
-  producer: async (connectionString) => {
+  producer: async (connectionString, identifier) => {
     const utils = await makeWorkerUtils({ connectionString, logger });
-    const job = { identifier: "job", payload: { at: 0 } };
     return [
-      (at) => utils.addJob("job", { at }),
-      (jobs) => utils.addJobs(Array(jobs).fill(job)),
+      (at) => utils.addJob(identifier, { at }),
+      (jobs, payload = { at: 0 }) => utils.addJobs(Array(jobs).fill({ identifier, payload })),
     ];
   },
   work: async (connectionString, handle) => {
@@ -25,6 +25,10 @@ serve({
         failJobBatchDelay: 0,
       },
     };
-    await run({ preset, logger, noHandleSignals: true, taskList: { job: ({ at }) => void handle(at) } });
+    const task = ({ at }) => {
+      if (handle(at)) throw new Error("later");
+    };
+    const taskList = Object.fromEntries(QUEUES.map((identifier) => [identifier, task]));
+    await run({ preset, logger, noHandleSignals: true, taskList });
   },
 });

@@ -1,13 +1,13 @@
-"""honker: claim a hundred jobs, do them, ack them; where there are none, its iterator waits."""
+"""honker, claiming and acking batches of 100. Its iterator waits while the queue is empty."""
 
 import honker
 
-from .served import serve
+from .protocol import serve
 
 
-def producer(url):
+def producer(url, name):
     database = honker.open(url)
-    queue = database.queue("q")
+    queue = database.queue(name)
 
     def many(jobs):
         with database.transaction() as tx:

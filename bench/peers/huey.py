@@ -1,13 +1,13 @@
-"""huey on either database, ten threads, no results kept. What a killed worker had is lost."""
+"""Huey on either engine, with ten threads and no results. A killed worker loses its jobs."""
 
 import huey
 from huey.storage import PostgresStorage, SqliteStorage
 
-from .served import serve
+from .protocol import RETRY_DELAY_S, serve
 
 
 class NormalSqliteStorage(SqliteStorage):
-    """Waits for the disk as seldom as the others do."""
+    """Has the same durability as the other SQLite queues."""
 
     def _create_connection(self):
         connection = super()._create_connection()
@@ -15,7 +15,7 @@ class NormalSqliteStorage(SqliteStorage):
         return connection
 
 
-def opened(url, handle=None):
+def create_huey(url, handle=None):
     if url.startswith("postgresql:"):
         storage = {"storage_class": PostgresStorage, "dsn": url}
     else:
@@ -24,19 +24,20 @@ def opened(url, handle=None):
 
     @queue.task()
     def job(at):
-        handle(at)
+        if handle(at):
+            raise huey.RetryTask(delay=RETRY_DELAY_S)
 
     return queue, job
 
 
-def producer(url):
-    return opened(url)[1], None
+def producer(url, _queue):
+    return create_huey(url)[1], None
 
 
 def work(url, handle):
-    consumer = opened(url, handle)[0].create_consumer(workers=10, periodic=False)
+    consumer = create_huey(url, handle)[0].create_consumer(workers=10, periodic=False)
     consumer._set_signal_handlers = lambda: None  # they need the main thread
     consumer.run()
 
 
-serve(opened, producer, work)
+serve(create_huey, producer, work)

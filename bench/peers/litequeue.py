@@ -1,14 +1,14 @@
-"""litequeue, whose worker is one's own loop: pop a message, do it, say that it is done."""
+"""litequeue, which has no worker: a loop pops a message, handles it and marks it as done."""
 
 import json
 import time
 
 from litequeue import LiteQueue
 
-from .served import serve
+from .protocol import serve
 
 
-def producer(url):
+def producer(url, _queue):
     queue = LiteQueue(url, timeout=30)
 
     def many(jobs):

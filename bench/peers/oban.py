@@ -1,4 +1,4 @@
-"""oban for Python by uvloop, as its command has it, a hundred jobs at once."""
+"""Oban for Python on uvloop, as its own command runs it, with 100 concurrent jobs per queue."""
 
 import asyncio
 
@@ -6,32 +6,33 @@ import uvloop
 from oban import Oban, worker
 from oban.schema import install as install_schema
 
-from .served import serve
+from .protocol import QUEUES, serve
 
-reached = []
+handlers = []
 
 
 @worker(queue="q")
 class Job:
     async def process(self, job):
-        reached[0](job.args["at"])
+        if handlers[0](job.args["at"]):
+            raise RuntimeError("later")
 
 
 async def install(url):
     await install_schema(await Oban.create_pool(url))
 
 
-async def producer(url):
+async def producer(url, queue):
     client = Oban(pool=await Oban.create_pool(url))
     return (
-        lambda at: client.enqueue(Job.new({"at": at})),
-        lambda jobs: client.enqueue_many(*[Job.new({"at": 0}) for _ in range(jobs)]),
+        lambda at: client.enqueue(Job.new({"at": at}, queue=queue)),
+        lambda jobs: client.enqueue_many(*[Job.new({"at": 0}, queue=queue) for _ in range(jobs)]),
     )
 
 
 async def work(url, handle):
-    reached.append(handle)
-    async with Oban(pool=await Oban.create_pool(url), queues={"q": 100}):
+    handlers.append(handle)
+    async with Oban(pool=await Oban.create_pool(url), queues=dict.fromkeys(QUEUES, 100)):
         await asyncio.Event().wait()
 
 

@@ -1,26 +1,32 @@
-// pg-boss, woken by NOTIFY, a hundred jobs at a time for as long as there are so many.
+// pg-boss with NOTIFY. It fetches batches of 100 without a pause while they are full.
 const { PgBoss } = require("pg-boss");
-const { serve } = require("./served.js");
+const { QUEUES, serve } = require("./protocol.js");
 
-async function started(url) {
+async function start(url) {
   const boss = new PgBoss({ connectionString: url, useListenNotify: true });
   boss.on("error", console.error);
   return boss.start();
 }
 
 serve({
-  install: async (url) => (await started(url)).createQueue("q", { notify: true }),
-  producer: async (url) => {
-    const boss = await started(url);
+  install: async (url) => {
+    const boss = await start(url);
+    for (const queue of QUEUES) await boss.createQueue(queue, { notify: true, retryDelay: 3600 });
+  },
+  producer: async (url, queue) => {
+    const boss = await start(url);
     return [
-      (at) => boss.send("q", { at }),
-      (jobs) => boss.insert("q", Array(jobs).fill({ data: { at: 0 } })),
+      (at) => boss.send(queue, { at }),
+      (jobs) => boss.insert(queue, Array(jobs).fill({ data: { at: 0 } })),
     ];
   },
   work: async (url, handle) => {
-    const boss = await started(url);
-    await boss.work("q", { batchSize: 100, burstWhenBatchFull: true }, async (jobs) => {
-      for (const job of jobs) handle(job.data.at);
-    });
+    const boss = await start(url);
+    for (const queue of QUEUES) {
+      await boss.work(queue, { batchSize: 100, burstWhenBatchFull: true }, async (jobs) => {
+        const failed = jobs.filter((job) => handle(job.data.at)).map((job) => job.id);
+        if (failed.length) await boss.fail(queue, failed);
+      });
+    }
   },
 });

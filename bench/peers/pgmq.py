@@ -1,11 +1,13 @@
-"""pgmq, whose worker is one's own loop: read a hundred messages, do them, delete them.
+"""pgmq, which has no worker: a loop reads 100 messages, handles them and deletes them.
 
-It waits by pgmq's polling. The notifications that pgmq can send cost every enqueue a trigger.
+It waits with `read_with_poll`, because notifications would add a trigger to every enqueue.
 """
+
+from itertools import cycle
 
 from pgmq import SyncPGMQueue, get_embedded_install_sql, install_pgmq_sql
 
-from .served import serve
+from .protocol import PAYLOAD, QUEUES, RETRY_DELAY_S, serve
 
 
 def client(url):
@@ -14,24 +16,33 @@ def client(url):
 
 def install(url):
     install_pgmq_sql(get_embedded_install_sql(), dsn=url)
-    client(url).create_queue("q")
+    queue = client(url)
+    for name in QUEUES:
+        queue.create_queue(name)
 
 
-def producer(url):
+def producer(url, name):
     queue = client(url)
     return (
-        lambda at: queue.send("q", {"at": at}),
-        lambda jobs: queue.send_batch("q", [{"at": 0}] * jobs),
+        lambda at: queue.send(name, {"at": at}),
+        lambda jobs, payload=PAYLOAD: queue.send_batch(name, [payload] * jobs),
     )
 
 
 def work(url, handle):
     queue = client(url)
-    while True:
-        if messages := queue.read_with_poll("q", vt=300, qty=100):
-            for message in messages:
-                handle(message.message["at"])
-            queue.delete_batch("q", [message.msg_id for message in messages])
+    for name in cycle(QUEUES):
+        if len(QUEUES) == 1:
+            messages = queue.read_with_poll(name, vt=300, qty=100)
+        else:  # waiting for one queue would block the others
+            messages = queue.read_batch(name, vt=300, batch_size=100)
+        done, failed = [], []
+        for message in messages or []:
+            (failed if handle(message.message["at"]) else done).append(message.msg_id)
+        if done:
+            queue.delete_batch(name, done)
+        if failed:
+            queue.set_vt(name, failed, RETRY_DELAY_S)
 
 
 serve(install, producer, work)

@@ -1,13 +1,18 @@
-"""pgqueuer by asyncpg and uvloop, with its settings for autovacuum, a hundred jobs at a time."""
+"""pgqueuer on asyncpg and uvloop, with its autovacuum settings and batches of 100.
+
+Entrypoints take the place of queues.
+"""
 
 import json
+from datetime import timedelta
 
 import asyncpg
 import uvloop
 from pgqueuer import PgQueuer, Queries
 from pgqueuer.db import AsyncpgDriver
+from pgqueuer.errors import RetryRequested
 
-from .served import serve
+from .protocol import QUEUES, RETRY_DELAY_S, serve
 
 
 async def driver(url):
@@ -20,21 +25,23 @@ async def install(url):
     await queries.optimize_autovacuum()
 
 
-async def producer(url):
+async def producer(url, queue):
     queries = Queries(await driver(url))
     return (
-        lambda at: queries.enqueue("job", json.dumps({"at": at}).encode()),
-        lambda jobs: queries.enqueue(["job"] * jobs, [b'{"at": 0}'] * jobs, [0] * jobs),
+        lambda at: queries.enqueue(queue, json.dumps({"at": at}).encode()),
+        lambda jobs: queries.enqueue([queue] * jobs, [b'{"at": 0}'] * jobs, [0] * jobs),
     )
 
 
 async def work(url, handle):
     worker = PgQueuer(await driver(url))
 
-    @worker.entrypoint("job")
     async def job(job):
-        handle(json.loads(job.payload)["at"])
+        if handle(json.loads(job.payload)["at"]):
+            raise RetryRequested(timedelta(seconds=RETRY_DELAY_S))
 
+    for queue in QUEUES:
+        worker.entrypoint(queue)(job)
     await worker.run(batch_size=100)
 
 

@@ -1,22 +1,22 @@
-"""procrastinate, told to delete what succeeded."""
+"""procrastinate with 100 concurrent jobs, configured to delete successful jobs."""
 
 import procrastinate
 
-from .served import serve
+from .protocol import RETRY_DELAY_S, serve
 
 
-async def opened(url):
+async def open_app(url):
     app = procrastinate.App(connector=procrastinate.PsycopgConnector(conninfo=url, max_size=12))
     await app.open_async()
     return app
 
 
 async def install(url):
-    await (await opened(url)).schema_manager.apply_schema_async()
+    await (await open_app(url)).schema_manager.apply_schema_async()
 
 
-async def producer(url):
-    job = (await opened(url)).configure_task("job", queue="q")
+async def producer(url, queue):
+    job = (await open_app(url)).configure_task("job", queue=queue)
     return (
         lambda at: job.defer_async(at=at),
         lambda jobs: job.batch_defer_async(*[{"at": 0}] * jobs),
@@ -24,11 +24,12 @@ async def producer(url):
 
 
 async def work(url, handle):
-    app = await opened(url)
+    app = await open_app(url)
 
-    @app.task(name="job", queue="q")
+    @app.task(name="job", retry=procrastinate.RetryStrategy(wait=RETRY_DELAY_S))
     async def job(at):
-        handle(at)
+        if handle(at):
+            raise RuntimeError("later")
 
     await app.run_worker_async(
         concurrency=100, delete_jobs="successful", install_signal_handlers=False

@@ -43,7 +43,7 @@ def run_huey(url, processes, payloads):
     from huey.storage import PostgresStorage, SqliteStorage
 
     class Storage(SqliteStorage):
-        """Waits for the disk as often as alkstore does here."""
+        """Has the same durability as alkstore has here."""
 
         def _create_connection(self):
             connection = super()._create_connection()

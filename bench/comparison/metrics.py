@@ -1,0 +1,32 @@
+"""What the comparison measures."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from bench.harness.rounds import Figures
+from bench.peers import Peer
+
+
+class Metric(NamedTuple):
+    title: str
+    unit: str
+    lower_is_better: bool = False
+
+
+SINGLE = Metric("single enqueue", "jobs/s")
+BATCH = Metric("batch enqueue", "jobs/s")
+THROUGHPUT = Metric("throughput", "jobs/s")
+WAKE_UP = Metric("wake-up latency", "ms", lower_is_better=True)
+CPU = Metric("CPU time per job", "µs", lower_is_better=True)
+TWO_WORKERS = Metric("two worker processes", "jobs/s")
+QUEUES = Metric("20 queues", "jobs/s")
+RETRIES = Metric("10% retried", "jobs/s")
+SNAPSHOT = Metric("held snapshot", "jobs/s")
+BACKLOG = Metric("large backlog", "jobs/s")
+CLAIMED = Metric("measured peak", "jobs")
+
+BASICS = [SINGLE, BATCH, THROUGHPUT, WAKE_UP, CPU]
+WORKLOADS = [TWO_WORKERS, QUEUES, RETRIES, SNAPSHOT, BACKLOG]
+
+Results = dict[Metric, dict[Peer, Figures]]  # of one engine

@@ -1,0 +1,31 @@
+"""alkstore's tasks layer, which validates typed arguments, on either engine."""
+
+import alkstore
+from alkstore.tasks import App
+
+from . import CONCURRENCY
+from .protocol import QUEUES, RETRY_DELAY_S, serve
+
+
+def create_app(url, queue, handle=None):
+    app = App(url, name="bench", synchronous="normal")
+
+    @app.task(name="job", queue=queue)
+    def job(at: float) -> None:
+        if handle(at):
+            raise alkstore.Retry("later", delay_s=RETRY_DELAY_S)
+
+    return app, job
+
+
+def producer(url, queue):
+    _, job = create_app(url, queue)
+    return job.enqueue, lambda jobs: job.enqueue_batch(job.prepare(0.0) for _ in range(jobs))
+
+
+def work(url, handle):
+    app, _ = create_app(url, QUEUES[0], handle)
+    app.worker(QUEUES, concurrency=CONCURRENCY).run()
+
+
+serve(alkstore.install, producer, work)

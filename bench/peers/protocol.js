@@ -1,0 +1,74 @@
+// The equivalent of protocol.py for Node.js.
+const { createInterface } = require("node:readline");
+const { setTimeout } = require("node:timers/promises");
+
+const [URL, WORKLOAD] = process.argv.slice(2);
+const QUEUES = WORKLOAD === "queues" ? Array.from({ length: 20 }, (_, n) => `q${n}`) : ["q"];
+const BATCH = 100;
+const now = () => Number(process.hrtime.bigint()) / 1e9; // the clock of Python's time.monotonic()
+const sleep = (seconds) => seconds > 0 && setTimeout(Math.ceil(seconds * 1000));
+
+async function callsPerSecond(seconds, enqueue) {
+  const startedAt = now();
+  let calls = 0;
+  for (; now() < startedAt + seconds; calls++) await enqueue();
+  return calls / (now() - startedAt);
+}
+
+async function serve({ install, producer, work }) {
+  const latencies = [];
+  const producers = [];
+  let one, many;
+  const handle = (at) => latencies.push(now() - at) % 10 === 0 && WORKLOAD === "retries";
+  const requests = {
+    ping: () => {},
+    install: async () => void (await install(URL)),
+    connect: async () => {
+      for (const queue of QUEUES) producers.push(await producer(URL, queue));
+      [one, many] = producers[0];
+      return true;
+    },
+    enqueue_singly: (seconds) => callsPerSecond(seconds, () => one(0)),
+    enqueue_batches: async (seconds) => BATCH * (await callsPerSecond(seconds, () => many(BATCH))),
+    enqueue_slowly: async (jobs, pauseS) => {
+      for (; jobs > 0; jobs--) {
+        await sleep((0.5 + Math.random()) * pauseS);
+        await one(now());
+      }
+    },
+    enqueue_steadily: async (start, end, intervalS, jobs, padding) => {
+      let calls = 0;
+      for (let at = start; Math.max(at, now()) < end; at = start + ++calls * intervalS) {
+        await sleep(at - now());
+        await many(jobs, { at, padding: "x".repeat(padding) });
+      }
+      return calls * jobs;
+    },
+    fill: async (jobs) => {
+      for (let n = 0; n * BATCH < jobs; n++) {
+        await producers[n % QUEUES.length][1](Math.min(BATCH, jobs - n * BATCH));
+      }
+    },
+    work: () => work(URL, handle),
+    handled: () => latencies.length,
+    latencies: () => latencies,
+    take_histogram: (bucketsPerE) => {
+      const counts = {};
+      for (const latency of latencies.splice(0)) {
+        const bucket = Math.round(bucketsPerE * Math.log(Math.max(latency, 1e-6)));
+        counts[bucket] = (counts[bucket] ?? 0) + 1;
+      }
+      return counts;
+    },
+  };
+  for await (const line of createInterface({ input: process.stdin })) {
+    const [name, ...args] = JSON.parse(line);
+    try {
+      console.log(JSON.stringify({ result: (await requests[name](...args)) ?? null }));
+    } catch (error) {
+      console.log(JSON.stringify({ error: String(error) }));
+    }
+  }
+}
+
+module.exports = { QUEUES, serve };

@@ -1,0 +1,142 @@
+"""Runs a peer in its own process: `python -m bench.peers.NAME URL WORKLOAD`.
+
+Each line of standard input is a request in JSON, and each line of standard output is a response.
+A peer provides three functions, sync or async:
+
+    install(url)          creates the schema, and the queues in QUEUES
+    producer(url, queue)  returns one(at), which enqueues a job, and many(jobs) or None
+    work(url, handle)     runs a worker for QUEUES until the process is killed
+
+A job's payload has `at`, the time at which it was enqueued. The handler calls `handle(at)`, and
+has the job retried later if that returns true. Peers in the sustained run also accept
+`many(jobs, payload)`. `protocol.js` is the equivalent for Node.js.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import itertools
+import json
+import logging
+import math
+import random
+import sys
+import time
+from collections import Counter
+from collections.abc import Callable
+from typing import Any
+
+URL, WORKLOAD = sys.argv[1:]
+QUEUES = [f"q{number}" for number in range(20)] if WORKLOAD == "queues" else ["q"]
+BATCH = 100
+PAYLOAD = {"at": 0}
+RETRY_DELAY_S = 3600
+
+
+async def call(function: Callable[..., Any], *arguments: object) -> Any:
+    result = function(*arguments)
+    return await result if inspect.isawaitable(result) else result
+
+
+async def repeat(seconds: float, enqueue: Callable[..., Any], *arguments: object) -> Any:
+    calls, started_at = 0, time.monotonic()
+    while time.monotonic() < started_at + seconds:
+        await call(enqueue, *arguments)
+        calls += 1
+    return calls, time.monotonic() - started_at
+
+
+class Requests:
+    """Each public method answers the request of the same name."""
+
+    def __init__(self, install: Any, producer: Any, work: Any) -> None:
+        self._install, self._producer, self._work = install, producer, work
+        self._latencies: list[float] = []
+
+    def ping(self) -> None:
+        pass
+
+    async def install(self) -> None:
+        await call(self._install, URL)
+
+    async def connect(self) -> bool:
+        """Return whether the peer can enqueue batches."""
+        self._producers = [await call(self._producer, URL, queue) for queue in QUEUES]
+        self._one, self._many = self._producers[0]
+        return self._many is not None
+
+    async def enqueue_singly(self, seconds: float) -> float:
+        calls, elapsed_s = await repeat(seconds, self._one, 0)
+        return calls / elapsed_s
+
+    async def enqueue_batches(self, seconds: float) -> float:
+        calls, elapsed_s = await repeat(seconds, self._many, BATCH)
+        return calls * BATCH / elapsed_s
+
+    async def enqueue_slowly(self, jobs: int, pause_s: float) -> None:
+        for _ in range(jobs):
+            await asyncio.sleep(random.uniform(0.5, 1.5) * pause_s)
+            await call(self._one, time.monotonic())
+
+    async def enqueue_steadily(
+        self, start: float, end: float, interval_s: float, jobs: int, padding: int
+    ) -> int:
+        """Jobs carry their scheduled time, so that a late producer adds to the latency."""
+        calls = 0
+        while max(at := start + calls * interval_s, time.monotonic()) < end:
+            await asyncio.sleep(at - time.monotonic())
+            await call(self._many, jobs, {"at": at, "padding": "x" * padding})
+            calls += 1
+        return calls * jobs
+
+    async def fill(self, jobs: int) -> None:
+        size = BATCH if len(QUEUES) > 1 else BATCH * 100
+        for number, done in enumerate(range(0, jobs, size)):
+            await call(self._producers[number % len(QUEUES)][1], min(size, jobs - done))
+
+    def work(self) -> None:
+        record, counter = self._latencies.append, itertools.count(1)
+
+        def handle(at: float) -> None:
+            record(time.monotonic() - at)
+
+        def retry_every_tenth(at: float) -> bool:
+            record(time.monotonic() - at)
+            return next(counter) % 10 == 0
+
+        if WORKLOAD == "retries":
+            logging.disable(logging.ERROR)  # some peers would write a traceback for each retry
+        arguments = URL, retry_every_tenth if WORKLOAD == "retries" else handle
+        if inspect.iscoroutinefunction(self._work):
+            self._worker = asyncio.create_task(self._work(*arguments))
+        else:
+            self._worker = asyncio.create_task(asyncio.to_thread(self._work, *arguments))
+
+    def handled(self) -> int:
+        if self._worker.done():
+            raise self._worker.exception() or RuntimeError("the worker has stopped")
+        return len(self._latencies)
+
+    def latencies(self) -> list[float]:
+        return self._latencies
+
+    def take_histogram(self, buckets_per_e: int) -> Counter[int]:
+        """Count the latencies by the logarithm of their seconds, and forget them."""
+        taken = self._latencies[: self.handled()]
+        del self._latencies[: len(taken)]
+        return Counter(round(buckets_per_e * math.log(max(each, 1e-6))) for each in taken)
+
+
+async def respond(requests: Requests) -> None:
+    while line := await asyncio.to_thread(sys.stdin.readline):
+        name, *arguments = json.loads(line)
+        try:
+            response = {"result": await call(getattr(requests, name), *arguments)}
+        except Exception as error:  # exiting would wait for the worker's threads
+            response = {"error": repr(error)}
+        print(json.dumps(response), flush=True)
+
+
+def serve(install: Any, producer: Any, work: Any, run: Any = asyncio.run) -> None:
+    run(respond(Requests(install, producer, work)))

@@ -1,0 +1,91 @@
+"""The benchmarks' entry point, their shared harness, and the report of the sustained run."""
+
+from __future__ import annotations
+
+import json
+import math
+import sys
+from collections import Counter
+from pathlib import Path
+
+import pytest
+
+from bench import sustained
+from bench.__main__ import BENCHMARKS, main
+from bench.harness import report
+from bench.harness.rounds import interleave, ratio
+
+
+def run(monkeypatch: pytest.MonkeyPatch, *arguments: str) -> None:
+    monkeypatch.setattr(sys, "argv", ["bench", *arguments])
+    main()
+
+
+@pytest.mark.parametrize("name", BENCHMARKS)
+def test_every_benchmark_is_listed_and_has_help(
+    name: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    run(monkeypatch)
+    assert f"\n  {name} " in capsys.readouterr().out
+    with pytest.raises(SystemExit, match="0"):
+        run(monkeypatch, name, "--help")
+    assert f"python -m bench {name}" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        (["compare", "huey", "graphile"], "unknown package 'graphile'; choose from alkstore, awa"),
+        (["sustained", "huey"], "unknown contestant 'huey'; choose from alkstore, pgmq"),
+        (["workloads", "retry"], "unknown workload 'retry'; choose from plain, queues"),
+        (["workloads", "--rounds", "0"], "0 must be greater than 0"),
+    ],
+)
+def test_bad_options_are_rejected(
+    arguments: list[str],
+    message: str,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    with pytest.raises(SystemExit, match="2"):
+        run(monkeypatch, *arguments)
+    assert message in capsys.readouterr().err
+
+
+def test_rounds_alternate_and_ratios_stay_within_a_round() -> None:
+    values = iter([2, 1, 10, 30, 400, 100])
+    results = interleave("ab", lambda _: next(values), 3)
+    assert results == {"a": [2, 30, 400], "b": [1, 10, 100]}
+    assert ratio(results["a"], results["b"]) == "3.00 (2.00 to 4.00)"
+
+
+@pytest.mark.parametrize("name", ["compare", "sustained", "workloads", "limits"])
+def test_a_result_replaces_only_its_own_part_of_the_page(
+    name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    before, page = report.PAGE.read_text(), tmp_path / "performance.md"
+    page.write_text(before)
+    monkeypatch.setattr(report, "PAGE", page)
+    monkeypatch.setattr(report, "RESULTS", tmp_path)
+    report.publish(name, "new figures", to_page=True)
+    head, found, tail = page.read_text().partition("new figures\n")
+    assert found == (tmp_path / f"{name}.md").read_text()
+    assert head.endswith(report.BEGIN.format(name))
+    assert before.startswith(head)
+    assert tail == before[before.index(report.END, len(head)) :]
+
+
+def test_a_saved_sustained_run_reports_its_worst_window_and_backlog() -> None:
+    fast, slow = (round(sustained.BUCKETS_PER_E * math.log(seconds)) for seconds in (0.01, 1))
+    windows = [Counter({fast: 2400}), Counter({slow: 600})]
+    result = sustained.Result("pgmq", "today", 60, windows, [2**20, 3 * 2**20, 2**21], 6000)
+    saved = sustained.Result.from_json(json.dumps(vars(result)))
+    rates, latencies = ["100", "50", "3,000"], ["10.1", "1,000", "1,000", "1,000"]
+    assert saved.row() == ["pgmq", *rates, *latencies, "3", "2"]
+
+
+def test_a_sustained_run_that_failed_at_once_is_still_reported() -> None:
+    result = sustained.Result("pgmq", "today", 0, [], [], error="disk full")
+    text = sustained.markdown([result], sustained.Load(5000, 600, 1))
+    assert "| pgmq | - | 0 | - | no job ran |" in text
+    assert text.endswith("pgmq failed after 0 s: disk full")
