@@ -23,8 +23,9 @@ from __future__ import annotations
 from collections.abc import Callable, Generator, Sequence
 from typing import Any, Generic, NamedTuple, Protocol, TypeAlias, TypeVar
 
+from .rounds import Claim, Round
+
 Rows: TypeAlias = Sequence[Sequence[Any]]
-Claim: TypeAlias = tuple[int, int]  # (job_id, attempt)
 
 T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
@@ -37,27 +38,6 @@ Script: TypeAlias = Generator["Call[Any]", Any, T]
 # The payload bytes that one claim may return. A worker divides them among the jobs that it
 # requests. Larger payloads are fetched separately; consume/large_payloads.py explains why.
 FETCH_BYTES = 8_000_000
-
-
-class ClaimRolledBack(Exception):
-    """`ack_and_claim` was rolled back, with all of its acks, because one ack was rejected."""
-
-
-class ClaimRefused(ClaimRolledBack):
-    """`ack_and_claim` was rolled back because a claimed job did not fit the `WorkerLoad`."""
-
-
-class WorkerLoad(NamedTuple):
-    """How busy a worker is when it claims, which limits the jobs that it can accept.
-
-    If a claim returns more jobs than there are idle handlers, some of them have to wait. Such a
-    claim must not include a job that has only one attempt, one with a `serial_key`, which would
-    delay the other jobs of its key, or one that counts toward its queue's limit. A job that must
-    run alone is refused while the worker has other jobs.
-    """
-
-    free: int  # the number of idle handlers
-    others: bool  # True if the worker has jobs in flight
 
 
 class CheckIn(NamedTuple):
@@ -229,23 +209,12 @@ class Calls(Protocol):
 
     # The remaining methods may need several statements, so they take `execute` and run them.
 
-    def ack_and_claim(
-        self,
-        execute: Execute,
-        queue: str,
-        worker_id: str,
-        n: int,
-        load: WorkerLoad | None = None,
-        acks: Sequence[Claim] = (),
-    ) -> tuple[Rows, float | None]:
-        """Ack finished jobs and claim up to `n` new ones.
-
-        Returns rows as `claim` does, and the seconds until the next claim is due, which matter only
-        if there are no rows. With `acks`, run this method through `Session.atomically`.
+    def run_round(self, execute: Execute, work: Round) -> Rows:
+        """Send outcomes and claim jobs, and return rows as `claim` does. See `Session.run_round`.
 
         Raises:
-            ClaimRolledBack: An ack was rejected.
-            ClaimRefused: A claimed job does not fit `load`.
+            RoundRolledBack: A required outcome was rejected.
+            ClaimRefused: A claimed job does not fit the load.
         """
 
     def update_claims(

@@ -1,21 +1,14 @@
-"""Claims jobs from one queue, and decides when the next claim is worth making."""
+"""What a consumer knows about one queue, and when its next claim there is worth making."""
 
 from __future__ import annotations
 
 import logging
-import time
-from collections.abc import Sequence
-from typing import Any
+from typing import NamedTuple
 
-from ..calls import FETCH_BYTES, Claim, ClaimRolledBack, Execute, WorkerLoad, run_script
-from ..engines.backoff import Backoff, is_permanent
-from ..engines.base_store import BaseStore
-from ..engines.interface import Session
+from ..calls import FETCH_BYTES
+from ..engines.backoff import Backoff
 from ..engines.notifier import Subscription
-from ..job import JobHandle
 from .activity import QueueActivity
-from .claimed_job import ClaimedJob
-from .large_payloads import fetch_medium_payloads
 
 log = logging.getLogger("alkstore")
 
@@ -23,128 +16,75 @@ _UNLIMITED = 2**31
 _LIMIT_WAIT_S = 0.25  # how long PostgreSQL lets a claim on a limited queue wait for its turn
 
 
+class EmptyClaim(NamedTuple):
+    """When a claim that found no job was sent, and how long it took."""
+
+    requested_at: float
+    took_s: float
+
+
 class Claimer:
-    """The claim state of one queue, for one worker or consume() loop.
+    """The claim state of one queue, for one worker or consume() loop. `Claimers` drives it."""
 
-    A claim is due immediately after one that found jobs. After an empty one, the next is due when
-    a wake-up notification arrives, when the queue's `next_due` time comes, or after `poll_s`.
-    """
+    subscription: Subscription
 
-    def __init__(
-        self, store: BaseStore[Any], subscription: Subscription, worker_id: str, poll_s: float
-    ) -> None:
-        self.queue = subscription.queue
+    def __init__(self, queue: str) -> None:
+        self.queue = queue
         self.activity = QueueActivity()
-        self._store = store
-        self._log_throttled = store._engine.log_throttled
-        self._subscription = subscription
-        self._worker_id = worker_id
-        self._poll_s = poll_s
-        self._poll_at = 0.0
-        self.found_empty = False  # the last claim found no job that is ready, not even a locked one
-        self.has_later_jobs = False  # the last empty claim reported a `next_due` time
+        self.served_at = 0.0  # when it last had a claim
+        self.expects_jobs = False  # the last claim found jobs, or a poll says that one is due
+        self.has_backlog = False  # the last claim got as many jobs as it asked for
         self.is_limited = False  # the last jobs that were claimed counted toward a limit
-        self._turn_backoff = Backoff()
+        self.empty_claim: EmptyClaim | None = None  # set until a poll has said how long to wait
+        self.found_empty = False  # no job is ready, not even a locked one
+        self.has_later_jobs = False  # the last poll reported a `next_due` time
+        self.max_batch = _UNLIMITED  # reduced after large payloads and after errors
+        self.backoff_until = 0.0
         self._backoff = Backoff()
-        self._backoff_until = 0.0
-        self._max_batch = _UNLIMITED  # reduced after large payloads and after errors
+        self._turn_backoff = Backoff()
 
-    def due_in_s(self) -> float:
-        """Return the seconds until the next claim is due, unless a notification arrives first."""
-        poll_at = 0.0 if self._subscription.woken else self._poll_at
-        return max(0.0, max(poll_at, self._backoff_until) - time.monotonic())
+    def record_jobs(self, wanted: int, sizes: list[int], is_limited: bool) -> None:
+        """Record a claim that found jobs with payloads of these sizes."""
+        self.expects_jobs, self.has_backlog = True, len(sizes) == wanted
+        self.is_limited = is_limited
+        self._turn_backoff.reset()
+        # Limit the next claim so that payloads of these sizes need no separate fetch.
+        self._record_success(fitting=len(sizes) * FETCH_BYTES // (2 * sum(sizes)))
 
-    def claim(
-        self,
-        session: Session,
-        n: int,
-        load: WorkerLoad | None = None,
-        acks: Sequence[Claim] = (),
-    ) -> list[ClaimedJob]:
-        """Claim up to `n` jobs. Large payloads are left out, for `fetch_payload`.
+    def record_no_jobs(self, empty_claim: EmptyClaim) -> None:
+        self.expects_jobs = self.has_backlog = False
+        self.empty_claim = empty_claim
+        self._record_success()
 
-        A transient error is logged, starts a backoff and returns no jobs. If `acks` are given,
-        they are sent in the same transaction, and every error is raised instead.
+    def record_poll(self, due_s: float | None, now: float) -> float | None:
+        """Record the seconds until the queue's `next_due`, and return those until the next claim.
 
-        Raises:
-            ClaimRolledBack: An ack was rejected, or a claimed job does not fit `load`.
+        None means that only a notification or the next poll should cause one.
         """
-        self._subscription.arm()
-        self._poll_at = 0.0  # the next claim stays due unless this one finds the queue empty
-        self.found_empty = False
-        requested_at = time.monotonic()
-        n = min(n, self._max_batch)
+        empty_claim, self.empty_claim = self.empty_claim, None
+        self.has_later_jobs = due_s is not None
+        self.found_empty = due_s is None or due_s > 0
+        self.expects_jobs = not self.found_empty
+        if self.found_empty:
+            self.has_backlog = False
+            self._record_success()
+        if due_s is None or empty_claim is None or due_s > empty_claim.requested_at - now:
+            return due_s
+        # A job that was already due when the claim began is locked by another transaction, and
+        # claiming again at once would spin until that ends. But a slow claim may have timed out
+        # behind another claim of a limited queue, whose commit sends no wake-up.
+        self.expects_jobs = False
+        return self._turn_backoff.next_s() if empty_claim.took_s >= _LIMIT_WAIT_S else None
 
-        def operation(execute: Execute) -> tuple[list[JobHandle[Any]], float | None]:
-            calls = session.calls
-            rows, due_s = calls.ack_and_claim(execute, self.queue, self._worker_id, n, load, acks)
-            return [JobHandle._from_row(row, self._store) for row in rows], due_s
+    def record_failure(self, now: float) -> float:
+        """Start a backoff, and return its length in seconds."""
+        delay_s = self._backoff.next_s()
+        self.max_batch = 1  # the result may have been too large
+        self.backoff_until = now + delay_s
+        self.empty_claim, self.found_empty = None, False
+        return delay_s
 
-        try:
-            jobs, due_s = session.atomically(operation) if acks else operation(session.execute)
-        except ClaimRolledBack:
-            self._subscription.hand_off()
-            raise
-        except Exception as error:
-            if acks or is_permanent(error):
-                raise
-            self._back_off(error)
-            return []
-        sizes = [len(job.payload_text) for job in jobs]
-        if 0 in sizes:
-            run_script(fetch_medium_payloads(session.calls, jobs), session.execute)
-            # A payload that is still missing exceeds its share, so assume twice the share.
-            sizes = [len(job.payload_text) or 2 * FETCH_BYTES // n for job in jobs]
-        self._adapt_batch_size(sizes)
+    def _record_success(self, fitting: int = _UNLIMITED) -> None:
+        self.max_batch = max(1, min(fitting, 2 * self.max_batch, _UNLIMITED))
         if self._backoff.reset():
             log.info("queue %r: claims are succeeding again", self.queue)
-        self._subscription.report_claim(found_jobs=bool(jobs))
-        if jobs:
-            self.is_limited = jobs[0].limited
-            self._turn_backoff.reset()
-        else:
-            self._schedule_poll(requested_at, due_s)
-        return [ClaimedJob(job, requested_at, self.activity) for job in jobs]
-
-    def recheck(self) -> None:
-        """Make a claim due now, without waiting for a notification."""
-        self._poll_at = 0.0
-        self.found_empty = False
-
-    def defer(self) -> None:
-        """Pass a pending notification to another consumer, because this one has no capacity.
-
-        The claim stays due, and is made as soon as there is capacity.
-        """
-        if self._subscription.woken:
-            self._poll_at = 0.0
-            self._subscription.hand_off()
-
-    def _adapt_batch_size(self, sizes: list[int]) -> None:
-        """Limit the next claim so that payloads of these sizes need no separate fetch."""
-        fitting = len(sizes) * FETCH_BYTES // (2 * sum(sizes)) if sizes else _UNLIMITED
-        self._max_batch = max(1, min(fitting, 2 * self._max_batch, _UNLIMITED))
-
-    def _schedule_poll(self, requested_at: float, due_s: float | None) -> None:
-        """After an empty claim, wait for the next poll or for `next_due`, whichever is first."""
-        now = time.monotonic()
-        self._poll_at = now + self._poll_s
-        self.found_empty = due_s is None or due_s > 0
-        self.has_later_jobs = due_s is not None
-        if due_s is None:
-            return
-        # A job that was already due when the claim began is locked by another transaction.
-        # Claiming again at once would spin until that transaction ends.
-        if due_s > requested_at - now:
-            self._poll_at = min(now + due_s, self._poll_at)
-        elif now - requested_at >= _LIMIT_WAIT_S:
-            # The claim may have timed out behind another claim, whose commit sends no wake-up.
-            self._poll_at = min(now + self._turn_backoff.next_s(), self._poll_at)
-
-    def _back_off(self, error: Exception) -> None:
-        delay_s = self._backoff.next_s()
-        self._log_throttled(
-            "queue %r: claim failed: %s; trying again in %.1f s", self.queue, error, delay_s
-        )
-        self._max_batch = 1  # the result may have been too large
-        self._backoff_until = time.monotonic() + delay_s

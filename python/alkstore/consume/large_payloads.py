@@ -86,10 +86,15 @@ def _release(jobs: Sequence[JobHandle[Any]]) -> Script[None]:
             yield job._call("release")
 
 
-def fetch_medium_payloads(calls: Calls, jobs: Sequence[JobHandle[Any]]) -> Script[None]:
-    """Fetch in one call the missing payloads that are within their share of FETCH_BYTES."""
+def fetch_medium_payloads(
+    calls: Calls, jobs: Sequence[JobHandle[Any]], claimed: int | None = None
+) -> Script[None]:
+    """Fetch in one call the missing payloads that are within their share of FETCH_BYTES.
+
+    `claimed` is the number of jobs that share those bytes, if there are others besides `jobs`.
+    """
     missing = {job.id: job for job in jobs if not job.payload_text}
-    if call := calls.medium_payloads(list(missing), FETCH_BYTES // len(jobs)):
+    if call := calls.medium_payloads(list(missing), FETCH_BYTES // (claimed or len(jobs))):
         with suppress(Exception):  # fetch_payload will show which job is the cause
             for job_id, text in (yield call).items():
                 _set_payload(missing[job_id], text)

@@ -17,7 +17,7 @@ from ..errors import AlkstoreError
 from ..job import JobHandle
 from ..stop import StopToken
 from .claimed_job import ClaimedJob
-from .claimer import Claimer
+from .claimers import Claimers
 from .large_payloads import UnreadablePayload, fetch_payload, log_unreadable
 from .maintenance import Maintenance
 
@@ -32,18 +32,18 @@ def consume(
     prefetched: deque[ClaimedJob] = deque()
     with (
         engine.claiming_session(worker_id) as session,
-        engine.notifier.subscribe(queue, wakeup) as subscription,
+        Claimers(store, [queue], wakeup, worker_id, poll_s).subscribed() as claimers,
         stop._on_stop(wakeup.notify),
     ):
-        claimer = Claimer(store, subscription, worker_id, poll_s)
+        claimer = claimers.by_queue[queue]
         with Maintenance(engine, session, worker_id, 1, {queue: claimer.activity}):
             try:
                 while not stop.is_set():
-                    wait_s = claimer.due_in_s()
-                    if wait_s > 0:
-                        wakeup.wait(wait_s)
+                    if not claimers.poll(session, claimers.due(), will_write=False):
+                        wakeup.wait(claimers.due_in_s())
                         continue
-                    prefetched.extend(claimer.claim(session, 1 if claimer.is_limited else batch))
+                    n = 1 if claimer.is_limited else batch
+                    prefetched.extend(claimers.claim(session, {claimer: n}))
                     while prefetched and not stop.is_set():
                         # Fetch before popping, so that an exception still releases the job.
                         has_payload = prefetched[0].size or _fetch(engine, session, prefetched[0])

@@ -20,6 +20,7 @@ class Inspection(NamedTuple):
     missing: tuple[tuple[str, str], ...] = ()
     #: (table, what it holds), for missing tables with user data. Also for an earlier version.
     lost: tuple[tuple[str, str], ...] = ()
+    is_router: bool = False
 
     @property
     def needs_install(self) -> bool:

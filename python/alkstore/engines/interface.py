@@ -6,7 +6,8 @@ from abc import ABC, abstractmethod
 from contextlib import AbstractContextManager, nullcontext
 from typing import Any, TypeVar
 
-from ..calls import Call, Calls, Operation
+from ..calls import Call, Calls, Operation, Rows
+from ..calls.rounds import Round
 from .log_throttle import LogThrottle
 from .notifier import Notifier
 
@@ -29,6 +30,12 @@ class Session(ABC):
         """
         return operation(self.execute)
 
+    def run_round(self, work: Round) -> Rows:
+        """Send a worker's outcomes and claims in one transaction, and return the claimed rows."""
+        if work.outcomes or work.load or len(work.wanted) > 1:
+            return self.atomically(lambda execute: self.calls.run_round(execute, work))
+        return self.calls.run_round(self.execute, work)
+
     def for_other_thread(self) -> AbstractContextManager[Session]:
         """Return a session for another thread, whose calls do not block this session's."""
         return nullcontext(self)
@@ -42,6 +49,7 @@ class Engine(Session):
 
     log_throttled: LogThrottle
     notifier: Notifier
+    is_router = False  # True for a PL/Proxy router, which cannot roll back what a shard has done
 
     @abstractmethod
     async def execute_async(self, call: Call[T]) -> T:

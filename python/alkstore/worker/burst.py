@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
-
-from ..consume.claimer import Claimer
+from ..consume.claimers import Claimers
 from ..engines.interface import Session
 from ..errors import Busy, StoreClosed, Unavailable
 from .in_flight import InFlight
@@ -13,7 +11,7 @@ from .in_flight import InFlight
 class Burst:
     """A burst ends when every queue was found empty after the last job had been settled."""
 
-    def __init__(self, in_flight: InFlight, claimers: Collection[Claimer]) -> None:
+    def __init__(self, in_flight: InFlight, claimers: Claimers) -> None:
         self._in_flight = in_flight
         self._claimers = claimers
         self.has_run_jobs = False  # since the queues were last checked
@@ -23,14 +21,15 @@ class Burst:
             return False
         if self.has_run_jobs:  # they may have enqueued or unblocked others
             self.has_run_jobs = False
-            for claimer in self._claimers:
-                claimer.recheck()
-        is_empty = all(claimer.found_empty for claimer in self._claimers)
+            for queue in self._claimers.by_queue:
+                self._claimers.recheck(queue)
+            return False
+        is_empty = all(claimer.found_empty for claimer in self._claimers.by_queue.values())
         return is_empty and not self._has_held_jobs(session)
 
     def _has_held_jobs(self, session: Session) -> bool:
         """True if a queue only looks empty because of its limit."""
-        queues = {claimer.queue for claimer in self._claimers if claimer.has_later_jobs}
+        queues = {queue for queue, each in self._claimers.by_queue.items() if each.has_later_jobs}
         try:
             return bool(queues and queues & session.execute(session.calls.limited_backlogs()))
         except StoreClosed:

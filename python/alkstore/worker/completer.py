@@ -6,15 +6,14 @@ import logging
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Iterable
 from math import inf
 
-from ..calls import Claim
+from ..calls.rounds import Claim, ClaimRefused, Round
 from ..consume.claimed_job import ClaimedJob
 from ..engines.interface import Session
 from ..engines.log_throttle import LogThrottle
 from ..errors import Busy, StoreClosed, Unavailable
-from .outcomes import Outcome
+from .outcomes import Outcome, encode
 
 log = logging.getLogger("alkstore")
 
@@ -31,7 +30,8 @@ class Completer:
     and claims in one transaction.
     """
 
-    def __init__(self, log_throttled: LogThrottle) -> None:
+    def __init__(self, log_throttled: LogThrottle, is_router: bool = False) -> None:
+        self._is_router = is_router
         self._log_throttled = log_throttled
         self._lock = threading.Lock()  # guards the attributes below
         self._pending: list[Outcome] = []
@@ -58,35 +58,49 @@ class Completer:
         with self._lock:
             return [outcome.claimed for outcome in self._pending + self._sending]
 
-    def pending_acks(self, queue: str) -> list[Outcome]:
-        """Return the pending outcomes if they can all go with a claim from `queue`, else none.
+    def has_pending(self) -> bool:
+        return bool(self._pending)
 
-        One rejected ack rolls back the claim, so this excludes acks that are being sent again and
-        jobs that their handler has settled. Follow with mark_sent() or flush().
+    def pending_batch(self, queue: str | None = None) -> list[Outcome]:
+        """Return the pending outcomes if they can all go in one round, else none.
+
+        An outcome that is being sent again could make the round fail. A router cannot roll a failed
+        round back, so it only takes ordinary acks for the `queue` that the round claims from.
+        Follow with mark_sent(), or with mark_failed() and flush().
         """
         with self._lock:
-            acks = list(self._pending)
-        can_go_with_claim = all(
-            outcome.call == "ack"
-            and outcome.claimed.job.queue == queue
-            and not (outcome.resend_at or outcome.claimed.job._settled_by)
-            for outcome in acks
-        )
-        return acks if can_go_with_claim else []
+            batch = list(self._pending)
+        if any(outcome.resend_at for outcome in batch):
+            return []
+        if self._is_router and not all(
+            each.call == "ack" and each.claimed.job.queue == queue and not each.may_be_rejected
+            for each in batch
+        ):
+            return []
+        return batch
 
-    def mark_sent(self, acks: list[Outcome]) -> None:
-        """Remove the result of pending_acks(), which has committed."""
+    def mark_sent(self, batch: list[Outcome]) -> None:
+        """Remove the result of pending_batch(), which has committed."""
+        if not batch:
+            return
         with self._lock:
-            self._pending = self._pending[len(acks) :]
+            self._pending = self._pending[len(batch) :]
             self._due_at = time.monotonic() + _BATCH_WINDOW_S if self._pending else inf
 
-    def mark_maybe_sent(self, acks: list[Outcome]) -> None:
-        """Record that the result of pending_acks() may or may not have committed."""
-        with self._lock:
-            self._pending[: len(acks)] = [outcome._replace(maybe_sent=True) for outcome in acks]
+    def mark_failed(self, batch: list[Outcome], error: Exception) -> None:
+        """Record that the round with the result of pending_batch() has raised `error`."""
+        # It may have committed anyway: the reply may have been lost, or a router has refused it.
+        if isinstance(error, Unavailable) or (self._is_router and isinstance(error, ClaimRefused)):
+            with self._lock:
+                self._pending[: len(batch)] = [each._replace(maybe_sent=True) for each in batch]
 
-    def flush(self, session: Session, *, final: bool = False) -> None:
-        """Send the outcomes that are due. A `final` flush sends all, and keeps none for later."""
+    def flush(self, session: Session, *, final: bool = False, separately: bool = False) -> None:
+        """Send the outcomes that are due, in one commit if possible, and otherwise call by call.
+
+        A `final` flush sends all, and keeps none for later. `separately` skips the single commit.
+        """
+        if not (separately or final) and self._send_in_one_round(session):
+            return
         started_at = time.monotonic()
         with self._lock:
             self._pending.sort(key=lambda outcome: outcome.resend_at)
@@ -108,6 +122,20 @@ class Completer:
                 self._handle_result(outcome, results.get(outcome.claimed.key), final)
         with self._lock:
             self._sending = []
+
+    def _send_in_one_round(self, session: Session) -> bool:
+        batch = self.pending_batch()
+        if len(_batches(batch)) < 2:  # a single call needs no round, and reports on each job
+            return False
+        try:
+            session.run_round(Round(encode(batch), {}))
+        except StoreClosed:
+            raise
+        except Exception as error:
+            self.mark_failed(batch, error)
+            return False
+        self.mark_sent(batch)
+        return True
 
     def _send(self, session: Session, batch: list[Outcome]) -> tuple[dict[Claim, bool], bool]:
         """Return the result for each claim, and whether calls without one may have committed."""
@@ -152,7 +180,7 @@ class Completer:
             log.warning(
                 "%s: the %s could not be sent; the job may run again", claimed, outcome.call
             )
-        elif not accepted and not _rejection_is_harmless(outcome):
+        elif not accepted and not outcome.may_be_rejected:
             log.warning(
                 "%s: the %s was rejected because the claim expired or the job was cancelled",
                 claimed,
@@ -160,12 +188,7 @@ class Completer:
             )
 
 
-def _rejection_is_harmless(outcome: Outcome) -> bool:
-    """An earlier send may have committed, the handler settled the job, or no work was done."""
-    return bool(outcome.maybe_sent or outcome.claimed.job._settled_by or outcome.call == "release")
-
-
-def _batches(outcomes: list[Outcome]) -> Iterable[list[Outcome]]:
+def _batches(outcomes: list[Outcome]) -> list[list[Outcome]]:
     """Group outcomes into calls: acks by queue, each retry or fail alone, then the releases.
 
     Finished work goes first, because it would be repeated if the flush ran out of time.
@@ -175,4 +198,4 @@ def _batches(outcomes: list[Outcome]) -> Iterable[list[Outcome]]:
     for outcome in sorted(outcomes, key=lambda o: batched_order.get(o.call, 1)):
         key = (outcome.call, outcome.claimed.job.queue)
         batches[id(outcome) if outcome.has_arguments else key].append(outcome)
-    return batches.values()
+    return list(batches.values())

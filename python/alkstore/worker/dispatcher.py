@@ -8,20 +8,19 @@ from __future__ import annotations
 
 import logging
 import time
-from collections import deque
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager
-from math import ceil, inf
+from math import inf
 
-from ..calls import FETCH_BYTES, ClaimRefused, run_script
+from ..calls import FETCH_BYTES, run_script
 from ..consume.claimed_job import ClaimedJob
-from ..consume.claimer import Claimer
+from ..consume.claimers import Claimers
 from ..consume.large_payloads import UnreadablePayload, fetch_payload, log_unreadable
 from ..consume.maintenance import Maintenance
 from ..engines.backoff import is_permanent
 from ..engines.interface import Session
 from ..engines.wakeup import Wakeup
-from ..errors import Unavailable, WorkerStalled
+from ..errors import WorkerStalled
 from .burst import Burst
 from .completer import Completer
 from .executors import Executor, start_executors
@@ -29,6 +28,7 @@ from .forks import default_signals_in_children
 from .heartbeats import Heartbeats
 from .in_flight import InFlight
 from .outcomes import Outcome
+from .rounds import Rounds
 from .routes import Routes
 from .settings import Caller, Settings
 from .shutdown import Shutdown
@@ -49,16 +49,24 @@ class Dispatcher:
         self._caller = caller
         self._engine = settings._store._engine
         self._wakeup = Wakeup()
-        self._completer = Completer(self._engine.log_throttled)
+        self._completer = Completer(self._engine.log_throttled, self._engine.is_router)
         self._in_flight = InFlight(settings.concurrency, settings.prefetch, self._completer)
         self._heartbeats: Heartbeats | None = None
         self._time_limits = TimeLimits(settings.concurrency, self._in_flight, self._completer)
         self._routes = Routes(settings.handlers, settings.timeout_s)
         self._executors: dict[bool, Executor] = {}  # by whether the handler is async
         self._stall: WorkerStalled | None = None
-        self._claimers: deque[Claimer] = deque()  # one for each queue, least recently used first
+        self._claimers = Claimers(
+            settings._store._sync_store,
+            settings.handlers,
+            self._wakeup,
+            settings.worker_id,
+            settings.poll_s,
+        )
+        self._rounds = Rounds(
+            self._claimers, self._in_flight, self._completer, self._engine.is_router
+        )
         self._burst = Burst(self._in_flight, self._claimers)
-        self._freed_queues: deque[str] = deque()  # one entry for each limited job that finished
 
     def run(self) -> None:
         """Process jobs, then shut down: drain the running handlers and release what is left."""
@@ -96,19 +104,14 @@ class Dispatcher:
                     settings, self._routes, self._shutdown, self._caller, self._on_outcome
                 )
             )
-            store = settings._store._sync_store
-            for queue in settings.handlers:
-                subscription = stack.enter_context(engine.notifier.subscribe(queue, self._wakeup))
-                self._claimers.append(
-                    Claimer(store, subscription, settings.worker_id, settings.poll_s)
-                )
+            stack.enter_context(self._claimers.subscribed())
             if settings.check_in or settings.sweep_s is not None:
                 maintenance = Maintenance(
                     engine,
                     session,
                     settings.worker_id,
                     settings.concurrency,
-                    {claimer.queue: claimer.activity for claimer in self._claimers},
+                    {queue: each.activity for queue, each in self._claimers.by_queue.items()},
                     check_in=settings.check_in,
                     sweep_s=settings.sweep_s,
                 )
@@ -124,25 +127,17 @@ class Dispatcher:
             return
         if self._in_flight.unfetched:
             self._fetch_payloads(session)
-        due = self._due_claimers()
+        due = self._claimers.due()
         # A limited job needs an idle handler, and prefetching for any queue would leave none.
         capacity = self._in_flight.capacity(may_prefetch=not any(c.is_limited for c in due))
         if capacity and due:
-            self._complete_and_claim(session, due, capacity)
+            for claims in self._rounds.run(session, due, capacity):
+                self._on_claimed(claims)
             return
-        for claimer in due:
-            claimer.defer()
+        self._claimers.defer()
         self._flush_or_sleep(session, has_capacity=capacity > 0)
         self._release(self._in_flight.take_stale_prefetched())
         _ = self._settings._store._engine  # raises StoreClosed if the store has been closed
-
-    def _due_claimers(self) -> list[Claimer]:
-        """Return the queues to claim from. The ack of a limited job may free a slot for a claim."""
-        freed = {self._freed_queues.popleft() for _ in range(len(self._freed_queues))}
-        for claimer in self._claimers:
-            if claimer.queue in freed:
-                claimer.recheck()
-        return [claimer for claimer in self._claimers if claimer.due_in_s() == 0]
 
     def _flush_or_sleep(self, session: Session, has_capacity: bool) -> None:
         flush_in_s = self._completer.due_in_s()
@@ -150,61 +145,18 @@ class Dispatcher:
             self._completer.flush(session)
             return
         # Do not flush after sleeping: the next round may send the acks together with a claim.
-        claims_in_s = [claimer.due_in_s() for claimer in self._claimers] if has_capacity else []
-        self._wakeup.wait(min(*claims_in_s, flush_in_s, self._in_flight.stale_in_s(), _MAX_SLEEP_S))
+        claim_in_s = self._claimers.due_in_s() if has_capacity else inf
+        self._wakeup.wait(min(claim_in_s, flush_in_s, self._in_flight.stale_in_s(), _MAX_SLEEP_S))
 
-    def _complete_and_claim(self, session: Session, due: list[Claimer], capacity: int) -> None:
-        """Send all pending outcomes, and claim up to `capacity` jobs from the queues in `due`.
-
-        Outcomes go first, because completing a job can unblock the next one of its serial_key. If
-        they are all acks for the first queue, they share that claim's transaction.
-        """
-        acks = self._completer.pending_acks(due[0].queue)
-        if not acks:
-            self._completer.flush(session)
-        for position, claimer in enumerate(due):
-            if capacity <= 0:
-                break
-            share = ceil(capacity / (len(due) - position))
-            try:
-                claims = self._claim(session, claimer, share, acks)
-            except ClaimRefused:
-                self._in_flight.claim_refused(share)
-                break
-            acks = []
-            # Rotate the queues, so that none is starved when capacity is short.
-            self._claimers.remove(claimer)
-            self._claimers.append(claimer)
-            self._in_flight.add(claims)
-            must_run_alone = bool(claims) and claims[0].job.alone
-            capacity = 0 if must_run_alone or self._in_flight.is_full() else capacity - len(claims)
-            self._burst.has_run_jobs |= bool(claims)
-            self._start_jobs()
-            if self._heartbeats:
-                for claimed in claims:
-                    if self._settings.stop_cancelled:
-                        claimed.limit_heartbeat_interval(_CANCEL_CHECK_S)
-                    self._heartbeats.job_added(claimed)
-
-    def _claim(
-        self, session: Session, claimer: Claimer, n: int, acks: list[Outcome]
-    ) -> list[ClaimedJob]:
-        """Claim in one transaction with `acks`. If that fails, make the two calls separately."""
-        if acks:
-            acked = [outcome.claimed for outcome in acks]
-            load = self._in_flight.load(excluding=acked)
-            try:
-                claims = claimer.claim(session, n, load, [claimed.key for claimed in acked])
-            except Exception as error:
-                # The acks may have committed anyway: the reply may have been lost, and a PL/Proxy
-                # router cannot roll back.
-                if isinstance(error, Unavailable | ClaimRefused):
-                    self._completer.mark_maybe_sent(acks)
-                self._completer.flush(session)  # which attributes any error to the right job
-            else:
-                self._completer.mark_sent(acks)
-                return claims
-        return claimer.claim(session, n, self._in_flight.load())
+    def _on_claimed(self, claims: list[ClaimedJob]) -> None:
+        self._burst.has_run_jobs |= bool(claims)
+        self._start_jobs()
+        self._release(self._in_flight.take_surplus())
+        if self._heartbeats:
+            for claimed in claims:
+                if self._settings.stop_cancelled:
+                    claimed.limit_heartbeat_interval(_CANCEL_CHECK_S)
+                self._heartbeats.job_added(claimed)
 
     def _fetch_payloads(self, session: Session) -> None:
         """Fetch the large payloads that claims left out, in claim order."""
@@ -246,8 +198,8 @@ class Dispatcher:
         self._time_limits.finished(outcome.claimed)
         starts_batch = self._in_flight.finish(outcome.claimed, outcome)
         self._start_jobs()
-        if outcome.claimed.job.limited:
-            self._freed_queues.append(outcome.claimed.job.queue)
+        if outcome.claimed.job.limited:  # its outcome may free a slot, and can go with that claim
+            self._claimers.recheck(outcome.claimed.job.queue)
         if starts_batch or self._in_flight.needs_refill() or self._in_flight.unfetched:
             self._wakeup.notify()
 

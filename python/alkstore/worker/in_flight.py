@@ -9,7 +9,8 @@ from collections import deque
 from collections.abc import Iterable
 from math import inf
 
-from ..calls import FETCH_BYTES, WorkerLoad
+from ..calls import FETCH_BYTES
+from ..calls.rounds import WorkerLoad
 from ..consume.claimed_job import ClaimedJob
 from .completer import Completer
 from .outcomes import Outcome
@@ -18,6 +19,7 @@ log = logging.getLogger("alkstore")
 
 _PREFETCH_WINDOW_S = 0.25  # prefetch at most this much work, so that other workers get the rest
 _STALE_AFTER_S = 1.0  # release prefetched jobs that wait this long behind slow handlers
+_MAX_ROUND_S = 0.02  # a claim that takes longer has probably waited for a lock
 _ALONE_WAIT_S = 10.0  # how long to wait for other jobs to finish before running an `alone` job
 
 
@@ -43,14 +45,17 @@ class InFlight:
         self._payload_bytes = 0  # of prefetched and running jobs
         self._last_claim_at = -inf
         self._average_run_s: float | None = None  # an exponential moving average
+        self._average_round_s = 0.0  # likewise, of the time that a claim takes
         self._refill_level = 0  # claim again when at most this many jobs are prefetched
         self._no_prefetch_until = -inf
         self._idle_deadline: float | None = None  # set while waiting to claim an `alone` job
+        self._alone: ClaimedJob | None = None  # the last job claimed, if it must run alone
         self._stragglers: set[ClaimedJob] = set()  # still in flight when that wait timed out
 
-    def add(self, claims: list[ClaimedJob]) -> None:
-        """Add newly claimed jobs as prefetched."""
+    def add(self, claims: list[ClaimedJob], round_s: float = 0.0) -> None:
+        """Add newly claimed jobs as prefetched. `round_s` is how long their claim took."""
         with self._lock:
+            self._average_round_s += (min(round_s, _MAX_ROUND_S) - self._average_round_s) / 10
             self._prefetched.extend(claims)
             sizes = [claimed.size for claimed in claims]
             self._payload_bytes += sum(sizes)
@@ -59,6 +64,7 @@ class InFlight:
             if claims:
                 self._last_claim_at = time.monotonic()
                 self._idle_deadline = None
+                self._alone = claims[0] if claims[0].job.alone else None
             jobs = [claimed.job for claimed in claims]
             if any(job.max_attempts == 1 or job.serial_key is not None for job in jobs):
                 # Such jobs must not be prefetched, and more of them are likely to follow.
@@ -125,17 +131,17 @@ class InFlight:
     def take_prefetched(self) -> list[ClaimedJob]:
         """Remove and return all jobs that have not started."""
         with self._lock:
-            prefetched = list(self._prefetched)
-            self._prefetched.clear()
-            self.unfetched.clear()
-            for claimed in prefetched:
-                self._payload_bytes -= claimed.size
-                claimed.drop_payload()
-            return prefetched
+            return self._take_last(len(self._prefetched))
 
     def take_stale_prefetched(self) -> list[ClaimedJob]:
         """Remove and return the prefetched jobs if they are stuck behind slow handlers."""
         return [] if self.stale_in_s() > 0 else self.take_prefetched()
+
+    def take_surplus(self) -> list[ClaimedJob]:
+        """Remove and return the jobs beyond `prefetch`, if handlers slowed down during a claim."""
+        with self._lock:
+            held = len(self._prefetched) + len(self._running)
+            return self._take_last(held - self._concurrency - self._prefetch)
 
     def stale_in_s(self) -> float:
         """Return the seconds until the prefetched jobs count as stale."""
@@ -183,15 +189,17 @@ class InFlight:
 
     def capacity(self, may_prefetch: bool = True) -> int:
         """Return how many jobs to claim now."""
-        claims = self.claims()
+        if time.monotonic() < (self._idle_deadline or 0.0) and self.claims() - self._stragglers:
+            return 0
         with self._lock:
-            if any(claimed.job.alone for claimed in (*self._prefetched, *self._unfinished())):
-                return 0
-            if claims - self._stragglers and time.monotonic() < (self._idle_deadline or 0.0):
+            if self._alone in self._prefetched or self._alone in self._unfinished():
                 return 0
             target = self._prefetch_target() if may_prefetch and not self.is_full() else 0
-            self._refill_level = target // 2  # refilling at half keeps the claims large
-            held = len(self._prefetched) + len(self._running)
+            # Prefetched jobs that will start while the claim is under way do not count. With very
+            # short jobs, the database then works on one batch while the handlers run the other.
+            overlap = min(self._starts_per_round(), target)
+            self._refill_level = target // 2 + overlap  # refilling at half keeps the claims large
+            held = max(0, len(self._prefetched) - overlap) + len(self._running)
             if not self.needs_refill() and held >= self._concurrency:
                 return 0
             return max(0, self._concurrency + target - held)
@@ -209,13 +217,17 @@ class InFlight:
                 # Stop waiting for these, or one long job would block the queue indefinitely.
                 self._idle_deadline, self._stragglers = None, claims
             self._stragglers &= claims
-            return WorkerLoad(self._free_handlers(), claims != self._stragglers)
+            return WorkerLoad(self.free_handlers(), claims != self._stragglers)
+
+    def free_handlers(self) -> int:
+        """Return the number of handlers that no claimed job is waiting for."""
+        return max(0, self._concurrency - len(self._running) - len(self._prefetched))
 
     def claim_refused(self, n: int) -> None:
         """Adapt after a claim of up to `n` jobs met one that does not fit the worker's load."""
         with self._lock:
             now = time.monotonic()
-            if n > self._free_handlers():  # the job may only be one that cannot be prefetched
+            if n > self.free_handlers():  # the job may only be one that cannot be prefetched
                 self._no_prefetch_until = now + _STALE_AFTER_S
             elif self._idle_deadline is None:  # the job must run alone
                 self._idle_deadline = now + _ALONE_WAIT_S
@@ -228,8 +240,19 @@ class InFlight:
         claimed.activity.busy -= 1
         self._payload_bytes -= claimed.size
 
-    def _free_handlers(self) -> int:
-        return max(0, self._concurrency - len(self._running) - len(self._prefetched))
+    def _take_last(self, n: int) -> list[ClaimedJob]:
+        taken = [self._prefetched.pop() for _ in range(n)][::-1]
+        for claimed in taken:
+            if not claimed.size:
+                self.unfetched.pop()
+            self._payload_bytes -= claimed.size
+            claimed.drop_payload()
+        return taken
+
+    def _starts_per_round(self) -> int:
+        """Return half of the jobs that are expected to start during a claim, for a safe margin."""
+        jobs_per_s = self._concurrency / max(self._average_run_s or inf, 1e-6)
+        return int(jobs_per_s * self._average_round_s / 2)
 
     def _prefetch_target(self) -> int:
         """Return how many jobs to keep prefetched, based on the handlers' recent speed."""

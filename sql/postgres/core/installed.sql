@@ -82,7 +82,7 @@ BEGIN
         ('_place', 'event offsets', '{0,3}'), ('_consumer', 'consumer offsets', '{0,3}'), ('_setting', 'settings', '{0,5}'),
         ('_queue_limit', 'queue limits', '{0,8}'))
       SELECT
-        v.version,
+        v.version, v.is_router,
         (SELECT pg_catalog.json_object_agg(o.kind, o.names) FROM object o) AS expected,
         (SELECT pg_catalog.json_agg(ARRAY[e.kind, e.name::text] ORDER BY e.kind, e.name)
          FROM (SELECT o.kind, name, pg_catalog.count(*) AS times FROM object o, pg_catalog.unnest(o.names) name GROUP BY 1, 2) e

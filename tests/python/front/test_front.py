@@ -10,7 +10,7 @@ import pytest
 from psycopg.conninfo import conninfo_to_dict
 
 import alkstore
-from alkstore.calls import ClaimRefused, WorkerLoad, postgres
+from alkstore.calls.rounds import NO_OUTCOMES, ClaimRefused, Round, WorkerLoad
 from tests.harness import front, releases
 from tests.harness.front import rows
 from tests.python.conftest import Databases
@@ -112,9 +112,7 @@ def test_a_claim_that_a_worker_is_too_busy_for_spends_no_attempt(pg_url: str) ->
     with alkstore.open(pg_url) as store:
         store.queue("q").enqueue_batch([1, 2], max_attempts=1)
         with pytest.raises(ClaimRefused):
-            postgres.ack_and_claim(
-                store._engine.execute, "q", "w", 2, WorkerLoad(free=1, others=False)
-            )
+            store._engine.run_round(Round(NO_OUTCOMES, {"q": 2}, "w", WorkerLoad(1, others=False)))
     jobs = rows(pg_url, "SELECT condition, attempts - released FROM alkstore.jobs")
     assert jobs == [("ready", 0)] * 2
 

@@ -15,9 +15,10 @@ import psycopg
 import pytest
 
 from alkstore import Event, JobHandle, Queue, StopToken, Store, Stream
-from alkstore.calls import postgres, sqlite
+from alkstore.calls import sqlite
 from alkstore.consume import queue as queue_consumer
 from alkstore.consume import stream as stream_consumer
+from alkstore.consume.claimers import Claimers
 from alkstore.engines.notifier import Notifier
 from alkstore.engines.postgres.notifier import _Channels
 from alkstore.engines.sqlite.engine import SqliteSession
@@ -120,9 +121,8 @@ class ConsumerSpy:
         self._watch_wakeups(monkeypatch)
         self._watch_listeners(monkeypatch)
         self._watch_polls(monkeypatch)
-        for calls in (sqlite, postgres):
-            self._watch_looks(monkeypatch, calls)
-            self._watch_claims(monkeypatch, calls)
+        self._watch_looks(monkeypatch)
+        self._watch_claims(monkeypatch, sqlite)
 
     def waiting(self, consumers: int) -> bool:
         """Return True if exactly this many consumers are waiting with no wake-up pending."""
@@ -173,15 +173,23 @@ class ConsumerSpy:
 
         monkeypatch.setattr(SqliteSession, "data_version", watched)
 
-    def _watch_looks(self, monkeypatch: pytest.MonkeyPatch, calls: Any) -> None:
-        look = calls.ack_and_claim
+    def _watch_looks(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        """A look is a claim, or a poll that takes the place of one."""
+        claim, poll = Claimers.claim, Claimers.poll
 
-        def watched(make: Any, queue: str, worker_id: str, n: int, *more: Any) -> Any:
-            jobs, due_s = look(make, queue, worker_id, n, *more)
-            self.looks.append((worker_id, len(jobs)))
-            return jobs, due_s
+        def watched_claim(claimers: Claimers, *arguments: Any) -> Any:
+            jobs = claim(claimers, *arguments)
+            self.looks.append((claimers._worker_id, len(jobs)))
+            return jobs
 
-        monkeypatch.setattr(calls, "ack_and_claim", watched)
+        def watched_poll(claimers: Claimers, session: Any, due: Any, will_write: bool) -> Any:
+            unclaimed = [claimer for claimer in due if not claimer.empty_claim]
+            still_due = poll(claimers, session, due, will_write)
+            self.looks += [(claimers._worker_id, 0) for c in unclaimed if c not in still_due]
+            return still_due
+
+        monkeypatch.setattr(Claimers, "claim", watched_claim)
+        monkeypatch.setattr(Claimers, "poll", watched_poll)
 
     def _watch_claims(self, monkeypatch: pytest.MonkeyPatch, calls: Any) -> None:
         claim = calls.claim

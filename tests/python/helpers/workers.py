@@ -16,6 +16,7 @@ import psycopg
 import pytest
 
 from alkstore import AsyncStore, JobHandle, JobRecord, Queue, StopToken, Store, Worker
+from alkstore.calls.rounds import Round
 from tests.harness.front import SHARDS, rows, shards_of
 from tests.python.helpers.waiting import until
 
@@ -79,21 +80,27 @@ class Calls:
     def __init__(self, store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
         self.number: Counter[str] = Counter()
         calls: Any = store._calls
-        settle, look = calls.update_claims, calls.ack_and_claim
+        settle, run_round, due_in_s = calls.update_claims, calls.run_round, calls.due_in_s
 
         def counted_settle(make: Any, name: str, queue: str, claims: Any) -> Any:
             answers = settle(make, name, queue, claims)
             self.number[name] += 1
             return answers
 
-        def counted_look(make: Any, queue: str, worker_id: str, n: int, *more: Any) -> Any:
-            answers = look(make, queue, worker_id, n, *more)
-            self.number["ack_and_claim"] += 1
-            self.number["acked with a claim"] += len(more[1])
-            return answers
+        def counted_round(execute: Any, work: Round) -> Any:
+            rows = run_round(execute, work)
+            self.number["round"] += 1
+            if work.wanted:
+                self.number["acked with a claim"] += sum(map(len, work.outcomes.acks.values()))
+            return rows
+
+        def counted_poll(queues: Any) -> Any:
+            self.number["poll"] += 1
+            return due_in_s(queues)
 
         monkeypatch.setattr(calls, "update_claims", counted_settle)
-        monkeypatch.setattr(calls, "ack_and_claim", counted_look)
+        monkeypatch.setattr(calls, "run_round", counted_round)
+        monkeypatch.setattr(calls, "due_in_s", counted_poll)
 
 
 def is_gone(queue: Queue, *job_ids: int) -> bool:

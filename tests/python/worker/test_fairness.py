@@ -30,16 +30,16 @@ def test_what_is_too_much_for_one_claim_is_claimed_in_parts(
     store: Store, engine: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As payloads of gigabytes are, which SQLite gives in one text."""
-    look = store._calls.ack_and_claim
+    look = store._calls.run_round
     asked: list[int] = []
 
-    def limited(make: Any, queue: str, worker_id: str, n: int, *more: Any) -> Any:
-        asked.append(n)
-        if n > 5:
+    def limited(make: Any, work: Any) -> Any:
+        asked.append(work.wanted["q"])
+        if asked[-1] > 5:
             raise ValueError("too big")
-        return look(make, queue, worker_id, n, *more)
+        return look(make, work)
 
-    monkeypatch.setattr(store._calls, "ack_and_claim", limited)
+    monkeypatch.setattr(store._calls, "run_round", limited)
     queue = store.queue("q")
     queue.enqueue_batch([RawJson("1")] * 20)
     stop = StopToken()

@@ -11,7 +11,7 @@ import pytest
 
 from alkstore import StopToken, Store, Unavailable, VersionMismatch
 from alkstore.consume.claimed_job import ClaimedJob
-from alkstore.consume.claimer import Claimer
+from alkstore.consume.claimers import Claimers
 from alkstore.engines.interface import Session
 from alkstore.engines.wakeup import Wakeup
 from alkstore.worker.completer import Completer
@@ -83,10 +83,10 @@ def test_a_row_that_cannot_be_read_is_a_claim_that_failed(
     store.queue("q").enqueue("damaged")
     execute(store, damage[engine])
     store.queue("q").enqueue("good")
-    with store._engine.notifier.subscribe("q", Wakeup()) as subscription:
-        claimer = Claimer(store, subscription, "w", 60)
-        assert claimer.claim(session, 1) == []
-        [good] = claimer.claim(session, 1)
+    with Claimers(store, ["q"], Wakeup(), "w", 60).subscribed() as claimers:
+        one = {claimers.by_queue["q"]: 1}
+        assert claimers.claim(session, one) == []
+        [good] = claimers.claim(session, one)
     assert good.job.payload == "good"
     assert good.job.alone is False
     assert "queue 'q': claim failed: date value out of range; trying again" in caplog.text
@@ -106,11 +106,11 @@ def test_a_claim_counts_from_before_the_call(
 
         return answer
 
-    monkeypatch.setattr(calls, "ack_and_claim", late(calls.ack_and_claim))
+    monkeypatch.setattr(calls, "run_round", late(calls.run_round))
     monkeypatch.setattr(calls, "update_claims", late(calls.update_claims))
     store.queue("q", visibility_timeout_s=VISIBILITY_S).enqueue(1)
-    with store._engine.notifier.subscribe("q", Wakeup()) as subscription:
-        [claimed] = Claimer(store, subscription, "w", 5.0).claim(session, 1)
+    with Claimers(store, ["q"], Wakeup(), "w", 60).subscribed() as claimers:
+        [claimed] = claimers.claim(session, {claimers.by_queue["q"]: 1})
     assert claimed.deadline <= time.monotonic() - 0.5 + VISIBILITY_S
 
     first, claimed.heartbeat_at = claimed.deadline, 0
@@ -170,7 +170,8 @@ def test_what_no_time_will_cure_ends_it(store: Store, monkeypatch: pytest.Monkey
     def mismatch(*_: Any) -> Any:
         raise VersionMismatch("another schema")
 
-    monkeypatch.setattr(store._calls, "ack_and_claim", mismatch)
+    monkeypatch.setattr(store._calls, "run_round", mismatch)
+    monkeypatch.setattr(store._calls, "due_in_s", mismatch)
     monkeypatch.setattr(store._calls, "next_boundary_s", mismatch)
     worker = Running(store, {"q": print})
     worker.join()

@@ -15,7 +15,7 @@ from alkstore.worker.outcomes import Outcome
 from tests.python.helpers.workers import count
 
 
-@pytest.mark.parametrize("call", ["ack_and_claim", "update_claims"])
+@pytest.mark.parametrize("call", ["run_round", "update_claims"])
 def test_a_ctrl_c_during_a_call_strands_nothing(
     store: Store, engine: str, monkeypatch: pytest.MonkeyPatch, call: str
 ) -> None:
@@ -26,14 +26,14 @@ def test_a_ctrl_c_during_a_call_strands_nothing(
     signals = [signal.SIGINT]
 
     def interrupted(*arguments: Any) -> Any:
-        answer = made(*arguments) if call == "ack_and_claim" else None
+        answer = made(*arguments) if call == "run_round" else None
         if signals:
             signal.raise_signal(signals.pop())
         return answer or made(*arguments)
 
     monkeypatch.setattr(store._calls, call, interrupted)
     if call == "update_claims":  # or all acks might go with claims
-        monkeypatch.setattr(Completer, "pending_acks", lambda outcomes, queue: [])
+        monkeypatch.setattr(Completer, "pending_batch", lambda *_: [])
 
     # Ctrl-C releases a job until its outcome is recorded, even after its handler's last statement.
     finished: set[int] = set()

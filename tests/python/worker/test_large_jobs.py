@@ -10,7 +10,7 @@ import pytest
 from alkstore import StopToken, Unavailable
 from alkstore.calls import postgres
 from alkstore.consume import claimer, large_payloads
-from alkstore.consume.claimer import Claimer
+from alkstore.consume.claimers import Claimers
 from alkstore.engines.wakeup import Wakeup
 from alkstore.worker import dispatcher, in_flight
 from alkstore.worker.completer import Completer
@@ -49,7 +49,7 @@ def test_a_worker_holds_few_large_payloads_also_behind_small_jobs(
     store, held_bytes, monkeypatch, acks
 ):
     if acks == "stuck":
-        monkeypatch.setattr(Completer, "pending_acks", lambda *_: [])
+        monkeypatch.setattr(Completer, "pending_batch", lambda *_: [])
         monkeypatch.setattr(Completer, "_send", lambda *_: ({}, False))
     payloads = [*range(150), *[LARGE] * 100, *range(10)]
     job_ids = store.queue("q").enqueue_batch(payloads)
@@ -78,10 +78,10 @@ def test_claims_shrink_until_the_payloads_come_with_them(store):
     store.queue("q").enqueue_batch([LARGE] * 50)
     with (
         store._engine.claiming_session("w") as session,
-        store._engine.notifier.subscribe("q", Wakeup()) as subscription,
+        Claimers(store, ["q"], Wakeup(), "w", 60).subscribed() as claimers,
     ):
-        claims = Claimer(store, subscription, "w", 5.0)
-        sizes = [[claimed.size for claimed in claims.claim(session, 20)] for _ in range(3)]
+        shares = {claimers.by_queue["q"]: 20}
+        sizes = [[claimed.size for claimed in claimers.claim(session, shares)] for _ in range(3)]
     assert sizes == [[0] * 20, [10_000] * 5, [10_000] * 4]
 
 

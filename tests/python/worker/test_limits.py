@@ -118,7 +118,7 @@ def test_a_worker_sleeps_while_the_slots_are_taken_and_wakes_when_one_is_free(st
     held = queue.claim_one("other")
     calls = Calls(store, monkeypatch)
     with running(store, {"q": lambda job: None}, poll_s=LONG_S):
-        until(lambda: calls.number["ack_and_claim"] and is_waiting_for_jobs(store, {"q"}))
+        until(lambda: calls.number["poll"] and is_waiting_for_jobs(store, {"q"}))
         assert record(queue, second).attempts == 0
         held.ack()
         until(lambda: is_gone(queue, second))
@@ -134,7 +134,7 @@ def test_a_worker_wakes_for_each_second_of_a_rate_without_spinning(store, monkey
         until(lambda: is_gone(queue, *jobs))
     assert per_second.total() == 6
     assert max(per_second.values()) <= 2
-    assert calls.number["ack_and_claim"] <= 40
+    assert calls.number.total() <= 80
 
 
 def test_the_ack_that_frees_a_slot_goes_with_the_next_claim(store, monkeypatch):
@@ -164,7 +164,7 @@ def test_a_worker_claims_again_after_timing_out_behind_an_open_claim(
     with psycopg.connect(target) as other:
         queue.claim_one("other", tx=other)
         with running(store, {"q": lambda job: None}, poll_s=LONG_S):
-            until(lambda: calls.number["ack_and_claim"] >= 3)
+            until(lambda: calls.number["round"] >= 3)
             other.commit()
             until(lambda: is_gone(queue, second))
 

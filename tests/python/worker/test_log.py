@@ -96,14 +96,14 @@ def test_a_stop_tells_what_it_waits_for_and_what_it_leaves(
 def test_it_tells_when_trouble_is_over(
     store: Store, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    look, failures = store._calls.ack_and_claim, iter([Busy("locked"), Busy("locked")])
+    look, failures = store._calls.run_round, iter([Busy("locked"), Busy("locked")])
 
     def failing(*arguments: Any) -> Any:
         for failure in failures:
             raise failure
         return look(*arguments)
 
-    monkeypatch.setattr(store._calls, "ack_and_claim", failing)
+    monkeypatch.setattr(store._calls, "run_round", failing)
     job_id = store.queue("q").enqueue(1)
     with running(store, {"q": lambda job: None}):
         until(lambda: store.queue("q").get_job(job_id) is None)

@@ -10,7 +10,7 @@ import pytest
 
 import alkstore
 from alkstore import JobHandle, Store
-from alkstore.calls import ClaimRolledBack
+from alkstore.calls.rounds import RoundRolledBack
 from alkstore.worker import completer
 from alkstore.worker.in_flight import InFlight
 from tests.python.helpers.consumers import ignore_other_transactions
@@ -133,7 +133,7 @@ def test_acks_and_claims_go_in_groups(store: Store, monkeypatch: pytest.MonkeyPa
         until(lambda: queue.next_due() is None)
     assert begun == Counter(jobs)
     assert calls.number["ack"] <= 300
-    assert calls.number["ack_and_claim"] <= 300
+    assert calls.number["round"] <= 300
 
 
 def test_an_ack_goes_with_the_next_claim(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -175,18 +175,18 @@ def test_what_a_handler_has_acked_fails_no_claim(
 ) -> None:
     """PostgreSQL would write each failure to its log."""
     calls: Any = store._calls
-    look = calls.ack_and_claim
+    look = calls.run_round
     failed = 0
 
     def noted(*arguments: Any) -> Any:
         nonlocal failed
         try:
             return look(*arguments)
-        except ClaimRolledBack:
+        except RoundRolledBack:
             failed += 1
             raise
 
-    monkeypatch.setattr(calls, "ack_and_claim", noted)
+    monkeypatch.setattr(calls, "run_round", noted)
     queue = store.queue("q")
     jobs = queue.enqueue_batch(range(300))
     with running(store, {"q": lambda job: job.ack()}, concurrency=2):

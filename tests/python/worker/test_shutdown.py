@@ -123,13 +123,13 @@ def test_jobs_claimed_during_a_stop_are_released_without_starting(
     store: Store, engine: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     store.queue("q").enqueue_batch(range(3))
-    stop, claim, started = StopToken(), store._calls.ack_and_claim, []
+    stop, claim, started = StopToken(), store._calls.run_round, []
 
     def stop_and_claim(*arguments):
         stop.set()
         return claim(*arguments)
 
-    monkeypatch.setattr(store._calls, "ack_and_claim", stop_and_claim)
+    monkeypatch.setattr(store._calls, "run_round", stop_and_claim)
     Worker(store, {"q": started.append}, concurrency=3, stop=stop).run()
     assert started == []
     assert count(store, engine, "state = 'pending' AND attempts = 1 AND released = 1") == 3

@@ -64,6 +64,7 @@ class PostgresEngine(_PooledSession, Engine):
         if state.missing:
             raise state.error(schema)
         self._url = url
+        self.is_router = state.is_router
         self._sessions: WeakSet[PostgresSession] = WeakSet()  # closed with the store
         self._pool = Pool(lambda: pg.connect(pg.parameters(url)), pool_size)
         self.log_throttled = LogThrottle()
@@ -192,13 +193,14 @@ def _inspect(
 
     This only reads the catalog, because the schema's functions could contain anyone's code.
     """
-    sql = f"SELECT f.version, f.stranger, f.missing, f.lost FROM ({inspection_query()}) f"
-    [(version, untrusted_owner, missing, lost)] = connection.execute(sql.encode(), (schema,))
+    sql = f"SELECT version, stranger, missing, lost, is_router FROM ({inspection_query()}) f"
+    [row] = connection.execute(sql.encode(), (schema,))
+    version, untrusted_owner, missing, lost, is_router = row
     if version is None or parse_version(version) > parse_version(SCHEMA_VERSION):
-        return Inspection(version), untrusted_owner
+        return Inspection(version, is_router=is_router), untrusted_owner
     missing = missing if version == SCHEMA_VERSION else None
-    pairs = (tuple((first, second) for first, second in rows or ()) for rows in (missing, lost))
-    return Inspection(version, *pairs), untrusted_owner
+    missing, lost = (tuple(map(tuple, rows or ())) for rows in (missing, lost))
+    return Inspection(version, missing, lost, is_router), untrusted_owner
 
 
 def _runs_as_owner(connection: psycopg.Connection[TupleRow], schema: str) -> bool:

@@ -40,6 +40,7 @@ class CoroutineExecutor(InProcessExecutor):
         self._store = as_async_store(settings._store)
         self._callers_loop = caller.loop
         self._tasks: dict[ClaimedJob, asyncio.Task[None]] = {}
+        self._loop_thread: int | None = None  # known once the loop has created a task
 
     @contextmanager
     def running(self) -> Iterator[None]:
@@ -49,7 +50,12 @@ class CoroutineExecutor(InProcessExecutor):
 
     def submit(self, claimed: ClaimedJob, route: Route) -> None:
         claimed.job._bind(self._store)
-        self._loop.call_soon_threadsafe(self._create_task, claimed, route)
+        # Most jobs are submitted by the loop itself, when the previous one has finished. The
+        # thread-safe call would cost each of them a write to the loop's socket.
+        if threading.get_ident() == self._loop_thread:
+            self._loop.call_soon(self._create_task, claimed, route)
+        else:
+            self._loop.call_soon_threadsafe(self._create_task, claimed, route)
 
     def cancel(self, claimed: ClaimedJob) -> None:
         with suppress(RuntimeError):  # the loop is closed, so it has no tasks
@@ -72,6 +78,7 @@ class CoroutineExecutor(InProcessExecutor):
             task.cancel()
 
     def _create_task(self, claimed: ClaimedJob, route: Route) -> None:
+        self._loop_thread = threading.get_ident()
         run, name = self._run(claimed, route), f"job {claimed.job.id}"
         # Not create_task(context=), which task factories written before Python 3.11 do not accept.
         task = self._tasks[claimed] = self._context.copy().run(

@@ -195,7 +195,7 @@ def test_an_outcome_that_arrived_unheard_is_sent_again_without_a_word(
     payloads: list[str],
 ) -> None:
     sent: Counter[str] = Counter()
-    settle, accepted, look = calls.update_claims, calls.boolean, calls.ack_and_claim
+    settle, accepted, look = calls.update_claims, calls.boolean, calls.run_round
 
     def deaf_settle(make: Any, call: str, queue: str, claims: Any) -> Any:
         answers = settle(make, call, queue, claims)
@@ -213,14 +213,15 @@ def test_an_outcome_that_arrived_unheard_is_sent_again_without_a_word(
 
         return accepted(call, **arguments).then(hear)
 
-    def deaf_look(make: Any, queue: str, worker_id: str, n: int, beside: Any, acks: Any) -> Any:
-        answer = look(make, queue, worker_id, n, beside, acks)
-        sent["ack"] += bool(acks)
-        if acks and sent["ack"] == 1:
+    def deaf_look(make: Any, work: Any) -> Any:
+        answer = look(make, work)
+        names = {each.call for each in work.outcomes.others} | {"ack" for _ in work.outcomes.acks}
+        sent.update(names)
+        if any(sent[name] == 1 for name in names):
             raise Unavailable("the connection was lost")
         return answer
 
-    monkeypatch.setattr(calls, "ack_and_claim", deaf_look)
+    monkeypatch.setattr(calls, "run_round", deaf_look)
     monkeypatch.setattr(calls, "update_claims", deaf_settle)
     monkeypatch.setattr(calls, "boolean", deaf_accepted)
     queue = pg_store.queue("q")
