@@ -33,7 +33,7 @@ class Claimer:
         self.activity = QueueActivity()
         self.served_at = 0.0  # when it last had a claim
         self.expects_jobs = False  # the last claim found jobs, or a poll says that one is due
-        self.has_backlog = False  # the last claim got as many jobs as it asked for
+        self.has_backlog = True  # until a claim gets fewer jobs than it asked for
         self.is_limited = False  # the last jobs that were claimed counted toward a limit
         self.empty_claim: EmptyClaim | None = None  # set until a poll has said how long to wait
         self.found_empty = False  # no job is ready, not even a locked one

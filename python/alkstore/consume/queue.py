@@ -39,11 +39,11 @@ def consume(
         with Maintenance(engine, session, worker_id, 1, {queue: claimer.activity}):
             try:
                 while not stop.is_set():
-                    if not claimers.poll(session, claimers.due(), will_write=False):
+                    if not claimers.due():
                         wakeup.wait(claimers.due_in_s())
-                        continue
-                    n = 1 if claimer.is_limited else batch
-                    prefetched.extend(claimers.claim(session, {claimer: n}))
+                    elif claimers.poll(session, [claimer], will_write=False):
+                        n = 1 if claimer.is_limited else batch
+                        prefetched.extend(claimers.claim(session, {claimer: n}))
                     while prefetched and not stop.is_set():
                         # Fetch before popping, so that an exception still releases the job.
                         has_payload = prefetched[0].size or _fetch(engine, session, prefetched[0])

@@ -64,6 +64,7 @@ DROP VIEW IF EXISTS main.__alkstore_jobs_by_queue_death;
 DROP VIEW IF EXISTS main.__alkstore_jobs_by_serial_key;
 DROP VIEW IF EXISTS main.__alkstore_missing;
 DROP VIEW IF EXISTS main.__alkstore_move;
+DROP VIEW IF EXISTS main.__alkstore_next_due_of;
 DROP VIEW IF EXISTS main.__alkstore_past_activity;
 DROP VIEW IF EXISTS main.__alkstore_postpone;
 DROP VIEW IF EXISTS main.__alkstore_promote;

@@ -9,8 +9,25 @@
 --   SELECT next_due FROM alkstore_next_due WHERE queue = 'emails';
 
 -- The recursive CTE lists the queue names by seeking from one name to the next in the indexes, because DISTINCT would read
--- every job. It carries the current time as a column, because a join with the clock would need temporary tables, which cost
--- more than the rest of the query.
+-- every job.
+CREATE VIEW IF NOT EXISTS alkstore_next_due(queue, next_due) AS
+WITH RECURSIVE each(queue) AS (
+  SELECT ''
+  UNION ALL
+  SELECT
+    (SELECT min(queue) FROM (
+      SELECT (SELECT min(j.queue) FROM __alkstore_job_2 j WHERE j.ready = 1 AND j.queue > e.queue) AS queue
+      UNION ALL
+      SELECT (SELECT min(j.queue) FROM __alkstore_job_2 j WHERE j.ready = 0 AND j.queue > e.queue)
+      UNION ALL
+      SELECT (SELECT min(j.queue) FROM __alkstore_job_2 j WHERE j.expires_at IS NOT NULL AND j.queue > e.queue)))
+  FROM each e WHERE e.queue IS NOT NULL)
+SELECT e.queue, (SELECT d.next_due FROM __alkstore_next_due_of d WHERE d.queues = json_array(e.queue))
+FROM each e
+WHERE e.queue <> '' AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.queue);
+
+-- Computes next_due for given queues, without listing all others. A query must have the condition `queues = ` followed by a
+-- JSON array of names, which SQLite passes to json_each as its argument. The Python package reads this view.
 --
 -- The result is the earliest of three candidates, by the value of `ready` (see tables.sql):
 --    1  The first claimable job. Any one is enough, because its time has already come. The lowest due_at matters only if the
@@ -20,42 +37,34 @@
 --
 -- The second argument of max() is the time from which the limits allow a claim: the rate's next tick, and the lapse that brings
 -- the valid claims below the concurrency. Without limits it is a time before year 1, because NULL would make the result NULL.
-CREATE VIEW IF NOT EXISTS alkstore_next_due(queue, next_due) AS
-WITH RECURSIVE each(queue, now) AS (
-  SELECT '', (SELECT now FROM __alkstore_clock)
-  UNION ALL
-  SELECT
-    (SELECT min(queue) FROM (
-      SELECT (SELECT min(j.queue) FROM __alkstore_job_2 j WHERE j.ready = 1 AND j.queue > e.queue) AS queue
-      UNION ALL
-      SELECT (SELECT min(j.queue) FROM __alkstore_job_2 j WHERE j.ready = 0 AND j.queue > e.queue)
-      UNION ALL
-      SELECT (SELECT min(j.queue) FROM __alkstore_job_2 j WHERE j.expires_at IS NOT NULL AND j.queue > e.queue))),
-    e.now
-  FROM each e WHERE e.queue IS NOT NULL)
-SELECT e.queue, max((
+CREATE VIEW IF NOT EXISTS __alkstore_next_due_of(queues, queue, next_due) AS
+SELECT e.json, e.value, max((
   SELECT min(due_at) FROM (
     SELECT coalesce(
-      (SELECT min(j.run_at, e.now) FROM __alkstore_job_2 j
-       WHERE j.queue = e.queue AND j.ready = 1 AND j.due_at <= e.now AND (j.expires_at IS NULL OR j.expires_at >= e.now)
+      (SELECT min(j.run_at, (SELECT now FROM __alkstore_clock)) FROM __alkstore_job_2 j
+       WHERE j.queue = e.value AND j.ready = 1 AND j.due_at <= (SELECT now FROM __alkstore_clock)
+         AND (j.expires_at IS NULL OR j.expires_at >= (SELECT now FROM __alkstore_clock))
        ORDER BY j.priority DESC, j.run_at, j.id LIMIT 1),
       (SELECT min(j.due_at) FROM __alkstore_job_2 j
-       WHERE j.queue = e.queue AND j.ready = 1 AND j.due_at > e.now AND (j.expires_at IS NULL OR j.expires_at >= j.due_at))) AS due_at
+       WHERE j.queue = e.value AND j.ready = 1 AND j.due_at > (SELECT now FROM __alkstore_clock)
+         AND (j.expires_at IS NULL OR j.expires_at >= j.due_at))) AS due_at
     UNION ALL
     SELECT
       (SELECT j.due_at FROM __alkstore_job_2 j
-       WHERE j.queue = e.queue AND j.ready = 0 AND (j.expires_at IS NULL OR j.expires_at >= max(j.due_at, e.now))
+       WHERE j.queue = e.value AND j.ready = 0
+         AND (j.expires_at IS NULL OR j.expires_at >= max(j.due_at, (SELECT now FROM __alkstore_clock)))
        ORDER BY j.due_at LIMIT 1)
     UNION ALL
     SELECT
-      (SELECT min(max(j.due_at, e.now)) FROM __alkstore_job_2 j
-       WHERE j.queue = e.queue AND j.ready = -1 AND j.expires_at >= e.now AND j.expires_at >= j.due_at))),
+      (SELECT min(max(j.due_at, (SELECT now FROM __alkstore_clock))) FROM __alkstore_job_2 j
+       WHERE j.queue = e.value AND j.ready = -1 AND j.expires_at >= (SELECT now FROM __alkstore_clock)
+         AND j.expires_at >= j.due_at))),
   coalesce((
     SELECT max(coalesce(l.next_tick / l.rate, -99999999999), coalesce(iif(json_array_length(l.held) >= l.concurrency, (
       SELECT deadline + 1 FROM (
         SELECT deadline, row_number() OVER (ORDER BY deadline DESC) AS position FROM (
           SELECT (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) AS deadline FROM json_each(l.held) h))
       WHERE position = l.concurrency), NULL), -99999999999))
-    FROM __alkstore_queue_limit l WHERE l.queue = e.queue), -99999999999))
-FROM each e
-WHERE e.queue <> '' AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.queue);
+    FROM __alkstore_queue_limit l WHERE l.queue = e.value), -99999999999))
+FROM json_each e
+WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.value);

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from pathlib import Path
 from typing import Any
 
 import pytest
 
+import alkstore
 from alkstore import AlkstoreError, Store
 from alkstore.calls import CheckIn
 from alkstore.consume.activity import QueueActivity
@@ -98,3 +100,22 @@ def test_due_in_s_reports_the_given_queues_that_have_jobs(store: Store) -> None:
     assert 0 < due_s.pop("later") <= 1001
     assert due_s.keys() == {"ready", odd, "NULL", "1"}
     assert max(due_s.values()) <= 0
+
+
+def test_due_in_s_on_sqlite_does_not_visit_other_queues(sqlite_path: Path) -> None:
+    with alkstore.open(sqlite_path) as store, store.transaction() as tx:
+
+        def steps() -> int:
+            counted: list[None] = []
+            call = store._calls.due_in_s(["q0"]).within(tx.connection)
+            store._engine.execute(call)  # preparing the statement also takes steps
+            tx.connection.set_progress_handler(lambda: counted.append(None), 1)
+            assert store._engine.execute(call).keys() == {"q0"}
+            tx.connection.set_progress_handler(None, 1)
+            return len(counted)
+
+        store.queue("q0").enqueue(1, delay_s=1000, tx=tx)
+        alone = steps()
+        for name in NAMES[1:]:
+            store.queue(name).enqueue(1, delay_s=1000, tx=tx)
+        assert steps() < 2 * alone

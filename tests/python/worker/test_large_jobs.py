@@ -8,8 +8,8 @@ import weakref
 import pytest
 
 from alkstore import StopToken, Unavailable
-from alkstore.calls import postgres
-from alkstore.consume import claimer, large_payloads
+from alkstore.calls import postgres, postgres_rounds
+from alkstore.consume import claimer, claimers, large_payloads
 from alkstore.consume.claimers import Claimers
 from alkstore.engines.wakeup import Wakeup
 from alkstore.worker import dispatcher, in_flight
@@ -24,7 +24,15 @@ LARGE = "x" * 9_998  # an eighth of the budget, as 1 MB is of the real one
 
 @pytest.fixture
 def small_budget(monkeypatch):
-    for module in (postgres, large_payloads, claimer, in_flight, dispatcher):
+    for module in (
+        postgres,
+        postgres_rounds,
+        large_payloads,
+        claimer,
+        claimers,
+        in_flight,
+        dispatcher,
+    ):
         monkeypatch.setattr(module, "FETCH_BYTES", BUDGET)
 
 
@@ -35,9 +43,9 @@ def held_bytes(monkeypatch):
     monkeypatch.setattr(in_flight, "_STALE_AFTER_S", LONG_S)
     add, added = InFlight.add, []
 
-    def watched(in_flight, claims):
+    def watched(in_flight, claims, round_s):
         added.extend(map(weakref.ref, claims))
-        add(in_flight, claims)
+        add(in_flight, claims, round_s)
 
     monkeypatch.setattr(InFlight, "add", watched)
     return lambda: sum(len(c.job.payload_text) for ref in list(added) if (c := ref()))

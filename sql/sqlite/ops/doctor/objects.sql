@@ -21,7 +21,7 @@ FROM json_each('{
     "__alkstore_clock", "__alkstore_discard", "__alkstore_fire", "__alkstore_fire_schedule", "__alkstore_forget_event",
     "__alkstore_held", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
     "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_serial_key", "__alkstore_missing",
-    "__alkstore_move", "__alkstore_past_activity", "__alkstore_postpone", "__alkstore_promote",
+    "__alkstore_move", "__alkstore_next_due_of", "__alkstore_past_activity", "__alkstore_postpone", "__alkstore_promote",
     "__alkstore_prune_check_ins", "__alkstore_prune_locks",
     "__alkstore_refuse_payload", "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_sweep_expired",
     "__alkstore_take", "__alkstore_trim_stream", "alkstore_ack", "alkstore_ack_batch", "alkstore_acquire_lock",

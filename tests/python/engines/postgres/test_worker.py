@@ -17,6 +17,7 @@ from psycopg.sql import SQL, Identifier
 import alkstore
 from alkstore import JobHandle, Store, Unavailable
 from alkstore.calls import postgres as calls
+from alkstore.calls import postgres_rounds
 from alkstore.consume import maintenance
 from tests.harness.server import Server
 from tests.python.helpers.roles import Roles
@@ -231,7 +232,8 @@ def test_an_outcome_that_arrived_unheard_is_sent_again_without_a_word(
             raise alkstore.Retry("not now", delay_s=600)
 
     jobs = queue.enqueue_batch(payloads)
-    with running(pg_store, {"q": handle}):
+    # Both jobs are claimed at once, because a lost reply would also hide a round's claims.
+    with running(pg_store, {"q": handle}, concurrency=2):
         until(lambda: sent == dict.fromkeys(payloads, 2))
     assert is_gone(queue, jobs[-1])
     assert all(record(queue, retried).attempts == 1 for retried in jobs[:-1])
@@ -452,4 +454,4 @@ def test_a_stop_while_the_server_is_away_ends_in_time(
 
 
 def test_claims_are_sent_in_the_order_of_their_ids() -> None:
-    assert calls._arrays([(10, 1), (9, 2), (11, 3)]) == ["{9,10,11}", "{2,1,3}"]
+    assert postgres_rounds._arrays([(10, 1), (9, 2), (11, 3)]) == ["{9,10,11}", "{2,1,3}"]

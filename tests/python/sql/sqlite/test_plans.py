@@ -139,7 +139,7 @@ def test_what_the_calls_cost(hundred: dict[str, int]) -> None:
         "refused ack": 80,
         "cancel": 150,
         "get_job": 70,
-        "next_due": 360,
+        "next_due": 400,
         "sweep": 320,
         "enqueue": 465,
     }
