@@ -52,7 +52,17 @@ CREATE TABLE IF NOT EXISTS alkstore_enqueue (
 UPDATE main.sqlite_sequence SET name = 'alkstore_enqueue' WHERE name = '__alkstore_enqueue';
 
 -- Validates the arguments, and skips the row if an unexpired job with the same unique_key is waiting for its first claim.
+-- The condition lets a valid job without options skip the nested triggers, which saves a tenth of the statement's work. It must
+-- be true for every row that the body would reject.
 CREATE TRIGGER IF NOT EXISTS __alkstore_enqueue_check BEFORE INSERT ON alkstore_enqueue
+WHEN NEW.job_id <> -1
+  OR coalesce(
+    NEW.delay_s, NEW.run_at, NEW.priority, NEW.expires_s, NEW.max_attempts, NEW.visibility_timeout_s, NEW.backoff_base_s,
+    NEW.dead_letter_retention_s, NEW.outbox, NEW.unique_key, NEW.serial_key) IS NOT NULL
+  OR typeof(NEW.queue) <> 'text' OR length(CAST(NEW.queue AS BLOB)) NOT BETWEEN 1 AND 255
+  OR instr(CAST(NEW.queue AS BLOB), x'00') > 0 OR substr(NEW.queue, 1, 11) = '__alkstore_'
+  OR typeof(NEW.payload) <> 'text' OR length(CAST(NEW.payload AS BLOB)) > 2000
+  OR instr(CAST(NEW.payload AS BLOB), x'00') > 0 OR NOT json_valid(NEW.payload)
 BEGIN
   INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
   SELECT RAISE(ABORT, 'AK003 invalid_option: an outbox does not accept visibility_timeout_s, backoff_base_s or dead_letter_retention_s')
