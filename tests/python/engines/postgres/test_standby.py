@@ -66,6 +66,7 @@ def fill(store: Store, pair: Pair) -> None:
     trouble(store, clock)
     store.schedule("s", "@every 1h", "fired", 1)
     store.acquire_lock("l", "me", 60)
+    store.queue("limited").set_limit(rate=1)
     store.stream("s").publish_batch([1, 2])
     store.stream("s").subscribe("c", after=2)
 

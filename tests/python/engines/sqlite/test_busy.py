@@ -48,6 +48,8 @@ CALLS: dict[str, Callable[[Scene, Any], object]] = {
     "Queue.discard": lambda s, tx: s.queue.discard([s.dead], tx=tx),
     "Queue.pause": lambda s, tx: s.queue.pause(tx=tx),
     "Queue.resume": lambda s, tx: s.store.queue("paused").resume(tx=tx),
+    "Queue.get_limit": lambda s, tx: s.queue.get_limit(tx=tx),
+    "Queue.set_limit": lambda s, tx: s.store.queue("limited").set_limit(rate=1, tx=tx),
     "Queue.sweep_expired": lambda s, tx: s.queue.sweep_expired(tx=tx),
     "Queue.next_due": lambda s, tx: s.queue.next_due(tx=tx),
     "JobHandle.ack": lambda s, tx: s.claimed.ack(tx=tx),
@@ -67,7 +69,7 @@ WITHOUT_TX: dict[str, Callable[[Scene, Any], object]] = {
     "LockCalls.release_lock": lambda s, _: s.store.release_lock("mine", "me"),
 }
 ALL = {**CALLS, **WITHOUT_TX}
-READING = ("Queue.get_job", "Queue.dead_jobs", "Queue.next_due")
+READING = ("Queue.get_job", "Queue.dead_jobs", "Queue.next_due", "Queue.get_limit")
 
 
 def test_every_method_is_tried() -> None:
