@@ -112,16 +112,20 @@ class Contestant:
                 return sum(worker.cpu_s() for worker in workers) + self._database.cpu_s()
 
             request_all(workers, "ping")  # so that the workers start together
+            launch = time.monotonic(), 0, cpu_s()
             request_all(workers, "work")
-            for worker in workers:
-                wait_for([worker], 1, WORKER_TIMEOUT_S)
+            wait_for(workers, 1, WORKER_TIMEOUT_S)
+            for worker in workers:  # only briefly: on SQLite, one worker can lock the other out
+                wait_for([worker], 1, seconds / 4)
             wait_for(workers, skip, 10)
             wait_for(workers, skip + jobs * 0.1, seconds / 3)
             cpu_before_s = cpu_s()
             started_at, first = wait_for(workers, 0, 0)
+            if first >= skip + jobs * 0.9:  # a small backlog can be gone after the warm-up
+                started_at, first, cpu_before_s = launch
             ended_at, last = wait_for(workers, skip + jobs * 0.9, seconds)
             if last == first:
-                ended_at, last = wait_for(workers, first + 1, 5 * seconds)
+                ended_at, last = wait_for(workers, first + 1, WORKER_TIMEOUT_S)
             used_s = cpu_s() - cpu_before_s
         if last == first:
             raise PeerError(f"no job ran in {ended_at - started_at:.1f} s, after {first} jobs")

@@ -9,6 +9,7 @@ const now = () => Number(process.hrtime.bigint()) / 1e9; // the clock of Python'
 const sleep = (seconds) => seconds > 0 && setTimeout(Math.ceil(seconds * 1000));
 
 async function callsPerSecond(seconds, enqueue) {
+  await enqueue(); // the first call may connect
   const startedAt = now();
   let calls = 0;
   for (; now() < startedAt + seconds; calls++) await enqueue();

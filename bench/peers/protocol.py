@@ -40,6 +40,7 @@ async def call(function: Callable[..., Any], *arguments: object) -> Any:
 
 
 async def repeat(seconds: float, enqueue: Callable[..., Any], *arguments: object) -> Any:
+    await call(enqueue, *arguments)  # the first call may connect or import
     calls, started_at = 0, time.monotonic()
     while time.monotonic() < started_at + seconds:
         await call(enqueue, *arguments)

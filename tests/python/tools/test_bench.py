@@ -12,6 +12,7 @@ import pytest
 
 from bench import sustained
 from bench.__main__ import BENCHMARKS, main
+from bench.comparison import installation
 from bench.harness import report
 from bench.harness.rounds import interleave, ratio
 
@@ -73,6 +74,14 @@ def test_a_result_replaces_only_its_own_part_of_the_page(
     assert head.endswith(report.BEGIN.format(name))
     assert before.startswith(head)
     assert tail == before[before.index(report.END, len(head)) :]
+
+
+def test_a_sustained_run_samples_every_second(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(installation, "PYTHON", Path(sys.executable))
+    monkeypatch.setattr(sustained, "STARTUP_S", 0)
+    result = sustained.measure(sustained.CONTESTANTS["alkstore"], sustained.Load(500, 1, 1))
+    assert (result.error, result.seconds, len(result.windows)) == (None, 1, 1)
+    assert result.sizes[0] > 0
 
 
 def test_a_saved_sustained_run_reports_its_worst_window_and_backlog() -> None:
