@@ -8,7 +8,6 @@ it can when it reaches the large ones.
 
 from __future__ import annotations
 
-import resource
 import subprocess
 import sys
 
@@ -18,20 +17,6 @@ from bench.harness.databases import temporary_databases
 
 LARGE_JOBS = 200
 PAYLOADS = {"letters": "x" * 1_000_000, "quotes": '"' * 500_000}
-
-
-def work(target: str) -> None:
-    """Run the queue's jobs, then print the peak resident memory in MB."""
-    stop = alkstore.StopToken()
-
-    def handle(job: alkstore.JobHandle) -> None:
-        if job.payload == "last":
-            stop.set()
-
-    with alkstore.open(target, synchronous="normal") as store:
-        alkstore.Worker(store, {"q": handle}, stop=stop).run()
-    peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
-    print(peak // (2**20 if sys.platform == "darwin" else 2**10))
 
 
 def measure(engine: str, target: str) -> None:
@@ -44,8 +29,8 @@ def measure(engine: str, target: str) -> None:
                 for _ in range(LARGE_JOBS):
                     queue.enqueue(payload)
                 queue.enqueue("last")
-            code = f"from {__name__} import work; work({target!r})"
-            peak = int(subprocess.check_output([sys.executable, "-c", code]))
+            command = [sys.executable, "-m", "bench.programs.memory_worker", target]
+            peak = int(subprocess.check_output(command))
             print(f"{engine}: {LARGE_JOBS} jobs of {name} behind {small_jobs} small: {peak} MB")
 
 
