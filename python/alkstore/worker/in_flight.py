@@ -53,7 +53,7 @@ class InFlight:
         self._stragglers: set[ClaimedJob] = set()  # still in flight when that wait timed out
 
     def add(self, claims: list[ClaimedJob], round_s: float = 0.0) -> None:
-        """Add newly claimed jobs as prefetched. `round_s` is how long their claim took."""
+        """Add newly claimed jobs as prefetched. `round_s` is the wait for the server."""
         with self._lock:
             self._average_round_s += (min(round_s, _MAX_ROUND_S) - self._average_round_s) / 10
             self._prefetched.extend(claims)

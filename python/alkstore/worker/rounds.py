@@ -61,7 +61,7 @@ class Rounds:
                 self._completer.flush(session, separately=True)
             else:
                 self._completer.mark_sent(batch)
-                self._in_flight.add(claims, time.monotonic() - started_at)
+                self._add(session, claims, started_at)
                 yield claims
                 return
         yield from self._claim_separately(session, list(shares), sum(shares.values()))
@@ -79,10 +79,15 @@ class Rounds:
             except ClaimRefused:
                 self._in_flight.claim_refused(share)
                 return
-            self._in_flight.add(claims, time.monotonic() - started_at)
+            self._add(session, claims, started_at)
             must_run_alone = bool(claims) and claims[0].job.alone
             capacity = 0 if must_run_alone or self._in_flight.is_full() else capacity - len(claims)
             yield claims
+
+    def _add(self, session: Session, claims: list[ClaimedJob], started_at: float) -> None:
+        # SQLite runs in this process, so handlers gain nothing by working during a claim.
+        waited_s = 0.0 if session.calls.SINGLE_WRITER else time.monotonic() - started_at
+        self._in_flight.add(claims, waited_s)
 
 
 def _divide(capacity: int, due: Sequence[Claimer], is_prefetching: bool) -> dict[Claimer, int]:
