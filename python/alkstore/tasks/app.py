@@ -22,7 +22,7 @@ from ..worker import HandlerLookup, Route, Worker
 from ..worker.handlers import validate_handler
 from .arguments import Parameters
 from .database import Database
-from .execution import route
+from .execution import route, route_of
 from .middleware import Middleware, validate_middleware
 from .modules import find_variable, import_name
 from .options import TaskOptions, periodic_task
@@ -70,6 +70,7 @@ class App:
             synchronous=synchronous,
         )
         self._definitions: dict[str, Definition] = {}
+        self._routes: dict[str, Route] = {}  # by task name
         self._queues: set[str] = set()
         self._periodic: list[PeriodicTask] = []
         self._limits: dict[str, Limit] = {}
@@ -205,6 +206,7 @@ class App:
         task: Task[..., Any] = Task(definition, queue, job_options(options))
         if options.get("schedule") is not None:
             self._periodic.append(periodic_task(task, options["schedule"]))
+        self._routes[name] = route_of(definition)
         self._definitions[name] = definition
         self._queues.add(task.queue)
         self._modules.append(_module_of(caller))
@@ -251,7 +253,7 @@ class App:
         return {public_name("queue", name): HandlerLookup(self._route) for name in names}
 
     def _route(self, job: JobHandle[Any]) -> Route:
-        return route(self._definitions, job)
+        return route(self._routes, job)
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Pickle the app as a reference, which a child process resolves by importing it."""

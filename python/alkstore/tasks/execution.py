@@ -39,11 +39,16 @@ def current_job() -> JobHandle[Any]:
         ) from None
 
 
-def route(definitions: Mapping[str, Definition], job: JobHandle[Any]) -> Route:
+def route(routes: Mapping[str, Route], job: JobHandle[Any]) -> Route:
     """Choose the handler for a job. Raises Fail if it is malformed, and Retry if it is unknown."""
     name = task_name(job)
-    if (task := definitions.get(name)) is None:
+    if (found := routes.get(name)) is None:
         raise unknown_task(job, name, "the worker's app has no task with this name")
+    return found
+
+
+def route_of(task: Definition) -> Route:
+    """Return the handler and time limit for the jobs of a task."""
     if is_async(task.function) or is_async(inspect.unwrap(task.function)):
         return Route(partial(_run_async, task), task.timeout_s)
     return Route(partial(_run, task), task.timeout_s)

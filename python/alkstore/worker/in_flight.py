@@ -14,12 +14,12 @@ from ..calls.rounds import WorkerLoad
 from ..consume.claimed_job import ClaimedJob
 from .completer import Completer
 from .outcomes import Outcome
+from .pace import Pace
 
 log = logging.getLogger("alkstore")
 
 _PREFETCH_WINDOW_S = 0.25  # prefetch at most this much work, so that other workers get the rest
 _STALE_AFTER_S = 1.0  # release prefetched jobs that wait this long behind slow handlers
-_MAX_ROUND_S = 0.02  # a claim that takes longer has probably waited for a lock
 _ALONE_WAIT_S = 10.0  # how long to wait for other jobs to finish before running an `alone` job
 
 
@@ -45,7 +45,7 @@ class InFlight:
         self._payload_bytes = 0  # of prefetched and running jobs
         self._last_claim_at = -inf
         self._average_run_s: float | None = None  # an exponential moving average
-        self._average_round_s = 0.0  # likewise, of the time that a claim takes
+        self._pace = Pace()
         self._refill_level = 0  # claim again when at most this many jobs are prefetched
         self._no_prefetch_until = -inf
         self._idle_deadline: float | None = None  # set while waiting to claim an `alone` job
@@ -55,8 +55,10 @@ class InFlight:
     def add(self, claims: list[ClaimedJob], round_s: float = 0.0) -> None:
         """Add newly claimed jobs as prefetched. `round_s` is the wait for the server."""
         with self._lock:
-            self._average_round_s += (min(round_s, _MAX_ROUND_S) - self._average_round_s) / 10
+            idle = self._concurrency - len(self._running)
+            waiting = max(0, len(self._prefetched) - idle)
             self._prefetched.extend(claims)
+            self._pace.claimed(round_s, waiting, max(0, len(self._prefetched) - idle))
             sizes = [claimed.size for claimed in claims]
             self._payload_bytes += sum(sizes)
             if 0 in sizes:
@@ -109,6 +111,8 @@ class InFlight:
                     started.append(claimed)
                     claimed.start()
                     self._running[claimed] = claimed.started_at
+            if not self._prefetched:
+                self._pace.all_started()
         return started
 
     def finish(self, claimed: ClaimedJob, outcome: Outcome) -> bool:
@@ -197,7 +201,7 @@ class InFlight:
             target = self._prefetch_target() if may_prefetch and not self.is_full() else 0
             # Prefetched jobs that will start while the claim is under way do not count. With very
             # short jobs, the database then works on one batch while the handlers run the other.
-            overlap = min(self._starts_per_round(), target)
+            overlap = min(self._pace.starts_per_round(), target)
             self._refill_level = target // 2 + overlap  # refilling at half keeps the claims large
             held = max(0, len(self._prefetched) - overlap) + len(self._running)
             if not self.needs_refill() and held >= self._concurrency:
@@ -242,17 +246,14 @@ class InFlight:
 
     def _take_last(self, n: int) -> list[ClaimedJob]:
         taken = [self._prefetched.pop() for _ in range(n)][::-1]
+        if taken:
+            self._pace.forget()
         for claimed in taken:
             if not claimed.size:
                 self.unfetched.pop()
             self._payload_bytes -= claimed.size
             claimed.drop_payload()
         return taken
-
-    def _starts_per_round(self) -> int:
-        """Return half of the jobs that are expected to start during a claim, for a safe margin."""
-        jobs_per_s = self._concurrency / max(self._average_run_s or inf, 1e-6)
-        return int(jobs_per_s * self._average_round_s / 2)
 
     def _prefetch_target(self) -> int:
         """Return how many jobs to keep prefetched, based on the handlers' recent speed."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections import Counter
+from types import SimpleNamespace
 
 import pytest
 
@@ -19,7 +20,7 @@ from alkstore.calls.rounds import (
 )
 from alkstore.consume.claimed_job import ClaimedJob
 from alkstore.consume.claimer import Claimer
-from alkstore.worker import completer, rounds
+from alkstore.worker import completer, pace, rounds
 from alkstore.worker.completer import Completer
 from alkstore.worker.in_flight import InFlight
 from alkstore.worker.outcomes import Outcome
@@ -211,9 +212,27 @@ def test_the_next_claim_overlaps_only_jobs_that_are_shorter_than_it(local, run_s
 
     add(101)
     in_flight.start_jobs()
-    in_flight._average_run_s, in_flight._average_round_s = run_s, 0.004
+    in_flight._average_run_s = in_flight._pace._s_per_job = run_s
+    in_flight._pace._round_s = 0.004
     in_flight._stale_at = lambda: float("inf")
     assert in_flight.capacity() == capacity
     # If the handlers slow down during that claim, the jobs beyond `prefetch` are released.
     assert in_flight.take_surplus() == []
     assert add(capacity) == in_flight.take_surplus()
+
+
+def test_the_pace_is_that_of_the_jobs_that_waited(monkeypatch):
+    now = 0.0
+    monkeypatch.setattr(pace, "time", SimpleNamespace(monotonic=lambda: now))
+    estimate = pace.Pace()
+    estimate.claimed(2**-6, 0, 0)  # no job had to wait, so nothing is known
+    estimate.all_started()
+    assert estimate.starts_per_round() == 0
+    estimate.claimed(2**-8, 0, 64)
+    now += 2**-10
+    estimate.all_started()
+    now += 60  # idle time does not count
+    estimate.claimed(2**-8, 0, 0)
+    assert estimate.starts_per_round() == 128  # half of 2**-8 s at 2**16 jobs/s
+    estimate.forget()
+    assert estimate.starts_per_round() == 0
