@@ -20,7 +20,8 @@ CREATE TYPE alkstore.claimed_job AS (
 	created_at timestamp with time zone,
 	alone boolean,
 	serial_key text,
-	counted_attempt bigint
+	counted_attempt bigint,
+	limited boolean
 );
 
 COMMENT ON TYPE alkstore.claimed_job IS 'A claimed job, as returned by `claim` and `outbox_claim`.
@@ -34,7 +35,8 @@ COMMENT ON TYPE alkstore.claimed_job IS 'A claimed job, as returned by `claim` a
 - `alone`: true if an earlier lease on the job expired and this is its last attempt. The job may be crashing its
   workers, so the worker should run no other job at the same time.
 - `counted_attempt`: the attempt number that `max_attempts` limits, as in "attempt 2 of 3". Unlike `attempt`, it does
-  not include released claims, and it starts at 1 again after a revive.';
+  not include released claims, and it starts at 1 again after a revive.
+- `limited`: true if the queue has a limit. Start such a job immediately, and do not prefetch more of them.';
 
 CREATE TYPE alkstore.fired_schedule AS (
 	name text,
@@ -159,6 +161,57 @@ BEGIN
   RETURN new_id;
 END $$;
 
+CREATE FUNCTION alkstore._admit(queue text, INOUT wanted bigint, OUT moment timestamp with time zone, OUT held bigint[]) RETURNS record
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  l alkstore._queue_limit%ROWTYPE;
+  has_lapsed boolean;
+  tick bigint;
+BEGIN
+  SELECT * INTO l FROM alkstore._queue_limit q WHERE q.queue = _admit.queue;
+  moment := alkstore._now();
+  IF alkstore._opens_at(l) > moment THEN
+    wanted := 0::bigint;
+    RETURN;
+  END IF;
+  -- The probe reads the ready index backward, because dead entries collect at its front (walk.sql).
+  IF (SELECT j.id FROM alkstore._job j WHERE j.queue = _admit.queue AND j.ready
+      ORDER BY -j.priority DESC, j.run_at DESC, j.id DESC LIMIT 1) IS NULL
+    AND NOT EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _admit.queue AND NOT j.ready AND j.due_at <= moment)
+  THEN
+    wanted := 0::bigint;
+    RETURN;
+  END IF;
+  IF NOT pg_try_advisory_xact_lock(alkstore._limit_key(queue)) THEN  -- an exception block is only worth its cost for a wait
+    IF NOT alkstore._wait_for_turn(queue) THEN
+      wanted := 0::bigint;
+      RETURN;
+    END IF;
+  END IF;
+
+  SELECT * INTO l FROM alkstore._queue_limit q WHERE q.queue = _admit.queue;
+  moment := alkstore._now();
+  IF l.concurrency IS NOT NULL THEN
+    SELECT coalesce(array_agg(j.id), '{}'), bool_or(j.claim_expires_at < moment) INTO held, has_lapsed
+    FROM alkstore._job j WHERE j.id = ANY (l.held) AND j.claim_expires_at IS NOT NULL AND j.slot IS NOT FALSE;
+    IF has_lapsed THEN
+      -- A heartbeat that read the clock before the deadline may still be running. If it has locked the row, the job keeps its
+      -- slot. Otherwise slot = false makes the heartbeat fail.
+      WITH freed AS (
+        UPDATE alkstore._job j SET slot = false
+        WHERE j.id = ANY (ARRAY(
+          SELECT o.id FROM alkstore._job o WHERE o.id = ANY (held) AND o.claim_expires_at < moment
+          FOR NO KEY UPDATE SKIP LOCKED))
+        RETURNING j.id)
+      SELECT ARRAY(SELECT unnest(held) EXCEPT SELECT f.id FROM freed f) INTO held;
+    END IF;
+  END IF;
+  -- The rate allows each job whose first tick falls within this second. Ticks before this second are lost, so there is no burst.
+  tick := date_part('epoch', moment)::bigint * l.rate;
+  wanted := least(wanted, l.concurrency - cardinality(held), (tick + l.rate - greatest(l.next_tick, tick) + l.per_s - 1) / l.per_s);
+END $$;
+
 CREATE FUNCTION alkstore._advance_job_ids() RETURNS void
     LANGUAGE plpgsql
     AS $$
@@ -233,7 +286,8 @@ CREATE TABLE alkstore._job (
     claim_expires_at timestamp with time zone,
     retry_error text COLLATE pg_catalog."C",
     unique_key text COLLATE pg_catalog."C",
-    serial_key text COLLATE pg_catalog."C"
+    serial_key text COLLATE pg_catalog."C",
+    slot boolean
 )
 WITH (autovacuum_vacuum_scale_factor='0.01');
 
@@ -257,10 +311,14 @@ CREATE FUNCTION alkstore._begin(job_ids bigint[]) RETURNS bigint[]
     AS $$
 DECLARE
   half int := cardinality(job_ids) / 2;
+  started bigint;
 BEGIN
   SET LOCAL lock_timeout = '1ms';  -- Citus forwards a SET statement to the worker node, but not a function's SET clause
-  DELETE FROM alkstore._keyed_job k WHERE k.job_id = ANY (job_ids) AND k.serial_key IS NULL;
-  UPDATE alkstore._keyed_job k SET turn = 0, unique_key = NULL WHERE k.job_id = ANY (job_ids);
+  UPDATE alkstore._keyed_job k SET turn = 0, unique_key = NULL WHERE k.job_id = ANY (job_ids) AND k.serial_key IS NOT NULL;
+  GET DIAGNOSTICS started = ROW_COUNT;
+  IF started < cardinality(job_ids) THEN
+    DELETE FROM alkstore._keyed_job k WHERE k.job_id = ANY (job_ids) AND k.serial_key IS NULL;
+  END IF;
   SET LOCAL lock_timeout TO DEFAULT;  -- for the Citus node; locally, the caller's value is restored on return
   RETURN '{}'::bigint[];
 EXCEPTION WHEN unique_violation OR lock_not_available THEN
@@ -273,6 +331,7 @@ CREATE FUNCTION alkstore._bury(ids bigint[], last_error text, moment timestamp w
 DECLARE
   buried bigint;
   keyed bigint[];
+  freed_queue text;  -- set if one of the jobs had a slot (admit.sql)
   taken bigint[];
   replacements bigint[];
 BEGIN
@@ -301,8 +360,12 @@ BEGIN
       to_timestamp(date_part('epoch', moment) + g.dead_letter_retention_s), g.unique_key, g.serial_key
     FROM gone g
   )
-  SELECT count(*), array_agg(g.id) FILTER (WHERE coalesce(g.unique_key, g.serial_key) IS NOT NULL) INTO buried, keyed
+  SELECT count(*), array_agg(g.id) FILTER (WHERE coalesce(g.unique_key, g.serial_key) IS NOT NULL), min(g.queue) FILTER (WHERE g.slot)
+  INTO buried, keyed, freed_queue
   FROM gone g;
+  IF freed_queue IS NOT NULL THEN
+    freed_queue := alkstore._wake(freed_queue);
+  END IF;
   IF keyed IS NOT NULL THEN
     PERFORM alkstore._leave(keyed);
   END IF;
@@ -341,7 +404,7 @@ CREATE FUNCTION alkstore._cancel(queue text, job_id bigint) RETURNS boolean
     AS $$
 BEGIN
   DELETE FROM alkstore._job j
-  WHERE j.id = _cancel.job_id AND j.queue = _cancel.queue AND coalesce(j.unique_key, j.serial_key) IS NULL;
+  WHERE j.id = _cancel.job_id AND j.queue = _cancel.queue AND coalesce(j.unique_key, j.serial_key) IS NULL AND j.slot IS NULL;
   IF FOUND THEN
     RETURN true;
   END IF;
@@ -516,11 +579,25 @@ DECLARE
   keyed bigint[];
   refused bigint[];
   moved bigint;
+  can_all_start boolean;
 BEGIN
   picked := ARRAY(SELECT abs(p.id) FROM unnest(picked) p (id));
   -- An enqueue that was deduplicated holds FOR KEY SHARE on the existing job until it commits (_add_keyed). That lock does not
   -- conflict with the one that the fast path took, but it does conflict with FOR UPDATE.
-  free := ARRAY(SELECT j.id FROM alkstore._job j WHERE j.id = ANY (picked) FOR UPDATE SKIP LOCKED);
+  -- The same statement detects the common case, in which every job is the head of its serial_key and none must run alone.
+  SELECT
+    coalesce(array_agg(l.id), '{}'), array_agg(l.id) FILTER (WHERE l.has_key),
+    every(NOT l.alone AND (l.serial_key IS NULL OR l.id IS NOT DISTINCT FROM (
+      SELECT f.job_id FROM alkstore._keyed_job f
+      WHERE f.queue = _choose.queue AND f.serial_key = l.serial_key AND f.turn < 2
+      ORDER BY f.turn, f.job_id
+      LIMIT 1)))
+  INTO free, keyed, can_all_start
+  FROM (
+    SELECT j.id, j.serial_key, j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL AS has_key,
+      (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1 AS alone
+    FROM alkstore._job j WHERE j.id = ANY (picked)
+    FOR UPDATE SKIP LOCKED) l;
   IF cardinality(free) < cardinality(picked) THEN
     -- The locked jobs cannot start yet. Clear their unique_key, or a series of overlapping enqueues could delay them forever.
     UPDATE alkstore._keyed_job k SET unique_key = NULL
@@ -532,68 +609,70 @@ BEGIN
     passed := '{}';
     RETURN;
   END IF;
-  -- One iteration for each serial_key among the picked jobs. Nothing needs to be done if only its head was picked.
-  FOR line IN
-    SELECT l.serial_key, l.job_ids, (
-      SELECT h.job_id FROM alkstore._keyed_job h
-      WHERE h.queue = _choose.queue AND h.serial_key = l.serial_key AND h.turn < 2
-      ORDER BY h.turn, h.job_id
-      LIMIT 1) AS head
-    FROM (
-      SELECT k.serial_key, array_agg(k.job_id) AS job_ids FROM alkstore._keyed_job k
-      WHERE k.job_id = ANY (picked) AND k.serial_key IS NOT NULL
-      GROUP BY k.serial_key) l
-  LOOP
-    CONTINUE WHEN line.job_ids = ARRAY[line.head];
-    picked := ARRAY(SELECT p.id FROM unnest(picked) p (id) WHERE p.id = line.head OR p.id <> ALL (line.job_ids));
-    passed := passed || ARRAY[line.serial_key];
-    -- The other jobs may be blocked only if the head is certain to unblock one when it ends. This lock makes the deletion of the
-    -- head wait for this transaction. If the head is being claimed or deleted right now, the other jobs stay ready.
-    PERFORM FROM alkstore._job j WHERE j.id = line.head FOR KEY SHARE SKIP LOCKED;
-    CONTINUE WHEN NOT FOUND;
-    -- This update changes no value. It gives a transaction that ends the head with an older snapshot a serialization failure,
-    -- since that transaction would not see the blocked jobs.
-    UPDATE alkstore._keyed_job k SET turn = k.turn
-    WHERE k.job_id = (SELECT h.job_id FROM alkstore._keyed_job h WHERE h.job_id = line.head FOR UPDATE SKIP LOCKED);
-    CONTINUE WHEN NOT FOUND;
-    -- Block the picked jobs, and as many further jobs of the key as the budget allows. If only the picked jobs were blocked,
-    -- every claim would meet the next ones. coalesce hides the predicate of the ready index, so that the primary key is used.
-    WITH waiting AS (
-      UPDATE alkstore._job j SET ready = NULL
-      WHERE j.id = ANY (ARRAY(
-        SELECT o.id FROM alkstore._job o
-        WHERE coalesce(o.ready, false) AND o.id <> line.head AND o.id = ANY (ARRAY(
-          SELECT unnest(line.job_ids)
-          UNION ALL (
-            SELECT n.job_id FROM alkstore._keyed_job n
-            WHERE n.queue = _choose.queue AND n.serial_key = line.serial_key AND n.turn = 1
-            ORDER BY n.job_id
-            LIMIT greatest(budget, 0))))
-        ORDER BY o.id
-        FOR UPDATE SKIP LOCKED))
-      RETURNING j.id
-    )
-    UPDATE alkstore._keyed_job k SET turn = 2 FROM waiting w WHERE k.job_id = w.id;
-    GET DIAGNOSTICS moved = ROW_COUNT;
-    budget := budget - moved - 20;  -- the queries for one key take as long as blocking 20 jobs
-    IF budget > 0 AND EXISTS (SELECT FROM alkstore._job j WHERE j.id = line.head AND j.due_at <= moment) THEN
-      passed := trim_array(passed, 1);  -- the head is claimable, so the next round may still pick it
+  IF NOT can_all_start THEN
+    -- One iteration for each serial_key among the picked jobs. Nothing needs to be done if only its head was picked.
+    FOR line IN
+      SELECT l.serial_key, l.job_ids, (
+        SELECT h.job_id FROM alkstore._keyed_job h
+        WHERE h.queue = _choose.queue AND h.serial_key = l.serial_key AND h.turn < 2
+        ORDER BY h.turn, h.job_id
+        LIMIT 1) AS head
+      FROM (
+        SELECT k.serial_key, array_agg(k.job_id) AS job_ids FROM alkstore._keyed_job k
+        WHERE k.job_id = ANY (picked) AND k.serial_key IS NOT NULL
+        GROUP BY k.serial_key) l
+    LOOP
+      CONTINUE WHEN line.job_ids = ARRAY[line.head];
+      picked := ARRAY(SELECT p.id FROM unnest(picked) p (id) WHERE p.id = line.head OR p.id <> ALL (line.job_ids));
+      passed := passed || ARRAY[line.serial_key];
+      -- The other jobs may be blocked only if the head is certain to unblock one when it ends. This lock makes the deletion of the
+      -- head wait for this transaction. If the head is being claimed or deleted right now, the other jobs stay ready.
+      PERFORM FROM alkstore._job j WHERE j.id = line.head FOR KEY SHARE SKIP LOCKED;
+      CONTINUE WHEN NOT FOUND;
+      -- This update changes no value. It gives a transaction that ends the head with an older snapshot a serialization failure,
+      -- since that transaction would not see the blocked jobs.
+      UPDATE alkstore._keyed_job k SET turn = k.turn
+      WHERE k.job_id = (SELECT h.job_id FROM alkstore._keyed_job h WHERE h.job_id = line.head FOR UPDATE SKIP LOCKED);
+      CONTINUE WHEN NOT FOUND;
+      -- Block the picked jobs, and as many further jobs of the key as the budget allows. If only the picked jobs were blocked,
+      -- every claim would meet the next ones. coalesce hides the predicate of the ready index, so that the primary key is used.
+      WITH waiting AS (
+        UPDATE alkstore._job j SET ready = NULL
+        WHERE j.id = ANY (ARRAY(
+          SELECT o.id FROM alkstore._job o
+          WHERE coalesce(o.ready, false) AND o.id <> line.head AND o.id = ANY (ARRAY(
+            SELECT unnest(line.job_ids)
+            UNION ALL (
+              SELECT n.job_id FROM alkstore._keyed_job n
+              WHERE n.queue = _choose.queue AND n.serial_key = line.serial_key AND n.turn = 1
+              ORDER BY n.job_id
+              LIMIT greatest(budget, 0))))
+          ORDER BY o.id
+          FOR UPDATE SKIP LOCKED))
+        RETURNING j.id
+      )
+      UPDATE alkstore._keyed_job k SET turn = 2 FROM waiting w WHERE k.job_id = w.id;
+      GET DIAGNOSTICS moved = ROW_COUNT;
+      budget := budget - moved - 20;  -- the queries for one key take as long as blocking 20 jobs
+      IF budget > 0 AND EXISTS (SELECT FROM alkstore._job j WHERE j.id = line.head AND j.due_at <= moment) THEN
+        passed := trim_array(passed, 1);  -- the head is claimable, so the next round may still pick it
+      END IF;
+    END LOOP;
+    IF cardinality(picked) < wanted AND passed IS NOT NULL AND (budget > 0 OR picked = '{}') THEN
+      picked := NULL;
+      RETURN;
     END IF;
-  END LOOP;
-  IF cardinality(picked) < wanted AND passed IS NOT NULL AND (budget > 0 OR picked = '{}') THEN
-    picked := NULL;
-    RETURN;
+    -- A job that must run alone is claimed by itself if it comes first. Otherwise the batch ends just before that job.
+    picked := ARRAY(
+      SELECT p.id FROM (
+        SELECT j.id, row_number() OVER line AS position, count(*) FILTER (
+          WHERE (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1) OVER line AS alone
+        FROM alkstore._job j WHERE j.id = ANY (picked)
+        WINDOW line AS (ORDER BY -j.priority, j.run_at, j.id)) p
+      WHERE p.alone = 0 OR p.position = 1
+      ORDER BY p.position);
+    keyed := ARRAY(SELECT k.job_id FROM alkstore._keyed_job k WHERE k.job_id = ANY (picked));
   END IF;
-  -- A job that must run alone is claimed by itself if it comes first. Otherwise the batch ends just before that job.
-  picked := ARRAY(
-    SELECT p.id FROM (
-      SELECT j.id, row_number() OVER line AS position, count(*) FILTER (
-        WHERE (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1) OVER line AS alone
-      FROM alkstore._job j WHERE j.id = ANY (picked)
-      WINDOW line AS (ORDER BY -j.priority, j.run_at, j.id)) p
-    WHERE p.alone = 0 OR p.position = 1
-    ORDER BY p.position);
-  keyed := ARRAY(SELECT k.job_id FROM alkstore._keyed_job k WHERE k.job_id = ANY (picked));
   refused := alkstore._begin(keyed);
   IF refused <> '{}' THEN
     picked := ARRAY(
@@ -617,12 +696,25 @@ DECLARE
   rows_read bigint := alkstore._rows_read();
   picked bigint[];
   epoch_s float8;
+  is_limited boolean;
+  held bigint[];  -- the jobs that count toward a concurrency limit, or NULL without one
 BEGIN
   worker_id := alkstore._check_name('worker_id', worker_id);
-  -- The size check is explained in pause.sql. The conditions are nested so that the common case evaluates no subquery.
+  -- The size checks are explained in pause.sql. The conditions are nested so that the common case evaluates no subquery.
   IF wanted <= 0 OR pg_relation_size('alkstore._paused_queue'::regclass, 'main') > 0 THEN
     IF wanted <= 0 OR EXISTS (SELECT FROM alkstore._paused_queue p WHERE p.queue = _claim.queue) THEN
       RETURN;
+    END IF;
+  END IF;
+  IF pg_relation_size('alkstore._queue_limit'::regclass, 'main') > 0 THEN
+    SELECT true INTO is_limited FROM alkstore._queue_limit l WHERE l.queue = _claim.queue;
+    IF is_limited THEN
+      SELECT a.wanted, a.moment, a.held INTO wanted, moment, held FROM alkstore._admit(_claim.queue, wanted) a;
+      IF wanted <= 0 THEN
+        RETURN;
+      END IF;
+      pages := alkstore._pages_read();  -- the limit's reads are not part of the scan
+      rows_read := alkstore._rows_read();
     END IF;
   END IF;
   -- After a long scan, the session has a mark that says where to start (walk.sql).
@@ -662,6 +754,9 @@ BEGIN
   -- before the wait could already have expired.
   moment := alkstore._now();
   epoch_s := date_part('epoch', moment);  -- Citus rejects the sum of an interval and a column in an UPDATE
+  IF is_limited THEN
+    PERFORM alkstore._record_admitted(queue, moment, held, picked);
+  END IF;
   RETURN QUERY
   UPDATE alkstore._job j SET
     worker_id = _claim.worker_id,
@@ -669,13 +764,14 @@ BEGIN
     attempts = j.attempts + 1,
     claim_expires_at = to_timestamp(epoch_s + j.visibility_timeout_s),
     ready = false,
+    slot = CASE WHEN held IS NOT NULL THEN true END,
     due_at = to_timestamp(epoch_s + j.visibility_timeout_s + 1),
     lapsed = j.lapsed OR j.claim_expires_at IS NOT NULL
   WHERE j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment)
   RETURNING
     j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
     j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key,
-    j.attempts - j.released;
+    j.attempts - j.released, is_limited IS TRUE;
   IF NOT FOUND THEN  -- every picked job has expired in the meantime, so start over
     RETURN QUERY SELECT * FROM alkstore._claim(queue, worker_id, n);
   END IF;
@@ -720,12 +816,18 @@ $_$;
 CREATE FUNCTION alkstore._end_keyed(queue text, job_id bigint, attempt bigint, moment timestamp with time zone) RETURNS boolean
     LANGUAGE plpgsql
     AS $$
+DECLARE
+  had_slot boolean;
 BEGIN
   DELETE FROM alkstore._job j
   WHERE j.id = _end_keyed.job_id AND j.queue = _end_keyed.queue AND (attempt IS NULL OR j.attempts = attempt)
-    AND (moment IS NULL OR j.claim_expires_at >= moment);
+    AND (moment IS NULL OR j.claim_expires_at >= moment)
+  RETURNING j.slot INTO had_slot;
   IF NOT FOUND THEN
     RETURN false;
+  END IF;
+  IF had_slot THEN
+    queue := alkstore._wake(queue);
   END IF;
   PERFORM alkstore._leave(ARRAY[_end_keyed.job_id]);
   RETURN true;
@@ -875,25 +977,66 @@ $$;
 
 CREATE FUNCTION alkstore._leave(job_ids bigint[]) RETURNS void
     LANGUAGE plpgsql
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET jit TO 'off'
     AS $$
 DECLARE
-  ended alkstore._keyed_job%ROWTYPE;
+  queues text[];
+  serial_keys text[];
+  next_ids bigint[];  -- NULL for a key without a blocked job
+  blocked bigint;
+  unblocked bigint[];
+  line record;
   next_id bigint;
+  name text;
+  woken text;
 BEGIN
-  FOR ended IN DELETE FROM alkstore._keyed_job k WHERE k.job_id = ANY (job_ids) RETURNING k.* LOOP
-    CONTINUE WHEN ended.serial_key IS NULL OR ended.turn = 2;
-    LOOP
-      next_id := alkstore._successor(ended.queue, ended.serial_key);
-      EXIT WHEN next_id IS NULL;
-      -- While this update waits for the row, another transaction may cancel or unblock the job. Then try the next one.
-      UPDATE alkstore._job j SET ready = true WHERE j.id = next_id AND j.ready IS NULL;
-      CONTINUE WHEN NOT FOUND;
-      UPDATE alkstore._keyed_job k SET turn = 1 WHERE k.job_id = next_id;
-      EXIT;
-    END LOOP;
-    PERFORM alkstore._wake(ended.queue);
+  -- The statement that deletes the keys also finds the next jobs. Its snapshot is recent enough: a claim blocks jobs only while it
+  -- holds a lock on their head in _job (choose.sql), and the caller has already deleted that row.
+  WITH deleted AS (DELETE FROM alkstore._keyed_job k WHERE k.job_id = ANY (job_ids) RETURNING k.queue, k.serial_key, k.turn)
+  SELECT coalesce(array_agg(e.queue), '{}'), array_agg(e.serial_key), array_agg(e.next_id), count(e.next_id)
+  INTO queues, serial_keys, next_ids, blocked
+  FROM (
+    SELECT d.queue, d.serial_key, (
+      SELECT b.job_id FROM alkstore._keyed_job b
+      WHERE b.queue = d.queue AND b.serial_key = d.serial_key AND b.turn = 2
+      ORDER BY b.job_id
+      LIMIT 1) AS next_id
+    FROM deleted d
+    WHERE d.serial_key IS NOT NULL AND d.turn < 2
+    OFFSET 0) e;  -- OFFSET keeps the subquery from running once for each aggregate
+  IF blocked > 0 THEN
+    WITH readied AS (UPDATE alkstore._job j SET ready = true WHERE j.id = ANY (next_ids) AND j.ready IS NULL RETURNING j.id)
+    SELECT coalesce(array_agg(r.id), '{}') INTO unblocked FROM readied r;
+    UPDATE alkstore._keyed_job k SET turn = 1 WHERE k.job_id = ANY (unblocked);
+    -- While an update waits for a row, another transaction may cancel or unblock the job. Then try the next one of its key.
+    IF cardinality(unblocked) < blocked THEN
+      FOR line IN
+        SELECT l.queue, l.serial_key FROM unnest(queues, serial_keys, next_ids) l (queue, serial_key, job_id)
+        WHERE l.job_id IS NOT NULL AND l.job_id NOT IN (SELECT unnest(unblocked))
+      LOOP
+        LOOP
+          next_id := alkstore._successor(line.queue, line.serial_key);
+          EXIT WHEN next_id IS NULL;
+          UPDATE alkstore._job j SET ready = true WHERE j.id = next_id AND j.ready IS NULL;
+          CONTINUE WHEN NOT FOUND;
+          UPDATE alkstore._keyed_job k SET turn = 1 WHERE k.job_id = next_id;
+          EXIT;
+        END LOOP;
+      END LOOP;
+    END IF;
+  END IF;
+  FOREACH name IN ARRAY queues LOOP
+    CONTINUE WHEN name = woken;
+    woken := alkstore._wake(name);
   END LOOP;
 END $$;
+
+CREATE FUNCTION alkstore._limit_key(queue text) RETURNS bigint
+    LANGUAGE sql STABLE
+    AS $$ SELECT hashtextextended(queue, 'alkstore._queue_limit'::regclass::oid::bigint) $$;
 
 CREATE FUNCTION alkstore._mark_key(stream text) RETURNS integer
     LANGUAGE sql STABLE
@@ -933,6 +1076,30 @@ END $$;
 CREATE FUNCTION alkstore._now() RETURNS timestamp with time zone
     LANGUAGE sql
     AS $$ SELECT pg_catalog.date_trunc('second', pg_catalog.clock_timestamp()) $$;
+
+CREATE TABLE alkstore._queue_limit (
+    queue text NOT NULL COLLATE pg_catalog."C",
+    concurrency bigint,
+    rate bigint,
+    per_s bigint NOT NULL,
+    next_tick bigint NOT NULL,
+    held bigint[] NOT NULL,
+    reopens_at bigint DEFAULT 0 NOT NULL
+);
+
+CREATE FUNCTION alkstore._opens_at(l alkstore._queue_limit) RETURNS timestamp with time zone
+    LANGUAGE plpgsql STABLE
+    AS $$
+DECLARE
+  deadline timestamptz;
+BEGIN
+  IF cardinality(l.held) >= l.concurrency THEN
+    deadline := (
+      SELECT j.claim_expires_at FROM alkstore._job j WHERE j.id = ANY (l.held) AND j.claim_expires_at IS NOT NULL
+      ORDER BY j.claim_expires_at DESC OFFSET l.concurrency - 1 LIMIT 1);
+  END IF;
+  RETURN greatest(deadline + interval '1 s', to_timestamp(l.next_tick / l.rate));
+END $$;
 
 CREATE FUNCTION alkstore._outbox_queue(outbox text) RETURNS text
     LANGUAGE plpgsql STABLE
@@ -1055,7 +1222,7 @@ BEGIN
     IF 0 > ANY (picked) THEN
       -- The pages that _choose reads are not part of the scan either.
       pages := pages - alkstore._pages_read();
-      SELECT * INTO chosen FROM alkstore._choose(queue, moment, wanted, picked, budget);
+      chosen := alkstore._choose(queue, moment, wanted, picked, budget);
       picked := chosen.picked;
       passed := passed || chosen.passed;
       budget := chosen.budget;
@@ -1246,6 +1413,20 @@ BEGIN
     FOR UPDATE SKIP LOCKED));
 END $$;
 
+CREATE FUNCTION alkstore._record_admitted(queue text, moment timestamp with time zone, held bigint[], picked bigint[]) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  epoch_s bigint := date_part('epoch', moment)::bigint;
+BEGIN
+  UPDATE alkstore._queue_limit l SET
+    next_tick = CASE WHEN l.rate IS NULL THEN 0 ELSE greatest(l.next_tick, epoch_s * l.rate) + l.per_s * cardinality(picked) END,
+    reopens_at = coalesce(  -- the second of the new next_tick, if that is not the current second
+      nullif((greatest(l.next_tick, epoch_s * l.rate) + l.per_s * cardinality(picked)) / l.rate, epoch_s), l.reopens_at),
+    held = CASE WHEN l.concurrency IS NULL THEN '{}' ELSE _record_admitted.held || picked END
+  WHERE l.queue = _record_admitted.queue;
+END $$;
+
 CREATE FUNCTION alkstore._refuse_name(what text, name text) RETURNS text
     LANGUAGE plpgsql STABLE
     AS $$
@@ -1383,13 +1564,15 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
     ('producer', '{enqueue,enqueue_batch,outbox_enqueue,publish,publish_batch,notify,payload_limit}'::text[]),
     ('worker', '{claim,ack,ack_batch,retry,release,fail,heartbeat,get_job,next_due,wake_channel,mute,sweep_expired,
       outbox_claim,outbox_get_job,outbox_sweep_expired,acquire_lock,renew_lock,release_lock,
-      subscribe,read_stream,last_offset,save_offset,trim_stream,check_in,check_out}'),
+      subscribe,read_stream,last_offset,save_offset,trim_stream,check_in,check_out,limits,limit_usage,_now}'),
     -- A scheduler reads schedules and locks to sleep until the next run is due or the leader's lock expires. Functions that a
     -- view calls, such as _now, run with the privileges of the role that reads the view, so they must be granted too.
     ('scheduler', '{schedule,unschedule,fire_schedules,lead_schedules,resign_schedules,payload_limit,schedules,locks,_now}'),
     ('viewer', '{jobs,dead_jobs,queue_stats,schedules,locks,streams,consumers,workers,activity,doctor,_now,_rights,_doctor_jobs,
-      _jobs_by_claim,_jobs_by_death,_jobs_by_due,_jobs_by_expiry,_jobs_by_id,_jobs_by_queue_death,_jobs_by_serial_key}'),
-    ('operator', '{cancel,outbox_cancel,revive,discard,pause,resume,unsubscribe,set_payload_limit,notify_default,set_notify_default}'),
+      _jobs_by_claim,_jobs_by_death,_jobs_by_due,_jobs_by_expiry,_jobs_by_id,_jobs_by_queue_death,_jobs_by_serial_key,
+      limits,limit_usage}'),
+    ('operator', '{cancel,outbox_cancel,revive,discard,pause,resume,set_limit,unsubscribe,set_payload_limit,
+      notify_default,set_notify_default}'),
     (_rights.kind, '{version}')) r (kind, names), unnest(r.names) name
   WHERE _rights.kind IN (r.kind, 'operator')
 $$;
@@ -1488,6 +1671,11 @@ DECLARE
   day_ago timestamptz := moment - interval '1 day';
   last_over timestamptz := date_trunc('minute', moment) - interval '3 minutes';  -- the latest minute that gets no more check-ins
 BEGIN
+  -- A statement that checks in for many queues looks for old rows only once.
+  IF current_setting('alkstore._summed_up_at', true) = moment::text THEN
+    RETURN;
+  END IF;
+  PERFORM set_config('alkstore._summed_up_at', moment::text, true);
   -- Return if that minute has been merged or another call is merging it. Otherwise every worker would scan the rows of all
   -- workers.
   IF EXISTS (SELECT FROM alkstore._activity a WHERE a.worker_id = '' AND a.minute = last_over)
@@ -1551,6 +1739,17 @@ BEGIN
   GET DIAGNOSTICS pruned = ROW_COUNT;
 END $$;
 
+CREATE FUNCTION alkstore._wait_for_turn(queue text) RETURNS boolean
+    LANGUAGE plpgsql
+    SET lock_timeout TO '250ms'
+    AS $$
+BEGIN
+  PERFORM pg_advisory_xact_lock(alkstore._limit_key(queue));
+  RETURN true;
+EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+  RETURN false;
+END $$;
+
 CREATE FUNCTION alkstore._wake(queue text) RETURNS text
     LANGUAGE sql
     AS $$
@@ -1580,7 +1779,7 @@ BEGIN
   -- A unique_key needs no cleanup here, because the first claim removed it from _keyed_job.
   DELETE FROM alkstore._job j
   WHERE j.id = ack.job_id AND j.queue = ack.queue AND j.attempts = ack.attempt AND j.claim_expires_at >= moment
-    AND j.serial_key IS NULL;
+    AND j.serial_key IS NULL AND j.slot IS NULL;
   IF FOUND THEN
     RETURN FOUND;
   END IF;
@@ -1614,7 +1813,8 @@ DECLARE
   first_id bigint := job_ids[1];
   last_id bigint := job_ids[cardinality(job_ids)];
   accepted bigint;
-  keyed record;
+  ended bigint[];
+  had_slot boolean;
 BEGIN
   queue := alkstore._check_name('queue', queue);
   IF ack_batch.job_ids IS NULL THEN
@@ -1626,7 +1826,7 @@ BEGIN
       USING ERRCODE = 'AK003',
             HINT = format('Their lengths are %s and %s.', cardinality(ack_batch.job_ids), cardinality(ack_batch.attempts));
   END IF;
-  -- Both statements scan the primary key in ID order, so two batches with the same jobs cannot deadlock.
+  -- All three statements scan the primary key in ID order, so two batches with the same jobs cannot deadlock.
   IF common_attempt IS NOT NULL AND last_id::numeric - first_id < least(cardinality(job_ids), 1000)  -- bigint could overflow
     AND first_id <= ALL (job_ids) AND last_id >= ALL (job_ids)
   THEN
@@ -1635,12 +1835,12 @@ BEGIN
     -- usually at its expected position. Otherwise the list is searched, and the limit of 1000 IDs bounds that quadratic cost.
     DELETE FROM alkstore._job j
     WHERE j.id BETWEEN first_id AND last_id AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
-      AND j.serial_key IS NULL AND j.attempts = common_attempt
+      AND j.serial_key IS NULL AND j.slot IS NULL AND j.attempts = common_attempt
       AND (j.id = job_ids[j.id - first_id + 1] OR j.id = ANY (job_ids));
   ELSE
     DELETE FROM alkstore._job j
     WHERE j.id = ANY (ack_batch.job_ids) AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
-      AND j.serial_key IS NULL
+      AND j.serial_key IS NULL AND j.slot IS NULL
       AND (
         j.attempts = common_attempt
         OR (j.id, j.attempts) IN (SELECT unnest(ack_batch.job_ids), unnest(ack_batch.attempts))
@@ -1649,15 +1849,28 @@ BEGIN
           WHERE g.attempt IS NULL));
   END IF;
   GET DIAGNOSTICS accepted = ROW_COUNT;
-  -- The remaining IDs are invalid claims or jobs with a serial_key.
+  -- The remaining IDs are invalid claims, or jobs that have a serial_key or a slot.
   IF accepted < cardinality(ack_batch.job_ids) THEN
-    FOR keyed IN
-      SELECT g.id, g.attempt FROM unnest(ack_batch.job_ids, ack_batch.attempts) g (id, attempt)
-      WHERE (SELECT true FROM alkstore._keyed_job k WHERE k.job_id = g.id)  -- a join might read the whole table
-      ORDER BY g.id
-    LOOP
-      accepted := accepted + alkstore._end_keyed(ack_batch.queue, keyed.id, keyed.attempt, moment)::int;
-    END LOOP;
+    WITH deleted AS (
+      DELETE FROM alkstore._job j
+      WHERE j.id = ANY (ack_batch.job_ids) AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
+        AND (j.serial_key IS NOT NULL OR j.slot IS NOT NULL)
+        AND (
+          j.attempts = common_attempt
+          OR (j.id, j.attempts) IN (SELECT unnest(ack_batch.job_ids), unnest(ack_batch.attempts))
+          OR j.id IN (
+            SELECT g.id FROM unnest(ack_batch.job_ids, ack_batch.attempts) g (id, attempt)
+            WHERE g.attempt IS NULL))
+      RETURNING j.id, j.slot
+    )
+    SELECT array_agg(d.id), bool_or(d.slot) INTO ended, had_slot FROM deleted d;
+    IF had_slot THEN
+      queue := alkstore._wake(queue);
+    END IF;
+    IF ended IS NOT NULL THEN
+      PERFORM alkstore._leave(ended);
+      accepted := accepted + cardinality(ended);
+    END IF;
   END IF;
   RETURN accepted;
 END $$;
@@ -1807,7 +2020,8 @@ for the job''s visibility timeout. If the lease expires, any worker can claim th
 - `n`: the maximum number of jobs. Default: 1. With 0 or less, no job is claimed.
 
 Returns one `claimed_job` row for each job, and no rows if no job is ready. Jobs that other transactions have locked
-are skipped. A job that must run `alone` is always returned by itself.
+are skipped. A job that must run `alone` is always returned by itself. A queue''s limits can reduce the number of
+jobs; see `set_limit`.
 
 Errors: AK001 invalid_name.
 
@@ -2220,8 +2434,8 @@ CREATE FUNCTION alkstore.grant_operator(role text) RETURNS void
     AS $$ SELECT alkstore._revoke_defaults(grant_operator.role); SELECT alkstore._grant(grant_operator.role, 'operator') $$;
 
 COMMENT ON FUNCTION alkstore.grant_operator(role text) IS 'Gives `role` the privileges of a producer, worker, scheduler and viewer. It also grants `cancel`, `outbox_cancel`,
-`revive`, `discard`, `pause`, `resume`, `unsubscribe`, `set_payload_limit`, `notify_default` and `set_notify_default`.
-Only the owner of the schema can call this function.
+`revive`, `discard`, `pause`, `resume`, `set_limit`, `unsubscribe`, `set_payload_limit`, `notify_default` and
+`set_notify_default`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_operator(''example_app'');';
@@ -2269,8 +2483,8 @@ CREATE FUNCTION alkstore.grant_worker(role text) RETURNS void
 COMMENT ON FUNCTION alkstore.grant_worker(role text) IS 'Allows `role` to process jobs, use locks and consume streams. It grants `claim`, `heartbeat`, `ack`, `ack_batch`,
 `retry`, `release`, `fail`, `get_job`, `next_due`, `wake_channel`, `mute`, `sweep_expired`, `outbox_claim`,
 `outbox_get_job`, `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`,
-`last_offset`, `save_offset`, `trim_stream`, `check_in`, `check_out` and `version`. Only the owner of the schema can
-call this function.
+`last_offset`, `save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits` and
+`limit_usage`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_worker(''example_app'');';
@@ -2289,12 +2503,13 @@ BEGIN
     extend_s := alkstore._check_option('extend_s', extend_s, 1);
   END IF;
   -- ready is reset because a claim may have promoted the job after this call read the clock. tables.sql explains due_at.
+  -- In the same way, a claim may have given the job's slot to another job (admit.sql).
   UPDATE alkstore._job j SET
     claim_expires_at = to_timestamp(date_part('epoch', moment) + coalesce(heartbeat.extend_s, j.visibility_timeout_s)),
     ready = false,
     due_at = to_timestamp(date_part('epoch', moment) + coalesce(heartbeat.extend_s, j.visibility_timeout_s) + 1)
   WHERE j.id = heartbeat.job_id AND j.queue = heartbeat.queue AND j.attempts = heartbeat.attempt
-    AND j.claim_expires_at >= moment;
+    AND j.claim_expires_at >= moment AND j.slot IS NOT FALSE;
   -- If the update waited for the row, the new lease could already have expired. Extend it by the length of the wait.
   waited_s := date_part('epoch', alkstore._now() - moment);
   IF FOUND AND waited_s > 0 THEN
@@ -2381,6 +2596,7 @@ CREATE FUNCTION alkstore.next_due(queue text) RETURNS timestamp with time zone
 DECLARE
   moment timestamptz := alkstore._now();
   ready_since timestamptz;
+  due timestamptz;
 BEGIN
   -- The size check is explained in pause.sql.
   IF pg_relation_size('alkstore._paused_queue'::regclass, 'main') > 0 THEN
@@ -2400,18 +2616,22 @@ BEGIN
       SELECT min(greatest(j.due_at, least(j.run_at, moment))) FROM alkstore._job j
       WHERE j.queue = next_due.queue AND j.ready AND (j.expires_at IS NULL OR j.expires_at >= greatest(j.due_at, moment)));
   END IF;
-  RETURN least(
+  due := least(
     ready_since,
     (SELECT j.due_at FROM alkstore._job j
      WHERE j.queue = next_due.queue AND NOT j.ready
        AND (j.expires_at IS NULL OR j.expires_at >= greatest(j.due_at, moment))
      ORDER BY j.due_at
      LIMIT 1));
+  IF due IS NULL OR pg_relation_size('alkstore._queue_limit'::regclass, 'main') = 0 THEN
+    RETURN due;
+  END IF;
+  RETURN greatest(due, (SELECT alkstore._opens_at(l) FROM alkstore._queue_limit l WHERE l.queue = next_due.queue));
 END $$;
 
 COMMENT ON FUNCTION alkstore.next_due(queue text) IS 'Returns the earliest time at which a claim on `queue` would find a job. A worker can use it to decide how long to
 sleep. If a job is ready, the time is now or earlier. Otherwise it is when the next delayed job is due or the next
-lease expires.
+lease expires. If the queue has a limit, the time is no earlier than when the limit next allows a claim.
 
 Returns NULL if the queue is paused or none of its jobs will become ready as time passes.
 
@@ -2721,6 +2941,41 @@ Errors: AK001 invalid_name.
 
 Example:
   SELECT alkstore.release(''emails'', 1, 1);';
+
+CREATE FUNCTION alkstore.release(queue text, job_id bigint, attempt bigint, delay_s bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    AS $$
+DECLARE
+  due timestamptz;
+BEGIN
+  queue := alkstore._check_name('queue', queue);
+  delay_s := alkstore._check_option('delay_s', delay_s, 0);
+  IF NOT alkstore.release(queue, job_id, attempt) THEN
+    RETURN false;
+  END IF;
+  IF delay_s > 0 THEN
+    due := alkstore._now() + make_interval(secs => delay_s);  -- the release may have waited, and the delay starts after that
+    UPDATE alkstore._job j SET run_at = due, ready = false, due_at = due WHERE j.id = release.job_id;
+  END IF;
+  RETURN true;
+END $$;
+
+COMMENT ON FUNCTION alkstore.release(queue text, job_id bigint, attempt bigint, delay_s bigint) IS 'Returns a claimed job to its queue after a delay, for example when a remote service asks the worker to slow down. The
+claim does not count toward `max_attempts`.
+
+- `queue`, `job_id`, `attempt`: the values that the claim returned.
+- `delay_s`: seconds until the job can be claimed again, which becomes its `run_at`. With 0 or NULL, the job is ready
+  immediately and keeps its `run_at`.
+
+Returns true if the claim is still valid, and false if the lease has expired or the job is no longer processing under
+that attempt. In that case nothing changes.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.release(''emails'', 1, 1, delay_s => 30);';
 
 CREATE FUNCTION alkstore.release_lock(name text, owner text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -3070,6 +3325,81 @@ Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option, AK004 i
 Example:
   SELECT alkstore.schedule(''digest'', ''@every 1d'', ''emails'', ''{}'', start_at => ''2030-01-01 03:00Z'');';
 
+CREATE FUNCTION alkstore.set_limit(queue text, concurrency bigint DEFAULT NULL::bigint, rate bigint DEFAULT NULL::bigint, per_s bigint DEFAULT NULL::bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    AS $$
+DECLARE
+  old alkstore._queue_limit%ROWTYPE;
+  claims bigint[] := '{}'::bigint[];
+  tick bigint := 0::bigint;
+BEGIN
+  queue := alkstore._check_name('queue', queue);
+  -- Each claim reads the rows of the claims that are held, which is why the concurrency is bounded.
+  IF concurrency NOT BETWEEN 1 AND 1000 THEN
+    RAISE EXCEPTION 'invalid_option: concurrency must be a whole number from 1 to 1000'
+      USING ERRCODE = 'AK003', HINT = format('The value is %s. To remove the limit, pass NULL. To stop all claims, pause the queue.', concurrency);
+  ELSIF rate NOT BETWEEN 1 AND 1000000 THEN
+    RAISE EXCEPTION 'invalid_option: rate must be a whole number from 1 to 1000000'
+      USING ERRCODE = 'AK003', HINT = format('The value is %s. To remove the limit, pass NULL. To stop all claims, pause the queue.', rate);
+  ELSIF per_s IS NOT NULL AND rate IS NULL THEN
+    RAISE EXCEPTION 'invalid_option: per_s requires a rate'
+      USING ERRCODE = 'AK003', HINT = 'The queue is limited to rate jobs in per_s seconds.';
+  END IF;
+  per_s := alkstore._check_option('per_s', coalesce(per_s, 1), 1);
+
+  -- The first comparison takes no lock, so that processes that repeat the call at startup do not hold up claims.
+  FOR is_locked IN 0..1 LOOP
+    SELECT * INTO old FROM alkstore._queue_limit l WHERE l.queue = set_limit.queue;
+    IF (old.concurrency, old.rate, coalesce(old.per_s, 1)) IS NOT DISTINCT FROM (concurrency, rate, per_s) THEN
+      RETURN false;
+    END IF;
+    PERFORM pg_advisory_xact_lock(alkstore._limit_key(set_limit.queue)) WHERE is_locked = 0;
+  END LOOP;
+
+  IF concurrency IS NOT NULL THEN  -- the claims that are held now count too
+    claims := ARRAY(
+      SELECT j.id FROM alkstore._job j WHERE j.queue = set_limit.queue AND NOT j.ready AND j.claim_expires_at IS NOT NULL);
+    UPDATE alkstore._job j SET slot = true
+    WHERE j.id = ANY (ARRAY(
+      SELECT o.id FROM alkstore._job o WHERE o.id = ANY (claims) AND o.slot IS NULL FOR NO KEY UPDATE SKIP LOCKED));
+  END IF;
+  IF (old.rate, old.per_s) = (rate, per_s) THEN
+    tick := old.next_tick;
+  ELSIF old.rate IS NOT NULL AND rate IS NOT NULL THEN  -- the old rate may have used this second already
+    tick := (date_part('epoch', alkstore._now())::bigint + 1) * rate;
+  END IF;
+  IF concurrency IS NULL AND rate IS NULL THEN
+    DELETE FROM alkstore._queue_limit l WHERE l.queue = set_limit.queue;
+  ELSE
+    INSERT INTO alkstore._queue_limit AS l (queue, concurrency, rate, per_s, next_tick, held)
+    VALUES (set_limit.queue, set_limit.concurrency, set_limit.rate, set_limit.per_s, tick, claims)
+    ON CONFLICT ON CONSTRAINT _queue_limit_pkey DO UPDATE SET
+      concurrency = excluded.concurrency, rate = excluded.rate, per_s = excluded.per_s, next_tick = excluded.next_tick,
+      held = excluded.held,
+      reopens_at = CASE WHEN (l.rate, l.per_s) = (excluded.rate, excluded.per_s) THEN l.reopens_at
+        ELSE coalesce(tick / excluded.rate, 0) END;
+  END IF;
+  queue := alkstore._wake(queue);
+  RETURN true;
+END $$;
+
+COMMENT ON FUNCTION alkstore.set_limit(queue text, concurrency bigint, rate bigint, per_s bigint) IS 'Replaces the limits of a queue. Claims enforce them, so they apply to all workers together. NULL (the default) means
+no limit, so a call with only `queue` removes both.
+
+- `queue`: the queue name.
+- `concurrency`: the maximum number of valid claims at one time, from 1 to 1000.
+- `rate`: the maximum number of jobs claimed in `per_s` seconds, from 1 to 1000000. They are spread evenly.
+- `per_s`: the period of `rate`, in seconds. Default: 1.
+
+Returns true if the call changed the limits, and false if the queue already had them.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.set_limit(''emails'', concurrency => 3, rate => 100, per_s => 60);';
+
 CREATE FUNCTION alkstore.set_notify_default(mode text) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -3277,7 +3607,7 @@ Example:
 CREATE FUNCTION alkstore.version() RETURNS text
     LANGUAGE sql IMMUTABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
-    AS $$ SELECT '0.7.0' $$;
+    AS $$ SELECT '0.8.0' $$;
 
 COMMENT ON FUNCTION alkstore.version() IS 'Returns the version of the installed alkstore schema, as text.
 
@@ -3338,31 +3668,11 @@ CREATE VIEW alkstore._doctor_claims AS
             worker_id,
             condition,
             claimed_at,
-            claim_expires_at,
             retry_error,
             (attempts - released) AS times
            FROM alkstore.jobs j
           WHERE (state = 'processing'::text)
         )
- SELECT 'warning'::text AS severity,
-    'lost workers'::text AS finding,
-    queue AS subject,
-    min(since) AS since,
-    format('since a lease expired: %s did not finish %s'::text, string_agg(worker_id, ', '::text ORDER BY worker_id), (sum(jobs) ||
-        CASE sum(jobs)
-            WHEN 1 THEN ' job'::text
-            ELSE ' jobs'::text
-        END)) AS detail,
-    '-- start a worker, which will claim these jobs again:  alkstore work %3$s'::text AS remedy
-   FROM ( SELECT queue,
-            worker_id,
-            count(*) AS jobs,
-            min(claim_expires_at) AS since
-           FROM claim c
-          WHERE (condition = 'lapsed'::text)
-          GROUP BY queue, worker_id) l
-  GROUP BY queue
-UNION ALL
  SELECT severity,
     finding,
     queue AS subject,
@@ -3403,7 +3713,7 @@ UNION ALL
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_schedule","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claimed_job","fired_schedule","stream_event"], "view" : ["_doctor_claims","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","activity","consumers","dead_jobs","doctor","jobs","locks","queue_stats","schedules","streams","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_serial","_check_ttl","_choose","_claim","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_enqueue","_enqueue_keyed","_fire_keyed","_grant","_in_step","_interval_s","_is_unchecked","_leave","_mark_key","_mark_scope","_notify","_notify_if_always","_now","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_merged","_pick_slowly","_place_batch","_prepare_publishing","_promote","_prune_locks","_publish","_put_aside","_refuse_name","_rejoin","_release_lock","_request_lock_pruning","_revoke_defaults","_rights","_rows_read","_set_mark","_settled_offset","_shorten_walk","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_wake","_wake_key","ack","ack_batch","acquire_lock","cancel","check_in","check_out","claim","discard","enqueue","enqueue_batch","fail","fire_schedules","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release_lock","renew_lock","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_notify_default","set_payload_limit","subscribe","sweep_expired","sweep_expired","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_queue_limit","_schedule","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_queue_limit_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claimed_job","fired_schedule","stream_event"], "view" : ["_doctor_claims","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","activity","consumers","dead_jobs","doctor","jobs","limit_usage","limits","locks","queue_stats","schedules","streams","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_serial","_check_ttl","_choose","_claim","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_enqueue","_enqueue_keyed","_fire_keyed","_grant","_in_step","_interval_s","_is_unchecked","_leave","_limit_key","_mark_key","_mark_scope","_notify","_notify_if_always","_now","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_merged","_pick_slowly","_place_batch","_prepare_publishing","_promote","_prune_locks","_publish","_put_aside","_record_admitted","_refuse_name","_rejoin","_release_lock","_request_lock_pruning","_revoke_defaults","_rights","_rows_read","_set_mark","_settled_offset","_shorten_walk","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_wait_for_turn","_wake","_wake_key","ack","ack_batch","acquire_lock","cancel","check_in","check_out","claim","discard","enqueue","enqueue_batch","fail","fire_schedules","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_limit","set_notify_default","set_payload_limit","subscribe","sweep_expired","sweep_expired","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -3453,7 +3763,7 @@ CREATE VIEW alkstore._doctor_objects AS
            FROM found) e
   GROUP BY kind;
 
-COMMENT ON VIEW alkstore._doctor_objects IS '0.7.0';
+COMMENT ON VIEW alkstore._doctor_objects IS '0.8.0';
 
 CREATE TABLE alkstore._event (
     batch_id bigint NOT NULL,
@@ -3632,6 +3942,75 @@ CREATE TABLE alkstore._paused_queue (
     queue text NOT NULL COLLATE pg_catalog."C"
 );
 
+CREATE VIEW alkstore.limit_usage AS
+ SELECT queue,
+    slots_in_use,
+    has_backlog,
+        CASE
+            WHEN (has_backlog AND (slots_in_use >= concurrency)) THEN 'concurrency'::text
+            WHEN (has_backlog AND ((GREATEST(reopens_at, ((next_tick / rate) - 1)))::double precision >= date_part('epoch'::text, clock.now))) THEN 'rate'::text
+            ELSE NULL::text
+        END AS held_by
+   FROM ( SELECT queue,
+            concurrency,
+            rate,
+            per_s,
+            next_tick,
+            held,
+            reopens_at,
+            (queue IN ( SELECT queue
+                   FROM alkstore._paused_queue p)) AS is_paused
+           FROM alkstore._queue_limit q
+         OFFSET 0) l,
+    ( SELECT alkstore._now() AS now) clock,
+    LATERAL ( SELECT
+                CASE
+                    WHEN (concurrency IS NOT NULL) THEN ( SELECT count(*) AS count
+                       FROM alkstore._job j
+                      WHERE ((id = ANY (held)) AND (claim_expires_at >= clock.now) AND (slot IS NOT FALSE)))
+                    ELSE NULL::bigint
+                END AS slots_in_use,
+            ((NOT is_paused) AND COALESCE(( SELECT true
+                   FROM alkstore._job j
+                  WHERE ((queue = queue) AND ready AND (due_at <= clock.now) AND ((expires_at IS NULL) OR (expires_at >= clock.now)))
+                  ORDER BY (- priority), run_at, id
+                 LIMIT 1), ( SELECT true
+                   FROM alkstore._job j
+                  WHERE ((queue = queue) AND (NOT ready) AND (due_at <= clock.now) AND ((expires_at IS NULL) OR (expires_at >= clock.now)))
+                  ORDER BY due_at
+                 LIMIT 1), false)) AS has_backlog
+         OFFSET 0) u;
+
+COMMENT ON VIEW alkstore.limit_usage IS 'Shows, for each queue that has a limit, whether the limit is holding jobs back.
+
+- `queue`: the queue name.
+- `slots_in_use`: the number of valid claims that count toward `concurrency`. NULL without a concurrency limit.
+- `has_backlog`: true if a claim would find a job if the queue had no limit.
+- `held_by`: NULL without a backlog. Otherwise `concurrency` if all slots are in use, `rate` if the jobs allowed in this
+  second or the previous one were all claimed, and NULL if workers are not reaching the limits.
+
+Example:
+  SELECT queue, slots_in_use, held_by FROM alkstore.limit_usage;';
+
+CREATE VIEW alkstore.limits AS
+ SELECT queue,
+    concurrency,
+    rate,
+        CASE
+            WHEN (rate IS NOT NULL) THEN per_s
+            ELSE NULL::bigint
+        END AS per_s
+   FROM alkstore._queue_limit l;
+
+COMMENT ON VIEW alkstore.limits IS 'Lists the queues that have a limit; see `set_limit`.
+
+- `queue`: the queue name.
+- `concurrency`: the maximum number of valid claims at one time, or NULL.
+- `rate`, `per_s`: at most `rate` jobs are claimed in `per_s` seconds. Both are NULL without a rate limit.
+
+Example:
+  SELECT queue, concurrency, rate, per_s FROM alkstore.limits;';
+
 CREATE VIEW alkstore.workers AS
  SELECT DISTINCT ON (worker_id, queue) worker_id,
     queue,
@@ -3656,8 +4035,12 @@ Example:
 CREATE VIEW alkstore._doctor_queues AS
  WITH clock AS (
          SELECT alkstore._now() AS now
-        ), live AS (
+        ), work AS MATERIALIZED (
          SELECT queue,
+                CASE condition
+                    WHEN 'lapsed'::text THEN worker_id
+                    ELSE NULL::text
+                END AS lost_worker,
             count(*) FILTER (WHERE (condition = ANY (ARRAY['ready'::text, 'lapsed'::text]))) AS claimable,
             min(
                 CASE condition
@@ -3670,7 +4053,37 @@ CREATE VIEW alkstore._doctor_queues AS
             min(expires_at) AS expires_at
            FROM alkstore.jobs j
           WHERE (state <> 'dead'::text)
+          GROUP BY queue,
+                CASE condition
+                    WHEN 'lapsed'::text THEN worker_id
+                    ELSE NULL::text
+                END
+        ), live AS (
+         SELECT queue,
+            sum(claimable) AS claimable,
+            min(since) AS since,
+            sum(processing) AS processing,
+            sum(expired) AS expired,
+            min(expires_at) AS expires_at
+           FROM work w
           GROUP BY queue
+        ), held AS MATERIALIZED (
+         SELECT queue,
+            concurrency,
+            rate,
+            per_s
+           FROM ((alkstore.limits l
+             JOIN alkstore.limit_usage u ON ((queue = queue)))
+             LEFT JOIN ( SELECT w_1.queue,
+                    sum(GREATEST(w_1.handlers, (0)::numeric)) AS handlers
+                   FROM ( SELECT w_2.queue,
+                            (((w_2.handlers + w_2.busy))::numeric - sum(w_2.busy) OVER (PARTITION BY w_2.worker_id)) AS handlers
+                           FROM alkstore.workers w_2) w_1
+                  GROUP BY w_1.queue) w ON ((queue = queue)))
+          WHERE (has_backlog AND ((held_by = 'concurrency'::text) OR (handlers >= (concurrency)::numeric) OR ((held_by = 'rate'::text) AND ((queue IS NOT NULL) OR (NOT (queue IN ( SELECT queue
+                   FROM alkstore._activity a))) OR (queue IN ( SELECT queue
+                   FROM live v
+                  WHERE (processing > (0)::numeric)))))))
         ), behind AS (
          SELECT queue,
             since,
@@ -3683,7 +4096,9 @@ CREATE VIEW alkstore._doctor_queues AS
                 CASE
                     WHEN (queue IN ( SELECT queue
                        FROM alkstore._paused_queue p)) THEN 'paused'::text
-                    WHEN ((processing > 0) OR (queue IN ( SELECT queue
+                    WHEN (queue IN ( SELECT queue
+                       FROM held h)) THEN 'held by limit'::text
+                    WHEN ((processing > (0)::numeric) OR (queue IN ( SELECT queue
                        FROM alkstore.workers w))) THEN 'falls behind'::text
                     ELSE 'no worker'::text
                 END AS finding
@@ -3738,10 +4153,53 @@ UNION ALL
     finding,
     queue AS subject,
     since,
+    ((('held by its limit of '::text || concat_ws(' and '::text, (concurrency || ' at once'::text), ((rate || ' per '::text) ||
+        CASE per_s
+            WHEN 1 THEN 'second'::text
+            WHEN 60 THEN 'minute'::text
+            WHEN 3600 THEN 'hour'::text
+            WHEN 86400 THEN 'day'::text
+            ELSE (per_s || ' seconds'::text)
+        END))) || ': '::text) || detail) AS detail,
+    ((('SELECT * FROM %1$limits WHERE queue = %2$s;  -- to raise the limit, for example: SELECT %1$set_limit(%2$s'::text ||
+        CASE
+            WHEN (concurrency IS NULL) THEN ''::text
+            ELSE (', concurrency => '::text || LEAST((2 * concurrency), (1000)::bigint))
+        END) ||
+        CASE
+            WHEN (rate IS NULL) THEN ''::text
+            ELSE (((', rate => '::text || LEAST((2 * rate), (1000000)::bigint)) || ', per_s => '::text) || per_s)
+        END) || ');'::text) AS remedy
+   FROM (behind b
+     JOIN held h ON ((queue = queue)))
+  WHERE (waits > '00:05:00'::interval)
+UNION ALL
+ SELECT 'notice'::text AS severity,
+    finding,
+    queue AS subject,
+    since,
     ('waiting in a paused queue: '::text || detail) AS detail,
     'SELECT %1$resume(%2$s);'::text AS remedy
    FROM behind b
   WHERE ((finding = 'paused'::text) AND (waits > '01:00:00'::interval))
+UNION ALL
+ SELECT 'warning'::text AS severity,
+    'lost workers'::text AS finding,
+    queue AS subject,
+    min(since) AS since,
+    format('since a lease expired: %s did not finish %s'::text, string_agg(lost_worker, ', '::text ORDER BY lost_worker), (sum(claimable) ||
+        CASE sum(claimable)
+            WHEN 1 THEN ' job'::text
+            ELSE ' jobs'::text
+        END)) AS detail,
+        CASE
+            WHEN (queue IN ( SELECT queue
+               FROM held h)) THEN 'SELECT * FROM %1$limits WHERE queue = %2$s;  -- these jobs will be claimed again when the limit allows it'::text
+            ELSE '-- start a worker, which will claim these jobs again:  alkstore work %3$s'::text
+        END AS remedy
+   FROM work w
+  WHERE (lost_worker IS NOT NULL)
+  GROUP BY queue
 UNION ALL
  SELECT severity,
     finding,
@@ -4563,6 +5021,9 @@ ALTER TABLE ONLY alkstore._paused_queue
 ALTER TABLE ONLY alkstore._place
     ADD CONSTRAINT _place_pkey PRIMARY KEY (stream, event_offset);
 
+ALTER TABLE ONLY alkstore._queue_limit
+    ADD CONSTRAINT _queue_limit_pkey PRIMARY KEY (queue);
+
 ALTER TABLE ONLY alkstore._schedule
     ADD CONSTRAINT _schedule_pkey PRIMARY KEY (name);
 
@@ -4606,6 +5067,8 @@ REVOKE ALL ON FUNCTION alkstore._acquire_lock(name text, owner text, ttl_s bigin
 REVOKE ALL ON FUNCTION alkstore._add_histograms(a bigint[], b bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._add_keyed(queue text, payload json, moment timestamp with time zone, run_at timestamp with time zone, due_at timestamp with time zone, expires_at timestamp with time zone, priority bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint, unique_key text, serial_key text, waits boolean) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._admit(queue text, INOUT wanted bigint, OUT moment timestamp with time zone, OUT held bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._advance_job_ids() FROM PUBLIC;
 
@@ -4675,6 +5138,8 @@ REVOKE ALL ON FUNCTION alkstore._is_unchecked(sequence regclass) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._leave(job_ids bigint[]) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._limit_key(queue text) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._mark_key(stream text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._mark_scope(queue text) FROM PUBLIC;
@@ -4684,6 +5149,8 @@ REVOKE ALL ON FUNCTION alkstore._notify(queue text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore._notify_if_always(queue text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._now() FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._opens_at(l alkstore._queue_limit) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._outbox_queue(outbox text) FROM PUBLIC;
 
@@ -4708,6 +5175,8 @@ REVOKE ALL ON FUNCTION alkstore._prune_locks() FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore._publish(stream text, payloads json[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._put_aside(queue text, moment timestamp with time zone, last_picked bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._record_admitted(queue text, moment timestamp with time zone, held bigint[], picked bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._refuse_name(what text, name text) FROM PUBLIC;
 
@@ -4736,6 +5205,8 @@ REVOKE ALL ON FUNCTION alkstore._sum_up_activity(moment timestamp with time zone
 REVOKE ALL ON FUNCTION alkstore._sweep_expired(queue text, OUT expired bigint, OUT pruned bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._sweep_expired(queue text, n bigint, OUT expired bigint, OUT pruned bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._wait_for_turn(queue text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._wake(queue text) FROM PUBLIC;
 
@@ -4815,6 +5286,8 @@ REVOKE ALL ON FUNCTION alkstore.read_stream(stream text, consumer text, n bigint
 
 REVOKE ALL ON FUNCTION alkstore.release(queue text, job_id bigint, attempt bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore.release(queue text, job_id bigint, attempt bigint, delay_s bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore.release_lock(name text, owner text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.renew_lock(name text, owner text, ttl_s bigint) FROM PUBLIC;
@@ -4832,6 +5305,8 @@ REVOKE ALL ON FUNCTION alkstore.revoke_all(role text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore.save_offset(stream text, consumer text, event_offset bigint, after bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.schedule(name text, spec text, queue text, payload anycompatible, priority bigint, max_attempts bigint, expires_s bigint, start_at timestamp with time zone, unique_key text, serial_key text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.set_limit(queue text, concurrency bigint, rate bigint, per_s bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.set_notify_default(mode text) FROM PUBLIC;
 

@@ -45,6 +45,9 @@ BEGIN
     WHEN 'batch size' THEN RAISE(ABORT, 'AK003 invalid_option: n must be a whole number from 1 to 2147483647')
     WHEN 'delay_s' THEN RAISE(ABORT, 'AK003 invalid_option: delay_s must be a whole number from 0 to 2147483647')
     WHEN 'extend_s' THEN RAISE(ABORT, 'AK003 invalid_option: extend_s must be a whole number from 1 to 2147483647')
+    WHEN 'concurrency' THEN RAISE(ABORT, 'AK003 invalid_option: concurrency must be a whole number from 1 to 1000')
+    WHEN 'rate' THEN RAISE(ABORT, 'AK003 invalid_option: rate must be a whole number from 1 to 1000000')
+    WHEN 'per_s' THEN RAISE(ABORT, 'AK003 invalid_option: per_s must be a whole number from 1 to 2147483647')
     WHEN 'ttl_s' THEN RAISE(ABORT, 'AK003 invalid_option: ttl_s must be a whole number from 1 to 2147483647')
   END;
 END;
@@ -316,6 +319,51 @@ BEGIN
   DELETE FROM __alkstore_paused_queue WHERE queue = NEW.queue;
 END;
 
+CREATE TABLE __alkstore_queue_limit (
+  queue       TEXT PRIMARY KEY,
+  concurrency INTEGER,
+  rate        INTEGER,
+  per_s       INTEGER NOT NULL,
+  next_tick   INTEGER NOT NULL, -- the Unix time from which the next job may start, in 1/rate seconds; each job adds per_s ticks
+  held        TEXT NOT NULL,    -- a JSON array of job IDs
+  reopens_at  INTEGER NOT NULL DEFAULT 0 -- for limit_usage: the second after the latest one whose rate allowance was used up
+) WITHOUT ROWID;
+
+CREATE VIEW alkstore_set_limit(queue, concurrency, rate, per_s) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_set_limit_call INSTEAD OF INSERT ON alkstore_set_limit
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  -- Each claim reads the rows of the claims that are held, which is why the concurrency is bounded.
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('concurrency', NEW.concurrency, 1, 1000);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('rate', NEW.rate, 1, 1000000);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: per_s requires a rate') WHERE NEW.per_s IS NOT NULL AND NEW.rate IS NULL;
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('per_s', NEW.per_s, 1, 2147483647);
+
+  SELECT RAISE(IGNORE) FROM (SELECT 1) LEFT JOIN __alkstore_queue_limit l ON l.queue = NEW.queue
+  WHERE l.concurrency IS CAST(NEW.concurrency AS INTEGER) AND l.rate IS CAST(NEW.rate AS INTEGER)
+    AND coalesce(l.per_s, 1) = coalesce(CAST(NEW.per_s AS INTEGER), 1);
+
+  -- The claims that are held now count too. A changed rate starts in the next second, because the old one may have used this one.
+  INSERT INTO __alkstore_queue_limit(queue, concurrency, rate, per_s, next_tick, held)
+  VALUES (NEW.queue, NEW.concurrency, NEW.rate, coalesce(NEW.per_s, 1), 0, (
+    SELECT json_group_array(id) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
+    WHERE queue = NEW.queue AND ready = 0 AND claim_expires_at IS NOT NULL AND NEW.concurrency IS NOT NULL))
+  ON CONFLICT (queue) DO UPDATE SET
+    concurrency = excluded.concurrency, rate = excluded.rate, per_s = excluded.per_s, held = excluded.held,
+    next_tick = CASE
+      WHEN rate IS NULL OR excluded.rate IS NULL THEN 0
+      WHEN rate = CAST(NEW.rate AS INTEGER) AND per_s = coalesce(CAST(NEW.per_s AS INTEGER), 1) THEN next_tick
+      ELSE ((SELECT now FROM __alkstore_clock) + 1) * CAST(NEW.rate AS INTEGER)
+    END,
+    reopens_at = CASE
+      WHEN rate IS NULL OR excluded.rate IS NULL THEN 0
+      WHEN rate = CAST(NEW.rate AS INTEGER) AND per_s = coalesce(CAST(NEW.per_s AS INTEGER), 1) THEN reopens_at
+      ELSE (SELECT now FROM __alkstore_clock) + 1
+    END;
+  DELETE FROM __alkstore_queue_limit WHERE queue = NEW.queue AND concurrency IS NULL AND rate IS NULL;
+END;
+
 CREATE TABLE alkstore_enqueue (
   job_id INTEGER PRIMARY KEY AUTOINCREMENT,
   queue,
@@ -334,6 +382,14 @@ CREATE TABLE alkstore_enqueue (
 );
 
 CREATE TRIGGER __alkstore_enqueue_check BEFORE INSERT ON alkstore_enqueue
+WHEN NEW.job_id <> -1
+  OR coalesce(
+    NEW.delay_s, NEW.run_at, NEW.priority, NEW.expires_s, NEW.max_attempts, NEW.visibility_timeout_s, NEW.backoff_base_s,
+    NEW.dead_letter_retention_s, NEW.outbox, NEW.unique_key, NEW.serial_key) IS NOT NULL
+  OR typeof(NEW.queue) <> 'text' OR length(CAST(NEW.queue AS BLOB)) NOT BETWEEN 1 AND 255
+  OR instr(CAST(NEW.queue AS BLOB), x'00') > 0 OR substr(NEW.queue, 1, 11) = '__alkstore_'
+  OR typeof(NEW.payload) <> 'text' OR length(CAST(NEW.payload AS BLOB)) > 2000
+  OR instr(CAST(NEW.payload AS BLOB), x'00') > 0 OR NOT json_valid(NEW.payload)
 BEGIN
   INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
   SELECT RAISE(ABORT, 'AK003 invalid_option: an outbox does not accept visibility_timeout_s, backoff_base_s or dead_letter_retention_s')
@@ -447,7 +503,8 @@ SELECT
   j.id AS job_id, j.queue, coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS payload,
   j.attempts AS attempt, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at, j.run_at, j.expires_at,
   j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts AS alone,
-  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, j.attempts - j.released AS counted_attempt
+  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, j.attempts - j.released AS counted_attempt,
+  EXISTS (SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = j.queue) AS limited
 FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id
 ORDER BY c.position;
 
@@ -456,7 +513,8 @@ SELECT
   j.id AS job_id, j.queue, j.payload,
   j.attempts AS attempt, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at, j.run_at, j.expires_at,
   j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts AS alone,
-  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, j.attempts - j.released AS counted_attempt
+  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, j.attempts - j.released AS counted_attempt,
+  EXISTS (SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = j.queue) AS limited
 FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id
 ORDER BY c.position;
 
@@ -465,7 +523,7 @@ SELECT json_group_array(json_object(
   'job_id', job_id, 'queue', queue, 'payload', payload, 'attempt', attempt, 'claim_expires_at', claim_expires_at,
   'priority', priority, 'max_attempts', max_attempts, 'worker_id', worker_id, 'claimed_at', claimed_at, 'run_at', run_at,
   'expires_at', expires_at, 'created_at', created_at, 'alone', alone, 'serial_key', serial_key,
-  'counted_attempt', counted_attempt))
+  'counted_attempt', counted_attempt, 'limited', limited))
 FROM (SELECT * FROM alkstore_claimed LIMIT -1)
 WHERE length(CAST(payload AS BLOB)) <= 499000000
   OR 2 * length(CAST(payload AS BLOB)) - length(CAST(
@@ -503,10 +561,11 @@ BEGIN
   WHERE id = NEW.id;
 END;
 
-CREATE VIEW __alkstore_claim(queue, worker_id, n, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_claim(queue, worker_id, n, now, admitted) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_claim_call INSTEAD OF INSERT ON __alkstore_claim
 WHEN NEW.n > 0 AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue)
+  AND (NEW.admitted OR NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
 BEGIN
   INSERT INTO __alkstore_promote(queue, now) VALUES (NEW.queue, NEW.now);
 
@@ -531,6 +590,39 @@ BEGIN
        LIMIT NEW.n)
      WHERE alone),
     NEW.n);
+END;
+
+CREATE VIEW __alkstore_admit(queue, worker_id, n, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_admit_call INSTEAD OF INSERT ON __alkstore_admit
+BEGIN
+  INSERT INTO __alkstore_claim(queue, worker_id, n, now, admitted)
+  VALUES (NEW.queue, NEW.worker_id, (
+    SELECT min(
+      NEW.n,
+      coalesce(l.concurrency - (
+        SELECT count(*) FROM json_each(l.held) h
+        WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= NEW.now), NEW.n),
+      coalesce(((NEW.now + 1) * l.rate - max(l.next_tick, NEW.now * l.rate) + l.per_s - 1) / l.per_s, NEW.n))
+    FROM __alkstore_queue_limit l WHERE l.queue = NEW.queue), NEW.now, 1);
+
+  UPDATE __alkstore_queue_limit SET
+    next_tick = coalesce(max(next_tick, NEW.now * rate) + per_s * (SELECT count(*) FROM __alkstore_claimed), 0),
+    reopens_at = coalesce(  -- the second of the new next_tick, if that is not the current second
+      nullif((max(next_tick, NEW.now * rate) + per_s * (SELECT count(*) FROM __alkstore_claimed)) / rate, NEW.now), reopens_at),
+    held = iif(concurrency IS NULL, '[]', (
+      SELECT json_group_array(job_id) FROM (
+        SELECT h.value AS job_id FROM json_each(held) h
+        WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= NEW.now
+        UNION
+        SELECT job_id FROM __alkstore_claimed)))
+  WHERE queue = NEW.queue AND EXISTS (SELECT 1 FROM __alkstore_claimed);
+END;
+
+CREATE TRIGGER __alkstore_claim_limited INSTEAD OF INSERT ON __alkstore_claim
+WHEN NEW.admitted IS NULL AND EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue)
+BEGIN
+  INSERT INTO __alkstore_admit(queue, worker_id, n, now) VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.now);
 END;
 
 CREATE VIEW alkstore_ack(queue, job_id, attempt) AS SELECT NULL, NULL, NULL WHERE 0;
@@ -605,11 +697,12 @@ BEGIN
   WHERE id = NEW.id;
 END;
 
-CREATE VIEW alkstore_release(queue, job_id, attempt) AS SELECT NULL, NULL, NULL WHERE 0;
+CREATE VIEW alkstore_release(queue, job_id, attempt, delay_s) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_release_call INSTEAD OF INSERT ON alkstore_release
 BEGIN
   INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('delay_s', NEW.delay_s, 0, 2147483647);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
   UPDATE __alkstore_job_2 SET
@@ -620,6 +713,10 @@ BEGIN
     ready = 1,
     due_at = 0
   WHERE id = NEW.job_id;
+  UPDATE __alkstore_job_2 SET
+    ready = 0,
+    (run_at, due_at) = (SELECT now + CAST(NEW.delay_s AS INTEGER), now + CAST(NEW.delay_s AS INTEGER) FROM __alkstore_clock)
+  WHERE id = NEW.job_id AND CAST(NEW.delay_s AS INTEGER) > 0;
 END;
 
 CREATE VIEW alkstore_fail(queue, job_id, attempt, error) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
@@ -760,8 +857,8 @@ BEGIN
 END;
 
 CREATE VIEW alkstore_next_due(queue, next_due) AS
-WITH RECURSIVE each(queue, now) AS (
-  SELECT '', (SELECT now FROM __alkstore_clock)
+WITH RECURSIVE each(queue) AS (
+  SELECT ''
   UNION ALL
   SELECT
     (SELECT min(queue) FROM (
@@ -769,28 +866,43 @@ WITH RECURSIVE each(queue, now) AS (
       UNION ALL
       SELECT (SELECT min(j.queue) FROM __alkstore_job_2 j WHERE j.ready = 0 AND j.queue > e.queue)
       UNION ALL
-      SELECT (SELECT min(j.queue) FROM __alkstore_job_2 j WHERE j.expires_at IS NOT NULL AND j.queue > e.queue))),
-    e.now
+      SELECT (SELECT min(j.queue) FROM __alkstore_job_2 j WHERE j.expires_at IS NOT NULL AND j.queue > e.queue)))
   FROM each e WHERE e.queue IS NOT NULL)
-SELECT e.queue, (
+SELECT e.queue, (SELECT d.next_due FROM __alkstore_next_due_of d WHERE d.queues = json_array(e.queue))
+FROM each e
+WHERE e.queue <> '' AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.queue);
+
+CREATE VIEW __alkstore_next_due_of(queues, queue, next_due) AS
+SELECT e.json, e.value, max((
   SELECT min(due_at) FROM (
     SELECT coalesce(
-      (SELECT min(j.run_at, e.now) FROM __alkstore_job_2 j
-       WHERE j.queue = e.queue AND j.ready = 1 AND j.due_at <= e.now AND (j.expires_at IS NULL OR j.expires_at >= e.now)
+      (SELECT min(j.run_at, (SELECT now FROM __alkstore_clock)) FROM __alkstore_job_2 j
+       WHERE j.queue = e.value AND j.ready = 1 AND j.due_at <= (SELECT now FROM __alkstore_clock)
+         AND (j.expires_at IS NULL OR j.expires_at >= (SELECT now FROM __alkstore_clock))
        ORDER BY j.priority DESC, j.run_at, j.id LIMIT 1),
       (SELECT min(j.due_at) FROM __alkstore_job_2 j
-       WHERE j.queue = e.queue AND j.ready = 1 AND j.due_at > e.now AND (j.expires_at IS NULL OR j.expires_at >= j.due_at))) AS due_at
+       WHERE j.queue = e.value AND j.ready = 1 AND j.due_at > (SELECT now FROM __alkstore_clock)
+         AND (j.expires_at IS NULL OR j.expires_at >= j.due_at))) AS due_at
     UNION ALL
     SELECT
       (SELECT j.due_at FROM __alkstore_job_2 j
-       WHERE j.queue = e.queue AND j.ready = 0 AND (j.expires_at IS NULL OR j.expires_at >= max(j.due_at, e.now))
+       WHERE j.queue = e.value AND j.ready = 0
+         AND (j.expires_at IS NULL OR j.expires_at >= max(j.due_at, (SELECT now FROM __alkstore_clock)))
        ORDER BY j.due_at LIMIT 1)
     UNION ALL
     SELECT
-      (SELECT min(max(j.due_at, e.now)) FROM __alkstore_job_2 j
-       WHERE j.queue = e.queue AND j.ready = -1 AND j.expires_at >= e.now AND j.expires_at >= j.due_at)))
-FROM each e
-WHERE e.queue <> '' AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.queue);
+      (SELECT min(max(j.due_at, (SELECT now FROM __alkstore_clock))) FROM __alkstore_job_2 j
+       WHERE j.queue = e.value AND j.ready = -1 AND j.expires_at >= (SELECT now FROM __alkstore_clock)
+         AND j.expires_at >= j.due_at))),
+  coalesce((
+    SELECT max(coalesce(l.next_tick / l.rate, -99999999999), coalesce(iif(json_array_length(l.held) >= l.concurrency, (
+      SELECT deadline + 1 FROM (
+        SELECT deadline, row_number() OVER (ORDER BY deadline DESC) AS position FROM (
+          SELECT (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) AS deadline FROM json_each(l.held) h))
+      WHERE position = l.concurrency), NULL), -99999999999))
+    FROM __alkstore_queue_limit l WHERE l.queue = e.value), -99999999999))
+FROM json_each e
+WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.value);
 
 CREATE TABLE __alkstore_lock (
   name        TEXT PRIMARY KEY,
@@ -1256,27 +1368,44 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_check_in_call INSTEAD OF INSERT ON alkstore_check_in
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id), ('queue', NEW.queue);
-  INSERT INTO __alkstore_check_count(count)
-  VALUES (NEW.handlers), (coalesce(NEW.busy, 0)), (coalesce(NEW.done, 0)), (coalesce(NEW.retried, 0)), (coalesce(NEW.failed, 0));
-  INSERT INTO __alkstore_check_histogram(counts) VALUES (coalesce(NEW.waited, '[]')), (coalesce(NEW.took, '[]'));
+  -- A worker may check in for thousands of queues. Each INSERT has a single row of VALUES, because any other form would
+  -- create a temporary table, which costs more than the rest of the call.
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id);
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_count(count) VALUES (NEW.handlers);
+  INSERT INTO __alkstore_check_count(count) VALUES (coalesce(NEW.busy, 0));
+  INSERT INTO __alkstore_check_count(count) VALUES (coalesce(NEW.done, 0));
+  INSERT INTO __alkstore_check_count(count) VALUES (coalesce(NEW.retried, 0));
+  INSERT INTO __alkstore_check_count(count) VALUES (coalesce(NEW.failed, 0));
+  INSERT INTO __alkstore_check_histogram(counts) VALUES (coalesce(NEW.waited, '[]'));
+  INSERT INTO __alkstore_check_histogram(counts) VALUES (coalesce(NEW.took, '[]'));
 
+  INSERT INTO __alkstore_prune_check_ins(now) VALUES ((SELECT now FROM __alkstore_clock));
+
+  INSERT INTO __alkstore_add_activity(minute, queue, workers, done, retried, failed, waited, took)
+  VALUES (
+    (SELECT now / 60 * 60 FROM __alkstore_clock), NEW.queue,
+    NOT EXISTS (
+      SELECT 1 FROM __alkstore_worker
+      WHERE worker_id = NEW.worker_id AND queue = NEW.queue AND seen_at >= (SELECT now / 60 * 60 FROM __alkstore_clock)),
+    coalesce(NEW.done, 0), coalesce(NEW.retried, 0), coalesce(NEW.failed, 0), coalesce(NEW.waited, '[]'), coalesce(NEW.took, '[]'));
+
+  INSERT INTO __alkstore_worker(worker_id, queue, seen_at, handlers, busy)
+  VALUES (NEW.worker_id, NEW.queue, (SELECT now FROM __alkstore_clock), NEW.handlers, coalesce(NEW.busy, 0))
+  ON CONFLICT DO UPDATE SET seen_at = excluded.seen_at, handlers = excluded.handlers, busy = excluded.busy;
+END;
+
+CREATE VIEW __alkstore_prune_check_ins(now) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_prune_check_ins_call INSTEAD OF INSERT ON __alkstore_prune_check_ins
+WHEN NOT EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute = NEW.now / 60 * 60)
+  OR EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute > 0 AND minute < NEW.now - 86400)
+BEGIN
   INSERT INTO __alkstore_add_activity(minute, queue, workers, done, retried, failed, waited, took)
   SELECT 0, queue, 0, done, retried, failed, waited, took FROM __alkstore_past_activity;
   DELETE FROM __alkstore_activity WHERE (minute, queue) IN (SELECT minute, queue FROM __alkstore_past_activity);
-
-  INSERT INTO __alkstore_add_activity(minute, queue, workers, done, retried, failed, waited, took)
-  SELECT
-    now / 60 * 60, NEW.queue,
-    NOT EXISTS (
-      SELECT 1 FROM __alkstore_worker WHERE worker_id = NEW.worker_id AND queue = NEW.queue AND seen_at >= now / 60 * 60),
-    coalesce(NEW.done, 0), coalesce(NEW.retried, 0), coalesce(NEW.failed, 0), coalesce(NEW.waited, '[]'), coalesce(NEW.took, '[]')
-  FROM __alkstore_clock;
-
-  DELETE FROM __alkstore_worker WHERE seen_at < (SELECT now FROM __alkstore_clock) - 60;
-  INSERT INTO __alkstore_worker(worker_id, queue, seen_at, handlers, busy)
-  SELECT NEW.worker_id, NEW.queue, now, NEW.handlers, coalesce(NEW.busy, 0) FROM __alkstore_clock WHERE true
-  ON CONFLICT DO UPDATE SET seen_at = excluded.seen_at, handlers = excluded.handlers, busy = excluded.busy;
+  DELETE FROM __alkstore_worker
+  WHERE NOT EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute = NEW.now / 60 * 60) AND seen_at < NEW.now - 60;
 END;
 
 CREATE VIEW __alkstore_check_count(count) AS SELECT NULL WHERE 0;
@@ -1290,6 +1419,7 @@ END;
 CREATE VIEW __alkstore_check_histogram(counts) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_check_histogram_call INSTEAD OF INSERT ON __alkstore_check_histogram
+WHEN NEW.counts IS NOT '[]'
 BEGIN
   SELECT RAISE(ABORT, 'AK003 invalid_option: waited and took must be JSON arrays of at most 64 numbers')
   WHERE CASE
@@ -1317,17 +1447,18 @@ BEGIN
     done = done + NEW.done,
     retried = retried + NEW.retried,
     failed = failed + NEW.failed,
-    waited = (
+    waited = iif(NEW.waited = '[]', waited, (
       SELECT json_group_array(n) FROM (
         SELECT sum(value) AS n FROM (
           SELECT key, value FROM json_each(waited) UNION ALL SELECT key, value FROM json_each(NEW.waited))
-        GROUP BY key ORDER BY key)),
-    took = (
+        GROUP BY key ORDER BY key))),
+    took = iif(NEW.took = '[]', took, (
       SELECT json_group_array(n) FROM (
         SELECT sum(value) AS n FROM (
           SELECT key, value FROM json_each(took) UNION ALL SELECT key, value FROM json_each(NEW.took))
-        GROUP BY key ORDER BY key))
-  WHERE minute = NEW.minute AND queue = NEW.queue;
+        GROUP BY key ORDER BY key)))
+  WHERE minute = NEW.minute AND queue = NEW.queue
+    AND (NEW.workers OR NEW.done OR NEW.retried OR NEW.failed OR NEW.waited <> '[]' OR NEW.took <> '[]');
 END;
 
 CREATE VIEW alkstore_check_out(worker_id) AS SELECT NULL WHERE 0;
@@ -1416,6 +1547,31 @@ FROM (
   LIMIT -1)
 GROUP BY queue;
 
+CREATE VIEW alkstore_limits AS
+SELECT queue, concurrency, rate, iif(rate IS NULL, NULL, per_s) AS per_s FROM __alkstore_queue_limit;
+
+CREATE VIEW alkstore_limit_usage AS
+SELECT
+  queue, slots_in_use, has_backlog,
+  CASE WHEN has_backlog AND slots_in_use >= concurrency THEN 'concurrency' WHEN has_backlog AND is_rate_used THEN 'rate' END AS held_by
+FROM (
+  SELECT
+    l.queue, l.concurrency, max(l.reopens_at, l.next_tick / l.rate - 1) >= c.now AS is_rate_used,
+    iif(l.concurrency IS NULL, NULL, (
+      SELECT count(*) FROM json_each(l.held) h
+      WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= c.now)) AS slots_in_use,
+    NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = l.queue) AND (
+      EXISTS (
+        SELECT 1 FROM __alkstore_job_2 j
+        WHERE j.queue = l.queue AND j.ready = 1 AND j.due_at <= c.now AND (j.expires_at IS NULL OR j.expires_at >= c.now))
+      OR EXISTS (
+        SELECT 1 FROM __alkstore_job_2 j
+        WHERE j.queue = l.queue AND j.ready = 0 AND j.due_at <= c.now AND (j.expires_at IS NULL OR j.expires_at >= c.now))
+      OR EXISTS (
+        SELECT 1 FROM __alkstore_job_2 j
+        WHERE j.queue = l.queue AND j.ready = -1 AND j.due_at <= c.now AND j.expires_at >= c.now)) AS has_backlog
+  FROM __alkstore_queue_limit l, __alkstore_clock c);
+
 CREATE VIEW alkstore_schedules AS
 SELECT name, spec, queue, payload, priority, max_attempts, expires_s, next_run_at, last_error, created_at, unique_key, serial_key
 FROM __alkstore_schedule_2;
@@ -1459,48 +1615,52 @@ FROM json_each('{
   "table": [
     "__alkstore_activity", "__alkstore_claimed", "__alkstore_consumer", "__alkstore_dead_job", "__alkstore_event",
     "__alkstore_fired", "__alkstore_job_2", "__alkstore_key", "__alkstore_lock", "__alkstore_message", "__alkstore_paused_queue",
-    "__alkstore_payload", "__alkstore_schedule_2", "__alkstore_setting", "__alkstore_swept", "__alkstore_trimmed",
-    "__alkstore_worker", "alkstore_enqueue"],
+    "__alkstore_payload", "__alkstore_queue_limit", "__alkstore_schedule_2", "__alkstore_setting", "__alkstore_swept",
+    "__alkstore_trimmed", "__alkstore_worker", "alkstore_enqueue"],
   "index": [
     "__alkstore_dead_job_died", "__alkstore_dead_job_prune", "__alkstore_dead_job_queue_died", "__alkstore_event_stream",
     "__alkstore_job_2_alone", "__alkstore_job_2_due", "__alkstore_job_2_expires", "__alkstore_job_2_ready", "__alkstore_key_serial",
     "__alkstore_key_unique", "__alkstore_lock_expires"],
   "view": [
-    "__alkstore_acquire_lock", "__alkstore_add_activity", "__alkstore_add_keys", "__alkstore_bury", "__alkstore_check_consumer",
-    "__alkstore_check_count", "__alkstore_check_histogram", "__alkstore_check_keys", "__alkstore_check_name",
-    "__alkstore_check_option", "__alkstore_check_options", "__alkstore_check_payload", "__alkstore_check_public_name",
-    "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_claim", "__alkstore_clock", "__alkstore_discard",
-    "__alkstore_fire", "__alkstore_fire_schedule", "__alkstore_forget_event", "__alkstore_held", "__alkstore_jobs_by_claim",
-    "__alkstore_jobs_by_death", "__alkstore_jobs_by_due", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death",
-    "__alkstore_jobs_by_serial_key", "__alkstore_missing", "__alkstore_move", "__alkstore_past_activity", "__alkstore_postpone",
-    "__alkstore_promote", "__alkstore_prune_locks", "__alkstore_refuse_payload", "__alkstore_schedule_failed",
-    "__alkstore_schedule_set", "__alkstore_sweep_expired", "__alkstore_take", "__alkstore_trim_stream", "alkstore_ack",
-    "alkstore_ack_batch", "alkstore_acquire_lock", "alkstore_activity", "alkstore_cancel", "alkstore_check_in",
-    "alkstore_check_out", "alkstore_claim", "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json",
-    "alkstore_consumers", "alkstore_dead_jobs", "alkstore_discard", "alkstore_doctor", "alkstore_events", "alkstore_fail",
-    "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_locks",
-    "alkstore_messages", "alkstore_next_due", "alkstore_notify", "alkstore_pause", "alkstore_payload_limit", "alkstore_publish",
-    "alkstore_queue_stats", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock", "alkstore_resign_schedules",
-    "alkstore_resume", "alkstore_retry", "alkstore_revive", "alkstore_save_offset", "alkstore_schedule", "alkstore_schedules",
+    "__alkstore_acquire_lock", "__alkstore_add_activity", "__alkstore_add_keys", "__alkstore_admit", "__alkstore_bury",
+    "__alkstore_check_consumer", "__alkstore_check_count", "__alkstore_check_histogram", "__alkstore_check_keys",
+    "__alkstore_check_name", "__alkstore_check_option", "__alkstore_check_options", "__alkstore_check_payload",
+    "__alkstore_check_public_name", "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_claim",
+    "__alkstore_clock", "__alkstore_discard", "__alkstore_fire", "__alkstore_fire_schedule", "__alkstore_forget_event",
+    "__alkstore_held", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
+    "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_serial_key", "__alkstore_missing",
+    "__alkstore_move", "__alkstore_next_due_of", "__alkstore_past_activity", "__alkstore_postpone", "__alkstore_promote",
+    "__alkstore_prune_check_ins", "__alkstore_prune_locks",
+    "__alkstore_refuse_payload", "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_sweep_expired",
+    "__alkstore_take", "__alkstore_trim_stream", "alkstore_ack", "alkstore_ack_batch", "alkstore_acquire_lock",
+    "alkstore_activity", "alkstore_cancel", "alkstore_check_in", "alkstore_check_out", "alkstore_claim", "alkstore_claimed",
+    "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_jobs", "alkstore_discard",
+    "alkstore_doctor", "alkstore_events", "alkstore_fail", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat",
+    "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits", "alkstore_locks", "alkstore_messages",
+    "alkstore_next_due", "alkstore_notify", "alkstore_pause", "alkstore_payload_limit", "alkstore_publish", "alkstore_queue_stats",
+    "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock", "alkstore_resign_schedules", "alkstore_resume",
+    "alkstore_retry", "alkstore_revive", "alkstore_save_offset", "alkstore_schedule", "alkstore_schedules", "alkstore_set_limit",
     "alkstore_set_payload_limit", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired", "alkstore_swept",
     "alkstore_trim_stream", "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe",
     "alkstore_version", "alkstore_workers"],
   "trigger": [
     "__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check",
-    "__alkstore_add_activity_call", "__alkstore_add_keys_call", "__alkstore_bury_call", "__alkstore_cancel_call",
-    "__alkstore_check_consumer_call", "__alkstore_check_count_call", "__alkstore_check_histogram_call", "__alkstore_check_in_call",
-    "__alkstore_check_keys_call", "__alkstore_check_name_call", "__alkstore_check_option_call", "__alkstore_check_options_call",
-    "__alkstore_check_out_call", "__alkstore_check_payload_call", "__alkstore_check_public_name_call",
-    "__alkstore_check_stream_name_call", "__alkstore_check_target_call", "__alkstore_claim_call", "__alkstore_claim_check",
-    "__alkstore_discard_call", "__alkstore_discard_check", "__alkstore_enqueue_call", "__alkstore_enqueue_check",
-    "__alkstore_fail_call", "__alkstore_fire_call", "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call",
-    "__alkstore_forget_event_call", "__alkstore_heartbeat_call", "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new",
+    "__alkstore_add_activity_call", "__alkstore_add_keys_call", "__alkstore_admit_call", "__alkstore_bury_call",
+    "__alkstore_cancel_call", "__alkstore_check_consumer_call", "__alkstore_check_count_call", "__alkstore_check_histogram_call",
+    "__alkstore_check_in_call", "__alkstore_check_keys_call", "__alkstore_check_name_call", "__alkstore_check_option_call",
+    "__alkstore_check_options_call", "__alkstore_check_out_call", "__alkstore_check_payload_call",
+    "__alkstore_check_public_name_call", "__alkstore_check_stream_name_call", "__alkstore_check_target_call",
+    "__alkstore_claim_call", "__alkstore_claim_check", "__alkstore_claim_limited", "__alkstore_discard_call",
+    "__alkstore_discard_check", "__alkstore_enqueue_call", "__alkstore_enqueue_check", "__alkstore_fail_call",
+    "__alkstore_fire_call", "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call", "__alkstore_forget_event_call",
+    "__alkstore_heartbeat_call", "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new",
     "__alkstore_lead_schedules_call", "__alkstore_move_call", "__alkstore_notify_call", "__alkstore_pause_call",
-    "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_locks_call", "__alkstore_publish_call",
+    "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_check_ins_call",
+    "__alkstore_prune_locks_call", "__alkstore_publish_call",
     "__alkstore_refuse_payload_call", "__alkstore_release_call", "__alkstore_release_lock_call", "__alkstore_renew_lock_call",
     "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_retry_call", "__alkstore_revive_call",
     "__alkstore_save_offset_call", "__alkstore_schedule_check", "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call",
-    "__alkstore_set_payload_limit_call", "__alkstore_subscribe_call", "__alkstore_sweep_expired_call",
+    "__alkstore_set_limit_call", "__alkstore_set_payload_limit_call", "__alkstore_subscribe_call", "__alkstore_sweep_expired_call",
     "__alkstore_sweep_expired_check", "__alkstore_take_call", "__alkstore_trim_stream_call", "__alkstore_trim_stream_check",
     "__alkstore_unschedule_call", "__alkstore_unsubscribe_call"]
 }') kind, json_each(kind.value) name
@@ -1529,12 +1689,26 @@ work AS MATERIALIZED (
     LIMIT -1)  -- prevents flattening, which would compute the condition again for each use
   GROUP BY queue, condition, worker_id, silent
 ),
+held AS MATERIALIZED (
+  SELECT l.queue, l.concurrency, l.rate, l.per_s
+  FROM alkstore_limits l JOIN alkstore_limit_usage u ON u.queue = l.queue
+  LEFT JOIN (
+    SELECT queue, sum(max(handlers, 0)) AS handlers
+    FROM (SELECT queue, handlers + busy - sum(busy) OVER (PARTITION BY worker_id) AS handlers FROM alkstore_workers)
+    GROUP BY queue) w ON w.queue = l.queue
+  WHERE u.has_backlog AND (
+    u.held_by = 'concurrency' OR w.handlers >= l.concurrency
+    OR u.held_by = 'rate' AND (
+      w.queue IS NOT NULL OR l.queue NOT IN (SELECT queue FROM alkstore_activity)
+      OR l.queue IN (SELECT queue FROM work WHERE condition = 'processing')))
+),
 behind AS MATERIALIZED (
   SELECT
     queue, min(since) FILTER (WHERE condition IN ('ready', 'lapsed')) AS since,
     sum(jobs) FILTER (WHERE condition IN ('ready', 'lapsed')) AS jobs,
     CASE
       WHEN queue IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused'
+      WHEN queue IN (SELECT queue FROM held) THEN 'held by limit'
       WHEN max(condition = 'processing') OR queue IN (SELECT queue FROM alkstore_workers) THEN 'falls behind'
       ELSE 'no worker'
     END AS finding
@@ -1590,6 +1764,17 @@ found(severity, finding, subject, since, detail, remedy) AS (
   FROM behind, __alkstore_clock WHERE finding = 'falls behind' AND since < now - 300
   UNION ALL
   SELECT
+    'notice', finding, queue, since,
+    'held by its limit of ' || coalesce(concurrency || ' at once' || iif(rate IS NULL, '', ' and '), '')
+      || coalesce(rate || ' per ' || CASE per_s
+        WHEN 1 THEN 'second' WHEN 60 THEN 'minute' WHEN 3600 THEN 'hour' WHEN 86400 THEN 'day' ELSE per_s || ' seconds' END, '')
+      || ': ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
+    'SELECT * FROM alkstore_limits WHERE queue = %quoted;  -- to raise the limit, for example: '
+      || 'INSERT INTO alkstore_set_limit(queue, concurrency, rate, per_s) VALUES (%quoted, '
+      || quote(min(2 * concurrency, 1000)) || ', ' || quote(min(2 * rate, 1000000)) || ', ' || quote(per_s) || ');'
+  FROM behind JOIN held USING (queue), __alkstore_clock WHERE since < now - 300
+  UNION ALL
+  SELECT
     'notice', finding, queue, since, 'waiting in a paused queue: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
     'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
   FROM behind, __alkstore_clock WHERE finding = 'paused' AND since < now - 3600
@@ -1619,7 +1804,9 @@ found(severity, finding, subject, since, detail, remedy) AS (
   SELECT
     'warning', 'lost workers', queue, min(since),
     'since a lease expired: ' || group_concat(worker_id, ', ') || ' did not finish ' || sum(jobs) || iif(sum(jobs) = 1, ' job', ' jobs'),
-    '-- start a worker, which will claim these jobs again:  alkstore work %command'
+    iif(queue IN (SELECT queue FROM held),
+      'SELECT * FROM alkstore_limits WHERE queue = %quoted;  -- these jobs will be claimed again when the limit allows it',
+      '-- start a worker, which will claim these jobs again:  alkstore work %command')
   FROM (
     SELECT queue, worker_id, sum(jobs) AS jobs, min(since) AS since
     FROM work WHERE condition = 'lapsed' GROUP BY queue, worker_id ORDER BY queue, worker_id)
@@ -1707,4 +1894,4 @@ FROM (
   FROM found f, __alkstore_clock c)
 ORDER BY finding NOT IN ('missing objects', 'wrong clock'), instr('critical warning notice', severity), finding, subject;
 
-CREATE VIEW alkstore_version(version) AS SELECT '0.7.0';
+CREATE VIEW alkstore_version(version) AS SELECT '0.8.0';
