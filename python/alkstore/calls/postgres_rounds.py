@@ -106,13 +106,16 @@ def _round_sql(
     steps = [f"settled AS MATERIALIZED ({settle})"] if accepted else []
     n = "w.n + (SELECT zero FROM settled)" if accepted else "w.n"
     wanted, worker_id, max_bytes = parameter("text"), parameter("text"), parameter("bigint")
+    # The planner expects 100 queues with 1000 jobs each. A cast of `max_bytes` in each of those rows
+    # would make it reject the cached plan, so a subquery evaluates it once. The LIMIT, which does
+    # nothing, lowers the estimate to a tenth, far below the cost that triggers JIT compilation.
     claim = " UNION ALL ".join(
         f"""
-        SELECT {brief_claim_columns(max_bytes)}
+        SELECT {brief_claim_columns(f"(SELECT {max_bytes})")}
         FROM (
             SELECT w.{source} AS name, w.n FROM json_to_recordset({wanted}::json)
                 w ({source} text, n bigint)
-            WHERE w.{source} IS NOT NULL OFFSET 0) w,
+            WHERE w.{source} IS NOT NULL LIMIT (SELECT NULL::bigint)) w,
             alkstore.{"outbox_" * (source == "outbox")}claim(w.name, {worker_id}, {n})"""
         for source in sorted(sources)
     )

@@ -215,6 +215,10 @@ class InFlight:
 
     def load(self, excluding: Iterable[ClaimedJob] = ()) -> WorkerLoad:
         """Describe the worker's load for a claim. `excluding` are the jobs that it also acks."""
+        with self._lock:  # a shortcut for the usual case of a busy worker
+            is_busy = bool(self._prefetched) and not self._prefetched[0].lost
+            if is_busy and self._idle_deadline is None and not self._stragglers:
+                return WorkerLoad(self.free_handlers(), others=True)
         claims = self.claims().difference(excluding)
         with self._lock:
             if self._idle_deadline is not None and time.monotonic() >= self._idle_deadline:

@@ -52,7 +52,7 @@ class Rounds:
         if not batch:
             self._completer.flush(session)
         if batch or len(shares) > 1:
-            load = self._in_flight.load(excluding=[outcome.claimed for outcome in batch])
+            load = self._in_flight.load(excluding=(outcome.claimed for outcome in batch))
             started_at = time.monotonic()
             try:
                 claims = self._claimers.claim(session, shares, load, encode(batch))

@@ -9,6 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from alkstore import Busy, Fail, Retry, Snooze, Worker
+from alkstore.calls import Call
 from alkstore.calls.rounds import (
     NO_OUTCOMES,
     ClaimRefused,
@@ -236,3 +237,16 @@ def test_the_pace_is_that_of_the_jobs_that_waited(monkeypatch):
     assert estimate.starts_per_round() == 128  # half of 2**-8 s at 2**16 jobs/s
     estimate.forget()
     assert estimate.starts_per_round() == 0
+
+
+def test_postgres_caches_the_plan_of_a_round(pg_store):
+    """Planning the statement in every round would cost as much as claiming ten jobs."""
+    pg_store.queue("q").enqueue_batch(range(20))
+    claims = []
+    with pg_store._engine.claiming_session("w") as session:
+        for _ in range(20):
+            outcomes = Outcomes({"q": claims} if claims else {}, [])
+            rows = session.run_round(Round(outcomes, {"q": 1}, "w", WorkerLoad(1, others=False)))
+            claims = [(row[0], row[4]) for row in rows]
+        sql = "SELECT sum(generic_plans), sum(custom_plans) FROM pg_prepared_statements"
+        assert session.execute(Call(sql, (), list)) == [(14, 6)]
