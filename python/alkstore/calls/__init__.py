@@ -78,6 +78,8 @@ class Call(NamedTuple, Generic[T]):
     # If set, the script runs in place of the statement. It wraps the statement in other steps, such
     # as checking the payload limit, fetching large payloads or improving an error message.
     script: Callable[[], Script[T]] | None = None
+    # Work to do while a PostgreSQL server runs the statement. It must not use the database.
+    meanwhile: Callable[[], None] | None = None
 
     def __call__(self, execute: Execute, /) -> T:
         if self.script is None:

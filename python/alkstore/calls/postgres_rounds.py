@@ -57,7 +57,7 @@ def run_round(execute: Execute, work: Round) -> Rows:
         work.load is not None,
     )
     try:
-        rows: Rows = execute(Call(sql, values, list))
+        rows: Rows = execute(Call(sql, values, list, meanwhile=work.meanwhile))
     except Exception as error:
         if error_class := _ROLLBACK_ERRORS.get(getattr(error, "sqlstate", "")):
             raise error_class from error
@@ -106,7 +106,7 @@ def _round_sql(
     steps = [f"settled AS MATERIALIZED ({settle})"] if accepted else []
     n = "w.n + (SELECT zero FROM settled)" if accepted else "w.n"
     wanted, worker_id, max_bytes = parameter("text"), parameter("text"), parameter("bigint")
-    # The planner expects 100 queues with 1000 jobs each. A cast of `max_bytes` in each of those rows
+    # The planner expects 100 queues with 1000 jobs each. A cast of `max_bytes` in each of the rows
     # would make it reject the cached plan, so a subquery evaluates it once. The LIMIT, which does
     # nothing, lowers the estimate to a tenth, far below the cost that triggers JIT compilation.
     claim = " UNION ALL ".join(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple, TypeAlias
 
 Claim: TypeAlias = tuple[int, int]  # (job_id, attempt)
@@ -61,3 +61,4 @@ class Round(NamedTuple):
     wanted: Mapping[str, int]  # how many jobs to claim from each queue
     worker_id: str = ""
     load: WorkerLoad | None = None
+    meanwhile: Callable[[], None] | None = None  # see `Call`; only PostgreSQL calls it

@@ -39,6 +39,9 @@ CLAIM_COLUMNS = (
     "counted_attempt",
     "limited",
 )
+JOB_ID, QUEUE, PAYLOAD, ALONE, LIMITED = map(
+    CLAIM_COLUMNS.index, ("job_id", "queue", "payload", "alone", "limited")
+)
 JOB_COLUMNS = (
     *("job_id", "queue", "payload", "priority", "attempts", *_SHARED_COLUMNS),
     "state",

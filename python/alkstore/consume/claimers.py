@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import time
-from collections import defaultdict, deque
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from math import inf
 from operator import attrgetter
-from typing import Any
+from typing import Any, NamedTuple
 
-from ..calls import FETCH_BYTES, run_script
+from ..calls import FETCH_BYTES, Rows, run_script
 from ..calls.rounds import NO_OUTCOMES, Outcomes, Round, RoundRolledBack, WorkerLoad
+from ..calls.rows import JOB_ID, LIMITED, PAYLOAD, QUEUE
 from ..engines.backoff import is_permanent
 from ..engines.base_store import BaseStore
 from ..engines.interface import Session
@@ -26,6 +27,16 @@ from .large_payloads import fetch_medium_payloads
 # Up to this many queues that may be empty are claimed from at once. More are polled first, so that
 # they do not take shares of the round from the queues that have jobs.
 _MAX_UNPOLLED = 4
+
+
+class Reply(NamedTuple):
+    """The jobs that a round has claimed, as rows that `Claimers.jobs` converts."""
+
+    rows: Mapping[str, Rows]  # by queue
+    jobs: int
+    payload_bytes: int
+    requested_at: float
+    took_s: float
 
 
 class _Relay(Wakeup):
@@ -133,56 +144,73 @@ class Claimers:
         return [claimer for claimer in due if claimer in self._due]
 
     def claim(
+        self, session: Session, claimer: Claimer, n: int, load: WorkerLoad | None = None
+    ) -> list[ClaimedJob]:
+        """Claim up to `n` jobs from one queue. Large payloads are left out, for `fetch_payload`.
+
+        A transient error is logged, starts a backoff and returns no jobs.
+
+        Raises:
+            ClaimRefused: A claimed job does not fit `load`.
+        """
+        try:
+            return self.jobs(self.request(session, {claimer: n}, load))
+        except Exception as error:
+            if isinstance(error, RoundRolledBack) or is_permanent(error):
+                raise
+            self._back_off([claimer], error)
+            return []
+
+    def request(
         self,
         session: Session,
         shares: Mapping[Claimer, int],
         load: WorkerLoad | None = None,
         outcomes: Outcomes = NO_OUTCOMES,
-    ) -> list[ClaimedJob]:
+        meanwhile: Callable[[], None] | None = None,
+    ) -> Reply:
         """Send `outcomes` and claim up to each queue's share, in one transaction.
 
-        Large payloads are left out, for `fetch_payload`. If the round has one queue and no
-        outcomes, a transient error is logged, starts a backoff and returns no jobs. Otherwise the
-        error is raised, so that the caller can find its cause with smaller rounds.
-
-        Raises:
-            RoundRolledBack: An outcome was rejected, or a claimed job does not fit `load`.
+        Every error is raised, so that the caller can find its cause with smaller rounds.
         """
         wanted = {claimer.queue: min(n, claimer.max_batch) for claimer, n in shares.items()}
         for claimer in shares:
             claimer.subscription.arm()
-        work = Round(outcomes, wanted, self._worker_id, load)
         requested_at = time.monotonic()
         try:
-            rows = session.run_round(work)
+            rows = session.run_round(Round(outcomes, wanted, self._worker_id, load, meanwhile))
         except RoundRolledBack:
             for claimer in shares:
                 claimer.subscription.hand_off()
             raise
-        except Exception as error:
-            if outcomes or len(shares) > 1 or is_permanent(error):
-                raise
-            self._back_off(shares, error)
-            return []
-        empty_claim = EmptyClaim(requested_at, time.monotonic() - requested_at)
-        by_queue = defaultdict(list)
-        for row in rows:
-            by_queue[row[1]].append(row)
-        claims: list[ClaimedJob] = []
+        took_s = time.monotonic() - requested_at
+        by_queue: dict[str, list[Sequence[Any]]] = {claimer.queue: [] for claimer in shares}
+        for row in _with_medium_payloads(session, rows):
+            by_queue[row[QUEUE]].append(row)
+        # A payload that is still missing exceeds its share, so assume twice the share.
+        missing_bytes, payload_bytes = 2 * FETCH_BYTES // sum(wanted.values()), 0
         for claimer in shares:
             claimer.served_at = time.monotonic()
+            if found := by_queue[claimer.queue]:
+                sizes = [len(row[PAYLOAD]) or missing_bytes for row in found]
+                claimer.record_jobs(wanted[claimer.queue], sizes, bool(found[0][LIMITED]))
+                payload_bytes += sum(sizes)
+            else:
+                claimer.record_no_jobs(EmptyClaim(requested_at, took_s))
+            claimer.subscription.report_claim(found_jobs=bool(found))
+        return Reply(by_queue, len(rows), payload_bytes, requested_at, took_s)
+
+    def jobs(self, reply: Reply) -> list[ClaimedJob]:
+        """Convert the rows of a reply. This does not use the database."""
+        claims: list[ClaimedJob] = []
+        for queue, rows in reply.rows.items():
+            claimer = self.by_queue[queue]
             try:
-                jobs = [JobHandle._from_row(row, self._store) for row in by_queue[claimer.queue]]
+                jobs = [JobHandle._from_row(row, self._store) for row in rows]
             except Exception as error:  # a damaged row; the claims of this queue will expire
                 self._back_off([claimer], error)
-                continue
-            if jobs:
-                sizes = _fetch_and_measure(session, jobs, len(rows), sum(wanted.values()))
-                claimer.record_jobs(wanted[claimer.queue], sizes, jobs[0].limited)
-                claims += [ClaimedJob(job, requested_at, claimer.activity) for job in jobs]
             else:
-                claimer.record_no_jobs(empty_claim)
-            claimer.subscription.report_claim(found_jobs=bool(jobs))
+                claims += [ClaimedJob(job, reply.requested_at, claimer.activity) for job in jobs]
         return claims
 
     def _on_wake(self, claimer: Claimer) -> None:
@@ -227,16 +255,11 @@ class Claimers:
             )
 
 
-def _fetch_and_measure(
-    session: Session, jobs: list[JobHandle[Any]], claimed: int, wanted: int
-) -> list[int]:
-    """Fetch the medium payloads that a round left out, and return the sizes of all `jobs`.
-
-    `claimed` and `wanted` are the numbers of jobs that the whole round got and asked for.
-    """
-    sizes = [len(job.payload_text) for job in jobs]
-    if 0 not in sizes:
-        return sizes
-    run_script(fetch_medium_payloads(session.calls, jobs, claimed), session.execute)
-    # A payload that is still missing exceeds its share, so assume twice the share.
-    return [len(job.payload_text) or 2 * FETCH_BYTES // wanted for job in jobs]
+def _with_medium_payloads(session: Session, rows: Rows) -> Rows:
+    missing = [row[JOB_ID] for row in rows if not row[PAYLOAD]]
+    if not missing:
+        return rows
+    texts = run_script(fetch_medium_payloads(session.calls, missing, len(rows)), session.execute)
+    return [
+        [*row[:PAYLOAD], texts.get(row[JOB_ID], row[PAYLOAD]), *row[PAYLOAD + 1 :]] for row in rows
+    ]

@@ -61,7 +61,10 @@ def _with_payloads(
     readable: list[JobHandle[Tx]] = []
     try:
         if len(jobs) > 1 and not in_tx:
-            yield from fetch_medium_payloads(calls, jobs)
+            missing = {job.id: job for job in jobs if not job.payload_text}
+            texts = yield from fetch_medium_payloads(calls, list(missing), len(jobs))
+            for job_id, text in texts.items():
+                _set_payload(missing[job_id], text)
         for position, job in enumerate(jobs):
             try:
                 if job.payload_text or (yield from fetch_payload(calls, job, in_tx)):
@@ -86,18 +89,16 @@ def _release(jobs: Sequence[JobHandle[Any]]) -> Script[None]:
             yield job._call("release")
 
 
-def fetch_medium_payloads(
-    calls: Calls, jobs: Sequence[JobHandle[Any]], claimed: int | None = None
-) -> Script[None]:
-    """Fetch in one call the missing payloads that are within their share of FETCH_BYTES.
+def fetch_medium_payloads(calls: Calls, missing: list[int], claimed: int) -> Script[dict[int, str]]:
+    """Fetch in one call the `missing` payloads that are within their share of FETCH_BYTES.
 
-    `claimed` is the number of jobs that share those bytes, if there are others besides `jobs`.
+    `claimed` is the number of jobs that share those bytes. The result is by job ID.
     """
-    missing = {job.id: job for job in jobs if not job.payload_text}
-    if call := calls.medium_payloads(list(missing), FETCH_BYTES // (claimed or len(jobs))):
+    if call := calls.medium_payloads(missing, FETCH_BYTES // claimed):
         with suppress(Exception):  # fetch_payload will show which job is the cause
-            for job_id, text in (yield call).items():
-                _set_payload(missing[job_id], text)
+            texts: dict[int, str] = yield call
+            return texts
+    return {}
 
 
 def fetch_payload(calls: Calls, job: JobHandle[Any], in_tx: bool = False) -> Script[bool]:

@@ -43,7 +43,7 @@ def consume(
                         wakeup.wait(claimers.due_in_s())
                     elif claimers.poll(session, [claimer], will_write=False):
                         n = 1 if claimer.is_limited else batch
-                        prefetched.extend(claimers.claim(session, {claimer: n}))
+                        prefetched.extend(claimers.claim(session, claimer, n))
                     while prefetched and not stop.is_set():
                         # Fetch before popping, so that an exception still releases the job.
                         has_payload = prefetched[0].size or _fetch(engine, session, prefetched[0])

@@ -89,6 +89,8 @@ def postgres_rows(connection: Any, call: Call[Any]) -> Rows:
     from psycopg import RawCursor
     from psycopg.rows import tuple_row
 
+    if call.meanwhile:  # a cursor sends and waits in one step
+        call.meanwhile()
     # Override the cursor and row factories of the caller's connection.
     with RawCursor(connection, row_factory=tuple_row) as cursor:
         return cursor.execute(call.sql.encode(), call.values).fetchall()

@@ -31,7 +31,7 @@ class Completer:
     """
 
     def __init__(self, log_throttled: LogThrottle, is_router: bool = False) -> None:
-        self._is_router = is_router
+        self.is_router = is_router
         self._log_throttled = log_throttled
         self._lock = threading.Lock()  # guards the attributes below
         self._pending: list[Outcome] = []
@@ -72,7 +72,7 @@ class Completer:
             batch = list(self._pending)
         if any(outcome.resend_at for outcome in batch):
             return []
-        if self._is_router and not all(
+        if self.is_router and not all(
             each.call == "ack" and each.claimed.job.queue == queue and not each.may_be_rejected
             for each in batch
         ):
@@ -90,7 +90,7 @@ class Completer:
     def mark_failed(self, batch: list[Outcome], error: Exception) -> None:
         """Record that the round with the result of pending_batch() has raised `error`."""
         # It may have committed anyway: the reply may have been lost, or a router has refused it.
-        if isinstance(error, Unavailable) or (self._is_router and isinstance(error, ClaimRefused)):
+        if isinstance(error, Unavailable) or (self.is_router and isinstance(error, ClaimRefused)):
             with self._lock:
                 self._pending[: len(batch)] = [each._replace(maybe_sent=True) for each in batch]
 

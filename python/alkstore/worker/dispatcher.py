@@ -64,7 +64,7 @@ class Dispatcher:
             settings.poll_s,
         )
         self._rounds = Rounds(
-            self._claimers, self._in_flight, self._completer, self._engine.is_router
+            self._claimers, self._in_flight, self._completer, shutdown, self._on_claimed
         )
         self._burst = Burst(self._in_flight, self._claimers)
 
@@ -131,8 +131,7 @@ class Dispatcher:
         # A limited job needs an idle handler, and prefetching for any queue would leave none.
         capacity = self._in_flight.capacity(may_prefetch=not any(c.is_limited for c in due))
         if capacity and due:
-            for claims in self._rounds.run(session, due, capacity):
-                self._on_claimed(claims)
+            self._rounds.run(session, due, capacity)
             return
         self._claimers.defer()
         self._flush_or_sleep(session, has_capacity=capacity > 0)
@@ -151,7 +150,6 @@ class Dispatcher:
     def _on_claimed(self, claims: list[ClaimedJob]) -> None:
         self._burst.has_run_jobs |= bool(claims)
         self._start_jobs()
-        self._release(self._in_flight.take_surplus())
         if self._heartbeats:
             for claimed in claims:
                 if self._settings.stop_cancelled:

@@ -20,6 +20,9 @@ log = logging.getLogger("alkstore")
 
 _PREFETCH_WINDOW_S = 0.25  # prefetch at most this much work, so that other workers get the rest
 _STALE_AFTER_S = 1.0  # release prefetched jobs that wait this long behind slow handlers
+# If handlers slow down during an overlapping claim, up to twice `prefetch` jobs wait. A `prefetch`
+# below the default was chosen to hold few jobs, so it is never exceeded.
+_MIN_PREFETCH_TO_OVERLAP = 100
 _ALONE_WAIT_S = 10.0  # how long to wait for other jobs to finish before running an `alone` job
 
 
@@ -52,8 +55,8 @@ class InFlight:
         self._alone: ClaimedJob | None = None  # the last job claimed, if it must run alone
         self._stragglers: set[ClaimedJob] = set()  # still in flight when that wait timed out
 
-    def add(self, claims: list[ClaimedJob], round_s: float = 0.0) -> None:
-        """Add newly claimed jobs as prefetched. `round_s` is the wait for the server."""
+    def add(self, claims: list[ClaimedJob], round_s: float | None = None) -> None:
+        """Add newly claimed jobs as prefetched. `round_s` is the wait for the server, if known."""
         with self._lock:
             idle = self._concurrency - len(self._running)
             waiting = max(0, len(self._prefetched) - idle)
@@ -135,17 +138,18 @@ class InFlight:
     def take_prefetched(self) -> list[ClaimedJob]:
         """Remove and return all jobs that have not started."""
         with self._lock:
-            return self._take_last(len(self._prefetched))
+            prefetched = list(self._prefetched)
+            self._prefetched.clear()
+            self.unfetched.clear()
+            self._pace.forget()
+            for claimed in prefetched:
+                self._payload_bytes -= claimed.size
+                claimed.drop_payload()
+            return prefetched
 
     def take_stale_prefetched(self) -> list[ClaimedJob]:
         """Remove and return the prefetched jobs if they are stuck behind slow handlers."""
         return [] if self.stale_in_s() > 0 else self.take_prefetched()
-
-    def take_surplus(self) -> list[ClaimedJob]:
-        """Remove and return the jobs beyond `prefetch`, if handlers slowed down during a claim."""
-        with self._lock:
-            held = len(self._prefetched) + len(self._running)
-            return self._take_last(held - self._concurrency - self._prefetch)
 
     def stale_in_s(self) -> float:
         """Return the seconds until the prefetched jobs count as stale."""
@@ -201,12 +205,22 @@ class InFlight:
             target = self._prefetch_target() if may_prefetch and not self.is_full() else 0
             # Prefetched jobs that will start while the claim is under way do not count. With very
             # short jobs, the database then works on one batch while the handlers run the other.
-            overlap = min(self._pace.starts_per_round(), target)
+            overlap = min(self._overlap(), target)
             self._refill_level = target // 2 + overlap  # refilling at half keeps the claims large
             held = max(0, len(self._prefetched) - overlap) + len(self._running)
             if not self.needs_refill() and held >= self._concurrency:
                 return 0
             return max(0, self._concurrency + target - held)
+
+    def finishes_during_claim(self, jobs: int, payload_bytes: int) -> bool:
+        """True if these newly claimed jobs would all run while another such claim is under way."""
+        with self._lock:
+            return (
+                not self._prefetched
+                and self._concurrency < jobs <= self._concurrency + self._prefetch_target()
+                and 3 * jobs <= 4 * self._overlap()  # which already has a margin of two
+                and 4 * payload_bytes <= FETCH_BYTES - self._payload_bytes
+            )
 
     def needs_refill(self) -> bool:
         """True if the prefetched jobs are down to the level that capacity() last computed."""
@@ -248,16 +262,9 @@ class InFlight:
         claimed.activity.busy -= 1
         self._payload_bytes -= claimed.size
 
-    def _take_last(self, n: int) -> list[ClaimedJob]:
-        taken = [self._prefetched.pop() for _ in range(n)][::-1]
-        if taken:
-            self._pace.forget()
-        for claimed in taken:
-            if not claimed.size:
-                self.unfetched.pop()
-            self._payload_bytes -= claimed.size
-            claimed.drop_payload()
-        return taken
+    def _overlap(self) -> int:
+        """Return how many prefetched jobs can be counted on to start while a claim is under way."""
+        return self._pace.starts_per_round() if self._prefetch >= _MIN_PREFETCH_TO_OVERLAP else 0
 
     def _prefetch_target(self) -> int:
         """Return how many jobs to keep prefetched, based on the handlers' recent speed."""

@@ -20,10 +20,11 @@ class Pace:
         self._waiting = 0  # the jobs that had to wait after the last claim
         self._claimed_at = 0.0
 
-    def claimed(self, round_s: float, waiting_before: int, waiting_after: int) -> None:
+    def claimed(self, round_s: float | None, waiting_before: int, waiting_after: int) -> None:
         """Record a claim, with the numbers of jobs that wait for a handler before and after it."""
         self._sample(waiting_before)
-        self._round_s += (min(round_s, _MAX_ROUND_S) - self._round_s) / 4
+        if round_s is not None:
+            self._round_s += (min(round_s, _MAX_ROUND_S) - self._round_s) / 4
         self._waiting, self._claimed_at = waiting_after, time.monotonic()
 
     def all_started(self) -> None:

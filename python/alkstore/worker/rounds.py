@@ -7,44 +7,52 @@ job or queue and lets the others proceed.
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 from math import ceil
 
-from ..calls.rounds import ClaimRefused
+from ..calls.rounds import ClaimRefused, WorkerLoad
 from ..consume.claimed_job import ClaimedJob
 from ..consume.claimer import Claimer
-from ..consume.claimers import Claimers
+from ..consume.claimers import Claimers, Reply
 from ..engines.interface import Session
 from .completer import Completer
 from .in_flight import InFlight
-from .outcomes import encode
+from .outcomes import Outcome, encode
+from .shutdown import Shutdown
 
 # Each claim and each batch of acks has a fixed cost, equal to that of about ten jobs. While jobs
 # are short enough to be prefetched, queues with a backlog therefore take turns at claims of at
 # least this size, instead of all getting a few jobs in every round.
 _MIN_BATCH = 32
+_MAX_CHAIN_S = 0.1  # after this long, the dispatcher attends to time limits and polls
 
 
 class Rounds:
-    """Runs the dispatcher's rounds. It adds the claimed jobs to `in_flight`."""
+    """Runs the dispatcher's rounds. It adds claimed jobs to `in_flight`, and calls `on_claimed`."""
 
     def __init__(
-        self, claimers: Claimers, in_flight: InFlight, completer: Completer, is_router: bool
+        self,
+        claimers: Claimers,
+        in_flight: InFlight,
+        completer: Completer,
+        shutdown: Shutdown,
+        on_claimed: Callable[[list[ClaimedJob]], None],
     ) -> None:
         self._claimers = claimers
         self._in_flight = in_flight
         self._completer = completer
-        self._is_router = is_router
+        self._shutdown = shutdown
+        self._on_claimed = on_claimed
+        self._undelivered: Reply | None = None
 
-    def run(
-        self, session: Session, due: Sequence[Claimer], capacity: int
-    ) -> Iterator[list[ClaimedJob]]:
-        """Claim up to `capacity` jobs from the queues in `due`. Yield the jobs of each commit."""
+    def run(self, session: Session, due: Sequence[Claimer], capacity: int) -> None:
+        """Send the pending outcomes, and claim up to `capacity` jobs from the queues in `due`."""
         due = self._claimers.poll(session, due, will_write=self._completer.has_pending())
         if not due:
             return
         shares = _divide(capacity, due, is_prefetching=capacity > self._in_flight.free_handlers())
-        if self._is_router:
+        if self._completer.is_router:
             # A router cannot roll back. If one shard failed, the jobs claimed from another would be
             # lost until their claims expire, so each statement concerns only one queue.
             shares = {due[0]: shares[due[0]]}
@@ -53,41 +61,75 @@ class Rounds:
             self._completer.flush(session)
         if batch or len(shares) > 1:
             load = self._in_flight.load(excluding=(outcome.claimed for outcome in batch))
-            started_at = time.monotonic()
-            try:
-                claims = self._claimers.claim(session, shares, load, encode(batch))
-            except Exception as error:
-                self._completer.mark_failed(batch, error)
-                self._completer.flush(session, separately=True)
-            else:
-                self._completer.mark_sent(batch)
-                self._add(session, claims, started_at)
-                yield claims
+            if self._commit(session, shares, load, batch):
+                self._chain(session)
                 return
-        yield from self._claim_separately(session, list(shares), sum(shares.values()))
+        self._claim_separately(session, list(shares), sum(shares.values()))
 
-    def _claim_separately(
-        self, session: Session, due: Sequence[Claimer], capacity: int
-    ) -> Iterator[list[ClaimedJob]]:
+    def _commit(
+        self, session: Session, shares: dict[Claimer, int], load: WorkerLoad, batch: list[Outcome]
+    ) -> bool:
+        """Run one round, and leave its jobs undelivered. If it fails, send only the outcomes."""
+        deliver = partial(self._deliver, session)
+        try:
+            reply = self._claimers.request(session, shares, load, encode(batch), meanwhile=deliver)
+        except Exception as error:
+            deliver()
+            self._completer.mark_failed(batch, error)
+            self._completer.flush(session, separately=True)
+            return False
+        deliver()  # in case the engine has not called it
+        self._completer.mark_sent(batch)
+        self._undelivered = reply
+        return True
+
+    def _chain(self, session: Session) -> None:
+        """Deliver the last round's jobs. If they are very short, send further rounds first.
+
+        The server then works on the next round while this thread prepares the jobs and the handlers
+        run them. Otherwise it would be idle for a quarter of the time.
+        """
+        ends_at = time.monotonic() + _MAX_CHAIN_S
+        while (
+            (reply := self._undelivered)
+            and self._in_flight.finishes_during_claim(reply.jobs, reply.payload_bytes)
+            and time.monotonic() < ends_at
+            and not self._shutdown.is_requested()
+        ):
+            due, batch = self._claimers.due(), self._completer.pending_batch()
+            has_backlog = any(claimer.has_backlog for claimer in due)
+            if not has_backlog or any(claimer.is_limited or claimer.empty_claim for claimer in due):
+                break
+            if self._completer.is_router or (not batch and self._completer.has_pending()):
+                break  # the outcomes need calls of their own
+            shares = _divide(reply.jobs, due, is_prefetching=True)
+            self._commit(session, shares, WorkerLoad(free=0, others=True), batch)
+        self._deliver(session)
+
+    def _deliver(self, session: Session) -> None:
+        reply, self._undelivered = self._undelivered, None
+        if reply is not None:
+            # SQLite runs in this process, so handlers gain nothing by working during a claim.
+            waited_s = 0.0 if session.calls.SINGLE_WRITER else reply.took_s
+            self._add(self._claimers.jobs(reply), waited_s)
+
+    def _add(self, claims: list[ClaimedJob], waited_s: float | None = None) -> None:
+        self._in_flight.add(claims, waited_s)
+        self._on_claimed(claims)
+
+    def _claim_separately(self, session: Session, due: Sequence[Claimer], capacity: int) -> None:
         for position, claimer in enumerate(due):
             if capacity <= 0:
                 return
             share = ceil(capacity / (len(due) - position))
-            started_at = time.monotonic()
             try:
-                claims = self._claimers.claim(session, {claimer: share}, self._in_flight.load())
+                claims = self._claimers.claim(session, claimer, share, self._in_flight.load())
             except ClaimRefused:
                 self._in_flight.claim_refused(share)
                 return
-            self._add(session, claims, started_at)
+            self._add(claims)
             must_run_alone = bool(claims) and claims[0].job.alone
             capacity = 0 if must_run_alone or self._in_flight.is_full() else capacity - len(claims)
-            yield claims
-
-    def _add(self, session: Session, claims: list[ClaimedJob], started_at: float) -> None:
-        # SQLite runs in this process, so handlers gain nothing by working during a claim.
-        waited_s = 0.0 if session.calls.SINGLE_WRITER else time.monotonic() - started_at
-        self._in_flight.add(claims, waited_s)
 
 
 def _divide(capacity: int, due: Sequence[Claimer], is_prefetching: bool) -> dict[Claimer, int]:

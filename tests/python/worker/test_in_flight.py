@@ -84,9 +84,8 @@ def test_a_row_that_cannot_be_read_is_a_claim_that_failed(
     execute(store, damage[engine])
     store.queue("q").enqueue("good")
     with Claimers(store, ["q"], Wakeup(), "w", 60).subscribed() as claimers:
-        one = {claimers.by_queue["q"]: 1}
-        assert claimers.claim(session, one) == []
-        [good] = claimers.claim(session, one)
+        assert claimers.claim(session, claimers.by_queue["q"], 1) == []
+        [good] = claimers.claim(session, claimers.by_queue["q"], 1)
     assert good.job.payload == "good"
     assert good.job.alone is False
     assert "queue 'q': claim failed: date value out of range; trying again" in caplog.text
@@ -110,7 +109,7 @@ def test_a_claim_counts_from_before_the_call(
     monkeypatch.setattr(calls, "update_claims", late(calls.update_claims))
     store.queue("q", visibility_timeout_s=VISIBILITY_S).enqueue(1)
     with Claimers(store, ["q"], Wakeup(), "w", 60).subscribed() as claimers:
-        [claimed] = claimers.claim(session, {claimers.by_queue["q"]: 1})
+        [claimed] = claimers.claim(session, claimers.by_queue["q"], 1)
     assert claimed.deadline <= time.monotonic() - 0.5 + VISIBILITY_S
 
     first, claimed.heartbeat_at = claimed.deadline, 0

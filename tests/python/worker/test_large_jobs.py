@@ -4,6 +4,7 @@ import os
 import subprocess
 import sys
 import weakref
+from functools import partial
 
 import pytest
 
@@ -88,8 +89,8 @@ def test_claims_shrink_until_the_payloads_come_with_them(store):
         store._engine.claiming_session("w") as session,
         Claimers(store, ["q"], Wakeup(), "w", 60).subscribed() as claimers,
     ):
-        shares = {claimers.by_queue["q"]: 20}
-        sizes = [[claimed.size for claimed in claimers.claim(session, shares)] for _ in range(3)]
+        claim = partial(claimers.claim, session, claimers.by_queue["q"], 20)
+        sizes = [[claimed.size for claimed in claim()] for _ in range(3)]
     assert sizes == [[0] * 20, [10_000] * 5, [10_000] * 4]
 
 

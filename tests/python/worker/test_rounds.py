@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from alkstore import Busy, Fail, Retry, Snooze, Worker
+from alkstore import Busy, Fail, Retry, Snooze, StopToken, Worker
 from alkstore.calls import Call
 from alkstore.calls.rounds import (
     NO_OUTCOMES,
@@ -201,25 +201,67 @@ def test_how_a_round_is_divided(capacity, backlogs, is_prefetching, shares):
     assert list(rounds._divide(capacity, due, is_prefetching).values()) == shares
 
 
-@pytest.mark.parametrize(("run_s", "capacity"), [(0.00001, 100), (0.001, 0)])
-def test_the_next_claim_overlaps_only_jobs_that_are_shorter_than_it(local, run_s, capacity):
+@pytest.mark.parametrize(
+    ("prefetch", "run_s", "capacity"), [(100, 0.00001, 100), (100, 0.001, 0), (99, 0.00001, 0)]
+)
+def test_the_next_claim_overlaps_only_jobs_that_are_shorter_than_it(
+    local, prefetch, run_s, capacity
+):
     [claimed] = claim_all(local, "q")
-    in_flight = InFlight(1, 100, Completer(local._engine.log_throttled))
-
-    def add(n):
-        claims = [ClaimedJob(claimed.job, time.monotonic()) for _ in range(n)]
-        in_flight.add(claims)
-        return claims
-
-    add(101)
+    in_flight = InFlight(1, prefetch, Completer(local._engine.log_throttled))
+    in_flight.add([ClaimedJob(claimed.job, time.monotonic()) for _ in range(1 + prefetch)])
     in_flight.start_jobs()
     in_flight._average_run_s = in_flight._pace._s_per_job = run_s
     in_flight._pace._round_s = 0.004
     in_flight._stale_at = lambda: float("inf")
     assert in_flight.capacity() == capacity
-    # If the handlers slow down during that claim, the jobs beyond `prefetch` are released.
-    assert in_flight.take_surplus() == []
-    assert add(capacity) == in_flight.take_surplus()
+
+
+@pytest.fixture
+def chained(direct, engine, monkeypatch):
+    """Makes workers chain their rounds whenever they may. Lists the sizes of those rounds."""
+    if engine != "postgres":
+        pytest.skip("only a server can work during a claim")
+    monkeypatch.setattr(pace.Pace, "starts_per_round", lambda _: 1000)
+    monkeypatch.setattr("alkstore.worker.in_flight._PREFETCH_WINDOW_S", LONG_S)
+    monkeypatch.setattr("alkstore.worker.in_flight._STALE_AFTER_S", LONG_S)
+    monkeypatch.setattr(rounds, "_MAX_CHAIN_S", LONG_S)
+    commit, sizes = rounds.Rounds._commit, []
+
+    def watched(self, session, shares, *more):
+        if self._undelivered:
+            sizes.append(sum(shares.values()))
+        succeeded = commit(self, session, shares, *more)
+        if not self._shutdown.is_requested():  # as if the handlers were always faster
+            until(lambda: self._shutdown.is_requested() or not self._in_flight._prefetched)
+        return succeeded
+
+    monkeypatch.setattr(rounds.Rounds, "_commit", watched)
+    return sizes
+
+
+def test_chained_rounds_run_every_job_once_and_in_order(direct, chained):
+    queue, seen = direct.queue("q"), []
+    jobs = queue.enqueue_batch(range(700))
+    jobs.append(queue.enqueue(0, max_attempts=1))  # a chained round is refused because of it
+    Worker(direct, {"q": lambda job: seen.append((job.id, job.attempt))}, burst=True).run()
+    assert seen == [(job_id, 1) for job_id in jobs]
+    assert chained
+
+
+def test_a_shutdown_during_chained_rounds_strands_no_job(direct, engine, chained):
+    direct.queue("q").enqueue_batch(range(3000))
+    stop, done = StopToken(), []
+
+    def handle(job):
+        done.append(job.id)
+        if len(chained) >= 2:
+            stop.set()
+
+    Worker(direct, {"q": handle}, stop=stop, burst=True).run()
+    assert stop.is_set()
+    assert count(direct, engine, "state = 'processing'") == 0
+    assert count(direct, engine, "attempts = released") == 3000 - len(done)
 
 
 def test_the_pace_is_that_of_the_jobs_that_waited(monkeypatch):
@@ -239,11 +281,12 @@ def test_the_pace_is_that_of_the_jobs_that_waited(monkeypatch):
     assert estimate.starts_per_round() == 0
 
 
-def test_postgres_caches_the_plan_of_a_round(pg_store):
+@pytest.mark.parametrize("engine", ["postgres"], indirect=True)
+def test_postgres_caches_the_plan_of_a_round(direct):
     """Planning the statement in every round would cost as much as claiming ten jobs."""
-    pg_store.queue("q").enqueue_batch(range(20))
+    direct.queue("q").enqueue_batch(range(20))
     claims = []
-    with pg_store._engine.claiming_session("w") as session:
+    with direct._engine.claiming_session("w") as session:
         for _ in range(20):
             outcomes = Outcomes({"q": claims} if claims else {}, [])
             rows = session.run_round(Round(outcomes, {"q": 1}, "w", WorkerLoad(1, others=False)))

@@ -44,6 +44,8 @@ class PreparedStatements:
             _result(connection)
             self._names[key] = name
         pgconn.send_query_prepared(name, values, transformer.formats)
+        if call.meanwhile:
+            call.meanwhile()
         result = _result(connection)
         transformer.set_pgresult(result)
         try:
