@@ -193,11 +193,8 @@ class Calls(Protocol):
     def check_in(self, reports: Sequence[CheckIn]) -> Call[None]:
         """Send the reports in one statement, which is not atomic through a PL/Proxy router."""
 
-    def next_due_s(self, queue: str) -> Call[float | None]:
-        """Return the seconds until `next_due`, by the database's clock."""
-
     def due_in_s(self, queues: Sequence[str]) -> Call[dict[str, float]]:
-        """Return `next_due_s` by queue, without the queues for which it is None."""
+        """Return the seconds until each queue's `next_due`, if any, by the database's clock."""
 
     def next_boundary_s(self) -> Call[float | None]:
         """Return the seconds until the next schedule is due, or None without schedules.
