@@ -126,6 +126,7 @@ class Claimers:
         for claimer in self._due:
             if claimer.subscription.woken:
                 claimer.subscription.hand_off()
+                claimer.empty_claim = None  # so that the next poll arms the subscription again
 
     def poll(self, session: Session, due: Sequence[Claimer], will_write: bool) -> list[Claimer]:
         """Read `next_due` where that is better than a claim. Return the queues that are still due.
@@ -243,6 +244,8 @@ class Claimers:
                     self._timers[claimer] = now + wait_s
                 if not is_reported:
                     claimer.subscription.report_claim(found_jobs=False)
+            else:  # defer() must wake another consumer if this one has no capacity for the job
+                claimer.subscription.woken = True
 
     def _back_off(self, claimers: Iterable[Claimer], error: Exception) -> None:
         now = time.monotonic()

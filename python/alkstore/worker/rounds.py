@@ -50,6 +50,8 @@ class Rounds:
         """Send the pending outcomes, and claim up to `capacity` jobs from the queues in `due`."""
         due = self._claimers.poll(session, due, will_write=self._completer.has_pending())
         if not due:
+            if self._completer.due_in_s() == 0:  # the next poll may be due already
+                self._completer.flush(session)
             return
         shares = _divide(capacity, due, is_prefetching=capacity > self._in_flight.free_handlers())
         if self._completer.is_router:

@@ -87,10 +87,10 @@ def test_a_rejected_outcome_rolls_the_round_back(direct, engine, rejected):
 
 
 def test_a_job_that_must_run_alone_shares_no_round(direct, clock):
-    poison = direct.queue("a", visibility_timeout_s=1).enqueue(1, max_attempts=2)
+    poison = direct.queue("a", visibility_timeout_s=LONG_S).enqueue(1, max_attempts=2)
     direct.queue("a").claim_one("crashes")
     direct.queue("b").enqueue(2)
-    clock.advance(2)
+    clock.advance(LONG_S + 1)
     idle = WorkerLoad(free=5, others=False)
     with pytest.raises(ClaimRefused):
         direct._engine.run_round(Round(NO_OUTCOMES, {"a": 2, "b": 2}, "w", idle))

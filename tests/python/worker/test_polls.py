@@ -1,0 +1,63 @@
+"""A poll of `next_due` neither delays outcomes nor loses a wake-up notification."""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+
+import pytest
+
+from alkstore.consume.claimers import Claimers
+from alkstore.engines.notifier import Notifier
+from alkstore.engines.wakeup import Wakeup
+from tests.python.helpers.waiting import until
+from tests.python.helpers.workers import LONG_S, is_gone, is_waiting_for_jobs, running
+
+
+@pytest.fixture
+def notifier(store, monkeypatch):
+    """The store's notifier, which sends only the wake-ups that a test or a consumer asks for."""
+    monkeypatch.setattr(Notifier, "_run", lambda _: None)
+    return store._engine.notifier
+
+
+@contextmanager
+def subscribed(store):
+    claimers = Claimers(store, ["q"], Wakeup(), "w", LONG_S)
+    with store._engine.claiming_session("w") as session, claimers.subscribed():
+        yield claimers, session
+
+
+def test_outcomes_are_sent_when_polls_follow_each_other_without_a_pause(store):
+    handlers = {f"q{number}": lambda job: None for number in range(10)}
+    queue = store.queue("q0")
+    job_id = queue.enqueue(1)
+
+    def handle(job):
+        until(lambda: is_waiting_for_jobs(store, {"q0"}))  # it claims for its other handler
+
+    with running(store, {**handlers, "q0": handle}, concurrency=2, poll_s=1e-6):
+        until(lambda: is_gone(queue, job_id))
+
+
+def test_a_job_that_a_poll_found_is_left_to_another_consumer_without_capacity(
+    store, notifier, monkeypatch
+):
+    monkeypatch.setattr("alkstore.consume.claimers._MAX_UNPOLLED", 0)
+    store.queue("q").enqueue(1)
+    with subscribed(store) as (claimers, session), notifier.subscribe("q", Wakeup()) as other:
+        assert claimers.poll(session, claimers.due(), will_write=False)
+        other.arm()
+        claimers.defer()  # other queues took all of the capacity
+        assert other.woken
+
+
+def test_a_consumer_that_passed_on_a_wake_up_gets_the_next_one(store, notifier):
+    with subscribed(store) as (claimers, session):
+        [claimer] = claimers.due()
+        assert claimers.claim(session, claimer, 1) == []
+        notifier.wake("q")
+        claimers.defer()
+        while claimers.poll(session, claimers.due(), will_write=False):
+            assert claimers.claim(session, claimer, 1) == []
+        notifier.wake("q")
+        assert claimers.due() == [claimer]
