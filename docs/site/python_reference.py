@@ -27,8 +27,9 @@ COMMAND = "python docs/site/python_reference.py"
 # `Store@module` for the methods that Store gets from that module.
 TOPICS = {
     "Opening a database": "open Store Transaction types:Tx",
-    "Queues and jobs": "Queue RawJson Job JobHandle JobRecord Swept",
-    "Workers": "Worker worker:Handler worker:HandlerLookup worker:Route Retry Fail StopToken",
+    "Queues and jobs": "Queue RawJson Job JobHandle JobRecord Limit Swept",
+    "Workers": "Worker worker:Handler worker:HandlerLookup worker:Route "
+    "Retry Snooze Fail StopToken",
     "Tasks": "tasks: tasks:App tasks:Task tasks:PreparedCall tasks:Daily tasks:current_job "
     "tasks:TaskContext tasks.tracing:OpenTelemetry",
     "Periodic jobs": "Store@schedules Fired",
@@ -51,7 +52,7 @@ TOPICS = {
 }
 STORE_TOPICS = {f"alkstore.{name}" for name in re.findall(r"@(\w+)", " ".join(TOPICS.values()))}
 # Users construct these classes. They get the instances of all others from the package.
-CONSTRUCTED = {"RawJson", "Retry", "StopToken", "Worker", "HandlerLookup", "Route"}
+CONSTRUCTED = {"RawJson", "Retry", "Snooze", "StopToken", "Worker", "HandlerLookup", "Route"}
 CONSTRUCTED |= {"App", "Daily", "OpenTelemetry"}
 # Modules that export names of the package a second time.
 ALIAS_MODULES = ("alkstore.types", "alkstore.worker")

@@ -230,7 +230,8 @@ SQLITE = {
     ),
     "a paused queue is due": (
         "AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.queue);",
-        ";",
+        "AND e.queue NOT IN __alkstore_paused_queue"
+        " UNION ALL SELECT queue, 0 FROM __alkstore_paused_queue;",
     ),
     "an expired job deduplicates enqueues": (
         "AND attempts = 0 AND (expires_at IS NULL OR expires_at >= (SELECT now",

@@ -18,10 +18,7 @@ from .postgres_columns import brief_claim_columns
 from .rounds import Claim, ClaimRefused, Round, RoundRolledBack
 
 # The SQLSTATEs of the casts with which a round aborts itself.
-_ROLLBACK_ERRORS = {
-    "22P02": RoundRolledBack,  # text that is not a valid bigint
-    "22007": ClaimRefused,  # text that is not a valid interval
-}
+_INVALID_BIGINT, _INVALID_INTERVAL = "22P02", "22007"
 # How long a worker waits for a job row that another transaction has locked. Without a limit, one
 # locked row would hold up the acks and heartbeats of all other jobs.
 _LOCK_TIMEOUT = "200ms"
@@ -59,8 +56,11 @@ def run_round(execute: Execute, work: Round) -> Rows:
     try:
         rows: Rows = execute(Call(sql, values, list, meanwhile=work.meanwhile))
     except Exception as error:
-        if error_class := _ROLLBACK_ERRORS.get(getattr(error, "sqlstate", "")):
-            raise error_class from error
+        sqlstate = getattr(error, "sqlstate", None)
+        if work.outcomes and sqlstate == _INVALID_BIGINT:
+            raise RoundRolledBack from error
+        if work.load and sqlstate == _INVALID_INTERVAL:
+            raise ClaimRefused from error
         raise
     return rows if wanted else []
 

@@ -154,7 +154,7 @@ def _table_lines(now: int, queues: list[Row], *, truncate_names: bool = False) -
     name = Column("QUEUE", truncate=truncate_middle if truncate_names else None)
     columns = (name, *(Column(title, right=True) for title in (*titles, *map(str.upper, optional))))
     if any(map(describe_limit, queues)):
-        columns = (*columns, Column("LIMIT", truncate=truncate))
+        columns = (*columns, Column("LIMIT"))
         for line, row in zip(cells, queues, strict=True):
             line.append(("held: " if row["held"] else "") + (describe_limit(row) or "-"))
     yield from table(columns, cells, get_terminal_size().columns).split("\n")

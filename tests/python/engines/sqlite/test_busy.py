@@ -48,7 +48,7 @@ CALLS: dict[str, Callable[[Scene, Any], object]] = {
     "Queue.discard": lambda s, tx: s.queue.discard([s.dead], tx=tx),
     "Queue.pause": lambda s, tx: s.queue.pause(tx=tx),
     "Queue.resume": lambda s, tx: s.store.queue("paused").resume(tx=tx),
-    "Queue.get_limit": lambda s, tx: s.queue.get_limit(tx=tx),
+    "Queue.get_limit": lambda s, tx: s.queue.get_limit(tx=tx) is None,
     "Queue.set_limit": lambda s, tx: s.store.queue("limited").set_limit(rate=1, tx=tx),
     "Queue.sweep_expired": lambda s, tx: s.queue.sweep_expired(tx=tx),
     "Queue.next_due": lambda s, tx: s.queue.next_due(tx=tx),
