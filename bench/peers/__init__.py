@@ -38,7 +38,7 @@ ALKSTORE = Peer(
     "alkstore",
     "alkstore.py",
     "PostgreSQL",
-    f"{CONCURRENCY} running and {{prefetch}} prefetched, plus unsent acks",
+    f"{CONCURRENCY} running and {{prefetch}} prefetched, plus unsent acks and the next claim",
     table="alkstore._job",
     claimed="alkstore._job WHERE claim_expires_at IS NOT NULL",
     has_tasks=False,
@@ -46,7 +46,10 @@ ALKSTORE = Peer(
     requirements=("--editable", ".[postgres,tasks]"),
 )
 ALKSTORE_SQLITE = ALKSTORE._replace(
-    engine="SQLite", table=None, claimed="__alkstore_job_2 WHERE claim_expires_at IS NOT NULL"
+    engine="SQLite",
+    holds=f"{CONCURRENCY} running and {{prefetch}} prefetched, plus unsent acks",
+    table=None,
+    claimed="__alkstore_job_2 WHERE claim_expires_at IS NOT NULL",
 )
 TASKS = {
     "name": "alkstore tasks",
