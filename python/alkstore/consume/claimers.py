@@ -180,9 +180,11 @@ class Claimers:
         requested_at = time.monotonic()
         try:
             rows = session.run_round(Round(outcomes, wanted, self._worker_id, load, meanwhile))
-        except RoundRolledBack:
-            for claimer in shares:
-                claimer.subscription.hand_off()
+        except Exception as error:
+            # The worker may be full before it gets to these queues again.
+            if isinstance(error, RoundRolledBack) or outcomes or len(shares) > 1:
+                for claimer in shares:
+                    claimer.subscription.hand_off()
             raise
         took_s = time.monotonic() - requested_at
         by_queue: dict[str, list[Sequence[Any]]] = {claimer.queue: [] for claimer in shares}

@@ -11,6 +11,7 @@ import time
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from math import inf
+from operator import attrgetter
 
 from ..calls import FETCH_BYTES, run_script
 from ..consume.claimed_job import ClaimedJob
@@ -150,11 +151,11 @@ class Dispatcher:
     def _on_claimed(self, claims: list[ClaimedJob]) -> None:
         self._burst.has_run_jobs |= bool(claims)
         self._start_jobs()
-        if self._heartbeats:
-            for claimed in claims:
-                if self._settings.stop_cancelled:
+        if self._heartbeats and claims:
+            if self._settings.stop_cancelled:
+                for claimed in claims:
                     claimed.limit_heartbeat_interval(_CANCEL_CHECK_S)
-                self._heartbeats.job_added(claimed)
+            self._heartbeats.job_added(min(claims, key=attrgetter("heartbeat_at")))
 
     def _fetch_payloads(self, session: Session) -> None:
         """Fetch the large payloads that claims left out, in claim order."""

@@ -114,7 +114,7 @@ class InFlight:
                     started.append(claimed)
                     claimed.start()
                     self._running[claimed] = claimed.started_at
-            if not self._prefetched:
+            if started and not self._prefetched:
                 self._pace.all_started()
         return started
 

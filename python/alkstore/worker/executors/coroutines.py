@@ -51,11 +51,14 @@ class CoroutineExecutor(InProcessExecutor):
     def submit(self, claimed: ClaimedJob, route: Route) -> None:
         claimed.job._bind(self._store)
         # Most jobs are submitted by the loop itself, when the previous one has finished. The
-        # thread-safe call would cost each of them a write to the loop's socket.
-        if threading.get_ident() == self._loop_thread:
-            self._loop.call_soon(self._create_task, claimed, route)
-        else:
+        # thread-safe call would cost each of them a write to the loop's socket. A task factory may
+        # start tasks eagerly, though, and each job would then run inside the previous one.
+        if threading.get_ident() != self._loop_thread:
             self._loop.call_soon_threadsafe(self._create_task, claimed, route)
+        elif self._loop.get_task_factory() is None:
+            self._create_task(claimed, route)
+        else:
+            self._loop.call_soon(self._create_task, claimed, route)
 
     def cancel(self, claimed: ClaimedJob) -> None:
         with suppress(RuntimeError):  # the loop is closed, so it has no tasks
@@ -93,7 +96,10 @@ class CoroutineExecutor(InProcessExecutor):
 
     async def _run(self, claimed: ClaimedJob, route: Route) -> None:
         try:
-            check_result(await _call(route, claimed.job))
+            if route.timeout_s is None:
+                check_result(await route.handler(claimed.job))
+            else:
+                check_result(await _call_with_timeout(route, route.timeout_s, claimed.job))
         except asyncio.CancelledError as error:
             # A closing event loop cancels all tasks at once, including the one that awaits the
             # worker. Report on the next iteration, after that task has requested the shutdown.
@@ -104,16 +110,14 @@ class CoroutineExecutor(InProcessExecutor):
             self._report(claimed, None)
 
 
-async def _call(route: Route, job: JobHandle[AsyncTx]) -> object:
-    if route.timeout_s is None:
-        return await route.handler(job)
+async def _call_with_timeout(route: Route, timeout_s: float, job: JobHandle[AsyncTx]) -> object:
     try:
-        async with asyncio.timeout(route.timeout_s) as limit:
+        async with asyncio.timeout(timeout_s) as limit:
             return await route.handler(job)
     except TimeoutError as error:
         if not limit.expired():
             raise  # the handler raised this TimeoutError itself
-        raise timeout_error(route.timeout_s) from error
+        raise timeout_error(timeout_s) from error
 
 
 @contextmanager
