@@ -45,6 +45,7 @@ class Rounds:
         self._shutdown = shutdown
         self._on_claimed = on_claimed
         self._undelivered: Reply | None = None
+        self._delivery_error: Exception | None = None
 
     def run(self, session: Session, due: Sequence[Claimer], capacity: int) -> None:
         """Send the pending outcomes, and claim up to `capacity` jobs from the queues in `due`."""
@@ -72,7 +73,7 @@ class Rounds:
         self, session: Session, shares: dict[Claimer, int], load: WorkerLoad, batch: list[Outcome]
     ) -> bool:
         """Run one round, and leave its jobs undelivered. If it fails, send only the outcomes."""
-        deliver = partial(self._deliver, session)
+        deliver = partial(self._deliver_during_round, session)
         try:
             reply = self._claimers.request(session, shares, load, encode(batch), meanwhile=deliver)
         except Exception as error:
@@ -96,7 +97,7 @@ class Rounds:
             (reply := self._undelivered)
             and self._in_flight.finishes_during_claim(reply.jobs, reply.payload_bytes)
             and time.monotonic() < ends_at
-            and not self._shutdown.is_requested()
+            and not (self._shutdown.is_requested() or self._delivery_error)
         ):
             due, batch = self._claimers.due(), self._completer.pending_batch()
             has_backlog = any(claimer.has_backlog for claimer in due)
@@ -107,6 +108,15 @@ class Rounds:
             shares = _divide(reply.jobs, due, is_prefetching=True)
             self._commit(session, shares, WorkerLoad(free=0, others=True), batch)
         self._deliver(session)
+        if self._delivery_error:
+            raise self._delivery_error
+
+    def _deliver_during_round(self, session: Session) -> None:
+        """Keep an error for later, so that the round's reply is read and its jobs are released."""
+        try:
+            self._deliver(session)
+        except Exception as error:
+            self._delivery_error = error
 
     def _deliver(self, session: Session) -> None:
         reply, self._undelivered = self._undelivered, None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 import time
 from collections import Counter
 from types import SimpleNamespace
@@ -23,6 +24,7 @@ from alkstore.consume.claimed_job import ClaimedJob
 from alkstore.consume.claimer import Claimer
 from alkstore.worker import completer, pace, rounds
 from alkstore.worker.completer import Completer
+from alkstore.worker.dispatcher import Dispatcher
 from alkstore.worker.in_flight import InFlight
 from alkstore.worker.outcomes import Outcome
 from tests.python.helpers.waiting import until
@@ -264,6 +266,24 @@ def test_a_shutdown_during_chained_rounds_strands_no_job(direct, engine, chained
     assert count(direct, engine, "attempts = released") == 3000 - len(done)
 
 
+def test_an_executor_that_fails_during_chained_rounds_strands_no_job(
+    direct, engine, chained, monkeypatch
+):
+    direct.queue("q").enqueue_batch(range(3000))
+    start_jobs = Dispatcher._start_jobs
+
+    def failing(self):
+        start_jobs(self)
+        if len(chained) >= 2 and threading.current_thread().name == "dispatcher":
+            raise RuntimeError("the event loop is closed")
+
+    monkeypatch.setattr(Dispatcher, "_start_jobs", failing)
+    with pytest.raises(RuntimeError, match="the event loop is closed"):
+        Worker(direct, {"q": lambda job: None}, burst=True).run()
+    assert count(direct, engine, "state = 'processing'") == 0
+    assert count(direct, engine, "attempts <> released") == 0
+
+
 def test_the_pace_is_that_of_the_jobs_that_waited(monkeypatch):
     now = 0.0
     monkeypatch.setattr(pace, "time", SimpleNamespace(monotonic=lambda: now))
@@ -290,6 +310,6 @@ def test_postgres_caches_the_plan_of_a_round(direct):
         for _ in range(20):
             outcomes = Outcomes({"q": claims} if claims else {}, [])
             rows = session.run_round(Round(outcomes, {"q": 1}, "w", WorkerLoad(1, others=False)))
-            claims = [(row[0], row[4]) for row in rows]
+            claims = [(row[0], 1) for row in rows]
         sql = "SELECT sum(generic_plans), sum(custom_plans) FROM pg_prepared_statements"
         assert session.execute(Call(sql, (), list)) == [(14, 6)]
