@@ -8,8 +8,8 @@ from __future__ import annotations
 import json
 from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
-from functools import lru_cache
-from typing import Any
+from functools import cached_property, lru_cache
+from typing import TYPE_CHECKING, Any
 
 from ..errors import InvalidPayload
 from .payloads import TOO_DEEP, on_empty_stack
@@ -18,8 +18,6 @@ EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 _decode_prefix = json.JSONDecoder().raw_decode
 
-# The columns are in the order of the fields of Job and JobRecord. JobHandle._from_row reads
-# CLAIM_COLUMNS by position.
 _SHARED_COLUMNS = (
     "max_attempts",
     "created_at",
@@ -29,21 +27,16 @@ _SHARED_COLUMNS = (
     "claimed_at",
     "claim_expires_at",
 )
+# consume/handles.py reads these by position. The first three usually differ within a batch.
 CLAIM_COLUMNS = (
-    "job_id",
-    "queue",
-    "payload",
-    "priority",
-    "attempt",
-    *_SHARED_COLUMNS,
-    "alone",
-    "serial_key",
-    "counted_attempt",
-    "limited",
+    *("job_id", "payload", "serial_key"),
+    *("queue", "priority", "attempt", *_SHARED_COLUMNS, "alone", "counted_attempt", "limited"),
 )
-JOB_ID, QUEUE, PAYLOAD, ALONE, LIMITED = map(
-    CLAIM_COLUMNS.index, ("job_id", "queue", "payload", "alone", "limited")
+JOB_ID, QUEUE, PAYLOAD, LIMITED = map(
+    CLAIM_COLUMNS.index, ("job_id", "queue", "payload", "limited")
 )
+
+# In the order of the fields of JobRecord.
 JOB_COLUMNS = (
     *("job_id", "queue", "payload", "priority", "attempts", *_SHARED_COLUMNS),
     "state",
@@ -84,8 +77,24 @@ def values(columns: tuple[str, ...], row: Sequence[Any]) -> list[Any]:
     return converted
 
 
-def decode_payload(payload_text: str, source: str) -> Any:
-    """Decode JSON text. `source` names the job, event or message in the error.
+if TYPE_CHECKING:
+    lazy_attribute = cached_property
+else:
+
+    class lazy_attribute(cached_property):
+        """`cached_property` without Python 3.11's lock, which all instances of a class share.
+
+        That lock costs as much as decoding a small payload.
+        """
+
+        def __get__(self, instance: object, owner: type | None = None) -> Any:
+            if instance is None:
+                return self
+            return instance.__dict__.setdefault(self.attrname, self.func(instance))
+
+
+def decode_payload(payload_text: str, *source: object) -> Any:
+    """Decode JSON text. The words of `source` name the job, event or message in the error.
 
     Raises InvalidPayload for text that the database accepts but Python cannot decode.
     """
@@ -101,6 +110,10 @@ def decode_payload(payload_text: str, source: str) -> Any:
         except RecursionError:
             return on_empty_stack(json.loads, payload_text)
     except RecursionError:
-        raise InvalidPayload(f"cannot decode the payload of {source}: {TOO_DEEP}") from None
+        raise _undecodable(source, TOO_DEEP) from None
     except ValueError as error:
-        raise InvalidPayload(f"cannot decode the payload of {source}: {error}") from error
+        raise _undecodable(source, error) from error
+
+
+def _undecodable(source: Sequence[object], reason: object) -> InvalidPayload:
+    return InvalidPayload(f"cannot decode the payload of {' '.join(map(str, source))}: {reason}")

@@ -6,7 +6,7 @@ import json
 from functools import cache
 from typing import Any
 
-from . import Rows, value
+from . import Call, Rows, value
 from .rows import EVENT_COLUMNS, JOB_COLUMNS, values
 
 
@@ -14,6 +14,11 @@ from .rows import EVENT_COLUMNS, JOB_COLUMNS, values
 def insert_sql(name: str, *arguments: str) -> str:
     placeholders = ", ".join("?" * len(arguments))
     return f"INSERT INTO alkstore_{name}({', '.join(arguments)}) VALUES ({placeholders})"
+
+
+def boolean(name: str, /, **arguments: str | int | None) -> Call[bool]:
+    """The INSERT returns a row for true, and no row for false."""
+    return Call(f"{insert_sql(name, *arguments)} RETURNING 1", tuple(arguments.values()), bool)
 
 
 @cache

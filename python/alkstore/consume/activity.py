@@ -21,7 +21,7 @@ class QueueActivity:
     def __init__(self) -> None:
         self.busy = 0  # handlers that are running a job of this queue
         # (call, claimed_at, run_at, run time in ms). Entries are discarded until enable().
-        self.finished: deque[tuple[str, datetime, datetime, float]] = deque(maxlen=0)
+        self.finished: deque[tuple[str, datetime, datetime, int]] = deque(maxlen=0)
         self.calls: Counter[str] = Counter()
         self.wait_times: Counter[int] = Counter()  # by histogram bucket
         self.run_times: Counter[int] = Counter()
@@ -32,15 +32,14 @@ class QueueActivity:
 
     def aggregate(self) -> None:
         """Move the entries of `finished` into the counters."""
-        finished = [self.finished.popleft() for _ in range(len(self.finished))]
-        if not finished:
+        if not self.finished:
             return
-        calls, claimed_at, run_at, run_ms = zip(*finished, strict=True)
-        self.calls.update(calls)
-        for (claimed, ready), number in Counter(zip(claimed_at, run_at, strict=True)).items():
-            self.wait_times[_bucket((claimed - ready) // _MS)] += number
-        for ms, number in Counter(map(int, run_ms)).items():
-            self.run_times[_bucket(ms)] += number
+        # At high rates most entries are equal, so they are counted first.
+        finished = Counter([self.finished.popleft() for _ in range(len(self.finished))])
+        for (call, claimed_at, run_at, run_ms), number in finished.items():
+            self.calls[call] += number
+            self.wait_times[_bucket((claimed_at - run_at) // _MS)] += number
+            self.run_times[_bucket(run_ms)] += number
 
     def check_in(self, worker_id: str, queue: str, handlers: int) -> CheckIn:
         """Return the arguments of a check-in that reports the aggregated counts."""

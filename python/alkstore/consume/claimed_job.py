@@ -25,7 +25,7 @@ class ClaimedJob:
     ) -> None:
         self.job = job
         self.activity = activity or QueueActivity()
-        self.key = (job.id, job.attempt)
+        self.key = (job.id, job.attempts)
         self.size = len(job.payload_text)  # 0 until the payload has been fetched
         self.visibility_s = (job.claim_expires_at - job.claimed_at).total_seconds()
         self._heartbeat_s = self.visibility_s / 3
@@ -35,11 +35,6 @@ class ClaimedJob:
 
     def __str__(self) -> str:
         return f"job {self.job.id} in queue {self.job.queue!r}"
-
-    @property
-    def lapsed(self) -> bool:
-        """True if another worker may already have claimed the job."""
-        return self.lost or time.monotonic() >= self.deadline
 
     def renewed(self, requested_at: float) -> None:
         """Record that a claim or heartbeat that was sent at `requested_at` succeeded."""
@@ -51,10 +46,14 @@ class ClaimedJob:
         self._heartbeat_s = min(self._heartbeat_s, longest_s)
         self.heartbeat_at = self.deadline - self.visibility_s + self._heartbeat_s
 
-    def start(self) -> None:
-        """Record that a handler or a consume() loop has started on the job."""
-        self.started_at = time.monotonic()
+    def start(self) -> bool:
+        """Record that the job starts. Return False instead if another worker may have it by now."""
+        now = time.monotonic()
+        if self.lost or now >= self.deadline:
+            return False
+        self.started_at = now
         self.activity.busy += 1
+        return True
 
     def drop_payload(self) -> None:
         """Free the payload, because the job may wait a long time for its ack during an outage."""
@@ -71,5 +70,5 @@ class ClaimedJob:
         if call in ("ack", "release"):
             call = job._settled_by or call
         if call != "release":
-            run_ms = 1000 * (time.monotonic() - self.started_at)
+            run_ms = int(1000 * (time.monotonic() - self.started_at))
             self.activity.finished.append((call, job.claimed_at, job.run_at, run_ms))

@@ -19,9 +19,9 @@ from ..engines.base_store import BaseStore
 from ..engines.interface import Session
 from ..engines.wakeup import Wakeup
 from ..errors import Unavailable
-from ..job import JobHandle
 from .claimed_job import ClaimedJob
 from .claimer import Claimer, EmptyClaim
+from .handles import to_handles
 from .large_payloads import fetch_medium_payloads
 
 # Up to this many queues that may be empty are claimed from at once. More are polled first, so that
@@ -209,7 +209,7 @@ class Claimers:
         for queue, rows in reply.rows.items():
             claimer = self.by_queue[queue]
             try:
-                jobs = [JobHandle._from_row(row, self._store) for row in rows]
+                jobs = to_handles(rows, self._store)
             except Exception as error:  # a damaged row; the claims of this queue will expire
                 self._back_off([claimer], error)
             else:

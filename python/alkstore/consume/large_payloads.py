@@ -18,6 +18,7 @@ from ..calls.methods import CallExecutor
 from ..calls.transaction import Tx
 from ..engines.backoff import is_permanent
 from ..job import JobHandle
+from .handles import to_handles
 
 log = logging.getLogger("alkstore")
 
@@ -35,7 +36,7 @@ def claim_jobs(
     sql, values, read, *_ = store._calls.claim(queue, worker_id, n)
 
     def handles(rows: Rows) -> list[JobHandle[Tx]]:
-        return [JobHandle._from_row(row, store) for row in read(rows)]
+        return to_handles(read(rows), store)
 
     def script() -> Script[list[JobHandle[Tx]]]:
         seen: set[int] = set()

@@ -48,7 +48,7 @@ def consume(
                         # Fetch before popping, so that an exception still releases the job.
                         has_payload = prefetched[0].size or _fetch(engine, session, prefetched[0])
                         claimed = prefetched.popleft()
-                        if has_payload and not claimed.lapsed:
+                        if has_payload and claimed.start():
                             yield from _deliver(claimed, pid)
             finally:
                 if prefetched and os.getpid() == pid:  # a forked child must not release them
@@ -74,9 +74,8 @@ def _fetch(engine: Engine, session: Session, claimed: ClaimedJob) -> bool:
 
 
 def _deliver(claimed: ClaimedJob, pid: int) -> Generator[JobHandle[Any], None, None]:
-    """Yield one job, and record its outcome for check-ins. The loop body settles the job."""
+    """Yield a started job, and record its outcome for check-ins. The loop body settles it."""
     call = "release"  # if the caller leaves the loop, the job does not count as done
-    claimed.start()
     try:
         yield claimed.job
         if os.getpid() != pid:

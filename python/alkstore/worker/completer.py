@@ -7,6 +7,7 @@ import threading
 import time
 from collections import defaultdict
 from math import inf
+from operator import attrgetter
 
 from ..calls.rounds import Claim, ClaimRefused, Round
 from ..consume.claimed_job import ClaimedJob
@@ -21,6 +22,8 @@ _BATCH_WINDOW_S = 0.003  # how long an outcome waits for others, or for a claim 
 _RESEND_INTERVAL_S = 0.5
 _FINAL_FLUSH_TIMEOUT_S = 5.0  # how long the last flush keeps trying other batches after an error
 _DEADLINE_MARGIN_S = 2.0  # a claim may stay valid in the database this long after our deadline
+
+_resend_at = attrgetter("resend_at")
 
 
 class Completer:
@@ -70,10 +73,10 @@ class Completer:
         """
         with self._lock:
             batch = list(self._pending)
-        if any(outcome.resend_at for outcome in batch):
+        if any(map(_resend_at, batch)):
             return []
         if self.is_router and not all(
-            each.call == "ack" and each.claimed.job.queue == queue and not each.may_be_rejected
+            each.call == "ack" and each.claimed.job.queue == queue and not each.may_be_rejected()
             for each in batch
         ):
             return []
@@ -91,8 +94,8 @@ class Completer:
         """Record that the round with the result of pending_batch() has raised `error`."""
         # It may have committed anyway: the reply may have been lost, or a router has refused it.
         if isinstance(error, Unavailable) or (self.is_router and isinstance(error, ClaimRefused)):
-            with self._lock:
-                self._pending[: len(batch)] = [each._replace(maybe_sent=True) for each in batch]
+            for outcome in batch:
+                outcome.maybe_sent = True
 
     def flush(self, session: Session, *, final: bool = False, separately: bool = False) -> None:
         """Send the outcomes that are due, in one commit if possible, and otherwise call by call.
@@ -103,7 +106,7 @@ class Completer:
             return
         started_at = time.monotonic()
         with self._lock:
-            self._pending.sort(key=lambda outcome: outcome.resend_at)
+            self._pending.sort(key=_resend_at)
             self._sending = [o for o in self._pending if final or o.resend_at <= started_at]
             self._pending = self._pending[len(self._sending) :]
             self._due_at = min([o.resend_at for o in self._pending], default=inf)
@@ -118,7 +121,7 @@ class Completer:
             results, maybe_sent = ({}, False) if is_out_of_time else self._send(session, batch)
             has_failed = has_failed or len(results) < len(batch)
             for outcome in batch:
-                outcome = outcome._replace(maybe_sent=outcome.maybe_sent or maybe_sent)
+                outcome.maybe_sent |= maybe_sent
                 self._handle_result(outcome, results.get(outcome.claimed.key), final)
         with self._lock:
             self._sending = []
@@ -175,12 +178,13 @@ class Completer:
         """`accepted` is the result of the outcome's call, or None if the call did not succeed."""
         claimed, now = outcome.claimed, time.monotonic()
         if accepted is None and not final and now < claimed.deadline + _DEADLINE_MARGIN_S:
-            self._requeue([outcome._replace(resend_at=now + _RESEND_INTERVAL_S)])
+            outcome.resend_at = now + _RESEND_INTERVAL_S
+            self._requeue([outcome])
         elif accepted is None:
             log.warning(
                 "%s: the %s could not be sent; the job may run again", claimed, outcome.call
             )
-        elif not accepted and not outcome.may_be_rejected:
+        elif not accepted and not outcome.may_be_rejected():
             log.warning(
                 "%s: the %s was rejected because the claim expired or the job was cancelled",
                 claimed,

@@ -194,11 +194,12 @@ class Dispatcher:
 
     def _on_outcome(self, outcome: Outcome) -> None:
         """Called in an executor's thread when a handler has finished."""
-        self._time_limits.finished(outcome.claimed)
-        starts_batch = self._in_flight.finish(outcome.claimed, outcome)
+        claimed = outcome.claimed
+        self._time_limits.finished(claimed)
+        starts_batch = self._in_flight.finish(claimed, outcome)
         self._start_jobs()
-        if outcome.claimed.job.limited:  # its outcome may free a slot, and can go with that claim
-            self._claimers.recheck(outcome.claimed.job.queue)
+        if claimed.job.limited:  # its outcome may free a slot, and can go with that claim
+            self._claimers.recheck(claimed.job.queue)
         if starts_batch or self._in_flight.needs_refill() or self._in_flight.unfetched:
             self._wakeup.notify()
 

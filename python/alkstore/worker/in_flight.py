@@ -70,8 +70,7 @@ class InFlight:
                 self._last_claim_at = time.monotonic()
                 self._idle_deadline = None
                 self._alone = claims[0] if claims[0].job.alone else None
-            jobs = [claimed.job for claimed in claims]
-            if any(job.max_attempts == 1 or job.serial_key is not None for job in jobs):
+            if [each for each in claims if each.job.max_attempts == 1 or each.job.serial_key]:
                 # Such jobs must not be prefetched, and more of them are likely to follow.
                 self._no_prefetch_until = time.monotonic() + _STALE_AFTER_S
 
@@ -105,15 +104,14 @@ class InFlight:
                 if not self._prefetched[0].size:  # later jobs wait for its payload, to keep order
                     break
                 claimed = self._prefetched.popleft()
-                if claimed.lapsed:
+                if claimed.start():
+                    started.append(claimed)
+                    self._running[claimed] = claimed.started_at
+                else:
                     self._payload_bytes -= claimed.size
                     log.warning(
                         "%s was skipped: its claim expired before a handler was free", claimed
                     )
-                else:
-                    started.append(claimed)
-                    claimed.start()
-                    self._running[claimed] = claimed.started_at
             if started and not self._prefetched:
                 self._pace.all_started()
         return started

@@ -230,9 +230,9 @@ def test_how_long_jobs_waited(store: Store, engine: str, clock: Clock) -> None:
 
 @pytest.mark.parametrize(
     ("ms", "place"),
-    [(-5000, 1), (0, 1), (0.9, 1), (1, 2), (1.9, 2), (2, 3), (3.9, 3), (4, 4), (3_600_000, 23)],
+    [(-5000, 1), (0, 1), (1, 2), (2, 3), (3, 3), (4, 4), (3_600_000, 23)],
 )
-def test_the_places_of_a_histogram(ms: float, place: int) -> None:
+def test_the_places_of_a_histogram(ms: int, place: int) -> None:
     counters = QueueActivity()
     counters.enable()
     counters.finished.append(("ack", START, START, ms))

@@ -481,3 +481,19 @@ def test_who_ends_the_loop_ends_the_worker_too(target: str) -> None:
     with alkstore.open(target) as store:
         jobs = [store.queue("q").get_job(job_id) for job_id in begun]
     assert [(job.state, job.released) for job in jobs if job] == [("pending", 1)] * 5
+
+
+@pytest.mark.parametrize("error", [None, Fail("given up")])
+def test_a_handler_that_cancels_its_task_as_it_ends_has_one_outcome(store, error, caplog):
+    queue = store.queue("q")
+    job_ids = queue.enqueue_batch(range(3))
+
+    async def handle(job):
+        asyncio.current_task().cancel()
+        if error:
+            raise error
+
+    Worker(store, {"q": handle}, burst=True).run()
+    assert sorted(job.id for job in queue.dead_jobs()) == (job_ids if error else [])
+    assert queue.next_due() is None
+    assert [each for each in caplog.records if each.levelno >= logging.WARNING] == []

@@ -40,6 +40,7 @@ class CoroutineExecutor(InProcessExecutor):
         self._store = as_async_store(settings._store)
         self._callers_loop = caller.loop
         self._tasks: dict[ClaimedJob, asyncio.Task[None]] = {}
+        self._done_callbacks: dict[ClaimedJob, Callable[[asyncio.Task[None]], None]] = {}
         self._loop_thread: int | None = None  # known once the loop has created a task
 
     @contextmanager
@@ -56,7 +57,9 @@ class CoroutineExecutor(InProcessExecutor):
         if threading.get_ident() != self._loop_thread:
             self._loop.call_soon_threadsafe(self._create_task, claimed, route)
         elif self._loop.get_task_factory() is None:
-            self._create_task(claimed, route)
+            run, name = self._run(claimed, route), f"job {claimed.job.id}"
+            context = self._context.copy()
+            self._watch(claimed, asyncio.Task(run, loop=self._loop, name=name, context=context))
         else:
             self._loop.call_soon(self._create_task, claimed, route)
 
@@ -84,13 +87,15 @@ class CoroutineExecutor(InProcessExecutor):
         self._loop_thread = threading.get_ident()
         run, name = self._run(claimed, route), f"job {claimed.job.id}"
         # Not create_task(context=), which task factories written before Python 3.11 do not accept.
-        task = self._tasks[claimed] = self._context.copy().run(
-            self._loop.create_task, run, name=name
-        )
-        task.add_done_callback(partial(self._on_task_done, claimed))
+        self._watch(claimed, self._context.copy().run(self._loop.create_task, run, name=name))
+
+    def _watch(self, claimed: ClaimedJob, task: asyncio.Task[None]) -> None:
+        self._tasks[claimed] = task
+        on_done = self._done_callbacks[claimed] = partial(self._on_task_done, claimed)
+        task.add_done_callback(on_done)
 
     def _on_task_done(self, claimed: ClaimedJob, task: asyncio.Task[None]) -> None:
-        del self._tasks[claimed]
+        del self._tasks[claimed], self._done_callbacks[claimed]
         if task.cancelled():  # it was cancelled before it started, so _run() reported nothing
             self._report(claimed, asyncio.CancelledError(), cancelled=True)
 
@@ -108,6 +113,10 @@ class CoroutineExecutor(InProcessExecutor):
             self._report(claimed, error)
         else:
             self._report(claimed, None)
+        finally:
+            # The job is reported, so the callback is not needed. An eager task has none yet.
+            if task := self._tasks.pop(claimed, None):
+                task.remove_done_callback(self._done_callbacks.pop(claimed))
 
 
 async def _call_with_timeout(route: Route, timeout_s: float, job: JobHandle[AsyncTx]) -> object:
