@@ -21,7 +21,17 @@ SCHEMA_VERSION: str = re.findall(
 OLDEST_SCHEMA = "0.8.0"
 
 # All earlier releases. PostgreSQL needs an extension upgrade script named after each.
-_EARLIER_RELEASES = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.4.1", "0.5.0", "0.6.0", "0.7.0"]
+_EARLIER_RELEASES = [
+    "0.1.0",
+    "0.2.0",
+    "0.3.0",
+    "0.4.0",
+    "0.4.1",
+    "0.5.0",
+    "0.6.0",
+    "0.7.0",
+    "0.8.0",
+]
 
 # Matches the schema name as an identifier, or in a literal that names the schema or one of its
 # objects. It also matches comments and other literals, so that `_mark_schema` can skip them whole.
