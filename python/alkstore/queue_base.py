@@ -146,7 +146,8 @@ class QueueBase(Generic[Tx]):
     def cancel(self, job_id: int, *, tx: Tx | None = None) -> Call[bool]:
         """Delete a pending or processing job.
 
-        A handler that is already running is not interrupted, but its claim becomes invalid.
+        The claim of a running job becomes invalid. Its handler runs on, unless the worker has
+        `stop_cancelled=True`.
 
         Returns:
             False if the queue has no live job with this ID.

@@ -42,7 +42,10 @@ def register(commands: Subparsers) -> None:
         "--concurrency", type=int, metavar="N", help="run at most N jobs at once (1 to 1000)"
     )
     command.add_argument(
-        "--rate", type=int, metavar="N", help="start at most N jobs per period (1 to 1000000)"
+        "--rate",
+        type=_parse_rate,
+        metavar="N",
+        help="start at most N jobs per period (1 to 1000000)",
     )
     command.add_argument(
         "--per",
@@ -55,6 +58,15 @@ def register(commands: Subparsers) -> None:
     command.add_argument("--remove", action="store_true", help="remove all limits of the queue")
     add_json(command, "one line per queue")
     add_url(command)
+
+
+def _parse_rate(text: str) -> int:
+    try:
+        return int(text)
+    except ValueError:
+        raise argparse.ArgumentTypeError(
+            f"invalid rate {text!r}: expected a whole number of jobs, as in --rate 100 --per 1m"
+        ) from None
 
 
 def _parse_period(text: str) -> int:
