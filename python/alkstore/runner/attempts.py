@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import logging
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager
 from typing import Any
 
 from ..calls.arguments import short_repr
@@ -56,24 +54,24 @@ def unknown_task(job: JobHandle[Any], name: str, explanation: str) -> Retry:
     return Retry(reason, _UNKNOWN_TASK_LAST_DELAY_S if is_last else _UNKNOWN_TASK_DELAY_S)
 
 
-@contextmanager
-def logged_attempt(name: str, job: JobHandle[Any]) -> Iterator[None]:
-    """Log the start and the end of the block."""
-    attempt = (name, job.id, job.counted_attempt)
-    log.info("task %s (job %d, attempt %d) started", *attempt)
-    started_at = time.monotonic()
-    try:
-        yield
-    except Snooze:
-        duration_s = time.monotonic() - started_at
-        log.info("task %s (job %d, attempt %d) snoozed after %.3f s", *attempt, duration_s)
-        raise
-    except BaseException as error:
-        # The worker logs the message and the traceback, but does not know the task's name.
-        level = logging.INFO if isinstance(error, Retry) else logging.WARNING
-        message = "task %s (job %d, attempt %d) failed with %s after %.3f s"
-        log.log(level, message, *attempt, type(error).__name__, time.monotonic() - started_at)
-        raise
-    else:
-        duration_s = time.monotonic() - started_at
-        log.info("task %s (job %d, attempt %d) succeeded in %.3f s", *attempt, duration_s)
+class logged_attempt:
+    """Logs the start and the end of a block. A class costs much less per job than a generator."""
+
+    def __init__(self, name: str, job: JobHandle[Any]) -> None:
+        self._attempt = (name, job.id, job.counted_attempt)
+
+    def __enter__(self) -> None:
+        log.info("task %s (job %d, attempt %d) started", *self._attempt)
+        self._started_at = time.monotonic()
+
+    def __exit__(self, kind: type[BaseException] | None, error: object, traceback: object) -> None:
+        attempt, duration_s = self._attempt, time.monotonic() - self._started_at
+        if kind is None:
+            log.info("task %s (job %d, attempt %d) succeeded in %.3f s", *attempt, duration_s)
+        elif issubclass(kind, Snooze):
+            log.info("task %s (job %d, attempt %d) snoozed after %.3f s", *attempt, duration_s)
+        else:
+            # The worker logs the message and the traceback, but does not know the task's name.
+            level = logging.INFO if issubclass(kind, Retry) else logging.WARNING
+            message = "task %s (job %d, attempt %d) failed with %s after %.3f s"
+            log.log(level, message, *attempt, kind.__name__, duration_s)

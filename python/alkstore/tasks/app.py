@@ -14,7 +14,7 @@ from ..calls.durations import Duration, seconds
 from ..errors import InvalidName, InvalidOption
 from ..job import JobHandle, Limit
 from ..runner.application import Application
-from ..runner.declarations import job_options, queue_limit
+from ..runner.declarations import QUEUE_ARGUMENTS, job_options, queue_limit
 from ..runner.periodic import PeriodicTask
 from ..store import DEFAULT_BUSY_TIMEOUT_S, Store, validate_schema
 from ..target import Target, is_postgres
@@ -26,7 +26,7 @@ from .execution import route, route_of
 from .middleware import Middleware, validate_middleware
 from .modules import find_variable, import_name
 from .options import TaskOptions, periodic_task
-from .task import Definition, Task
+from .task import Definition, Task, queue_finder
 from .worker import AppWorker
 
 P = ParamSpec("P")
@@ -199,13 +199,16 @@ class App:
         parameters = Parameters(name, function, local_names)
         timeout_s = options.get("timeout_s")
         timeout_s = None if timeout_s is None else seconds("timeout_s", timeout_s)
+        declared = job_options(options)
+        find_queue = queue_finder({key: declared.get(key) for key in QUEUE_ARGUMENTS})
         definition = Definition(
-            name, function, parameters, timeout_s, self._database, self._middleware
+            name, function, parameters, timeout_s, self._database, self._middleware, find_queue
         )
         queue = "default" if options.get("queue") is None else options["queue"]
-        task: Task[..., Any] = Task(definition, queue, job_options(options))
+        others = {key: value for key, value in declared.items() if key not in QUEUE_ARGUMENTS}
+        task: Task[..., Any] = Task(definition, queue, others)
         if options.get("schedule") is not None:
-            self._periodic.append(periodic_task(task, options["schedule"]))
+            self._periodic.append(periodic_task(task, options["schedule"], declared))
         self._routes[name] = route_of(definition)
         self._definitions[name] = definition
         self._queues.add(task.queue)

@@ -7,18 +7,23 @@ import json
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from decimal import Decimal
-from functools import cached_property, partial
+from functools import cached_property, lru_cache, partial
 from types import GenericAlias, SimpleNamespace
 from typing import Any, get_type_hints
+from uuid import UUID
 
 from pydantic import ConfigDict, PydanticUserError, TypeAdapter, ValidationError
 
 from ..calls.arguments import short_repr
 from ..errors import InvalidPayload
 from .comparison import difference
+from .scalars import is_plain, scalar_types
 
 _CONFIG = ConfigDict(ser_json_bytes="base64", val_json_bytes="base64", ser_json_inf_nan="strings")
 _MAX_REPORTED_ERRORS = 5
+# These bound the memory for a task with `*args` or `**kwargs`, which has any number of bindings.
+_MAX_CACHED_BINDINGS = 32
+_MAX_CACHED_ARGUMENTS = 64
 _UNKNOWN_TYPE = "Use a dataclass, a model or a standard type, or pass an ID instead of the object."
 
 
@@ -32,6 +37,7 @@ class Parameters:
         self._global_names = getattr(inner, "__globals__", None) or vars(inspect.getmodule(inner))
         self._local_names = local_names
         self._codecs: dict[str, _Codec] = {}
+        self._cached_bind = lru_cache(_MAX_CACHED_BINDINGS)(self._bind)
         with suppress(NameError):  # a forward reference is resolved at first use
             self.resolve()
 
@@ -55,15 +61,25 @@ class Parameters:
                     f"{problem}: pydantic cannot restore {annotation!r} from JSON. {advice}"
                 ) from error
 
-    def encode(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> dict[str, Any]:
+    def encode(
+        self, args: Sequence[Any], kwargs: Mapping[str, Any]
+    ) -> tuple[list[Any], dict[str, Any]]:
         """Return the `args` and `kwargs` of a payload. Raises InvalidPayload."""
-        args, kwargs = self._convert(_Codec.encode, args, kwargs)
-        return {"args": args, "kwargs": kwargs}
+        return self._convert(_Codec.encode, args, kwargs)
 
-    def restore(self, payload_text: str) -> tuple[list[Any], dict[str, Any]]:
-        """Return the positional and keyword arguments in a payload. Raises InvalidPayload."""
-        payload = json.loads(payload_text, parse_float=_exact_number)
+    def restore(self, payload_text: str, payload: Any = None) -> tuple[list[Any], dict[str, Any]]:
+        """Return the positional and keyword arguments in a payload. Raises InvalidPayload.
+
+        Pass `payload` if the text is already decoded. The result shares nothing mutable with it.
+        """
+        if payload is None or self._has_decimal:
+            payload, _ = _decode_exactly(payload_text.lstrip())
         return self._convert(_Codec.restore, payload.get("args") or [], payload.get("kwargs") or {})
+
+    @cached_property
+    def _has_decimal(self) -> bool:
+        self.resolve()
+        return any(codec.has_decimal for codec in self._codecs.values())
 
     def _convert(
         self,
@@ -72,21 +88,31 @@ class Parameters:
         kwargs: Mapping[str, Any],
     ) -> tuple[list[Any], dict[str, Any]]:
         """Convert each argument with the codec of its parameter. Defaults are not filled in."""
+        is_short = len(args) + len(kwargs) <= _MAX_CACHED_ARGUMENTS
+        binding = (self._cached_bind if is_short else self._bind)(len(args), *kwargs)
+        args, kwargs = [*args], {**kwargs}
+        try:
+            for key, path, codec in binding:
+                values: Any = args if type(key) is int else kwargs
+                if not is_plain(values[key], codec.scalar_types):
+                    values[key] = convert(codec, path, values[key])
+        except InvalidPayload as error:
+            raise self._invalid(error) from error.__cause__
+        return args, kwargs
+
+    def _bind(self, positionals: int, *keywords: str) -> list[tuple[int | str, str, _Codec]]:
+        """Return the position or keyword, the path and the codec of each argument of a call."""
         self.resolve()
         try:
             # Binding the positions and keywords, not the values, shows where each one belongs.
-            bound = self.signature.bind(*range(len(args)), **{key: key for key in kwargs})
+            bound = self.signature.bind(*range(positionals), **{key: key for key in keywords})
         except TypeError as error:
             raise self._invalid(error) from None
-        converted: dict[int | str, Any] = {}
-        for name, keys in bound.arguments.items():
-            for key in keys if isinstance(keys, tuple | dict) else [keys]:
-                path, value = (name, args[key]) if isinstance(key, int) else (key, kwargs[key])
-                try:
-                    converted[key] = convert(self._codecs[name], path, value)
-                except InvalidPayload as error:
-                    raise self._invalid(error) from error.__cause__
-        return [converted[n] for n in range(len(args))], {key: converted[key] for key in kwargs}
+        return [
+            (key, name if isinstance(key, int) else key, self._codecs[name])
+            for name, keys in bound.arguments.items()
+            for key in (keys if isinstance(keys, tuple | dict) else [keys])
+        ]
 
     def _invalid(self, reason: Exception) -> InvalidPayload:
         return InvalidPayload(
@@ -106,9 +132,13 @@ class _Codec:
         wrapped: Any = GenericAlias(tuple, (hint,))
         self._adapter: TypeAdapter[Any] = TypeAdapter(wrapped, config=_CONFIG)
         self._adapter.rebuild(_types_namespace={**global_names, **local_names})
+        self.scalar_types = scalar_types(hint)
+        self._to_json = json.JSONEncoder(check_circular=False, default=self._number).encode
 
     def encode(self, path: str, value: Any) -> Any:
         """Return the JSON form of a value, after checking that it restores to the same value."""
+        if type(value) is UUID and UUID in self.scalar_types:
+            return str(value)
         try:
             [value] = self._adapter.validate_python((value,), strict=True, by_name=True)
         except ValidationError as error:
@@ -124,29 +154,33 @@ class _Codec:
             self._adapter.dump_json, (value,), by_alias=by_alias, round_trip=True, warnings=False
         )
         try:
-            [encoded] = json.loads(text := dump(), parse_constant=str)
-            if b"null" in text:
-                _drop_unset_nulls(encoded, json.loads(dump(exclude_unset=True))[0])
+            [encoded], _ = _decode_dump(text := dump().decode())
+            if "null" in text:
+                [only_set], _ = _decode_dump(dump(exclude_unset=True).decode())
+                _drop_unset_nulls(encoded, only_set)
         except (ValueError, TypeError, RuntimeError) as error:
             raise InvalidPayload(f"{path} cannot be encoded as JSON: {error}") from error
         try:
             restored = self.restore(path, encoded)
         except InvalidPayload as error:
             raise InvalidPayload(f"{path} could not be restored from its JSON: {error}") from None
-        if problem := difference(path, value, restored):
-            raise InvalidPayload(problem)
+        if problem := difference(value, restored):
+            raise InvalidPayload(f"{path}{problem}")
         return encoded
 
     def restore(self, path: str, encoded: Any) -> Any:
-        # pydantic reads JSON numbers as floats, so a Decimal keeps all digits only as a string.
-        text = json.dumps([encoded], default=lambda n: str(n) if self._has_decimal else float(n))
+        text = f"[{self._to_json(encoded)}]"
         try:
             return self._adapter.validate_json(text, by_name=True)[0]
         except ValidationError as error:
             raise InvalidPayload(_explain(path, error)) from None
 
+    def _number(self, number: Decimal) -> str | float:
+        # pydantic reads JSON numbers as floats, so a Decimal keeps all digits only as a string.
+        return str(number) if self.has_decimal else float(number)
+
     @cached_property
-    def _has_decimal(self) -> bool:
+    def has_decimal(self) -> bool:
         return "'type': 'decimal'" in repr(self._adapter.core_schema)
 
 
@@ -156,6 +190,11 @@ def _exact_number(text: str) -> float | Decimal:
     return (
         number if repr(number) == text or Decimal(repr(number)) == Decimal(text) else Decimal(text)
     )
+
+
+# json.loads with options would build a new decoder on every call. The texts are valid JSON.
+_decode_exactly = json.JSONDecoder(parse_float=_exact_number).raw_decode
+_decode_dump = json.JSONDecoder(parse_constant=str).raw_decode
 
 
 def _drop_unset_nulls(encoded: Any, only_set: Any) -> None:

@@ -12,53 +12,75 @@ from collections.abc import Iterator, Mapping
 from datetime import datetime, time
 from decimal import Decimal
 from enum import Enum
+from functools import lru_cache
+from types import NoneType
 from typing import Any
+from uuid import UUID
 
 from pydantic import BaseModel, Secret, SecretBytes, SecretStr
 
 from ..calls.arguments import short_repr
 
+# Two equal values of one of these types are the same. The exception is 0.0 and -0.0.
+_SIMPLE_TYPES = frozenset({str, int, float, bool, NoneType, bytes, UUID})
+_SEQUENCES = (list, tuple, deque)
 
-def difference(path: str, original: Any, restored: Any) -> str | None:
-    """Describe the first difference, or return None. `path` names the value in the result."""
+
+def difference(original: Any, restored: Any) -> str | None:
+    """Describe the first difference, or return None. The text continues the name of the value."""
+    kind = type(original)
+    is_simple = kind is type(restored) and kind in _SIMPLE_TYPES
+    if is_simple and original == restored and (original or kind is not float):
+        return None
     before, after = _parts(original), _parts(restored)
     if before is None or after is None:
         if _is_same_value(original, restored):
             return None
-    elif type(original) is type(restored) and before.keys() == after.keys():
-        found = (difference(f"{path}{key}", before[key], after[key]) for key in before)
-        return next(filter(None, found), None)
+    elif kind is type(restored) and before.keys() == after.keys():
+        for key, item in before.items():
+            if problem := difference(item, after[key]):
+                is_item = isinstance(original, (Mapping, *_SEQUENCES))
+                return f"[{key}]{problem}" if is_item else f".{key}{problem}"
+        return None
     if isinstance(original, Secret | SecretStr | SecretBytes):
         return (
-            f"{path} is a secret, which would be stored as asterisks. Payloads are not encrypted, "
+            " is a secret, which would be stored as asterisks. Payloads are not encrypted, "
             "so let the task look it up"
         )
     if isinstance(original, Iterator):  # pydantic turns every Iterable into one
-        return f"{path} is an iterator or is annotated as Iterable. Use a list instead"
+        return " is an iterator or is annotated as Iterable. Use a list instead"
     return (
-        f"{path} is {_describe(original)}, but the task would receive {_describe(restored)}. "
+        f" is {_describe(original)}, but the task would receive {_describe(restored)}. "
         "Annotate it with its exact type, or convert the value"
     )
 
 
-def _parts(value: Any) -> dict[str, Any] | None:
-    """Return the items or fields of a container by their paths, or None for any other value."""
-    if isinstance(value, Mapping):
-        return {f"[{_key_text(key)}]": item for key, item in value.items()}
-    if isinstance(value, list | tuple | deque):
-        return {f"[{index}]": item for index, item in enumerate(value)}
-    if isinstance(value, BaseModel):
-        fields = {name: getattr(value, name, None) for name in type(value).model_fields}
-        fields |= (value.model_extra or {}) | (value.__pydantic_private__ or {})
-    elif dataclasses.is_dataclass(value) and not isinstance(value, Enum):
-        fields = {each.name: getattr(value, each.name, None) for each in dataclasses.fields(value)}
-    else:
+def _parts(value: Any) -> dict[Any, Any] | None:
+    """Return the items or fields of a container, or None for any other value."""
+    if isinstance(value, _SEQUENCES):
+        return dict(enumerate(value))
+    if isinstance(value, (dict, Mapping)):  # the first test is quicker
+        return {_key_text(key): item for key, item in value.items()}
+    kind: type = type(value)
+    if (names := _field_names(kind)) is None:
         return None
-    return {f".{name}": item for name, item in fields.items()}
+    fields = {name: getattr(value, name, None) for name in names}
+    if isinstance(value, BaseModel):
+        fields |= (value.model_extra or {}) | (value.__pydantic_private__ or {})
+    return fields
+
+
+@lru_cache
+def _field_names(kind: type) -> tuple[str, ...] | None:
+    if issubclass(kind, BaseModel):
+        return tuple(kind.model_fields)
+    if dataclasses.is_dataclass(kind) and not issubclass(kind, Enum):
+        return tuple(each.name for each in dataclasses.fields(kind))
+    return None
 
 
 def _key_text(key: object) -> str:
-    return f"<{key.isoformat()}>" if isinstance(key, datetime | time) else repr(key)
+    return f"<{key.isoformat()}>" if isinstance(key, (datetime, time)) else repr(key)
 
 
 def _is_same_value(original: Any, restored: Any) -> bool:

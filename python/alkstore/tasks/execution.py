@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import inspect
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Mapping
+from contextlib import AbstractContextManager, nullcontext
 from contextvars import ContextVar
 from functools import partial
 from typing import Any
@@ -20,6 +20,7 @@ from .middleware import TaskContext, applied
 from .task import Definition
 
 _current_job: ContextVar[JobHandle[Any]] = ContextVar("alkstore.tasks.current_job")
+_NO_MIDDLEWARE = nullcontext()
 
 
 def current_job() -> JobHandle[Any]:
@@ -49,39 +50,44 @@ def route(routes: Mapping[str, Route], job: JobHandle[Any]) -> Route:
 
 def route_of(task: Definition) -> Route:
     """Return the handler and time limit for the jobs of a task."""
-    if is_async(task.function) or is_async(inspect.unwrap(task.function)):
-        return Route(partial(_run_async, task), task.timeout_s)
+    is_coroutine = is_async(task.function)
+    if is_coroutine or is_async(inspect.unwrap(task.function)):
+        return Route(partial(_run_async, task, is_coroutine), task.timeout_s)
     return Route(partial(_run, task), task.timeout_s)
 
 
 def _run(task: Definition, job: JobHandle[Any]) -> None:
-    with _attempt(task, job):
-        check_result(_bind(task, job)())
+    token = _current_job.set(job)
+    try:
+        with logged_attempt(task.name, job), _middleware(task, job):
+            check_result(_bind(task, job)())
+    finally:
+        _current_job.reset(token)
 
 
-async def _run_async(task: Definition, job: JobHandle[Any]) -> None:
-    with _attempt(task, job):
-        call = _bind(task, job)
-        # A sync decorator on a coroutine function may return the coroutine, or block to run it.
-        result = call() if is_async(task.function) else await asyncio.to_thread(call)
-        check_result(await result if inspect.isawaitable(result) else result)
+async def _run_async(task: Definition, is_coroutine: bool, job: JobHandle[Any]) -> None:
+    token = _current_job.set(job)
+    try:
+        with logged_attempt(task.name, job), _middleware(task, job):
+            call = _bind(task, job)
+            # A sync decorator on a coroutine function may return the coroutine, or block to run it.
+            result = call() if is_coroutine else await asyncio.to_thread(call)
+            check_result(await result if inspect.isawaitable(result) else result)
+    finally:
+        _current_job.reset(token)
 
 
 def _bind(task: Definition, job: JobHandle[Any]) -> partial[Any]:
+    payload = None if task.middleware else job.payload  # middleware may have changed it
     try:
-        args, kwargs = task.parameters.restore(job.payload_text)
+        args, kwargs = task.parameters.restore(job.payload_text, payload)
     except InvalidPayload as error:
         raise Fail(str(error)) from None
     return partial(task.function, *args, **kwargs)
 
 
-@contextmanager
-def _attempt(task: Definition, job: JobHandle[Any]) -> Iterator[None]:
-    """Set the current job, apply the middleware, and log the start and end of the block."""
+def _middleware(task: Definition, job: JobHandle[Any]) -> AbstractContextManager[None]:
+    if not task.middleware:
+        return _NO_MIDDLEWARE
     context = TaskContext(task.name, job.queue, job, dict(job.payload.get("metadata") or {}))
-    token = _current_job.set(job)
-    try:
-        with logged_attempt(task.name, job), applied(task.middleware, context):
-            yield
-    finally:
-        _current_job.reset(token)
+    return applied(task.middleware, context)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any, TypedDict
 
 from ..calls.durations import Duration
@@ -25,12 +26,14 @@ class TaskOptions(TypedDict, total=False):
     dead_letter_retention_s: Duration | None
 
 
-def periodic_task(task: Task[..., Any], schedule: str | Daily) -> PeriodicTask:
+def periodic_task(
+    task: Task[..., Any], schedule: str | Daily, options: Mapping[str, Any]
+) -> PeriodicTask:
     check_periodic_call(task.name, task._definition.parameters.signature)
     return PeriodicTask(
         name=task.name,
         schedule=validate_schedule(schedule),
         queue=task.queue,
         payload={"task": task.name, "args": [], "kwargs": {}},
-        options=task._options,
+        options=options,
     )

@@ -4,20 +4,19 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass
 from datetime import datetime
-from functools import update_wrapper
-from typing import Any, Generic, ParamSpec, TypeAlias, TypedDict, Unpack, cast, overload
+from functools import lru_cache, update_wrapper
+from typing import Any, Generic, ParamSpec, Protocol, TypeAlias, TypedDict, Unpack, cast, overload
 
 from typing_extensions import TypeVar
 
 from ..calls.arguments import public_name, short_repr
 from ..calls.durations import Duration
-from ..calls.transaction import AsyncTx, SyncTx
+from ..calls.transaction import AsyncTx, SyncTx, Tx
 from ..errors import InvalidOption, InvalidPayload
 from ..queue import Queue
-from ..runner.timers import QUEUE_OPTIONS
 from ..store import Store, StoreCalls
 from .arguments import Parameters
 from .database import Database
@@ -28,6 +27,9 @@ R = TypeVar("R")
 JobId = TypeVar("JobId", default=int)  # enqueue() can also return None with a unique_key
 
 SyncOrAsyncTx: TypeAlias = SyncTx | AsyncTx
+_Enqueueing: TypeAlias = tuple[list[dict[str, Any]], list[int]]  # the payloads and the job IDs
+
+_MAX_CACHED_QUEUES = 16  # for each task
 
 
 class CallOptions(TypedDict, total=False):
@@ -43,6 +45,10 @@ class CallOptions(TypedDict, total=False):
     serial_key: str | None
 
 
+class QueueFinder(Protocol):
+    def __call__(self, store: StoreCalls[Tx], name: str, /) -> Queue[Tx]: ...
+
+
 @dataclass(frozen=True)
 class Definition:
     """What a task and the copies from its `using()` have in common."""
@@ -53,6 +59,12 @@ class Definition:
     timeout_s: float | None
     database: Database
     middleware: Sequence[Middleware]  # the App's own list, which can still grow
+    find_queue: QueueFinder
+
+
+def queue_finder(queue_options: Mapping[str, Any]) -> QueueFinder:
+    """Return a cached version of `Store.queue` that applies a task's queue options."""
+    return lru_cache(_MAX_CACHED_QUEUES)(lambda store, name: store.queue(name, **queue_options))
 
 
 @dataclass(frozen=True)
@@ -72,7 +84,7 @@ class Task(Generic[P, R, JobId]):
         self.queue = public_name("queue", queue)
         """The name of the queue that receives the task's jobs."""
         self._definition = definition
-        self._options = options
+        self._options = options  # the keyword arguments of Queue.enqueue
 
     def __repr__(self) -> str:
         return f"<alkstore.tasks.Task {self.name!r}>"
@@ -125,17 +137,17 @@ class Task(Generic[P, R, JobId]):
                 would not be restored unchanged.
             InvalidOption: An option from `Task.using()` is invalid.
         """
-        with self._enqueueing([self.prepare(*args, **kwargs)]) as ([payload], job_ids):
-            queue, options = self._queue_in(self._store())
-            job_id = queue.enqueue(payload, **options)
+        with self._enqueueing([self._payload(args, kwargs)]) as ([payload], job_ids):
+            queue = self._definition.find_queue(self._store(), self.queue)
+            job_id = queue.enqueue(payload, **self._options)
             job_ids += [] if job_id is None else [job_id]
         return cast(JobId, job_id)
 
     async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> JobId:
         """The async version of `Task.enqueue()`. It works for both sync and async tasks."""
-        with self._enqueueing([self.prepare(*args, **kwargs)]) as ([payload], job_ids):
-            queue, options = self._queue_in(await self._async_store())
-            job_id = await queue.enqueue(payload, **options)
+        with self._enqueueing([self._payload(args, kwargs)]) as ([payload], job_ids):
+            queue = self._definition.find_queue(await self._async_store(), self.queue)
+            job_id = await queue.enqueue(payload, **self._options)
             job_ids += [] if job_id is None else [job_id]
         return cast(JobId, job_id)
 
@@ -145,7 +157,7 @@ class Task(Generic[P, R, JobId]):
         Raises:
             InvalidPayload: See `Task.enqueue()`.
         """
-        return PreparedCall({"task": self.name, **self._definition.parameters.encode(args, kwargs)})
+        return PreparedCall(self._payload(args, kwargs))
 
     def enqueue_batch(self, calls: Iterable[PreparedCall]) -> list[int]:
         """Add one job for each call, atomically. A batch cannot have a `unique_key`.
@@ -160,15 +172,15 @@ class Task(Generic[P, R, JobId]):
             InvalidOption: An option from `Task.using()` is invalid.
         """
         with self._enqueueing(self._batch(calls)) as (payloads, job_ids):
-            queue, options = self._queue_in(self._store())
-            job_ids += queue.enqueue_batch(payloads, **options)
+            queue = self._definition.find_queue(self._store(), self.queue)
+            job_ids += queue.enqueue_batch(payloads, **self._options)
         return job_ids
 
     async def aenqueue_batch(self, calls: Iterable[PreparedCall]) -> list[int]:
         """The async version of `Task.enqueue_batch()`."""
         with self._enqueueing(self._batch(calls)) as (payloads, job_ids):
-            queue, options = self._queue_in(await self._async_store())
-            job_ids += await queue.enqueue_batch(payloads, **options)
+            queue = self._definition.find_queue(await self._async_store(), self.queue)
+            job_ids += await queue.enqueue_batch(payloads, **self._options)
         return job_ids
 
     def cancel(self, job_id: int) -> bool:
@@ -196,33 +208,36 @@ class Task(Generic[P, R, JobId]):
         calls = (parameters.restore(json.dumps(payload)) for payload in own)
         return [parameters.signature.bind(*args, **kwargs).arguments for args, kwargs in calls]
 
+    def _payload(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> dict[str, Any]:
+        args, kwargs = self._definition.parameters.encode(args, kwargs)
+        return {"task": self.name, "args": args, "kwargs": kwargs}
+
     def _store(self) -> Store:
         return self._definition.database.store(self._options.get("tx"))
 
     async def _async_store(self) -> StoreCalls[AsyncTx]:
         return await self._definition.database.async_store(self._options.get("tx"))
 
-    def _queue_in(self, store: StoreCalls[Any]) -> tuple[Queue[Any], dict[str, Any]]:
-        """Return the task's queue, and the options that remain for the enqueue call."""
-        options = dict(self._options)
-        queue_options = {name: options.pop(name, None) for name in QUEUE_OPTIONS}
-        return store.queue(self.queue, **queue_options), options
+    def _enqueueing(self, payloads: list[dict[str, Any]]) -> AbstractContextManager[_Enqueueing]:
+        """Apply the middleware. The block gets the final payloads, and a list to add the IDs to."""
+        if self._definition.middleware:
+            return self._in_middleware(payloads)
+        return nullcontext((payloads, []))
 
     @contextmanager
-    def _enqueueing(self, calls: Sequence[PreparedCall]) -> Iterator[tuple[list[Any], list[int]]]:
-        """Apply the middleware. Yield the payloads, and a list to which the block adds the IDs."""
+    def _in_middleware(self, payloads: list[dict[str, Any]]) -> Iterator[_Enqueueing]:
         context, failure = TaskContext(self.name, self.queue), None
         with applied(self._definition.middleware, context):
             metadata = {"metadata": context.metadata} if context.metadata else {}
             try:
-                yield [call._payload | metadata for call in calls], context.job_ids
+                yield [payload | metadata for payload in payloads], context.job_ids
             except BaseException as error:
                 failure = error
                 raise
         if failure is not None:  # a middleware suppressed it, but the caller has no job
             raise failure
 
-    def _batch(self, calls: Iterable[PreparedCall]) -> list[PreparedCall]:
+    def _batch(self, calls: Iterable[PreparedCall]) -> list[dict[str, Any]]:
         if "unique_key" in self._options:
             raise InvalidOption(
                 "invalid_option: a batch cannot have a unique_key: enqueue each job separately"
@@ -234,4 +249,4 @@ class Task(Generic[P, R, JobId]):
                     "invalid_payload: each item of a batch must come from the prepare() method of "
                     f"task {self.name!r}, but one is {short_repr(call)}"
                 )
-        return batch
+        return [call._payload for call in batch]
