@@ -96,7 +96,10 @@ def _time_advice(option: str, value: object) -> str:
 
 def short_repr(value: object) -> str:
     """Return the repr of a value, shortened for an error message."""
-    return _SHORT_REPR.repr(value)
+    try:
+        return _SHORT_REPR.repr(value)
+    except ValueError:  # Python refuses to format an integer with thousands of digits
+        return f"a very large {type(value).__name__}"
 
 
 def name_text(label: str, value: str) -> str:

@@ -28,6 +28,12 @@ class Route:
         self.timeout_s = None if timeout_s is None else seconds("timeout_s", timeout_s)
         self._is_async = is_async(handler)
 
+    def _with_timeout(self, timeout_s: float) -> Route:
+        """Return a copy. Inspecting the handler again would cost as much as a short job."""
+        copy = object.__new__(Route)
+        copy.handler, copy.timeout_s, copy._is_async = self.handler, timeout_s, self._is_async
+        return copy
+
 
 class HandlerLookup:
     """Chooses a handler for each job of a queue. Pass it to `Worker` in place of a handler.
@@ -83,7 +89,7 @@ class Routes:
         except BaseException as error:
             return Route(partial(_raise, error), self._timeout_s)
         if route.timeout_s is None and self._timeout_s is not None:
-            return Route(route.handler, self._timeout_s)
+            return route._with_timeout(self._timeout_s)
         return route
 
 

@@ -228,3 +228,10 @@ def test_a_connection_that_breaks_within_a_call_is_unavailable(pg_url: str) -> N
 def test_a_message_that_is_not_json_is_refused_with_its_cause(store: Store) -> None:
     with pytest.raises(alkstore.InvalidPayload, match="trailing comma at line 1, column 3"):
         store.notify("prices", alkstore.RawJson("[1,]"))
+
+
+def test_an_integer_that_python_cannot_format_gets_the_usual_error(store, queue):
+    with pytest.raises(InvalidName, match="must be a string, not a very large int"):
+        store.queue(10**5000)
+    with pytest.raises(InvalidOption, match="a very large list"):
+        queue.enqueue(1, run_at=[10**5000])

@@ -41,9 +41,9 @@ def register(commands: Subparsers) -> None:
         "delete pending or running jobs",
         ["alkstore cancel emails 7", "alkstore cancel emails --condition delayed --key user-7"],
         grant="operator",
-        details=f"{_SELECTION_HELP} The command asks for confirmation, except for an ID. The worker "
-        "of a running job loses its claim, and `alkstore worker` stops its coroutine or child "
-        "process. To delete dead jobs, use discard.",
+        details=f"{_SELECTION_HELP} The command asks for confirmation, except for an ID. The "
+        "worker of a running job loses its claim, and `alkstore worker` stops its coroutine or "
+        "child process. To delete dead jobs, use discard.",
     )
     add_queue_and_filters(command, [name for name in CONDITIONS if name != "dead"])
     add_positional(command, "job_id", False, metavar="ID", type=int, help="the ID of the job")
