@@ -15,7 +15,7 @@ import psycopg
 import pytest
 
 from alkstore import Event, JobHandle, Queue, StopToken, Store, Stream
-from alkstore.calls import sqlite
+from alkstore.calls import sqlite, sqlite_claims
 from alkstore.consume import queue as queue_consumer
 from alkstore.consume import stream as stream_consumer
 from alkstore.consume.claimers import Claimers
@@ -122,7 +122,7 @@ class ConsumerSpy:
         self._watch_listeners(monkeypatch)
         self._watch_polls(monkeypatch)
         self._watch_looks(monkeypatch)
-        self._watch_claims(monkeypatch, sqlite)
+        self._watch_claims(monkeypatch)
 
     def waiting(self, consumers: int) -> bool:
         """Return True if exactly this many consumers are waiting with no wake-up pending."""
@@ -191,14 +191,15 @@ class ConsumerSpy:
         monkeypatch.setattr(Claimers, "claim", watched_claim)
         monkeypatch.setattr(Claimers, "poll", watched_poll)
 
-    def _watch_claims(self, monkeypatch: pytest.MonkeyPatch, calls: Any) -> None:
-        claim = calls.claim
+    def _watch_claims(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        claim = sqlite_claims.claim
 
         def watched(queue: str, worker_id: str, n: int | None) -> Any:
             self.claims.append(worker_id)
             return claim(queue, worker_id, n)
 
-        monkeypatch.setattr(calls, "claim", watched)
+        monkeypatch.setattr(sqlite_claims, "claim", watched)
+        monkeypatch.setattr(sqlite, "claim", watched)
 
 
 # Excludes observers, whose sessions briefly outlive their connections and must not be counted.

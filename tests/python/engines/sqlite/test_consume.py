@@ -18,6 +18,7 @@ import pytest
 import alkstore
 from alkstore import AlkstoreError, JobHandle, Store, StoreClosed
 from alkstore.calls import sqlite as calls
+from alkstore.calls import sqlite_claims
 from alkstore.consume import maintenance
 from alkstore.engines.log_throttle import LogThrottle
 from alkstore.engines.sqlite import notifier as _sqlite_notifier
@@ -229,14 +230,14 @@ def test_a_job_is_asked_about_once_and_wakes_one_however_long_its_claim_takes(
     store: Store, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     looks = Looks(monkeypatch)
-    claim, begun, go_on = calls.claim, [], threading.Event()
+    claim, begun, go_on = sqlite_claims.claim, [], threading.Event()
 
     def long_claim(queue: str, worker_id: str, n: int) -> Any:
         begun.append(worker_id)
         assert go_on.wait(60)
         return claim(queue, worker_id, n)
 
-    monkeypatch.setattr(calls, "claim", long_claim)
+    monkeypatch.setattr(sqlite_claims, "claim", long_claim)
     with ExitStack() as stack:
         for number in range(4):
             stack.enter_context(Consumer(store.queue("q"), f"w{number}"))
