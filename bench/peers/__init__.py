@@ -44,6 +44,7 @@ ALKSTORE = Peer(
     has_tasks=False,
     large_backlog=True,
     requirements=("--editable", ".[postgres,tasks]"),
+    version="__import__('alkstore').__version__",  # an editable install's metadata gets outdated
 )
 ALKSTORE_SQLITE = ALKSTORE._replace(
     engine="SQLite",
