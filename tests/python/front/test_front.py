@@ -318,8 +318,8 @@ def test_a_changed_limit_and_a_freed_slot_wake_workers(pg_url: str) -> None:
         assert listener.wakes() == ["b"]
 
 
-def test_a_router_of_the_last_release_is_upgraded(databases: Databases, empty_pg_url: str) -> None:
-    release = releases.releases()[-1]
+def test_a_router_of_an_older_release_is_upgraded(databases: Databases, empty_pg_url: str) -> None:
+    release = "0.7.0"  # the last one that lacks some of the current calls
     name = databases.create()
     shard = databases.url(name)
     rows(shard, releases.installer(release, "postgres"))
