@@ -1894,4 +1894,4 @@ FROM (
   FROM found f, __alkstore_clock c)
 ORDER BY finding NOT IN ('missing objects', 'wrong clock'), instr('critical warning notice', severity), finding, subject;
 
-CREATE VIEW alkstore_version(version) AS SELECT '0.8.1';
+CREATE VIEW alkstore_version(version) AS SELECT '0.9.0';

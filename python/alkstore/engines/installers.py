@@ -31,6 +31,7 @@ _EARLIER_RELEASES = [
     "0.6.0",
     "0.7.0",
     "0.8.0",
+    "0.8.1",
 ]
 
 # Matches the schema name as an identifier, or in a literal that names the schema or one of its
