@@ -5,6 +5,32 @@ CREATE SCHEMA alkstore;
 
 COMMENT ON SCHEMA alkstore IS 'alkstore: a durable job queue. Start with the views jobs, dead_jobs and queue_stats.';
 
+CREATE TYPE alkstore.claim_result AS (
+	job_id bigint,
+	queue text,
+	payload json,
+	attempt bigint,
+	claim_expires_at timestamp with time zone,
+	priority bigint,
+	max_attempts bigint,
+	worker_id text,
+	claimed_at timestamp with time zone,
+	run_at timestamp with time zone,
+	expires_at timestamp with time zone,
+	created_at timestamp with time zone,
+	alone boolean,
+	serial_key text,
+	counted_attempt bigint,
+	limited boolean,
+	stopped_by text
+);
+
+COMMENT ON TYPE alkstore.claim_result IS 'A row of `claim_with_capacity`: either a job, with the columns of `claimed_job`, or a last row in which only `queue`
+and `stopped_by` are set.
+
+- `stopped_by`: NULL for a job. In the last row, it says why the claim returned fewer than `n` jobs: `capacity`,
+  `alone`, `limit`, `locked` or `duplicate`.';
+
 CREATE TYPE alkstore.claimed_job AS (
 	job_id bigint,
 	queue text,
@@ -50,6 +76,18 @@ COMMENT ON TYPE alkstore.fired_schedule IS 'A job that a schedule enqueued, as r
 - `name`: the schedule name.
 - `queue`, `job_id`: the job that was enqueued.
 - `boundary`: the scheduled time of the run, which is also the job''s `run_at`.';
+
+CREATE TYPE alkstore.settled_job AS (
+	job_id bigint,
+	attempt bigint,
+	result text
+);
+
+COMMENT ON TYPE alkstore.settled_job IS 'The result of `settle_batch` for one claim.
+
+- `job_id`, `attempt`: identify the claim.
+- `result`: `accepted` if the outcome took effect, `rejected` if the claim is no longer valid, or `locked` if another
+  transaction is in the way. Send a `locked` outcome again later.';
 
 CREATE TYPE alkstore.stream_event AS (
 	stream text,
@@ -161,17 +199,20 @@ BEGIN
   RETURN new_id;
 END $$;
 
-CREATE FUNCTION alkstore._admit(queue text, INOUT wanted bigint, OUT moment timestamp with time zone, OUT held bigint[]) RETURNS record
+CREATE FUNCTION alkstore._admit(queue text, capacity bigint, INOUT wanted bigint, INOUT limit_row tid, OUT moment timestamp with time zone, OUT held bigint[], OUT reason text) RETURNS record
     LANGUAGE plpgsql
     AS $$
 DECLARE
   l alkstore._queue_limit%ROWTYPE;
   has_lapsed boolean;
   tick bigint;
+  allowance bigint;
 BEGIN
-  SELECT * INTO l FROM alkstore._queue_limit q WHERE q.queue = _admit.queue;
+  -- This finds nothing if a claim has just replaced the row. The check is only a shortcut, and is made again under the lock.
+  SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
   moment := alkstore._now();
-  IF alkstore._opens_at(l) > moment THEN
+  IF capacity = 0 OR l.queue = _admit.queue AND alkstore._opens_at(l) > moment THEN
+    reason := CASE capacity WHEN 0 THEN 'capacity' ELSE 'limit' END;
     wanted := 0::bigint;
     RETURN;
   END IF;
@@ -184,13 +225,18 @@ BEGIN
     RETURN;
   END IF;
   IF NOT pg_try_advisory_xact_lock(alkstore._limit_key(queue)) THEN  -- an exception block is only worth its cost for a wait
-    IF NOT alkstore._wait_for_turn(queue) THEN
+    IF (CASE WHEN capacity IS NULL THEN NOT alkstore._wait_for_turn(queue) ELSE true END) THEN
+      reason := 'locked';
       wanted := 0::bigint;
       RETURN;
     END IF;
   END IF;
 
-  SELECT * INTO l FROM alkstore._queue_limit q WHERE q.queue = _admit.queue;
+  SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
+  IF l.queue IS DISTINCT FROM _admit.queue THEN  -- the row was replaced, and its place may even have been reused
+    limit_row := (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _admit.queue);
+    SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
+  END IF;
   moment := alkstore._now();
   IF l.concurrency IS NOT NULL THEN
     SELECT coalesce(array_agg(j.id), '{}'), bool_or(j.claim_expires_at < moment) INTO held, has_lapsed
@@ -209,7 +255,12 @@ BEGIN
   END IF;
   -- The rate allows each job whose first tick falls within this second. Ticks before this second are lost, so there is no burst.
   tick := date_part('epoch', moment)::bigint * l.rate;
-  wanted := least(wanted, l.concurrency - cardinality(held), (tick + l.rate - greatest(l.next_tick, tick) + l.per_s - 1) / l.per_s);
+  allowance := least(
+    capacity, l.concurrency - cardinality(held), (tick + l.rate - greatest(l.next_tick, tick) + l.per_s - 1) / l.per_s);
+  IF allowance < wanted THEN
+    reason := CASE allowance WHEN capacity THEN 'capacity' ELSE 'limit' END;
+    wanted := allowance;
+  END IF;
 END $$;
 
 CREATE FUNCTION alkstore._advance_job_ids() RETURNS void
@@ -548,6 +599,18 @@ CREATE FUNCTION alkstore._check_public_name(what text, name text) RETURNS text
   END
 $$;
 
+CREATE FUNCTION alkstore._check_request(instance text, request bigint) RETURNS text
+    LANGUAGE plpgsql STABLE
+    AS $$
+BEGIN
+  instance := alkstore._check_name('instance', instance);
+  IF request IS NULL OR request < 1 THEN
+    RAISE EXCEPTION 'invalid_option: request must be a whole number of at least 1'
+      USING ERRCODE = 'AK003', HINT = format('The value is %s.', coalesce(request::text, 'NULL'));
+  END IF;
+  RETURN instance;
+END $$;
+
 CREATE FUNCTION alkstore._check_serial(serial_key text, delay_s bigint, run_at timestamp with time zone, expires_s bigint) RETURNS text
     LANGUAGE plpgsql STABLE
     AS $$
@@ -570,14 +633,14 @@ BEGIN
   RETURN alkstore._check_option('ttl_s', ttl_s, 1);
 END $$;
 
-CREATE FUNCTION alkstore._choose(queue text, moment timestamp with time zone, wanted bigint, INOUT picked bigint[], INOUT budget bigint DEFAULT 10000, OUT passed text[]) RETURNS record
+CREATE FUNCTION alkstore._choose(queue text, moment timestamp with time zone, wanted bigint, capacity bigint, idle boolean, INOUT picked bigint[], INOUT budget bigint, OUT passed text[], OUT refused bigint) RETURNS record
     LANGUAGE plpgsql
     AS $$
 DECLARE
   line record;
   free bigint[];
   keyed bigint[];
-  refused bigint[];
+  conflicting bigint[];
   moved bigint;
   can_all_start boolean;
 BEGIN
@@ -662,30 +725,47 @@ BEGIN
       picked := NULL;
       RETURN;
     END IF;
-    -- A job that must run alone is claimed by itself if it comes first. Otherwise the batch ends just before that job.
-    picked := ARRAY(
-      SELECT p.id FROM (
-        SELECT j.id, row_number() OVER line AS position, count(*) FILTER (
-          WHERE (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1) OVER line AS alone
-        FROM alkstore._job j WHERE j.id = ANY (picked)
-        WINDOW line AS (ORDER BY -j.priority, j.run_at, j.id)) p
-      WHERE p.alone = 0 OR p.position = 1
-      ORDER BY p.position);
-    keyed := ARRAY(SELECT k.job_id FROM alkstore._keyed_job k WHERE k.job_id = ANY (picked));
   END IF;
-  refused := alkstore._begin(keyed);
-  IF refused <> '{}' THEN
+  IF NOT can_all_start OR cardinality(picked) > capacity THEN
+    -- The batch ends before the first job that does not fit. A job that must run alone fits only in first place, and then the batch
+    -- ends after it.
+    SELECT
+      coalesce(array_agg(c.id ORDER BY c.position) FILTER (WHERE c.misfits = 0 AND (c.position = 1 OR NOT c.first_is_alone)), '{}'),
+      array_agg(c.id) FILTER (WHERE c.misfits = 0 AND (c.position = 1 OR NOT c.first_is_alone) AND c.has_key),
+      min(c.id) FILTER (
+        WHERE c.misfits = 1 AND NOT c.fits AND (c.position = 1 OR NOT c.first_is_alone) AND capacity IS NOT NULL)
+    INTO picked, keyed, refused
+    FROM (
+      SELECT f.*, count(*) FILTER (WHERE NOT f.fits) OVER line AS misfits, first_value(f.alone) OVER line AS first_is_alone
+      FROM (
+        SELECT p.*, CASE
+          WHEN p.alone THEN p.position = 1 AND idle AND capacity IS DISTINCT FROM 0
+          ELSE p.may_wait OR (p.position > capacity) IS NOT TRUE
+        END AS fits
+        FROM (
+          SELECT j.id, row_number() OVER (ORDER BY -j.priority, j.run_at, j.id) AS position,
+            (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1 AS alone,
+            j.serial_key IS NULL AND j.max_attempts > 1 AS may_wait, j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL AS has_key
+          FROM alkstore._job j WHERE j.id = ANY (picked)) p) f
+      WINDOW line AS (ORDER BY f.position)) c;
+  END IF;
+  IF keyed IS NULL THEN
+    RETURN;
+  END IF;
+  conflicting := alkstore._begin(keyed);
+  IF conflicting <> '{}' THEN
     picked := ARRAY(
-      SELECT p.id FROM unnest(picked) WITH ORDINALITY p (id, position) WHERE p.id <> ALL (refused) ORDER BY p.position);
+      SELECT p.id FROM unnest(picked) WITH ORDINALITY p (id, position) WHERE p.id <> ALL (conflicting) ORDER BY p.position);
     passed := ARRAY(
-      SELECT k.serial_key FROM alkstore._keyed_job k WHERE k.job_id = ANY (refused) AND k.serial_key IS NOT NULL);
+      SELECT k.serial_key FROM alkstore._keyed_job k WHERE k.job_id = ANY (conflicting) AND k.serial_key IS NOT NULL);
     IF picked = '{}' AND passed <> '{}' THEN
       picked := NULL;
+      refused := NULL;
     END IF;
   END IF;
 END $$;
 
-CREATE FUNCTION alkstore._claim(queue text, worker_id text, n bigint) RETURNS SETOF alkstore.claimed_job
+CREATE FUNCTION alkstore._claim(queue text, worker_id text, n bigint, capacity bigint DEFAULT NULL::bigint, idle boolean DEFAULT true) RETURNS SETOF alkstore.claim_result
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -696,8 +776,9 @@ DECLARE
   rows_read bigint := alkstore._rows_read();
   picked bigint[];
   epoch_s float8;
-  is_limited boolean;
+  limit_row tid;  -- NULL on a queue without limits
   held bigint[];  -- the jobs that count toward a concurrency limit, or NULL without one
+  reason text;  -- why the claim returns fewer than n jobs
 BEGIN
   worker_id := alkstore._check_name('worker_id', worker_id);
   -- The size checks are explained in pause.sql. The conditions are nested so that the common case evaluates no subquery.
@@ -707,10 +788,14 @@ BEGIN
     END IF;
   END IF;
   IF pg_relation_size('alkstore._queue_limit'::regclass, 'main') > 0 THEN
-    SELECT true INTO is_limited FROM alkstore._queue_limit l WHERE l.queue = _claim.queue;
-    IF is_limited THEN
-      SELECT a.wanted, a.moment, a.held INTO wanted, moment, held FROM alkstore._admit(_claim.queue, wanted) a;
+    SELECT l.ctid INTO limit_row FROM alkstore._queue_limit l WHERE l.queue = _claim.queue;
+    IF limit_row IS NOT NULL THEN
+      SELECT a.wanted, a.limit_row, a.moment, a.held, a.reason INTO wanted, limit_row, moment, held, reason
+      FROM alkstore._admit(_claim.queue, capacity, wanted, limit_row) a;
       IF wanted <= 0 THEN
+        IF capacity IS NOT NULL AND reason IS NOT NULL THEN
+          RETURN QUERY SELECT * FROM alkstore._stop_row(queue, reason);
+        END IF;
         RETURN;
       END IF;
       pages := alkstore._pages_read();  -- the limit's reads are not part of the scan
@@ -719,7 +804,7 @@ BEGIN
   END IF;
   -- After a long scan, the session has a mark that says where to start (walk.sql).
   IF current_setting('alkstore._claim_mark', true) <> '' THEN
-    picked := alkstore._pick_from_mark(queue, moment, wanted, pages);
+    picked := alkstore._pick_from_mark(queue, moment, wanted, pages, capacity, idle);
   END IF;
 
   IF picked IS NULL THEN
@@ -731,7 +816,7 @@ BEGIN
       THEN ARRAY(
         SELECT CASE
           WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
-            OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL THEN -j.id
+            OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
           ELSE j.id
         END
         FROM alkstore._job j
@@ -741,7 +826,7 @@ BEGIN
         FOR NO KEY UPDATE SKIP LOCKED)
     END;
     IF picked IS NULL OR 0 > ANY (picked) THEN
-      picked := alkstore._pick_slowly(queue, moment, wanted, picked, NULL, pages, rows_read);
+      picked := alkstore._pick_slowly(queue, moment, wanted, picked, NULL, pages, rows_read, capacity, idle);
     ELSIF alkstore._pages_read() - pages > 25 + 3 * cardinality(picked) THEN  -- a long scan; see _shorten_walk
       PERFORM alkstore._shorten_walk(queue, moment, picked, '{}', alkstore._pages_read() - pages, alkstore._rows_read() - rows_read);
     END IF;
@@ -749,13 +834,27 @@ BEGIN
       RETURN;
     END IF;
   END IF;
+  IF picked[cardinality(picked)] < 0 THEN
+    SELECT CASE
+      WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1 THEN 'alone'
+      ELSE 'capacity'
+    END INTO reason
+    FROM alkstore._job j WHERE j.id = -picked[cardinality(picked)];
+    picked := trim_array(picked, 1);
+    IF picked = '{}' THEN
+      RETURN QUERY SELECT * FROM alkstore._stop_row(queue, reason);
+      RETURN;
+    END IF;
+  ELSIF cardinality(picked) < wanted THEN
+    reason := NULL;  -- the jobs ran out before the limit did
+  END IF;
 
   -- Read the clock again. Picking may have waited for a table lock, for example during an upgrade, and a lease that counted from
   -- before the wait could already have expired.
   moment := alkstore._now();
   epoch_s := date_part('epoch', moment);  -- Citus rejects the sum of an interval and a column in an UPDATE
-  IF is_limited THEN
-    PERFORM alkstore._record_admitted(queue, moment, held, picked);
+  IF limit_row IS NOT NULL THEN
+    PERFORM alkstore._record_admitted(queue, moment, held, picked, limit_row);
   END IF;
   RETURN QUERY
   UPDATE alkstore._job j SET
@@ -771,9 +870,56 @@ BEGIN
   RETURNING
     j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
     j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key,
-    j.attempts - j.released, is_limited IS TRUE;
+    j.attempts - j.released, limit_row IS NOT NULL, NULL::text;
   IF NOT FOUND THEN  -- every picked job has expired in the meantime, so start over
-    RETURN QUERY SELECT * FROM alkstore._claim(queue, worker_id, n);
+    RETURN QUERY SELECT * FROM alkstore._claim(queue, worker_id, n, capacity, idle);
+  ELSIF capacity IS NOT NULL AND reason IS NOT NULL THEN
+    RETURN QUERY SELECT * FROM alkstore._stop_row(queue, reason);
+  END IF;
+END $$;
+
+CREATE FUNCTION alkstore._claim_with_capacity(queue text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint) RETURNS SETOF alkstore.claim_result
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  latest bigint;
+BEGIN
+  worker_id := alkstore._check_name('worker_id', worker_id);
+  capacity := coalesce(alkstore._check_option('capacity', capacity, 0), n, 1);
+  IF instance IS NOT NULL OR request IS NOT NULL THEN
+    instance := alkstore._check_request(instance, request);
+    SELECT r.request INTO latest FROM alkstore._receipt r
+    WHERE r.instance = _claim_with_capacity.instance AND r.queue = _claim_with_capacity.queue
+    ORDER BY r.request DESC LIMIT 1;
+    IF latest >= request THEN
+      RETURN QUERY SELECT * FROM alkstore._stop_row(queue, 'duplicate');
+      RETURN;
+    END IF;
+  END IF;
+  -- If find_claims has inserted the same key since the check above, the insert fails, which rolls the claim back. An empty receipt
+  -- is not deleted, because its claim may still be running. An expired one is left to _prune_receipts, which may have locked it.
+  RETURN QUERY
+  WITH claimed AS MATERIALIZED (
+    SELECT * FROM alkstore._claim(_claim_with_capacity.queue, _claim_with_capacity.worker_id, n, capacity, idle IS NOT FALSE)
+  ), receipt AS (
+    INSERT INTO alkstore._receipt
+    SELECT
+      request, to_timestamp(date_part('epoch', max(c.claim_expires_at)) + 3600), instance, _claim_with_capacity.queue,
+      array_agg(c.job_id), array_agg(c.attempt)
+    FROM claimed c WHERE instance IS NOT NULL AND c.job_id IS NOT NULL
+    HAVING count(*) > 0
+    RETURNING 1
+  ), previous AS (
+    DELETE FROM alkstore._receipt r
+    WHERE r.instance = _claim_with_capacity.instance AND r.queue = _claim_with_capacity.queue AND r.request = latest
+      AND cardinality(r.job_ids) > 0 AND r.kept_until >= moment AND EXISTS (SELECT FROM receipt)
+  )
+  SELECT * FROM claimed c ORDER BY c.priority DESC NULLS LAST, c.run_at, c.job_id;
+  IF FOUND AND latest IS NULL AND EXISTS (
+    SELECT FROM alkstore._receipt r WHERE r.instance = _claim_with_capacity.instance AND r.queue = _claim_with_capacity.queue)
+  THEN
+    PERFORM alkstore._prune_receipts(moment);
   END IF;
 END $$;
 
@@ -1038,6 +1184,50 @@ CREATE FUNCTION alkstore._limit_key(queue text) RETURNS bigint
     LANGUAGE sql STABLE
     AS $$ SELECT hashtextextended(queue, 'alkstore._queue_limit'::regclass::oid::bigint) $$;
 
+CREATE FUNCTION alkstore._lock_to_end(queue text, job_ids bigint[]) RETURNS bigint[]
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  first_id bigint := job_ids[1];
+  last_id bigint := job_ids[cardinality(job_ids)];
+  locked bigint[];
+  keyed bigint[];
+BEGIN
+  -- ack_batch explains the range scan. FOR UPDATE is the lock of a DELETE, which also conflicts with FOR KEY SHARE (choose.sql).
+  IF last_id::numeric - first_id < least(cardinality(job_ids), 1000) AND first_id <= ALL (job_ids) AND last_id >= ALL (job_ids) THEN
+    SELECT array_agg(l.id), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL) INTO locked, keyed
+    FROM (
+      SELECT j.id, j.serial_key FROM alkstore._job j
+      WHERE j.id BETWEEN first_id AND last_id AND j.queue = _lock_to_end.queue AND j.claim_expires_at IS NOT NULL
+        AND (j.id = job_ids[j.id - first_id + 1] OR j.id = ANY (job_ids))
+      FOR UPDATE SKIP LOCKED) l;
+  ELSE
+    SELECT array_agg(l.id), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL) INTO locked, keyed
+    FROM (
+      SELECT j.id, j.serial_key FROM alkstore._job j
+      WHERE j.id = ANY (job_ids) AND j.queue = _lock_to_end.queue AND j.claim_expires_at IS NOT NULL
+      FOR UPDATE SKIP LOCKED) l;
+  END IF;
+  IF keyed IS NOT NULL THEN
+    -- These are the rows that _leave (keys.sql) changes. Whoever has locked the next job's row in _keyed_job has its row in _job too.
+    keyed := ARRAY(
+      SELECT k.job_id FROM alkstore._keyed_job k
+      LEFT JOIN LATERAL (
+        SELECT b.job_id FROM alkstore._keyed_job b
+        WHERE b.queue = k.queue AND b.serial_key = k.serial_key AND b.turn = 2
+        ORDER BY b.job_id
+        LIMIT 1) successor ON true
+      WHERE k.job_id = ANY (keyed) AND (
+        (SELECT o.job_id FROM alkstore._keyed_job o WHERE o.job_id = k.job_id FOR UPDATE SKIP LOCKED) IS NULL
+        OR successor.job_id IS NOT NULL
+          AND (SELECT n.id FROM alkstore._job n WHERE n.id = successor.job_id FOR NO KEY UPDATE SKIP LOCKED) IS NULL));
+    IF keyed <> '{}' THEN
+      locked := ARRAY(SELECT unnest(locked) EXCEPT SELECT unnest(keyed));
+    END IF;
+  END IF;
+  RETURN coalesce(locked, '{}');
+END $$;
+
 CREATE FUNCTION alkstore._mark_key(stream text) RETURNS integer
     LANGUAGE sql STABLE
     AS $$ SELECT hashtext('alkstore._place'::regclass::oid || ' ' || stream) $$;
@@ -1127,7 +1317,7 @@ CREATE FUNCTION alkstore._pick(j alkstore._job) RETURNS bigint
   SELECT CASE WHEN alkstore._alone(j) OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL THEN -j.id ELSE j.id END
 $$;
 
-CREATE FUNCTION alkstore._pick_from_mark(queue text, moment timestamp with time zone, wanted bigint, pages bigint) RETURNS bigint[]
+CREATE FUNCTION alkstore._pick_from_mark(queue text, moment timestamp with time zone, wanted bigint, pages bigint, capacity bigint DEFAULT NULL::bigint, idle boolean DEFAULT true) RETURNS bigint[]
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -1143,7 +1333,7 @@ BEGIN
   picked := ARRAY(
     SELECT CASE
       WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
-        OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL THEN -j.id
+        OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
       ELSE j.id
     END
     FROM alkstore._job j
@@ -1153,16 +1343,16 @@ BEGIN
     LIMIT wanted
     FOR NO KEY UPDATE SKIP LOCKED);
   IF 0 > ANY (picked) THEN
-    picked := alkstore._pick_slowly(queue, moment, wanted, picked, mark, pages, NULL);
+    picked := alkstore._pick_slowly(queue, moment, wanted, picked, mark, pages, NULL, capacity, idle);
   END IF;
   -- Moving the mark costs about as much as reading a few pages, so it moves only after 8 pages more than the 2 for each job.
-  IF picked <> '{}' AND alkstore._pages_read() - pages > 8 + 2 * cardinality(picked) THEN
+  IF picked[cardinality(picked)] > 0 AND alkstore._pages_read() - pages > 8 + 2 * cardinality(picked) THEN
     PERFORM alkstore._set_mark(queue, moment, picked[cardinality(picked)]);
   END IF;
   RETURN nullif(picked, '{}');
 END $$;
 
-CREATE FUNCTION alkstore._pick_merged(queue text, moment timestamp with time zone, wanted bigint, mark bigint[], due bigint[], passed text[], max_rows bigint) RETURNS bigint[]
+CREATE FUNCTION alkstore._pick_merged(queue text, moment timestamp with time zone, wanted bigint, mark bigint[], due bigint[], passed text[], max_rows bigint, capacity bigint) RETURNS bigint[]
     LANGUAGE plpgsql
     AS $$
 BEGIN
@@ -1186,7 +1376,7 @@ BEGIN
     CROSS JOIN LATERAL (
       SELECT CASE
         WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
-          OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL THEN -j.id
+          OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
         ELSE j.id
       END AS id
       FROM alkstore._job j
@@ -1198,7 +1388,7 @@ BEGIN
     LIMIT wanted);
 END $$;
 
-CREATE FUNCTION alkstore._pick_slowly(queue text, moment timestamp with time zone, wanted bigint, picked bigint[], mark bigint[], pages bigint, rows_read bigint) RETURNS bigint[]
+CREATE FUNCTION alkstore._pick_slowly(queue text, moment timestamp with time zone, wanted bigint, picked bigint[], mark bigint[], pages bigint, rows_read bigint, capacity bigint DEFAULT NULL::bigint, idle boolean DEFAULT true) RETURNS bigint[]
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -1206,38 +1396,41 @@ DECLARE
   passed text[];  -- serial keys that have no job to start
   budget bigint := 10000::bigint;  -- how many more jobs this claim may block behind their serial_key
   chosen record;
+  refused bigint;
   is_last_round boolean;
   pages_per_row int := 1;
 BEGIN
   LOOP
     is_last_round := budget <= 0;
+    refused := NULL;
     IF picked IS NULL THEN
       IF mark IS NULL AND due IS NULL THEN
         -- Up to 100 due jobs stay in the due index. Adding `written` to the starting count excludes those pages from the scan.
         SELECT p.due, pages + p.written INTO due, pages FROM alkstore._promote(queue, moment, 100) p;
       END IF;
-      picked := alkstore._pick_merged(queue, moment, wanted, mark, due, passed, CASE WHEN is_last_round THEN 100000 END);
+      picked := alkstore._pick_merged(queue, moment, wanted, mark, due, passed, CASE WHEN is_last_round THEN 100000 END, capacity);
       pages_per_row := 2;  -- _pick_merged fetches each row a second time to lock it
     END IF;
     IF 0 > ANY (picked) THEN
       -- The pages that _choose reads are not part of the scan either.
       pages := pages - alkstore._pages_read();
-      chosen := alkstore._choose(queue, moment, wanted, picked, budget);
+      chosen := alkstore._choose(queue, moment, wanted, capacity, idle, picked, budget);
       picked := chosen.picked;
       passed := passed || chosen.passed;
       budget := chosen.budget;
+      refused := chosen.refused;
       pages := pages + alkstore._pages_read();
     END IF;
     EXIT WHEN picked IS NOT NULL OR is_last_round;
   END LOOP;
 
   pages := alkstore._pages_read() - pages;
-  IF is_last_round AND coalesce(picked, '{}') = '{}' THEN
+  IF is_last_round AND coalesce(picked, '{}') = '{}' AND refused IS NULL THEN
     queue := alkstore._wake(queue);  -- jobs may be ready beyond the entries that were read, so keep workers awake
   ELSIF mark IS NULL AND pages > 25 + 3 * cardinality(due || picked) THEN  -- a long scan; see _shorten_walk
     PERFORM alkstore._shorten_walk(queue, moment, picked, due, pages, pages_per_row * (alkstore._rows_read() - rows_read));
   END IF;
-  RETURN coalesce(picked, '{}');
+  RETURN CASE WHEN refused IS NULL THEN coalesce(picked, '{}') ELSE picked || -refused END;
 END $$;
 
 CREATE FUNCTION alkstore._place_batch() RETURNS trigger
@@ -1356,6 +1549,15 @@ BEGIN
   RETURN NULL;
 END $$;
 
+CREATE FUNCTION alkstore._prune_receipts(moment timestamp with time zone) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+  DELETE FROM alkstore._receipt r
+  WHERE r.ctid = ANY (ARRAY(
+    SELECT e.ctid FROM alkstore._receipt e WHERE e.kept_until < moment ORDER BY e.kept_until LIMIT 100 FOR UPDATE SKIP LOCKED));
+END $$;
+
 CREATE FUNCTION alkstore._publish(stream text, payloads json[]) RETURNS text
     LANGUAGE plpgsql
     AS $$
@@ -1413,7 +1615,7 @@ BEGIN
     FOR UPDATE SKIP LOCKED));
 END $$;
 
-CREATE FUNCTION alkstore._record_admitted(queue text, moment timestamp with time zone, held bigint[], picked bigint[]) RETURNS void
+CREATE FUNCTION alkstore._record_admitted(queue text, moment timestamp with time zone, held bigint[], picked bigint[], limit_row tid DEFAULT NULL::tid) RETURNS void
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -1424,7 +1626,7 @@ BEGIN
     reopens_at = coalesce(  -- the second of the new next_tick, if that is not the current second
       nullif((greatest(l.next_tick, epoch_s * l.rate) + l.per_s * cardinality(picked)) / l.rate, epoch_s), l.reopens_at),
     held = CASE WHEN l.concurrency IS NULL THEN '{}' ELSE _record_admitted.held || picked END
-  WHERE l.queue = _record_admitted.queue;
+  WHERE l.ctid = coalesce(limit_row, (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _record_admitted.queue));
 END $$;
 
 CREATE FUNCTION alkstore._refuse_name(what text, name text) RETURNS text
@@ -1456,6 +1658,31 @@ BEGIN
     FOR UPDATE SKIP LOCKED);
   INSERT INTO alkstore._keyed_job (job_id, queue, serial_key, turn)
   VALUES (_rejoin.job_id, _rejoin.queue, _rejoin.serial_key, 1);
+END $$;
+
+CREATE FUNCTION alkstore._release(queue text, job_id bigint, attempt bigint, delay_s bigint, valid_at timestamp with time zone) RETURNS boolean
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  due timestamptz;
+BEGIN
+  UPDATE alkstore._job j SET
+    worker_id = NULL,
+    claimed_at = NULL,
+    claim_expires_at = NULL,
+    released = j.released + 1,
+    ready = true,
+    due_at = '-infinity'
+  WHERE j.id = _release.job_id AND j.queue = _release.queue AND j.attempts = _release.attempt AND j.claim_expires_at >= valid_at;
+  IF NOT FOUND THEN
+    RETURN false;
+  END IF;
+  IF delay_s > 0 THEN
+    due := alkstore._now() + make_interval(secs => delay_s);  -- the update may have waited, and the delay starts after that
+    UPDATE alkstore._job j SET run_at = due, ready = false, due_at = due WHERE j.id = _release.job_id;
+  END IF;
+  queue := alkstore._wake(queue);
+  RETURN true;
 END $$;
 
 CREATE FUNCTION alkstore._release_lock(name text, owner text) RETURNS boolean
@@ -1563,6 +1790,7 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
   FROM (VALUES
     ('producer', '{enqueue,enqueue_batch,outbox_enqueue,publish,publish_batch,notify,payload_limit}'::text[]),
     ('worker', '{claim,ack,ack_batch,retry,release,fail,heartbeat,get_job,next_due,wake_channel,mute,sweep_expired,
+      claim_with_capacity,outbox_claim_with_capacity,settle_batch,find_claims,
       outbox_claim,outbox_get_job,outbox_sweep_expired,acquire_lock,renew_lock,release_lock,
       subscribe,read_stream,last_offset,save_offset,trim_stream,check_in,check_out,limits,limit_usage,_now}'),
     -- A scheduler reads schedules and locks to sleep until the next run is due or the leader's lock expires. Functions that a
@@ -1652,6 +1880,10 @@ BEGIN
     PERFORM alkstore._set_mark(queue, moment, picked[cardinality(picked)]);
   END IF;
 END $$;
+
+CREATE FUNCTION alkstore._stop_row(queue text, reason text) RETURNS alkstore.claim_result
+    LANGUAGE sql STABLE
+    AS $$ SELECT json_populate_record(NULL::alkstore.claim_result, json_build_object('queue', queue, 'stopped_by', reason)) $$;
 
 CREATE FUNCTION alkstore._successor(queue text, serial_key text) RETURNS bigint
     LANGUAGE plpgsql STABLE
@@ -2009,7 +2241,10 @@ CREATE FUNCTION alkstore.claim(queue text, worker_id text, n bigint DEFAULT 1) R
 BEGIN
   queue := alkstore._check_public_name('queue', queue);
   RETURN QUERY
-  SELECT * FROM alkstore._claim(claim.queue, claim.worker_id, claim.n) c ORDER BY c.priority DESC, c.run_at, c.job_id;
+  SELECT
+    c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at, c.run_at,
+    c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
+  FROM alkstore._claim(claim.queue, claim.worker_id, claim.n) c ORDER BY c.priority DESC, c.run_at, c.job_id;
 END $$;
 
 COMMENT ON FUNCTION alkstore.claim(queue text, worker_id text, n bigint) IS 'Claims ready jobs for a worker, ordered by priority (highest first), `run_at` and ID. Each claim is a lease that lasts
@@ -2027,6 +2262,39 @@ Errors: AK001 invalid_name.
 
 Example:
   SELECT job_id, attempt, payload FROM alkstore.claim(''emails'', ''worker-1'', 10);';
+
+CREATE FUNCTION alkstore.claim_with_capacity(queue text, worker_id text, n bigint DEFAULT 1, capacity bigint DEFAULT NULL::bigint, idle boolean DEFAULT NULL::boolean, instance text DEFAULT NULL::text, request bigint DEFAULT NULL::bigint) RETURNS SETOF alkstore.claim_result
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+BEGIN
+  queue := alkstore._check_public_name('queue', queue);
+  RETURN QUERY
+  SELECT * FROM alkstore._claim_with_capacity(claim_with_capacity.queue, claim_with_capacity.worker_id, n, capacity, idle, instance, request);
+END $$;
+
+COMMENT ON FUNCTION alkstore.claim_with_capacity(queue text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint) IS 'Claims jobs like `claim`, for a worker that prefetches jobs or runs several at once. The batch ends before a job that
+the worker could not start in time. The call never waits for another claim on a limited queue.
+
+- `queue`, `worker_id`, `n`: the same as in `claim`.
+- `capacity`: how many jobs the worker can start now. Jobs that have a `serial_key` or only one attempt, or whose queue
+  has a limit, are claimed only among the first `capacity` jobs. Default: `n`.
+- `idle`: whether the worker has no other jobs. Only then does it get a job that must run `alone`. Default: true.
+- `instance`, `request`: an optional name for this call, which `find_claims` takes if the reply is lost. `instance` is
+  a random text that no other worker uses, and `request` a number that grows with each call.
+
+Returns one `claim_result` row for each job. If the batch ended early although more jobs may be ready, one more row
+follows, in which `job_id` is NULL and `stopped_by` gives the reason.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT job_id, attempt, payload, stopped_by
+  FROM alkstore.claim_with_capacity(''emails'', ''worker-1'', 10, capacity => 2, instance => ''7f3a9c'', request => 1);';
 
 CREATE FUNCTION alkstore.discard(queue text, job_id bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2198,6 +2466,55 @@ Errors: AK001 invalid_name.
 
 Example:
   SELECT alkstore.fail(''emails'', 1, 1, ''no such user'');';
+
+CREATE FUNCTION alkstore.find_claims(queue text, instance text, request bigint, peek boolean DEFAULT NULL::boolean) RETURNS SETOF alkstore.claimed_job
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET lock_timeout TO '200ms'
+    AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  receipt alkstore._receipt%ROWTYPE;
+  is_limited boolean;
+BEGIN
+  queue := alkstore._check_name('queue', queue);
+  instance := alkstore._check_request(instance, request);
+  IF peek IS NOT TRUE THEN
+    -- If the claim has inserted its receipt, this waits for it to commit or roll back.
+    INSERT INTO alkstore._receipt VALUES (request, moment + interval '1 hour', instance, queue, '{}', '{}') ON CONFLICT DO NOTHING;
+    IF FOUND THEN
+      PERFORM alkstore._prune_receipts(moment);
+      RETURN;
+    END IF;
+  END IF;
+  SELECT * INTO receipt FROM alkstore._receipt r
+  WHERE r.instance = find_claims.instance AND r.queue = find_claims.queue AND r.request = find_claims.request;
+  is_limited := EXISTS (SELECT FROM alkstore._queue_limit l WHERE l.queue = find_claims.queue);
+  RETURN QUERY
+  SELECT
+    j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at, j.run_at,
+    j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key, j.attempts - j.released, is_limited
+  FROM alkstore._job j
+  WHERE j.id = ANY (receipt.job_ids) AND j.queue = find_claims.queue AND j.claim_expires_at >= moment
+    AND (j.id, j.attempts) IN (SELECT unnest(receipt.job_ids), unnest(receipt.attempts))
+  ORDER BY j.priority DESC, j.run_at, j.id;
+END $$;
+
+COMMENT ON FUNCTION alkstore.find_claims(queue text, instance text, request bigint, peek boolean) IS 'Returns the jobs that a call of `claim_with_capacity` has claimed, for a worker that did not receive its reply. If
+that call has not claimed any jobs yet, it never will. Use it before the instance claims from the queue again.
+
+- `queue`: the queue name.
+- `instance`, `request`: the values that were passed to `claim_with_capacity`.
+- `peek`: if true, the call changes nothing, so a claim that is still on its way can succeed. Default: false.
+
+Returns one `claimed_job` row for each claim that is still valid. If the lost call is still committing after 200 ms,
+`find_claims` fails with SQLSTATE 55P03. Call it again then.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT job_id, attempt, payload FROM alkstore.find_claims(''emails'', ''7f3a9c'', 1);';
 
 CREATE FUNCTION alkstore.fire_schedules(name text DEFAULT NULL::text, n bigint DEFAULT NULL::bigint) RETURNS SETOF alkstore.fired_schedule
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2480,11 +2797,12 @@ CREATE FUNCTION alkstore.grant_worker(role text) RETURNS void
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$ SELECT alkstore._revoke_defaults(grant_worker.role); SELECT alkstore._grant(grant_worker.role, 'worker') $$;
 
-COMMENT ON FUNCTION alkstore.grant_worker(role text) IS 'Allows `role` to process jobs, use locks and consume streams. It grants `claim`, `heartbeat`, `ack`, `ack_batch`,
-`retry`, `release`, `fail`, `get_job`, `next_due`, `wake_channel`, `mute`, `sweep_expired`, `outbox_claim`,
-`outbox_get_job`, `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`,
-`last_offset`, `save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits` and
-`limit_usage`. Only the owner of the schema can call this function.
+COMMENT ON FUNCTION alkstore.grant_worker(role text) IS 'Allows `role` to process jobs, use locks and consume streams. It grants `claim`, `claim_with_capacity`,
+`find_claims`, `heartbeat`, `ack`, `ack_batch`, `retry`, `release`, `fail`, `settle_batch`, `get_job`, `next_due`,
+`wake_channel`, `mute`, `sweep_expired`, `outbox_claim`, `outbox_claim_with_capacity`, `outbox_get_job`,
+`outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`, `last_offset`,
+`save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits` and `limit_usage`. Only the
+owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_worker(''example_app'');';
@@ -2703,7 +3021,10 @@ CREATE FUNCTION alkstore.outbox_claim(outbox text, worker_id text, n bigint DEFA
     AS $$
 BEGIN
   RETURN QUERY
-  SELECT * FROM alkstore._claim(alkstore._outbox_queue(outbox_claim.outbox), outbox_claim.worker_id, outbox_claim.n) c
+  SELECT
+    c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at, c.run_at,
+    c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
+  FROM alkstore._claim(alkstore._outbox_queue(outbox_claim.outbox), outbox_claim.worker_id, outbox_claim.n) c
   ORDER BY c.priority DESC, c.run_at, c.job_id;
 END $$;
 
@@ -2716,6 +3037,29 @@ Errors: AK001 invalid_name.
 
 Example:
   SELECT queue, job_id, attempt, payload FROM alkstore.outbox_claim(''webhooks'', ''worker-1'');';
+
+CREATE FUNCTION alkstore.outbox_claim_with_capacity(outbox text, worker_id text, n bigint DEFAULT 1, capacity bigint DEFAULT NULL::bigint, idle boolean DEFAULT NULL::boolean, instance text DEFAULT NULL::text, request bigint DEFAULT NULL::bigint) RETURNS SETOF alkstore.claim_result
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+BEGIN
+  RETURN QUERY
+  SELECT * FROM alkstore._claim_with_capacity(
+    alkstore._outbox_queue(outbox), outbox_claim_with_capacity.worker_id, n, capacity, idle, instance, request);
+END $$;
+
+COMMENT ON FUNCTION alkstore.outbox_claim_with_capacity(outbox text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint) IS 'Claims messages of `outbox` as `claim_with_capacity` claims jobs. `worker_id`, `n`, `capacity`, `idle`, `instance` and
+`request` have the same meaning. `settle_batch` and `find_claims` take the outbox''s queue name, which is
+`__alkstore_outbox_` followed by `outbox`.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT queue, job_id, attempt, payload FROM alkstore.outbox_claim_with_capacity(''webhooks'', ''worker-1'', 10, 2);';
 
 CREATE FUNCTION alkstore.outbox_enqueue(outbox text, payload anycompatible, delay_s bigint DEFAULT NULL::bigint, run_at timestamp with time zone DEFAULT NULL::timestamp with time zone, priority bigint DEFAULT NULL::bigint, expires_s bigint DEFAULT NULL::bigint, max_attempts bigint DEFAULT NULL::bigint, unique_key text DEFAULT NULL::text, serial_key text DEFAULT NULL::text) RETURNS bigint
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2909,24 +3253,8 @@ CREATE FUNCTION alkstore.release(queue text, job_id bigint, attempt bigint) RETU
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
     AS $$
-DECLARE
-  moment timestamptz := alkstore._now();
 BEGIN
-  queue := alkstore._check_name('queue', queue);
-  UPDATE alkstore._job j SET
-    worker_id = NULL,
-    claimed_at = NULL,
-    claim_expires_at = NULL,
-    released = j.released + 1,
-    ready = true,
-    due_at = '-infinity'
-  WHERE j.id = release.job_id AND j.queue = release.queue AND j.attempts = release.attempt
-    AND j.claim_expires_at >= moment;
-  IF NOT FOUND THEN
-    RETURN false;
-  END IF;
-  queue := alkstore._wake(queue);
-  RETURN true;
+  RETURN alkstore._release(alkstore._check_name('queue', queue), job_id, attempt, NULL, alkstore._now());
 END $$;
 
 COMMENT ON FUNCTION alkstore.release(queue text, job_id bigint, attempt bigint) IS 'Returns a claimed job to its queue unprocessed, for example during a graceful shutdown. The job is ready immediately
@@ -2947,19 +3275,9 @@ CREATE FUNCTION alkstore.release(queue text, job_id bigint, attempt bigint, dela
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
     AS $$
-DECLARE
-  due timestamptz;
 BEGIN
-  queue := alkstore._check_name('queue', queue);
-  delay_s := alkstore._check_option('delay_s', delay_s, 0);
-  IF NOT alkstore.release(queue, job_id, attempt) THEN
-    RETURN false;
-  END IF;
-  IF delay_s > 0 THEN
-    due := alkstore._now() + make_interval(secs => delay_s);  -- the release may have waited, and the delay starts after that
-    UPDATE alkstore._job j SET run_at = due, ready = false, due_at = due WHERE j.id = release.job_id;
-  END IF;
-  RETURN true;
+  RETURN alkstore._release(
+    alkstore._check_name('queue', queue), job_id, attempt, alkstore._check_option('delay_s', delay_s, 0), alkstore._now());
 END $$;
 
 COMMENT ON FUNCTION alkstore.release(queue text, job_id bigint, attempt bigint, delay_s bigint) IS 'Returns a claimed job to its queue after a delay, for example when a remote service asks the worker to slow down. The
@@ -3453,6 +3771,124 @@ Errors: AK003 invalid_option.
 Example:
   SELECT alkstore.set_payload_limit(134217728);';
 
+CREATE FUNCTION alkstore.settle_batch(queue text, job_ids bigint[], attempts bigint[], outcomes text[] DEFAULT NULL::text[], errors text[] DEFAULT NULL::text[], delays_s bigint[] DEFAULT NULL::bigint[]) RETURNS SETOF alkstore.settled_job
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  ack_ids bigint[] := job_ids;
+  ack_attempts bigint[] := attempts;
+  others bigint[] := '{}'::bigint[];  -- the positions of the outcomes that are sent one at a time
+  results text[];
+  locked bigint[];
+  item record;
+  ends boolean;
+  valid_at timestamptz;
+BEGIN
+  queue := alkstore._check_name('queue', queue);
+  IF job_ids IS NULL OR attempts IS NULL THEN
+    RAISE EXCEPTION 'invalid_option: job_ids and attempts must not be NULL'
+      USING ERRCODE = 'AK003', HINT = 'To settle no jobs, pass empty arrays.';
+  ELSIF cardinality(job_ids) <> ANY (ARRAY[cardinality(attempts), cardinality(outcomes), cardinality(errors), cardinality(delays_s)]) THEN
+    RAISE EXCEPTION 'invalid_option: all arrays must have the same length'
+      USING ERRCODE = 'AK003', HINT = format('The length of job_ids is %s.', cardinality(job_ids));
+  END IF;
+  results := array_fill('accepted'::text, ARRAY[cardinality(job_ids)]);
+
+  -- Acks are the common case, and are made together. A NULL attempt matches no claim, but ack_batch would not check it.
+  IF num_nonnulls(outcomes, errors, delays_s) > 0 OR (0 < ALL (attempts)) IS NOT TRUE THEN
+    SELECT
+      array_agg(i.job_id) FILTER (WHERE i.is_ack), array_agg(i.attempt) FILTER (WHERE i.is_ack),
+      coalesce(array_agg(i.position) FILTER (WHERE NOT i.is_ack), '{}')
+    INTO ack_ids, ack_attempts, others
+    FROM (
+      SELECT u.*, coalesce(u.outcome, 'ack') = 'ack' AND u.error IS NULL AND u.delay_s IS NULL AND u.attempt IS NOT NULL AS is_ack
+      FROM unnest(job_ids, attempts, outcomes, errors, delays_s) WITH ORDINALITY u (job_id, attempt, outcome, error, delay_s, position)) i;
+  END IF;
+  IF cardinality(ack_ids) > 0 THEN
+    locked := alkstore._lock_to_end(queue, ack_ids);
+    IF cardinality(locked) < cardinality(ack_ids) THEN  -- a job is locked, gone or listed twice
+      SELECT
+        coalesce(array_agg(i.job_id) FILTER (WHERE i.is_ack), '{}'), coalesce(array_agg(i.attempt) FILTER (WHERE i.is_ack), '{}'),
+        array_agg(i.position) FILTER (WHERE i.is_ack IS NOT TRUE)
+      INTO ack_ids, ack_attempts, others
+      FROM (
+        SELECT u.*,
+          u.job_id IN (SELECT unnest(locked)) AND u.position NOT IN (SELECT unnest(others))
+            AND count(*) OVER (PARTITION BY u.job_id) = 1 AS is_ack
+        FROM unnest(job_ids, attempts) WITH ORDINALITY u (job_id, attempt, position)) i;
+    END IF;
+    IF alkstore.ack_batch(queue, ack_ids, ack_attempts) < cardinality(ack_ids) THEN  -- the jobs that remain had invalid claims
+      locked := ARRAY(SELECT j.id FROM alkstore._job j WHERE j.id = ANY (ack_ids));
+      others := others || ARRAY(
+        SELECT u.position FROM unnest(job_ids) WITH ORDINALITY u (job_id, position) WHERE u.job_id IN (SELECT unnest(locked)));
+    END IF;
+  END IF;
+
+  IF others <> '{}' THEN
+    FOR item IN
+      SELECT u.job_id, u.attempt, coalesce(u.outcome, 'ack') AS outcome, u.error, u.delay_s, u.position
+      FROM unnest(job_ids, attempts, outcomes, errors, delays_s) WITH ORDINALITY u (job_id, attempt, outcome, error, delay_s, position)
+      WHERE u.position IN (SELECT unnest(others))
+    LOOP
+      IF item.outcome <> ALL ('{ack,retry,fail,release,heartbeat}') THEN
+        RAISE EXCEPTION 'invalid_option: outcome must be ack, retry, fail, release or heartbeat'
+          USING ERRCODE = 'AK003', HINT = format('The value is %L.', item.outcome);
+      ELSIF item.error IS NOT NULL AND item.outcome NOT IN ('retry', 'fail') THEN
+        RAISE EXCEPTION 'invalid_option: an error applies only to retry and fail'
+          USING ERRCODE = 'AK003', HINT = format('The outcome is %s.', item.outcome);
+      ELSIF alkstore._check_option('delay_s', item.delay_s, 0) IS NOT NULL AND item.outcome NOT IN ('retry', 'release') THEN
+        RAISE EXCEPTION 'invalid_option: a delay applies only to retry and release'
+          USING ERRCODE = 'AK003', HINT = format('The outcome is %s.', item.outcome);
+      END IF;
+      -- A lapsed claim can still be released, so that a worker that could not start the job gives the attempt back.
+      valid_at := CASE item.outcome WHEN 'release' THEN '-infinity' ELSE moment END;
+      SELECT item.outcome IN ('ack', 'fail') OR item.outcome = 'retry' AND j.attempts - j.released >= j.max_attempts INTO ends
+      FROM alkstore._job j
+      WHERE j.id = item.job_id AND j.queue = settle_batch.queue AND j.attempts = item.attempt AND j.claim_expires_at >= valid_at
+      FOR NO KEY UPDATE SKIP LOCKED;
+      IF NOT FOUND THEN
+        PERFORM FROM alkstore._job j
+        WHERE j.id = item.job_id AND j.queue = settle_batch.queue AND j.attempts = item.attempt AND j.claim_expires_at >= valid_at;
+        results[item.position] := CASE WHEN FOUND THEN 'locked' ELSE 'rejected' END;
+      ELSIF (CASE WHEN ends THEN alkstore._lock_to_end(queue, ARRAY[item.job_id]) = '{}' END) THEN
+        results[item.position] := 'locked';
+      ELSIF NOT (CASE item.outcome
+        WHEN 'ack' THEN alkstore.ack(queue, item.job_id, item.attempt)
+        WHEN 'retry' THEN alkstore.retry(queue, item.job_id, item.attempt, item.error, item.delay_s)
+        WHEN 'fail' THEN alkstore.fail(queue, item.job_id, item.attempt, item.error)
+        WHEN 'release' THEN alkstore._release(queue, item.job_id, item.attempt, item.delay_s, valid_at)
+        ELSE alkstore.heartbeat(queue, item.job_id, item.attempt)
+      END) THEN
+        results[item.position] := 'rejected';
+      END IF;
+    END LOOP;
+  END IF;
+  RETURN QUERY SELECT * FROM unnest(job_ids, attempts, results);
+END $$;
+
+COMMENT ON FUNCTION alkstore.settle_batch(queue text, job_ids bigint[], attempts bigint[], outcomes text[], errors text[], delays_s bigint[]) IS 'Sends the outcomes or heartbeats of several claims of one queue. It never waits for a row that another transaction has
+locked, so one such job delays no other.
+
+- `queue`: the queue name.
+- `job_ids`, `attempts`: the claims. All arrays have one element for each claim, in the same order.
+- `outcomes`: `ack`, `retry`, `fail`, `release` or `heartbeat`. Each acts like the call of that name, except that a claim
+  whose lease has expired can still be released until the job is claimed again or dead-lettered. Default: `ack`.
+- `errors`: the `error` of each `retry` and `fail`, and NULL for other outcomes.
+- `delays_s`: the `delay_s` of each `retry` and `release`, and NULL for other outcomes.
+
+Returns one `settled_job` row for each claim, in the order given.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT * FROM alkstore.settle_batch(''emails'', ARRAY[1, 2], ARRAY[1, 1], ARRAY[''ack'', ''retry''], ARRAY[NULL, ''timeout'']);';
+
 CREATE FUNCTION alkstore.subscribe(stream text, consumer text, after bigint DEFAULT NULL::bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -3713,7 +4149,7 @@ CREATE VIEW alkstore._doctor_claims AS
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_queue_limit","_schedule","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_queue_limit_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claimed_job","fired_schedule","stream_event"], "view" : ["_doctor_claims","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","activity","consumers","dead_jobs","doctor","jobs","limit_usage","limits","locks","queue_stats","schedules","streams","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_serial","_check_ttl","_choose","_claim","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_enqueue","_enqueue_keyed","_fire_keyed","_grant","_in_step","_interval_s","_is_unchecked","_leave","_limit_key","_mark_key","_mark_scope","_notify","_notify_if_always","_now","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_merged","_pick_slowly","_place_batch","_prepare_publishing","_promote","_prune_locks","_publish","_put_aside","_record_admitted","_refuse_name","_rejoin","_release_lock","_request_lock_pruning","_revoke_defaults","_rights","_rows_read","_set_mark","_settled_offset","_shorten_walk","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_wait_for_turn","_wake","_wake_key","ack","ack_batch","acquire_lock","cancel","check_in","check_out","claim","discard","enqueue","enqueue_batch","fail","fire_schedules","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_limit","set_notify_default","set_payload_limit","subscribe","sweep_expired","sweep_expired","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_queue_limit","_receipt","_schedule","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_queue_limit_pkey","_receipt_kept","_receipt_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","settled_job","stream_event"], "view" : ["_doctor_claims","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","activity","consumers","dead_jobs","doctor","jobs","limit_usage","limits","locks","queue_stats","schedules","streams","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim_with_capacity","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_enqueue","_enqueue_keyed","_fire_keyed","_grant","_in_step","_interval_s","_is_unchecked","_leave","_limit_key","_lock_to_end","_mark_key","_mark_scope","_notify","_notify_if_always","_now","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_merged","_pick_slowly","_place_batch","_prepare_publishing","_promote","_prune_locks","_prune_receipts","_publish","_put_aside","_record_admitted","_refuse_name","_rejoin","_release","_release_lock","_request_lock_pruning","_revoke_defaults","_rights","_rows_read","_set_mark","_settled_offset","_shorten_walk","_stop_row","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_wait_for_turn","_wake","_wake_key","ack","ack_batch","acquire_lock","cancel","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","fail","find_claims","fire_schedules","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_limit","set_notify_default","set_payload_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -4768,6 +5204,16 @@ CREATE VIEW alkstore._jobs_by_serial_key AS
    FROM alkstore._keyed_job k
   WHERE (serial_key IS NOT NULL);
 
+CREATE TABLE alkstore._receipt (
+    request bigint NOT NULL,
+    kept_until timestamp with time zone NOT NULL,
+    instance text NOT NULL COLLATE pg_catalog."C",
+    queue text NOT NULL COLLATE pg_catalog."C",
+    job_ids bigint[] NOT NULL,
+    attempts bigint[] NOT NULL
+)
+WITH (toast_tuple_target='8160');
+
 CREATE TABLE alkstore._setting (
     name text NOT NULL COLLATE pg_catalog."C",
     value bigint NOT NULL
@@ -5024,6 +5470,9 @@ ALTER TABLE ONLY alkstore._place
 ALTER TABLE ONLY alkstore._queue_limit
     ADD CONSTRAINT _queue_limit_pkey PRIMARY KEY (queue);
 
+ALTER TABLE ONLY alkstore._receipt
+    ADD CONSTRAINT _receipt_pkey PRIMARY KEY (instance, queue, request);
+
 ALTER TABLE ONLY alkstore._schedule
     ADD CONSTRAINT _schedule_pkey PRIMARY KEY (name);
 
@@ -5050,15 +5499,21 @@ CREATE UNIQUE INDEX _keyed_job_unique ON alkstore._keyed_job USING btree (queue,
 
 CREATE INDEX _lock_expires ON alkstore._lock USING btree (expires_at);
 
+CREATE INDEX _receipt_kept ON alkstore._receipt USING btree (kept_until);
+
 CREATE CONSTRAINT TRIGGER _place_batch AFTER INSERT ON alkstore._event DEFERRABLE INITIALLY DEFERRED FOR EACH ROW WHEN (((new."position" = 1) AND (current_setting('alkstore._marks'::text, true) <> ''::text))) EXECUTE FUNCTION alkstore._place_batch();
 
 ALTER TABLE alkstore._event ENABLE ALWAYS TRIGGER _place_batch;
 
 CREATE CONSTRAINT TRIGGER _prune_locks AFTER INSERT OR UPDATE ON alkstore._lock DEFERRABLE INITIALLY DEFERRED FOR EACH ROW WHEN ((current_setting('alkstore._prune_locks'::text, true) = 'on'::text)) EXECUTE FUNCTION alkstore._prune_locks();
 
+REVOKE ALL ON TYPE alkstore.claim_result FROM PUBLIC;
+
 REVOKE ALL ON TYPE alkstore.claimed_job FROM PUBLIC;
 
 REVOKE ALL ON TYPE alkstore.fired_schedule FROM PUBLIC;
+
+REVOKE ALL ON TYPE alkstore.settled_job FROM PUBLIC;
 
 REVOKE ALL ON TYPE alkstore.stream_event FROM PUBLIC;
 
@@ -5068,7 +5523,7 @@ REVOKE ALL ON FUNCTION alkstore._add_histograms(a bigint[], b bigint[]) FROM PUB
 
 REVOKE ALL ON FUNCTION alkstore._add_keyed(queue text, payload json, moment timestamp with time zone, run_at timestamp with time zone, due_at timestamp with time zone, expires_at timestamp with time zone, priority bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint, unique_key text, serial_key text, waits boolean) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION alkstore._admit(queue text, INOUT wanted bigint, OUT moment timestamp with time zone, OUT held bigint[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION alkstore._admit(queue text, capacity bigint, INOUT wanted bigint, INOUT limit_row tid, OUT moment timestamp with time zone, OUT held bigint[], OUT reason text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._advance_job_ids() FROM PUBLIC;
 
@@ -5106,13 +5561,17 @@ REVOKE ALL ON FUNCTION alkstore._check_payload(payload anycompatible, is_batch b
 
 REVOKE ALL ON FUNCTION alkstore._check_public_name(what text, name text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._check_request(instance text, request bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._check_serial(serial_key text, delay_s bigint, run_at timestamp with time zone, expires_s bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._check_ttl(ttl_s bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION alkstore._choose(queue text, moment timestamp with time zone, wanted bigint, INOUT picked bigint[], INOUT budget bigint, OUT passed text[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION alkstore._choose(queue text, moment timestamp with time zone, wanted bigint, capacity bigint, idle boolean, INOUT picked bigint[], INOUT budget bigint, OUT passed text[], OUT refused bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION alkstore._claim(queue text, worker_id text, n bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION alkstore._claim(queue text, worker_id text, n bigint, capacity bigint, idle boolean) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._claim_with_capacity(queue text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._cut(error text) FROM PUBLIC;
 
@@ -5140,6 +5599,8 @@ REVOKE ALL ON FUNCTION alkstore._leave(job_ids bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._limit_key(queue text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._lock_to_end(queue text, job_ids bigint[]) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._mark_key(stream text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._mark_scope(queue text) FROM PUBLIC;
@@ -5158,11 +5619,11 @@ REVOKE ALL ON FUNCTION alkstore._pages_read() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._pick(j alkstore._job) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION alkstore._pick_from_mark(queue text, moment timestamp with time zone, wanted bigint, pages bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION alkstore._pick_from_mark(queue text, moment timestamp with time zone, wanted bigint, pages bigint, capacity bigint, idle boolean) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION alkstore._pick_merged(queue text, moment timestamp with time zone, wanted bigint, mark bigint[], due bigint[], passed text[], max_rows bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION alkstore._pick_merged(queue text, moment timestamp with time zone, wanted bigint, mark bigint[], due bigint[], passed text[], max_rows bigint, capacity bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION alkstore._pick_slowly(queue text, moment timestamp with time zone, wanted bigint, picked bigint[], mark bigint[], pages bigint, rows_read bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION alkstore._pick_slowly(queue text, moment timestamp with time zone, wanted bigint, picked bigint[], mark bigint[], pages bigint, rows_read bigint, capacity bigint, idle boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._place_batch() FROM PUBLIC;
 
@@ -5172,15 +5633,19 @@ REVOKE ALL ON FUNCTION alkstore._promote(queue text, moment timestamp with time 
 
 REVOKE ALL ON FUNCTION alkstore._prune_locks() FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._prune_receipts(moment timestamp with time zone) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._publish(stream text, payloads json[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._put_aside(queue text, moment timestamp with time zone, last_picked bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION alkstore._record_admitted(queue text, moment timestamp with time zone, held bigint[], picked bigint[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION alkstore._record_admitted(queue text, moment timestamp with time zone, held bigint[], picked bigint[], limit_row tid) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._refuse_name(what text, name text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._rejoin(queue text, serial_key text, job_id bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._release(queue text, job_id bigint, attempt bigint, delay_s bigint, valid_at timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._release_lock(name text, owner text) FROM PUBLIC;
 
@@ -5197,6 +5662,8 @@ REVOKE ALL ON FUNCTION alkstore._set_mark(queue text, moment timestamp with time
 REVOKE ALL ON FUNCTION alkstore._settled_offset(stream text, after bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._shorten_walk(queue text, moment timestamp with time zone, picked bigint[], due bigint[], pages bigint, rows_read bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._stop_row(queue text, reason text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._successor(queue text, serial_key text) FROM PUBLIC;
 
@@ -5226,6 +5693,8 @@ REVOKE ALL ON FUNCTION alkstore.check_out(worker_id text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.claim(queue text, worker_id text, n bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore.claim_with_capacity(queue text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore.discard(queue text, job_id bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.enqueue(queue text, payload anycompatible, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint, unique_key text, serial_key text) FROM PUBLIC;
@@ -5233,6 +5702,8 @@ REVOKE ALL ON FUNCTION alkstore.enqueue(queue text, payload anycompatible, delay
 REVOKE ALL ON FUNCTION alkstore.enqueue_batch(queue text, payloads anycompatible, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint, serial_key text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.fail(queue text, job_id bigint, attempt bigint, error text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.find_claims(queue text, instance text, request bigint, peek boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.fire_schedules(name text, n bigint) FROM PUBLIC;
 
@@ -5265,6 +5736,8 @@ REVOKE ALL ON FUNCTION alkstore.notify_default() FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore.outbox_cancel(outbox text, job_id bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.outbox_claim(outbox text, worker_id text, n bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.outbox_claim_with_capacity(outbox text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.outbox_enqueue(outbox text, payload anycompatible, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, unique_key text, serial_key text) FROM PUBLIC;
 
@@ -5311,6 +5784,8 @@ REVOKE ALL ON FUNCTION alkstore.set_limit(queue text, concurrency bigint, rate b
 REVOKE ALL ON FUNCTION alkstore.set_notify_default(mode text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.set_payload_limit(max_bytes bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.settle_batch(queue text, job_ids bigint[], attempts bigint[], outcomes text[], errors text[], delays_s bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.subscribe(stream text, consumer text, after bigint) FROM PUBLIC;
 

@@ -14,6 +14,7 @@ BEGIN
   SELECT CASE NEW.what
     WHEN 'queue' THEN RAISE(ABORT, 'AK001 invalid_name: queue must be text of 1 to 255 bytes without NUL')
     WHEN 'worker_id' THEN RAISE(ABORT, 'AK001 invalid_name: worker_id must be text of 1 to 255 bytes without NUL')
+    WHEN 'instance' THEN RAISE(ABORT, 'AK001 invalid_name: instance must be text of 1 to 255 bytes without NUL')
     WHEN 'name' THEN RAISE(ABORT, 'AK001 invalid_name: name must be text of 1 to 255 bytes without NUL')
     WHEN 'owner' THEN RAISE(ABORT, 'AK001 invalid_name: owner must be text of 1 to 255 bytes without NUL')
     WHEN 'outbox' THEN RAISE(ABORT, 'AK001 invalid_name: outbox must be text of 1 to 237 bytes without NUL')
@@ -48,6 +49,10 @@ BEGIN
     WHEN 'concurrency' THEN RAISE(ABORT, 'AK003 invalid_option: concurrency must be a whole number from 1 to 1000')
     WHEN 'rate' THEN RAISE(ABORT, 'AK003 invalid_option: rate must be a whole number from 1 to 1000000')
     WHEN 'per_s' THEN RAISE(ABORT, 'AK003 invalid_option: per_s must be a whole number from 1 to 2147483647')
+    WHEN 'capacity' THEN RAISE(ABORT, 'AK003 invalid_option: capacity must be a whole number from 0 to 2147483647')
+    WHEN 'idle' THEN RAISE(ABORT, 'AK003 invalid_option: idle must be 0 or 1')
+    WHEN 'peek' THEN RAISE(ABORT, 'AK003 invalid_option: peek must be 0 or 1')
+    WHEN 'request' THEN RAISE(ABORT, 'AK003 invalid_option: request must be a whole number of at least 1')
     WHEN 'ttl_s' THEN RAISE(ABORT, 'AK003 invalid_option: ttl_s must be a whole number from 1 to 2147483647')
   END;
 END;
@@ -592,20 +597,27 @@ BEGIN
     NEW.n);
 END;
 
+CREATE VIEW __alkstore_allowance(queue, jobs) AS
+SELECT l.queue, min(
+  coalesce(l.concurrency - (
+    SELECT count(*) FROM json_each(l.held) h
+    WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= c.now), 2147483647),
+  coalesce(((c.now + 1) * l.rate - max(l.next_tick, c.now * l.rate) + l.per_s - 1) / l.per_s, 2147483647))
+FROM __alkstore_queue_limit l, (SELECT (SELECT now FROM __alkstore_clock) AS now) c;
+
 CREATE VIEW __alkstore_admit(queue, worker_id, n, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_admit_call INSTEAD OF INSERT ON __alkstore_admit
 BEGIN
   INSERT INTO __alkstore_claim(queue, worker_id, n, now, admitted)
-  VALUES (NEW.queue, NEW.worker_id, (
-    SELECT min(
-      NEW.n,
-      coalesce(l.concurrency - (
-        SELECT count(*) FROM json_each(l.held) h
-        WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= NEW.now), NEW.n),
-      coalesce(((NEW.now + 1) * l.rate - max(l.next_tick, NEW.now * l.rate) + l.per_s - 1) / l.per_s, NEW.n))
-    FROM __alkstore_queue_limit l WHERE l.queue = NEW.queue), NEW.now, 1);
+  VALUES (NEW.queue, NEW.worker_id, (SELECT min(NEW.n, jobs) FROM __alkstore_allowance WHERE queue = NEW.queue), NEW.now, 1);
+  INSERT INTO __alkstore_record_admitted(queue, now) VALUES (NEW.queue, NEW.now);
+END;
 
+CREATE VIEW __alkstore_record_admitted(queue, now) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_record_admitted_call INSTEAD OF INSERT ON __alkstore_record_admitted
+BEGIN
   UPDATE __alkstore_queue_limit SET
     next_tick = coalesce(max(next_tick, NEW.now * rate) + per_s * (SELECT count(*) FROM __alkstore_claimed), 0),
     reopens_at = coalesce(  -- the second of the new next_tick, if that is not the current second
@@ -623,6 +635,189 @@ CREATE TRIGGER __alkstore_claim_limited INSTEAD OF INSERT ON __alkstore_claim
 WHEN NEW.admitted IS NULL AND EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue)
 BEGIN
   INSERT INTO __alkstore_admit(queue, worker_id, n, now) VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.now);
+END;
+
+CREATE TABLE __alkstore_receipt (
+  instance   TEXT NOT NULL,
+  queue      TEXT NOT NULL,
+  request    INTEGER NOT NULL,
+  kept_until INTEGER NOT NULL,
+  claims     TEXT NOT NULL,
+  PRIMARY KEY (instance, queue, request)
+);
+
+CREATE INDEX __alkstore_receipt_kept ON __alkstore_receipt (kept_until);
+
+CREATE VIEW __alkstore_check_request(instance, request) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_check_request_call INSTEAD OF INSERT ON __alkstore_check_request
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('instance', NEW.instance);
+  INSERT INTO __alkstore_check_option(name, value, least) VALUES ('request', coalesce(NEW.request, 0), 1);
+END;
+
+CREATE VIEW __alkstore_add_receipt(instance, queue, request) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_add_receipt_call INSTEAD OF INSERT ON __alkstore_add_receipt
+BEGIN
+  INSERT INTO __alkstore_receipt(instance, queue, request, kept_until, claims)
+  SELECT
+    NEW.instance, NEW.queue, NEW.request, coalesce(max(j.claim_expires_at), (SELECT now FROM __alkstore_clock)) + 3600,
+    json_group_object(CAST(j.id AS TEXT), j.attempts)
+  FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id;
+  DELETE FROM __alkstore_receipt WHERE rowid IN (
+    SELECT rowid FROM __alkstore_receipt INDEXED BY __alkstore_receipt_kept
+    WHERE kept_until < (SELECT now FROM __alkstore_clock)
+    LIMIT 100);
+END;
+
+CREATE VIEW alkstore_find_claims(queue, instance, request, peek) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_find_claims_call INSTEAD OF INSERT ON alkstore_find_claims
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_request(instance, request) VALUES (NEW.instance, NEW.request);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('peek', NEW.peek, 0, 1);
+  DELETE FROM __alkstore_claimed WHERE position > 0;
+  INSERT INTO __alkstore_add_receipt(instance, queue, request)
+  SELECT NEW.instance, NEW.queue, NEW.request
+  WHERE CAST(NEW.peek AS INTEGER) IS NOT 1
+    AND NOT EXISTS (SELECT 1 FROM __alkstore_receipt WHERE instance = NEW.instance AND queue = NEW.queue AND request = NEW.request);
+  INSERT INTO __alkstore_claimed(job_id)
+  SELECT j.id
+  FROM __alkstore_receipt r CROSS JOIN json_each(r.claims) c CROSS JOIN __alkstore_job_2 j ON j.id = CAST(c.key AS INTEGER)
+  WHERE r.instance = NEW.instance AND r.queue = NEW.queue AND r.request = NEW.request
+    AND +j.queue = NEW.queue AND j.attempts = c.value AND j.claim_expires_at >= (SELECT now FROM __alkstore_clock)
+  ORDER BY j.priority DESC, j.run_at, j.id;
+END;
+
+CREATE VIEW alkstore_claim_with_capacity(queue, worker_id, n, capacity, idle, instance, request, outbox) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_claim_with_capacity_check INSTEAD OF INSERT ON alkstore_claim_with_capacity
+BEGIN
+  INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id);
+  INSERT INTO __alkstore_check_option(name, value) VALUES ('n', NEW.n);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('capacity', NEW.capacity, 0, 2147483647);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('idle', NEW.idle, 0, 1);
+  DELETE FROM __alkstore_claimed WHERE position > 0;
+  INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle, instance, request)
+  VALUES (
+    coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue), NEW.worker_id, coalesce(CAST(NEW.n AS INTEGER), 1),
+    CAST(coalesce(NEW.capacity, NEW.n, 1) AS INTEGER), coalesce(CAST(NEW.idle AS INTEGER), 1), NEW.instance, NEW.request);
+END;
+
+CREATE TABLE __alkstore_claim_stop (
+  id     INTEGER PRIMARY KEY,
+  reason TEXT NOT NULL
+);
+
+CREATE VIEW alkstore_claim_stop(stopped_by) AS SELECT (SELECT reason FROM __alkstore_claim_stop);
+
+CREATE VIEW __alkstore_set_claim_stop(reason) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_set_claim_stop_call INSTEAD OF INSERT ON __alkstore_set_claim_stop
+WHEN NEW.reason IS NOT (SELECT reason FROM __alkstore_claim_stop)
+BEGIN
+  DELETE FROM __alkstore_claim_stop WHERE id > 0;
+  INSERT INTO __alkstore_claim_stop(reason) SELECT NEW.reason WHERE NEW.reason IS NOT NULL;
+END;
+
+CREATE VIEW __alkstore_offer(queue, worker_id, n, capacity, idle, instance, request) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_offer_call INSTEAD OF INSERT ON __alkstore_offer
+WHEN coalesce(NEW.instance, NEW.request) IS NULL
+BEGIN
+  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, allowed, capacity, idle, now)
+  VALUES (
+    NEW.queue, NEW.worker_id, iif(EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue), 0, NEW.n),
+    (SELECT max(0, min(NEW.n, NEW.capacity, jobs)) FROM __alkstore_allowance WHERE queue = NEW.queue),
+    NEW.capacity, NEW.idle, (SELECT now FROM __alkstore_clock));
+END;
+
+CREATE TRIGGER __alkstore_offer_named INSTEAD OF INSERT ON __alkstore_offer
+WHEN coalesce(NEW.instance, NEW.request) IS NOT NULL
+BEGIN
+  INSERT INTO __alkstore_offer_once(queue, worker_id, n, capacity, idle, instance, request)
+  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.instance, NEW.request);
+END;
+
+CREATE VIEW __alkstore_offer_once(queue, worker_id, n, capacity, idle, instance, request) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_offer_once_call INSTEAD OF INSERT ON __alkstore_offer_once
+BEGIN
+  INSERT INTO __alkstore_check_request(instance, request) VALUES (NEW.instance, NEW.request);
+  INSERT INTO __alkstore_set_claim_stop(reason)
+  SELECT 'duplicate' FROM __alkstore_receipt WHERE instance = NEW.instance AND queue = NEW.queue AND request >= NEW.request LIMIT 1;
+  SELECT RAISE(IGNORE) FROM __alkstore_receipt WHERE instance = NEW.instance AND queue = NEW.queue AND request >= NEW.request;
+  INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle) VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_claimed);
+  DELETE FROM __alkstore_receipt WHERE instance = NEW.instance AND queue = NEW.queue;
+  INSERT INTO __alkstore_add_receipt(instance, queue, request) VALUES (NEW.instance, NEW.queue, NEW.request);
+END;
+
+CREATE VIEW __alkstore_claimable(id, queue, priority, run_at, due_at, expires_at, alone, must_start) AS
+SELECT
+  id, queue, priority, run_at, due_at, expires_at,
+  (lapsed = 1 OR claim_expires_at IS NOT NULL) AND attempts - released = max_attempts - 1,
+  max_attempts = 1 OR (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) IS NOT NULL
+FROM __alkstore_job_2 j INDEXED BY __alkstore_job_2_ready
+WHERE ready = 1;
+
+CREATE VIEW __alkstore_claim_fitting(queue, worker_id, n, allowed, capacity, idle, now) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_claim_fitting_call INSTEAD OF INSERT ON __alkstore_claim_fitting
+BEGIN
+  INSERT INTO __alkstore_promote(queue, now) VALUES (iif(NEW.n > 0 AND NEW.allowed IS NOT 0, NEW.queue, NULL), NEW.now);
+
+  INSERT INTO __alkstore_take(id, worker_id, now)
+  SELECT id, NEW.worker_id, NEW.now FROM __alkstore_claimable
+  WHERE queue = NEW.queue AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
+  ORDER BY priority DESC, run_at, id
+  LIMIT CASE
+    WHEN NEW.n <= 0 THEN 0
+    WHEN EXISTS (
+        SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_alone
+        WHERE queue = NEW.queue AND ready = 1 AND (lapsed = 1 OR claim_expires_at IS NOT NULL)
+          AND attempts - released = max_attempts - 1 AND due_at <= NEW.now)
+      OR coalesce(NEW.allowed, NEW.n) > NEW.capacity AND EXISTS (
+        SELECT 1 FROM (
+          SELECT must_start FROM __alkstore_claimable
+          WHERE queue = NEW.queue AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
+          ORDER BY priority DESC, run_at, id
+          LIMIT NEW.n - NEW.capacity OFFSET NEW.capacity)
+        WHERE must_start)
+    THEN (
+      SELECT coalesce(min(iif(alone AND position = 1 AND NEW.idle AND NEW.capacity > 0, 1, position - 1)), NEW.allowed, NEW.n)
+      FROM (
+        SELECT row_number() OVER (ORDER BY priority DESC, run_at, id) AS position, alone, must_start FROM __alkstore_claimable
+        WHERE queue = NEW.queue AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
+        ORDER BY priority DESC, run_at, id
+        LIMIT coalesce(NEW.allowed, NEW.n))
+      WHERE alone OR must_start AND position > NEW.capacity)
+    ELSE coalesce(NEW.allowed, NEW.n)
+  END;
+
+  -- If the claim took fewer jobs than it could have, the next claimable job is the one that did not fit.
+  INSERT INTO __alkstore_set_claim_stop(reason)
+  VALUES ((
+    SELECT CASE
+      WHEN taken >= NEW.n THEN NULL
+      WHEN taken = NEW.allowed THEN iif(taken = NEW.capacity, 'capacity', 'limit')
+      WHEN taken = 1 AND (SELECT alone FROM alkstore_claimed_brief) THEN NULL
+      ELSE (
+        SELECT iif(alone, 'alone', 'capacity') FROM __alkstore_claimable
+        WHERE queue = NEW.queue AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
+        ORDER BY priority DESC, run_at, id
+        LIMIT 1)
+    END
+    FROM (SELECT count(*) AS taken FROM __alkstore_claimed)));
+  SELECT RAISE(IGNORE) WHERE NEW.allowed IS NULL;
+  INSERT INTO __alkstore_record_admitted(queue, now) VALUES (NEW.queue, NEW.now);
 END;
 
 CREATE VIEW alkstore_ack(queue, job_id, attempt) AS SELECT NULL, NULL, NULL WHERE 0;
@@ -705,6 +900,13 @@ BEGIN
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('delay_s', NEW.delay_s, 0, 2147483647);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
+  INSERT INTO __alkstore_release(id, delay_s) VALUES (NEW.job_id, NEW.delay_s);
+END;
+
+CREATE VIEW __alkstore_release(id, delay_s) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_release_job INSTEAD OF INSERT ON __alkstore_release
+BEGIN
   UPDATE __alkstore_job_2 SET
     worker_id = NULL,
     claimed_at = NULL,
@@ -712,11 +914,11 @@ BEGIN
     released = released + 1,
     ready = 1,
     due_at = 0
-  WHERE id = NEW.job_id;
+  WHERE id = NEW.id;
   UPDATE __alkstore_job_2 SET
     ready = 0,
     (run_at, due_at) = (SELECT now + CAST(NEW.delay_s AS INTEGER), now + CAST(NEW.delay_s AS INTEGER) FROM __alkstore_clock)
-  WHERE id = NEW.job_id AND CAST(NEW.delay_s AS INTEGER) > 0;
+  WHERE id = NEW.id AND CAST(NEW.delay_s AS INTEGER) > 0;
 END;
 
 CREATE VIEW alkstore_fail(queue, job_id, attempt, error) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
@@ -746,6 +948,72 @@ BEGIN
     ready = 0,
     due_at = (SELECT now FROM __alkstore_clock) + coalesce(NEW.extend_s, visibility_timeout_s) + 1
   WHERE id = NEW.job_id;
+END;
+
+CREATE VIEW alkstore_settle_batch(queue, job_id, attempt, outcome, error, delay_s) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_settle_batch_ack INSTEAD OF INSERT ON alkstore_settle_batch
+WHEN coalesce(NEW.outcome, 'ack') = 'ack' AND NEW.error IS NULL AND NEW.delay_s IS NULL
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
+  DELETE FROM __alkstore_key WHERE id = NEW.job_id;
+  DELETE FROM __alkstore_job_2 WHERE id = NEW.job_id;
+  DELETE FROM __alkstore_payload WHERE id = NEW.job_id;
+END;
+
+CREATE TRIGGER __alkstore_settle_batch_call INSTEAD OF INSERT ON alkstore_settle_batch
+WHEN NOT (coalesce(NEW.outcome, 'ack') = 'ack' AND NEW.error IS NULL AND NEW.delay_s IS NULL)
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_outcome(outcome, error, delay_s) VALUES (coalesce(NEW.outcome, 'ack'), NEW.error, NEW.delay_s);
+  -- A lapsed claim can still be released, so that a worker that could not start the job gives the attempt back.
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_job_2
+    WHERE id = NEW.job_id AND queue = NEW.queue AND attempts = NEW.attempt AND claim_expires_at IS NOT NULL
+      AND (NEW.outcome = 'release' OR claim_expires_at >= (SELECT now FROM __alkstore_clock)));
+  INSERT INTO __alkstore_settle(queue, job_id, attempt, outcome, error, delay_s)
+  VALUES (NEW.queue, NEW.job_id, NEW.attempt, NEW.outcome, NEW.error, NEW.delay_s);
+END;
+
+CREATE VIEW __alkstore_check_outcome(outcome, error, delay_s) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_check_outcome_call INSTEAD OF INSERT ON __alkstore_check_outcome
+BEGIN
+  SELECT CASE
+    WHEN NEW.outcome NOT IN ('ack', 'retry', 'fail', 'release', 'heartbeat') THEN
+      RAISE(ABORT, 'AK003 invalid_option: outcome must be ack, retry, fail, release or heartbeat')
+    WHEN NEW.error IS NOT NULL AND NEW.outcome NOT IN ('retry', 'fail') THEN
+      RAISE(ABORT, 'AK003 invalid_option: an error applies only to retry and fail')
+    WHEN NEW.delay_s IS NOT NULL AND NEW.outcome NOT IN ('retry', 'release') THEN
+      RAISE(ABORT, 'AK003 invalid_option: a delay applies only to retry and release')
+  END;
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('delay_s', NEW.delay_s, 0, 2147483647);
+END;
+
+CREATE VIEW __alkstore_settle(queue, job_id, attempt, outcome, error, delay_s) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_settle_retry INSTEAD OF INSERT ON __alkstore_settle WHEN NEW.outcome = 'retry'
+BEGIN
+  INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) VALUES (NEW.queue, NEW.job_id, NEW.attempt, NEW.error, NEW.delay_s);
+END;
+
+CREATE TRIGGER __alkstore_settle_fail INSTEAD OF INSERT ON __alkstore_settle WHEN NEW.outcome = 'fail'
+BEGIN
+  INSERT INTO alkstore_fail(queue, job_id, attempt, error) VALUES (NEW.queue, NEW.job_id, NEW.attempt, NEW.error);
+END;
+
+CREATE TRIGGER __alkstore_settle_release INSTEAD OF INSERT ON __alkstore_settle WHEN NEW.outcome = 'release'
+BEGIN
+  INSERT INTO __alkstore_release(id, delay_s) VALUES (NEW.job_id, NEW.delay_s);
+END;
+
+CREATE TRIGGER __alkstore_settle_heartbeat INSTEAD OF INSERT ON __alkstore_settle WHEN NEW.outcome = 'heartbeat'
+BEGIN
+  INSERT INTO alkstore_heartbeat(queue, job_id, attempt) VALUES (NEW.queue, NEW.job_id, NEW.attempt);
 END;
 
 CREATE VIEW alkstore_cancel(queue, job_id, outbox) AS SELECT NULL, NULL, NULL WHERE 0;
@@ -1613,56 +1881,61 @@ CREATE VIEW __alkstore_missing(kind, name) AS
 SELECT kind.key, name.value
 FROM json_each('{
   "table": [
-    "__alkstore_activity", "__alkstore_claimed", "__alkstore_consumer", "__alkstore_dead_job", "__alkstore_event",
-    "__alkstore_fired", "__alkstore_job_2", "__alkstore_key", "__alkstore_lock", "__alkstore_message", "__alkstore_paused_queue",
-    "__alkstore_payload", "__alkstore_queue_limit", "__alkstore_schedule_2", "__alkstore_setting", "__alkstore_swept",
-    "__alkstore_trimmed", "__alkstore_worker", "alkstore_enqueue"],
+    "__alkstore_activity", "__alkstore_claim_stop", "__alkstore_claimed", "__alkstore_consumer", "__alkstore_dead_job",
+    "__alkstore_event", "__alkstore_fired", "__alkstore_job_2", "__alkstore_key", "__alkstore_lock", "__alkstore_message",
+    "__alkstore_paused_queue", "__alkstore_payload", "__alkstore_queue_limit", "__alkstore_receipt", "__alkstore_schedule_2",
+    "__alkstore_setting", "__alkstore_swept", "__alkstore_trimmed", "__alkstore_worker", "alkstore_enqueue"],
   "index": [
     "__alkstore_dead_job_died", "__alkstore_dead_job_prune", "__alkstore_dead_job_queue_died", "__alkstore_event_stream",
     "__alkstore_job_2_alone", "__alkstore_job_2_due", "__alkstore_job_2_expires", "__alkstore_job_2_ready", "__alkstore_key_serial",
-    "__alkstore_key_unique", "__alkstore_lock_expires"],
+    "__alkstore_key_unique", "__alkstore_lock_expires", "__alkstore_receipt_kept"],
   "view": [
-    "__alkstore_acquire_lock", "__alkstore_add_activity", "__alkstore_add_keys", "__alkstore_admit", "__alkstore_bury",
-    "__alkstore_check_consumer", "__alkstore_check_count", "__alkstore_check_histogram", "__alkstore_check_keys",
-    "__alkstore_check_name", "__alkstore_check_option", "__alkstore_check_options", "__alkstore_check_payload",
-    "__alkstore_check_public_name", "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_claim",
-    "__alkstore_clock", "__alkstore_discard", "__alkstore_fire", "__alkstore_fire_schedule", "__alkstore_forget_event",
-    "__alkstore_held", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
+    "__alkstore_acquire_lock", "__alkstore_add_activity", "__alkstore_add_keys", "__alkstore_add_receipt", "__alkstore_admit",
+    "__alkstore_allowance", "__alkstore_bury", "__alkstore_check_consumer", "__alkstore_check_count", "__alkstore_check_histogram",
+    "__alkstore_check_keys", "__alkstore_check_name", "__alkstore_check_option", "__alkstore_check_options",
+    "__alkstore_check_outcome", "__alkstore_check_payload", "__alkstore_check_public_name", "__alkstore_check_request",
+    "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_claim", "__alkstore_claim_fitting",
+    "__alkstore_claimable", "__alkstore_clock", "__alkstore_discard", "__alkstore_fire", "__alkstore_fire_schedule",
+    "__alkstore_forget_event", "__alkstore_held", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
     "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_serial_key", "__alkstore_missing",
-    "__alkstore_move", "__alkstore_next_due_of", "__alkstore_past_activity", "__alkstore_postpone", "__alkstore_promote",
-    "__alkstore_prune_check_ins", "__alkstore_prune_locks",
-    "__alkstore_refuse_payload", "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_sweep_expired",
-    "__alkstore_take", "__alkstore_trim_stream", "alkstore_ack", "alkstore_ack_batch", "alkstore_acquire_lock",
-    "alkstore_activity", "alkstore_cancel", "alkstore_check_in", "alkstore_check_out", "alkstore_claim", "alkstore_claimed",
-    "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_jobs", "alkstore_discard",
-    "alkstore_doctor", "alkstore_events", "alkstore_fail", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat",
-    "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits", "alkstore_locks", "alkstore_messages",
-    "alkstore_next_due", "alkstore_notify", "alkstore_pause", "alkstore_payload_limit", "alkstore_publish", "alkstore_queue_stats",
-    "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock", "alkstore_resign_schedules", "alkstore_resume",
-    "alkstore_retry", "alkstore_revive", "alkstore_save_offset", "alkstore_schedule", "alkstore_schedules", "alkstore_set_limit",
-    "alkstore_set_payload_limit", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired", "alkstore_swept",
-    "alkstore_trim_stream", "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe",
-    "alkstore_version", "alkstore_workers"],
+    "__alkstore_move", "__alkstore_next_due_of", "__alkstore_offer", "__alkstore_offer_once", "__alkstore_past_activity",
+    "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins", "__alkstore_prune_locks",
+    "__alkstore_record_admitted", "__alkstore_refuse_payload", "__alkstore_release", "__alkstore_schedule_failed",
+    "__alkstore_schedule_set", "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_sweep_expired", "__alkstore_take",
+    "__alkstore_trim_stream", "alkstore_ack", "alkstore_ack_batch", "alkstore_acquire_lock", "alkstore_activity", "alkstore_cancel",
+    "alkstore_check_in", "alkstore_check_out", "alkstore_claim", "alkstore_claim_stop", "alkstore_claim_with_capacity",
+    "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_jobs",
+    "alkstore_discard", "alkstore_doctor", "alkstore_events", "alkstore_fail", "alkstore_find_claims", "alkstore_fire_schedules",
+    "alkstore_fired", "alkstore_heartbeat", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits",
+    "alkstore_locks", "alkstore_messages", "alkstore_next_due", "alkstore_notify", "alkstore_pause", "alkstore_payload_limit",
+    "alkstore_publish", "alkstore_queue_stats", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock",
+    "alkstore_resign_schedules", "alkstore_resume", "alkstore_retry", "alkstore_revive", "alkstore_save_offset",
+    "alkstore_schedule", "alkstore_schedules", "alkstore_set_limit", "alkstore_set_payload_limit", "alkstore_settle_batch",
+    "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired", "alkstore_swept", "alkstore_trim_stream",
+    "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
   "trigger": [
     "__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check",
-    "__alkstore_add_activity_call", "__alkstore_add_keys_call", "__alkstore_admit_call", "__alkstore_bury_call",
-    "__alkstore_cancel_call", "__alkstore_check_consumer_call", "__alkstore_check_count_call", "__alkstore_check_histogram_call",
-    "__alkstore_check_in_call", "__alkstore_check_keys_call", "__alkstore_check_name_call", "__alkstore_check_option_call",
-    "__alkstore_check_options_call", "__alkstore_check_out_call", "__alkstore_check_payload_call",
-    "__alkstore_check_public_name_call", "__alkstore_check_stream_name_call", "__alkstore_check_target_call",
-    "__alkstore_claim_call", "__alkstore_claim_check", "__alkstore_claim_limited", "__alkstore_discard_call",
+    "__alkstore_add_activity_call", "__alkstore_add_keys_call", "__alkstore_add_receipt_call", "__alkstore_admit_call",
+    "__alkstore_bury_call", "__alkstore_cancel_call", "__alkstore_check_consumer_call", "__alkstore_check_count_call",
+    "__alkstore_check_histogram_call", "__alkstore_check_in_call", "__alkstore_check_keys_call", "__alkstore_check_name_call",
+    "__alkstore_check_option_call", "__alkstore_check_options_call", "__alkstore_check_out_call", "__alkstore_check_outcome_call",
+    "__alkstore_check_payload_call", "__alkstore_check_public_name_call", "__alkstore_check_request_call",
+    "__alkstore_check_stream_name_call", "__alkstore_check_target_call", "__alkstore_claim_call", "__alkstore_claim_check",
+    "__alkstore_claim_fitting_call", "__alkstore_claim_limited", "__alkstore_claim_with_capacity_check", "__alkstore_discard_call",
     "__alkstore_discard_check", "__alkstore_enqueue_call", "__alkstore_enqueue_check", "__alkstore_fail_call",
-    "__alkstore_fire_call", "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call", "__alkstore_forget_event_call",
-    "__alkstore_heartbeat_call", "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new",
-    "__alkstore_lead_schedules_call", "__alkstore_move_call", "__alkstore_notify_call", "__alkstore_pause_call",
-    "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_check_ins_call",
-    "__alkstore_prune_locks_call", "__alkstore_publish_call",
-    "__alkstore_refuse_payload_call", "__alkstore_release_call", "__alkstore_release_lock_call", "__alkstore_renew_lock_call",
-    "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_retry_call", "__alkstore_revive_call",
-    "__alkstore_save_offset_call", "__alkstore_schedule_check", "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call",
-    "__alkstore_set_limit_call", "__alkstore_set_payload_limit_call", "__alkstore_subscribe_call", "__alkstore_sweep_expired_call",
-    "__alkstore_sweep_expired_check", "__alkstore_take_call", "__alkstore_trim_stream_call", "__alkstore_trim_stream_check",
-    "__alkstore_unschedule_call", "__alkstore_unsubscribe_call"]
+    "__alkstore_find_claims_call", "__alkstore_fire_call", "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call",
+    "__alkstore_forget_event_call", "__alkstore_heartbeat_call", "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new",
+    "__alkstore_lead_schedules_call", "__alkstore_move_call", "__alkstore_notify_call", "__alkstore_offer_call",
+    "__alkstore_offer_named", "__alkstore_offer_once_call", "__alkstore_pause_call", "__alkstore_postpone_call",
+    "__alkstore_promote_call", "__alkstore_prune_check_ins_call", "__alkstore_prune_locks_call", "__alkstore_publish_call",
+    "__alkstore_record_admitted_call", "__alkstore_refuse_payload_call", "__alkstore_release_call", "__alkstore_release_job",
+    "__alkstore_release_lock_call", "__alkstore_renew_lock_call", "__alkstore_resign_schedules_call", "__alkstore_resume_call",
+    "__alkstore_retry_call", "__alkstore_revive_call", "__alkstore_save_offset_call", "__alkstore_schedule_check",
+    "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call", "__alkstore_set_claim_stop_call",
+    "__alkstore_set_limit_call", "__alkstore_set_payload_limit_call", "__alkstore_settle_batch_ack", "__alkstore_settle_batch_call",
+    "__alkstore_settle_fail", "__alkstore_settle_heartbeat", "__alkstore_settle_release", "__alkstore_settle_retry",
+    "__alkstore_subscribe_call", "__alkstore_sweep_expired_call", "__alkstore_sweep_expired_check", "__alkstore_take_call",
+    "__alkstore_trim_stream_call", "__alkstore_trim_stream_check", "__alkstore_unschedule_call", "__alkstore_unsubscribe_call"]
 }') kind, json_each(kind.value) name
 WHERE (kind.key, name.value) NOT IN (
   SELECT s.type, s.name FROM sqlite_schema s

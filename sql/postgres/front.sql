@@ -224,7 +224,7 @@ WITH call AS (
     CASE
       WHEN p.proname IN (
         'enqueue', 'enqueue_batch', 'retry', 'release', 'revive', 'resume', 'set_limit', 'ack', 'ack_batch', 'fail', 'cancel',
-        'sweep_expired') THEN '$1'
+        'sweep_expired', 'settle_batch') THEN '$1'
       WHEN p.proname IN ('outbox_enqueue', 'outbox_cancel', 'outbox_sweep_expired') THEN '''__alkstore_outbox_'' || $1'
       WHEN p.proname IN ('publish', 'publish_batch') THEN '''__alkstore_stream_'' || $1'
     END AS wakes
@@ -267,6 +267,7 @@ SELECT
         END, c.inner_call),
       'PERFORM alkstore._wake(' || c.wakes || ')' || CASE
         WHEN c.name ~ 'sweep_expired$' THEN ' WHERE expired > 0'
+        WHEN c.name = 'settle_batch' THEN ' WHERE FOUND AND (''heartbeat'' = ALL (outcomes)) IS NOT TRUE'
         WHEN c.result = 'boolean' THEN ' WHERE answer' WHEN c.result = 'bigint' THEN ' WHERE answer > 0' ELSE ' WHERE FOUND' END,
       CASE c.shape WHEN 'value' THEN 'RETURN answer' END))
 FROM call c ORDER BY c.name;
@@ -298,6 +299,14 @@ BEGIN
     -- Workers and the dashboard read the views on limits, and their role may have been granted its privileges by hand.
     SELECT format('GRANT SELECT ON alkstore.limits, alkstore.limit_usage TO %s', CASE had.grantee WHEN 0 THEN 'PUBLIC' ELSE had.grantee::regrole::text END)
     FROM had WHERE had.names && '{claim,outbox_claim,queue_stats}' AND 'limits' <> ALL (known)
+    UNION ALL
+    -- As in core/upgraded.sql, such a worker also gets the calls that the package now makes instead.
+    SELECT format(
+      'GRANT EXECUTE ON FUNCTION alkstore.%I TO %s', n.name, CASE had.grantee WHEN 0 THEN 'PUBLIC' ELSE had.grantee::regrole::text END)
+    FROM had JOIN (VALUES
+      ('claim_with_capacity', '{claim}'::text[]), ('outbox_claim_with_capacity', '{outbox_claim}'),
+      ('find_claims', '{claim,outbox_claim}'), ('settle_batch', '{ack,ack_batch}')) n (name, held) ON had.names && n.held
+    WHERE n.name <> ALL (known)
     UNION ALL
     -- A view calls its function with the reader's privileges. The function cannot be called directly, because no other role has
     -- USAGE on its schema.

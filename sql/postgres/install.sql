@@ -20,6 +20,7 @@
 --   alkstore.claim('emails', 'worker-1')               leases a job to the worker for its visibility timeout
 --   alkstore.heartbeat('emails', job_id, attempt)      extends the lease
 --   alkstore.ack / retry / release / fail(…)           settles the claim, or returns false if it is no longer valid
+--   alkstore.claim_with_capacity, settle_batch, find_claims(…)                     do the same for a worker with many jobs
 --   alkstore.sweep_expired('emails')                   dead-letters expired jobs and deletes old dead jobs
 --   alkstore.revive / discard('emails', job_id)        retries or deletes a dead job
 --   alkstore.pause / resume('emails')                  stops or resumes claims on the queue
@@ -53,6 +54,7 @@ SET LOCAL client_min_messages = warning;
 \ir upgrades/0.5.0.sql
 \ir upgrades/0.7.0.sql
 \ir upgrades/0.8.0.sql
+\ir upgrades/0.9.0.sql
 
 -- Shared helpers: the clock, argument validation, wake-up notifications
 \ir core/clock.sql
@@ -77,11 +79,14 @@ SET LOCAL client_min_messages = warning;
 \ir queue/choose.sql
 \ir queue/pick.sql
 \ir queue/claim.sql
+\ir queue/find_claims.sql
+\ir queue/claim_with_capacity.sql
 \ir queue/ack.sql
 \ir queue/retry.sql
 \ir queue/release.sql
 \ir queue/fail.sql
 \ir queue/heartbeat.sql
+\ir queue/settle_batch.sql
 \ir queue/cancel.sql
 \ir queue/revive.sql
 \ir queue/discard.sql

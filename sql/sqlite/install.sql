@@ -74,11 +74,14 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/queue/promote.sql
 .read sql/sqlite/queue/claim.sql
 .read sql/sqlite/queue/admit.sql
+.read sql/sqlite/queue/find_claims.sql
+.read sql/sqlite/queue/claim_with_capacity.sql
 .read sql/sqlite/queue/ack.sql
 .read sql/sqlite/queue/retry.sql
 .read sql/sqlite/queue/release.sql
 .read sql/sqlite/queue/fail.sql
 .read sql/sqlite/queue/heartbeat.sql
+.read sql/sqlite/queue/settle_batch.sql
 .read sql/sqlite/queue/cancel.sql
 .read sql/sqlite/queue/revive.sql
 .read sql/sqlite/queue/discard.sql

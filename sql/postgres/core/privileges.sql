@@ -121,11 +121,12 @@ CREATE OR REPLACE FUNCTION alkstore.grant_worker(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT alkstore._revoke_defaults(grant_worker.role); SELECT alkstore._grant(grant_worker.role, 'worker') $$;
 COMMENT ON FUNCTION alkstore.grant_worker(text) IS
-'Allows `role` to process jobs, use locks and consume streams. It grants `claim`, `heartbeat`, `ack`, `ack_batch`,
-`retry`, `release`, `fail`, `get_job`, `next_due`, `wake_channel`, `mute`, `sweep_expired`, `outbox_claim`,
-`outbox_get_job`, `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`,
-`last_offset`, `save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits` and
-`limit_usage`. Only the owner of the schema can call this function.
+'Allows `role` to process jobs, use locks and consume streams. It grants `claim`, `claim_with_capacity`,
+`find_claims`, `heartbeat`, `ack`, `ack_batch`, `retry`, `release`, `fail`, `settle_batch`, `get_job`, `next_due`,
+`wake_channel`, `mute`, `sweep_expired`, `outbox_claim`, `outbox_claim_with_capacity`, `outbox_get_job`,
+`outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`, `last_offset`,
+`save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits` and `limit_usage`. Only the
+owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_worker(''example_app'');';
@@ -204,8 +205,8 @@ BEGIN
       REVOKE ALL ON ALL TABLES IN SCHEMA %1$s FROM %2$s CASCADE;
       REVOKE ALL ON ALL SEQUENCES IN SCHEMA %1$s FROM %2$s CASCADE;
       REVOKE ALL ON ALL FUNCTIONS IN SCHEMA %1$s FROM %2$s CASCADE;
-      REVOKE ALL ON TYPE %3$s, %4$s, %5$s FROM %2$s CASCADE',
+      REVOKE ALL ON TYPE %3$s, %4$s, %5$s, %6$s, %7$s FROM %2$s CASCADE',
       to_regnamespace('alkstore'), grantee, 'alkstore.claimed_job'::regtype, 'alkstore.fired_schedule'::regtype,
-      'alkstore.stream_event'::regtype);
+      'alkstore.stream_event'::regtype, 'alkstore.claim_result'::regtype, 'alkstore.settled_job'::regtype);
   END LOOP;
 END $$;

@@ -100,18 +100,23 @@ BEGIN
   LOOP
     EXECUTE format('GRANT SELECT ON %s TO %s', given.item, CASE given.grantee WHEN 0 THEN 'PUBLIC' ELSE given.grantee::regrole::text END);
   END LOOP;
-  -- Roles that were granted privileges by hand need parts of the limits too: workers and the dashboard read the views, and
-  -- pg_dump fails on a table that it cannot read.
+  -- Roles that were granted privileges by hand get what the package has come to need for the same work: workers make the newer
+  -- calls, workers and the dashboard read the views on limits, and pg_dump fails on a table that it cannot read.
   FOR given IN
     SELECT DISTINCT n.privilege, n.item, g.grantee
     FROM json_to_recordset(current_setting('alkstore.grants')::json) g (name text, grantee oid, privilege text)
     JOIN (VALUES
-      ('SELECT ON', 'limits', '{claim,outbox_claim,queue_stats}'::text[]),
-      ('SELECT ON', 'limit_usage', '{claim,outbox_claim,queue_stats}'),
-      ('EXECUTE ON FUNCTION', '_now', '{claim,outbox_claim}'),
-      ('SELECT ON', '_queue_limit', '{_job}')
-    ) n (privilege, item, held) ON g.name = ANY (n.held)
-    WHERE g.privilege IN ('SELECT', 'EXECUTE') AND current_setting('alkstore.upgrade_from')::int[] < '{0,8,0}'
+      ('{0,8,0}'::int[], 'SELECT ON', 'limits', '{claim,outbox_claim,queue_stats}'::text[]),
+      ('{0,8,0}', 'SELECT ON', 'limit_usage', '{claim,outbox_claim,queue_stats}'),
+      ('{0,8,0}', 'EXECUTE ON FUNCTION', '_now', '{claim,outbox_claim}'),
+      ('{0,8,0}', 'SELECT ON', '_queue_limit', '{_job}'),
+      ('{0,9,0}', 'EXECUTE ON FUNCTION', 'claim_with_capacity', '{claim}'),
+      ('{0,9,0}', 'EXECUTE ON FUNCTION', 'outbox_claim_with_capacity', '{outbox_claim}'),
+      ('{0,9,0}', 'EXECUTE ON FUNCTION', 'find_claims', '{claim,outbox_claim}'),
+      ('{0,9,0}', 'EXECUTE ON FUNCTION', 'settle_batch', '{ack,ack_batch}'),
+      ('{0,9,0}', 'SELECT ON', '_receipt', '{_job}')
+    ) n (since, privilege, item, held) ON g.name = ANY (n.held)
+    WHERE g.privilege IN ('SELECT', 'EXECUTE') AND current_setting('alkstore.upgrade_from')::int[] < n.since
   LOOP
     EXECUTE format(
       'GRANT %s %s.%I TO %s', given.privilege, schema_id, given.item,

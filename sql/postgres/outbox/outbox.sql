@@ -1,4 +1,5 @@
--- The outbox calls: outbox_enqueue, outbox_claim, outbox_get_job, outbox_cancel and outbox_sweep_expired.
+-- The outbox calls: outbox_enqueue, outbox_claim, outbox_claim_with_capacity, outbox_get_job, outbox_cancel and
+-- outbox_sweep_expired.
 --
 -- Changes: the same tables as the queue call of the same name (see the queue directory).
 -- Locks: the same as that call.
@@ -59,7 +60,10 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bit
 AS $$
 BEGIN
   RETURN QUERY
-  SELECT * FROM alkstore._claim(alkstore._outbox_queue(outbox_claim.outbox), outbox_claim.worker_id, outbox_claim.n) c
+  SELECT
+    c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at, c.run_at,
+    c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
+  FROM alkstore._claim(alkstore._outbox_queue(outbox_claim.outbox), outbox_claim.worker_id, outbox_claim.n) c
   ORDER BY c.priority DESC, c.run_at, c.job_id;
 END $$;
 COMMENT ON FUNCTION alkstore.outbox_claim(text, text, bigint) IS
@@ -72,6 +76,28 @@ Errors: AK001 invalid_name.
 
 Example:
   SELECT queue, job_id, attempt, payload FROM alkstore.outbox_claim(''webhooks'', ''worker-1'');';
+
+CREATE OR REPLACE FUNCTION alkstore.outbox_claim_with_capacity(
+  outbox text, worker_id text, n bigint DEFAULT 1, capacity bigint DEFAULT NULL, idle boolean DEFAULT NULL,
+  instance text DEFAULT NULL, request bigint DEFAULT NULL)
+RETURNS SETOF alkstore.claim_result
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
+AS $$
+BEGIN
+  RETURN QUERY
+  SELECT * FROM alkstore._claim_with_capacity(
+    alkstore._outbox_queue(outbox), outbox_claim_with_capacity.worker_id, n, capacity, idle, instance, request);
+END $$;
+COMMENT ON FUNCTION alkstore.outbox_claim_with_capacity(text, text, bigint, bigint, boolean, text, bigint) IS
+'Claims messages of `outbox` as `claim_with_capacity` claims jobs. `worker_id`, `n`, `capacity`, `idle`, `instance` and
+`request` have the same meaning. `settle_batch` and `find_claims` take the outbox''s queue name, which is
+`__alkstore_outbox_` followed by `outbox`.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT queue, job_id, attempt, payload FROM alkstore.outbox_claim_with_capacity(''webhooks'', ''worker-1'', 10, 2);';
 
 CREATE OR REPLACE FUNCTION alkstore.outbox_get_job(outbox text, job_id bigint) RETURNS SETOF alkstore.jobs
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp

@@ -1,8 +1,12 @@
 -- The part of claim that enforces a queue's limits (set_limit.sql). It lowers the claim's n, and records the jobs that it took.
 --
 -- Changes: _queue_limit, and the column slot in _job.
--- Locks: the queue's advisory lock until commit, unless the limits allow no claim or no job is due. Waits up to 250 ms for it.
---   Then the rows of lapsed claims in _job, skipping locked ones, and the queue's row in _queue_limit.
+-- Locks: the queue's advisory lock until commit, unless the limits allow no claim or no job is due. claim waits up to 250 ms
+--   for it, and claim_with_capacity does not wait. Then the rows of lapsed claims in _job, skipping locked ones, and the queue's
+--   row in _queue_limit.
+--
+-- Each claim leaves a version of that row, and an old snapshot keeps them all. A lookup by queue name reads every version, so a
+-- claim makes one, and then uses the row's ctid.
 --
 -- _job.slot is NULL for a claim on a queue without a concurrency limit. It is true for a claim that holds a slot, so that the call
 -- that ends the claim sends a wake-up notification. It is false once the claim has lapsed and its slot has been taken back.
@@ -36,21 +40,27 @@ EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
 END $$;
 
 -- Lowers `wanted` to what the limits allow at `moment`, which is read after the wait. `held` lists the jobs that hold a slot, and
--- is NULL without a concurrency limit.
+-- is NULL without a concurrency limit. `limit_row` is the ctid of the queue's row in _queue_limit, and becomes NULL if the limits
+-- were removed meanwhile. `reason` says why `wanted` was lowered. No limited job may wait for a handler, so `capacity` lowers it too.
 --
--- The lock is advisory, so that a claim that finds nothing writes nothing. It is not skipped: a worker whose claim was empty sleeps,
--- and would leave the allowance unused. A transaction with an older snapshot fails with 40001 in _record_admitted.
-CREATE OR REPLACE FUNCTION alkstore._admit(queue text, INOUT wanted bigint, OUT moment timestamptz, OUT held bigint[])
+-- The lock is advisory, so that a claim that finds nothing writes nothing. claim waits for it, because a worker whose claim was
+-- empty sleeps, and would leave the allowance unused. claim_with_capacity tells its caller to try again instead. A transaction with
+-- an older snapshot fails with 40001 in _record_admitted.
+CREATE OR REPLACE FUNCTION alkstore._admit(
+  queue text, capacity bigint, INOUT wanted bigint, INOUT limit_row tid, OUT moment timestamptz, OUT held bigint[], OUT reason text)
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
   l alkstore._queue_limit%ROWTYPE;
   has_lapsed boolean;
   tick bigint;
+  allowance bigint;
 BEGIN
-  SELECT * INTO l FROM alkstore._queue_limit q WHERE q.queue = _admit.queue;
+  -- This finds nothing if a claim has just replaced the row. The check is only a shortcut, and is made again under the lock.
+  SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
   moment := alkstore._now();
-  IF alkstore._opens_at(l) > moment THEN
+  IF capacity = 0 OR l.queue = _admit.queue AND alkstore._opens_at(l) > moment THEN
+    reason := CASE capacity WHEN 0 THEN 'capacity' ELSE 'limit' END;
     wanted := 0::bigint;
     RETURN;
   END IF;
@@ -63,13 +73,18 @@ BEGIN
     RETURN;
   END IF;
   IF NOT pg_try_advisory_xact_lock(alkstore._limit_key(queue)) THEN  -- an exception block is only worth its cost for a wait
-    IF NOT alkstore._wait_for_turn(queue) THEN
+    IF (CASE WHEN capacity IS NULL THEN NOT alkstore._wait_for_turn(queue) ELSE true END) THEN
+      reason := 'locked';
       wanted := 0::bigint;
       RETURN;
     END IF;
   END IF;
 
-  SELECT * INTO l FROM alkstore._queue_limit q WHERE q.queue = _admit.queue;
+  SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
+  IF l.queue IS DISTINCT FROM _admit.queue THEN  -- the row was replaced, and its place may even have been reused
+    limit_row := (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _admit.queue);
+    SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
+  END IF;
   moment := alkstore._now();
   IF l.concurrency IS NOT NULL THEN
     SELECT coalesce(array_agg(j.id), '{}'), bool_or(j.claim_expires_at < moment) INTO held, has_lapsed
@@ -88,11 +103,19 @@ BEGIN
   END IF;
   -- The rate allows each job whose first tick falls within this second. Ticks before this second are lost, so there is no burst.
   tick := date_part('epoch', moment)::bigint * l.rate;
-  wanted := least(wanted, l.concurrency - cardinality(held), (tick + l.rate - greatest(l.next_tick, tick) + l.per_s - 1) / l.per_s);
+  allowance := least(
+    capacity, l.concurrency - cardinality(held), (tick + l.rate - greatest(l.next_tick, tick) + l.per_s - 1) / l.per_s);
+  IF allowance < wanted THEN
+    reason := CASE allowance WHEN capacity THEN 'capacity' ELSE 'limit' END;
+    wanted := allowance;
+  END IF;
 END $$;
 
--- Charges the jobs in `picked` to the limits. `held` is the result of _admit.
-CREATE OR REPLACE FUNCTION alkstore._record_admitted(queue text, moment timestamptz, held bigint[], picked bigint[]) RETURNS void
+-- Charges the jobs in `picked` to the limits. `held` and `limit_row` are the results of _admit. A claim that is blocked during an
+-- upgrade from 0.8 resumes with its old function body, which omits `limit_row`.
+CREATE OR REPLACE FUNCTION alkstore._record_admitted(
+  queue text, moment timestamptz, held bigint[], picked bigint[], limit_row tid DEFAULT NULL)
+RETURNS void
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
@@ -103,5 +126,5 @@ BEGIN
     reopens_at = coalesce(  -- the second of the new next_tick, if that is not the current second
       nullif((greatest(l.next_tick, epoch_s * l.rate) + l.per_s * cardinality(picked)) / l.rate, epoch_s), l.reopens_at),
     held = CASE WHEN l.concurrency IS NULL THEN '{}' ELSE _record_admitted.held || picked END
-  WHERE l.queue = _record_admitted.queue;
+  WHERE l.ctid = coalesce(limit_row, (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _record_admitted.queue));
 END $$;

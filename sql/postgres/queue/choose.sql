@@ -6,7 +6,8 @@
 --
 -- Problem: a job in the ready index cannot always start. Another job may be the head of its serial_key (the job that has started,
 --   or else the unblocked job with the lowest ID). An uncommitted enqueue may have been deduplicated against the job, and its
---   writes must be visible to the handler. Or the job may be a poison job, which must run alone.
+--   writes must be visible to the handler. Or the job may be a poison job, which must run alone, or it may not fit the
+--   worker's capacity (claim_with_capacity.sql).
 -- Approach: such jobs are dropped from the picked set. Jobs behind the head of a serial_key are also blocked, which removes them
 --   from the ready index so that later claims do not meet them again.
 -- Bound: a claim has a budget of 10,000. Blocking a job costs 1 and each key costs 20, so that is about 10,000 jobs or 500 keys.
@@ -40,15 +41,17 @@ END $$;
 --           rejected and others may be able to take their place.
 --   budget  How many more jobs the claim may block, over all keys. Once it is spent, only picked jobs are blocked.
 --   passed  The serial keys that the next round should leave out.
+--   refused The job before which the batch ends because of `capacity` or `idle`. Always NULL if `capacity` is.
 CREATE OR REPLACE FUNCTION alkstore._choose(
-  queue text, moment timestamptz, wanted bigint, INOUT picked bigint[], INOUT budget bigint DEFAULT 10000, OUT passed text[])
+  queue text, moment timestamptz, wanted bigint, capacity bigint, idle boolean,
+  INOUT picked bigint[], INOUT budget bigint, OUT passed text[], OUT refused bigint)
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
   line record;
   free bigint[];
   keyed bigint[];
-  refused bigint[];
+  conflicting bigint[];
   moved bigint;
   can_all_start boolean;
 BEGIN
@@ -133,25 +136,42 @@ BEGIN
       picked := NULL;
       RETURN;
     END IF;
-    -- A job that must run alone is claimed by itself if it comes first. Otherwise the batch ends just before that job.
-    picked := ARRAY(
-      SELECT p.id FROM (
-        SELECT j.id, row_number() OVER line AS position, count(*) FILTER (
-          WHERE (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1) OVER line AS alone
-        FROM alkstore._job j WHERE j.id = ANY (picked)
-        WINDOW line AS (ORDER BY -j.priority, j.run_at, j.id)) p
-      WHERE p.alone = 0 OR p.position = 1
-      ORDER BY p.position);
-    keyed := ARRAY(SELECT k.job_id FROM alkstore._keyed_job k WHERE k.job_id = ANY (picked));
   END IF;
-  refused := alkstore._begin(keyed);
-  IF refused <> '{}' THEN
+  IF NOT can_all_start OR cardinality(picked) > capacity THEN
+    -- The batch ends before the first job that does not fit. A job that must run alone fits only in first place, and then the batch
+    -- ends after it.
+    SELECT
+      coalesce(array_agg(c.id ORDER BY c.position) FILTER (WHERE c.misfits = 0 AND (c.position = 1 OR NOT c.first_is_alone)), '{}'),
+      array_agg(c.id) FILTER (WHERE c.misfits = 0 AND (c.position = 1 OR NOT c.first_is_alone) AND c.has_key),
+      min(c.id) FILTER (
+        WHERE c.misfits = 1 AND NOT c.fits AND (c.position = 1 OR NOT c.first_is_alone) AND capacity IS NOT NULL)
+    INTO picked, keyed, refused
+    FROM (
+      SELECT f.*, count(*) FILTER (WHERE NOT f.fits) OVER line AS misfits, first_value(f.alone) OVER line AS first_is_alone
+      FROM (
+        SELECT p.*, CASE
+          WHEN p.alone THEN p.position = 1 AND idle AND capacity IS DISTINCT FROM 0
+          ELSE p.may_wait OR (p.position > capacity) IS NOT TRUE
+        END AS fits
+        FROM (
+          SELECT j.id, row_number() OVER (ORDER BY -j.priority, j.run_at, j.id) AS position,
+            (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1 AS alone,
+            j.serial_key IS NULL AND j.max_attempts > 1 AS may_wait, j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL AS has_key
+          FROM alkstore._job j WHERE j.id = ANY (picked)) p) f
+      WINDOW line AS (ORDER BY f.position)) c;
+  END IF;
+  IF keyed IS NULL THEN
+    RETURN;
+  END IF;
+  conflicting := alkstore._begin(keyed);
+  IF conflicting <> '{}' THEN
     picked := ARRAY(
-      SELECT p.id FROM unnest(picked) WITH ORDINALITY p (id, position) WHERE p.id <> ALL (refused) ORDER BY p.position);
+      SELECT p.id FROM unnest(picked) WITH ORDINALITY p (id, position) WHERE p.id <> ALL (conflicting) ORDER BY p.position);
     passed := ARRAY(
-      SELECT k.serial_key FROM alkstore._keyed_job k WHERE k.job_id = ANY (refused) AND k.serial_key IS NOT NULL);
+      SELECT k.serial_key FROM alkstore._keyed_job k WHERE k.job_id = ANY (conflicting) AND k.serial_key IS NOT NULL);
     IF picked = '{}' AND passed <> '{}' THEN
       picked := NULL;
+      refused := NULL;
     END IF;
   END IF;
 END $$;

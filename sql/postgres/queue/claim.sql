@@ -18,15 +18,16 @@
 --
 -- The slow paths handle the cases in which the first n entries are the wrong answer, or are expensive to reach:
 --   promote.sql  Delayed jobs or lapsed claims are due. They are not in the ready index, but may come first in claim order.
---   choose.sql   A picked job has a unique_key or serial_key, or must run alone, so it may not be allowed to start.
+--   choose.sql   A picked job has a key, must run alone or must not wait, so it may not be allowed to start.
 --   walk.sql     The scan passed many dead index entries or expired jobs, which every later claim would have to pass too.
 --   pick.sql     Calls the other three, and picks again when jobs were rejected.
 -- Each slow path limits its work. Otherwise a claim could exceed statement_timeout, be rolled back, and leave the same work to
 -- the next claim forever.
 --
 -- Negated IDs: in an array of picked jobs, a negative ID marks a job that _choose must examine. The job has a key, or it must
--- run alone because one of its claims lapsed and it has one attempt left. The sign lets the fast path detect such jobs without
--- a second query. pick.sql and choose.sql repeat the condition.
+-- run alone because one of its claims lapsed and it has one attempt left, or it has only one attempt and the claim exceeds the
+-- worker's capacity (claim_with_capacity.sql). The sign lets the fast path detect such jobs without a second query. pick.sql and
+-- choose.sql repeat the condition. After _choose, only the last ID can be negative: it is the job that the batch stopped before.
 
 DO $$
 BEGIN
@@ -48,7 +49,7 @@ BEGIN
     counted_attempt  bigint,
     limited          boolean
   );
-EXCEPTION WHEN duplicate_object THEN  -- in an upgrade the type exists, and the upgrade step adds new fields
+EXCEPTION WHEN duplicate_object THEN  -- in an upgrade the type exists
 END $$;
 COMMENT ON TYPE alkstore.claimed_job IS
 'A claimed job, as returned by `claim` and `outbox_claim`.
@@ -65,6 +66,36 @@ COMMENT ON TYPE alkstore.claimed_job IS
   not include released claims, and it starts at 1 again after a revive.
 - `limited`: true if the queue has a limit. Start such a job immediately, and do not prefetch more of them.';
 
+DO $$
+BEGIN
+  CREATE TYPE alkstore.claim_result AS (
+    job_id           bigint,
+    queue            text,
+    payload          json,
+    attempt          bigint,
+    claim_expires_at timestamptz,
+    priority         bigint,
+    max_attempts     bigint,
+    worker_id        text,
+    claimed_at       timestamptz,
+    run_at           timestamptz,
+    expires_at       timestamptz,
+    created_at       timestamptz,
+    alone            boolean,
+    serial_key       text,
+    counted_attempt  bigint,
+    limited          boolean,
+    stopped_by       text
+  );
+EXCEPTION WHEN duplicate_object THEN
+END $$;
+COMMENT ON TYPE alkstore.claim_result IS
+'A row of `claim_with_capacity`: either a job, with the columns of `claimed_job`, or a last row in which only `queue`
+and `stopped_by` are set.
+
+- `stopped_by`: NULL for a job. In the last row, it says why the claim returned fewer than `n` jobs: `capacity`,
+  `alone`, `limit`, `locked` or `duplicate`.';
+
 -- The current code does not call _alone or _pick. A claim that is blocked during an upgrade from a release before 0.4.0 resumes
 -- with its old function body, which calls them.
 CREATE OR REPLACE FUNCTION alkstore._alone(j alkstore._job) RETURNS boolean
@@ -76,8 +107,15 @@ AS $$
   SELECT CASE WHEN alkstore._alone(j) OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL THEN -j.id ELSE j.id END
 $$;
 
--- Implements claim and outbox_claim. The caller validates the queue name, sets the planner settings and sorts the result.
-CREATE OR REPLACE FUNCTION alkstore._claim(queue text, worker_id text, n bigint) RETURNS SETOF alkstore.claimed_job
+-- The last row of a claim_with_capacity that stopped early.
+CREATE OR REPLACE FUNCTION alkstore._stop_row(queue text, reason text) RETURNS alkstore.claim_result
+LANGUAGE sql STABLE
+AS $$ SELECT json_populate_record(NULL::alkstore.claim_result, json_build_object('queue', queue, 'stopped_by', reason)) $$;
+
+-- Implements all claims. The caller validates the queue name, sets the planner settings and sorts the result. `capacity` is NULL
+-- for claim and outbox_claim, which get no row with stopped_by.
+CREATE OR REPLACE FUNCTION alkstore._claim(queue text, worker_id text, n bigint, capacity bigint DEFAULT NULL, idle boolean DEFAULT true)
+RETURNS SETOF alkstore.claim_result
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
@@ -88,8 +126,9 @@ DECLARE
   rows_read bigint := alkstore._rows_read();
   picked bigint[];
   epoch_s float8;
-  is_limited boolean;
+  limit_row tid;  -- NULL on a queue without limits
   held bigint[];  -- the jobs that count toward a concurrency limit, or NULL without one
+  reason text;  -- why the claim returns fewer than n jobs
 BEGIN
   worker_id := alkstore._check_name('worker_id', worker_id);
   -- The size checks are explained in pause.sql. The conditions are nested so that the common case evaluates no subquery.
@@ -99,10 +138,14 @@ BEGIN
     END IF;
   END IF;
   IF pg_relation_size('alkstore._queue_limit'::regclass, 'main') > 0 THEN
-    SELECT true INTO is_limited FROM alkstore._queue_limit l WHERE l.queue = _claim.queue;
-    IF is_limited THEN
-      SELECT a.wanted, a.moment, a.held INTO wanted, moment, held FROM alkstore._admit(_claim.queue, wanted) a;
+    SELECT l.ctid INTO limit_row FROM alkstore._queue_limit l WHERE l.queue = _claim.queue;
+    IF limit_row IS NOT NULL THEN
+      SELECT a.wanted, a.limit_row, a.moment, a.held, a.reason INTO wanted, limit_row, moment, held, reason
+      FROM alkstore._admit(_claim.queue, capacity, wanted, limit_row) a;
       IF wanted <= 0 THEN
+        IF capacity IS NOT NULL AND reason IS NOT NULL THEN
+          RETURN QUERY SELECT * FROM alkstore._stop_row(queue, reason);
+        END IF;
         RETURN;
       END IF;
       pages := alkstore._pages_read();  -- the limit's reads are not part of the scan
@@ -111,7 +154,7 @@ BEGIN
   END IF;
   -- After a long scan, the session has a mark that says where to start (walk.sql).
   IF current_setting('alkstore._claim_mark', true) <> '' THEN
-    picked := alkstore._pick_from_mark(queue, moment, wanted, pages);
+    picked := alkstore._pick_from_mark(queue, moment, wanted, pages, capacity, idle);
   END IF;
 
   IF picked IS NULL THEN
@@ -123,7 +166,7 @@ BEGIN
       THEN ARRAY(
         SELECT CASE
           WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
-            OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL THEN -j.id
+            OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
           ELSE j.id
         END
         FROM alkstore._job j
@@ -133,7 +176,7 @@ BEGIN
         FOR NO KEY UPDATE SKIP LOCKED)
     END;
     IF picked IS NULL OR 0 > ANY (picked) THEN
-      picked := alkstore._pick_slowly(queue, moment, wanted, picked, NULL, pages, rows_read);
+      picked := alkstore._pick_slowly(queue, moment, wanted, picked, NULL, pages, rows_read, capacity, idle);
     ELSIF alkstore._pages_read() - pages > 25 + 3 * cardinality(picked) THEN  -- a long scan; see _shorten_walk
       PERFORM alkstore._shorten_walk(queue, moment, picked, '{}', alkstore._pages_read() - pages, alkstore._rows_read() - rows_read);
     END IF;
@@ -141,13 +184,27 @@ BEGIN
       RETURN;
     END IF;
   END IF;
+  IF picked[cardinality(picked)] < 0 THEN
+    SELECT CASE
+      WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1 THEN 'alone'
+      ELSE 'capacity'
+    END INTO reason
+    FROM alkstore._job j WHERE j.id = -picked[cardinality(picked)];
+    picked := trim_array(picked, 1);
+    IF picked = '{}' THEN
+      RETURN QUERY SELECT * FROM alkstore._stop_row(queue, reason);
+      RETURN;
+    END IF;
+  ELSIF cardinality(picked) < wanted THEN
+    reason := NULL;  -- the jobs ran out before the limit did
+  END IF;
 
   -- Read the clock again. Picking may have waited for a table lock, for example during an upgrade, and a lease that counted from
   -- before the wait could already have expired.
   moment := alkstore._now();
   epoch_s := date_part('epoch', moment);  -- Citus rejects the sum of an interval and a column in an UPDATE
-  IF is_limited THEN
-    PERFORM alkstore._record_admitted(queue, moment, held, picked);
+  IF limit_row IS NOT NULL THEN
+    PERFORM alkstore._record_admitted(queue, moment, held, picked, limit_row);
   END IF;
   RETURN QUERY
   UPDATE alkstore._job j SET
@@ -163,9 +220,11 @@ BEGIN
   RETURNING
     j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
     j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key,
-    j.attempts - j.released, is_limited IS TRUE;
+    j.attempts - j.released, limit_row IS NOT NULL, NULL::text;
   IF NOT FOUND THEN  -- every picked job has expired in the meantime, so start over
-    RETURN QUERY SELECT * FROM alkstore._claim(queue, worker_id, n);
+    RETURN QUERY SELECT * FROM alkstore._claim(queue, worker_id, n, capacity, idle);
+  ELSIF capacity IS NOT NULL AND reason IS NOT NULL THEN
+    RETURN QUERY SELECT * FROM alkstore._stop_row(queue, reason);
   END IF;
 END $$;
 
@@ -178,7 +237,10 @@ AS $$
 BEGIN
   queue := alkstore._check_public_name('queue', queue);
   RETURN QUERY
-  SELECT * FROM alkstore._claim(claim.queue, claim.worker_id, claim.n) c ORDER BY c.priority DESC, c.run_at, c.job_id;
+  SELECT
+    c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at, c.run_at,
+    c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
+  FROM alkstore._claim(claim.queue, claim.worker_id, claim.n) c ORDER BY c.priority DESC, c.run_at, c.job_id;
 END $$;
 COMMENT ON FUNCTION alkstore.claim(text, text, bigint) IS
 'Claims ready jobs for a worker, ordered by priority (highest first), `run_at` and ID. Each claim is a lease that lasts

@@ -16,7 +16,7 @@
 --
 -- Unlike the fast path, this locks FOR UPDATE, so it skips the jobs that _choose rejected because of a FOR KEY SHARE lock.
 CREATE OR REPLACE FUNCTION alkstore._pick_merged(
-  queue text, moment timestamptz, wanted bigint, mark bigint[], due bigint[], passed text[], max_rows bigint)
+  queue text, moment timestamptz, wanted bigint, mark bigint[], due bigint[], passed text[], max_rows bigint, capacity bigint)
 RETURNS bigint[]
 LANGUAGE plpgsql VOLATILE
 AS $$
@@ -41,7 +41,7 @@ BEGIN
     CROSS JOIN LATERAL (
       SELECT CASE
         WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
-          OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL THEN -j.id
+          OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
         ELSE j.id
       END AS id
       FROM alkstore._job j
@@ -55,8 +55,11 @@ END $$;
 
 -- Returns the IDs of the jobs to claim, locked and no longer negated. `picked` is the result of the fast path, or NULL if jobs
 -- outside the ready index are due. `pages` and `rows_read` are the values of the counters in walk.sql at the start of the claim.
+-- If a job does not fit `capacity` or `idle`, its negated ID is appended. Those arguments have defaults, here and below, because a
+-- claim that is blocked during an upgrade resumes with its old function body, which omits them.
 CREATE OR REPLACE FUNCTION alkstore._pick_slowly(
-  queue text, moment timestamptz, wanted bigint, picked bigint[], mark bigint[], pages bigint, rows_read bigint)
+  queue text, moment timestamptz, wanted bigint, picked bigint[], mark bigint[], pages bigint, rows_read bigint,
+  capacity bigint DEFAULT NULL, idle boolean DEFAULT true)
 RETURNS bigint[]
 LANGUAGE plpgsql VOLATILE
 AS $$
@@ -65,45 +68,50 @@ DECLARE
   passed text[];  -- serial keys that have no job to start
   budget bigint := 10000::bigint;  -- how many more jobs this claim may block behind their serial_key
   chosen record;
+  refused bigint;
   is_last_round boolean;
   pages_per_row int := 1;
 BEGIN
   LOOP
     is_last_round := budget <= 0;
+    refused := NULL;
     IF picked IS NULL THEN
       IF mark IS NULL AND due IS NULL THEN
         -- Up to 100 due jobs stay in the due index. Adding `written` to the starting count excludes those pages from the scan.
         SELECT p.due, pages + p.written INTO due, pages FROM alkstore._promote(queue, moment, 100) p;
       END IF;
-      picked := alkstore._pick_merged(queue, moment, wanted, mark, due, passed, CASE WHEN is_last_round THEN 100000 END);
+      picked := alkstore._pick_merged(queue, moment, wanted, mark, due, passed, CASE WHEN is_last_round THEN 100000 END, capacity);
       pages_per_row := 2;  -- _pick_merged fetches each row a second time to lock it
     END IF;
     IF 0 > ANY (picked) THEN
       -- The pages that _choose reads are not part of the scan either.
       pages := pages - alkstore._pages_read();
-      chosen := alkstore._choose(queue, moment, wanted, picked, budget);
+      chosen := alkstore._choose(queue, moment, wanted, capacity, idle, picked, budget);
       picked := chosen.picked;
       passed := passed || chosen.passed;
       budget := chosen.budget;
+      refused := chosen.refused;
       pages := pages + alkstore._pages_read();
     END IF;
     EXIT WHEN picked IS NOT NULL OR is_last_round;
   END LOOP;
 
   pages := alkstore._pages_read() - pages;
-  IF is_last_round AND coalesce(picked, '{}') = '{}' THEN
+  IF is_last_round AND coalesce(picked, '{}') = '{}' AND refused IS NULL THEN
     queue := alkstore._wake(queue);  -- jobs may be ready beyond the entries that were read, so keep workers awake
   ELSIF mark IS NULL AND pages > 25 + 3 * cardinality(due || picked) THEN  -- a long scan; see _shorten_walk
     PERFORM alkstore._shorten_walk(queue, moment, picked, due, pages, pages_per_row * (alkstore._rows_read() - rows_read));
   END IF;
-  RETURN coalesce(picked, '{}');
+  RETURN CASE WHEN refused IS NULL THEN coalesce(picked, '{}') ELSE picked || -refused END;
 END $$;
 
 -- Picks like the fast path, but starts after the session's mark (walk.sql). It does not check the due index, because the claim
 -- that set the mark promoted the jobs that are due in this second.
 -- Returns NULL if the mark is from another second or queue, or if no job follows it. The caller then scans from the beginning,
 -- since only that can show that the queue is empty.
-CREATE OR REPLACE FUNCTION alkstore._pick_from_mark(queue text, moment timestamptz, wanted bigint, pages bigint) RETURNS bigint[]
+CREATE OR REPLACE FUNCTION alkstore._pick_from_mark(
+  queue text, moment timestamptz, wanted bigint, pages bigint, capacity bigint DEFAULT NULL, idle boolean DEFAULT true)
+RETURNS bigint[]
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
@@ -119,7 +127,7 @@ BEGIN
   picked := ARRAY(
     SELECT CASE
       WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
-        OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL THEN -j.id
+        OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
       ELSE j.id
     END
     FROM alkstore._job j
@@ -129,10 +137,10 @@ BEGIN
     LIMIT wanted
     FOR NO KEY UPDATE SKIP LOCKED);
   IF 0 > ANY (picked) THEN
-    picked := alkstore._pick_slowly(queue, moment, wanted, picked, mark, pages, NULL);
+    picked := alkstore._pick_slowly(queue, moment, wanted, picked, mark, pages, NULL, capacity, idle);
   END IF;
   -- Moving the mark costs about as much as reading a few pages, so it moves only after 8 pages more than the 2 for each job.
-  IF picked <> '{}' AND alkstore._pages_read() - pages > 8 + 2 * cardinality(picked) THEN
+  IF picked[cardinality(picked)] > 0 AND alkstore._pages_read() - pages > 8 + 2 * cardinality(picked) THEN
     PERFORM alkstore._set_mark(queue, moment, picked[cardinality(picked)]);
   END IF;
   RETURN nullif(picked, '{}');

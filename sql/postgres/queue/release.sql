@@ -6,14 +6,14 @@
 -- Attempt numbers are fencing tokens and must not be reused, so release increments `released` instead of decrementing `attempts`.
 -- The number of attempts that a job has used is attempts - released.
 
-CREATE OR REPLACE FUNCTION alkstore.release(queue text, job_id bigint, attempt bigint) RETURNS boolean
-LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-SET enable_seqscan = off
+-- Implements release, also for settle_batch. The lease must last until `valid_at`.
+CREATE OR REPLACE FUNCTION alkstore._release(queue text, job_id bigint, attempt bigint, delay_s bigint, valid_at timestamptz)
+RETURNS boolean
+LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
-  moment timestamptz := alkstore._now();
+  due timestamptz;
 BEGIN
-  queue := alkstore._check_name('queue', queue);
   UPDATE alkstore._job j SET
     worker_id = NULL,
     claimed_at = NULL,
@@ -21,13 +21,24 @@ BEGIN
     released = j.released + 1,
     ready = true,
     due_at = '-infinity'
-  WHERE j.id = release.job_id AND j.queue = release.queue AND j.attempts = release.attempt
-    AND j.claim_expires_at >= moment;
+  WHERE j.id = _release.job_id AND j.queue = _release.queue AND j.attempts = _release.attempt AND j.claim_expires_at >= valid_at;
   IF NOT FOUND THEN
     RETURN false;
   END IF;
+  IF delay_s > 0 THEN
+    due := alkstore._now() + make_interval(secs => delay_s);  -- the update may have waited, and the delay starts after that
+    UPDATE alkstore._job j SET run_at = due, ready = false, due_at = due WHERE j.id = _release.job_id;
+  END IF;
   queue := alkstore._wake(queue);
   RETURN true;
+END $$;
+
+CREATE OR REPLACE FUNCTION alkstore.release(queue text, job_id bigint, attempt bigint) RETURNS boolean
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off
+AS $$
+BEGIN
+  RETURN alkstore._release(alkstore._check_name('queue', queue), job_id, attempt, NULL, alkstore._now());
 END $$;
 COMMENT ON FUNCTION alkstore.release(text, bigint, bigint) IS
 'Returns a claimed job to its queue unprocessed, for example during a graceful shutdown. The job is ready immediately
@@ -48,19 +59,9 @@ CREATE OR REPLACE FUNCTION alkstore.release(queue text, job_id bigint, attempt b
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
-DECLARE
-  due timestamptz;
 BEGIN
-  queue := alkstore._check_name('queue', queue);
-  delay_s := alkstore._check_option('delay_s', delay_s, 0);
-  IF NOT alkstore.release(queue, job_id, attempt) THEN
-    RETURN false;
-  END IF;
-  IF delay_s > 0 THEN
-    due := alkstore._now() + make_interval(secs => delay_s);  -- the release may have waited, and the delay starts after that
-    UPDATE alkstore._job j SET run_at = due, ready = false, due_at = due WHERE j.id = release.job_id;
-  END IF;
-  RETURN true;
+  RETURN alkstore._release(
+    alkstore._check_name('queue', queue), job_id, attempt, alkstore._check_option('delay_s', delay_s, 0), alkstore._now());
 END $$;
 COMMENT ON FUNCTION alkstore.release(text, bigint, bigint, bigint) IS
 'Returns a claimed job to its queue after a delay, for example when a remote service asks the worker to slow down. The

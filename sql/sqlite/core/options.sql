@@ -20,6 +20,10 @@ BEGIN
     WHEN 'concurrency' THEN RAISE(ABORT, 'AK003 invalid_option: concurrency must be a whole number from 1 to 1000')
     WHEN 'rate' THEN RAISE(ABORT, 'AK003 invalid_option: rate must be a whole number from 1 to 1000000')
     WHEN 'per_s' THEN RAISE(ABORT, 'AK003 invalid_option: per_s must be a whole number from 1 to 2147483647')
+    WHEN 'capacity' THEN RAISE(ABORT, 'AK003 invalid_option: capacity must be a whole number from 0 to 2147483647')
+    WHEN 'idle' THEN RAISE(ABORT, 'AK003 invalid_option: idle must be 0 or 1')
+    WHEN 'peek' THEN RAISE(ABORT, 'AK003 invalid_option: peek must be 0 or 1')
+    WHEN 'request' THEN RAISE(ABORT, 'AK003 invalid_option: request must be a whole number of at least 1')
     WHEN 'ttl_s' THEN RAISE(ABORT, 'AK003 invalid_option: ttl_s must be a whole number from 1 to 2147483647')
   END;
 END;

@@ -2,21 +2,31 @@
 -- that it took. The write lock keeps other claims out.
 --
 -- Changes: __alkstore_queue_limit, if the claim takes a job.
+
+-- How many jobs each limited queue may deliver now, which is negative if a lowered limit is exceeded. The rate allows each job whose
+-- first tick falls within this second. Ticks before this second are lost, so there is no burst.
+CREATE VIEW IF NOT EXISTS __alkstore_allowance(queue, jobs) AS
+SELECT l.queue, min(
+  coalesce(l.concurrency - (
+    SELECT count(*) FROM json_each(l.held) h
+    WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= c.now), 2147483647),
+  coalesce(((c.now + 1) * l.rate - max(l.next_tick, c.now * l.rate) + l.per_s - 1) / l.per_s, 2147483647))
+FROM __alkstore_queue_limit l, (SELECT (SELECT now FROM __alkstore_clock) AS now) c;
+
 CREATE VIEW IF NOT EXISTS __alkstore_admit(queue, worker_id, n, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
--- The rate allows each job whose first tick falls within this second. Ticks before this second are lost, so there is no burst.
 CREATE TRIGGER IF NOT EXISTS __alkstore_admit_call INSTEAD OF INSERT ON __alkstore_admit
 BEGIN
   INSERT INTO __alkstore_claim(queue, worker_id, n, now, admitted)
-  VALUES (NEW.queue, NEW.worker_id, (
-    SELECT min(
-      NEW.n,
-      coalesce(l.concurrency - (
-        SELECT count(*) FROM json_each(l.held) h
-        WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= NEW.now), NEW.n),
-      coalesce(((NEW.now + 1) * l.rate - max(l.next_tick, NEW.now * l.rate) + l.per_s - 1) / l.per_s, NEW.n))
-    FROM __alkstore_queue_limit l WHERE l.queue = NEW.queue), NEW.now, 1);
+  VALUES (NEW.queue, NEW.worker_id, (SELECT min(NEW.n, jobs) FROM __alkstore_allowance WHERE queue = NEW.queue), NEW.now, 1);
+  INSERT INTO __alkstore_record_admitted(queue, now) VALUES (NEW.queue, NEW.now);
+END;
 
+-- Charges the jobs in __alkstore_claimed to the queue's limits.
+CREATE VIEW IF NOT EXISTS __alkstore_record_admitted(queue, now) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_record_admitted_call INSTEAD OF INSERT ON __alkstore_record_admitted
+BEGIN
   UPDATE __alkstore_queue_limit SET
     next_tick = coalesce(max(next_tick, NEW.now * rate) + per_s * (SELECT count(*) FROM __alkstore_claimed), 0),
     reopens_at = coalesce(  -- the second of the new next_tick, if that is not the current second

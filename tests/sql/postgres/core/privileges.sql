@@ -59,8 +59,9 @@ SELECT is(pg_temp.calls('producer'), '{enqueue,enqueue_batch,notify,outbox_enque
   '[privileges] a producer can enqueue, publish and notify, and nothing else');
 SELECT is(
   pg_temp.calls('worker'),
-  '{_now,ack,ack_batch,acquire_lock,check_in,check_out,claim,fail,get_job,heartbeat,last_offset,mute,next_due,outbox_claim,outbox_get_job,
-    outbox_sweep_expired,read_stream,release,release_lock,renew_lock,retry,save_offset,subscribe,sweep_expired,trim_stream,version,wake_channel}',
+  '{_now,ack,ack_batch,acquire_lock,check_in,check_out,claim,claim_with_capacity,fail,find_claims,get_job,heartbeat,last_offset,
+    mute,next_due,outbox_claim,outbox_claim_with_capacity,outbox_get_job,outbox_sweep_expired,read_stream,release,release_lock,
+    renew_lock,retry,save_offset,settle_batch,subscribe,sweep_expired,trim_stream,version,wake_channel}',
   '[privileges] a worker can claim, settle, look at a job, sweep, lock, check in, and read and trim streams, and nothing else');
 SELECT is(pg_temp.calls('scheduler'), '{_now,fire_schedules,lead_schedules,payload_limit,resign_schedules,schedule,unschedule,version}',
   '[privileges] a scheduler can schedule, fire, lead and resign, and nothing else; the clock is for the views');

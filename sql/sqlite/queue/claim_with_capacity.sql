@@ -1,0 +1,169 @@
+-- alkstore_claim_with_capacity: Claims jobs like `alkstore_claim`, for a worker that prefetches jobs or runs several at
+-- once. The batch ends before a job that the worker could not start in time.
+--
+-- - `queue`, `worker_id`, `n`, `outbox`: the same as in `alkstore_claim`.
+-- - `capacity`: how many jobs the worker can start now. Jobs that have a `serial_key` or only one attempt, or whose queue
+--   has a limit, are claimed only among the first `capacity` jobs. Default: `n`.
+-- - `idle`: 1 if the worker has no other jobs, and 0 otherwise. Only an idle worker gets a job that must run `alone`.
+--   Default: 1.
+-- - `instance`, `request`: an optional name for this call, which `alkstore_find_claims` takes if the result is lost.
+--   `instance` is a random text that no other worker uses, and `request` a number that grows with each call.
+--
+-- Read the jobs as after `alkstore_claim`, and the reason for a short batch from `alkstore_claim_stop`.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_claim_with_capacity(queue, worker_id, n, capacity) VALUES ('emails', 'worker-1', 10, 2)
+--   RETURNING (SELECT jobs FROM alkstore_claimed_json), (SELECT stopped_by FROM alkstore_claim_stop);
+
+-- Changes: the same tables as alkstore_claim, and __alkstore_claim_stop and __alkstore_receipt.
+--
+-- The steps are nested calls, because each needs a value that the previous one has computed:
+-- 1. alkstore_claim_with_capacity validates the arguments and applies the defaults.
+-- 2. __alkstore_offer finds out how many jobs the queue may deliver.
+-- 3. __alkstore_claim_fitting takes those that fit, and __alkstore_set_claim_stop records why it took no more.
+CREATE VIEW IF NOT EXISTS alkstore_claim_with_capacity(queue, worker_id, n, capacity, idle, instance, request, outbox) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_claim_with_capacity_check INSTEAD OF INSERT ON alkstore_claim_with_capacity
+BEGIN
+  INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id);
+  INSERT INTO __alkstore_check_option(name, value) VALUES ('n', NEW.n);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('capacity', NEW.capacity, 0, 2147483647);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('idle', NEW.idle, 0, 1);
+  DELETE FROM __alkstore_claimed WHERE position > 0;
+  INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle, instance, request)
+  VALUES (
+    coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue), NEW.worker_id, coalesce(CAST(NEW.n AS INTEGER), 1),
+    CAST(coalesce(NEW.capacity, NEW.n, 1) AS INTEGER), coalesce(CAST(NEW.idle AS INTEGER), 1), NEW.instance, NEW.request);
+END;
+
+-- Result table: why the most recent claim with a capacity ended early. It is empty if that claim did not.
+CREATE TABLE IF NOT EXISTS __alkstore_claim_stop (
+  id     INTEGER PRIMARY KEY,
+  reason TEXT NOT NULL
+);
+
+-- alkstore_claim_stop: Says why the most recent `alkstore_claim_with_capacity` returned fewer than `n` jobs. Read it in
+-- the same transaction as the claim.
+--
+-- - `stopped_by`: `capacity`, `alone`, `limit` or `duplicate`. It is NULL if the claim got `n` jobs, a job that must run
+--   alone, or all jobs that were ready.
+--
+-- Example:
+--   SELECT stopped_by FROM alkstore_claim_stop;
+CREATE VIEW IF NOT EXISTS alkstore_claim_stop(stopped_by) AS SELECT (SELECT reason FROM __alkstore_claim_stop);
+
+-- Stores the reason, and writes nothing if it is unchanged.
+CREATE VIEW IF NOT EXISTS __alkstore_set_claim_stop(reason) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_set_claim_stop_call INSTEAD OF INSERT ON __alkstore_set_claim_stop
+WHEN NEW.reason IS NOT (SELECT reason FROM __alkstore_claim_stop)
+BEGIN
+  DELETE FROM __alkstore_claim_stop WHERE id > 0;
+  INSERT INTO __alkstore_claim_stop(reason) SELECT NEW.reason WHERE NEW.reason IS NOT NULL;
+END;
+
+-- No job of a limited queue may wait for a handler, so the capacity lowers n there, like the limits themselves. A claim that names
+-- its instance and request goes through the second trigger, which calls this view again without them.
+CREATE VIEW IF NOT EXISTS __alkstore_offer(queue, worker_id, n, capacity, idle, instance, request) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_offer_call INSTEAD OF INSERT ON __alkstore_offer
+WHEN coalesce(NEW.instance, NEW.request) IS NULL
+BEGIN
+  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, allowed, capacity, idle, now)
+  VALUES (
+    NEW.queue, NEW.worker_id, iif(EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue), 0, NEW.n),
+    (SELECT max(0, min(NEW.n, NEW.capacity, jobs)) FROM __alkstore_allowance WHERE queue = NEW.queue),
+    NEW.capacity, NEW.idle, (SELECT now FROM __alkstore_clock));
+END;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_offer_named INSTEAD OF INSERT ON __alkstore_offer
+WHEN coalesce(NEW.instance, NEW.request) IS NOT NULL
+BEGIN
+  INSERT INTO __alkstore_offer_once(queue, worker_id, n, capacity, idle, instance, request)
+  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.instance, NEW.request);
+END;
+
+-- Claims unless the request has a receipt or a later one has, and leaves a receipt (find_claims.sql).
+CREATE VIEW IF NOT EXISTS __alkstore_offer_once(queue, worker_id, n, capacity, idle, instance, request) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_offer_once_call INSTEAD OF INSERT ON __alkstore_offer_once
+BEGIN
+  INSERT INTO __alkstore_check_request(instance, request) VALUES (NEW.instance, NEW.request);
+  INSERT INTO __alkstore_set_claim_stop(reason)
+  SELECT 'duplicate' FROM __alkstore_receipt WHERE instance = NEW.instance AND queue = NEW.queue AND request >= NEW.request LIMIT 1;
+  SELECT RAISE(IGNORE) FROM __alkstore_receipt WHERE instance = NEW.instance AND queue = NEW.queue AND request >= NEW.request;
+  INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle) VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_claimed);
+  DELETE FROM __alkstore_receipt WHERE instance = NEW.instance AND queue = NEW.queue;
+  INSERT INTO __alkstore_add_receipt(instance, queue, request) VALUES (NEW.instance, NEW.queue, NEW.request);
+END;
+
+-- The claimable jobs. `alone` and `must_start` say what a job needs from the worker that claims it. A query adds the claim order.
+CREATE VIEW IF NOT EXISTS __alkstore_claimable(id, queue, priority, run_at, due_at, expires_at, alone, must_start) AS
+SELECT
+  id, queue, priority, run_at, due_at, expires_at,
+  (lapsed = 1 OR claim_expires_at IS NOT NULL) AND attempts - released = max_attempts - 1,
+  max_attempts = 1 OR (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) IS NOT NULL
+FROM __alkstore_job_2 j INDEXED BY __alkstore_job_2_ready
+WHERE ready = 1;
+
+-- Takes up to n jobs, or up to `allowed` on a limited queue, and stops before the first that does not fit. Numbering the jobs is slow,
+-- so it is done only if a cheaper search has found one that may not fit. claim.sql explains the conditions on due_at and expires_at.
+CREATE VIEW IF NOT EXISTS __alkstore_claim_fitting(queue, worker_id, n, allowed, capacity, idle, now) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_claim_fitting_call INSTEAD OF INSERT ON __alkstore_claim_fitting
+BEGIN
+  INSERT INTO __alkstore_promote(queue, now) VALUES (iif(NEW.n > 0 AND NEW.allowed IS NOT 0, NEW.queue, NULL), NEW.now);
+
+  INSERT INTO __alkstore_take(id, worker_id, now)
+  SELECT id, NEW.worker_id, NEW.now FROM __alkstore_claimable
+  WHERE queue = NEW.queue AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
+  ORDER BY priority DESC, run_at, id
+  LIMIT CASE
+    WHEN NEW.n <= 0 THEN 0
+    WHEN EXISTS (
+        SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_alone
+        WHERE queue = NEW.queue AND ready = 1 AND (lapsed = 1 OR claim_expires_at IS NOT NULL)
+          AND attempts - released = max_attempts - 1 AND due_at <= NEW.now)
+      OR coalesce(NEW.allowed, NEW.n) > NEW.capacity AND EXISTS (
+        SELECT 1 FROM (
+          SELECT must_start FROM __alkstore_claimable
+          WHERE queue = NEW.queue AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
+          ORDER BY priority DESC, run_at, id
+          LIMIT NEW.n - NEW.capacity OFFSET NEW.capacity)
+        WHERE must_start)
+    THEN (
+      SELECT coalesce(min(iif(alone AND position = 1 AND NEW.idle AND NEW.capacity > 0, 1, position - 1)), NEW.allowed, NEW.n)
+      FROM (
+        SELECT row_number() OVER (ORDER BY priority DESC, run_at, id) AS position, alone, must_start FROM __alkstore_claimable
+        WHERE queue = NEW.queue AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
+        ORDER BY priority DESC, run_at, id
+        LIMIT coalesce(NEW.allowed, NEW.n))
+      WHERE alone OR must_start AND position > NEW.capacity)
+    ELSE coalesce(NEW.allowed, NEW.n)
+  END;
+
+  -- If the claim took fewer jobs than it could have, the next claimable job is the one that did not fit.
+  INSERT INTO __alkstore_set_claim_stop(reason)
+  VALUES ((
+    SELECT CASE
+      WHEN taken >= NEW.n THEN NULL
+      WHEN taken = NEW.allowed THEN iif(taken = NEW.capacity, 'capacity', 'limit')
+      WHEN taken = 1 AND (SELECT alone FROM alkstore_claimed_brief) THEN NULL
+      ELSE (
+        SELECT iif(alone, 'alone', 'capacity') FROM __alkstore_claimable
+        WHERE queue = NEW.queue AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
+        ORDER BY priority DESC, run_at, id
+        LIMIT 1)
+    END
+    FROM (SELECT count(*) AS taken FROM __alkstore_claimed)));
+  SELECT RAISE(IGNORE) WHERE NEW.allowed IS NULL;
+  INSERT INTO __alkstore_record_admitted(queue, now) VALUES (NEW.queue, NEW.now);
+END;
