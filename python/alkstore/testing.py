@@ -18,6 +18,7 @@ from contextvars import copy_context
 from functools import partial
 from typing import TYPE_CHECKING, Any, cast, overload
 
+from .calls.rounds import Round
 from .calls.rows import decode_payload
 from .calls.transaction import AsyncTx, SyncTx
 from .consume.claimed_job import ClaimedJob
@@ -30,7 +31,7 @@ from .store import Store
 from .target import Target
 from .worker.executors.coroutines import as_async_store
 from .worker.handlers import Handler, check_result
-from .worker.outcomes import Fail, Retry, Snooze, outcome_of
+from .worker.outcomes import Fail, Retry, Snooze, encode, outcome_of
 from .worker.routes import HandlerLookup, Route, Routes
 from .worker.worker import queue_name
 
@@ -198,7 +199,7 @@ class _Jobs:
         try:
             yield
         except BaseException as error:
-            self._store._execute(outcome_of(ClaimedJob(job, 0.0), error).own_call)
+            self._store._engine.run_round(Round(encode([outcome_of(ClaimedJob(job, 0.0), error)])))
             if isinstance(error, Snooze):
                 self._snoozed.add((job.queue, job.id))
             elif not isinstance(error, Retry | Fail):

@@ -20,10 +20,10 @@ database driver.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Generator, Mapping, Sequence
 from typing import Any, Generic, NamedTuple, Protocol, TypeAlias, TypeVar
 
-from .rounds import Claim, Round
+from .rounds import Round, RoundResult
 
 Rows: TypeAlias = Sequence[Sequence[Any]]
 
@@ -208,21 +208,13 @@ class Calls(Protocol):
 
     # The remaining methods may need several statements, so they take `execute` and run them.
 
-    def run_round(self, execute: Execute, work: Round) -> Rows:
-        """Send outcomes and claim jobs, and return rows as `claim` does. See `Session.run_round`.
+    def run_round(self, execute: Execute, work: Round) -> RoundResult:
+        """Send outcomes and claim jobs. Call this through `Session.run_round`."""
 
-        Raises:
-            RoundRolledBack: A required outcome was rejected.
-            ClaimRefused: A claimed job does not fit the load.
-        """
-
-    def update_claims(
-        self, execute: Execute, name: str, queue: str, claims: Sequence[Claim]
-    ) -> dict[Claim, bool]:
-        """Ack, release or heartbeat several claims, and return whether each one was valid.
-
-        A claim whose row is locked by another transaction is missing from the result.
-        """
+    def find_claims(
+        self, execute: Execute, instance: str, requests: Mapping[str, int], peek: bool
+    ) -> Rows:
+        """Return a (queue, job_id, attempt) row for each claim of the request of each queue."""
 
     def fire_schedules(self, execute: Execute, name: str | None, n: int | None) -> Rows:
         """Fire due schedules, and return a (name, queue, job_id, boundary) row for each job."""

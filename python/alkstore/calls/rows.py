@@ -32,8 +32,8 @@ CLAIM_COLUMNS = (
     *("job_id", "payload", "serial_key"),
     *("queue", "priority", "attempt", *_SHARED_COLUMNS, "alone", "counted_attempt", "limited"),
 )
-JOB_ID, QUEUE, PAYLOAD, LIMITED = map(
-    CLAIM_COLUMNS.index, ("job_id", "queue", "payload", "limited")
+JOB_ID, ATTEMPT, QUEUE, PAYLOAD, LIMITED = map(
+    CLAIM_COLUMNS.index, ("job_id", "attempt", "queue", "payload", "limited")
 )
 
 # In the order of the fields of JobRecord.

@@ -3,8 +3,13 @@
 from __future__ import annotations
 
 import time
+from collections import defaultdict
+from collections.abc import Collection
 from typing import Any
 
+from ..calls.rounds import Round, Settlement, Settlements
+from ..engines.interface import Engine, Session
+from ..errors import StoreClosed
 from ..job import JobHandle
 from .activity import QueueActivity
 from .large_payloads import without_payload
@@ -47,7 +52,10 @@ class ClaimedJob:
         self.heartbeat_at = self.deadline - self.visibility_s + self._heartbeat_s
 
     def start(self) -> bool:
-        """Record that the job starts. Return False instead if another worker may have it by now."""
+        """Record that the job starts. Return False instead if another worker may have it by now.
+
+        If the deadline has passed, the claim may still be valid, and `send_heartbeats` finds out.
+        """
         now = time.monotonic()
         if self.lost or now >= self.deadline:
             return False
@@ -72,3 +80,34 @@ class ClaimedJob:
         if call != "release":
             run_ms = int(1000 * (time.monotonic() - self.started_at))
             self.activity.finished.append((call, job.claimed_at, job.run_at, run_ms))
+
+
+def same_outcome(outcome: str, claims: Collection[ClaimedJob]) -> Settlements:
+    """Describe one outcome without arguments for each of these jobs."""
+    by_queue: dict[str, list[Settlement]] = defaultdict(list)
+    for claimed in claims:
+        by_queue[claimed.job.queue].append((*claimed.key, outcome, None, None))
+    return by_queue
+
+
+def send_heartbeats(engine: Engine, session: Session, claims: Collection[ClaimedJob]) -> None:
+    """Extend these claims in one round. Set `lost` on those that the database rejects."""
+    sent_at, outcomes = time.monotonic(), same_outcome("heartbeat", claims)
+    try:
+        unsettled = session.run_round(Round(outcomes)).unsettled
+    except StoreClosed:
+        raise
+    except Exception as error:
+        if len(outcomes) > 1 and not engine.is_outage(error):  # some queues may not be affected
+            for queue in outcomes:
+                send_heartbeats(engine, session, [c for c in claims if c.job.queue == queue])
+            return
+        engine.log_throttled("queue %r: heartbeat failed: %s; trying again", min(outcomes), error)
+        unsettled = {claimed.key: "failed" for claimed in claims}
+    for claimed in claims:
+        if (result := unsettled.get(claimed.key)) is None:
+            claimed.renewed(sent_at)
+        elif result == "rejected":
+            claimed.lost = True
+        else:
+            claimed.heartbeat_at = time.monotonic() + min(1.0, claimed.visibility_s / 10)

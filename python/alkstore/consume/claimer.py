@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import logging
-from typing import NamedTuple
+import time
+from math import inf
 
 from ..calls import FETCH_BYTES
 from ..engines.backoff import Backoff
@@ -13,14 +14,6 @@ from .activity import QueueActivity
 log = logging.getLogger("alkstore")
 
 _UNLIMITED = 2**31
-_LIMIT_WAIT_S = 0.25  # how long PostgreSQL lets a claim on a limited queue wait for its turn
-
-
-class EmptyClaim(NamedTuple):
-    """When a claim that found no job was sent, and how long it took."""
-
-    requested_at: float
-    took_s: float
 
 
 class Claimer:
@@ -35,54 +28,69 @@ class Claimer:
         self.expects_jobs = False  # the last claim found jobs, or a poll says that one is due
         self.has_backlog = True  # until a claim gets fewer jobs than it asked for
         self.is_limited = False  # the last jobs that were claimed counted toward a limit
-        self.empty_claim: EmptyClaim | None = None  # set until a poll has said how long to wait
+        self.empty_claim_at: float | None = None  # set until a poll has said how long to wait
+        self.stopped_by: str | None = None  # of the last claim
+        self.alone_since = inf  # since when claims have stopped at a job that must run alone
+        self.is_suspect = False  # a failed round claimed from it, and none has succeeded since
         self.found_empty = False  # no job is ready, not even a locked one
         self.has_later_jobs = False  # the last poll reported a `next_due` time
         self.max_batch = _UNLIMITED  # reduced after large payloads and after errors
         self.backoff_until = 0.0
         self._backoff = Backoff()
-        self._turn_backoff = Backoff()
+        self._turn_backoff = Backoff(max_s=1.0, first_s=0.002)
+        self._prefetch_backoff = Backoff(max_s=1.0)
+        self._prefetch_at = 0.0
 
-    def record_jobs(self, wanted: int, sizes: list[int], is_limited: bool) -> None:
-        """Record a claim that found jobs with payloads of these sizes."""
-        self.expects_jobs, self.has_backlog = True, len(sizes) == wanted
-        self.is_limited = is_limited
-        self._turn_backoff.reset()
+    def needs_handler(self, now: float) -> bool:
+        """True if the next job probably must not wait, so that a prefetch would not get it."""
+        return self.is_limited or self.stopped_by == "capacity" or now < self._prefetch_at
+
+    def record_claim(
+        self, wanted: tuple[int, int], sizes: list[int], stopped_by: str | None, requested_at: float
+    ) -> None:
+        """Record a claim's `n` and `capacity`, and the payload sizes of the jobs that it found."""
+        (n, capacity), now = wanted, time.monotonic()
+        self.served_at, self.stopped_by, self.is_suspect = now, stopped_by, False
+        self.alone_since = min(self.alone_since, now) if stopped_by == "alone" else inf
+        self.expects_jobs = bool(sizes) or stopped_by in ("capacity", "alone", "locked")
+        self.has_backlog = len(sizes) == n
+        self.empty_claim_at = None if self.expects_jobs else requested_at
+        if stopped_by == "locked":  # the other transaction's commit sends no wake-up
+            self.backoff_until = now + self._turn_backoff.next_s()
+        else:
+            self._turn_backoff.reset()
+        if stopped_by == "capacity":  # the more often this happens, the less a prefetch is worth
+            self._prefetch_at = now + self._prefetch_backoff.next_s()
+        elif len(sizes) > capacity:
+            self._prefetch_backoff.reset()
         # Limit the next claim so that payloads of these sizes need no separate fetch.
-        self._record_success(fitting=len(sizes) * FETCH_BYTES // (2 * sum(sizes)))
-
-    def record_no_jobs(self, empty_claim: EmptyClaim) -> None:
-        self.expects_jobs = self.has_backlog = False
-        self.empty_claim = empty_claim
-        self._record_success()
+        self._record_success(len(sizes) * FETCH_BYTES // (2 * sum(sizes)) if sizes else _UNLIMITED)
 
     def record_poll(self, due_s: float | None, now: float) -> float | None:
         """Record the seconds until the queue's `next_due`, and return those until the next claim.
 
         None means that only a notification or the next poll should cause one.
         """
-        empty_claim, self.empty_claim = self.empty_claim, None
+        empty_claim_at, self.empty_claim_at = self.empty_claim_at, None
         self.has_later_jobs = due_s is not None
         self.found_empty = due_s is None or due_s > 0
         self.expects_jobs = not self.found_empty
         if self.found_empty:
-            self.has_backlog = False
+            self.has_backlog, self.stopped_by, self.alone_since = False, None, inf
             self._record_success()
-        if due_s is None or empty_claim is None or due_s > empty_claim.requested_at - now:
+        if due_s is None or empty_claim_at is None or due_s > empty_claim_at - now:
             return due_s
         # A job that was already due when the claim began is locked by another transaction, and
-        # claiming again at once would spin until that ends. But a slow claim may have timed out
-        # behind another claim of a limited queue, whose commit sends no wake-up.
+        # claiming again at once would spin until that ends.
         self.expects_jobs = False
-        return self._turn_backoff.next_s() if empty_claim.took_s >= _LIMIT_WAIT_S else None
+        return None
 
     def record_failure(self, now: float) -> float:
-        """Start a backoff, and return its length in seconds."""
-        delay_s = self._backoff.next_s()
+        """Start a backoff, and return when it ends."""
         self.max_batch = 1  # the result may have been too large
-        self.backoff_until = now + delay_s
-        self.empty_claim, self.found_empty = None, False
-        return delay_s
+        self.backoff_until = now + self._backoff.next_s()
+        self.empty_claim_at, self.found_empty = None, False
+        return self.backoff_until
 
     def _record_success(self, fitting: int = _UNLIMITED) -> None:
         self.max_batch = max(1, min(fitting, 2 * self.max_batch, _UNLIMITED))

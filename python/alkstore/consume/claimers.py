@@ -2,37 +2,40 @@
 
 from __future__ import annotations
 
+import secrets
 import time
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from math import inf
 from operator import attrgetter
 from typing import Any, NamedTuple
 
 from ..calls import FETCH_BYTES, Rows, run_script
-from ..calls.rounds import NO_OUTCOMES, Outcomes, Round, RoundRolledBack, WorkerLoad
+from ..calls.rounds import Claim, Round, Settlement, Settlements
 from ..calls.rows import JOB_ID, LIMITED, PAYLOAD, QUEUE
 from ..engines.backoff import is_permanent
 from ..engines.base_store import BaseStore
 from ..engines.interface import Session
 from ..engines.wakeup import Wakeup
-from ..errors import Unavailable
 from .claimed_job import ClaimedJob
-from .claimer import Claimer, EmptyClaim
+from .claimer import Claimer
 from .handles import to_handles
 from .large_payloads import fetch_medium_payloads
 
 # Up to this many queues that may be empty are claimed from at once. More are polled first, so that
 # they do not take shares of the round from the queues that have jobs.
 _MAX_UNPOLLED = 4
+_LATE_REPLY_S = 0.5  # after this long, the jobs of an unanswered claim get heartbeats
 
 
 class Reply(NamedTuple):
     """The jobs that a round has claimed, as rows that `Claimers.jobs` converts."""
 
     rows: Mapping[str, Rows]  # by queue
+    wanted: Mapping[str, tuple[int, int]]
+    unsettled: Mapping[Claim, str]
     jobs: int
     payload_bytes: int
     requested_at: float
@@ -55,6 +58,9 @@ class Claimers:
     A queue stays due while its claims find jobs. After an empty one, it is due again when a wake-up
     notification arrives, when its `next_due` time comes, or at the next poll of all queues. The
     work of a round does not grow with the number of queues that are not due.
+
+    If a round fails, it may have claimed jobs, or may still do so. These are the *unseen* jobs.
+    Their queues get no further claim until `release_unseen` has succeeded.
     """
 
     def __init__(
@@ -76,6 +82,10 @@ class Claimers:
         self._timers: dict[Claimer, float] = {}  # when a job will be due, or a backoff ends
         self._woken: deque[Claimer] = deque()  # the notifier's thread appends to these two,
         self._rechecks: deque[Claimer] = deque()  # and so do the handlers' threads
+        self._instance = secrets.token_hex(12)
+        self._request = 0
+        self._requested_at = inf  # of the round that is under way
+        self._unanswered: dict[str, int] = {}  # the request that may have unseen jobs, by queue
 
     @contextmanager
     def subscribed(self) -> Iterator[Claimers]:
@@ -105,10 +115,10 @@ class Claimers:
         if self._timers and min(self._timers.values()) <= now:
             candidates += [claimer for claimer, at in self._timers.items() if at <= now]
         for claimer in candidates:
-            if claimer.backoff_until <= now:
+            if claimer.backoff_until <= now and claimer.queue not in self._unanswered:
                 self._due[claimer] = None
                 self._timers.pop(claimer, None)
-                claimer.empty_claim, claimer.found_empty = None, False
+                claimer.empty_claim_at, claimer.found_empty = None, False
         return sorted(self._due, key=attrgetter("served_at"))
 
     def due_in_s(self) -> float:
@@ -126,7 +136,7 @@ class Claimers:
         for claimer in self._due:
             if claimer.subscription.woken:
                 claimer.subscription.hand_off()
-                claimer.empty_claim = None  # so that the next poll arms the subscription again
+                claimer.empty_claim_at = None  # so that the next poll arms the subscription again
 
     def poll(self, session: Session, due: Sequence[Claimer], will_write: bool) -> list[Claimer]:
         """Read `next_due` where that is better than a claim. Return the queues that are still due.
@@ -139,106 +149,166 @@ class Claimers:
         else:
             polled = [claimer for claimer in due if not claimer.expects_jobs]
             if len(polled) <= _MAX_UNPOLLED:
-                polled = [claimer for claimer in polled if claimer.empty_claim]
+                polled = [claimer for claimer in polled if claimer.empty_claim_at]
         if polled:
-            self._poll(session, polled)
+            self._isolating_errors(partial(self._poll, session), polled)
         return [claimer for claimer in due if claimer in self._due]
 
-    def claim(
-        self, session: Session, claimer: Claimer, n: int, load: WorkerLoad | None = None
-    ) -> list[ClaimedJob]:
+    def claim(self, session: Session, claimer: Claimer, n: int) -> list[ClaimedJob]:
         """Claim up to `n` jobs from one queue. Large payloads are left out, for `fetch_payload`.
 
         A transient error is logged, starts a backoff and returns no jobs.
-
-        Raises:
-            ClaimRefused: A claimed job does not fit `load`.
         """
         try:
-            return self.jobs(self.request(session, {claimer: n}, load))
+            return self.jobs(self.request(session, {claimer: (n, n)}, {}, idle=True))
         except Exception as error:
-            if isinstance(error, RoundRolledBack) or is_permanent(error):
+            if is_permanent(error):
                 raise
-            self._back_off([claimer], error)
             return []
 
     def request(
         self,
         session: Session,
-        shares: Mapping[Claimer, int],
-        load: WorkerLoad | None = None,
-        outcomes: Outcomes = NO_OUTCOMES,
+        shares: Mapping[Claimer, tuple[int, int]],
+        outcomes: Settlements,
+        idle: bool = False,
         meanwhile: Callable[[], None] | None = None,
     ) -> Reply:
-        """Send `outcomes` and claim up to each queue's share, in one transaction.
+        """Send `outcomes`, and claim with each queue's `n` and `capacity`, in one transaction.
 
-        Every error is raised, so that the caller can find its cause with smaller rounds.
+        Errors are raised. They make the queues suspects, and start a backoff if the cause is clear.
         """
-        wanted = {claimer.queue: min(n, claimer.max_batch) for claimer, n in shares.items()}
+        wanted = {c.queue: (min(n, c.max_batch), capacity) for c, (n, capacity) in shares.items()}
         for claimer in shares:
             claimer.subscription.arm()
-        requested_at = time.monotonic()
+        self._request += 1
+        self._requested_at = requested_at = time.monotonic()
+        self._unanswered.update(dict.fromkeys(wanted, self._request))
+        work = Round(
+            outcomes, wanted, self._worker_id, idle, self._instance, self._request, meanwhile
+        )
         try:
-            rows = session.run_round(Round(outcomes, wanted, self._worker_id, load, meanwhile))
+            rows, stopped_by, unsettled = session.run_round(work)
         except Exception as error:
-            # The worker may be full before it gets to these queues again.
-            if isinstance(error, RoundRolledBack) or outcomes or len(shares) > 1:
-                for claimer in shares:
-                    claimer.subscription.hand_off()
+            self._record_error(list(shares), error, is_cause=len(shares) == 1 and not outcomes)
             raise
+        finally:
+            self._requested_at = inf
         took_s = time.monotonic() - requested_at
-        by_queue: dict[str, list[Sequence[Any]]] = {claimer.queue: [] for claimer in shares}
+        by_queue: dict[str, list[Sequence[Any]]] = {queue: [] for queue in wanted}
         for row in _with_medium_payloads(session, rows):
             by_queue[row[QUEUE]].append(row)
         # A payload that is still missing exceeds its share, so assume twice the share.
-        missing_bytes, payload_bytes = 2 * FETCH_BYTES // sum(wanted.values()), 0
+        missing_bytes, payload_bytes = 2 * FETCH_BYTES // sum(n for n, _ in wanted.values()), 0
         for claimer in shares:
-            claimer.served_at = time.monotonic()
-            if found := by_queue[claimer.queue]:
-                sizes = [len(row[PAYLOAD]) or missing_bytes for row in found]
-                claimer.record_jobs(wanted[claimer.queue], sizes, bool(found[0][LIMITED]))
-                payload_bytes += sum(sizes)
-            else:
-                claimer.record_no_jobs(EmptyClaim(requested_at, took_s))
-            claimer.subscription.report_claim(found_jobs=bool(found))
-        return Reply(by_queue, len(rows), payload_bytes, requested_at, took_s)
+            queue = claimer.queue
+            del self._unanswered[queue]
+            sizes = [len(row[PAYLOAD]) or missing_bytes for row in by_queue[queue]]
+            payload_bytes += sum(sizes)
+            if sizes:
+                claimer.is_limited = bool(by_queue[queue][0][LIMITED])
+            claimer.record_claim(wanted[queue], sizes, stopped_by.get(queue), requested_at)
+            claimer.subscription.report_claim(found_jobs=claimer.expects_jobs)
+            if claimer.stopped_by == "locked":
+                self._postpone(claimer, claimer.backoff_until)
+        return Reply(by_queue, wanted, unsettled, len(rows), payload_bytes, requested_at, took_s)
 
     def jobs(self, reply: Reply) -> list[ClaimedJob]:
-        """Convert the rows of a reply. This does not use the database."""
-        claims: list[ClaimedJob] = []
+        """Convert the rows of a reply, those within capacity first. This uses no connection."""
+        first: list[ClaimedJob] = []
+        waiting: list[ClaimedJob] = []
         for queue, rows in reply.rows.items():
-            claimer = self.by_queue[queue]
+            claimer, (_, capacity) = self.by_queue[queue], reply.wanted[queue]
             try:
                 jobs = to_handles(rows, self._store)
             except Exception as error:  # a damaged row; the claims of this queue will expire
                 self._back_off([claimer], error)
             else:
-                claims += [ClaimedJob(job, reply.requested_at, claimer.activity) for job in jobs]
-        return claims
+                claims = [ClaimedJob(job, reply.requested_at, claimer.activity) for job in jobs]
+                first += claims[:capacity]
+                waiting += claims[capacity:]
+        return first + waiting
+
+    def release_unseen(self, session: Session, is_last: bool = False) -> bool:
+        """Release the unseen jobs, so that they lose no attempt. Return True if none are left.
+
+        Queues that are backing off are left out, unless this `is_last` chance.
+        """
+        now, lost = time.monotonic(), [self.by_queue[queue] for queue in self._unanswered]
+        if claimers := [claimer for claimer in lost if is_last or claimer.backoff_until <= now]:
+            self._isolating_errors(partial(self._release_unseen, session), claimers)
+        return not self._unanswered
+
+    def extend_unseen(self, session: Session) -> None:
+        """Send heartbeats for the unseen jobs if the claiming thread is stuck. Call in any thread.
+
+        A reply that is dropped silently is noticed only after 30 seconds, which may exceed a lease.
+        """
+        is_waiting = self._requested_at < inf
+        if not is_waiting or time.monotonic() - self._requested_at >= _LATE_REPLY_S:
+            with suppress(Exception):  # the claiming thread reports errors
+                self._settle_unseen(session, self._unanswered.copy(), "heartbeat")
+
+    def _release_unseen(self, session: Session, claimers: list[Claimer]) -> None:
+        requests = {claimer.queue: self._unanswered[claimer.queue] for claimer in claimers}
+        locked = self._settle_unseen(session, requests, "release")
+        for claimer in claimers:
+            if claimer.queue in locked:
+                self._postpone(claimer, claimer.record_failure(time.monotonic()))
+            else:
+                del self._unanswered[claimer.queue]
+                self._postpone(claimer, claimer.backoff_until)
+
+    def _settle_unseen(self, session: Session, requests: dict[str, int], outcome: str) -> set[str]:
+        """Send an outcome for the jobs of these requests. Return the queues with locked jobs."""
+        outcomes: dict[str, list[Settlement]] = defaultdict(list)
+        find = partial(session.calls.find_claims, session.execute, self._instance)
+        for queue, job_id, attempt in find(requests, outcome != "release") if requests else ():
+            outcomes[queue].append((job_id, attempt, outcome, None, None))
+        results = session.run_round(Round(outcomes)).unsettled if outcomes else {}
+        return {
+            q for q, sent in outcomes.items() if any(results.get(s[:2]) == "locked" for s in sent)
+        }
+
+    def _record_error(self, claimers: list[Claimer], error: Exception, is_cause: bool) -> None:
+        for claimer in claimers:
+            claimer.is_suspect = True
+            if self._engine.may_have_committed(error):
+                self._postpone(claimer, 0.0)
+            else:
+                del self._unanswered[claimer.queue]
+            if not is_cause:  # the worker may be full before it gets to this queue again
+                claimer.subscription.hand_off()
+        if is_cause and not is_permanent(error):
+            self._back_off(claimers, error)
 
     def _on_wake(self, claimer: Claimer) -> None:
         self._woken.append(claimer)
         self._wakeup.notify()
 
-    def _poll(self, session: Session, claimers: list[Claimer]) -> None:
-        for claimer in claimers:
-            if not claimer.empty_claim:  # that claim armed it, and a wake-up since then must count
-                claimer.subscription.arm()
+    def _isolating_errors(
+        self, call: Callable[[list[Claimer]], None], claimers: list[Claimer]
+    ) -> None:
+        """Make a call for these queues, and start a backoff for those for which it fails."""
         try:
-            due_s = session.execute(session.calls.due_in_s([each.queue for each in claimers]))
+            call(claimers)
         except Exception as error:
             if is_permanent(error):
                 raise
-            is_outage = isinstance(error, Unavailable) and not self._engine.is_router
-            if is_outage or len(claimers) == 1:
+            if self._engine.is_outage(error) or len(claimers) == 1:
                 self._back_off(claimers, error)
-            else:  # some of the queues may not be affected
-                self._poll(session, claimers[: len(claimers) // 2])
-                self._poll(session, claimers[len(claimers) // 2 :])
-            return
+            else:
+                self._isolating_errors(call, claimers[: len(claimers) // 2])
+                self._isolating_errors(call, claimers[len(claimers) // 2 :])
+
+    def _poll(self, session: Session, claimers: list[Claimer]) -> None:
+        for claimer in claimers:
+            if not claimer.empty_claim_at:  # that claim armed it, and a later wake-up must count
+                claimer.subscription.arm()
+        due_s = session.execute(session.calls.due_in_s([each.queue for each in claimers]))
         now = time.monotonic()
         for claimer in claimers:
-            is_reported = claimer.empty_claim is not None
+            is_reported = claimer.empty_claim_at is not None
             wait_s = claimer.record_poll(due_s.get(claimer.queue), now)
             if wait_s is None or wait_s > 0:
                 del self._due[claimer]
@@ -250,14 +320,14 @@ class Claimers:
                 claimer.subscription.woken = True
 
     def _back_off(self, claimers: Iterable[Claimer], error: Exception) -> None:
-        now = time.monotonic()
+        now, message = time.monotonic(), "queue %r: claim failed: %s; trying again in %.1f s"
         for claimer in claimers:
-            delay_s = claimer.record_failure(now)
-            self._due.pop(claimer, None)
-            self._timers[claimer] = claimer.backoff_until
-            self._engine.log_throttled(
-                "queue %r: claim failed: %s; trying again in %.1f s", claimer.queue, error, delay_s
-            )
+            self._postpone(claimer, claimer.record_failure(now))
+            self._engine.log_throttled(message, claimer.queue, error, claimer.backoff_until - now)
+
+    def _postpone(self, claimer: Claimer, until: float) -> None:
+        self._due.pop(claimer, None)
+        self._timers[claimer] = until
 
 
 def _with_medium_payloads(session: Session, rows: Rows) -> Rows:

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import os
+import time
 from collections import deque
-from collections.abc import Generator, Iterable
+from collections.abc import Collection, Generator
+from contextlib import suppress
 from typing import Any
 
 from ..calls import run_script
+from ..calls.rounds import Round
 from ..calls.transaction import Tx
 from ..engines.backoff import is_permanent
 from ..engines.base_store import BaseStore
@@ -16,7 +19,7 @@ from ..engines.wakeup import Wakeup
 from ..errors import AlkstoreError
 from ..job import JobHandle
 from ..stop import StopToken
-from .claimed_job import ClaimedJob
+from .claimed_job import ClaimedJob, same_outcome, send_heartbeats
 from .claimers import Claimers
 from .large_payloads import UnreadablePayload, fetch_payload, log_unreadable
 from .maintenance import Maintenance
@@ -39,6 +42,7 @@ def consume(
         with Maintenance(engine, session, worker_id, 1, {queue: claimer.activity}):
             try:
                 while not stop.is_set():
+                    claimers.release_unseen(session)
                     if not claimers.due():
                         wakeup.wait(claimers.due_in_s())
                     elif claimers.poll(session, [claimer], will_write=False):
@@ -47,12 +51,19 @@ def consume(
                     while prefetched and not stop.is_set():
                         # Fetch before popping, so that an exception still releases the job.
                         has_payload = prefetched[0].size or _fetch(engine, session, prefetched[0])
+                        if has_payload and time.monotonic() >= prefetched[0].deadline:
+                            send_heartbeats(engine, session, [prefetched[0]])
                         claimed = prefetched.popleft()
                         if has_payload and claimed.start():
                             yield from _deliver(claimed, pid)
+                        elif has_payload:
+                            _release(engine, session, queue, [claimed])
             finally:
-                if prefetched and os.getpid() == pid:  # a forked child must not release them
-                    _release(engine, session, queue, prefetched)
+                if os.getpid() == pid:  # a forked child must not release them
+                    with suppress(AlkstoreError):  # an earlier error says more
+                        claimers.release_unseen(session, is_last=True)
+                    if prefetched:
+                        _release(engine, session, queue, prefetched)
 
 
 def _fetch(engine: Engine, session: Session, claimed: ClaimedJob) -> bool:
@@ -89,11 +100,10 @@ def _deliver(claimed: ClaimedJob, pid: int) -> Generator[JobHandle[Any], None, N
             claimed.record_outcome(call)
 
 
-def _release(engine: Engine, session: Session, queue: str, claims: Iterable[ClaimedJob]) -> None:
+def _release(engine: Engine, session: Session, queue: str, claims: Collection[ClaimedJob]) -> None:
     """Release jobs. This is tried once, because the claims expire anyway."""
     try:
-        keys = [claimed.key for claimed in claims]
-        session.calls.update_claims(session.execute, "release", queue, keys)
+        session.run_round(Round(same_outcome("release", claims)))
     except Exception as error:
         engine.log_throttled(
             "queue %r: release failed: %s; the claims will expire instead", queue, error

@@ -11,11 +11,11 @@ def is_permanent(error: Exception) -> bool:
 
 
 class Backoff:
-    """Exponential backoff: the delay starts at 0.1 s and doubles up to `max_s`."""
+    """Exponential backoff: the delay starts at `first_s` and doubles up to `max_s`."""
 
-    def __init__(self, max_s: float = 2.0) -> None:
+    def __init__(self, max_s: float = 2.0, first_s: float = 0.1) -> None:
         self._max_s = max_s
-        self._next_s = self._first_s = min(0.1, max_s)
+        self._next_s = self._first_s = min(first_s, max_s)
 
     def next_s(self) -> float:
         """Record a failure, and return the delay before the next attempt."""

@@ -18,7 +18,7 @@ SCHEMA_VERSION: str = re.findall(
 )[0]
 
 #: The oldest schema that has every call and column that this package uses.
-OLDEST_SCHEMA = "0.8.0"
+OLDEST_SCHEMA = "0.9.0"
 
 # All earlier releases. PostgreSQL needs an extension upgrade script named after each.
 _EARLIER_RELEASES = [

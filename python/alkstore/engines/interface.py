@@ -6,8 +6,9 @@ from abc import ABC, abstractmethod
 from contextlib import AbstractContextManager, nullcontext
 from typing import Any, TypeVar
 
-from ..calls import Call, Calls, Operation, Rows
-from ..calls.rounds import Round
+from ..calls import Call, Calls, Operation
+from ..calls.rounds import Round, RoundResult
+from ..errors import Busy, Unavailable
 from .log_throttle import LogThrottle
 from .notifier import Notifier
 
@@ -30,9 +31,9 @@ class Session(ABC):
         """
         return operation(self.execute)
 
-    def run_round(self, work: Round) -> Rows:
-        """Send a worker's outcomes and claims in one transaction, and return the claimed rows."""
-        if work.outcomes or work.load or len(work.wanted) > 1:
+    def run_round(self, work: Round) -> RoundResult:
+        """Send a worker's outcomes and claims in one transaction."""
+        if work.outcomes or len(work.wanted) > 1:
             return self.atomically(lambda execute: self.calls.run_round(execute, work))
         return self.calls.run_round(self.execute, work)
 
@@ -50,6 +51,14 @@ class Engine(Session):
     log_throttled: LogThrottle
     notifier: Notifier
     is_router = False  # True for a PL/Proxy router, which cannot roll back what a shard has done
+
+    def is_outage(self, error: Exception) -> bool:
+        """True if the error would also have failed a call on any other queue."""
+        return isinstance(error, Busy | Unavailable) and not self.is_router
+
+    def may_have_committed(self, error: Exception) -> bool:
+        """True unless the database itself has reported the error, and so has rolled back."""
+        return self.is_router or not (isinstance(error, Busy) or getattr(error, "sqlstate", None))
 
     @abstractmethod
     async def execute_async(self, call: Call[T]) -> T:

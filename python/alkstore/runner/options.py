@@ -19,6 +19,7 @@ class Options(NamedTuple):
     concurrency: int | None
     processes: int | None
     max_jobs_per_process: int | None
+    start_timeout_s: float
     timeout_s: float | None
     drain_s: float
     sweep_s: float
@@ -57,6 +58,13 @@ def add_options(parser: ArgumentParser) -> None:
         type=_count,
         metavar="N",
         help="replace a child process after this many jobs (default: never)",
+    )
+    parser.add_argument(
+        "--start-timeout-s",
+        type=duration,
+        default=60.0,
+        metavar="DURATION",
+        help="replace a child process that takes longer than this to start (default: 60s)",
     )
     parser.add_argument(
         "--timeout-s",
@@ -133,6 +141,7 @@ def read_options(parsed: Mapping[str, Any]) -> Options:
     if options.timeout_s is not None:
         seconds("--timeout-s", options.timeout_s)
     seconds("--drain-s", options.drain_s, or_zero=True)
+    seconds("--start-timeout-s", options.start_timeout_s)
     seconds("--sweep-s", options.sweep_s)
     return options
 

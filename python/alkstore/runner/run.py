@@ -122,6 +122,7 @@ def _create_worker(
         concurrency=options.concurrency or options.processes or 1,
         processes=options.processes,
         max_jobs_per_process=options.max_jobs_per_process,
+        start_timeout_s=options.start_timeout_s,
         initializer=partial(_prepare_process, load, options) if options.processes else None,
         stop=stop,
         timeout_s=options.timeout_s,

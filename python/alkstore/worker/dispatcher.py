@@ -14,7 +14,7 @@ from math import inf
 from operator import attrgetter
 
 from ..calls import FETCH_BYTES, run_script
-from ..consume.claimed_job import ClaimedJob
+from ..consume.claimed_job import ClaimedJob, send_heartbeats
 from ..consume.claimers import Claimers
 from ..consume.large_payloads import UnreadablePayload, fetch_payload, log_unreadable
 from ..consume.maintenance import Maintenance
@@ -39,6 +39,8 @@ log = logging.getLogger("alkstore")
 
 _MAX_SLEEP_S = 1.0  # limits how late a handler timeout is noticed, which sends no wake-up
 _CANCEL_CHECK_S = 5.0  # the longest time between heartbeats with `stop_cancelled`
+_LAST_FLUSH_S = 2.0  # how long a shutdown keeps sending outcomes that fail or meet a locked row
+_LAST_FLUSH_PAUSE_S = 0.1
 
 
 class Dispatcher:
@@ -50,7 +52,7 @@ class Dispatcher:
         self._caller = caller
         self._engine = settings._store._engine
         self._wakeup = Wakeup()
-        self._completer = Completer(self._engine.log_throttled, self._engine.is_router)
+        self._completer = Completer(self._engine)
         self._in_flight = InFlight(settings.concurrency, settings.prefetch, self._completer)
         self._heartbeats: Heartbeats | None = None
         self._time_limits = TimeLimits(settings.concurrency, self._in_flight, self._completer)
@@ -95,14 +97,23 @@ class Dispatcher:
             session = stack.enter_context(engine.claiming_session(settings.worker_id))
             if settings.heartbeat:
                 self._heartbeats = Heartbeats(
-                    engine, self._in_flight.claims, settings.worker_id, self._on_lost
+                    engine,
+                    self._in_flight.claims,
+                    settings.worker_id,
+                    self._on_lost,
+                    self._claimers.extend_unseen,
                 )
                 stack.enter_context(self._heartbeats)
             stack.enter_context(self._shutdown.stop._on_stop(self.wake))
             stack.enter_context(default_signals_in_children())
             self._executors = stack.enter_context(
                 start_executors(
-                    settings, self._routes, self._shutdown, self._caller, self._on_outcome
+                    settings,
+                    self._routes,
+                    self._shutdown,
+                    self._caller,
+                    self._on_outcome,
+                    self._on_handlers,
                 )
             )
             stack.enter_context(self._claimers.subscribed())
@@ -126,27 +137,34 @@ class Dispatcher:
             self._shutdown.request()
         if self._shutdown.is_requested():
             return
+        self._claimers.release_unseen(session)
         if self._in_flight.unfetched:
             self._fetch_payloads(session)
-        due = self._claimers.due()
-        # A limited job needs an idle handler, and prefetching for any queue would leave none.
-        capacity = self._in_flight.capacity(may_prefetch=not any(c.is_limited for c in due))
-        if capacity and due:
-            self._rounds.run(session, due, capacity)
+        if unconfirmed := self._in_flight.unconfirmed():
+            self._confirm(session, unconfirmed)
+        due, now = self._claimers.due(), time.monotonic()
+        # Prefetching for any queue would leave no idle handler for a job that needs one.
+        capacity = self._in_flight.capacity(may_prefetch=not any(c.needs_handler(now) for c in due))
+        if not (capacity and due):
+            claim_in_s = self._claimers.due_in_s() if capacity else inf
+        elif not (claim_in_s := self._rounds.run(session, due, capacity)):
             return
         self._claimers.defer()
-        self._flush_or_sleep(session, has_capacity=capacity > 0)
+        if flush_in_s := self._completer.due_in_s():
+            # Do not flush after sleeping: the next round may send the acks together with a claim.
+            stale_in_s = self._in_flight.stale_in_s()
+            self._wakeup.wait(min(claim_in_s, flush_in_s, stale_in_s, _MAX_SLEEP_S))
+        else:
+            self._completer.flush(session)
         self._release(self._in_flight.take_stale_prefetched())
         _ = self._settings._store._engine  # raises StoreClosed if the store has been closed
 
-    def _flush_or_sleep(self, session: Session, has_capacity: bool) -> None:
-        flush_in_s = self._completer.due_in_s()
-        if flush_in_s == 0:
-            self._completer.flush(session)
-            return
-        # Do not flush after sleeping: the next round may send the acks together with a claim.
-        claim_in_s = self._claimers.due_in_s() if has_capacity else inf
-        self._wakeup.wait(min(claim_in_s, flush_in_s, self._in_flight.stale_in_s(), _MAX_SLEEP_S))
+    def _confirm(self, session: Session, claims: list[ClaimedJob]) -> None:
+        """Ask the database about jobs that are past their deadline, and start or release them."""
+        send_heartbeats(self._engine, session, claims)
+        for claimed in claims:
+            claimed.lost |= claimed.deadline <= time.monotonic()
+        self._start_jobs()
 
     def _on_claimed(self, claims: list[ClaimedJob]) -> None:
         self._burst.has_run_jobs |= bool(claims)
@@ -203,6 +221,12 @@ class Dispatcher:
         if starts_batch or self._in_flight.needs_refill() or self._in_flight.unfetched:
             self._wakeup.notify()
 
+    def _on_handlers(self, ready: int, max_jobs: float) -> None:
+        """Called in an executor's thread when a child process becomes ready or is about to end."""
+        self._in_flight.set_handlers(ready, max_jobs)
+        self._start_jobs()
+        self._wakeup.notify()
+
     def _on_lost(self, claimed: ClaimedJob) -> None:
         """Called in the heartbeat thread when a claim has ended."""
         if self._settings.stop_cancelled and not claimed.job._is_settling:
@@ -237,6 +261,7 @@ class Dispatcher:
                 break
             self._wakeup.wait(min(self._completer.due_in_s(), remaining_s, _MAX_SLEEP_S))
             self._enforce_time_limits()
+            self._claimers.release_unseen(session)
             if self._completer.due_in_s() == 0:
                 self._completer.flush(session)
 
@@ -251,4 +276,13 @@ class Dispatcher:
         for claimed in unfinished:
             log.warning("%s: the handler is still running at shutdown; releasing the job", claimed)
         self._release(unfinished)
-        self._completer.flush(session, final=True)
+        give_up_at = time.monotonic() + _LAST_FLUSH_S
+        while time.monotonic() < give_up_at:
+            self._completer.flush(session, everything=True)
+            if (
+                self._claimers.release_unseen(session, is_last=True)
+                and not self._completer.claims()
+            ):
+                return
+            time.sleep(_LAST_FLUSH_PAUSE_S)
+        self._completer.give_up()

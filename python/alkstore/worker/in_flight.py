@@ -10,7 +10,6 @@ from collections.abc import Iterable
 from math import inf
 
 from ..calls import FETCH_BYTES
-from ..calls.rounds import WorkerLoad
 from ..consume.claimed_job import ClaimedJob
 from .completer import Completer
 from .outcomes import Outcome
@@ -23,20 +22,17 @@ _STALE_AFTER_S = 1.0  # release prefetched jobs that wait this long behind slow 
 # If handlers slow down during an overlapping claim, up to twice `prefetch` jobs wait. A `prefetch`
 # below the default was chosen to hold few jobs, so it is never exceeded.
 _MIN_PREFETCH_TO_OVERLAP = 100
-_ALONE_WAIT_S = 10.0  # how long to wait for other jobs to finish before running an `alone` job
 
 
 class InFlight:
     """Tracks each claimed job as prefetched, then running, and then hands it to the completer.
 
     The dispatcher, the executors and the heartbeat thread all call this class.
-
-    A job that may be a poison job is flagged `alone`, and is only claimed by an idle worker. When
-    a claim meets one, the worker stops claiming and waits for its other jobs to finish.
     """
 
     def __init__(self, concurrency: int, prefetch: int, completer: Completer) -> None:
-        self._concurrency = concurrency
+        self._concurrency = concurrency  # lower while child processes are starting
+        self._max_jobs = inf  # how many more jobs the handlers take before they are replaced
         self._prefetch = prefetch
         self._completer = completer
         self._lock = threading.Lock()  # guards the attributes below
@@ -50,15 +46,17 @@ class InFlight:
         self._average_run_s: float | None = None  # an exponential moving average
         self._pace = Pace()
         self._refill_level = 0  # claim again when at most this many jobs are prefetched
-        self._no_prefetch_until = -inf
-        self._idle_deadline: float | None = None  # set while waiting to claim an `alone` job
         self._alone: ClaimedJob | None = None  # the last job claimed, if it must run alone
-        self._stragglers: set[ClaimedJob] = set()  # still in flight when that wait timed out
+
+    def set_handlers(self, ready: int, max_jobs: float) -> None:
+        """Record how many child processes are ready, and how many jobs they have left in all."""
+        with self._lock:
+            self._concurrency, self._max_jobs = ready, max_jobs
 
     def add(self, claims: list[ClaimedJob], round_s: float | None = None) -> None:
         """Add newly claimed jobs as prefetched. `round_s` is the wait for the server, if known."""
         with self._lock:
-            idle = self._concurrency - len(self._running)
+            idle = max(0, self._concurrency - len(self._running))
             waiting = max(0, len(self._prefetched) - idle)
             self._prefetched.extend(claims)
             self._pace.claimed(round_s, waiting, max(0, len(self._prefetched) - idle))
@@ -68,11 +66,7 @@ class InFlight:
                 self.unfetched.extend(claimed for claimed in claims if not claimed.size)
             if claims:
                 self._last_claim_at = time.monotonic()
-                self._idle_deadline = None
                 self._alone = claims[0] if claims[0].job.alone else None
-            if [each for each in claims if each.job.max_attempts == 1 or each.job.serial_key]:
-                # Such jobs must not be prefetched, and more of them are likely to follow.
-                self._no_prefetch_until = time.monotonic() + _STALE_AFTER_S
 
     def is_full(self) -> bool:
         """True if so many payload bytes are in memory that prefetching must pause."""
@@ -103,18 +97,30 @@ class InFlight:
             while self._prefetched and len(self._running) < self._concurrency:
                 if not self._prefetched[0].size:  # later jobs wait for its payload, to keep order
                     break
-                claimed = self._prefetched.popleft()
+                claimed = self._prefetched[0]
                 if claimed.start():
                     started.append(claimed)
                     self._running[claimed] = claimed.started_at
-                else:
+                elif claimed.lost:
                     self._payload_bytes -= claimed.size
+                    self._completer.add(Outcome(claimed, "release"))  # this returns the attempt
                     log.warning(
                         "%s was skipped: its claim expired before a handler was free", claimed
                     )
+                else:  # it is one of the unconfirmed() jobs
+                    break
+                self._prefetched.popleft()
             if started and not self._prefetched:
                 self._pace.all_started()
         return started
+
+    def unconfirmed(self) -> list[ClaimedJob]:
+        """Return the prefetched jobs that are past their deadline, if they hold up the others."""
+        with self._lock:
+            now = time.monotonic()
+            if not self._prefetched or self._prefetched[0].deadline > now:
+                return []
+            return [each for each in self._prefetched if each.deadline <= now and not each.lost]
 
     def finish(self, claimed: ClaimedJob, outcome: Outcome) -> bool:
         """Pass a running job's outcome to the completer. Return True if it starts a new batch."""
@@ -195,8 +201,6 @@ class InFlight:
 
     def capacity(self, may_prefetch: bool = True) -> int:
         """Return how many jobs to claim now."""
-        if time.monotonic() < (self._idle_deadline or 0.0) and self.claims() - self._stragglers:
-            return 0
         with self._lock:
             if self._alone in self._prefetched or self._alone in self._unfinished():
                 return 0
@@ -208,13 +212,15 @@ class InFlight:
             held = max(0, len(self._prefetched) - overlap) + len(self._running)
             if not self.needs_refill() and held >= self._concurrency:
                 return 0
-            return max(0, self._concurrency + target - held)
+            takes = self._max_jobs - len(self._prefetched) - len(self._running)
+            return int(max(0, min(self._concurrency + target - held, takes)))
 
     def finishes_during_claim(self, jobs: int, payload_bytes: int) -> bool:
         """True if these newly claimed jobs would all run while another such claim is under way."""
         with self._lock:
             return (
                 not self._prefetched
+                and self._max_jobs == inf
                 and self._concurrency < jobs <= self._concurrency + self._prefetch_target()
                 and 3 * jobs <= 4 * self._overlap()  # which already has a margin of two
                 and 4 * payload_bytes <= FETCH_BYTES - self._payload_bytes
@@ -225,32 +231,9 @@ class InFlight:
         # No lock: handlers call this after every job, and capacity() calls it with the lock held.
         return len(self._prefetched) <= self._refill_level
 
-    def load(self, excluding: Iterable[ClaimedJob] = ()) -> WorkerLoad:
-        """Describe the worker's load for a claim. `excluding` are the jobs that it also acks."""
-        with self._lock:  # a shortcut for the usual case of a busy worker
-            is_busy = bool(self._prefetched) and not self._prefetched[0].lost
-            if is_busy and self._idle_deadline is None and not self._stragglers:
-                return WorkerLoad(self.free_handlers(), others=True)
-        claims = self.claims().difference(excluding)
-        with self._lock:
-            if self._idle_deadline is not None and time.monotonic() >= self._idle_deadline:
-                # Stop waiting for these, or one long job would block the queue indefinitely.
-                self._idle_deadline, self._stragglers = None, claims
-            self._stragglers &= claims
-            return WorkerLoad(self.free_handlers(), claims != self._stragglers)
-
     def free_handlers(self) -> int:
         """Return the number of handlers that no claimed job is waiting for."""
         return max(0, self._concurrency - len(self._running) - len(self._prefetched))
-
-    def claim_refused(self, n: int) -> None:
-        """Adapt after a claim of up to `n` jobs met one that does not fit the worker's load."""
-        with self._lock:
-            now = time.monotonic()
-            if n > self.free_handlers():  # the job may only be one that cannot be prefetched
-                self._no_prefetch_until = now + _STALE_AFTER_S
-            elif self._idle_deadline is None:  # the job must run alone
-                self._idle_deadline = now + _ALONE_WAIT_S
 
     def _unfinished(self) -> set[ClaimedJob]:
         return (self._running.keys() | self._detached) - self._abandoned
@@ -266,8 +249,7 @@ class InFlight:
 
     def _prefetch_target(self) -> int:
         """Return how many jobs to keep prefetched, based on the handlers' recent speed."""
-        now = time.monotonic()
-        if self._average_run_s is None or now >= self._stale_at() or now < self._no_prefetch_until:
+        if self._average_run_s is None or time.monotonic() >= self._stale_at():
             return 0
         jobs = self._concurrency * _PREFETCH_WINDOW_S / max(self._average_run_s, 1e-6)
         return min(self._prefetch, int(jobs))
@@ -276,8 +258,10 @@ class InFlight:
         """Return when prefetched jobs become stale, or infinity while a handler is free.
 
         That is `_STALE_AFTER_S` after the last job started or after the last claim, whichever was
-        earlier.
+        earlier. If no child process is ready, they are stale at once.
         """
         if len(self._running) < self._concurrency:
             return inf
-        return min(next(reversed(self._running.values())), self._last_claim_at) + _STALE_AFTER_S
+        return (
+            min(next(reversed(self._running.values()), -inf), self._last_claim_at) + _STALE_AFTER_S
+        )

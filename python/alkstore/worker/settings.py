@@ -33,6 +33,7 @@ class Settings(Protocol):
     burst: bool
     processes: int | None
     max_jobs_per_process: int | None
+    start_timeout_s: float | None
     initializer: Callable[[], object] | None
 
 

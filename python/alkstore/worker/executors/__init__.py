@@ -20,13 +20,15 @@ def start_executors(
     shutdown: Shutdown,
     caller: Caller,
     on_outcome: Callable[[Outcome], None],
+    on_handlers: Callable[[int, float], None],
 ) -> Iterator[dict[bool, Executor]]:
     """Start the executors that the handlers need. The key says whether the handler is async."""
     executors: dict[bool, Executor] = {}
     if settings.processes is not None:
         from .processes.executor import ProcessExecutor  # it can be imported only on Unix
 
-        executors[False] = executors[True] = ProcessExecutor(settings, shutdown, on_outcome)
+        executor = ProcessExecutor(settings, shutdown, on_outcome, on_handlers)
+        executors = {False: executor, True: executor}
     else:
         if routes.may_be(is_async=False):
             executors[False] = ThreadExecutor(settings, shutdown, caller, on_outcome)
@@ -35,6 +37,6 @@ def start_executors(
 
             executors[True] = CoroutineExecutor(settings, shutdown, caller, on_outcome)
     with ExitStack() as stack:
-        for executor in set(executors.values()):
-            stack.enter_context(executor.running())
+        for each in set(executors.values()):
+            stack.enter_context(each.running())
         yield executors

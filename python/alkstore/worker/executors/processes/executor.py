@@ -30,13 +30,17 @@ class ProcessExecutor(Executor):
     always_ends_handlers = True
 
     def __init__(
-        self, settings: Settings, shutdown: Shutdown, on_outcome: Callable[[Outcome], None]
+        self,
+        settings: Settings,
+        shutdown: Shutdown,
+        on_outcome: Callable[[Outcome], None],
+        on_handlers: Callable[[int, float], None],
     ) -> None:
         refuse_in_child()
         self._settings = settings
         self._shutdown = shutdown
         self._setup = encode(setup_for(settings))
-        self._submissions = Submissions(on_outcome)
+        self._submissions = Submissions(on_outcome, on_handlers)
 
     @contextmanager
     def running(self) -> Iterator[None]:

@@ -35,6 +35,7 @@ class Slot:
     ) -> None:
         self.ready = threading.Event()  # set when the first child is ready
         self._max_jobs = settings.max_jobs_per_process or inf
+        self._start_timeout_s = settings.start_timeout_s or inf
         self._shutdown = shutdown
         self._setup = setup
         self._submissions = submissions
@@ -80,9 +81,10 @@ class Slot:
             raise _start_error(str(error)) from error
         try:
             if self._start(child):
+                self._submissions.set_jobs_left(self._wake, self._max_jobs)
                 self.ready.set()
                 jobs = self._serve(child)
-                self._submissions.unavailable(self._wake)
+                self._submissions.set_jobs_left(self._wake, 0)
                 if child.exited and not jobs and not self._submissions.is_closed:
                     self._shutdown.stop.wait(_RESTART_PAUSE_S)
                 self._let_exit(child)
@@ -92,13 +94,19 @@ class Slot:
     def _start(self, child: ChildProcess) -> bool:
         """Return True when the child is ready, or False if it died or is no longer needed."""
         child.send(self._setup)
+        deadline = time.monotonic() + self._start_timeout_s
         while not self._submissions.is_closed:
-            match self._receive(child, inf):
+            if time.monotonic() >= deadline:
+                log.warning(
+                    "a child process did not start in %g s; replacing it", self._start_timeout_s
+                )
+                self._start_timeout_s *= 2  # so that an application that is only slow still starts
+                break
+            match self._receive(child, deadline):
                 case Ready():
                     self._deaths_at_start = 0
                     return True
-                case StartFailed(reason, is_transient=True) if self.ready.is_set():
-                    # The worker outlasts a database outage, even if it has to replace a child.
+                case StartFailed(reason, is_transient=True):  # the worker outlasts an outage
                     log.warning("%s; trying again", _start_error(reason.partition("\n")[0]))
                     self._shutdown.stop.wait(_RESTART_PAUSE_S)
                     break
@@ -118,8 +126,12 @@ class Slot:
         while jobs < self._max_jobs and not (child.exited or self._submissions.is_closed):
             if submission := self._submissions.take(self._wake):
                 self._current = submission
-                self._finish(self._run(child, submission))
+                outcome = self._run(child, submission)
                 jobs += submission.is_started
+                # This comes first, because an outcome makes the worker start its next job.
+                jobs_left = 0 if child.exited else self._max_jobs - jobs
+                self._submissions.set_jobs_left(self._wake, jobs_left)
+                self._finish(outcome)
                 is_idle = not submission.is_started and not self._must_stop(submission)
             else:
                 self._receive(child, inf)

@@ -23,15 +23,22 @@ class Submission:
 
 
 class Submissions:
-    """A job waits here until a slot takes it. That takes a while if a child is being replaced."""
+    """A job waits here until a slot takes it. It is released if no child is ready for it.
 
-    def __init__(self, on_outcome: Callable[[Outcome], None]) -> None:
+    `on_handlers` is told the number of ready children, and how many jobs they have left in all.
+    """
+
+    def __init__(
+        self, on_outcome: Callable[[Outcome], None], on_handlers: Callable[[int, float], None]
+    ) -> None:
         self._on_outcome = on_outcome
+        self._on_handlers = on_handlers
         self._changed = threading.Condition()  # guards the attributes below
         self.is_closed = False
         self._waiting: deque[Submission] = deque()
         self._unfinished: dict[ClaimedJob, Submission] = {}
         self._slots: set[Wake] = set()
+        self._jobs_left: dict[Wake, float] = {}  # of the slots whose child is ready
         self._idle: dict[Wake, None] = {}  # an ordered set
 
     def register(self, wake: Wake) -> None:
@@ -48,7 +55,7 @@ class Submissions:
         with self._changed:
             self._unfinished[submission.claimed] = submission
             self._waiting.append(submission)
-            self._wake_idle()
+            self._offer()
 
     def take(self, wake: Wake) -> Submission | None:
         """Return the next job. If there is none, `wake` may be called when one arrives."""
@@ -61,12 +68,17 @@ class Submissions:
             submission.wake = wake
             return submission
 
-    def unavailable(self, wake: Wake) -> None:
-        """Leave the waiting jobs to the other slots, until this one calls `take` again."""
+    def set_jobs_left(self, wake: Wake, jobs: float) -> None:
+        """Record how many more jobs a slot's child will run. With 0, the child is not ready."""
         with self._changed:
-            self._idle.pop(wake, None)
-            if self._waiting:
-                self._wake_idle()
+            if self._jobs_left.get(wake, 0) == jobs:
+                return
+            self._jobs_left[wake] = jobs
+            if not jobs:
+                del self._jobs_left[wake]
+                self._idle.pop(wake, None)
+            self._on_handlers(len(self._jobs_left), sum(self._jobs_left.values()))
+            self._offer()
 
     def finish(self, outcome: Outcome) -> None:
         self._on_outcome(outcome)
@@ -94,7 +106,10 @@ class Submissions:
         with self._changed:
             self._changed.wait_for(lambda: not self._unfinished, timeout_s)
 
-    def _wake_idle(self) -> None:
-        if self._idle:
+    def _offer(self) -> None:
+        """Wake an idle slot for the waiting jobs, or release them if a child has just ended."""
+        if self._waiting and self._idle:
             wake, _ = self._idle.popitem()
             wake()
+        while self._waiting and not self._jobs_left:
+            self.finish(Outcome(self._waiting.pop().claimed, "release"))
