@@ -212,6 +212,7 @@ class Stream(Generic[Tx]):
             poll_s: Seconds between polls, in case a wake-up notification is lost.
 
         Raises:
+            AlkstoreError: PostgreSQL repeatedly refuses to read the stream (SQLSTATE 0A000).
             InvalidName: `consumer` is invalid, or the stream and consumer names together are too
                 long for the name of the consumer's lock.
             TypeError: `stop` is not a `StopToken`.

@@ -13,6 +13,7 @@ from ..calls import Call
 from ..calls.arguments import sized_name, stream_channel
 from ..engines.backoff import Backoff, is_permanent
 from ..engines.base_store import BaseStore
+from ..engines.lost_connections import sqlstate
 from ..engines.notifier import Subscription
 from ..engines.wakeup import Wakeup
 from ..errors import AlkstoreError, Busy, InvalidOption, LockHeld, LockLost, Unavailable
@@ -74,6 +75,7 @@ class StreamConsumer:
         self._poll_s = poll_s
         self._wakeup = Wakeup()
         self._backoff = Backoff()
+        self._was_refused = False  # the last error was SQLSTATE 0A000, and no read has followed
         self._owner = unique_owner()  # reused for each lock, so it can be retaken after an error
         self._pid = os.getpid()
         # The offset of the last processed event, and the consumer's offset in the database. None
@@ -113,6 +115,12 @@ class StreamConsumer:
                         self._uncommitted = False
                     elif is_permanent(error):
                         raise
+                    # One refusal can come from a standby during a failover. The next error is then
+                    # Unavailable, because the lock cannot be taken there.
+                    is_refused = sqlstate(error) == "0A000"
+                    if is_refused and self._was_refused:
+                        raise AlkstoreError(f"stream {self._stream!r}: {error}") from error
+                    self._was_refused = is_refused
                     pause_s = self._backoff.next_s()
                     text = "stream %r: %s; trying again in %.1f s"
                     self._log_throttled(text, self._stream, error, pause_s)
@@ -145,6 +153,7 @@ class StreamConsumer:
             subscription.arm()
             events = self._read()
             self._backoff.reset()
+            self._was_refused = False
             if events:
                 subscription.hand_off()
             elif self._save():

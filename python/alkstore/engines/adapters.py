@@ -96,6 +96,23 @@ def postgres_rows(connection: Any, call: Call[Any]) -> Rows:
         return cursor.execute(call.sql.encode(), call.values).fetchall()
 
 
+def read_committed_rows(connection: Any, call: Call[Any]) -> Rows:
+    """Like `postgres_rows`, but at READ COMMITTED whatever the session's default is.
+
+    The statements of one query form an implicit transaction, so this takes one round trip and works
+    in every pool mode. Such a query cannot have parameters, so psycopg quotes the values.
+    """
+    from psycopg import ClientCursor
+
+    if call.meanwhile:
+        call.meanwhile()
+    sql, values = _in_format_paramstyle(call)
+    with ClientCursor(connection) as cursor:
+        cursor.execute(f"SET TRANSACTION ISOLATION LEVEL READ COMMITTED; {sql}".encode(), values)
+        cursor.nextset()
+        return cursor.fetchall()
+
+
 def _django_rows(connection: Any, call: Call[Any]) -> Rows:
     """Use a Django cursor, which connects on demand, logs queries, and always takes `%s`."""
     on_sqlite = connection.vendor == SQLITE

@@ -16,7 +16,7 @@ from psycopg.rows import TupleRow
 from ...calls import Call, Rows
 from ...errors import TransactionAborted, Unavailable
 from ...target.postgres import RenewableUrl, invalid, unknown_parameter
-from ..adapters import postgres_rows
+from ..adapters import postgres_rows, read_committed_rows
 from .errors import one_line, server_message
 from .statements import PreparedStatements
 
@@ -47,6 +47,8 @@ class Connection(psycopg.Connection[TupleRow]):
 
     response_timeout_s: float | None = None  # for each wait on the server; None is unlimited
     behind_a_pooler = False
+    # Whether each call sets READ COMMITTED. None, except in the background behind a pooler.
+    sets_isolation: bool | None = None
     statements: PreparedStatements | None = None  # with None, calls use a cursor
     used_at = 0.0  # when it was last returned to the pool
     in_block = False  # inside the `with` block of Store.transaction()
@@ -132,9 +134,17 @@ def _with_timeout(gen: Generator[Any, Any, T], seconds: float) -> Generator[Any,
 
 def execute(connection: Connection, call: Call[Any]) -> Rows:
     """Execute a call outside a transaction, and return its rows."""
-    if connection.statements is None:
+    if connection.statements is not None:
+        return connection.statements.execute(connection, call)
+    if connection.sets_isolation:
+        return read_committed_rows(connection, call)
+    try:
         return postgres_rows(connection, call)
-    return connection.statements.execute(connection, call)
+    except (psycopg.errors.SerializationFailure, psycopg.errors.FeatureNotSupported):
+        if connection.sets_isolation is None:
+            raise
+    connection.sets_isolation = True  # the pooler's newer sessions have a stricter default
+    return read_committed_rows(connection, call._replace(meanwhile=None))
 
 
 def ping(connection: Connection, timeout_s: float) -> None:
@@ -242,12 +252,18 @@ def connect(parameters: dict[str, Any]) -> Connection:
 
 
 def connect_background(parameters: dict[str, Any]) -> Connection:
-    """Open a connection for a background thread, which must not hang, even on a row lock."""
+    """Open a connection for a background thread, which must not hang, even on a row lock.
+
+    Its calls run at READ COMMITTED. At a stricter level, streams cannot be read, and concurrent
+    claims fail with serialization errors.
+    """
     connection = connect(parameters)
     try:
         connection.response_timeout_s = _RESPONSE_TIMEOUT_S
-        if not connection.behind_a_pooler:  # behind a pooler, SET would affect other clients
-            # Streams can only be read at the READ COMMITTED isolation level.
+        if connection.behind_a_pooler:  # SET would affect the pooler's other clients
+            [(level,)] = connection.execute("SHOW default_transaction_isolation")
+            connection.sets_isolation = level in ("repeatable read", "serializable")
+        else:
             connection.execute(
                 "SET lock_timeout = '200ms'; SET default_transaction_isolation = 'read committed'"
             )
