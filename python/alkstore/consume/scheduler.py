@@ -5,13 +5,15 @@ from __future__ import annotations
 import logging
 import time
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 from ..calls import Execute
 from ..calls.batches import BATCH_SIZE, pause_after
-from ..engines.backoff import Backoff, is_permanent
+from ..engines.backoff import Backoff
 from ..engines.base_store import BaseStore
-from ..errors import LeadershipLost, is_missing_privilege
+from ..engines.retry import retry
+from ..errors import LeadershipLost
 from ..stop import StopToken
 
 log = logging.getLogger("alkstore")
@@ -30,20 +32,12 @@ class Scheduler:
         self._owner = owner
         self._ttl_s = ttl_s
         self._is_leader = False
-        self._log_throttled = store._engine.log_throttled
         self._backoff = Backoff(min(_MAX_BACKOFF_S, ttl_s / 3))
 
     def run(self, stop: StopToken) -> None:
         try:
-            while not stop.is_set():
-                try:
-                    self._run_session(stop)
-                except Exception as error:
-                    if is_missing_privilege(error) or is_permanent(error):
-                        raise
-                    pause_s = self._backoff.next_s()
-                    self._log_throttled("scheduler: %s; trying again in %.1f s", error, pause_s)
-                    stop.wait(pause_s)
+            work = partial(self._run_session, stop)
+            retry(work, "scheduler", self._store, stop, self._backoff, errors=(Exception,))
         finally:
             self._resign()
 

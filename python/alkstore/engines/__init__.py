@@ -12,6 +12,7 @@ Waiting and retrying:
     notifier          delivers wake-up notifications and messages within a process
     wakeup            `Wakeup`, on which a thread sleeps until it is notified
     backoff           which errors to retry, and after how long
+    retry             repeats a worker's startup calls, and the scheduler's
     log_throttle      rate-limited logging of transient errors
 
 Installing:

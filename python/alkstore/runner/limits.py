@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Collection
+from functools import partial
 
-from ..engines.backoff import Backoff, is_permanent
+from ..engines.retry import retry
 from ..errors import AlkstoreError, is_missing_privilege
 from ..job import Limit
 from ..stop import StopToken
@@ -34,21 +35,8 @@ def apply_limits(application: Application, served: Collection[str], stop: StopTo
                 queue,
                 ", ".join(known),
             )
-        backoff = Backoff()
-        while not stop.is_set():
-            try:
-                _apply(application.store, queue, limit, is_served=queue in served)
-                break
-            except Exception as error:
-                if is_permanent(error):
-                    raise
-                pause_s = backoff.next_s()
-                application.store._engine.log_throttled(
-                    "cannot set the limit of queue %r: %s; trying again in %.1f s",
-                    *(queue, error, pause_s),
-                )
-                stop.wait(pause_s)
-        else:
+        work = partial(_apply, application.store, queue, limit, is_served=queue in served)
+        if not retry(work, f"cannot set the limit of queue {queue!r}", application.store, stop):
             return False
     return True
 

@@ -6,7 +6,9 @@ import logging
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 
+from ..engines.retry import retry
 from ..errors import AlkstoreError, LeadershipLost, is_missing_privilege
 from ..stop import StopToken
 from .application import Application
@@ -23,10 +25,12 @@ def scheduling(application: Application, stop: StopToken, *, once: bool) -> Iter
 
     If the scheduler fails permanently, it sets `stop`, and the block ends with its error.
     """
+    store = application.store
+    work = partial(register, store, application.name, application.periodic, application.handlers)
     with _explain_missing_privilege(application):
-        register(application.store, application.name, application.periodic, application.handlers)
+        retry(work, "cannot register the periodic tasks", store, stop)
         if once:
-            application.store.fire_schedules()
+            retry(store.fire_schedules, "cannot fire the due schedules", store, stop)
     if once:
         yield
         return

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import json
 import os
+import sqlite3
 import subprocess
 import sys
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -27,6 +29,14 @@ from django_tasks import task
 @task
 def greet():
     print("hello")
+"""
+PERIODIC = """
+from alkstore.django.tasks import task_options
+
+@task_options(schedule="@every 5m")
+@task
+def refresh():
+    pass
 """
 DJANGO_ADMIN = [sys.executable, "-m", "django"]
 PROJECT = ["--settings=blog.settings", "--pythonpath=src"]
@@ -97,3 +107,17 @@ def test_only_a_third_party_tasks_module_may_fail_to_import(blog, monkeypatch):
         1,
         "ModuleNotFoundError: No module named 'typo'",
     )
+
+
+def test_the_worker_waits_for_a_busy_database_at_startup(blog):
+    Path("src/blog/tasks.py").write_text(TASKS + PERIODIC)
+    with closing(sqlite3.connect("blog.db", timeout=60)) as other:
+        other.execute("BEGIN IMMEDIATE")
+        command = [*DJANGO_ADMIN, "alkstore_worker", "--burst", *PROJECT]
+        pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+        with subprocess.Popen(command, text=True, **pipes) as worker:
+            is_retrying = any("cannot register the periodic" in line for line in worker.stdout)
+            other.rollback()
+            assert is_retrying
+            assert "hello\n" in worker.stdout
+            assert worker.wait(60) == 0

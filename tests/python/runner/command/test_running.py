@@ -135,3 +135,21 @@ def test_the_traceback_of_a_child_that_cannot_start_is_readable(project):
     assert worker.status() == 1
     assert worker.log.splitlines()[-1].startswith("alkstore: a child process could not start")
     assert "\\n" not in worker.log
+
+
+@pytest.mark.parametrize("is_stopped", [False, True])
+def test_a_transient_error_at_startup_is_retried_until_a_signal(
+    pg_project, monkeypatch, is_stopped
+):
+    monkeypatch.setenv("PGOPTIONS", "-c lock_timeout=10ms")
+    pg_project.write('app.task(lambda: print("ticked"), name="tick", schedule="@every 5m")')
+    pg_project.enqueue("tick")
+    with pg_project.store.transaction() as tx:
+        tx.connection.execute("LOCK alkstore._schedule")
+        worker = pg_project.start("--burst")
+        worker.wait_for("cannot register the periodic tasks")
+        if is_stopped:
+            worker.process.terminate()
+            assert worker.status() == 0
+    assert worker.status() == 0
+    assert ("ticked" in worker.output) != is_stopped
