@@ -1,4 +1,7 @@
-"""Nothing that was public in a kept release is removed. tests/releases/surface defines public."""
+"""Nothing that was public in a kept release is removed, and SQL calls and views keep their shapes.
+
+tests/releases/surface defines public.
+"""
 
 from __future__ import annotations
 
@@ -6,6 +9,7 @@ import re
 import shutil
 import sqlite3
 from contextlib import closing
+from functools import partial
 
 import psycopg
 import pytest
@@ -20,13 +24,15 @@ EXCEPTIONS = {
     # 0.2.0 renamed this parameter to `store`. Both keywords work, and so does the position.
     "0.1.0": ["python alkstore:Lock: calls is no longer at position 1"],
 }
+# The releases whose SQL shapes are frozen. docs/operations/upgrades.md lists the earlier changes.
+FROZEN = releases.releases()[releases.releases().index("0.8.1") :]
 
 
-def sql_surface(url, installer, postgres_change="", sqlite_change=""):
+def sql_surface(url, installer, postgres_change="", sqlite_change="", sqlite_types=False):
     with psycopg.connect(url) as server, closing(sqlite3.connect(":memory:")) as file:
         server.execute(installer("postgres") + postgres_change)
         file.executescript(installer("sqlite") + sqlite_change)
-        surface = sql.of_postgres(server) | sql.of_sqlite(file)
+        surface = sql.of_postgres(server) | sql.of_sqlite(file, sqlite_types)
         server.rollback()
     return surface
 
@@ -58,6 +64,18 @@ def test_nothing_public_is_removed(version, url, released, current, current_sql)
     old_sql = sql_surface(url, lambda engine: releases.installer(version, engine))
     found = removals(released[version].surface | old_sql, current.surface | current_sql)
     assert found == EXCEPTIONS.get(version, [])
+
+
+@pytest.fixture(scope="module")
+def current_shapes(url):
+    return sql_surface(url, alkstore.installer, sqlite_types=True)
+
+
+@pytest.mark.parametrize("version", FROZEN)
+def test_released_sql_shapes_are_unchanged(version, url, current_shapes):
+    """If this fails, restore the call or view, and give the new shape a new name."""
+    released = sql_surface(url, partial(releases.installer, version), sqlite_types=True)
+    assert sql.shape_changes(released, current_shapes) == []
 
 
 def test_every_import_in_the_documentation_is_checked(current):
@@ -171,7 +189,7 @@ def test_each_kind_of_removal_from_the_schemas_is_found(url, current_sql):
         DROP VIEW alkstore_pause;
         CREATE VIEW alkstore_pause(name) AS SELECT 1;"""
     assert removals(current_sql, sql_surface(url, alkstore.installer, postgres, sqlite)) == [
-        "postgres function fire_schedules returning SETOF record: "
+        "postgres function fire_schedules returning SETOF alkstore.fired_schedule: "
         "boundary timestamp with time zone removed",
         "postgres function mute returning boolean: removed",
         "postgres function mute: removed",
@@ -185,3 +203,119 @@ def test_each_kind_of_removal_from_the_schemas_is_found(url, current_sql):
         "sqlite alkstore_pause: queue removed",
         "sqlite alkstore_streams: removed",
     ]
+
+
+# A small schema that the following tests change. It has one object of each kind.
+POSTGRES_SAMPLE = """
+    CREATE TYPE alkstore.a_type AS (x int, y int);
+    CREATE VIEW alkstore.a_view AS SELECT 1 AS p, 2 AS q;
+    CREATE FUNCTION alkstore.a_call(a int, b int = 0) RETURNS boolean RETURN true;
+    CREATE FUNCTION alkstore.a_set() RETURNS SETOF alkstore.a_type
+      LANGUAGE plpgsql AS 'BEGIN END';
+    CREATE FUNCTION alkstore.a_table() RETURNS TABLE (c int, d int)
+      LANGUAGE plpgsql AS 'BEGIN END';
+    CREATE FUNCTION alkstore.a_row(OUT e int, OUT f int) LANGUAGE plpgsql AS 'BEGIN END';"""
+SQLITE_SAMPLE = """
+    CREATE TABLE alkstore_a_table (c INTEGER, d INTEGER);
+    CREATE TABLE __alkstore_rows (x INTEGER, y INTEGER);
+    CREATE VIEW alkstore_a_view AS SELECT x, y FROM __alkstore_rows;
+    CREATE VIEW alkstore_a_call(a, b) AS SELECT NULL, NULL;
+    CREATE TRIGGER __alkstore_a INSTEAD OF INSERT ON alkstore_a_call BEGIN SELECT 1; END;"""
+OVERLOAD = "CREATE FUNCTION alkstore.a_call(a text) RETURNS boolean RETURN true; CREATE VIEW"
+
+# By the item that must be reported: a text in the sample, and each of its replacements.
+MUTATIONS = {
+    "postgres function a_call": {
+        "a int, b int = 0": [
+            "a int, b int = 0, c int = 0",
+            "a int",
+            "b int, a int = 0",
+            "a int, b bigint = 0",
+            "a int, c int = 0",
+            "a int, b int",
+        ],
+        "CREATE VIEW": [OVERLOAD],
+        "alkstore.a_call": ["alkstore._a_call"],
+    },
+    "postgres function a_call returning boolean": {"boolean RETURN true": ["int RETURN 1"]},
+    "postgres function a_set returning SETOF alkstore.a_type": {
+        "SETOF alkstore.a_type": ["alkstore.a_type", "TABLE (x int, y int)"],
+        "x int, y int": ["x int, y int, z int"],
+    },
+    "postgres function a_table returning SETOF record": {
+        "c int, d int": ["c int, d int, z int", "c int", "d int, c int", "c int, d text"],
+    },
+    "postgres function a_row returning record": {
+        "OUT e int, OUT f int": [
+            "OUT e int, OUT f int, OUT z int",
+            "OUT e int",
+            "OUT f int, OUT e int",
+            "OUT e int, OUT f text",
+        ],
+    },
+    "postgres type a_type": {
+        "x int, y int": ["x int, y int, z int", "x int", "y int, x int", "x int, y text"],
+    },
+    "postgres view a_view": {
+        "1 AS p, 2 AS q": ["1 p, 2 q, 3 z", "1 p", "2 q, 1 p", "1 p, 2::bigint q"],
+    },
+    "sqlite alkstore_a_call": {
+        "(a, b) AS SELECT NULL, NULL": [
+            "(a, b, z) AS SELECT NULL, NULL, NULL",
+            "(a) AS SELECT NULL",
+            "(b, a) AS SELECT NULL, NULL",
+        ],
+    },
+    "sqlite INSERT on alkstore_a_call": {"OF INSERT": ["OF DELETE"]},
+    "sqlite alkstore_a_table": {
+        "c INTEGER, d INTEGER": [
+            "c INTEGER, d INTEGER, z",
+            "c INTEGER",
+            "d INTEGER, c INTEGER",
+            "c INTEGER, d TEXT",
+        ],
+    },
+    "sqlite alkstore_a_view": {
+        "SELECT x, y": ["SELECT x, y, 1 AS z", "SELECT x", "SELECT y, x", "SELECT x, y + 0 AS y"],
+        "y INTEGER": ["y TEXT"],
+    },
+}
+
+
+def sample_shapes(url, old="", new=""):
+    samples = {"postgres": "CREATE SCHEMA alkstore;" + POSTGRES_SAMPLE, "sqlite": SQLITE_SAMPLE}
+    if old:
+        engine = "postgres" if old in POSTGRES_SAMPLE else "sqlite"
+        samples[engine] = samples[engine].replace(old, new)
+    return sql_surface(url, samples.get, sqlite_types=True)
+
+
+@pytest.mark.parametrize(
+    ("item", "old", "new"),
+    [
+        (item, old, new)
+        for item, mutations in MUTATIONS.items()
+        for old, replacements in mutations.items()
+        for new in replacements
+    ],
+)
+def test_each_kind_of_shape_change_is_found(url, item, old, new):
+    changes = sql.shape_changes(sample_shapes(url), sample_shapes(url, old, new))
+    assert item in [change.partition(":")[0] for change in changes]
+
+
+def test_new_and_private_names_do_not_change_a_shape(url, current_shapes):
+    postgres = "ALTER TABLE alkstore._job ADD extra int;" + POSTGRES_SAMPLE
+    sqlite = "ALTER TABLE __alkstore_rows ADD extra;"
+    extended = sql_surface(url, alkstore.installer, postgres, SQLITE_SAMPLE + sqlite, True)
+    assert {"postgres function a_call", "sqlite alkstore_a_call"} < extended.keys()
+    assert sql.shape_changes(current_shapes, extended) == []
+
+
+def test_an_overload_of_a_real_call_is_described(url, current_shapes):
+    overload = "CREATE FUNCTION alkstore.pause(queue text, s int) RETURNS boolean RETURN true"
+    changed = sql_surface(url, alkstore.installer, overload, sqlite_types=True)
+    assert sql.shape_changes(current_shapes, changed)[0] == (
+        "postgres function pause: (queue text (required)) became "
+        "(queue text (required)) and (queue text (required), s integer (required))"
+    )
