@@ -208,6 +208,21 @@ def test_a_consumer_that_is_ahead_goes_back(
         follower.expect("kept", *lost, *range(new))
 
 
+def test_a_stream_consumer_on_a_standby_warns_until_the_promotion(
+    store: Store, pair: Pair, caplog: pytest.LogCaptureFixture
+) -> None:
+    store.stream("s").publish("kept")
+    pair.catch_up()
+    with (
+        alkstore.open(pair.standby.url) as standby,
+        StreamConsumerThread(standby.stream("s")) as consumer,
+    ):
+        until(lambda: any("stream 's'" in m and "read-only" in m for m in caplog.messages))
+        pair.crash()
+        pair.promote()
+        consumer.expect("kept")
+
+
 def test_who_looks_sees_the_same_on_a_standby(
     store: Store, pair: Pair, capsys: pytest.CaptureFixture[str]
 ) -> None:
