@@ -16,8 +16,8 @@ import pytest
 import alkstore
 from alkstore import Busy, Store, StoreClosed, Unavailable
 from alkstore.engines.postgres import pool
+from tests.harness.proxy import Proxy
 from tests.harness.server import Server
-from tests.python.helpers.proxy import Proxy
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import Gate, is_gone, running, until_heartbeat
 

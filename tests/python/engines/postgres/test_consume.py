@@ -20,6 +20,7 @@ from alkstore.engines.postgres import connections as _postgres_connection
 from alkstore.engines.postgres import notifier as _postgres_notifier
 from tests.harness import pgbouncer
 from tests.harness.pgbouncer import PgBouncer
+from tests.harness.proxy import Proxy
 from tests.harness.server import Server
 from tests.python.helpers.consumers import (
     OBSERVED,
@@ -31,7 +32,6 @@ from tests.python.helpers.consumers import (
     observer,
     until_idle,
 )
-from tests.python.helpers.proxy import Proxy
 from tests.python.helpers.roles import Roles
 from tests.python.helpers.waiting import until
 

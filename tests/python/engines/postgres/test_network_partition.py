@@ -12,7 +12,7 @@ import pytest
 import alkstore
 from alkstore import Store
 from alkstore.worker import supervisor
-from tests.python.helpers.proxy import Proxy
+from tests.harness.proxy import Proxy
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import Gate, Running, record, warnings
 
