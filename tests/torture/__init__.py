@@ -36,6 +36,13 @@ Audit:
     audit_order       claim order
     audit_streams     event delivery and order
 
+The network scenario runs Workers on PostgreSQL behind proxies. It has its own workload and audit:
+
+    network           command line; starts the server, the proxies and the workers
+    network_worker    a worker process, its handlers and its probe
+    network_faults    latency and cuts, and callers that hold transactions open
+    audit_network     attempts, lost claims, and progress during a lock
+
 Two standalone scenarios use neither the journals nor the audit:
 
     poison            jobs that kill their worker
