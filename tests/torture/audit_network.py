@@ -143,7 +143,7 @@ class NetworkAudit:
             worker, kind = wait.arguments["worker"], wait.arguments["kind"]
             if wait.result:
                 self.stats["jobs finished during a lock"] += 1
-            elif self.is_excused(worker, wait.start, wait.done):
+            elif self.is_excused(worker, self.recovery_start(worker, wait.start), wait.done):
                 self.stats["excused waits"] += 1
             else:
                 job = wait.arguments["job"]
@@ -157,6 +157,11 @@ class NetworkAudit:
 
     def workers_with_id(self, worker_id: str) -> list[str]:
         return [c.actor for c in self.calls["start"] if c.arguments["worker_id"] == worker_id]
+
+    def recovery_start(self, worker: str, moment: float) -> float:
+        """Return the earliest time of a stall from which the worker may still be recovering."""
+        first = next((p.done for p in self.calls["probe"] if p.actor == worker), moment)
+        return min(moment, max(first, moment - LEASE_S))
 
     def locks_on(self, claim: Claim) -> list[Call]:
         """Return the callers' transactions that may have locked the job's own row.

@@ -8,7 +8,7 @@ is the plan for its handler:
     plan     the outcome of each attempt; later attempts ack
     sleep_s  how long the handler takes
     gate     if present, the handler writes its worker's name to GATE.started, and waits for the
-             file GATE.open, or for the file that opens all gates
+             file GATE.open, the file that opens all gates, or a later attempt in its process
 """
 
 from __future__ import annotations
@@ -51,7 +51,8 @@ WORKERS = {
     "twin1": Role("id-twins", {"concurrency": 6}),
     "twin2": Role("id-twins", {"concurrency": 6}),
     "distant": Role("id-distant", {"concurrency": 4}),
-    "coroutines": Role("id-coroutines", {"concurrency": LONG_JOBS + 8}),
+    # After a stall, each long job briefly has two handlers. Other jobs must still find a free one.
+    "coroutines": Role("id-coroutines", {"concurrency": 2 * LONG_JOBS + 20}),
     "processes": Role("id-processes", {"processes": CHILDREN, "max_jobs_per_process": 20}),
 }
 
@@ -62,6 +63,7 @@ class Handlers:
     def __init__(self, folder: Path, worker: str, actor: str) -> None:
         self.folder, self.worker = folder, worker
         self.journal = Journal(folder, actor)
+        self.latest_attempts: dict[int, int] = {}
 
     def in_thread(self, job: Any) -> None:
         for pause_s in self.steps(job):
@@ -71,13 +73,17 @@ class Handlers:
         for pause_s in self.steps(job):
             await asyncio.sleep(pause_s)
 
+    def is_open(self, gate: str) -> bool:
+        return any((self.folder / f"{name}.open").exists() for name in (gate, ALL_GATES))
+
     def steps(self, job: Any) -> Iterator[float]:
         """Run a job, and yield the number of seconds whenever the handler has to sleep."""
         payload = job.payload
         with self.journal.call("run", worker=self.worker, job=job.id, attempt=job.attempt) as run:
             if gate := payload.get("gate"):
                 (self.folder / f"{gate}.started").write_text(self.worker)
-                while not any((self.folder / f"{n}.open").exists() for n in (gate, ALL_GATES)):
+                self.latest_attempts[job.id] = max(job.attempt, self.latest_attempts.get(job.id, 0))
+                while self.latest_attempts[job.id] == job.attempt and not self.is_open(gate):
                     yield payload["sleep_s"]
             else:
                 yield payload["sleep_s"]

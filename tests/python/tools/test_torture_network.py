@@ -216,11 +216,14 @@ def test_run_without_a_committed_claim_is_reported(history: History) -> None:
     assert history.findings() == ["ran without a claim: job 1, attempt 2"]
 
 
-def test_worker_that_stops_during_a_lock_is_reported_unless_it_stalled(history: History) -> None:
+@pytest.mark.parametrize("stalled_at", [START - 6, START + 1])
+def test_worker_that_stops_during_a_lock_is_reported_unless_it_stalled(
+    history: History, stalled_at: int
+) -> None:
     history.attempt("deleted", "ack")
     history.add("await_progress", START, END, result=False, worker="a", kind="long cancel", job=1)
     assert history.findings() == ["stopped working: a did not finish job 1 during 'long cancel'"]
-    history.stall("a", START, START + 5)
+    history.stall("a", stalled_at, stalled_at + 5)
     assert history.findings() == []
 
 
