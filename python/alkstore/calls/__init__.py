@@ -153,6 +153,11 @@ class Calls(Protocol):
         Returns None instead of a call if claims on this engine already include such payloads.
         """
 
+    def settle_unseen(
+        self, instance: str, requests: Mapping[str, int], outcome: str
+    ) -> Call[set[str]] | None:
+        """Release or heartbeat what each queue's request has claimed; return the locked queues."""
+
     def ack_batch(
         self, queue: str, job_ids: list[int], attempts: list[int | None]
     ) -> Call[int]: ...
@@ -210,11 +215,6 @@ class Calls(Protocol):
 
     def run_round(self, execute: Execute, work: Round) -> RoundResult:
         """Send outcomes and claim jobs. Call this through `Session.run_round`."""
-
-    def find_claims(
-        self, execute: Execute, instance: str, requests: Mapping[str, int], peek: bool
-    ) -> Rows:
-        """Return a (queue, job_id, attempt) row for each claim of the request of each queue."""
 
     def fire_schedules(self, execute: Execute, name: str | None, n: int | None) -> Rows:
         """Fire due schedules, and return a (name, queue, job_id, boundary) row for each job."""

@@ -62,7 +62,7 @@ def _round_sql(settles: bool, sources: frozenset[str]) -> str:
     settle = f"""
         SELECT {columns}, result
         FROM (
-            SELECT * FROM json_to_recordset({"$7" if sources else "$1"}::text::json) o (
+            SELECT * FROM json_to_recordset({"$7" if sources else "$1"}::text::json) AS batch(
                 queue text, job_ids bigint[], attempts bigint[], outcomes text[], errors text[],
                 delays_s bigint[])
             LIMIT (SELECT NULL::bigint)) o,
@@ -72,9 +72,9 @@ def _round_sql(settles: bool, sources: frozenset[str]) -> str:
         f"""
         SELECT {brief_claim_columns("(SELECT $6::bigint)")}, stopped_by
         FROM (
-            SELECT w.{source} AS name, w.n, w.capacity FROM json_to_recordset($1::text::json)
-                w ({source} text, n bigint, capacity bigint)
-            WHERE w.{source} IS NOT NULL LIMIT (SELECT NULL::bigint)) w,
+            SELECT {source} AS name, n, capacity
+            FROM json_to_recordset($1::text::json) AS claim({source} text, n bigint, capacity bigint)
+            WHERE {source} IS NOT NULL LIMIT (SELECT NULL::bigint)) w,
             alkstore.{"outbox_" * (source == "outbox")}claim_with_capacity(
                 w.name, $2::text, w.n, w.capacity, $3::boolean, $4::text, $5::bigint)"""
         for source in sorted(sources)
@@ -82,8 +82,14 @@ def _round_sql(settles: bool, sources: frozenset[str]) -> str:
     return " UNION ALL ".join([settle] * settles + claims)
 
 
-def find_claims(execute: Execute, instance: str, requests: Mapping[str, int], peek: bool) -> Rows:
+def settle_unseen(
+    instance: str, requests: Mapping[str, int], outcome: str
+) -> Call[set[str]] | None:
     sql = """
-        SELECT c.queue, c.job_id, c.attempt FROM json_each_text($1::text::json) r,
-            alkstore.find_claims(r.key, $2::text, r.value::bigint, $3::boolean) c"""
-    return execute(Call(sql, (_to_json(requests), instance, peek), list))
+        SELECT r.key FROM json_each_text($1::text::json) r, LATERAL (
+            SELECT array_agg(job_id) AS ids, array_agg(attempt) AS attempts,
+                array_agg($3::text) AS outcomes
+            FROM alkstore.find_claims(r.key, $2::text, r.value::bigint, $3::text = 'heartbeat')
+            HAVING count(*) > 0) c, alkstore.settle_batch(r.key, c.ids, c.attempts, c.outcomes) s
+        WHERE s.result = 'locked'"""
+    return Call(sql, (_to_json(requests), instance, outcome), lambda rows: {q for (q,) in rows})

@@ -60,9 +60,11 @@ def run_round(execute: Execute, work: Round) -> RoundResult:
     return RoundResult(rows, stopped_by, unsettled)
 
 
-def find_claims(execute: Execute, instance: str, requests: Mapping[str, int], peek: bool) -> Rows:
-    """SQLite runs in this process, so no reply can be lost, and a round leaves no receipts."""
-    return []
+def settle_unseen(
+    instance: str, requests: Mapping[str, int], outcome: str
+) -> Call[set[str]] | None:
+    """No call is needed, because SQLite runs in this process and no reply can be lost."""
+    return None
 
 
 def _acks(name: str, queue: str, claims: Sequence[tuple[int, int | None]]) -> Call[Rows]:

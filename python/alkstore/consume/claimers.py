@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import secrets
 import time
-from collections import defaultdict, deque
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
@@ -13,7 +13,7 @@ from operator import attrgetter
 from typing import Any, NamedTuple
 
 from ..calls import FETCH_BYTES, Rows, run_script
-from ..calls.rounds import Claim, Round, Settlement, Settlements
+from ..calls.rounds import Claim, Round, Settlements
 from ..calls.rows import JOB_ID, LIMITED, PAYLOAD, QUEUE
 from ..engines.backoff import is_permanent
 from ..engines.base_store import BaseStore
@@ -83,8 +83,7 @@ class Claimers:
         self._woken: deque[Claimer] = deque()  # the notifier's thread appends to these two,
         self._rechecks: deque[Claimer] = deque()  # and so do the handlers' threads
         self._instance = secrets.token_hex(12)
-        self._request = 0
-        self._requested_at = inf  # of the round that is under way
+        self._request, self._requested_at = 0, 0.0  # of the latest round
         self._unanswered: dict[str, int] = {}  # the request that may have unseen jobs, by queue
 
     @contextmanager
@@ -192,8 +191,6 @@ class Claimers:
         except Exception as error:
             self._record_error(list(shares), error, is_cause=len(shares) == 1 and not outcomes)
             raise
-        finally:
-            self._requested_at = inf
         took_s = time.monotonic() - requested_at
         by_queue: dict[str, list[Sequence[Any]]] = {queue: [] for queue in wanted}
         for row in _with_medium_payloads(session, rows):
@@ -244,10 +241,10 @@ class Claimers:
 
         A reply that is dropped silently is noticed only after 30 seconds, which may exceed a lease.
         """
-        is_waiting = self._requested_at < inf
-        if not is_waiting or time.monotonic() - self._requested_at >= _LATE_REPLY_S:
+        requests = self._unanswered.copy()
+        if requests and time.monotonic() >= self._requested_at + _LATE_REPLY_S:
             with suppress(Exception):  # the claiming thread reports errors
-                self._settle_unseen(session, self._unanswered.copy(), "heartbeat")
+                self._settle_unseen(session, requests, "heartbeat")
 
     def _release_unseen(self, session: Session, claimers: list[Claimer]) -> None:
         requests = {claimer.queue: self._unanswered[claimer.queue] for claimer in claimers}
@@ -257,18 +254,10 @@ class Claimers:
                 self._postpone(claimer, claimer.record_failure(time.monotonic()))
             else:
                 del self._unanswered[claimer.queue]
-                self._postpone(claimer, claimer.backoff_until)
 
     def _settle_unseen(self, session: Session, requests: dict[str, int], outcome: str) -> set[str]:
-        """Send an outcome for the jobs of these requests. Return the queues with locked jobs."""
-        outcomes: dict[str, list[Settlement]] = defaultdict(list)
-        find = partial(session.calls.find_claims, session.execute, self._instance)
-        for queue, job_id, attempt in find(requests, outcome != "release") if requests else ():
-            outcomes[queue].append((job_id, attempt, outcome, None, None))
-        results = session.run_round(Round(outcomes)).unsettled if outcomes else {}
-        return {
-            q for q, sent in outcomes.items() if any(results.get(s[:2]) == "locked" for s in sent)
-        }
+        call = session.calls.settle_unseen(self._instance, requests, outcome)
+        return session.execute(call) if call else set()
 
     def _record_error(self, claimers: list[Claimer], error: Exception, is_cause: bool) -> None:
         for claimer in claimers:
@@ -320,10 +309,13 @@ class Claimers:
                 claimer.subscription.woken = True
 
     def _back_off(self, claimers: Iterable[Claimer], error: Exception) -> None:
-        now, message = time.monotonic(), "queue %r: claim failed: %s; trying again in %.1f s"
+        now = time.monotonic()
         for claimer in claimers:
             self._postpone(claimer, claimer.record_failure(now))
-            self._engine.log_throttled(message, claimer.queue, error, claimer.backoff_until - now)
+            self._engine.log_throttled(
+                "queue %r: claim failed: %s; trying again in %.1f s",
+                *(claimer.queue, error, claimer.backoff_until - now),
+            )
 
     def _postpone(self, claimer: Claimer, until: float) -> None:
         self._due.pop(claimer, None)

@@ -57,8 +57,8 @@ class Engine(Session):
         return isinstance(error, Busy | Unavailable) and not self.is_router
 
     def may_have_committed(self, error: Exception) -> bool:
-        """True unless the database itself has reported the error, and so has rolled back."""
-        return self.is_router or not (isinstance(error, Busy) or getattr(error, "sqlstate", None))
+        """True if a call that raised this error may have taken effect, or may still do so."""
+        return isinstance(error, Unavailable) or self.is_router
 
     @abstractmethod
     async def execute_async(self, call: Call[T]) -> T:

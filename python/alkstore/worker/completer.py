@@ -132,8 +132,12 @@ class Completer:
                 parts = [batch[: len(batch) // 2], batch[len(batch) // 2 :]]
             else:
                 first.claimed.lost |= not is_transient  # it may never succeed, so let it expire
-                message = "queue %r: %s failed: %s; sending it again"
-                self._engine.log_throttled(message, first.claimed.job.queue, first.call, error)
+                self._engine.log_throttled(
+                    "queue %r: %s failed: %s; sending it again",
+                    first.claimed.job.queue,
+                    first.call,
+                    error,
+                )
                 self.failed(batch, error)
                 return
             for outcome in batch:

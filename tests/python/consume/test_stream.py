@@ -166,7 +166,9 @@ def test_jobs_of_a_queue_of_the_same_name_do_not_wake_it(
     )
     with StreamConsumerThread(orders) as follower:
         orders.publish(0)
-        follower.expect(0)  # from here on the watcher knows where the stream ends
+        follower.expect(0)
+        # SQLite's notifier wakes the consumer once more when it first sees where the stream ends.
+        until(lambda: getattr(store._engine.notifier, "_last_offsets", True))
         until_idle(seen, target)
         reads.clear()
         store.queue("orders").enqueue(1)

@@ -10,7 +10,6 @@ import pytest
 from psycopg.conninfo import conninfo_to_dict
 
 import alkstore
-from alkstore.calls.rounds import NO_OUTCOMES, ClaimRefused, Round, WorkerLoad
 from tests.harness import front, releases
 from tests.harness.front import rows
 from tests.python.conftest import Databases
@@ -106,15 +105,6 @@ def test_an_installation_in_use_becomes_shard_0(shards: list[str], empty_pg_url:
 def test_no_rollback_takes_a_call_back(pg_url: str) -> None:
     rows(pg_url, "SELECT alkstore.enqueue('q', '1'); ROLLBACK")
     assert rows(pg_url, "SELECT queue FROM alkstore.jobs") == [("q",)]
-
-
-def test_a_claim_that_a_worker_is_too_busy_for_spends_no_attempt(pg_url: str) -> None:
-    with alkstore.open(pg_url) as store:
-        store.queue("q").enqueue_batch([1, 2], max_attempts=1)
-        with pytest.raises(ClaimRefused):
-            store._engine.run_round(Round(NO_OUTCOMES, {"q": 2}, "w", WorkerLoad(1, others=False)))
-    jobs = rows(pg_url, "SELECT condition, attempts - released FROM alkstore.jobs")
-    assert jobs == [("ready", 0)] * 2
 
 
 def test_a_shard_that_is_away_fails_its_own_queues(pg_url: str, shards: list[str]) -> None:

@@ -15,7 +15,7 @@ import psycopg
 import pytest
 
 from alkstore import Event, JobHandle, Queue, StopToken, Store, Stream
-from alkstore.calls import sqlite, sqlite_claims
+from alkstore.calls import sqlite
 from alkstore.consume import queue as queue_consumer
 from alkstore.consume import stream as stream_consumer
 from alkstore.consume.claimers import Claimers
@@ -183,7 +183,7 @@ class ConsumerSpy:
             return jobs
 
         def watched_poll(claimers: Claimers, session: Any, due: Any, will_write: bool) -> Any:
-            unclaimed = [claimer for claimer in due if not claimer.empty_claim]
+            unclaimed = [claimer for claimer in due if not claimer.empty_claim_at]
             still_due = poll(claimers, session, due, will_write)
             self.looks += [(claimers._worker_id, 0) for c in unclaimed if c not in still_due]
             return still_due
@@ -192,14 +192,13 @@ class ConsumerSpy:
         monkeypatch.setattr(Claimers, "poll", watched_poll)
 
     def _watch_claims(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        claim = sqlite_claims.claim
+        run_round = sqlite.run_round
 
-        def watched(queue: str, worker_id: str, n: int | None) -> Any:
-            self.claims.append(worker_id)
-            return claim(queue, worker_id, n)
+        def watched(execute: Any, work: Any) -> Any:
+            self.claims += [work.worker_id] * len(work.wanted)
+            return run_round(execute, work)
 
-        monkeypatch.setattr(sqlite_claims, "claim", watched)
-        monkeypatch.setattr(sqlite, "claim", watched)
+        monkeypatch.setattr(sqlite, "run_round", watched)
 
 
 # Excludes observers, whose sessions briefly outlive their connections and must not be counted.

@@ -74,31 +74,32 @@ class Gate:
         self._open.set()
 
 
+def outcomes_of(work: Round) -> list[str]:
+    """Return the name of each outcome that a round sends."""
+    return [each[2] for settlements in work.outcomes.values() for each in settlements]
+
+
 class Calls:
-    """Counts the database calls that workers make, by name."""
+    """Counts workers' polls, their rounds with a claim, and their other rounds by outcome."""
 
     def __init__(self, store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
         self.number: Counter[str] = Counter()
         calls: Any = store._calls
-        settle, run_round, due_in_s = calls.update_claims, calls.run_round, calls.due_in_s
-
-        def counted_settle(make: Any, name: str, queue: str, claims: Any) -> Any:
-            answers = settle(make, name, queue, claims)
-            self.number[name] += 1
-            return answers
+        run_round, due_in_s = calls.run_round, calls.due_in_s
 
         def counted_round(execute: Any, work: Round) -> Any:
-            rows = run_round(execute, work)
-            self.number["round"] += 1
+            result = run_round(execute, work)
             if work.wanted:
-                self.number["acked with a claim"] += sum(map(len, work.outcomes.acks.values()))
-            return rows
+                self.number["round"] += 1
+                self.number["acked with a claim"] += outcomes_of(work).count("ack")
+            else:
+                self.number.update(set(outcomes_of(work)))
+            return result
 
         def counted_poll(queues: Any) -> Any:
             self.number["poll"] += 1
             return due_in_s(queues)
 
-        monkeypatch.setattr(calls, "update_claims", counted_settle)
         monkeypatch.setattr(calls, "run_round", counted_round)
         monkeypatch.setattr(calls, "due_in_s", counted_poll)
 

@@ -34,7 +34,7 @@ def test_what_is_too_much_for_one_claim_is_claimed_in_parts(
     asked: list[int] = []
 
     def limited(make: Any, work: Any) -> Any:
-        asked.append(work.wanted["q"])
+        asked.append(work.wanted["q"][0])
         if asked[-1] > 5:
             raise ValueError("too big")
         return look(make, work)

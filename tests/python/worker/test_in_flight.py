@@ -42,7 +42,7 @@ def claimed(store: Store) -> ClaimedJob:
 
 @pytest.fixture
 def completer(store: Store) -> Completer:
-    return Completer(store._engine.log_throttled)
+    return Completer(store._engine)
 
 
 def test_what_is_lost_while_it_waits_for_a_thread_is_not_begun(
@@ -106,7 +106,6 @@ def test_a_claim_counts_from_before_the_call(
         return answer
 
     monkeypatch.setattr(calls, "run_round", late(calls.run_round))
-    monkeypatch.setattr(calls, "update_claims", late(calls.update_claims))
     store.queue("q", visibility_timeout_s=VISIBILITY_S).enqueue(1)
     with Claimers(store, ["q"], Wakeup(), "w", 60).subscribed() as claimers:
         [claimed] = claimers.claim(session, claimers.by_queue["q"], 1)
@@ -126,13 +125,13 @@ def test_what_is_being_sent_is_held(
 ) -> None:
     held: list[list[ClaimedJob]] = []
     calls: Any = store._calls
-    settle = calls.update_claims
+    settle = calls.run_round
 
     def watched(*values: Any) -> Any:
         held.append(completer.claims())
         return settle(*values)
 
-    monkeypatch.setattr(calls, "update_claims", watched)
+    monkeypatch.setattr(calls, "run_round", watched)
     completer.add(Outcome(claimed, "ack"))
     completer.flush(session)
     assert held == [[claimed]]
@@ -150,7 +149,7 @@ def test_an_outcome_is_sent_as_long_as_its_claim_may_last(
     def settle(*_: Any) -> Any:
         raise Unavailable("not now")
 
-    monkeypatch.setattr(store._calls, "update_claims", settle)
+    monkeypatch.setattr(store._calls, "run_round", settle)
     completer.add(Outcome(claimed, "ack"))
     completer.flush(session)
     assert completer.claims() == [claimed]

@@ -15,25 +15,23 @@ from alkstore.worker.outcomes import Outcome
 from tests.python.helpers.workers import count
 
 
-@pytest.mark.parametrize("call", ["run_round", "update_claims"])
+@pytest.mark.parametrize("during", ["claim", "acks"])
 def test_a_ctrl_c_during_a_call_strands_nothing(
-    store: Store, engine: str, monkeypatch: pytest.MonkeyPatch, call: str
+    store: Store, engine: str, monkeypatch: pytest.MonkeyPatch, during: str
 ) -> None:
     """The signal arrives before the worker has read a claim's result, or before it sends acks."""
     queue = store.queue("q")
     job_ids = queue.enqueue_batch(range(20))
-    made = getattr(store._calls, call)
+    run_round = store._calls.run_round
     signals = [signal.SIGINT]
 
-    def interrupted(*arguments: Any) -> Any:
-        answer = made(*arguments) if call == "run_round" else None
-        if signals:
+    def interrupted(execute: Any, work: Any) -> Any:
+        result = run_round(execute, work) if during == "claim" else None
+        if signals and (result or work.outcomes):
             signal.raise_signal(signals.pop())
-        return answer or made(*arguments)
+        return result or run_round(execute, work)
 
-    monkeypatch.setattr(store._calls, call, interrupted)
-    if call == "update_claims":  # or all acks might go with claims
-        monkeypatch.setattr(Completer, "pending_batch", lambda *_: [])
+    monkeypatch.setattr(store._calls, "run_round", interrupted)
 
     # Ctrl-C releases a job until its outcome is recorded, even after its handler's last statement.
     finished: set[int] = set()

@@ -58,8 +58,8 @@ def test_a_worker_holds_few_large_payloads_also_behind_small_jobs(
     store, held_bytes, monkeypatch, acks
 ):
     if acks == "stuck":
-        monkeypatch.setattr(Completer, "pending_batch", lambda *_: [])
-        monkeypatch.setattr(Completer, "_send", lambda *_: ({}, False))
+        monkeypatch.setattr(Completer, "take", lambda *_, **__: [])
+        monkeypatch.setattr(dispatcher, "_LAST_FLUSH_S", 0)
     payloads = [*range(150), *[LARGE] * 100, *range(10)]
     job_ids = store.queue("q").enqueue_batch(payloads)
     seen, held = [], []

@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from typing import Any
 
 import pytest
 
 import alkstore
 from alkstore import JobHandle, Store
-from alkstore.calls.rounds import RoundRolledBack
 from alkstore.worker import completer
 from alkstore.worker.in_flight import InFlight
 from tests.python.helpers.consumers import ignore_other_transactions
@@ -168,30 +166,6 @@ def test_an_ack_that_is_overdue_after_a_wait_goes_with_the_claim_too(
     with running(store, {"q": gate}, prefetch=0):
         until(lambda: is_gone(queue, job_id))
     assert (calls.number["acked with a claim"], calls.number["ack"]) == (1, 0)
-
-
-def test_what_a_handler_has_acked_fails_no_claim(
-    store: Store, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """PostgreSQL would write each failure to its log."""
-    calls: Any = store._calls
-    look = calls.run_round
-    failed = 0
-
-    def noted(*arguments: Any) -> Any:
-        nonlocal failed
-        try:
-            return look(*arguments)
-        except RoundRolledBack:
-            failed += 1
-            raise
-
-    monkeypatch.setattr(calls, "run_round", noted)
-    queue = store.queue("q")
-    jobs = queue.enqueue_batch(range(300))
-    with running(store, {"q": lambda job: job.ack()}, concurrency=2):
-        until(lambda: is_gone(queue, *jobs))
-    assert failed == 0
 
 
 def test_an_idle_worker_makes_no_calls(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:

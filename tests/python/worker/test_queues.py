@@ -20,6 +20,7 @@ from tests.python.helpers.workers import (
     execute,
     is_gone,
     is_waiting_for_jobs,
+    outcomes_of,
     record,
     running,
     warnings,
@@ -130,17 +131,18 @@ def test_a_job_that_is_done_is_kept_until_its_ack_arrives(
     store: Store, target: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     queue = store.queue("q", visibility_timeout_s=2)
-    settle = store._calls.update_claims
+    run_round = store._calls.run_round
     first_at = 0.0
 
-    def late_settle(make: Any, call: str, *more: Any) -> Any:
+    def late_acks(execute: Any, work: Any) -> Any:
         nonlocal first_at
-        first_at = first_at or (time.monotonic() if call == "ack" else 0)
-        if call == "ack" and time.monotonic() < first_at + 4.5:
-            raise Busy("held by others")
-        return settle(make, call, *more)
+        if "ack" in outcomes_of(work):
+            first_at = first_at or time.monotonic()
+            if time.monotonic() < first_at + 4.5:
+                raise Busy("held by others")
+        return run_round(execute, work)
 
-    monkeypatch.setattr(store._calls, "update_claims", late_settle)
+    monkeypatch.setattr(store._calls, "run_round", late_acks)
     job_id = queue.enqueue(1)
     begun: list[int] = []
     with running(store, {"q": lambda job: begun.append(job.attempt)}):

@@ -17,9 +17,8 @@ from psycopg.sql import SQL, Identifier
 
 import alkstore
 from alkstore import Fail, JobHandle, Retry, StopToken, Store, Unavailable
-from alkstore.calls import postgres
-from alkstore.calls import sqlite as sqlite_calls
 from alkstore.consume.claimed_job import ClaimedJob
+from alkstore.engines.interface import Session
 from alkstore.engines.sqlite import engine as sqlite
 from alkstore.engines.sqlite.connections import switch_to_wal
 from alkstore.engines.wakeup import Wakeup
@@ -31,6 +30,7 @@ from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import (
     is_gone,
     locked,
+    outcomes_of,
     record,
     running,
     settled,
@@ -196,14 +196,13 @@ def test_what_cannot_be_released_at_once_is_released_later(
     target: str, engine: str, monkeypatch: pytest.MonkeyPatch, stops: bool
 ) -> None:
     tried: list[str] = []
-    calls: Any = {"sqlite": sqlite_calls, "postgres": postgres}[engine]
-    settle = calls.update_claims
+    run_round = Session.run_round
 
-    def watched_settle(make: Any, call: str, *more: Any) -> Any:
+    def watched(session: Any, work: Any) -> Any:
         try:
-            return settle(make, call, *more)
+            return run_round(session, work)
         finally:
-            tried.append(call)
+            tried.extend(outcomes_of(work))
 
     def handle(job: JobHandle) -> None:
         if job.payload == "long":  # all others are claimed already
@@ -213,7 +212,7 @@ def test_what_cannot_be_released_at_once_is_released_later(
                 until(lambda: "release" in tried)
             until(lambda: all(record(queue, job_id).released for job_id in behind))
 
-    monkeypatch.setattr(calls, "update_claims", watched_settle)
+    monkeypatch.setattr(Session, "run_round", watched)
     with alkstore.open(target, busy_timeout_s=0.1) as store, alkstore.open(target) as observer:
         queue = observer.queue("q")
         with running(store, {"q": handle}) as worker:
@@ -240,8 +239,11 @@ def test_what_was_not_begun_does_not_pass_for_quick(store: Store) -> None:
     queue.enqueue(1)
     job = queue.claim_one("w")
     assert job is not None
-    in_flight = InFlight(1, 100, Completer(store._engine.log_throttled))
-    in_flight.add([ClaimedJob(job, time.monotonic() - 300)])
+    in_flight = InFlight(1, 100, Completer(store._engine))
+    in_flight.add([claimed := ClaimedJob(job, time.monotonic() - 300)])
+    assert in_flight.start_jobs() == []
+    assert in_flight.unconfirmed() == [claimed]
+    claimed.lost = True
     assert in_flight.start_jobs() == []
     assert in_flight.claims() == set()
     assert in_flight._average_run_s is None
@@ -251,7 +253,7 @@ def test_a_job_is_kept_until_it_is_known_that_its_handler_was_given_up(store: St
     store.queue("q").enqueue(1)
     job = store.queue("q").claim_one("w")
     assert job is not None
-    completer = Completer(store._engine.log_throttled)
+    completer = Completer(store._engine)
     in_flight, claimed = InFlight(1, 100, completer), ClaimedJob(job, time.monotonic())
     in_flight.add([claimed])
     assert in_flight.start_jobs() == in_flight.abandon([claimed]) == [claimed]

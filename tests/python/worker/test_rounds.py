@@ -11,15 +11,7 @@ import pytest
 
 from alkstore import Busy, Fail, Retry, Snooze, StopToken, Worker
 from alkstore.calls import Call
-from alkstore.calls.rounds import (
-    NO_OUTCOMES,
-    ClaimRefused,
-    Outcomes,
-    Round,
-    RoundRolledBack,
-    Settlement,
-    WorkerLoad,
-)
+from alkstore.calls.rounds import Round
 from alkstore.consume.claimed_job import ClaimedJob
 from alkstore.consume.claimer import Claimer
 from alkstore.worker import completer, pace, rounds
@@ -40,14 +32,6 @@ from tests.python.helpers.workers import (
 )
 
 
-@pytest.fixture
-def direct(store):
-    """A store that can roll a round back. A router sends each queue's calls separately."""
-    if store._engine.is_router:
-        pytest.skip("a router cannot roll back")
-    return store
-
-
 def claim_all(store, names):
     """Enqueue and claim one job in each of these queues."""
     for name in names:
@@ -55,47 +39,41 @@ def claim_all(store, names):
     return [ClaimedJob(store.queue(name).claim_one("w"), time.monotonic()) for name in names]
 
 
-def test_one_round_settles_and_claims_in_queues_and_outboxes(direct):
-    acked, retried, failed, snoozed = claim_all(direct, "abcd")
-    outbox = direct.outbox("o")
-    new = [direct.queue("a").enqueue(1), direct.queue('it\'s "b"').enqueue(2), outbox.enqueue(3)]
-    others = [
-        Settlement("retry", "b", *retried.key, 'zu spät: \\ " $1', 600, True),
-        Settlement("fail", "c", *failed.key, None, None, True),
-        Settlement("release", "d", *snoozed.key, None, 600, True),
-        Settlement("ack", "d", 10**9, 1, None, None, False),
-    ]
-    wanted = {"a": 5, 'it\'s "b"': 5, outbox._queue: 5, "empty": 5}
-    rows = direct._engine.run_round(Round(Outcomes({"a": [acked.key]}, others), wanted, "w"))
-    assert sorted(row[0] for row in rows) == new
-    assert is_gone(direct.queue("a"), acked.job.id)
-    assert record(direct.queue("b"), retried.job.id).retry_error == 'zu spät: \\ " $1'
-    assert record(direct.queue("c"), failed.job.id).last_error == "failed"
-    job = record(direct.queue("d"), snoozed.job.id)
+def test_one_round_settles_and_claims_in_queues_and_outboxes(store):
+    acked, retried, failed, snoozed = claim_all(store, "abcd")
+    outbox = store.outbox("o")
+    new = [store.queue("a").enqueue(1), store.queue('it\'s "b"').enqueue(2), outbox.enqueue(3)]
+    outcomes = {
+        "a": [(*acked.key, "ack", None, None), (10**9, 1, "ack", None, None)],
+        "b": [(*retried.key, "retry", 'zu spät: \\ " $1', 600), (10**9, 2, "retry", None, None)],
+        "c": [(*failed.key, "fail", None, None)],
+        "d": [(*snoozed.key, "release", None, 600)],
+    }
+    wanted = dict.fromkeys(["a", 'it\'s "b"', outbox._queue, "empty"], (5, 5))
+    result = store._engine.run_round(Round(outcomes, wanted, "w"))
+    assert sorted(row[0] for row in result.rows) == sorted(new)
+    assert result.unsettled == {(10**9, 1): "rejected", (10**9, 2): "rejected"}
+    assert is_gone(store.queue("a"), acked.job.id)
+    assert record(store.queue("b"), retried.job.id).retry_error == 'zu spät: \\ " $1'
+    assert record(store.queue("c"), failed.job.id).last_error == "failed"
+    job = record(store.queue("d"), snoozed.job.id)
     assert (job.condition, job.released) == ("delayed", 1)
 
 
-@pytest.mark.parametrize("rejected", ["ack", "retry"])
-def test_a_rejected_outcome_rolls_the_round_back(direct, engine, rejected):
-    [held] = claim_all(direct, "a")
-    direct.queue("b").enqueue(1)
-    acks = {"a": [held.key], **({"b": [(10**9, 1)]} if rejected == "ack" else {})}
-    others = [Settlement("retry", "b", 10**9, 1, None, None, rejected == "retry")]
-    with pytest.raises(RoundRolledBack):
-        direct._engine.run_round(Round(Outcomes(acks, others), {"b": 1}, "w"))
-    assert (
-        count(direct, engine, "queue = 'a' AND attempts = 1 OR queue = 'b' AND attempts = 0") == 2
-    )
+def test_a_round_reports_why_each_claim_stopped(store):
+    [first, _] = store.queue("once").enqueue_batch([1, 2], max_attempts=1)
+    store.outbox("o").enqueue(3, serial_key="k")
+    wanted = {"once": (5, 1), store.outbox("o")._queue: (5, 0), "empty": (5, 0)}
+    result = store._engine.run_round(Round({}, wanted, "w"))
+    assert [row[0] for row in result.rows] == [first]
+    assert [result.stopped_by.get(queue) for queue in wanted] == ["capacity", "capacity", None]
 
 
-def test_a_job_that_must_run_alone_shares_no_round(direct, clock):
-    poison = direct.queue("a", visibility_timeout_s=LONG_S).enqueue(1, max_attempts=2)
-    direct.queue("a").claim_one("crashes")
-    direct.queue("b").enqueue(2)
+def test_a_job_that_must_run_alone_shares_no_round(store, clock):
+    poison = store.queue("a", visibility_timeout_s=LONG_S).enqueue(1, max_attempts=2)
+    store.queue("a").claim_one("crashes")
+    other = store.queue("b").enqueue(2)
     clock.advance(LONG_S + 1)
-    idle = WorkerLoad(free=5, others=False)
-    with pytest.raises(ClaimRefused):
-        direct._engine.run_round(Round(NO_OUTCOMES, {"a": 2, "b": 2}, "w", idle))
     inside, seen = Counter(), []
 
     def handle(job):
@@ -103,52 +81,52 @@ def test_a_job_that_must_run_alone_shares_no_round(direct, clock):
         seen.append((job.id, job.alone, inside.total() if job.alone else 1))
         inside[job.id] -= 1
 
-    Worker(direct, {"a": handle, "b": handle}, concurrency=5, burst=True).run()
-    assert sorted(seen) == [(poison, True, 1), (poison + 1, False, 1)]
+    Worker(store, {"a": handle, "b": handle}, concurrency=5, burst=True).run()
+    assert sorted(seen, key=lambda each: not each[1]) == [(poison, True, 1), (other, False, 1)]
 
 
-def test_a_flush_is_one_commit_and_blames_only_the_rejected_job(direct, monkeypatch, caplog):
-    calls, buffer = Calls(direct, monkeypatch), Completer(direct._engine.log_throttled)
+def test_a_flush_is_one_commit_and_blames_only_the_rejected_job(store, monkeypatch, caplog):
+    calls, buffer = Calls(store, monkeypatch), Completer(store._engine)
 
     def flush(claims):
         for claimed, call in zip(claims, ("ack", "ack", "retry", "fail"), strict=True):
             buffer.add(Outcome(claimed, call))
-        buffer.flush(direct._engine)
+        buffer.flush(store._engine)
 
-    flush(claim_all(direct, "abcd"))
-    assert calls.number == Counter(round=1)
-    first, cancelled, retried, failed = claims = claim_all(direct, "efgh")
-    direct.queue("f").cancel(cancelled.job.id)
+    flush(claim_all(store, "abcd"))
+    assert calls.number == Counter(ack=1, retry=1, fail=1)
+    first, cancelled, retried, failed = claims = claim_all(store, "efgh")
+    store.queue("f").cancel(cancelled.job.id)
     flush(claims)
     assert warnings(caplog) == [
         f"{cancelled}: the ack was rejected because the claim expired or the job was cancelled"
     ]
-    assert is_gone(direct.queue("e"), first.job.id)
-    assert record(direct.queue("g"), retried.job.id).state == "pending"
-    assert record(direct.queue("h"), failed.job.id).state == "dead"
+    assert is_gone(store.queue("e"), first.job.id)
+    assert record(store.queue("g"), retried.job.id).state == "pending"
+    assert record(store.queue("h"), failed.job.id).state == "dead"
 
 
-def test_every_kind_of_outcome_goes_with_the_claims(direct, engine, monkeypatch):
+def test_every_kind_of_outcome_goes_with_the_claims(store, engine, monkeypatch):
     monkeypatch.setattr(completer, "_BATCH_WINDOW_S", LONG_S)
     errors = [None, Retry("later", LONG_S), Fail("never"), Snooze(LONG_S)]
     for name in "abc":
-        direct.queue(name).enqueue_batch(range(20))
+        store.queue(name).enqueue_batch(range(20))
 
     def handle(job):
         if error := errors[job.payload % 4]:
             raise error
 
-    calls = Calls(direct, monkeypatch)
-    with running(direct, dict.fromkeys("abc", handle), prefetch=0):
-        until(lambda: count(direct, engine, "condition IN ('ready', 'processing')") == 0)
+    calls = Calls(store, monkeypatch)
+    with running(store, dict.fromkeys("abc", handle), prefetch=0):
+        until(lambda: count(store, engine, "condition IN ('ready', 'processing')") == 0)
     assert calls.number["acked with a claim"] == 15
     assert {name for name, number in calls.number.items() if number} <= {
         "round",
         "poll",
         "acked with a claim",
     }
-    assert count(direct, engine, "condition = 'delayed'") == 30
-    assert count(direct, engine, "condition = 'dead'") == 15
+    assert count(store, engine, "condition = 'delayed'") == 30
+    assert count(store, engine, "condition = 'dead'") == 15
 
 
 def test_a_queue_whose_claims_fail_does_not_block_the_others(store, monkeypatch, caplog):
@@ -187,20 +165,20 @@ def test_idle_queues_are_polled_together_and_never_claimed(store, monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("capacity", "backlogs", "is_prefetching", "shares"),
+    ("wanted", "free", "backlogs", "shares"),
     [
-        (10, "yyy", False, [4, 3, 3]),
-        (2, "yyy", False, [1, 1]),
-        (110, "y" * 20, True, [32, 32, 32, 14]),
-        (110, "nyn", True, [1, 108, 1]),
-        (110, "nn", True, [55, 55]),
+        (10, 10, "yyy", [(4, 4), (3, 3), (3, 3)]),
+        (2, 2, "yyy", [(1, 1), (1, 1)]),
+        (110, 3, "y" * 20, [(32, 1), (32, 1), (32, 1), (14, 0)]),
+        (110, 10, "nyn", [(1, 1), (108, 5), (1, 1)]),
+        (110, 0, "nn", [(55, 0), (55, 0)]),
     ],
 )
-def test_how_a_round_is_divided(capacity, backlogs, is_prefetching, shares):
+def test_how_a_round_is_divided(wanted, free, backlogs, shares):
     due = [Claimer(str(number)) for number in range(len(backlogs))]
     for claimer, backlog in zip(due, backlogs, strict=True):
         claimer.has_backlog = backlog == "y"
-    assert list(rounds._divide(capacity, due, is_prefetching).values()) == shares
+    assert list(rounds._divide(wanted, free, due).values()) == shares
 
 
 @pytest.mark.parametrize(
@@ -210,7 +188,7 @@ def test_the_next_claim_overlaps_only_jobs_that_are_shorter_than_it(
     local, prefetch, run_s, capacity
 ):
     [claimed] = claim_all(local, "q")
-    in_flight = InFlight(1, prefetch, Completer(local._engine.log_throttled))
+    in_flight = InFlight(1, prefetch, Completer(local._engine))
     in_flight.add([ClaimedJob(claimed.job, time.monotonic()) for _ in range(1 + prefetch)])
     in_flight.start_jobs()
     in_flight._average_run_s = in_flight._pace._s_per_job = run_s
@@ -220,7 +198,7 @@ def test_the_next_claim_overlaps_only_jobs_that_are_shorter_than_it(
 
 
 @pytest.fixture
-def chained(direct, engine, monkeypatch):
+def chained(store, engine, monkeypatch):
     """Makes workers chain their rounds whenever they may. Lists the sizes of those rounds."""
     if engine != "postgres":
         pytest.skip("only a server can work during a claim")
@@ -230,29 +208,28 @@ def chained(direct, engine, monkeypatch):
     monkeypatch.setattr(rounds, "_MAX_CHAIN_S", LONG_S)
     commit, sizes = rounds.Rounds._commit, []
 
-    def watched(self, session, shares, *more):
+    def watched(self, session, due, wanted, *more, **options):
         if self._undelivered:
-            sizes.append(sum(shares.values()))
-        succeeded = commit(self, session, shares, *more)
+            sizes.append(wanted)
+        commit(self, session, due, wanted, *more, **options)
         if not self._shutdown.is_requested():  # as if the handlers were always faster
             until(lambda: self._shutdown.is_requested() or not self._in_flight._prefetched)
-        return succeeded
 
     monkeypatch.setattr(rounds.Rounds, "_commit", watched)
     return sizes
 
 
-def test_chained_rounds_run_every_job_once_and_in_order(direct, chained):
-    queue, seen = direct.queue("q"), []
+def test_chained_rounds_run_every_job_once_and_in_order(store, chained):
+    queue, seen = store.queue("q"), []
     jobs = queue.enqueue_batch(range(700))
-    jobs.append(queue.enqueue(0, max_attempts=1))  # a chained round is refused because of it
-    Worker(direct, {"q": lambda job: seen.append((job.id, job.attempt))}, burst=True).run()
+    jobs.append(queue.enqueue(0, max_attempts=1))  # a chained round stops before it
+    Worker(store, {"q": lambda job: seen.append((job.id, job.attempt))}, burst=True).run()
     assert seen == [(job_id, 1) for job_id in jobs]
     assert chained
 
 
-def test_a_shutdown_during_chained_rounds_strands_no_job(direct, engine, chained):
-    direct.queue("q").enqueue_batch(range(3000))
+def test_a_shutdown_during_chained_rounds_strands_no_job(store, engine, chained):
+    store.queue("q").enqueue_batch(range(3000))
     stop, done = StopToken(), []
 
     def handle(job):
@@ -260,16 +237,16 @@ def test_a_shutdown_during_chained_rounds_strands_no_job(direct, engine, chained
         if len(chained) >= 2:
             stop.set()
 
-    Worker(direct, {"q": handle}, stop=stop, burst=True).run()
+    Worker(store, {"q": handle}, stop=stop, burst=True).run()
     assert stop.is_set()
-    assert count(direct, engine, "state = 'processing'") == 0
-    assert count(direct, engine, "attempts = released") == 3000 - len(done)
+    assert count(store, engine, "state = 'processing'") == 0
+    assert count(store, engine, "attempts = released") == 3000 - len(done)
 
 
 def test_an_executor_that_fails_during_chained_rounds_strands_no_job(
-    direct, engine, chained, monkeypatch
+    store, engine, chained, monkeypatch
 ):
-    direct.queue("q").enqueue_batch(range(3000))
+    store.queue("q").enqueue_batch(range(3000))
     start_jobs = Dispatcher._start_jobs
 
     def failing(self):
@@ -279,9 +256,9 @@ def test_an_executor_that_fails_during_chained_rounds_strands_no_job(
 
     monkeypatch.setattr(Dispatcher, "_start_jobs", failing)
     with pytest.raises(RuntimeError, match="the event loop is closed"):
-        Worker(direct, {"q": lambda job: None}, burst=True).run()
-    assert count(direct, engine, "state = 'processing'") == 0
-    assert count(direct, engine, "attempts <> released") == 0
+        Worker(store, {"q": lambda job: None}, burst=True).run()
+    assert count(store, engine, "state = 'processing'") == 0
+    assert count(store, engine, "attempts <> released") == 0
 
 
 def test_the_pace_is_that_of_the_jobs_that_waited(monkeypatch):
@@ -302,14 +279,13 @@ def test_the_pace_is_that_of_the_jobs_that_waited(monkeypatch):
 
 
 @pytest.mark.parametrize("engine", ["postgres"], indirect=True)
-def test_postgres_caches_the_plan_of_a_round(direct):
+def test_postgres_caches_the_plan_of_a_round(store):
     """Planning the statement in every round would cost as much as claiming ten jobs."""
-    direct.queue("q").enqueue_batch(range(20))
-    claims = []
-    with direct._engine.claiming_session("w") as session:
-        for _ in range(20):
-            outcomes = Outcomes({"q": claims} if claims else {}, [])
-            rows = session.run_round(Round(outcomes, {"q": 1}, "w", WorkerLoad(1, others=False)))
-            claims = [(row[0], 1) for row in rows]
+    store.queue("q").enqueue_batch(range(20))
+    acks = []
+    with store._engine.claiming_session("w") as session:
+        for request in range(20):
+            work = Round({"q": acks} if acks else {}, {"q": (1, 1)}, "w", False, "i", request + 1)
+            acks = [(row[0], 1, "ack", None, None) for row in session.run_round(work).rows]
         sql = "SELECT sum(generic_plans), sum(custom_plans) FROM pg_prepared_statements"
         assert session.execute(Call(sql, (), list)) == [(14, 6)]

@@ -29,6 +29,7 @@ from tests.python.helpers.workers import (
     handlers_alive,
     is_gone,
     is_waiting_for_jobs,
+    outcomes_of,
     record,
     running,
     settled,
@@ -103,7 +104,7 @@ def backends(watcher: psycopg.Connection, application: str) -> dict[int, str]:
     return dict(watcher.execute(sql, (application,)).fetchall())
 
 
-@pytest.mark.parametrize("whose", ["LISTEN", ".heartbeat(", ".claim("])
+@pytest.mark.parametrize("whose", ["LISTEN", "heartbeats", "claims"])
 def test_a_killed_connection_costs_nothing(
     whose: str,
     pg_url: str,
@@ -141,11 +142,13 @@ def test_a_killed_connection_costs_nothing(
 def find(watcher: psycopg.Connection, whose: str) -> int | None:
     """The process of a worker's session, by the call that it makes."""
     sessions = backends(watcher, "worker")
-    # The session that claims acks as well, looks when the next job is due, and checks in.
-    claims = (".ack(", ".next_due(", ".check_in(")
-    others = {".claim(": claims, "LISTEN": (".wake_channel(", "pg_snapshot_xip")}
-    wanted = (whose, *others.get(whose, ()))
-    return next((pid for pid, query in sessions.items() if any(w in query for w in wanted)), None)
+    calls = {
+        "LISTEN": ("LISTEN", ".wake_channel(", "pg_snapshot_xip"),
+        "heartbeats": (".settle_batch(",),  # the session that claims may match too, after an ack
+        "claims": (".claim_with_capacity(", ".next_due(", ".check_in("),
+    }
+    matches = (pid for pid, query in sessions.items() if any(c in query for c in calls[whose]))
+    return max(matches, default=None)  # the heartbeats connect last
 
 
 def test_a_restart_of_the_server_loses_nothing(
@@ -196,35 +199,16 @@ def test_an_outcome_that_arrived_unheard_is_sent_again_without_a_word(
     payloads: list[str],
 ) -> None:
     sent: Counter[str] = Counter()
-    settle, accepted, look = calls.update_claims, calls.boolean, calls.run_round
+    run_round = calls.run_round
 
-    def deaf_settle(make: Any, call: str, queue: str, claims: Any) -> Any:
-        answers = settle(make, call, queue, claims)
-        sent[call] += 1
-        if sent[call] == 1:
-            raise Unavailable("the connection was lost")
-        return answers
-
-    def deaf_accepted(call: str, **arguments: Any) -> Any:
-        def hear(answer: bool) -> bool:
-            sent[call] += 1
-            if sent[call] == 1:
-                raise Unavailable("the connection was lost")
-            return answer
-
-        return accepted(call, **arguments).then(hear)
-
-    def deaf_look(make: Any, work: Any) -> Any:
-        answer = look(make, work)
-        names = {each.call for each in work.outcomes.others} | {"ack" for _ in work.outcomes.acks}
-        sent.update(names)
+    def losing_replies(execute: Any, work: Any) -> Any:
+        result = run_round(execute, work)
+        sent.update(names := set(outcomes_of(work)))
         if any(sent[name] == 1 for name in names):
             raise Unavailable("the connection was lost")
-        return answer
+        return result
 
-    monkeypatch.setattr(calls, "run_round", deaf_look)
-    monkeypatch.setattr(calls, "update_claims", deaf_settle)
-    monkeypatch.setattr(calls, "boolean", deaf_accepted)
+    monkeypatch.setattr(calls, "run_round", losing_replies)
     queue = pg_store.queue("q")
 
     def handle(job: JobHandle) -> None:
@@ -232,7 +216,6 @@ def test_an_outcome_that_arrived_unheard_is_sent_again_without_a_word(
             raise alkstore.Retry("not now", delay_s=600)
 
     jobs = queue.enqueue_batch(payloads)
-    # Both jobs are claimed at once, because a lost reply would also hide a round's claims.
     with running(pg_store, {"q": handle}, concurrency=2):
         until(lambda: sent == dict.fromkeys(payloads, 2))
     assert is_gone(queue, jobs[-1])
@@ -454,4 +437,6 @@ def test_a_stop_while_the_server_is_away_ends_in_time(
 
 
 def test_claims_are_sent_in_the_order_of_their_ids() -> None:
-    assert postgres_rounds._arrays([(10, 1), (9, 2), (11, 3)]) == ["{9,10,11}", "{2,1,3}"]
+    acks = [(*claim, "ack", None, None) for claim in [(10, 1), (9, 2), (11, 3)]]
+    batch = postgres_rounds._batch("q", acks)
+    assert batch == {"queue": "q", "job_ids": "{9,10,11}", "attempts": "{2,1,3}"}

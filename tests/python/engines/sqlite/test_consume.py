@@ -18,7 +18,7 @@ import pytest
 import alkstore
 from alkstore import AlkstoreError, JobHandle, Store, StoreClosed
 from alkstore.calls import sqlite as calls
-from alkstore.calls import sqlite_claims
+from alkstore.calls import sqlite as sqlite_calls
 from alkstore.consume import maintenance
 from alkstore.engines.log_throttle import LogThrottle
 from alkstore.engines.sqlite import notifier as _sqlite_notifier
@@ -230,14 +230,14 @@ def test_a_job_is_asked_about_once_and_wakes_one_however_long_its_claim_takes(
     store: Store, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     looks = Looks(monkeypatch)
-    claim, begun, go_on = sqlite_claims.claim, [], threading.Event()
+    run_round, begun, go_on = sqlite_calls.run_round, [], threading.Event()
 
-    def long_claim(queue: str, worker_id: str, n: int) -> Any:
-        begun.append(worker_id)
+    def long_claim(execute: Any, work: Any) -> Any:
+        begun.append(work.worker_id)
         assert go_on.wait(60)
-        return claim(queue, worker_id, n)
+        return run_round(execute, work)
 
-    monkeypatch.setattr(sqlite_claims, "claim", long_claim)
+    monkeypatch.setattr(sqlite_calls, "run_round", long_claim)
     with ExitStack() as stack:
         for number in range(4):
             stack.enter_context(Consumer(store.queue("q"), f"w{number}"))
