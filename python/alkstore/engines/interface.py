@@ -6,7 +6,7 @@ from abc import ABC, abstractmethod
 from contextlib import AbstractContextManager, nullcontext
 from typing import Any, TypeVar
 
-from ..calls import Call, Calls, Operation
+from ..calls import Call, Calls
 from ..calls.rounds import Round, RoundResult
 from ..errors import Busy, Unavailable
 from .log_throttle import LogThrottle
@@ -24,17 +24,8 @@ class Session(ABC):
     def execute(self, call: Call[T]) -> T:
         """Execute a call and return its result. Database errors become alkstore's exceptions."""
 
-    def atomically(self, operation: Operation[T]) -> T:
-        """Run the calls of an operation in one transaction.
-
-        This default opens no transaction, so it only suits operations that are a single statement.
-        """
-        return operation(self.execute)
-
     def run_round(self, work: Round) -> RoundResult:
-        """Send a worker's outcomes and claims in one transaction."""
-        if work.outcomes or len(work.wanted) > 1:
-            return self.atomically(lambda execute: self.calls.run_round(execute, work))
+        """Send a worker's outcomes and claims in one transaction, here as a single statement."""
         return self.calls.run_round(self.execute, work)
 
     def for_other_thread(self) -> AbstractContextManager[Session]:

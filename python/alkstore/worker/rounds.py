@@ -12,8 +12,7 @@ from functools import partial
 from math import ceil, inf
 
 from ..consume.claimed_job import ClaimedJob
-from ..consume.claimer import Claimer
-from ..consume.claimers import Claimers, Reply
+from ..consume.claimers import Claimer, Claimers, Reply
 from ..engines.backoff import is_permanent
 from ..engines.interface import Session
 from .completer import Completer

@@ -92,6 +92,24 @@ def fail_to_restart():
         fail_to_start()
 
 
+def meet_an_outage_once():
+    note("starts")
+    if len(notes("starts")) == 1:
+        raise alkstore.Unavailable("too many connections")
+
+
+def restart_when_told():
+    if notes("pids"):
+        note("restarts")
+        wait_for("go")
+
+
+def hang_at_first_start():
+    note("starts", os.getpid())
+    if len(notes("starts")) == 1:
+        wait_for("never")
+
+
 def crash_at_start():
     note("starts")
     os._exit(3)

@@ -12,10 +12,12 @@ import pytest
 import alkstore
 from alkstore import AlkstoreError, InvalidOption, Worker
 from alkstore.worker.executors.processes import slot
+from alkstore.worker.in_flight import InFlight
 from tests.python.helpers import process_handlers as handlers
 from tests.python.helpers.process_handlers import HANDLERS, is_alive, note, notes
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import (
+    LONG_S,
     is_gone,
     record,
     running,
@@ -292,6 +294,53 @@ def test_a_replacement_that_cannot_start_ends_the_worker(store, queue):
     assert is_gone(queue, first)
     assert cost_no_attempt(record(queue, second))
     assert len(notes("starts")) == 1
+
+
+def test_no_job_is_claimed_for_a_child_that_is_starting(store, queue, monkeypatch):
+    monkeypatch.setattr(InFlight, "_prefetch_target", lambda in_flight: 100)
+    first, *others = [add(queue, "succeed") for _ in range(4)]
+    options = {"max_jobs_per_process": 1, "initializer": handlers.restart_when_told}
+    with running(store, HANDLERS, processes=1, **options):
+        until(lambda: is_gone(queue, first) and notes("restarts"))
+        assert [record(queue, job_id).attempts for job_id in others] == [0, 0, 0]
+        note("go")
+        until(lambda: is_gone(queue, *others))
+
+
+@sqlite_only
+def test_prefetched_jobs_are_released_while_a_crashed_child_is_replaced(store, queue, monkeypatch):
+    monkeypatch.setattr(InFlight, "_prefetch_target", lambda in_flight: 100)
+    monkeypatch.setattr("alkstore.worker.in_flight._STALE_AFTER_S", LONG_S)
+    add(queue, "succeed")
+    add(queue, "crash", payload={"signal": signal.SIGKILL})
+    behind = add(queue, "succeed")
+    with running(store, HANDLERS, processes=1, initializer=handlers.restart_when_told):
+        until(lambda: record(queue, behind).released)
+        assert cost_no_attempt(record(queue, behind))
+        note("go")
+        until(lambda: is_gone(queue, behind))
+
+
+@sqlite_only
+def test_a_child_that_hangs_while_starting_is_replaced(store, queue, caplog):
+    job_id = add(queue, "succeed")
+    burst(store, initializer=handlers.hang_at_first_start, start_timeout_s=0.5)
+    assert is_gone(queue, job_id)
+    assert not is_alive(notes("starts")[0])
+    # On a busy machine a healthy child can miss the limit too, until that has doubled enough.
+    assert warnings(caplog) == [
+        f"a child process did not start in {0.5 * 2**n:g} s; replacing it"
+        for n in range(max(1, len(warnings(caplog))))
+    ]
+
+
+@sqlite_only
+def test_the_first_child_is_started_again_after_a_transient_error(store, queue, caplog):
+    job_id = add(queue, "succeed")
+    burst(store, initializer=handlers.meet_an_outage_once)
+    assert is_gone(queue, job_id)
+    [warning] = warnings(caplog)
+    assert warning.endswith("too many connections; trying again")
 
 
 @sqlite_only

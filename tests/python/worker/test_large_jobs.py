@@ -9,8 +9,8 @@ from functools import partial
 import pytest
 
 from alkstore import StopToken, Unavailable
-from alkstore.calls import postgres, postgres_rounds
-from alkstore.consume import claimer, claimers, large_payloads
+from alkstore.calls import postgres
+from alkstore.consume import claimers, large_payloads
 from alkstore.consume.claimers import Claimers
 from alkstore.engines.wakeup import Wakeup
 from alkstore.worker import dispatcher, in_flight
@@ -27,9 +27,7 @@ LARGE = "x" * 9_998  # an eighth of the budget, as 1 MB is of the real one
 def small_budget(monkeypatch):
     for module in (
         postgres,
-        postgres_rounds,
         large_payloads,
-        claimer,
         claimers,
         in_flight,
         dispatcher,

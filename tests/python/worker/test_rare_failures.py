@@ -21,6 +21,7 @@ from alkstore.consume.claimed_job import ClaimedJob
 from alkstore.engines.interface import Session
 from alkstore.engines.sqlite import engine as sqlite
 from alkstore.engines.sqlite.connections import switch_to_wal
+from alkstore.engines.sqlite.engine import SqliteSession
 from alkstore.engines.wakeup import Wakeup
 from alkstore.worker.completer import Completer
 from alkstore.worker.in_flight import InFlight
@@ -196,7 +197,8 @@ def test_what_cannot_be_released_at_once_is_released_later(
     target: str, engine: str, monkeypatch: pytest.MonkeyPatch, stops: bool
 ) -> None:
     tried: list[str] = []
-    run_round = Session.run_round
+    kind = SqliteSession if engine == "sqlite" else Session
+    run_round = kind.run_round
 
     def watched(session: Any, work: Any) -> Any:
         try:
@@ -212,7 +214,7 @@ def test_what_cannot_be_released_at_once_is_released_later(
                 until(lambda: "release" in tried)
             until(lambda: all(record(queue, job_id).released for job_id in behind))
 
-    monkeypatch.setattr(Session, "run_round", watched)
+    monkeypatch.setattr(kind, "run_round", watched)
     with alkstore.open(target, busy_timeout_s=0.1) as store, alkstore.open(target) as observer:
         queue = observer.queue("q")
         with running(store, {"q": handle}) as worker:

@@ -13,7 +13,7 @@ from alkstore import Busy, Fail, Retry, Snooze, StopToken, Worker
 from alkstore.calls import Call
 from alkstore.calls.rounds import Round
 from alkstore.consume.claimed_job import ClaimedJob
-from alkstore.consume.claimer import Claimer
+from alkstore.consume.claimers import Claimer
 from alkstore.worker import completer, pace, rounds
 from alkstore.worker.completer import Completer
 from alkstore.worker.dispatcher import Dispatcher

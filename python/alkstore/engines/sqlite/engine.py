@@ -15,7 +15,8 @@ from contextlib import AbstractContextManager, closing, contextmanager, nullcont
 from typing import Any, TypeVar
 from weakref import WeakSet
 
-from ...calls import Call, Operation, Rows, sqlite
+from ...calls import Call, Rows, sqlite
+from ...calls.rounds import Round, RoundResult
 from ...errors import AlkstoreError, Busy, StoreClosed, Unavailable
 from ..adapters import SQLITE, execute_on, execute_on_async, sqlite_rows
 from ..inspection import Inspection, check_version, missing_objects
@@ -96,9 +97,11 @@ class SqliteSession(Session):
                 rows = self._execute_retrying(connection, call)
         return call.read(rows)
 
-    def atomically(self, operation: Operation[T]) -> T:
+    def run_round(self, work: Round) -> RoundResult:
+        if not work.outcomes and len(work.wanted) == 1:
+            return super().run_round(work)
         with self._transaction() as tx:
-            return operation(lambda call: self.execute(call.within(tx)))
+            return self.calls.run_round(lambda call: self.execute(call.within(tx)), work)
 
     @contextmanager
     def transaction(self) -> Iterator[sqlite3.Connection]:

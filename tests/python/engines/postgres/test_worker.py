@@ -17,7 +17,6 @@ from psycopg.sql import SQL, Identifier
 import alkstore
 from alkstore import JobHandle, Store, Unavailable
 from alkstore.calls import postgres as calls
-from alkstore.calls import postgres_rounds
 from alkstore.consume import maintenance
 from tests.harness.server import Server
 from tests.python.helpers.roles import Roles
@@ -438,5 +437,5 @@ def test_a_stop_while_the_server_is_away_ends_in_time(
 
 def test_claims_are_sent_in_the_order_of_their_ids() -> None:
     acks = [(*claim, "ack", None, None) for claim in [(10, 1), (9, 2), (11, 3)]]
-    batch = postgres_rounds._batch("q", acks)
+    batch = calls._settle_arguments("q", acks)
     assert batch == {"queue": "q", "job_ids": "{9,10,11}", "attempts": "{2,1,3}"}
