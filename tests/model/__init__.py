@@ -11,6 +11,7 @@ The model:
     reference       queues and the job life cycle
     job             one job and its derived properties
     limits          the concurrency and rate limits of one queue
+    requests        the numbered claims of one instance, for find_claims
     schedules       schedules, with their part of the SQL drivers
     streams         streams, with their part of the SQL drivers
 
@@ -24,6 +25,7 @@ The state machine:
     state_machine   chooses steps; enqueue, schedule, clock and transaction steps
     machine_base    shared state, ID mapping and the step log
     claim_steps     claim, ack, retry, release, fail and heartbeat
+    batch_steps     claim_with_capacity, find_claims and settle_batch
     admin_steps     cancel, sweep, revive, discard, pause and resume
     limit_steps     set_limit
     stream_steps    publish, subscribe, read and trim

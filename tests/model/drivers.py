@@ -30,6 +30,8 @@ OUTBOX = "__alkstore_outbox_"  # Prefix of the reserved queue that stores an out
 STATS = (*CONDITIONS, "paused")
 
 Row = tuple[Any, ...]
+# A job ID, an attempt, and the outcome, error and delay_s to settle that claim with.
+Outcome = tuple[int, int, str | None, str | None, int | None]
 # All jobs, the requested job, queue statistics, and each queue's next due time.
 Snapshot = tuple[list[Row], list[Row], list[Row], list[int | None]]
 
@@ -85,6 +87,7 @@ class Postgres(Driver, streams.Postgres):
         self.run("DELETE FROM alkstore._paused_queue")
         self.run("DELETE FROM alkstore._queue_limit")
         self.run("DELETE FROM alkstore._keyed_job")
+        self.run("DELETE FROM alkstore._receipt")
         self.run("DELETE FROM alkstore._event")
         self.run("DELETE FROM alkstore._place")
         self.run("DELETE FROM alkstore._consumer")
@@ -127,6 +130,36 @@ class Postgres(Driver, streams.Postgres):
         claim = self._function("claim")
         sql = f"SELECT {_as_numbers(CLAIM_COLUMNS)} FROM {claim}(%s, %s, %s::bigint)"
         return self.run(sql, queue, worker_id, n)
+
+    def claim_with_capacity(self, queue: str, *arguments: Any) -> tuple[list[Row], str | None]:
+        sql = (
+            f"SELECT {_as_numbers(CLAIM_COLUMNS)}, stopped_by "
+            f"FROM {self._function('claim_with_capacity')}"
+            "(%s, %s, %s::bigint, %s::bigint, %s::boolean, %s::text, %s::bigint)"
+        )
+        rows = self.run(sql, queue, *arguments)
+        stopped_by = None
+        if rows and rows[-1][0] is None:
+            stopped_by = rows.pop()[-1]
+            assert stopped_by is not None, "the last row has neither a job nor a reason"
+        assert [row[-1] for row in rows] == [None] * len(rows)
+        return [row[:-1] for row in rows], stopped_by
+
+    def find_claims(self, queue: str, instance: str, request: int, peek: bool | None) -> list[Row]:
+        find_claims = "alkstore.find_claims(%s, %s, %s::bigint, %s::boolean)"
+        sql = f"SELECT {_as_numbers(CLAIM_COLUMNS)} FROM {find_claims}"
+        return self.run(sql, queue, instance, request, peek)
+
+    def settle_batch(self, queue: str, outcomes: list[Outcome]) -> list[str]:
+        sql = (
+            "SELECT * FROM alkstore.settle_batch("
+            "%s, %s::bigint[], %s::bigint[], %s::text[], %s::text[], %s::bigint[])"
+        )
+        # An array of NULLs is omitted, which takes the faster path.
+        columns = zip(*outcomes, strict=True)
+        rows = self.run(sql, queue, *(None if set(c) == {None} else list(c) for c in columns))
+        assert [row[:2] for row in rows] == [outcome[:2] for outcome in outcomes]
+        return [result for _, _, result in rows]
 
     def settle(self, call: str, queue: str, id: int, attempt: int | None, *more: Any) -> bool:
         marks = "".join(", %s::text" if isinstance(value, str) else ", %s" for value in more)
@@ -219,7 +252,7 @@ class Sqlite(Driver, streams.Sqlite):
 
     def reset(self) -> None:
         jobs = ("job_2", "dead_job", "payload", "schedule_2", "paused_queue", "queue_limit", "key")
-        for table in (*jobs, "event", "consumer"):
+        for table in (*jobs, "receipt", "event", "consumer"):
             self.run(f"DELETE FROM __alkstore_{table}")
 
     def set_now(self, now: int) -> None:
@@ -252,8 +285,32 @@ class Sqlite(Driver, streams.Sqlite):
             f"INSERT INTO alkstore_claim({self.kind}, worker_id, n) VALUES (?, ?, ?) "
             "RETURNING (SELECT jobs FROM alkstore_claimed_json)"
         )
-        jobs = json.loads(self.run(sql, queue, worker_id, n)[0][0])
-        return [tuple(job[column] for column in CLAIM_COLUMNS) for job in jobs]
+        return _claimed_rows(self.run(sql, queue, worker_id, n)[0][0])
+
+    def claim_with_capacity(self, queue: str, *arguments: Any) -> tuple[list[Row], str | None]:
+        sql = f"""
+            INSERT INTO alkstore_claim_with_capacity(
+              {self.kind}, worker_id, n, capacity, idle, instance, request)
+            VALUES (?, ?, ?, ?, ?, ?, ?)
+            RETURNING (SELECT jobs FROM alkstore_claimed_json),
+              (SELECT stopped_by FROM alkstore_claim_stop)"""
+        [(jobs, stopped_by)] = self.run(sql, queue, *arguments)
+        return _claimed_rows(jobs), stopped_by
+
+    def find_claims(self, queue: str, instance: str, request: int, peek: bool | None) -> list[Row]:
+        sql = (
+            "INSERT INTO alkstore_find_claims(queue, instance, request, peek) VALUES (?, ?, ?, ?) "
+            "RETURNING (SELECT jobs FROM alkstore_claimed_json)"
+        )
+        return _claimed_rows(self.run(sql, queue, instance, request, peek)[0][0])
+
+    def settle_batch(self, queue: str, outcomes: list[Outcome]) -> list[str]:
+        sql = (
+            "INSERT INTO alkstore_settle_batch(queue, job_id, attempt, outcome, error, delay_s) "
+            f"VALUES {', '.join(['(?, ?, ?, ?, ?, ?)'] * len(outcomes))} RETURNING job_id, attempt"
+        )
+        accepted = self.run(sql, *(value for outcome in outcomes for value in (queue, *outcome)))
+        return ["accepted" if outcome[:2] in accepted else "rejected" for outcome in outcomes]
 
     def settle(self, call: str, queue: str, id: int, attempt: int | None, *more: Any) -> bool:
         columns = {"retry": ", error, delay_s", "fail": ", error", "heartbeat": ", extend_s"}
@@ -326,6 +383,10 @@ class Sqlite(Driver, streams.Sqlite):
             "due_at = iif(?1 > now, ?1, 0) FROM __alkstore_clock WHERE id = ?2"
         )
         self.run(sql, run_at, id)
+
+
+def _claimed_rows(jobs: str) -> list[Row]:
+    return [tuple(job[column] for column in CLAIM_COLUMNS) for job in json.loads(jobs)]
 
 
 def _rows(array: list[list[Any]] | None) -> list[Row]:

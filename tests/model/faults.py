@@ -28,8 +28,8 @@ POSTGRES = {
         "claim_expires_at = to_timestamp(date_part('epoch', claim_expires_at)",
     ),
     "a suspected poison job is claimed with others": (
-        "WHERE p.alone = 0 OR p.position = 1",
-        "WHERE true",
+        "j.max_attempts - j.attempts + j.released = 1 AS alone,",
+        "false AS alone,",
     ),
     "retention a second short": ("p.prune_at < moment", "p.prune_at <= moment"),
     "release costs an attempt": ("released = j.released + 1", "released = j.released"),
@@ -131,10 +131,17 @@ POSTGRES = {
     ),
 }
 
+# alkstore_settle_batch repeats the body of this trigger.
+_SQLITE_ACK = """ON alkstore_ack
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue"""
+
 SQLITE = {
     "lost fence": (
-        "AND queue = NEW.queue AND attempt = NEW.attempt);\n  DELETE",
-        "AND queue = NEW.queue);\n  DELETE",
+        f"{_SQLITE_ACK} AND attempt = NEW.attempt);",
+        f"{_SQLITE_ACK});",
     ),
     "a claim ends a second early": (
         "WHERE claim_expires_at >= (SELECT now FROM __alkstore_clock);",
@@ -150,8 +157,8 @@ SQLITE = {
     ),
     "attempts not counted": ("attempts = attempts + 1", "attempts = max(attempts, 1)"),
     "a job expires a second early": (
-        "expires_at >= NEW.now)\n  ORDER BY priority",
-        "expires_at > NEW.now)\n  ORDER BY priority",
+        "expires_at >= NEW.now)\n  ORDER BY priority DESC, run_at, id\n  LIMIT iif(",
+        "expires_at > NEW.now)\n  ORDER BY priority DESC, run_at, id\n  LIMIT iif(",
     ),
     "heartbeat extends from the old deadline": (
         "claim_expires_at = (SELECT now FROM __alkstore_clock) + coalesce(NEW.extend_s",
@@ -185,8 +192,9 @@ SQLITE = {
         "coalesce(iif(NEW.outbox IS NULL, NEW.max_attempts, NULL), 3), coalesce(NEW.vis",
     ),
     "claim of messages from the queue of that name": (
-        "coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue), NEW.worker_id",
-        "coalesce(NEW.outbox, NEW.queue), NEW.worker_id",
+        "'__alkstore_outbox_' || NEW.outbox, NEW.queue), NEW.worker_id, "
+        "coalesce(CAST(NEW.n AS INTEGER), 1),\n    (SELECT now",
+        "NEW.outbox, NEW.queue), NEW.worker_id, coalesce(NEW.n, 1), (SELECT now",
     ),
     "cancel of messages reaches into queues": (
         "AND queue = coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue));",
@@ -292,5 +300,45 @@ LIMITS = {
     "a release without a delay changes run_at": (
         ("IF delay_s > 0 THEN\n    due :=", "IF delay_s >= 0 THEN\n    due :="),
         ("CAST(NEW.delay_s AS INTEGER) > 0;", "CAST(NEW.delay_s AS INTEGER) >= 0;"),
+    ),
+}
+
+# Bugs that only the steps in LIMITED_BATCH_WEIGHTS expose, in the same form.
+BATCHES = {
+    "a job with one attempt waits for a handler": (
+        (
+            "j.serial_key IS NULL AND j.max_attempts > 1 AS may_wait",
+            "j.serial_key IS NULL AS may_wait",
+        ),
+        ("  max_attempts = 1 OR (SELECT k.serial_key", "  (SELECT k.serial_key"),
+    ),
+    "a busy worker gets a job that must run alone": (
+        ("p.position = 1 AND idle AND", "p.position = 1 AND"),
+        ("position = 1 AND NEW.idle AND", "position = 1 AND"),
+    ),
+    "a limited claim blames the limit for the capacity": (
+        ("CASE allowance WHEN capacity THEN 'capacity' ELSE 'limit' END", "'limit'"),
+        ("iif(taken = NEW.capacity, 'capacity', 'limit')", "'limit'"),
+    ),
+    "a peek closes the request": (
+        ("IF peek IS NOT TRUE THEN", "IF true THEN"),
+        ("WHERE CAST(NEW.peek AS INTEGER) IS NOT 1", "WHERE 1"),
+    ),
+    "find_claims returns lapsed claims": (
+        (
+            "j.queue = find_claims.queue AND j.claim_expires_at >= moment",
+            "j.queue = find_claims.queue AND j.claim_expires_at IS NOT NULL",
+        ),
+        (
+            "j.attempts = c.value AND j.claim_expires_at >= (SELECT now FROM __alkstore_clock)",
+            "j.attempts = c.value AND j.claim_expires_at IS NOT NULL",
+        ),
+    ),
+    "settle_batch rejects the release of a lapsed claim": (
+        (
+            "WHEN 'release' THEN '-infinity' ELSE moment END",
+            "WHEN 'release' THEN moment ELSE moment END",
+        ),
+        ("AND (NEW.outcome = 'release' OR claim_expires_at", "AND (claim_expires_at"),
     ),
 }

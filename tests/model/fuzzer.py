@@ -47,6 +47,14 @@ VALID_VALUES: dict[str, tuple[str, ...]] = {
     **dict.fromkeys(("unique_key", "serial_key"), ("'k'", "'__alkstore_k'", "NULL")),
     "job_ids": ("ARRAY[2, 2, 9]", "ARRAY[]::bigint[]", "ARRAY[2, NULL]"),
     "attempts": ("ARRAY[1, 1, 1]", "NULL", "ARRAY[1, NULL]"),
+    "outcome": ("'ack'", "'retry'", "'fail'", "'release'", "'heartbeat'"),
+    "outcomes": ("ARRAY['retry', 'release', NULL]", "ARRAY['fail', 'heartbeat']", "NULL"),
+    "errors": ("ARRAY['boom', NULL, NULL]", "ARRAY['', NULL]", "NULL"),
+    "delays_s": ("ARRAY[0, 2147483647, NULL]", "ARRAY[NULL, NULL]::bigint[]", "NULL"),
+    "capacity": ("0", "1", "2147483647"),
+    "instance": ("'i'", "'i'", "'__alkstore_i'"),
+    "request": ("1", "2", "9223372036854775807"),
+    **dict.fromkeys(("idle", "peek"), ("true", "false")),
     **dict.fromkeys(("handlers", "busy", "done", "retried", "failed"), ("0", "8", "2147483647")),
     **dict.fromkeys(("waited", "took"), ("'{0,3}'", "'[0, 3]'")),  # one syntax for each engine
     **dict.fromkeys(
@@ -54,7 +62,10 @@ VALID_VALUES: dict[str, tuple[str, ...]] = {
         ("1", "2147483647"),
     ),
 }
-NUMERIC = "_s$|^(n$|priority|job|handlers|busy|done|retried|failed|concurrency|rate)|attempt"
+NUMERIC = (
+    "_s$|^(n$|priority|job|handlers|busy|done|retried|failed|concurrency|rate|capacity|request)"
+    "|attempt"
+)
 NUMBERS = (
     "0", "-1", "1", "2147483647", "2147483648", "-2147483649", "4294967297", "9223372036854775807",
     "-9223372036854775808", "9223372036854775808", "1e400", "-1e308", "1.0", "1.5", "-0.0", "1e-9",
@@ -107,9 +118,12 @@ OPTIONS = (
     "backoff_base_s", "dead_letter_retention_s", "unique_key", "serial_key",
 )  # fmt: skip
 COUNTS = ("busy", "done", "retried", "failed", "waited", "took")
+CAPACITY_CLAIM = ("worker_id", "n", "capacity", "idle", "instance", "request")
 COMMON_CALLS: dict[str, tuple[str, ...]] = {
     "enqueue": ("queue", "payload", *OPTIONS),
     "claim": ("queue", "worker_id", "n"),
+    "claim_with_capacity": ("queue", *CAPACITY_CLAIM),
+    "find_claims": ("queue", "instance", "request", "peek"),
     "ack": ("queue", "job_id", "attempt"),
     "release": ("queue", "job_id", "attempt", "delay_s"),
     "fail": ("queue", "job_id", "attempt", "error"),
@@ -142,12 +156,14 @@ CALLS: dict[str, dict[str, tuple[str, ...]]] = {
     | {
         "enqueue_batch": ("queue", "payloads", *OPTIONS[:-2], "serial_key"),
         "ack_batch": ("queue", "job_ids", "attempts"),
+        "settle_batch": ("queue", "job_ids", "attempts", "outcomes", "errors", "delays_s"),
         "get_job": ("queue", "job_id"),
         "next_due": ("queue",),
         "wake_channel": ("queue",),
         "mute": ("queue",),
         "outbox_enqueue": ("outbox", "payload", *OUTBOX_OPTIONS),
         "outbox_claim": ("outbox", "worker_id", "n"),
+        "outbox_claim_with_capacity": ("outbox", *CAPACITY_CLAIM),
         "outbox_get_job": ("outbox", "job_id"),
         "outbox_cancel": ("outbox", "job_id"),
         "outbox_sweep_expired": ("outbox",),
@@ -156,13 +172,26 @@ CALLS: dict[str, dict[str, tuple[str, ...]]] = {
     | {
         "enqueue": ("queue", "payload", *OPTIONS, "outbox", "job_id"),
         "claim": ("queue", "worker_id", "n", "outbox"),
+        "claim_with_capacity": ("queue", *CAPACITY_CLAIM, "outbox"),
         "ack_batch": ("queue", "job_id", "attempt"),
+        "settle_batch": ("queue", "job_id", "attempt", "outcome", "error", "delay_s"),
         "cancel": ("queue", "job_id", "outbox"),
         "sweep_expired": ("queue", "outbox"),
     },
 }
 # Arguments that are usually omitted. Any other argument is omitted in 1% of calls.
-OPTIONAL = {*OPTIONS, *COUNTS, "n", "extend_s", "attempts", "start_at", "per_s"}
+OPTIONAL = {
+    *OPTIONS,
+    *COUNTS,
+    "n",
+    "extend_s",
+    "start_at",
+    "per_s",
+    "idle",
+    "peek",
+    "errors",
+    "delays_s",
+}
 
 
 class Fuzzer:
@@ -243,7 +272,7 @@ class Fuzzer:
 class PostgresFuzzer(Fuzzer):
     name = "postgres"
     values = POSTGRES_VALUES
-    optional = frozenset({("fire_schedules", "name")})
+    optional = frozenset({("fire_schedules", "name"), ("ack_batch", "attempts")})
     native_errors = re.compile(
         r"42883|"  # no function accepts these types
         r"42804|42846|42P18|42725|"  # mismatched or ambiguous types
@@ -266,7 +295,10 @@ class PostgresFuzzer(Fuzzer):
         try:
             rows = connection.execute(statement.encode()).fetchall()
             had_effect = any(any(row) for row in rows) and not re.search(READ_ONLY_CALLS, statement)
-            had_effect |= "alkstore.check_in(" in statement  # check_in returns no result.
+            if "alkstore.settle_batch(" in statement:
+                had_effect = any(result == "accepted" for _, _, result in rows)
+            # These calls can change something without returning a row.
+            had_effect |= bool(re.search(r"alkstore\.(check_in|find_claims)\(", statement))
             after, invalid = self.state(), list(invariant_violations(self.driver))
         except psycopg.Error as error:
             connection.execute("ROLLBACK")
@@ -281,6 +313,7 @@ class PostgresFuzzer(Fuzzer):
             "_keyed_job",
             "_paused_queue",
             "_queue_limit",
+            "_receipt",
             "_schedule",
             "_lock",
             "_activity",
@@ -296,7 +329,8 @@ class SqliteFuzzer(Fuzzer):
     name = "sqlite"
     values = SQLITE_VALUES
     optional = frozenset(
-        {("fire_schedules", "name"), ("enqueue", "job_id")}
+        {("fire_schedules", "name"), ("enqueue", "job_id"), ("settle_batch", "error")}
+        | {("claim_with_capacity", "outbox")}
         | {(call, "outbox") for call in ("enqueue", "claim", "cancel", "sweep_expired")}
     )
     native_errors = re.compile("datatype mismatch")  # a non-numeric job_id
@@ -324,7 +358,7 @@ class SqliteFuzzer(Fuzzer):
         after, invalid = self.state(), list(invariant_violations(self.driver))
         connection.execute("ROLLBACK TO one")
         connection.execute("RELEASE one")
-        if re.search(r"alkstore_(claim|sweep_expired|fire_schedules)\b", statement) and not error:
+        if re.search(r"alkstore_(claim|find_claims|sweep|fire)", statement) and not error:
             had_effect = after != self.before  # These calls return a row even when they do nothing.
         return had_effect, error, after, invalid
 
@@ -336,6 +370,7 @@ class SqliteFuzzer(Fuzzer):
             "key",
             "paused_queue",
             "queue_limit",
+            "receipt",
             "schedule_2",
             "lock",
             "worker",
@@ -381,13 +416,13 @@ def prepare(driver: Postgres | Sqlite) -> None:
     """Create the jobs, schedule and lock that VALID_VALUES refers to.
 
     Job 1 is pending, 2 processing, 3 lapsed, 4 and 5 dead, 6 expired and 7 delayed. Job 8 is in
-    a limited queue, and job 9 is in the outbox "o".
+    a limited queue, and job 9 is in the outbox "o". Request 1 of instance "i" claimed jobs 1 to 5.
     """
     driver.set_now(NOW)
     options: dict[str, int | None] = {"visibility_timeout_s": 1000, "max_attempts": 1}
     for more in ({}, {}, {"visibility_timeout_s": 1}, {}, {"dead_letter_retention_s": 0}):
         driver.enqueue("q", "1", {**options, **more})
-    driver.claim("q", "w", 5)
+    driver.claim_with_capacity("q", "w", 5, None, None, "i", 1)
     driver.settle("release", "q", 1, 1)
     driver.settle("fail", "q", 4, 1, "boom")
     driver.settle("fail", "q", 5, 1, "boom")

@@ -33,6 +33,7 @@ class MachineBase:
         self.lapsed_claims: set[Handle] = set()  # Every claim that has ever lapsed.
         self.earliest_now = 0  # The clock is not put back beyond this second.
         self.uses_limits = False  # Runs that never set a limit do not compare the limit views.
+        self.generation = 0  # Numbers the instance names in use. A rollback does not lower it.
         self.step_log: list[str] = []
         for driver in drivers:
             driver.reset()

@@ -6,11 +6,17 @@ returns False and changes nothing.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable
 
 from tests.model.job import CONDITIONS, Job
 from tests.model.limits import Limit
+from tests.model.requests import Requests
 from tests.model.streams import Streams
+
+
+def in_claim_order(jobs: Iterable[Job]) -> list[Job]:
+    return sorted(jobs, key=lambda job: (-job.priority, job.run_at, job.id))
 
 
 class Model(Streams):
@@ -20,6 +26,8 @@ class Model(Streams):
         self.dead: dict[int, Job] = {}
         self.paused: set[str] = set()
         self.limits: dict[str, Limit] = {}
+        # By instance and queue
+        self.requests: dict[tuple[str, str], Requests] = defaultdict(Requests)
         self.last_id = 0
 
     # -- Enqueuing
@@ -104,30 +112,104 @@ class Model(Streams):
             n = limit.allowance(n, self.now, len(self.lease_ends(queue)))
         if n <= 0 or queue in self.paused:
             return []
-        for job in self.queued(queue):
-            if job.exhausted(self.now):
-                self.dead_letter(job, "max attempts exceeded")
-        ready = [job for job in self.queued(queue) if self.ready(job)]
+        ready = self.claimable(queue)
         if ids is not None:
             assert bool(ids) == bool(ready), "a claim must return jobs exactly when some are ready"
             ready = [job for job in ready if job.id in ids]
-        taken = sorted(ready, key=lambda job: (-job.priority, job.run_at, job.id))[:n]
+        taken = ready[:n]
         if ids is None and (
             suspected_poison := [i for i, job in enumerate(taken) if job.suspected_poison(self.now)]
         ):
             taken = taken[: max(suspected_poison[0], 1)]
-        for job in taken:
+        self.lease(taken, worker_id)
+        return taken
+
+    def claimable(self, queue: str) -> list[Job]:
+        """Dead-letter jobs whose last attempt has lapsed, and return the ready jobs in order."""
+        for job in self.queued(queue):
+            if job.exhausted(self.now):
+                self.dead_letter(job, "max attempts exceeded")
+        return in_claim_order(filter(self.ready, self.queued(queue)))
+
+    def lease(self, jobs: list[Job], worker_id: str) -> None:
+        for job in jobs:
             job.has_lapsed = job.has_lapsed or job.claim_expires_at is not None
             job.worker_id = worker_id
             job.claimed_at = self.now
             job.attempts += 1
             job.claim_expires_at = self.now + job.visibility_timeout_s
-            if limit:
+            if limit := self.limits.get(job.queue):
                 limit.spend(self.now)
-        return taken
 
     def ready(self, job: Job) -> bool:
         return not job.blocked and not job.unavailable(self.now) and not job.expired(self.now)
+
+    # -- Claiming with a capacity
+
+    def claim_with_capacity(
+        self,
+        queue: str,
+        worker_id: str,
+        n: int | None,
+        capacity: int | None,
+        idle: bool | None,
+        instance: str | None,
+        request: int | None,
+        *,
+        observed: tuple[list[int], str | None] | None = None,
+    ) -> tuple[list[Job], str | None]:
+        """Return the claimed jobs and stopped_by.
+
+        For an engine that may skip jobs, `observed` has its job IDs and stopped_by.
+        """
+        n = 1 if n is None else n
+        capacity = n if capacity is None else capacity
+        requests = Requests() if instance is None else self.requests[instance, queue]
+        if request is not None and request <= requests.highest:
+            return [], "duplicate"
+        if n <= 0 or queue in self.paused:
+            return [], None
+        allowed = n
+        if limit := self.limits.get(queue):
+            allowance = limit.allowance(n, self.now, len(self.lease_ends(queue)))
+            allowed = max(0, min(capacity, allowance))
+        ready = self.claimable(queue) if allowed else []
+
+        def misfit(job: Job, position: int) -> str | None:
+            if job.suspected_poison(self.now):
+                return None if position == 0 and idle is not False and capacity else "alone"
+            may_wait = job.max_attempts > 1 and job.serial_key is None
+            return None if may_wait or position < capacity else "capacity"
+
+        if observed is not None:
+            ids, reason = observed
+            assert ids or reason or not ready, "a claim must not ignore every ready job"
+            refused = [j for j in ready if j.id not in ids and reason and misfit(j, len(ids))]
+            refused.sort(key=lambda job: misfit(job, len(ids)) != reason)
+            ready = [job for job in ready if job.id in ids] + refused
+        taken: list[Job] = []
+        stopped_by = None
+        for job in ready[:allowed]:
+            if stopped_by := misfit(job, len(taken)):
+                break
+            taken.append(job)
+            if job.suspected_poison(self.now):
+                break
+        if len(taken) == allowed < n:
+            stopped_by = "capacity" if allowed == capacity else "limit"
+        self.lease(taken, worker_id)
+        if taken and request is not None:
+            last_lease_end = self.now + max(job.visibility_timeout_s for job in taken)
+            requests.record(request, [(job.id, job.attempts) for job in taken], last_lease_end)
+        return taken, stopped_by
+
+    def find_claims(self, queue: str, instance: str, request: int, peek: bool | None) -> list[Job]:
+        requests = self.requests[instance, queue]
+        if request == requests.latest:
+            return in_claim_order(filter(None, (self.held(queue, *c) for c in requests.claims)))
+        if not peek:
+            requests.close(request, self.now)
+        return []
 
     # -- Settling
 
@@ -177,12 +259,15 @@ class Model(Streams):
     def release(self, queue: str, id: int, attempt: int | None, delay_s: int | None = None) -> bool:
         job = self.held(queue, id, attempt)
         if job is not None:
-            job.unclaim()
-            job.released += 1
-            job.immediate = not delay_s
-            if delay_s:
-                job.run_at = self.now + delay_s
+            self.give_back(job, delay_s)
         return job is not None
+
+    def give_back(self, job: Job, delay_s: int | None) -> None:
+        job.unclaim()
+        job.released += 1
+        job.immediate = not delay_s
+        if delay_s:
+            job.run_at = self.now + delay_s
 
     def fail(self, queue: str, id: int, attempt: int | None, error: str | None) -> bool:
         job = self.held(queue, id, attempt)
@@ -196,6 +281,35 @@ class Model(Streams):
             seconds = job.visibility_timeout_s if extend_s is None else extend_s
             job.claim_expires_at = self.now + seconds
         return job is not None
+
+    def settle(
+        self,
+        queue: str,
+        id: int,
+        attempt: int,
+        outcome: str | None,
+        error: str | None,
+        delay_s: int | None,
+    ) -> str:
+        """Apply one outcome of settle_batch. A retry without a delay must have a fixed backoff."""
+        job = self.live.get(id)
+        if job is None or job.state != "processing" or job.claim != (queue, id, attempt):
+            return "rejected"
+        if outcome == "release":  # Accepted even if the claim has lapsed.
+            self.give_back(job, delay_s)
+        elif job.lapsed(self.now):
+            return "rejected"
+        elif outcome == "retry":
+            if delay_s is None:
+                [delay_s] = self.backoff(job)
+            self.retry(queue, id, attempt, error, delay_s)
+        elif outcome == "fail":
+            self.fail(queue, id, attempt, error)
+        elif outcome == "heartbeat":
+            self.heartbeat(queue, id, attempt, None)
+        else:
+            self.ack(queue, id, attempt)
+        return "accepted"
 
     def cancel(self, queue: str, id: int) -> bool:
         job = self.live.get(id)

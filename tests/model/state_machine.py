@@ -9,7 +9,7 @@ from random import Random
 from typing import Any
 
 from tests.model.admin_steps import AdminSteps
-from tests.model.claim_steps import ClaimSteps
+from tests.model.batch_steps import BatchSteps
 from tests.model.comparison import Comparison
 from tests.model.drivers import dispatch
 from tests.model.limit_steps import LimitSteps
@@ -35,13 +35,20 @@ LIMIT_WEIGHTS = WEIGHTS | {
     "set_limit": 12, "snooze": 8, "claim": 20, "enqueue_batch": 8, "move_clock": 6, "retry": 4,
     "jump_to_deadline": 12, "schedule": 0, "unschedule": 0, "fire_schedules": 0,
 }  # fmt: skip
+BATCH_WEIGHTS = {
+    "enqueue": 12, "enqueue_batch": 6, "claim_with_capacity": 24, "settle_batch": 10,
+    "find_claims": 8, "lapse_claim": 8, "jump_to_deadline": 4, "move_clock": 2, "cancel": 2,
+    "revive": 3, "sweep_expired": 1, "pause_or_resume": 1, "begin_or_savepoint": 1,
+    "commit_or_rollback": 2,
+}  # fmt: skip
+LIMITED_BATCH_WEIGHTS = BATCH_WEIGHTS | {"set_limit": 10, "move_clock": 6}
 STREAM_WEIGHTS = {
     "publish": 6, "subscribe": 3, "unsubscribe": 1, "read_stream": 6, "save_offset": 6,
     "trim_stream": 2, "move_clock": 2, "begin_or_savepoint": 2, "commit_or_rollback": 4,
 }  # fmt: skip
 
 
-class StateMachine(ClaimSteps, AdminSteps, LimitSteps, StreamSteps, Comparison):
+class StateMachine(BatchSteps, AdminSteps, LimitSteps, StreamSteps, Comparison):
     """One test run, starting from an empty database.
 
     With `may_skip_jobs`, there must be only one engine, and its claims may skip ready jobs until
@@ -229,6 +236,16 @@ class StateMachine(ClaimSteps, AdminSteps, LimitSteps, StreamSteps, Comparison):
             )
             self.set_now(last + rng.randint(0, 1))
             getattr(self, call)(rng, target)
+
+    def lapse_claim(self, rng: Random) -> None:
+        """Move the clock to the last second of a lease or the first after it, and act."""
+        if not (claims := self.valid_claims()):
+            return
+        queue, id, _ = claim = rng.choice(claims)
+        self.set_now((self.model.live[id].claim_expires_at or 0) + rng.choice((0, 1, 1)))
+        self.note_lapsed_claims()
+        call = rng.choice(("settle_batch", "claim_with_capacity", "find_claims"))
+        getattr(self, call)(rng, claim if call == "settle_batch" else queue)
 
     def set_now(self, now: int) -> None:
         if self.may_skip_jobs:

@@ -20,7 +20,14 @@ from alkstore.engines.installers import installer
 from tests.model import faults
 from tests.model.binding_driver import BindingDriver
 from tests.model.drivers import Postgres, Sqlite
-from tests.model.state_machine import LIMIT_WEIGHTS, STREAM_WEIGHTS, WEIGHTS, StateMachine
+from tests.model.state_machine import (
+    BATCH_WEIGHTS,
+    LIMIT_WEIGHTS,
+    LIMITED_BATCH_WEIGHTS,
+    STREAM_WEIGHTS,
+    WEIGHTS,
+    StateMachine,
+)
 
 STEPS = int(os.environ.get("STEPS", "3000"))
 STEPS_PER_RUN = 50
@@ -110,8 +117,13 @@ def sqlite(path: str | Path, sql: str) -> Sqlite:
 
 @pytest.mark.parametrize(
     ("weights", "steps"),
-    [(WEIGHTS, STEPS * 2 // 3), (LIMIT_WEIGHTS, STEPS // 3)],
-    ids=["without limits", "with limits"],
+    [
+        (WEIGHTS, STEPS * 2 // 3),
+        (LIMIT_WEIGHTS, STEPS // 3),
+        (BATCH_WEIGHTS, STEPS // 3),
+        (LIMITED_BATCH_WEIGHTS, STEPS // 3),
+    ],
+    ids=["without limits", "with limits", "batches without limits", "batches with limits"],
 )
 def test_both_engines_do_what_the_model_does_by_raw_sql(
     weights: dict[str, int], steps: int, empty_pg_url: str, auto_close: Any
@@ -143,34 +155,43 @@ def test_both_engines_do_what_the_model_does_through_the_package(
     run([auto_close(driver) for driver in drivers], STEPS // 5, LIMIT_WEIGHTS | WEIGHTS)
 
 
+with_and_without_batches = pytest.mark.parametrize(
+    "weights", [WEIGHTS, BATCH_WEIGHTS], ids=["single calls", "batches"]
+)
+
+
+@with_and_without_batches
 def test_postgres_does_what_the_model_does_when_many_jobs_are_due(
-    empty_pg_url: str, auto_close: Any
+    weights: dict[str, int], empty_pg_url: str, auto_close: Any
 ) -> None:
     install(
         empty_pg_url, NEVER_COSTLY, ("_promote(queue, moment, 100)", "_promote(queue, moment, 0)")
     )
-    run([auto_close(postgres(empty_pg_url))], STEPS // 3)
+    run([auto_close(postgres(empty_pg_url))], STEPS // 3, weights)
 
 
+@with_and_without_batches
 def test_postgres_does_what_the_model_does_when_claims_are_costly(
-    empty_pg_url: str, auto_close: Any
+    weights: dict[str, int], empty_pg_url: str, auto_close: Any
 ) -> None:
     """A costly claim records where it stopped, and later claims in that second resume there."""
     install(empty_pg_url, COSTLY)
-    run([auto_close(postgres(empty_pg_url))], STEPS // 3, may_skip_jobs=True)
+    run([auto_close(postgres(empty_pg_url))], STEPS // 3, weights, may_skip_jobs=True)
 
 
 def test_both_engines_have_the_same_faults_to_be_found() -> None:
     assert list(faults.POSTGRES) == list(faults.SQLITE)
 
 
-@pytest.mark.parametrize("fault", [*faults.POSTGRES, *faults.LIMITS])
+@pytest.mark.parametrize("fault", [*faults.POSTGRES, *faults.LIMITS, *faults.BATCHES])
 def test_a_fault_is_found_in_both_engines(fault: str, empty_pg_url: str, auto_close: Any) -> None:
-    on_postgres, on_sqlite = faults.LIMITS.get(fault) or (
+    on_postgres, on_sqlite = (faults.LIMITS | faults.BATCHES).get(fault) or (
         faults.POSTGRES[fault],
         faults.SQLITE[fault],
     )
     weights = LIMIT_WEIGHTS if fault in faults.LIMITS else WEIGHTS
+    if fault in faults.BATCHES:
+        weights = LIMITED_BATCH_WEIGHTS
     faulty = mutate(installer("sqlite"), *on_sqlite)
     seed = first_failing_seed(auto_close(sqlite(":memory:", faulty)), SEEDS, weights)
     assert seed is not None
