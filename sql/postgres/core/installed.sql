@@ -59,7 +59,7 @@ BEGIN
           _jobs_by_queue_death, _jobs_by_serial_key, activity, consumers, dead_jobs, doctor, jobs, limit_usage, limits, locks,
           queue_stats, schedules, streams, workers}'),
         ('trigger', '{_place_batch, _prune_locks}'),
-        ('function', '{_acquire_lock, _add_histograms, _add_keyed, _admit, _advance_job_ids, _advance_sequence,
+        ('function', '{_acquire_lock, _add_histograms, _add_keyed, _admit, _admit, _advance_job_ids, _advance_sequence,
           _advance_stream_sequences, _alone, _backoff_s, _begin, _bury, _bury_exhausted, _cancel, _channel, _check_batch,
           _check_histogram, _check_name, _check_offset, _check_option, _check_options, _check_payload, _check_public_name,
           _check_request, _check_serial, _check_ttl, _choose, _claim, _claim_with_capacity, _cut, _doctor_jobs, _doctor_sequences,

@@ -37,11 +37,12 @@ BEGIN
     (1, NULL, 'ACCESS EXCLUSIVE'),
     (2, '_lock', CASE WHEN earlier < '{0,5,0}' THEN 'SHARE ROW EXCLUSIVE' END),  -- gets an index and a trigger
     (3, '_schedule', CASE WHEN earlier < '{0,3,0}' THEN 'ACCESS EXCLUSIVE' END),
-    (4, '_job', 'ACCESS EXCLUSIVE'),
-    (5, '_job_id_seq', CASE WHEN earlier < '{0,2,0}' THEN 'ACCESS EXCLUSIVE' END),
-    -- CREATE INDEX IF NOT EXISTS takes SHARE even if the index exists.
-    (6, '_dead_job', CASE WHEN earlier < '{0,3,0}' THEN 'ACCESS EXCLUSIVE' ELSE 'SHARE' END),
-    (7, '_keyed_job', 'SHARE')
+    -- CREATE INDEX IF NOT EXISTS takes SHARE even if the index exists. A claim locks _receipt before _job.
+    (4, '_receipt', 'SHARE'),
+    (5, '_job', 'ACCESS EXCLUSIVE'),
+    (6, '_job_id_seq', CASE WHEN earlier < '{0,2,0}' THEN 'ACCESS EXCLUSIVE' END),
+    (7, '_dead_job', CASE WHEN earlier < '{0,3,0}' THEN 'ACCESS EXCLUSIVE' ELSE 'SHARE' END),
+    (8, '_keyed_job', 'SHARE')
   ) n (position, name, mode) ON coalesce(c.relname = n.name, c.relkind = 'v')
   WHERE c.relnamespace = schema_id AND n.mode IS NOT NULL;
   tables := ARRAY(SELECT c.oid::regclass FROM pg_catalog.pg_class c WHERE c.oid = ANY (relations) AND c.relkind = 'r');

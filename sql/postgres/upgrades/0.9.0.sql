@@ -1,5 +1,5 @@
 -- Upgrade step from versions before 0.9.0. It renames the internal functions of a claim that gain arguments to _old_<name>, for
--- core/upgraded.sql to drop.
+-- core/upgraded.sql to drop. Only _admit keeps its earlier form too.
 DO $$
 DECLARE
   old record;
@@ -8,9 +8,18 @@ BEGIN
     FOR old IN
       SELECT p.oid::regprocedure AS signature, p.proname AS name FROM pg_catalog.pg_proc p
       WHERE p.pronamespace = to_regnamespace('alkstore')
-        AND p.proname = ANY ('{_admit,_choose,_claim,_pick_from_mark,_pick_merged,_pick_slowly,_record_admitted}')
+        AND p.proname = ANY ('{_choose,_claim,_pick_from_mark,_pick_merged,_pick_slowly,_record_admitted}')
     LOOP
       EXECUTE format('ALTER FUNCTION %s RENAME TO %I', old.signature, '_old_' || old.name);
     END LOOP;
   END IF;
+END $$;
+
+-- The current code does not call this form of _admit. A claim on a limited queue waits inside it during an upgrade from 0.8, and
+-- PL/pgSQL looks up a function with OUT arguments when it returns. Dropping the function would therefore fail that claim.
+CREATE OR REPLACE FUNCTION alkstore._admit(queue text, INOUT wanted bigint, OUT moment timestamptz, OUT held bigint[])
+LANGUAGE plpgsql VOLATILE
+AS $$
+BEGIN
+  SELECT a.wanted, a.moment, a.held INTO wanted, moment, held FROM alkstore._admit(queue, NULL, _admit.wanted, NULL) a;
 END $$;

@@ -5,13 +5,16 @@ They wait for the job table's lock inside a function of the old version, and the
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 
 import psycopg
 import pytest
 
-from alkstore.engines.installers import installer
+from alkstore.engines.installers import SCHEMA_VERSION, installer
 from tests.harness import releases
+from tests.python.helpers.clock import Clock
 from tests.python.helpers.waiting import until
 from tests.python.sql.postgres.test_upgrade import WAITING, install_release, set_clock
 
@@ -133,6 +136,111 @@ def test_calls_on_jobs_with_keys_resume_in_new_sessions(empty_pg_url: str, versi
         assert {call: answers[call].result() for call in calls} == {
             call: [value] for call, value in calls.items()
         }
+
+
+def results_after_upgrade(
+    url: str, calls: Collection[str], setup: str, *, used: bool
+) -> dict[str, list[object]]:
+    """Run `setup` a minute ago, block each call on an upgrade, and return their first columns."""
+    with ExitStack() as stack:
+        pool = stack.enter_context(ThreadPoolExecutor(len(calls)))
+        owner, *sessions = (
+            stack.enter_context(psycopg.connect(url, autocommit=True, prepare_threshold=0))
+            for _ in range(len(calls) + 1)
+        )
+        upgrade = stack.enter_context(psycopg.connect(url))
+        set_clock(owner, -60)
+        for _ in range(7 if used else 0):  # Caches the plans of the paths that the calls take.
+            for call, session in zip(calls, sessions, strict=True):
+                with session.transaction(force_rollback=True):
+                    session.execute(setup.encode(), prepare=False)
+                    session.execute(call.encode())
+        owner.execute(setup.encode(), prepare=False)
+        upgrade.execute(installer("postgres").encode())
+        running = {
+            call: pool.submit(session.execute, call.encode())
+            for call, session in zip(calls, sessions, strict=True)
+        }
+        waiting = f"SELECT count(DISTINCT pid) {WAITING}"
+        until(lambda: owner.execute(waiting).fetchall() == [(len(calls),)])
+        upgrade.commit()
+        return {call: [row[0] for row in future.result()] for call, future in running.items()}
+
+
+@pytest.mark.parametrize("used", [False, True], ids=["new session", "used session"])
+def test_claims_of_0_8_1_resume_on_their_slow_paths(empty_pg_url: str, used: bool) -> None:
+    """The private functions of these paths have other arguments since 0.9.0."""
+    install_release("0.8.1", empty_pg_url)
+    setup = """
+        SELECT alkstore.set_limit(q, 2) FROM unnest('{slots, full, all}'::text[]) q;
+        SELECT alkstore.set_limit('rate', rate => 1, per_s => 3600);
+        SELECT alkstore.enqueue_batch(q, '[1, 2, 3]')
+        FROM unnest('{slots, full, rate}'::text[]) q;
+        SELECT alkstore.enqueue_batch(q, '[1, 2]', serial_key => 'k')
+        FROM unnest('{keys, all}'::text[]) q;
+        SELECT alkstore.enqueue('keys', '3'), alkstore.enqueue('all', '3');
+        SELECT alkstore.enqueue_batch('due', '[1, 2]', delay_s => 30);
+        SELECT alkstore.enqueue_batch(
+          'alone', '[1, 2]', max_attempts => 2, visibility_timeout_s => 30);
+        SELECT alkstore.claim('alone', 'gone'), alkstore.claim('full', 'other', 2);
+        CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz LANGUAGE sql VOLATILE
+        RETURN date_trunc('second', clock_timestamp())"""
+    expected = {
+        "slots": [1, 2], "full": [], "rate": [1], "keys": [1, 3], "all": [1, 3], "due": [1, 2],
+        "alone": [1],
+    }  # fmt: skip
+    calls = {f"SELECT payload FROM alkstore.claim('{q}', 'w', 3)": q for q in expected}
+    results = results_after_upgrade(empty_pg_url, calls, setup, used=used)
+    assert {calls[call]: payloads for call, payloads in results.items()} == expected
+    with psycopg.connect(empty_pg_url) as connection:
+        usage = "SELECT queue, slots_in_use FROM alkstore.limit_usage ORDER BY queue"
+        assert connection.execute(usage).fetchall() == [
+            ("all", 2),
+            ("full", 2),
+            ("rate", None),
+            ("slots", 2),
+        ]
+        assert connection.execute("SELECT * FROM alkstore.claim('rate', 'w')").fetchall() == []
+
+
+def test_a_claim_of_0_8_1_resumes_from_its_mark(empty_pg_url: str) -> None:
+    """After a long scan, a session's next claims in that second start from a mark."""
+    install_release("0.8.1", empty_pg_url)
+    with (
+        ThreadPoolExecutor(1) as pool,
+        psycopg.connect(empty_pg_url, autocommit=True) as worker,
+        psycopg.connect(empty_pg_url) as upgrade,
+    ):
+        Clock(empty_pg_url)
+        worker.execute("""
+            SELECT alkstore.enqueue('q', '1');
+            SELECT alkstore.enqueue_batch('q', '[2, 3]', serial_key => 'k');
+            SELECT alkstore._set_mark('q', alkstore._now(), 1)""")
+        upgrade.execute(installer("postgres").encode())
+        blocked = pool.submit(worker.execute, "SELECT payload FROM alkstore.claim('q', 'w', 3)")
+        until(lambda: upgrade.execute(f"SELECT count(*) {WAITING}").fetchall() == [(1,)])
+        upgrade.commit()
+        assert blocked.result().fetchall() == [(2,)]
+
+
+def test_an_upgrade_waits_for_receipts_before_it_blocks_calls(pg_url: str) -> None:
+    """A claim locks _receipt before _job, so the opposite order would deadlock with it."""
+    later = installer("postgres").replace(f"'{SCHEMA_VERSION}'", "'99.0.0'")
+    with (
+        ThreadPoolExecutor(1) as pool,
+        psycopg.connect(pg_url, autocommit=True) as owner,
+        psycopg.connect(pg_url, autocommit=True) as upgrade,
+        psycopg.connect(pg_url) as worker,
+    ):
+        owner.execute("SELECT alkstore.enqueue('q', '1')")
+        worker.execute("SELECT alkstore.find_claims('q', 'i', 1)")
+        upgraded = pool.submit(upgrade.execute, later.encode())
+        until(lambda: owner.execute(f"SELECT 1 {WAITING}").fetchall() == [(1,)])
+        claim = "SELECT payload FROM alkstore.claim_with_capacity('q', 'w', 1, 1, true, 'i', 2)"
+        assert worker.execute(claim).fetchall() == [(1,)]
+        worker.commit()
+        upgraded.result()
+        assert owner.execute("SELECT alkstore.version()").fetchall() == [("99.0.0",)]
 
 
 @pytest.mark.parametrize("version", releases.releases())
