@@ -149,7 +149,7 @@ def test_every_table_is_thought_of(pg_url: str) -> None:
     with psycopg.connect(pg_url) as connection:
         assert {name for (name,) in connection.execute(sql)} == {
             *move._TABLES,
-            *("_lock", "_setting"),
+            *("_lock", "_receipt", "_setting"),
         }
 
 

@@ -20,7 +20,12 @@ from tests.python.helpers.outage import outage
 from tests.python.helpers.roles import KINDS, Roles
 from tests.python.sql.postgres.test_notifications import Listener
 from tests.python.sql.postgres.test_notify_always import is_heard
-from tests.python.sql.postgres.test_upgrade import LIMIT_VIEWS, rights
+from tests.python.sql.postgres.test_upgrade import (
+    CLAIM_CALLS,
+    LIMIT_VIEWS,
+    assert_roles_of_0_8_1_gain_the_new_calls,
+    rights,
+)
 
 QUEUES = ("b", "a")  # on shard 0, and on shard 1
 FACE = """
@@ -54,6 +59,12 @@ def test_it_has_the_calls_and_views_of_a_shard(pg_url: str, shards: list[str]) -
         "enqueue('q', '1'::bytea)",
         "enqueue('q', '1', delay_s => -1)",
         "outbox_claim(NULL, 'w')",
+        "claim_with_capacity('q', 'w', capacity => -1)",
+        "outbox_claim_with_capacity('o', 'w', instance => 'i')",
+        "find_claims(NULL, 'i', 1)",
+        "find_claims('q', 'i', 0)",
+        "settle_batch('q', '{1}', '{1, 2}')",
+        "settle_batch('q', '{1}', '{1}', '{cancel}')",
         "unschedule('')",
         "set_limit('q', concurrency => 0)",
         "release('q', 1, 1, delay_s => -1)",
@@ -144,6 +155,10 @@ def test_roles_may_what_they_were_granted(roles: Roles, kind: str) -> None:
     for what, who in {
         "alkstore.enqueue('q', '1')": ("producer", "operator"),
         "alkstore.claim('q', 'w')": ("worker", "operator"),
+        "alkstore.claim_with_capacity('q', 'w')": ("worker", "operator"),
+        "alkstore.outbox_claim_with_capacity('o', 'w')": ("worker", "operator"),
+        "alkstore.settle_batch('q', '{}', '{}')": ("worker", "operator"),
+        "alkstore.find_claims('q', 'i', 1)": ("worker", "operator"),
         "alkstore.schedules": ("scheduler", "viewer", "operator"),
         "alkstore.jobs": ("viewer", "operator"),
         "alkstore.set_limit('q', 1)": ("operator",),
@@ -195,6 +210,9 @@ BY_SUFFIX = """
         "enqueue('clicks/2', '1')",
         "enqueue_batch('clicks/2', '[1]')",
         "claim('clicks/2', 'w')",
+        "claim_with_capacity('clicks/2', 'w')",
+        "settle_batch('clicks/2', '{1}', '{1}')",
+        "find_claims('clicks/2', 'i', 1)",
         "next_due('clicks/2')",
         "sweep_expired('clicks/2', 10)",
         "publish('clicks/2', '1')",
@@ -308,14 +326,87 @@ def test_a_changed_limit_and_a_freed_slot_wake_workers(pg_url: str) -> None:
         assert listener.wakes() == ["b"]
 
 
-def test_a_router_of_an_older_release_is_upgraded(databases: Databases, empty_pg_url: str) -> None:
-    release = "0.7.0"  # the last one that lacks some of the current calls
+@pytest.mark.parametrize("name", QUEUES)
+@pytest.mark.parametrize("prefix", ["", "outbox_"], ids=["queue", "outbox"])
+def test_a_batch_is_claimed_found_and_settled_on_its_shard(
+    pg_url: str, prefix: str, name: str
+) -> None:
+    queue = f"__alkstore_outbox_{name}" if prefix else name
+    enqueue = f"SELECT alkstore.{prefix}enqueue('{name}', '1', max_attempts => 1)"
+    first, second, _ = (rows(pg_url, enqueue)[0][0] for _ in range(3))
+    claim = f"""
+        SELECT job_id, queue, stopped_by
+        FROM alkstore.{prefix}claim_with_capacity('{name}', 'w', 3, 2, false, 'i', 1)"""
+    jobs = [(first, queue, None), (second, queue, None)]
+    assert rows(pg_url, claim) == [*jobs, (None, queue, "capacity")]
+    assert rows(pg_url, claim) == [(None, queue, "duplicate")]
+    find = f"SELECT job_id FROM alkstore.find_claims('{queue}', 'i', 1)"
+    assert rows(pg_url, find) == [(first,), (second,)]
+    settle = f"""
+        SELECT * FROM alkstore.settle_batch(
+          '{queue}', '{{{second}, {first}, 0}}', '{{1, 1, 1}}', '{{fail, NULL, retry}}',
+          '{{"a, \\"b\\"", NULL, NULL}}', '{{NULL, NULL, 5}}')"""
+    results = [(second, 1, "accepted"), (first, 1, "accepted"), (0, 1, "rejected")]
+    assert rows(pg_url, settle) == results
+    assert rows(pg_url, find) == []
+    assert rows(pg_url, "SELECT job_id, last_error FROM alkstore.dead_jobs") == [(second, 'a, "b"')]
+
+
+def test_locks_on_a_shard_are_reported_through_the_router(pg_url: str, shards: list[str]) -> None:
+    rows(pg_url, "SELECT alkstore.set_limit('b', 9), alkstore.enqueue_batch('b', '[1, 2, 3]')")
+    rows(pg_url, "SELECT alkstore.claim('b', 'w')")
+    with psycopg.connect(shards[0]) as other:
+        other.execute("SELECT alkstore.heartbeat('b', 1, 1)")
+        other.execute("SELECT alkstore.claim_with_capacity('b', 'w', 1, 1, true, 'i', 1)")
+        settle = "SELECT result FROM alkstore.settle_batch('b', '{1}', '{1}')"
+        claim = "SELECT stopped_by FROM alkstore.claim_with_capacity('b', 'w')"
+        assert [rows(pg_url, call) for call in (settle, claim)] == [[("locked",)]] * 2
+        with pytest.raises(psycopg.errors.LockNotAvailable):
+            rows(pg_url, "SELECT alkstore.find_claims('b', 'i', 1)")
+    assert rows(pg_url, "SELECT job_id FROM alkstore.find_claims('b', 'i', 1)") == [(2,)]
+
+
+def test_settle_batch_wakes_workers_unless_it_has_only_heartbeats(pg_url: str) -> None:
+    rows(pg_url, "SELECT alkstore.enqueue_batch('b', '[1, 2, 3, 4]')")
+    with closing(Listener(pg_url, "b")) as listener:
+        for call, wakes in (
+            ("claim_with_capacity('b', 'w', 4, instance => 'i', request => 1)", []),
+            ("find_claims('b', 'i', 1)", []),
+            ("settle_batch('b', '{}', '{}')", []),
+            ("settle_batch('b', '{1, 2}', '{1, 1}', '{heartbeat, heartbeat}')", []),
+            ("settle_batch('b', '{1}', '{1}')", ["b"]),
+            ("settle_batch('b', '{2, 3}', '{1, 1}', '{NULL, heartbeat}')", ["b"]),
+            ("settle_batch('b', '{3, 4}', '{1, 1}', '{heartbeat, release}')", ["b"]),
+        ):
+            rows(pg_url, f"SELECT alkstore.{call}")
+            assert (call, listener.wakes()) == (call, wakes)
+
+
+def install_router(release: str, router: str, shard: str) -> None:
+    rows(shard, releases.installer(release, "postgres"))
+    front.configure_shards(router, [shard])
+    generator = releases.unpacked(release) / "alkstore/sql/postgres/front.sql"
+    front.psql(router, front.psql(shard, generator.read_text()))
+
+
+def test_roles_on_a_router_of_0_8_1_gain_only_the_calls_that_replace_theirs(
+    databases: Databases, empty_pg_url: str
+) -> None:
     name = databases.create()
     shard = databases.url(name)
-    rows(shard, releases.installer(release, "postgres"))
-    front.configure_shards(empty_pg_url, [shard])
-    generator = releases.unpacked(release) / "alkstore/sql/postgres/front.sql"
-    front.psql(empty_pg_url, front.psql(shard, generator.read_text()))
+    install_router("0.8.1", empty_pg_url, shard)
+    alkstore.install(shard)
+    assert_roles_of_0_8_1_gain_the_new_calls(
+        empty_pg_url, lambda: front.make(empty_pg_url, [shard])
+    )
+    assert rows(empty_pg_url, FACE) == rows(shard, FACE)
+    databases.drop(name)
+
+
+def test_a_router_of_an_older_release_is_upgraded(databases: Databases, empty_pg_url: str) -> None:
+    name = databases.create()
+    shard = databases.url(name)
+    install_router("0.7.0", empty_pg_url, shard)  # the last release without limits
     with closing(Roles(empty_pg_url)) as roles:
         granted = {kind: roles.create(kind) for kind in KINDS}
         operator, by_hand = granted["operator"], roles.create()
@@ -331,7 +422,10 @@ def test_a_router_of_an_older_release_is_upgraded(databases: Databases, empty_pg
         assert rows(empty_pg_url, FACE) == rows(shard, FACE)
         for kind, url in granted.items():
             assert rights(roles.owner, url) == rights(roles.owner, roles.create(kind)), kind
-        assert rights(roles.owner, by_hand) == {"USAGE", "claim", "release", "pause", *LIMIT_VIEWS}
+        assert (
+            rights(roles.owner, by_hand)
+            == {"USAGE", "claim", "release", "pause"} | LIMIT_VIEWS | CLAIM_CALLS
+        )
         assert rows(operator, "SELECT alkstore.set_limit('q', 1)") == [(True,)]
         claim = "SELECT job_id, attempt, counted_attempt, limited FROM alkstore.claim('q', 'w')"
         assert rows(operator, claim) == [(1, 2, 1, True)]

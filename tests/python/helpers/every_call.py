@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import uuid
 from typing import Any
 
 import psycopg
@@ -68,6 +69,12 @@ def make_every_call(connection: psycopg.Connection, schema: str = "alkstore") ->
     batch = [row[0] for row in call("enqueue_batch", queue, f"[{payload}, {payload}]")]
     assert [call.claim(queue)[0] for _ in batch] == batch
     assert call("ack_batch", queue, batch, [1, 1]) == 2
+    settled = call("enqueue", queue, payload)
+    request = {"instance": uuid.uuid4().hex, "request": 1}
+    (job,) = call("claim_with_capacity", queue, "worker", **request)
+    assert (job[0], job[-1]) == (settled, None)
+    assert call("find_claims", queue, **request) == [job[:-1]]
+    assert call("settle_batch", queue, [settled], [1]) == [(settled, 1, "accepted")]
     doomed = call("enqueue", queue, payload, dead_letter_retention_s=0)
     assert call.claim(queue) == (doomed, 1)
     assert call("fail", queue, doomed, 1, "error") is True
@@ -106,6 +113,7 @@ def make_every_call(connection: psycopg.Connection, schema: str = "alkstore") ->
     message = call("outbox_enqueue", "every box", payload)
     ((job_id, box, *_),) = call("outbox_claim", "every box", "worker")
     assert (job_id, box) == (message, "__alkstore_outbox_every box")
+    assert call("outbox_claim_with_capacity", "every box", "worker") == []
     assert call("outbox_get_job", "every box", message)[0][2] == "processing"
     assert call("ack", box, message, 1) is True
     assert call("outbox_cancel", "every box", message) is False

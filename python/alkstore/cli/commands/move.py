@@ -34,7 +34,8 @@ _ACTIVITY = """(
 
 # For each PostgreSQL table: its source in SQLite, and expressions for the columns that cannot be
 # copied by name. Locks are not copied, because their holders are connected to the file. Messages
-# are not copied either, because they are transient.
+# are not copied either, because they are transient, and neither are receipts, because no job is
+# in flight.
 _TABLES: dict[str, tuple[str, dict[str, str]]] = {
     "_job": (
         "__alkstore_job_2",

@@ -166,6 +166,15 @@ class Flush(TransactionTestCase):
         queue.claim_one("w").fail("no")
         job_id = queue.enqueue("x" * 5000, unique_key="u", serial_key="s")
         queue.enqueue("blocked", serial_key="s")
+        if connection.vendor == "sqlite":
+            claim = """
+                INSERT INTO alkstore_claim_with_capacity(
+                  queue, worker_id, n, capacity, instance, request)
+                VALUES ('many', 'w', 2, 1, 'i', 1)"""
+        else:
+            claim = "SELECT alkstore.claim_with_capacity('many', 'w', 2, 1, true, 'i', 1)"
+        store.queue("many").enqueue_batch([1, 2], max_attempts=1)
+        connection.cursor().execute(claim)  # Leaves a receipt, and on SQLite a stopped_by.
         queue.pause()
         queue.set_limit(rate=1)
         store.schedule("report", "@every 1h", "q", 1)

@@ -50,6 +50,7 @@ def test_each_role_can_call_its_own_functions_and_no_other(roles: Roles) -> None
     adds = {"enqueue", "enqueue_batch", "outbox_enqueue", "publish", "publish_batch", "notify"}
     assert can["producer"] == adds | {"payload_limit", "version"}
     assert can["worker"] >= {"claim", "ack", "sweep_expired", "acquire_lock", "version"}
+    assert can["worker"] >= {"claim_with_capacity", "settle_batch", "find_claims"}
     assert can["worker"] & can["producer"] == {"version"}
     assert can["scheduler"] & (can["worker"] | can["producer"]) == {
         *("payload_limit", "version", "_now")
@@ -118,6 +119,12 @@ WORK = """
     SELECT alkstore.unschedule('s');
     SELECT alkstore.outbox_enqueue('o', '1'), alkstore.outbox_enqueue('o', '2');
     SELECT * FROM alkstore.outbox_claim('o', 'w');
+    SELECT * FROM alkstore.outbox_claim_with_capacity('o', 'w');
+    SELECT alkstore.enqueue_batch('many', '[1, 2]'), alkstore.enqueue_batch('many', '[3, 4]', max_attempts => 1);
+    SELECT * FROM alkstore.claim_with_capacity('many', 'w', 4, 3, instance => 'i', request => 1);
+    SELECT s.* FROM alkstore.find_claims('many', 'i', 1) c,
+        alkstore.settle_batch('many', ARRAY[c.job_id, c.job_id], '{1, 0}', '{ack, release}') s;
+    SELECT * FROM alkstore.find_claims('many', 'i', 2);
     SELECT * FROM alkstore.outbox_get_job('o', 10);
     SELECT alkstore.outbox_cancel('o', 10), alkstore.outbox_sweep_expired('o');
     SELECT * FROM alkstore.jobs; SELECT * FROM alkstore.dead_jobs; SELECT * FROM alkstore.queue_stats;

@@ -211,6 +211,17 @@ ORDER_VIEWS = {
 }
 # Every role that can claim jobs or read queue_stats gets these.
 LIMIT_VIEWS = {"limits", "limit_usage"}
+# What a role that was granted one object of 0.8.1 by hand gains in an upgrade.
+GAINED_BY_HAND = {
+    "FUNCTION alkstore.claim": {"claim_with_capacity", "find_claims"},
+    "FUNCTION alkstore.outbox_claim": {"outbox_claim_with_capacity", "find_claims"},
+    "FUNCTION alkstore.ack": {"settle_batch"},
+    "FUNCTION alkstore.ack_batch": {"settle_batch"},
+    "FUNCTION alkstore.heartbeat": set(),
+    "FUNCTION alkstore.enqueue": set(),
+    "TABLE alkstore.queue_stats": set(),
+}
+CLAIM_CALLS = GAINED_BY_HAND["FUNCTION alkstore.claim"]
 
 
 def rights(connection: Connection, url: str) -> set[str]:
@@ -257,8 +268,11 @@ def test_rights_stay_and_grow_with_the_roles(roles: Roles, old: Connection) -> N
         assert rights(old, url) == rights(old, fresh[kind])
         assert rights(old, url) >= before[kind]
     assert "mute" in rights(old, of_kinds["worker"])
-    assert rights(old, single) == {"USAGE", "claim*", "_now*", "jobs", *ORDER_VIEWS, *LIMIT_VIEWS}
-    assert rights(old, passed_on) == {"claim", "_now", *LIMIT_VIEWS}
+    assert (
+        rights(old, single)
+        == {"USAGE", "claim*", "_now*", "jobs"} | ORDER_VIEWS | LIMIT_VIEWS | CLAIM_CALLS
+    )
+    assert rights(old, passed_on) == {"claim", "_now", *LIMIT_VIEWS, *CLAIM_CALLS}
     assert old.execute("""
         SELECT proname FROM pg_proc, aclexplode(proacl)
         WHERE pronamespace = 'alkstore'::regnamespace AND grantee = 0""").fetchall() == [
@@ -283,7 +297,56 @@ def test_who_makes_backups_can_go_on(roles: Roles, old: Connection, version: str
     before = rights(old, backup)
     assert before > {"_job", "_job_id_seq", "_dead_job", "jobs"}
     old.execute(installer("postgres").encode())
-    assert rights(old, backup) == before | ORDER_VIEWS | LIMIT_VIEWS | {"_queue_limit"}
+    assert rights(old, backup) == before | ORDER_VIEWS | LIMIT_VIEWS | {"_queue_limit", "_receipt"}
+
+
+def test_a_backup_role_of_0_8_1_can_still_dump(empty_pg_url: str) -> None:
+    install_release("0.8.1", empty_pg_url)
+    with closing(Roles(empty_pg_url)) as roles:
+        backup = create_role(
+            roles, "ALL TABLES IN SCHEMA alkstore", "ALL SEQUENCES IN SCHEMA alkstore"
+        )
+        roles.owner.execute(installer("postgres").encode())
+        text = subprocess.check_output(["pg_dump", "-d", backup], text=True)
+    assert text.count("COPY alkstore._receipt ") == 1
+
+
+def create_role(roles: Roles, *objects: str) -> str:
+    """Create a role that can execute or read only these objects, and return its URL."""
+    url = roles.create()
+    name = psycopg.conninfo.conninfo_to_dict(url)["user"]
+    roles.owner.execute(f'GRANT USAGE ON SCHEMA alkstore TO "{name}"'.encode())
+    for item in objects:
+        privilege = "EXECUTE" if item.startswith("FUNCTION") else "SELECT"
+        roles.owner.execute(f'GRANT {privilege} ON {item} TO "{name}"'.encode())
+    return url
+
+
+def assert_roles_of_0_8_1_gain_the_new_calls(url: str, upgrade: Callable[[], object]) -> None:
+    """Create roles in a database or router of 0.8.1, and check what `upgrade` grants them."""
+    new_calls = set().union(*GAINED_BY_HAND.values())
+    expected = {kind: new_calls if kind in ("worker", "operator") else set() for kind in KINDS}
+    with closing(Roles(url)) as roles:
+        urls = {kind: roles.create(kind) for kind in KINDS}
+        urls |= {item: create_role(roles, item) for item in GAINED_BY_HAND}
+        before = {key: rights(roles.owner, role) for key, role in urls.items()}
+        upgrade()
+        changed = {key: rights(roles.owner, role) ^ before[key] for key, role in urls.items()}
+        assert changed == expected | GAINED_BY_HAND
+
+        roles.owner.execute("SELECT alkstore.enqueue('q', '1'), alkstore.outbox_enqueue('o', '2')")
+        with psycopg.connect(urls["FUNCTION alkstore.claim"], autocommit=True) as worker:
+            claim = "SELECT payload FROM alkstore.claim_with_capacity(%s, 'w')"
+            assert worker.execute(claim, ["q"]).fetchall() == [(1,)]
+            with pytest.raises(psycopg.Error, match=r"^invalid_name"):
+                worker.execute(claim, ["__alkstore_outbox_o"])
+            with pytest.raises(psycopg.errors.InsufficientPrivilege):
+                worker.execute("SELECT alkstore.outbox_claim_with_capacity('o', 'w')")
+
+
+def test_roles_of_0_8_1_gain_only_the_calls_that_replace_theirs(empty_pg_url: str) -> None:
+    install_release("0.8.1", empty_pg_url)
+    assert_roles_of_0_8_1_gain_the_new_calls(empty_pg_url, lambda: by_one_file(empty_pg_url))
 
 
 def test_all_belongs_to_who_owned_it(roles: Roles) -> None:

@@ -186,6 +186,24 @@ def test_claims_hold_and_ids_go_on(former: Path) -> None:
         assert store.renew_lock("nightly", "host", 60)
 
 
+def test_the_calls_for_many_jobs_work_on_upgraded_jobs(former: Path) -> None:
+    by_driver(former)
+    jobs = "RETURNING (SELECT json_extract(jobs, '$[0].job_id') FROM alkstore_claimed_json)"
+    claim = f"""
+        INSERT INTO alkstore_claim_with_capacity(queue, worker_id, instance, request)
+        VALUES ('ready', 'w', 'i', 1) {jobs}"""
+    find = f"""
+        INSERT INTO alkstore_find_claims(queue, instance, request) VALUES ('ready', 'i', 1)
+        {jobs}"""
+    settle = """
+        INSERT INTO alkstore_settle_batch(queue, job_id, attempt, outcome)
+        VALUES ('lapsed', 1, 1, 'release'), ('dead', 4, 1, 'ack'), ('held', 6, 1, 'ack')
+        RETURNING job_id"""
+    with closing(connect(former)) as connection:
+        results = [sorted(connection.execute(call)) for call in (claim, find, settle)]
+    assert results == [[(3,)], [(3,)], [(1,), (6,)]]
+
+
 def test_what_never_had_to_wait_is_ready_by_any_clock(former: Path) -> None:
     alkstore.install(former)
     with closing(connect(former)) as connection:
