@@ -44,6 +44,14 @@ TOPICS = {
         "release": "release valid",
         "fail": "fail error-text valid",
     },
+    "Workers with many jobs": {
+        "claim_with_capacity": "claim-capacity find-claims",
+        "claim_result": "claim-capacity",
+        "claim_stop": "claim-capacity",
+        "settle_batch": "settle-batch valid",
+        "settled_job": "settle-batch",
+        "find_claims": "find-claims",
+    },
     "Waiting for jobs": {
         "next_due": "next-due",
         "wake_channel": "wake poll-net",
@@ -74,6 +82,7 @@ TOPICS = {
     "Transactional outbox": {
         "outbox_enqueue": "outbox",
         "outbox_claim": "outbox",
+        "outbox_claim_with_capacity": "outbox claim-capacity",
         "outbox_get_job": "outbox get-job",
         "outbox_cancel": "outbox cancel",
         "outbox_sweep_expired": "outbox sweep",

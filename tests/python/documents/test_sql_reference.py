@@ -39,7 +39,9 @@ def test_every_public_object_is_described(engine: str, installation: Installatio
     for entry in entries:
         assert entry.description, f"{entry.name} needs a {where}; then run {COMMAND}"
         assert entry.example or entry.signature.startswith("TYPE"), f"{entry.name}: no example"
-        if "the same columns as" not in " ".join(entry.description.split()):
+        if not re.search(
+            "the same columns as|with the columns of", " ".join(entry.description.split())
+        ):
             omitted = [field for field in entry.fields if f"`{field}`" not in entry.description]
             assert not omitted, f"the {where} of {entry.name} does not describe {omitted}"
 
