@@ -18,9 +18,12 @@ Handle = tuple[str, int, int]  # queue, job ID, attempt
 
 
 class MachineBase:
-    def __init__(self, drivers: list[Any], *, may_skip_jobs: bool = False) -> None:
+    def __init__(
+        self, drivers: list[Any], *, may_skip_jobs: bool = False, expiry_is_final: bool = False
+    ) -> None:
         self.drivers = drivers
         self.may_skip_jobs = may_skip_jobs
+        self.expiry_is_final = expiry_is_final
         self.model = Model(START)
         self.ids: dict[int, list[int]] = {}  # model ID -> ID in each engine
         # For each engine: its job ID -> model ID

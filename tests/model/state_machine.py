@@ -52,7 +52,7 @@ class StateMachine(BatchSteps, AdminSteps, LimitSteps, StreamSteps, Comparison):
     """One test run, starting from an empty database.
 
     With `may_skip_jobs`, there must be only one engine, and its claims may skip ready jobs until
-    the clock advances.
+    the clock advances. With `expiry_is_final`, the clock never goes back to before a job expired.
     """
 
     def step(self, rng: Random, weights: dict[str, int] = WEIGHTS) -> None:
@@ -251,6 +251,9 @@ class StateMachine(BatchSteps, AdminSteps, LimitSteps, StreamSteps, Comparison):
         if self.may_skip_jobs:
             # Going back would repeat a second in which jobs may be skipped.
             now = max(now, self.model.now)
+        for job in self.model.live.values() if self.expiry_is_final else ():
+            if job.expires_at is not None and job.expired(self.model.now):
+                self.earliest_now = max(self.earliest_now, job.expires_at + 1)
         self.model.now = now = max(now, self.earliest_now)
         self.on_each_driver(lambda driver: driver.set_now(now))
 

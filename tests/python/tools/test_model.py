@@ -164,10 +164,11 @@ with_and_without_batches = pytest.mark.parametrize(
 def test_postgres_does_what_the_model_does_when_many_jobs_are_due(
     weights: dict[str, int], empty_pg_url: str, auto_close: Any
 ) -> None:
+    """Promotion puts expired jobs aside, where they stay even if the clock goes back."""
     install(
         empty_pg_url, NEVER_COSTLY, ("_promote(queue, moment, 100)", "_promote(queue, moment, 0)")
     )
-    run([auto_close(postgres(empty_pg_url))], STEPS // 3, weights)
+    run([auto_close(postgres(empty_pg_url))], STEPS // 3, weights, expiry_is_final=True)
 
 
 @with_and_without_batches
