@@ -15,21 +15,28 @@ AS $$
 DECLARE
   moment timestamptz := alkstore._now();
   latest bigint;
+  replaced bigint;  -- the request whose receipt this claim deletes
 BEGIN
   worker_id := alkstore._check_name('worker_id', worker_id);
   capacity := coalesce(alkstore._check_option('capacity', capacity, 0), n, 1);
   IF instance IS NOT NULL OR request IS NOT NULL THEN
     instance := alkstore._check_request(instance, request);
-    SELECT r.request INTO latest FROM alkstore._receipt r
+    -- An empty receipt is not deleted, because its claim may still be running. An expired one is left to _prune_receipts, which may
+    -- have locked it. The DELETE does not check kept_until itself, because the planner could then scan the index on that column.
+    SELECT r.request, CASE WHEN cardinality(r.job_ids) > 0 AND r.kept_until >= moment THEN r.request END INTO latest, replaced
+    FROM alkstore._receipt r
     WHERE r.instance = _claim_with_capacity.instance AND r.queue = _claim_with_capacity.queue
     ORDER BY r.request DESC LIMIT 1;
     IF latest >= request THEN
       RETURN QUERY SELECT * FROM alkstore._stop_row(queue, 'duplicate');
       RETURN;
+    ELSIF latest IS NOT NULL AND replaced IS NULL THEN  -- an earlier receipt may list jobs
+      SELECT CASE WHEN r.kept_until >= moment THEN r.request END INTO replaced FROM alkstore._receipt r
+      WHERE r.instance = _claim_with_capacity.instance AND r.queue = _claim_with_capacity.queue AND cardinality(r.job_ids) > 0
+      ORDER BY r.request DESC LIMIT 1;
     END IF;
   END IF;
-  -- If find_claims has inserted the same key since the check above, the insert fails, which rolls the claim back. An empty receipt
-  -- is not deleted, because its claim may still be running. An expired one is left to _prune_receipts, which may have locked it.
+  -- If find_claims has inserted the same key since the check above, the insert fails, which rolls the claim back.
   RETURN QUERY
   WITH claimed AS MATERIALIZED (
     SELECT * FROM alkstore._claim(_claim_with_capacity.queue, _claim_with_capacity.worker_id, n, capacity, idle IS NOT FALSE)
@@ -43,14 +50,14 @@ BEGIN
     RETURNING 1
   ), previous AS (
     DELETE FROM alkstore._receipt r
-    WHERE r.instance = _claim_with_capacity.instance AND r.queue = _claim_with_capacity.queue AND r.request = latest
-      AND cardinality(r.job_ids) > 0 AND r.kept_until >= moment AND EXISTS (SELECT FROM receipt)
+    WHERE r.instance = _claim_with_capacity.instance AND r.queue = _claim_with_capacity.queue AND r.request = replaced
+      AND EXISTS (SELECT FROM receipt)
   )
   SELECT * FROM claimed c ORDER BY c.priority DESC NULLS LAST, c.run_at, c.job_id;
-  IF FOUND AND latest IS NULL AND EXISTS (
-    SELECT FROM alkstore._receipt r WHERE r.instance = _claim_with_capacity.instance AND r.queue = _claim_with_capacity.queue)
-  THEN
-    PERFORM alkstore._prune_receipts(moment);
+  IF FOUND AND instance IS NOT NULL AND replaced IS NULL THEN  -- prune only if a receipt was added, so an empty claim writes nothing
+    PERFORM alkstore._prune_receipts(moment) FROM alkstore._receipt r
+    WHERE r.instance = _claim_with_capacity.instance AND r.queue = _claim_with_capacity.queue
+      AND r.request = _claim_with_capacity.request;
   END IF;
 END $$;
 
