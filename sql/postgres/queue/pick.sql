@@ -69,12 +69,14 @@ DECLARE
   budget bigint := 10000::bigint;  -- how many more jobs this claim may block behind their serial_key
   chosen record;
   refused bigint;
+  left_over int;  -- how many picked jobs are not claimed because one did not fit
   is_last_round boolean;
   pages_per_row int := 1;
 BEGIN
   LOOP
     is_last_round := budget <= 0;
     refused := NULL;
+    left_over := 0;
     IF picked IS NULL THEN
       IF mark IS NULL AND due IS NULL THEN
         -- Up to 100 due jobs stay in the due index. Adding `written` to the starting count excludes those pages from the scan.
@@ -87,6 +89,9 @@ BEGIN
       -- The pages that _choose reads are not part of the scan either.
       pages := pages - alkstore._pages_read();
       chosen := alkstore._choose(queue, moment, wanted, capacity, idle, picked, budget);
+      IF chosen.refused IS NOT NULL THEN
+        left_over := cardinality(picked) - cardinality(chosen.picked);
+      END IF;
       picked := chosen.picked;
       passed := passed || chosen.passed;
       budget := chosen.budget;
@@ -99,7 +104,8 @@ BEGIN
   pages := alkstore._pages_read() - pages;
   IF is_last_round AND coalesce(picked, '{}') = '{}' AND refused IS NULL THEN
     queue := alkstore._wake(queue);  -- jobs may be ready beyond the entries that were read, so keep workers awake
-  ELSIF mark IS NULL AND pages > 25 + 3 * cardinality(due || picked) THEN  -- a long scan; see _shorten_walk
+  ELSIF mark IS NULL AND pages > 25 + 3 * (cardinality(due || picked) + left_over) AND (refused IS NULL OR picked <> '{}') THEN
+    -- A long scan. If its first job did not fit, _shorten_walk would assume that the scan had read the whole index.
     PERFORM alkstore._shorten_walk(queue, moment, picked, due, pages, pages_per_row * (alkstore._rows_read() - rows_read));
   END IF;
   RETURN CASE WHEN refused IS NULL THEN coalesce(picked, '{}') ELSE picked || -refused END;
