@@ -86,7 +86,9 @@ BEGIN
     SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
   END IF;
   moment := alkstore._now();
-  IF l.concurrency IS NOT NULL THEN
+  IF limit_row IS NULL THEN
+    RETURN;
+  ELSIF l.concurrency IS NOT NULL THEN
     SELECT coalesce(array_agg(j.id), '{}'), bool_or(j.claim_expires_at < moment) INTO held, has_lapsed
     FROM alkstore._job j WHERE j.id = ANY (l.held) AND j.claim_expires_at IS NOT NULL AND j.slot IS NOT FALSE;
     IF has_lapsed THEN
