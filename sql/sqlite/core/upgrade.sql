@@ -56,6 +56,7 @@ DROP VIEW IF EXISTS main.__alkstore_claim;
 DROP VIEW IF EXISTS main.__alkstore_claim_fitting;
 DROP VIEW IF EXISTS main.__alkstore_claimable;
 DROP VIEW IF EXISTS main.__alkstore_clock;
+DROP VIEW IF EXISTS main.__alkstore_delete_receipt;
 DROP VIEW IF EXISTS main.__alkstore_discard;
 DROP VIEW IF EXISTS main.__alkstore_due_boundary;
 DROP VIEW IF EXISTS main.__alkstore_fire;

@@ -96,11 +96,14 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_offer_once_call INSTEAD OF INSERT ON __a
 BEGIN
   INSERT INTO __alkstore_check_request(instance, request) VALUES (NEW.instance, NEW.request);
   INSERT INTO __alkstore_set_claim_stop(reason)
-  SELECT 'duplicate' FROM __alkstore_receipt WHERE instance = NEW.instance AND queue = NEW.queue AND request >= NEW.request LIMIT 1;
-  SELECT RAISE(IGNORE) FROM __alkstore_receipt WHERE instance = NEW.instance AND queue = NEW.queue AND request >= NEW.request;
+  SELECT 'duplicate' FROM __alkstore_receipt INDEXED BY __alkstore_receipt_request
+  WHERE instance = NEW.instance AND queue = NEW.queue AND request >= NEW.request LIMIT 1;
+  SELECT RAISE(IGNORE) FROM __alkstore_receipt INDEXED BY __alkstore_receipt_request
+  WHERE instance = NEW.instance AND queue = NEW.queue AND request >= NEW.request;
   INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle) VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_claimed);
-  DELETE FROM __alkstore_receipt WHERE instance = NEW.instance AND queue = NEW.queue;
+  INSERT INTO __alkstore_delete_receipt(id)
+  SELECT rowid FROM __alkstore_receipt INDEXED BY __alkstore_receipt_request WHERE instance = NEW.instance AND queue = NEW.queue;
   INSERT INTO __alkstore_add_receipt(instance, queue, request) VALUES (NEW.instance, NEW.queue, NEW.request);
 END;
 

@@ -24,10 +24,11 @@ CREATE TABLE IF NOT EXISTS __alkstore_receipt (
   queue      TEXT NOT NULL,
   request    INTEGER NOT NULL,
   kept_until INTEGER NOT NULL,
-  claims     TEXT NOT NULL,
-  PRIMARY KEY (instance, queue, request)
+  claims     TEXT NOT NULL
 );
 
+-- This is not a primary key, so that INDEXED BY can name it. Without that, outdated statistics can cause a scan of all receipts.
+CREATE UNIQUE INDEX IF NOT EXISTS __alkstore_receipt_request ON __alkstore_receipt (instance, queue, request);
 CREATE INDEX IF NOT EXISTS __alkstore_receipt_kept ON __alkstore_receipt (kept_until);
 
 -- Validates the name of a claim. The caller has decided that it needs one.
@@ -37,6 +38,14 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_check_request_call INSTEAD OF INSERT ON 
 BEGIN
   INSERT INTO __alkstore_check_name(what, name) VALUES ('instance', NEW.instance);
   INSERT INTO __alkstore_check_option(name, value, least) VALUES ('request', coalesce(NEW.request, 0), 1);
+END;
+
+-- Receipts are deleted one at a time, because a DELETE in a trigger cannot have INDEXED BY. See also __alkstore_move.
+CREATE VIEW IF NOT EXISTS __alkstore_delete_receipt(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_delete_receipt_call INSTEAD OF INSERT ON __alkstore_delete_receipt
+BEGIN
+  DELETE FROM __alkstore_receipt WHERE rowid = NEW.id;
 END;
 
 -- Adds a receipt for the jobs in __alkstore_claimed, and deletes up to 100 expired ones.
@@ -49,10 +58,11 @@ BEGIN
     NEW.instance, NEW.queue, NEW.request, coalesce(max(j.claim_expires_at), (SELECT now FROM __alkstore_clock)) + 3600,
     json_group_object(CAST(j.id AS TEXT), j.attempts)
   FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id;
-  DELETE FROM __alkstore_receipt WHERE rowid IN (
-    SELECT rowid FROM __alkstore_receipt INDEXED BY __alkstore_receipt_kept
-    WHERE kept_until < (SELECT now FROM __alkstore_clock)
-    LIMIT 100);
+  INSERT INTO __alkstore_delete_receipt(id)
+  SELECT rowid FROM __alkstore_receipt INDEXED BY __alkstore_receipt_kept
+  WHERE kept_until < (SELECT now FROM __alkstore_clock)
+  ORDER BY kept_until
+  LIMIT 100;
 END;
 
 CREATE VIEW IF NOT EXISTS alkstore_find_claims(queue, instance, request, peek) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
@@ -66,10 +76,13 @@ BEGIN
   INSERT INTO __alkstore_add_receipt(instance, queue, request)
   SELECT NEW.instance, NEW.queue, NEW.request
   WHERE CAST(NEW.peek AS INTEGER) IS NOT 1
-    AND NOT EXISTS (SELECT 1 FROM __alkstore_receipt WHERE instance = NEW.instance AND queue = NEW.queue AND request = NEW.request);
+    AND NOT EXISTS (
+      SELECT 1 FROM __alkstore_receipt INDEXED BY __alkstore_receipt_request
+      WHERE instance = NEW.instance AND queue = NEW.queue AND request = NEW.request);
   INSERT INTO __alkstore_claimed(job_id)
   SELECT j.id
-  FROM __alkstore_receipt r CROSS JOIN json_each(r.claims) c CROSS JOIN __alkstore_job_2 j ON j.id = CAST(c.key AS INTEGER)
+  FROM __alkstore_receipt r INDEXED BY __alkstore_receipt_request
+  CROSS JOIN json_each(r.claims) c CROSS JOIN __alkstore_job_2 j ON j.id = CAST(c.key AS INTEGER)
   WHERE r.instance = NEW.instance AND r.queue = NEW.queue AND r.request = NEW.request
     AND +j.queue = NEW.queue AND j.attempts = c.value AND j.claim_expires_at >= (SELECT now FROM __alkstore_clock)
   ORDER BY j.priority DESC, j.run_at, j.id;
