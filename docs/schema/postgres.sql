@@ -245,7 +245,9 @@ BEGIN
     SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
   END IF;
   moment := alkstore._now();
-  IF l.concurrency IS NOT NULL THEN
+  IF limit_row IS NULL THEN
+    RETURN;
+  ELSIF l.concurrency IS NOT NULL THEN
     SELECT coalesce(array_agg(j.id), '{}'), bool_or(j.claim_expires_at < moment) INTO held, has_lapsed
     FROM alkstore._job j WHERE j.id = ANY (l.held) AND j.claim_expires_at IS NOT NULL AND j.slot IS NOT FALSE;
     IF has_lapsed THEN
@@ -891,21 +893,28 @@ CREATE FUNCTION alkstore._claim_with_capacity(queue text, worker_id text, n bigi
 DECLARE
   moment timestamptz := alkstore._now();
   latest bigint;
+  replaced bigint;  -- the request whose receipt this claim deletes
 BEGIN
   worker_id := alkstore._check_name('worker_id', worker_id);
   capacity := coalesce(alkstore._check_option('capacity', capacity, 0), n, 1);
   IF instance IS NOT NULL OR request IS NOT NULL THEN
     instance := alkstore._check_request(instance, request);
-    SELECT r.request INTO latest FROM alkstore._receipt r
+    -- An empty receipt is not deleted, because its claim may still be running. An expired one is left to _prune_receipts, which may
+    -- have locked it. The DELETE does not check kept_until itself, because the planner could then scan the index on that column.
+    SELECT r.request, CASE WHEN cardinality(r.job_ids) > 0 AND r.kept_until >= moment THEN r.request END INTO latest, replaced
+    FROM alkstore._receipt r
     WHERE r.instance = _claim_with_capacity.instance AND r.queue = _claim_with_capacity.queue
     ORDER BY r.request DESC LIMIT 1;
     IF latest >= request THEN
       RETURN QUERY SELECT * FROM alkstore._stop_row(queue, 'duplicate');
       RETURN;
+    ELSIF latest IS NOT NULL AND replaced IS NULL THEN  -- an earlier receipt may list jobs
+      SELECT CASE WHEN r.kept_until >= moment THEN r.request END INTO replaced FROM alkstore._receipt r
+      WHERE r.instance = _claim_with_capacity.instance AND r.queue = _claim_with_capacity.queue AND cardinality(r.job_ids) > 0
+      ORDER BY r.request DESC LIMIT 1;
     END IF;
   END IF;
-  -- If find_claims has inserted the same key since the check above, the insert fails, which rolls the claim back. An empty receipt
-  -- is not deleted, because its claim may still be running. An expired one is left to _prune_receipts, which may have locked it.
+  -- If find_claims has inserted the same key since the check above, the insert fails, which rolls the claim back.
   RETURN QUERY
   WITH claimed AS MATERIALIZED (
     SELECT * FROM alkstore._claim(_claim_with_capacity.queue, _claim_with_capacity.worker_id, n, capacity, idle IS NOT FALSE)
@@ -919,14 +928,14 @@ BEGIN
     RETURNING 1
   ), previous AS (
     DELETE FROM alkstore._receipt r
-    WHERE r.instance = _claim_with_capacity.instance AND r.queue = _claim_with_capacity.queue AND r.request = latest
-      AND cardinality(r.job_ids) > 0 AND r.kept_until >= moment AND EXISTS (SELECT FROM receipt)
+    WHERE r.instance = _claim_with_capacity.instance AND r.queue = _claim_with_capacity.queue AND r.request = replaced
+      AND EXISTS (SELECT FROM receipt)
   )
   SELECT * FROM claimed c ORDER BY c.priority DESC NULLS LAST, c.run_at, c.job_id;
-  IF FOUND AND latest IS NULL AND EXISTS (
-    SELECT FROM alkstore._receipt r WHERE r.instance = _claim_with_capacity.instance AND r.queue = _claim_with_capacity.queue)
-  THEN
-    PERFORM alkstore._prune_receipts(moment);
+  IF FOUND AND instance IS NOT NULL AND replaced IS NULL THEN  -- prune only if a receipt was added, so an empty claim writes nothing
+    PERFORM alkstore._prune_receipts(moment) FROM alkstore._receipt r
+    WHERE r.instance = _claim_with_capacity.instance AND r.queue = _claim_with_capacity.queue
+      AND r.request = _claim_with_capacity.request;
   END IF;
 END $$;
 
@@ -1404,12 +1413,14 @@ DECLARE
   budget bigint := 10000::bigint;  -- how many more jobs this claim may block behind their serial_key
   chosen record;
   refused bigint;
+  left_over int;  -- how many picked jobs are not claimed because one did not fit
   is_last_round boolean;
   pages_per_row int := 1;
 BEGIN
   LOOP
     is_last_round := budget <= 0;
     refused := NULL;
+    left_over := 0;
     IF picked IS NULL THEN
       IF mark IS NULL AND due IS NULL THEN
         -- Up to 100 due jobs stay in the due index. Adding `written` to the starting count excludes those pages from the scan.
@@ -1422,6 +1433,9 @@ BEGIN
       -- The pages that _choose reads are not part of the scan either.
       pages := pages - alkstore._pages_read();
       chosen := alkstore._choose(queue, moment, wanted, capacity, idle, picked, budget);
+      IF chosen.refused IS NOT NULL THEN
+        left_over := cardinality(picked) - cardinality(chosen.picked);
+      END IF;
       picked := chosen.picked;
       passed := passed || chosen.passed;
       budget := chosen.budget;
@@ -1434,7 +1448,8 @@ BEGIN
   pages := alkstore._pages_read() - pages;
   IF is_last_round AND coalesce(picked, '{}') = '{}' AND refused IS NULL THEN
     queue := alkstore._wake(queue);  -- jobs may be ready beyond the entries that were read, so keep workers awake
-  ELSIF mark IS NULL AND pages > 25 + 3 * cardinality(due || picked) THEN  -- a long scan; see _shorten_walk
+  ELSIF mark IS NULL AND pages > 25 + 3 * (cardinality(due || picked) + left_over) AND (refused IS NULL OR picked <> '{}') THEN
+    -- A long scan. If its first job did not fit, _shorten_walk would assume that the scan had read the whole index.
     PERFORM alkstore._shorten_walk(queue, moment, picked, due, pages, pages_per_row * (alkstore._rows_read() - rows_read));
   END IF;
   RETURN CASE WHEN refused IS NULL THEN coalesce(picked, '{}') ELSE picked || -refused END;
@@ -1652,9 +1667,10 @@ END $$;
 CREATE FUNCTION alkstore._rejoin(queue text, serial_key text, job_id bigint) RETURNS void
     LANGUAGE plpgsql
     AS $$
+DECLARE
+  started bigint;
 BEGIN
-  UPDATE alkstore._keyed_job k SET turn = 1
-  WHERE k.job_id = (
+  started := (
     SELECT b.job_id FROM alkstore._keyed_job b
     WHERE b.queue = _rejoin.queue AND b.serial_key = _rejoin.serial_key AND b.turn = 0 AND b.job_id > _rejoin.job_id
       AND (SELECT j.attempts = j.released FROM alkstore._job j WHERE j.id = b.job_id)
@@ -1663,6 +1679,9 @@ BEGIN
         SELECT FROM alkstore._keyed_job w
         WHERE w.queue = b.queue AND w.serial_key = b.serial_key AND w.turn > 0 AND w.job_id < b.job_id)
     FOR UPDATE SKIP LOCKED);
+  -- A claim may have taken the job between that statement's snapshot and its lock, so the job is checked again.
+  UPDATE alkstore._keyed_job k SET turn = 1
+  WHERE k.job_id = started AND (SELECT j.attempts = j.released FROM alkstore._job j WHERE j.id = started);
   INSERT INTO alkstore._keyed_job (job_id, queue, serial_key, turn)
   VALUES (_rejoin.job_id, _rejoin.queue, _rejoin.serial_key, 1);
 END $$;

@@ -642,9 +642,10 @@ CREATE TABLE __alkstore_receipt (
   queue      TEXT NOT NULL,
   request    INTEGER NOT NULL,
   kept_until INTEGER NOT NULL,
-  claims     TEXT NOT NULL,
-  PRIMARY KEY (instance, queue, request)
+  claims     TEXT NOT NULL
 );
+
+CREATE UNIQUE INDEX __alkstore_receipt_request ON __alkstore_receipt (instance, queue, request);
 
 CREATE INDEX __alkstore_receipt_kept ON __alkstore_receipt (kept_until);
 
@@ -656,6 +657,13 @@ BEGIN
   INSERT INTO __alkstore_check_option(name, value, least) VALUES ('request', coalesce(NEW.request, 0), 1);
 END;
 
+CREATE VIEW __alkstore_delete_receipt(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_delete_receipt_call INSTEAD OF INSERT ON __alkstore_delete_receipt
+BEGIN
+  DELETE FROM __alkstore_receipt WHERE rowid = NEW.id;
+END;
+
 CREATE VIEW __alkstore_add_receipt(instance, queue, request) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_add_receipt_call INSTEAD OF INSERT ON __alkstore_add_receipt
@@ -665,10 +673,11 @@ BEGIN
     NEW.instance, NEW.queue, NEW.request, coalesce(max(j.claim_expires_at), (SELECT now FROM __alkstore_clock)) + 3600,
     json_group_object(CAST(j.id AS TEXT), j.attempts)
   FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id;
-  DELETE FROM __alkstore_receipt WHERE rowid IN (
-    SELECT rowid FROM __alkstore_receipt INDEXED BY __alkstore_receipt_kept
-    WHERE kept_until < (SELECT now FROM __alkstore_clock)
-    LIMIT 100);
+  INSERT INTO __alkstore_delete_receipt(id)
+  SELECT rowid FROM __alkstore_receipt INDEXED BY __alkstore_receipt_kept
+  WHERE kept_until < (SELECT now FROM __alkstore_clock)
+  ORDER BY kept_until
+  LIMIT 100;
 END;
 
 CREATE VIEW alkstore_find_claims(queue, instance, request, peek) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
@@ -682,10 +691,13 @@ BEGIN
   INSERT INTO __alkstore_add_receipt(instance, queue, request)
   SELECT NEW.instance, NEW.queue, NEW.request
   WHERE CAST(NEW.peek AS INTEGER) IS NOT 1
-    AND NOT EXISTS (SELECT 1 FROM __alkstore_receipt WHERE instance = NEW.instance AND queue = NEW.queue AND request = NEW.request);
+    AND NOT EXISTS (
+      SELECT 1 FROM __alkstore_receipt INDEXED BY __alkstore_receipt_request
+      WHERE instance = NEW.instance AND queue = NEW.queue AND request = NEW.request);
   INSERT INTO __alkstore_claimed(job_id)
   SELECT j.id
-  FROM __alkstore_receipt r CROSS JOIN json_each(r.claims) c CROSS JOIN __alkstore_job_2 j ON j.id = CAST(c.key AS INTEGER)
+  FROM __alkstore_receipt r INDEXED BY __alkstore_receipt_request
+  CROSS JOIN json_each(r.claims) c CROSS JOIN __alkstore_job_2 j ON j.id = CAST(c.key AS INTEGER)
   WHERE r.instance = NEW.instance AND r.queue = NEW.queue AND r.request = NEW.request
     AND +j.queue = NEW.queue AND j.attempts = c.value AND j.claim_expires_at >= (SELECT now FROM __alkstore_clock)
   ORDER BY j.priority DESC, j.run_at, j.id;
@@ -751,11 +763,14 @@ CREATE TRIGGER __alkstore_offer_once_call INSTEAD OF INSERT ON __alkstore_offer_
 BEGIN
   INSERT INTO __alkstore_check_request(instance, request) VALUES (NEW.instance, NEW.request);
   INSERT INTO __alkstore_set_claim_stop(reason)
-  SELECT 'duplicate' FROM __alkstore_receipt WHERE instance = NEW.instance AND queue = NEW.queue AND request >= NEW.request LIMIT 1;
-  SELECT RAISE(IGNORE) FROM __alkstore_receipt WHERE instance = NEW.instance AND queue = NEW.queue AND request >= NEW.request;
+  SELECT 'duplicate' FROM __alkstore_receipt INDEXED BY __alkstore_receipt_request
+  WHERE instance = NEW.instance AND queue = NEW.queue AND request >= NEW.request LIMIT 1;
+  SELECT RAISE(IGNORE) FROM __alkstore_receipt INDEXED BY __alkstore_receipt_request
+  WHERE instance = NEW.instance AND queue = NEW.queue AND request >= NEW.request;
   INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle) VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_claimed);
-  DELETE FROM __alkstore_receipt WHERE instance = NEW.instance AND queue = NEW.queue;
+  INSERT INTO __alkstore_delete_receipt(id)
+  SELECT rowid FROM __alkstore_receipt INDEXED BY __alkstore_receipt_request WHERE instance = NEW.instance AND queue = NEW.queue;
   INSERT INTO __alkstore_add_receipt(instance, queue, request) VALUES (NEW.instance, NEW.queue, NEW.request);
 END;
 
@@ -1888,31 +1903,32 @@ FROM json_each('{
   "index": [
     "__alkstore_dead_job_died", "__alkstore_dead_job_prune", "__alkstore_dead_job_queue_died", "__alkstore_event_stream",
     "__alkstore_job_2_alone", "__alkstore_job_2_due", "__alkstore_job_2_expires", "__alkstore_job_2_ready", "__alkstore_key_serial",
-    "__alkstore_key_unique", "__alkstore_lock_expires", "__alkstore_receipt_kept"],
+    "__alkstore_key_unique", "__alkstore_lock_expires", "__alkstore_receipt_kept", "__alkstore_receipt_request"],
   "view": [
     "__alkstore_acquire_lock", "__alkstore_add_activity", "__alkstore_add_keys", "__alkstore_add_receipt", "__alkstore_admit",
     "__alkstore_allowance", "__alkstore_bury", "__alkstore_check_consumer", "__alkstore_check_count", "__alkstore_check_histogram",
     "__alkstore_check_keys", "__alkstore_check_name", "__alkstore_check_option", "__alkstore_check_options",
     "__alkstore_check_outcome", "__alkstore_check_payload", "__alkstore_check_public_name", "__alkstore_check_request",
     "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_claim", "__alkstore_claim_fitting",
-    "__alkstore_claimable", "__alkstore_clock", "__alkstore_discard", "__alkstore_fire", "__alkstore_fire_schedule",
-    "__alkstore_forget_event", "__alkstore_held", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
-    "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_serial_key", "__alkstore_missing",
-    "__alkstore_move", "__alkstore_next_due_of", "__alkstore_offer", "__alkstore_offer_once", "__alkstore_past_activity",
-    "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins", "__alkstore_prune_locks",
-    "__alkstore_record_admitted", "__alkstore_refuse_payload", "__alkstore_release", "__alkstore_schedule_failed",
-    "__alkstore_schedule_set", "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_sweep_expired", "__alkstore_take",
-    "__alkstore_trim_stream", "alkstore_ack", "alkstore_ack_batch", "alkstore_acquire_lock", "alkstore_activity", "alkstore_cancel",
-    "alkstore_check_in", "alkstore_check_out", "alkstore_claim", "alkstore_claim_stop", "alkstore_claim_with_capacity",
-    "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_jobs",
-    "alkstore_discard", "alkstore_doctor", "alkstore_events", "alkstore_fail", "alkstore_find_claims", "alkstore_fire_schedules",
-    "alkstore_fired", "alkstore_heartbeat", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits",
-    "alkstore_locks", "alkstore_messages", "alkstore_next_due", "alkstore_notify", "alkstore_pause", "alkstore_payload_limit",
-    "alkstore_publish", "alkstore_queue_stats", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock",
-    "alkstore_resign_schedules", "alkstore_resume", "alkstore_retry", "alkstore_revive", "alkstore_save_offset",
-    "alkstore_schedule", "alkstore_schedules", "alkstore_set_limit", "alkstore_set_payload_limit", "alkstore_settle_batch",
-    "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired", "alkstore_swept", "alkstore_trim_stream",
-    "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
+    "__alkstore_claimable", "__alkstore_clock", "__alkstore_delete_receipt", "__alkstore_discard", "__alkstore_fire",
+    "__alkstore_fire_schedule", "__alkstore_forget_event", "__alkstore_held", "__alkstore_jobs_by_claim",
+    "__alkstore_jobs_by_death", "__alkstore_jobs_by_due", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death",
+    "__alkstore_jobs_by_serial_key", "__alkstore_missing", "__alkstore_move", "__alkstore_next_due_of", "__alkstore_offer",
+    "__alkstore_offer_once", "__alkstore_past_activity", "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins",
+    "__alkstore_prune_locks", "__alkstore_record_admitted", "__alkstore_refuse_payload", "__alkstore_release",
+    "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_set_claim_stop", "__alkstore_settle",
+    "__alkstore_sweep_expired", "__alkstore_take", "__alkstore_trim_stream", "alkstore_ack", "alkstore_ack_batch",
+    "alkstore_acquire_lock", "alkstore_activity", "alkstore_cancel", "alkstore_check_in", "alkstore_check_out", "alkstore_claim",
+    "alkstore_claim_stop", "alkstore_claim_with_capacity", "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json",
+    "alkstore_consumers", "alkstore_dead_jobs", "alkstore_discard", "alkstore_doctor", "alkstore_events", "alkstore_fail",
+    "alkstore_find_claims", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_jobs",
+    "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits", "alkstore_locks", "alkstore_messages",
+    "alkstore_next_due", "alkstore_notify", "alkstore_pause", "alkstore_payload_limit", "alkstore_publish", "alkstore_queue_stats",
+    "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock", "alkstore_resign_schedules", "alkstore_resume",
+    "alkstore_retry", "alkstore_revive", "alkstore_save_offset", "alkstore_schedule", "alkstore_schedules", "alkstore_set_limit",
+    "alkstore_set_payload_limit", "alkstore_settle_batch", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired",
+    "alkstore_swept", "alkstore_trim_stream", "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe",
+    "alkstore_version", "alkstore_workers"],
   "trigger": [
     "__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check",
     "__alkstore_add_activity_call", "__alkstore_add_keys_call", "__alkstore_add_receipt_call", "__alkstore_admit_call",
@@ -1921,21 +1937,22 @@ FROM json_each('{
     "__alkstore_check_option_call", "__alkstore_check_options_call", "__alkstore_check_out_call", "__alkstore_check_outcome_call",
     "__alkstore_check_payload_call", "__alkstore_check_public_name_call", "__alkstore_check_request_call",
     "__alkstore_check_stream_name_call", "__alkstore_check_target_call", "__alkstore_claim_call", "__alkstore_claim_check",
-    "__alkstore_claim_fitting_call", "__alkstore_claim_limited", "__alkstore_claim_with_capacity_check", "__alkstore_discard_call",
-    "__alkstore_discard_check", "__alkstore_enqueue_call", "__alkstore_enqueue_check", "__alkstore_fail_call",
-    "__alkstore_find_claims_call", "__alkstore_fire_call", "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call",
-    "__alkstore_forget_event_call", "__alkstore_heartbeat_call", "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new",
-    "__alkstore_lead_schedules_call", "__alkstore_move_call", "__alkstore_notify_call", "__alkstore_offer_call",
-    "__alkstore_offer_named", "__alkstore_offer_once_call", "__alkstore_pause_call", "__alkstore_postpone_call",
-    "__alkstore_promote_call", "__alkstore_prune_check_ins_call", "__alkstore_prune_locks_call", "__alkstore_publish_call",
-    "__alkstore_record_admitted_call", "__alkstore_refuse_payload_call", "__alkstore_release_call", "__alkstore_release_job",
-    "__alkstore_release_lock_call", "__alkstore_renew_lock_call", "__alkstore_resign_schedules_call", "__alkstore_resume_call",
-    "__alkstore_retry_call", "__alkstore_revive_call", "__alkstore_save_offset_call", "__alkstore_schedule_check",
-    "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call", "__alkstore_set_claim_stop_call",
-    "__alkstore_set_limit_call", "__alkstore_set_payload_limit_call", "__alkstore_settle_batch_ack", "__alkstore_settle_batch_call",
-    "__alkstore_settle_fail", "__alkstore_settle_heartbeat", "__alkstore_settle_release", "__alkstore_settle_retry",
-    "__alkstore_subscribe_call", "__alkstore_sweep_expired_call", "__alkstore_sweep_expired_check", "__alkstore_take_call",
-    "__alkstore_trim_stream_call", "__alkstore_trim_stream_check", "__alkstore_unschedule_call", "__alkstore_unsubscribe_call"]
+    "__alkstore_claim_fitting_call", "__alkstore_claim_limited", "__alkstore_claim_with_capacity_check",
+    "__alkstore_delete_receipt_call", "__alkstore_discard_call", "__alkstore_discard_check", "__alkstore_enqueue_call",
+    "__alkstore_enqueue_check", "__alkstore_fail_call", "__alkstore_find_claims_call", "__alkstore_fire_call",
+    "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call", "__alkstore_forget_event_call", "__alkstore_heartbeat_call",
+    "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new", "__alkstore_lead_schedules_call", "__alkstore_move_call",
+    "__alkstore_notify_call", "__alkstore_offer_call", "__alkstore_offer_named", "__alkstore_offer_once_call",
+    "__alkstore_pause_call", "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_check_ins_call",
+    "__alkstore_prune_locks_call", "__alkstore_publish_call", "__alkstore_record_admitted_call", "__alkstore_refuse_payload_call",
+    "__alkstore_release_call", "__alkstore_release_job", "__alkstore_release_lock_call", "__alkstore_renew_lock_call",
+    "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_retry_call", "__alkstore_revive_call",
+    "__alkstore_save_offset_call", "__alkstore_schedule_check", "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call",
+    "__alkstore_set_claim_stop_call", "__alkstore_set_limit_call", "__alkstore_set_payload_limit_call",
+    "__alkstore_settle_batch_ack", "__alkstore_settle_batch_call", "__alkstore_settle_fail", "__alkstore_settle_heartbeat",
+    "__alkstore_settle_release", "__alkstore_settle_retry", "__alkstore_subscribe_call", "__alkstore_sweep_expired_call",
+    "__alkstore_sweep_expired_check", "__alkstore_take_call", "__alkstore_trim_stream_call", "__alkstore_trim_stream_check",
+    "__alkstore_unschedule_call", "__alkstore_unsubscribe_call"]
 }') kind, json_each(kind.value) name
 WHERE (kind.key, name.value) NOT IN (
   SELECT s.type, s.name FROM sqlite_schema s
