@@ -45,6 +45,9 @@ POSTGRES_ONLY_TITLES = {
     "SQLite's call takes rows, not arrays": {
         "[ack-batch] PostgreSQL: NULL for the ids and arrays of two lengths are AK003",
         "[ack-batch] PostgreSQL: ids may be of any size, in an array of any shape",
+        "[settle-batch] PostgreSQL: arrays of different lengths and NULL for job_ids or attempts "
+        "are AK003",
+        "[settle-batch] PostgreSQL: arrays may have any bounds, and IDs any size",
         "[options] a batch refuses what enqueue refuses",
         "[options] the options of a batch hold for each of its jobs",
         "[payload] a batch is one JSON array",
@@ -60,6 +63,8 @@ POSTGRES_ONLY_TITLES = {
         "[claim-order] a claim may go on from where a costly walk ended, and finds the rest all "
         "the same",
         "[claim-order] a claim that goes on from a mark respects serial keys",
+        "[claim-capacity] PostgreSQL: a claim that starts at a mark respects capacity and idle",
+        "[claim-capacity] PostgreSQL: examining many jobs that do not fit sets no mark",
         "[claim-order] the next second begins at the head again",
         "[claim-order] where nothing is left a claim looks again at what has become due",
     },
@@ -99,6 +104,9 @@ POSTGRES_ONLY_TITLES = {
         "[batch-size] PostgreSQL: a failing schedule does not use up the batch",
         "[batch-size] PostgreSQL: a firing stops when half of the statement_timeout has passed",
     },
+    "SQLite reports stopped_by in a view": {
+        "[claim-capacity] PostgreSQL: the last row has only queue and stopped_by",
+    },
     "SQLite's messages are literals": {"[refusals] schedule: the message quotes the spec"},
 }
 SQLITE_ONLY_TITLES = {
@@ -133,6 +141,9 @@ SQLITE_ONLY_TITLES = {
         "[limit] limits may be bound as REAL or TEXT",
         "[limit] a limit that is not a whole number is AK003",
         "[release] delay_s may be bound as REAL or TEXT, and must be a whole number",
+        "[settle-batch] numbers may be bound as REAL or TEXT",
+        "[claim-capacity] numbers may be bound as REAL or TEXT, and must be whole",
+        "[find-claims] numbers may be bound as REAL or TEXT, and must be whole",
         "[payload] a number is taken as its text",
         "[payload] a REAL is stored exactly, and without a fraction if it is whole",
         "[payload] outboxes, schedules, events and messages store a REAL as enqueue does",

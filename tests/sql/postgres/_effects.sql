@@ -9,8 +9,8 @@ BEGIN
   SET CONSTRAINTS ALL IMMEDIATE;
   PERFORM set_config('alkstore._marks', '', true);
   TRUNCATE alkstore._job, alkstore._dead_job, alkstore._schedule, alkstore._lock, alkstore._paused_queue, alkstore._keyed_job,
-    alkstore._event, alkstore._place, alkstore._consumer, alkstore._activity, alkstore._setting, alkstore._queue_limit
-    RESTART IDENTITY;
+    alkstore._event, alkstore._place, alkstore._consumer, alkstore._activity, alkstore._setting, alkstore._queue_limit,
+    alkstore._receipt RESTART IDENTITY;
   PERFORM pg_temp.set_now('2001-09-09 01:46:40+00');
 END $$;
 
@@ -51,6 +51,8 @@ AS $$
     (SELECT (p.ctid, p.*)::text FROM alkstore._paused_queue p ORDER BY p.queue)
     UNION ALL
     (SELECT (l.ctid, l.*)::text FROM alkstore._queue_limit l ORDER BY l.queue)
+    UNION ALL
+    (SELECT (r.ctid, r.*)::text FROM alkstore._receipt r ORDER BY r.instance, r.queue, r.request)
     UNION ALL
     (SELECT (k.ctid, k.*)::text FROM alkstore._keyed_job k ORDER BY k.job_id)
     UNION ALL
