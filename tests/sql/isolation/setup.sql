@@ -12,13 +12,16 @@ AS $$ SELECT to_timestamp(pg_sequence_last_value('public.clock')) $$;
 -- Claims on a limited queue wait without a timeout, so that no result depends on the speed of the machine. The timeout is tested in
 -- tests/python/sql/postgres/test_limit_waits.py.
 ALTER FUNCTION alkstore._wait_for_turn(text) SET lock_timeout = 0;
+-- Likewise for find_claims, whose timeout is tested in tests/python/sql/postgres/test_open_transactions.py.
+ALTER FUNCTION alkstore.find_claims(text, text, bigint, boolean) SET lock_timeout = 0;
 
 -- Empties the tables, restarts IDs at 1, and sets the clock to Unix time 1000000000.
 CREATE PROCEDURE public.reset()
 LANGUAGE sql
 AS $$
   TRUNCATE alkstore._job, alkstore._dead_job, alkstore._schedule, alkstore._lock, alkstore._paused_queue, alkstore._keyed_job,
-    alkstore._event, alkstore._place, alkstore._consumer, alkstore._activity, alkstore._queue_limit RESTART IDENTITY;
+    alkstore._event, alkstore._place, alkstore._consumer, alkstore._activity, alkstore._queue_limit, alkstore._receipt
+    RESTART IDENTITY;
   SELECT setval('public.clock', 1000000000);
 $$;
 
@@ -55,19 +58,22 @@ AS $$ INSERT INTO public.stop VALUES (2) $$;
 
 -- After SET test.pause = n, a session pauses at the nth job row that it reads, before locking it, for as long as another session
 -- holds advisory lock 1. The pause is a row security policy, so the functions under test run unmodified.
-CREATE FUNCTION public.pass() RETURNS boolean
+CREATE FUNCTION public.pass(setting text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
-  n int := coalesce(nullif(current_setting('test.pause', true), ''), '0');
+  n int := coalesce(nullif(current_setting(setting, true), ''), '0');
 BEGIN
   IF n > 0 THEN
-    PERFORM set_config('test.pause', (n - 1)::text, false);
+    PERFORM set_config(setting, (n - 1)::text, false);
   END IF;
   IF n = 1 THEN
     PERFORM pg_advisory_lock_shared(1), pg_advisory_unlock_shared(1);
   END IF;
   RETURN true;
 END $$;
-CREATE POLICY pause ON alkstore._job USING (public.pass());
+CREATE POLICY pause ON alkstore._job USING (public.pass('test.pause'));
 ALTER TABLE alkstore._job ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;
+-- test.pause_limit does the same for the rows of _queue_limit.
+CREATE POLICY pause ON alkstore._queue_limit USING (public.pass('test.pause_limit'));
+ALTER TABLE alkstore._queue_limit ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;
