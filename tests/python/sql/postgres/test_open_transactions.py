@@ -4,9 +4,10 @@ The exceptions are a claim and a change of limits on a limited queue (test_limit
 """
 
 import psycopg
+import pytest
 
 import alkstore
-from tests.python.helpers.postgres_costs import Session
+from tests.python.helpers.postgres_costs import CLAIM, Session
 from tests.python.helpers.waiting import until
 
 # Jobs 1 to 3 of serial key "a": 1 has lapsed on its last attempt. Jobs 4 to 6 of key "b": 4 runs.
@@ -37,6 +38,10 @@ CALLS = [
     *(f"{call}('q', {job}, 1)" for call in ("ack", "retry", "release", "fail") for job in (4, 7)),
     "release('q', 4, 1, 60)",
     "heartbeat('q', 4, 1)",
+    "claim_with_capacity('q', 'holder', 100, 0)",
+    "claim_with_capacity('q', 'holder', 100, 1, true, 'holder', 1)",
+    "find_claims('q', 'holder', 1)",
+    "settle_batch('q', '{1, 4, 7}', '{1, 1, 1}', '{release, ack, fail}')",
     "ack_batch('q', '{4, 7}')",
     *(f"cancel('q', {job})" for job in (1, 2, 3, 4, 5, 7, 9, 10, 11, 12, 13)),
     "revive('q', 8)",
@@ -47,6 +52,7 @@ CALLS = [
     "set_limit('q', 1, 1)",
     "outbox_enqueue('o', '0')",
     "outbox_claim('o', 'holder')",
+    "outbox_claim_with_capacity('o', 'holder')",
     "outbox_cancel('o', 14)",
     "outbox_sweep_expired('o')",
     "schedule('s', '@every 2s', 'q', '0')",
@@ -105,6 +111,39 @@ def test_claims_and_enqueues_go_on(session: Session) -> None:
                     UNION ALL SELECT payload FROM alkstore.outbox_claim('o', 'other', 100)""")
                 assert {("plain",), ("unique",), ("serial",), ("out",)} <= set(claimed), call
                 session.run("SELECT alkstore.sweep_expired('q'), alkstore.fire_schedules()")
+
+
+def test_settle_batch_waits_for_no_call(session: Session) -> None:
+    """[settle-batch]"""
+    session.run("SET lock_timeout = '5s'")
+    with Session(session.url) as holder:
+        for call in CALLS:
+            session.run(BEFORE)
+            session.advance(2)
+            holder.advance(2)
+            with holder.connection.transaction(force_rollback=True):
+                holder.run(f"SELECT alkstore.{call}")
+                [(job_id,)] = session.run("SELECT alkstore.enqueue('q', '0', priority => 1)")
+                assert session.run(CLAIM)[0][0] == job_id, call
+                for outcome in ("ack", "retry", "fail", "release", "heartbeat"):
+                    with session.connection.transaction(force_rollback=True):
+                        results = session.run(f"""
+                            SELECT result FROM alkstore.settle_batch(
+                              'q', ARRAY[1, 4, 7, {job_id}], ARRAY[1, 1, 1, 1],
+                              ARRAY{[outcome] * 4})""")
+                    assert results[-1] == ("accepted",), (call, outcome)
+
+
+def test_find_claims_gives_up_on_an_uncommitted_claim(session: Session) -> None:
+    """[find-claims]"""
+    find = "SELECT job_id FROM alkstore.find_claims('q', 'i', 1)"
+    session.run("SELECT alkstore.enqueue('q', '1'); SET statement_timeout = '60s'")
+    with Session(session.url) as holder, holder.connection.transaction():
+        holder.run("SELECT alkstore.claim_with_capacity('q', 'w', instance => 'i', request => 1)")
+        with pytest.raises(psycopg.errors.LockNotAvailable):
+            session.run(find)
+    assert session.run(find) == [(1,)]
+    assert session.run("SHOW lock_timeout") == [("0",)]
 
 
 def test_claims_on_a_limited_queue_go_on(session: Session) -> None:
