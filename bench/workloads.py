@@ -2,6 +2,7 @@
 
     python -m bench workloads                                        # under three minutes
     python -m bench workloads --engine sqlite --rounds 2 queues retries
+    python -m bench workloads --against 0.8.1                        # each workload, to that release
 
 Each rate is divided by the rate of plain jobs in the same round, both that of this checkout and
 that of release 0.4.1, which runs on its own schema. A run of all workloads on both engines rewrites
@@ -61,19 +62,39 @@ class Case(NamedTuple):
         self.database.vacuum(self.name)
 
 
-def throughput(databases: list[Database], workloads: list[str], rounds: int, scale: float) -> str:
+def measure_rates(cases: list[Case], rounds: int, scale: float) -> dict[Case, list[float]]:
     def measure(case: Case) -> float:
         case.database.create("current", template=case.name)
         rate = float(case.run("work", "current", scale, seconds=scale))
         report.progress(f"{case.database.title}, {case.version}, {case.workload}: {rate:,.0f}/s")
         return rate
 
-    names = [name for name in WORKLOADS if name == "plain" or name in workloads]
-    kinds = [(BASELINE, "plain"), *((CHECKOUT, name) for name in names)]
-    cases = [Case(database, *kind) for database in databases for kind in kinds]
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         list(pool.map(lambda case: case.prepare(scale), cases))
-    rates = interleave(cases, measure, rounds)
+    return interleave(cases, measure, rounds)
+
+
+def against(
+    release: str, databases: list[Database], workloads: list[str], rounds: int, scale: float
+) -> str:
+    """Compare each workload with the same workload in a release."""
+    names = [name for name in WORKLOADS if name in workloads]
+    cases = [Case(d, v, name) for d in databases for name in names for v in (CHECKOUT, release)]
+    rates = measure_rates(cases, rounds, scale)
+    rows = [
+        [WORKLOADS[name]]
+        + [ratio(*(rates[Case(d, v, name)] for v in (CHECKOUT, release))) for d in databases]
+        for name in names
+    ]
+    return report.table([f"Ratio to {release}", *(each.title for each in databases)], rows)
+
+
+def throughput(databases: list[Database], workloads: list[str], rounds: int, scale: float) -> str:
+    names = [name for name in WORKLOADS if name == "plain" or name in workloads]
+    kinds = [(BASELINE, "plain"), *((CHECKOUT, name) for name in names)]
+    rates = measure_rates(
+        [Case(each, *kind) for each in databases for kind in kinds], rounds, scale
+    )
     tables = []
     for database in databases:
         old, plain = (rates[Case(database, version, "plain")] for version in (BASELINE, CHECKOUT))
@@ -110,12 +131,13 @@ def main() -> None:
     parser = options.parser(__doc__, rounds=4, engine=True)
     parser.add_argument("workloads", nargs="*", help=f"any of: {', '.join(known)} (all)")
     parser.add_argument("--quick", action="store_true", help="one short round, as a smoke test")
+    parser.add_argument("--against", choices=releases.releases(), help="compare with a release")
     args = parser.parse_intermixed_args()
     if unknown := sorted(set(args.workloads) - set(known)):
         parser.error(f"unknown workload {unknown[0]!r}; choose from {', '.join(known)}")
     workloads = args.workloads or known
     rounds, scale = (1, 0.1) if args.quick else (args.rounds, 1)
-    complete = not (args.workloads or args.engine or args.quick)
+    complete = not (args.workloads or args.engine or args.quick or args.against)
 
     parts = [f"{report.conditions()}. Medians of {rounds} rounds, with the range in parentheses."]
 
@@ -125,6 +147,9 @@ def main() -> None:
         report.publish("workloads", "\n\n".join(parts), to_page=complete)
 
     with temporary_databases(args.engine) as databases:
+        if args.against:
+            add(against(args.against, databases, workloads, rounds, scale))
+            return
         if set(workloads) != {"idle"}:
             add(throughput(databases, workloads, rounds, scale))
         if "idle" in workloads:

@@ -774,7 +774,18 @@ BEGIN
   END IF;
 END $$;
 
-CREATE FUNCTION alkstore._claim(queue text, worker_id text, n bigint, capacity bigint DEFAULT NULL::bigint, idle boolean DEFAULT true) RETURNS SETOF alkstore.claim_result
+CREATE FUNCTION alkstore._claim(queue text, worker_id text, n bigint) RETURNS SETOF alkstore.claimed_job
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+  RETURN QUERY
+  SELECT
+    c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at, c.run_at,
+    c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
+  FROM alkstore._claim(_claim.queue, _claim.worker_id, n, NULL, true) c;
+END $$;
+
+CREATE FUNCTION alkstore._claim(queue text, worker_id text, n bigint, capacity bigint, idle boolean) RETURNS SETOF alkstore.claim_result
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -2270,7 +2281,7 @@ BEGIN
   SELECT
     c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at, c.run_at,
     c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
-  FROM alkstore._claim(claim.queue, claim.worker_id, claim.n) c ORDER BY c.priority DESC, c.run_at, c.job_id;
+  FROM alkstore._claim(claim.queue, claim.worker_id, claim.n, NULL, true) c ORDER BY c.priority DESC, c.run_at, c.job_id;
 END $$;
 
 COMMENT ON FUNCTION alkstore.claim(queue text, worker_id text, n bigint) IS 'Claims ready jobs for a worker, ordered by priority (highest first), `run_at` and ID. Each claim is a lease that lasts
@@ -3050,7 +3061,7 @@ BEGIN
   SELECT
     c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at, c.run_at,
     c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
-  FROM alkstore._claim(alkstore._outbox_queue(outbox_claim.outbox), outbox_claim.worker_id, outbox_claim.n) c
+  FROM alkstore._claim(alkstore._outbox_queue(outbox_claim.outbox), outbox_claim.worker_id, outbox_claim.n, NULL, true) c
   ORDER BY c.priority DESC, c.run_at, c.job_id;
 END $$;
 
@@ -4175,7 +4186,7 @@ CREATE VIEW alkstore._doctor_claims AS
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_queue_limit","_receipt","_schedule","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_queue_limit_pkey","_receipt_kept","_receipt_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","settled_job","stream_event"], "view" : ["_doctor_claims","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","activity","consumers","dead_jobs","doctor","jobs","limit_usage","limits","locks","queue_stats","schedules","streams","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim_with_capacity","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_enqueue","_enqueue_keyed","_fire_keyed","_grant","_in_step","_interval_s","_is_unchecked","_leave","_limit_key","_lock_to_end","_mark_key","_mark_scope","_notify","_notify_if_always","_now","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_merged","_pick_slowly","_place_batch","_prepare_publishing","_promote","_prune_locks","_prune_receipts","_publish","_put_aside","_record_admitted","_refuse_name","_rejoin","_release","_release_lock","_request_lock_pruning","_revoke_defaults","_rights","_rows_read","_set_mark","_settled_offset","_shorten_walk","_stop_row","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_wait_for_turn","_wake","_wake_key","ack","ack_batch","acquire_lock","cancel","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","fail","find_claims","fire_schedules","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_limit","set_notify_default","set_payload_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_queue_limit","_receipt","_schedule","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_queue_limit_pkey","_receipt_kept","_receipt_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","settled_job","stream_event"], "view" : ["_doctor_claims","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","activity","consumers","dead_jobs","doctor","jobs","limit_usage","limits","locks","queue_stats","schedules","streams","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim","_claim_with_capacity","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_enqueue","_enqueue_keyed","_fire_keyed","_grant","_in_step","_interval_s","_is_unchecked","_leave","_limit_key","_lock_to_end","_mark_key","_mark_scope","_notify","_notify_if_always","_now","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_merged","_pick_slowly","_place_batch","_prepare_publishing","_promote","_prune_locks","_prune_receipts","_publish","_put_aside","_record_admitted","_refuse_name","_rejoin","_release","_release_lock","_request_lock_pruning","_revoke_defaults","_rights","_rows_read","_set_mark","_settled_offset","_shorten_walk","_stop_row","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_wait_for_turn","_wake","_wake_key","ack","ack_batch","acquire_lock","cancel","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","fail","find_claims","fire_schedules","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_limit","set_notify_default","set_payload_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -5596,6 +5607,8 @@ REVOKE ALL ON FUNCTION alkstore._check_serial(serial_key text, delay_s bigint, r
 REVOKE ALL ON FUNCTION alkstore._check_ttl(ttl_s bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._choose(queue text, moment timestamp with time zone, wanted bigint, capacity bigint, idle boolean, INOUT picked bigint[], INOUT budget bigint, OUT passed text[], OUT refused bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._claim(queue text, worker_id text, n bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._claim(queue text, worker_id text, n bigint, capacity bigint, idle boolean) FROM PUBLIC;
 

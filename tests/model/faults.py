@@ -15,8 +15,8 @@ POSTGRES = {
         "SELECT j.* FROM alkstore._job j WHERE j.id = ANY (ids)",
     ),
     "order by id": (
-        "claim.n) c ORDER BY c.priority DESC, c.run_at, c.job_id;",
-        "claim.n) c ORDER BY c.job_id;",
+        "claim.n, NULL, true) c ORDER BY c.priority DESC, c.run_at, c.job_id;",
+        "claim.n, NULL, true) c ORDER BY c.job_id;",
     ),
     "attempts not counted": ("attempts = j.attempts + 1", "attempts = greatest(j.attempts, 1)"),
     "a job expires a second early": (

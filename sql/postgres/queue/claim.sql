@@ -114,7 +114,7 @@ AS $$ SELECT json_populate_record(NULL::alkstore.claim_result, json_build_object
 
 -- Implements all claims. The caller validates the queue name, sets the planner settings and sorts the result. `capacity` is NULL
 -- for claim and outbox_claim, which get no row with stopped_by.
-CREATE OR REPLACE FUNCTION alkstore._claim(queue text, worker_id text, n bigint, capacity bigint DEFAULT NULL, idle boolean DEFAULT true)
+CREATE OR REPLACE FUNCTION alkstore._claim(queue text, worker_id text, n bigint, capacity bigint, idle boolean)
 RETURNS SETOF alkstore.claim_result
 LANGUAGE plpgsql VOLATILE
 AS $$
@@ -228,6 +228,19 @@ BEGIN
   END IF;
 END $$;
 
+-- The current code does not call this form of _claim. A claim that is blocked during an upgrade from a release before 0.9.0 does, if
+-- its jobs expire meanwhile, and it expects these columns.
+CREATE OR REPLACE FUNCTION alkstore._claim(queue text, worker_id text, n bigint) RETURNS SETOF alkstore.claimed_job
+LANGUAGE plpgsql VOLATILE
+AS $$
+BEGIN
+  RETURN QUERY
+  SELECT
+    c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at, c.run_at,
+    c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
+  FROM alkstore._claim(_claim.queue, _claim.worker_id, n, NULL, true) c;
+END $$;
+
 CREATE OR REPLACE FUNCTION alkstore.claim(queue text, worker_id text, n bigint DEFAULT 1) RETURNS SETOF alkstore.claimed_job
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- A cached plan outlives the statistics that it was based on. These settings make every plan scan the index in order and stop
@@ -240,7 +253,7 @@ BEGIN
   SELECT
     c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at, c.run_at,
     c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
-  FROM alkstore._claim(claim.queue, claim.worker_id, claim.n) c ORDER BY c.priority DESC, c.run_at, c.job_id;
+  FROM alkstore._claim(claim.queue, claim.worker_id, claim.n, NULL, true) c ORDER BY c.priority DESC, c.run_at, c.job_id;
 END $$;
 COMMENT ON FUNCTION alkstore.claim(text, text, bigint) IS
 'Claims ready jobs for a worker, ordered by priority (highest first), `run_at` and ID. Each claim is a lease that lasts

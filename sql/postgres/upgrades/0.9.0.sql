@@ -1,5 +1,5 @@
 -- Upgrade step from versions before 0.9.0. It renames the internal functions of a claim that gain arguments to _old_<name>, for
--- core/upgraded.sql to drop. Only _admit keeps its earlier form too.
+-- core/upgraded.sql to drop. _admit and _claim keep their earlier forms too.
 DO $$
 DECLARE
   old record;
@@ -8,7 +8,7 @@ BEGIN
     FOR old IN
       SELECT p.oid::regprocedure AS signature, p.proname AS name FROM pg_catalog.pg_proc p
       WHERE p.pronamespace = to_regnamespace('alkstore')
-        AND p.proname = ANY ('{_choose,_claim,_pick_from_mark,_pick_merged,_pick_slowly,_record_admitted}')
+        AND p.proname = ANY ('{_choose,_pick_from_mark,_pick_merged,_pick_slowly,_record_admitted}')
     LOOP
       EXECUTE format('ALTER FUNCTION %s RENAME TO %I', old.signature, '_old_' || old.name);
     END LOOP;

@@ -203,6 +203,13 @@ def test_claims_of_0_8_1_resume_on_their_slow_paths(empty_pg_url: str, used: boo
         assert connection.execute("SELECT * FROM alkstore.claim('rate', 'w')").fetchall() == []
 
 
+def test_a_claim_of_0_8_1_starts_over_if_its_job_expires_in_the_upgrade(empty_pg_url: str) -> None:
+    install_release("0.8.1", empty_pg_url)
+    setup = "SELECT alkstore.enqueue('q', '1', expires_s => 30), alkstore.enqueue('q', '2')"
+    claim = "SELECT payload FROM alkstore.claim('q', 'w')"
+    assert results_after_upgrade(empty_pg_url, [claim], setup, used=False) == {claim: [2]}
+
+
 def test_a_claim_of_0_8_1_resumes_from_its_mark(empty_pg_url: str) -> None:
     """After a long scan, a session's next claims in that second start from a mark."""
     install_release("0.8.1", empty_pg_url)
