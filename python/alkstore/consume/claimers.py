@@ -64,6 +64,10 @@ class Claimer:
         """True if the next job probably must not wait, so that a prefetch would not get it."""
         return self.is_limited or self.stopped_by == "capacity" or now < self._prefetch_at
 
+    def bounded(self, n: int, capacity: int) -> tuple[int, int]:
+        """Lower a claim's `n`. After a stop at the capacity, one job shows if prefetching works."""
+        return min(n, self.max_batch, capacity + 1 if self._prefetch_at else n), capacity
+
     def record_claim(
         self, wanted: tuple[int, int], sizes: list[int], stopped_by: str | None, requested_at: float
     ) -> None:
@@ -81,6 +85,7 @@ class Claimer:
         if stopped_by == "capacity":  # the more often this happens, the less a prefetch is worth
             self._prefetch_at = now + self._prefetch_backoff.next_s()
         elif len(sizes) > capacity:
+            self._prefetch_at = 0.0
             self._prefetch_backoff.reset()
         # Limit the next claim so that payloads of these sizes need no separate fetch.
         self._record_success(len(sizes) * FETCH_BYTES // (2 * sum(sizes)) if sizes else _UNLIMITED)
@@ -264,7 +269,7 @@ class Claimers:
 
         Errors are raised. They make the queues suspects, and start a backoff if the cause is clear.
         """
-        wanted = {c.queue: (min(n, c.max_batch), capacity) for c, (n, capacity) in shares.items()}
+        wanted = {claimer.queue: claimer.bounded(*share) for claimer, share in shares.items()}
         for claimer in shares:
             claimer.subscription.arm()
         self._request += 1

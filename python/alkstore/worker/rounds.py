@@ -20,10 +20,10 @@ from .in_flight import InFlight
 from .outcomes import encode
 from .shutdown import Shutdown
 
-# Each claim and each batch of acks has a fixed cost, equal to that of about ten jobs. While jobs
+# Each claim and each batch of acks has a fixed cost, equal to that of about twenty jobs. While jobs
 # are short enough to be prefetched, queues with a backlog therefore take turns at claims of at
 # least this size, instead of all getting a few jobs in every round.
-_MIN_BATCH = 32
+_MIN_BATCH = 55
 _MAX_CHAIN_S = 0.1  # after this long, the dispatcher attends to time limits and polls
 _ALONE_WAIT_S = 10.0  # how long to wait for other jobs to finish before running an `alone` job
 _ALONE_CHECK_S = 0.25  # how often to check meanwhile whether another worker has taken that job

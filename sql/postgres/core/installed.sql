@@ -67,7 +67,7 @@ BEGIN
           _leave, _limit_key, _lock_to_end, _mark_key, _mark_scope, _notify, _notify_if_always, _now, _opens_at, _outbox_queue,
           _pages_read, _pick, _pick_from_mark, _pick_merged, _pick_slowly, _place_batch, _prepare_publishing, _promote,
           _prune_locks, _prune_receipts, _publish, _put_aside, _record_admitted, _refuse_name, _rejoin, _release, _release_lock,
-          _request_lock_pruning, _revoke_defaults, _rights, _rows_read, _set_mark, _settled_offset, _shorten_walk, _stop_row,
+          _request_lock_pruning, _retry, _revoke_defaults, _rights, _rows_read, _set_mark, _settled_offset, _shorten_walk, _stop_row,
           _successor, _sum_up_activity, _sweep_expired, _sweep_expired, _wait_for_turn, _wake, _wake_key, ack, ack_batch,
           acquire_lock, cancel, check_in, check_out, claim, claim_with_capacity, discard, enqueue, enqueue_batch, fail, find_claims,
           fire_schedules, get_job, grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker, heartbeat,

@@ -15,33 +15,22 @@ BEGIN
   RETURN low + floor(random() * (cap - low + 1))::bigint;
 END $$;
 
-CREATE OR REPLACE FUNCTION alkstore.retry(queue text, job_id bigint, attempt bigint, error text DEFAULT NULL, delay_s bigint DEFAULT NULL)
+-- Implements retry, also for settle_batch, and returns true. The caller has checked the claim, locked the job and read these columns.
+CREATE OR REPLACE FUNCTION alkstore._retry(
+  queue text, job_id bigint, used bigint, max_attempts bigint, backoff_base_s bigint, error text, delay_s bigint)
 RETURNS boolean
-LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-SET enable_seqscan = off
+LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
-  moment timestamptz := alkstore._now();
-  cut_error text := alkstore._cut(retry.error);
-  job record;
+  moment timestamptz := alkstore._now();  -- the lock may have involved a wait, and the delay starts after it
+  cut_error text := alkstore._cut(error);
   due timestamptz;
 BEGIN
-  queue := alkstore._check_name('queue', queue);
-  IF delay_s IS NOT NULL THEN
-    delay_s := alkstore._check_option('delay_s', delay_s, 0);
-  END IF;
-  SELECT j.id, j.attempts - j.released AS used, j.max_attempts, j.backoff_base_s INTO job FROM alkstore._job j
-  WHERE j.id = retry.job_id AND j.queue = retry.queue AND j.attempts = retry.attempt AND j.claim_expires_at >= moment
-  FOR NO KEY UPDATE;
-  IF NOT FOUND THEN
-    RETURN false;
-  END IF;
-  moment := alkstore._now();  -- the lock may have involved a wait, and the delay starts after it
-  IF job.used >= job.max_attempts THEN
-    PERFORM alkstore._bury(ARRAY[job.id], coalesce(cut_error, 'max attempts exceeded'), moment, cut_error);
+  IF used >= max_attempts THEN
+    PERFORM alkstore._bury(ARRAY[job_id], coalesce(cut_error, 'max attempts exceeded'), moment, cut_error);
     RETURN true;
   END IF;
-  due := moment + make_interval(secs => coalesce(retry.delay_s, alkstore._backoff_s(job.backoff_base_s, job.used)));
+  due := moment + make_interval(secs => coalesce(delay_s, alkstore._backoff_s(backoff_base_s, used)));
   UPDATE alkstore._job j SET
     worker_id = NULL,
     claimed_at = NULL,
@@ -50,9 +39,31 @@ BEGIN
     retry_error = coalesce(cut_error, j.retry_error),
     ready = (due <= moment),
     due_at = CASE WHEN due > moment THEN due ELSE '-infinity' END
-  WHERE j.id = job.id;
+  WHERE j.id = job_id;
   queue := alkstore._wake(queue);
   RETURN true;
+END $$;
+
+CREATE OR REPLACE FUNCTION alkstore.retry(queue text, job_id bigint, attempt bigint, error text DEFAULT NULL, delay_s bigint DEFAULT NULL)
+RETURNS boolean
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off
+AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  job record;
+BEGIN
+  queue := alkstore._check_name('queue', queue);
+  IF delay_s IS NOT NULL THEN
+    delay_s := alkstore._check_option('delay_s', delay_s, 0);
+  END IF;
+  SELECT j.attempts - j.released AS used, j.max_attempts, j.backoff_base_s INTO job FROM alkstore._job j
+  WHERE j.id = retry.job_id AND j.queue = retry.queue AND j.attempts = retry.attempt AND j.claim_expires_at >= moment
+  FOR NO KEY UPDATE;
+  IF NOT FOUND THEN
+    RETURN false;
+  END IF;
+  RETURN alkstore._retry(queue, job_id, job.used, job.max_attempts, job.backoff_base_s, error, delay_s);
 END $$;
 COMMENT ON FUNCTION alkstore.retry(text, bigint, bigint, text, bigint) IS
 'Records a failed attempt and schedules the job to run again. A job with no attempts left moves to the dead-letter

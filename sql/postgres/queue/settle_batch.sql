@@ -16,49 +16,60 @@ COMMENT ON TYPE alkstore.settled_job IS
 - `result`: `accepted` if the outcome took effect, `rejected` if the claim is no longer valid, or `locked` if another
   transaction is in the way. Send a `locked` outcome again later.';
 
--- Locks what it takes to delete or dead-letter these jobs, and returns the IDs for which it got every lock.
-CREATE OR REPLACE FUNCTION alkstore._lock_to_end(queue text, job_ids bigint[]) RETURNS bigint[]
+-- Locks what it takes to delete or dead-letter these jobs, if their claims are valid at `moment`.
+--   locked         The IDs of the jobs for which it got every lock, and in `row_ids` their ctids.
+--   keyed          Those that have a serial_key, or NULL. `has_successor` says whether any of their keys has a blocked job.
+--   has_slot       Whether any of the jobs has a slot (admit.sql).
+CREATE OR REPLACE FUNCTION alkstore._lock_to_end(
+  queue text, job_ids bigint[], attempts bigint[], moment timestamptz,
+  OUT locked bigint[], OUT row_ids tid[], OUT keyed bigint[], OUT has_successor boolean, OUT has_slot boolean)
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
+  common_attempt bigint := CASE WHEN attempts[1] = ALL (attempts) THEN attempts[1] END;
   first_id bigint := job_ids[1];
   last_id bigint := job_ids[cardinality(job_ids)];
-  locked bigint[];
-  keyed bigint[];
+  free bigint[];
 BEGIN
-  -- ack_batch explains the range scan. FOR UPDATE is the lock of a DELETE, which also conflicts with FOR KEY SHARE (choose.sql).
-  IF last_id::numeric - first_id < least(cardinality(job_ids), 1000) AND first_id <= ALL (job_ids) AND last_id >= ALL (job_ids) THEN
-    SELECT array_agg(l.id), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL) INTO locked, keyed
+  -- ack_batch explains the two scans. FOR UPDATE is the lock of a DELETE, which also conflicts with FOR KEY SHARE (choose.sql).
+  IF common_attempt IS NOT NULL AND last_id::numeric - first_id < least(cardinality(job_ids), 1000)
+    AND first_id <= ALL (job_ids) AND last_id >= ALL (job_ids)
+  THEN
+    SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL), bool_or(l.slot)
+    INTO locked, row_ids, keyed, has_slot
     FROM (
-      SELECT j.id, j.serial_key FROM alkstore._job j
-      WHERE j.id BETWEEN first_id AND last_id AND j.queue = _lock_to_end.queue AND j.claim_expires_at IS NOT NULL
-        AND (j.id = job_ids[j.id - first_id + 1] OR j.id = ANY (job_ids))
+      SELECT j.id, j.ctid, j.serial_key, j.slot FROM alkstore._job j
+      WHERE j.id BETWEEN first_id AND last_id AND j.queue = _lock_to_end.queue AND j.claim_expires_at >= moment
+        AND j.attempts = common_attempt AND (j.id = job_ids[j.id - first_id + 1] OR j.id = ANY (job_ids))
       FOR UPDATE SKIP LOCKED) l;
   ELSE
-    SELECT array_agg(l.id), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL) INTO locked, keyed
+    SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL), bool_or(l.slot)
+    INTO locked, row_ids, keyed, has_slot
     FROM (
-      SELECT j.id, j.serial_key FROM alkstore._job j
-      WHERE j.id = ANY (job_ids) AND j.queue = _lock_to_end.queue AND j.claim_expires_at IS NOT NULL
+      SELECT j.id, j.ctid, j.serial_key, j.slot FROM alkstore._job j
+      WHERE j.id = ANY (job_ids) AND j.queue = _lock_to_end.queue AND j.claim_expires_at >= moment
+        AND (j.attempts = common_attempt OR (j.id, j.attempts) IN (SELECT unnest(job_ids), unnest(_lock_to_end.attempts)))
       FOR UPDATE SKIP LOCKED) l;
   END IF;
-  IF keyed IS NOT NULL THEN
-    -- These are the rows that _leave (keys.sql) changes. Whoever has locked the next job's row in _keyed_job has its row in _job too.
-    keyed := ARRAY(
-      SELECT k.job_id FROM alkstore._keyed_job k
-      LEFT JOIN LATERAL (
-        SELECT b.job_id FROM alkstore._keyed_job b
-        WHERE b.queue = k.queue AND b.serial_key = k.serial_key AND b.turn = 2
-        ORDER BY b.job_id
-        LIMIT 1) successor ON true
-      WHERE k.job_id = ANY (keyed) AND (
-        (SELECT o.job_id FROM alkstore._keyed_job o WHERE o.job_id = k.job_id FOR UPDATE SKIP LOCKED) IS NULL
-        OR successor.job_id IS NOT NULL
-          AND (SELECT n.id FROM alkstore._job n WHERE n.id = successor.job_id FOR NO KEY UPDATE SKIP LOCKED) IS NULL));
-    IF keyed <> '{}' THEN
-      locked := ARRAY(SELECT unnest(locked) EXCEPT SELECT unnest(keyed));
-    END IF;
+  IF keyed IS NULL THEN
+    RETURN;
   END IF;
-  RETURN coalesce(locked, '{}');
+  -- These are the rows that _leave (keys.sql) changes. Whoever has locked the next job's row in _keyed_job has its row in _job too.
+  SELECT coalesce(array_agg(k.job_id), '{}'), count(k.next_id) > 0 INTO free, has_successor
+  FROM (
+    SELECT o.job_id, (
+      SELECT b.job_id FROM alkstore._keyed_job b
+      WHERE b.queue = o.queue AND b.serial_key = o.serial_key AND b.turn = 2
+      ORDER BY b.job_id
+      LIMIT 1) AS next_id
+    FROM alkstore._keyed_job o WHERE o.job_id = ANY (keyed)
+    FOR UPDATE SKIP LOCKED) k
+  WHERE k.next_id IS NULL OR (SELECT n.id FROM alkstore._job n WHERE n.id = k.next_id FOR NO KEY UPDATE SKIP LOCKED) IS NOT NULL;
+  IF cardinality(free) < cardinality(keyed) THEN
+    SELECT array_agg(l.id), array_agg(l.row_id) INTO locked, row_ids FROM unnest(locked, row_ids) l (id, row_id)
+    WHERE l.id NOT IN (SELECT k.job_id FROM alkstore._keyed_job k WHERE k.job_id = ANY (keyed) EXCEPT SELECT unnest(free));
+    keyed := nullif(free, '{}');
+  END IF;
 END $$;
 
 CREATE OR REPLACE FUNCTION alkstore.settle_batch(
@@ -75,9 +86,9 @@ DECLARE
   ack_attempts bigint[] := attempts;
   others bigint[] := '{}'::bigint[];  -- the positions of the outcomes that are sent one at a time
   results text[];
-  locked bigint[];
+  ending record;
   item record;
-  ends boolean;
+  job record;
   valid_at timestamptz;
 BEGIN
   queue := alkstore._check_name('queue', queue);
@@ -90,33 +101,32 @@ BEGIN
   END IF;
   results := array_fill('accepted'::text, ARRAY[cardinality(job_ids)]);
 
-  -- Acks are the common case, and are made together. A NULL attempt matches no claim, but ack_batch would not check it.
-  IF num_nonnulls(outcomes, errors, delays_s) > 0 OR (0 < ALL (attempts)) IS NOT TRUE THEN
+  -- Acks are the common case, and are made together.
+  IF num_nonnulls(outcomes, errors, delays_s) > 0 THEN
     SELECT
       array_agg(i.job_id) FILTER (WHERE i.is_ack), array_agg(i.attempt) FILTER (WHERE i.is_ack),
       coalesce(array_agg(i.position) FILTER (WHERE NOT i.is_ack), '{}')
     INTO ack_ids, ack_attempts, others
     FROM (
-      SELECT u.*, coalesce(u.outcome, 'ack') = 'ack' AND u.error IS NULL AND u.delay_s IS NULL AND u.attempt IS NOT NULL AS is_ack
+      SELECT u.*, coalesce(u.outcome, 'ack') = 'ack' AND u.error IS NULL AND u.delay_s IS NULL AS is_ack
       FROM unnest(job_ids, attempts, outcomes, errors, delays_s) WITH ORDINALITY u (job_id, attempt, outcome, error, delay_s, position)) i;
   END IF;
   IF cardinality(ack_ids) > 0 THEN
-    locked := alkstore._lock_to_end(queue, ack_ids);
-    IF cardinality(locked) < cardinality(ack_ids) THEN  -- a job is locked, gone or listed twice
-      SELECT
-        coalesce(array_agg(i.job_id) FILTER (WHERE i.is_ack), '{}'), coalesce(array_agg(i.attempt) FILTER (WHERE i.is_ack), '{}'),
-        array_agg(i.position) FILTER (WHERE i.is_ack IS NOT TRUE)
-      INTO ack_ids, ack_attempts, others
-      FROM (
-        SELECT u.*,
-          u.job_id IN (SELECT unnest(locked)) AND u.position NOT IN (SELECT unnest(others))
-            AND count(*) OVER (PARTITION BY u.job_id) = 1 AS is_ack
-        FROM unnest(job_ids, attempts) WITH ORDINALITY u (job_id, attempt, position)) i;
-    END IF;
-    IF alkstore.ack_batch(queue, ack_ids, ack_attempts) < cardinality(ack_ids) THEN  -- the jobs that remain had invalid claims
-      locked := ARRAY(SELECT j.id FROM alkstore._job j WHERE j.id = ANY (ack_ids));
+    ending := alkstore._lock_to_end(queue, ack_ids, ack_attempts, moment);
+    IF coalesce(cardinality(ending.locked), 0) < cardinality(ack_ids) THEN
+      -- The loop below finds out why an ack got no lock.
       others := others || ARRAY(
-        SELECT u.position FROM unnest(job_ids) WITH ORDINALITY u (job_id, position) WHERE u.job_id IN (SELECT unnest(locked)));
+        SELECT u.position FROM unnest(job_ids, attempts) WITH ORDINALITY u (job_id, attempt, position)
+        WHERE ((u.job_id, u.attempt) IN (SELECT j.id, j.attempts FROM alkstore._job j WHERE j.id = ANY (ending.locked))) IS NOT TRUE);
+    END IF;
+    DELETE FROM alkstore._job j WHERE j.ctid = ANY (ending.row_ids);
+    IF ending.has_successor THEN
+      PERFORM alkstore._leave(ending.keyed);
+    ELSIF ending.keyed IS NOT NULL THEN  -- _leave would only look for the successors again
+      DELETE FROM alkstore._keyed_job k WHERE k.job_id = ANY (ending.keyed);
+    END IF;
+    IF ending.keyed IS NOT NULL OR ending.has_slot AND ending.locked IS NOT NULL THEN
+      queue := alkstore._wake(queue);
     END IF;
   END IF;
 
@@ -138,19 +148,20 @@ BEGIN
       END IF;
       -- A lapsed claim can still be released, so that a worker that could not start the job gives the attempt back.
       valid_at := CASE item.outcome WHEN 'release' THEN '-infinity' ELSE moment END;
-      SELECT item.outcome IN ('ack', 'fail') OR item.outcome = 'retry' AND j.attempts - j.released >= j.max_attempts INTO ends
-      FROM alkstore._job j
+      SELECT j.attempts - j.released AS used, j.max_attempts, j.backoff_base_s INTO job FROM alkstore._job j
       WHERE j.id = item.job_id AND j.queue = settle_batch.queue AND j.attempts = item.attempt AND j.claim_expires_at >= valid_at
       FOR NO KEY UPDATE SKIP LOCKED;
       IF NOT FOUND THEN
         PERFORM FROM alkstore._job j
         WHERE j.id = item.job_id AND j.queue = settle_batch.queue AND j.attempts = item.attempt AND j.claim_expires_at >= valid_at;
         results[item.position] := CASE WHEN FOUND THEN 'locked' ELSE 'rejected' END;
-      ELSIF (CASE WHEN ends THEN alkstore._lock_to_end(queue, ARRAY[item.job_id]) = '{}' END) THEN
+      ELSIF (CASE WHEN item.outcome IN ('ack', 'fail') OR item.outcome = 'retry' AND job.used >= job.max_attempts
+        THEN (alkstore._lock_to_end(queue, ARRAY[item.job_id], ARRAY[item.attempt], moment)).locked IS NULL END)
+      THEN
         results[item.position] := 'locked';
       ELSIF NOT (CASE item.outcome
         WHEN 'ack' THEN alkstore.ack(queue, item.job_id, item.attempt)
-        WHEN 'retry' THEN alkstore.retry(queue, item.job_id, item.attempt, item.error, item.delay_s)
+        WHEN 'retry' THEN alkstore._retry(queue, item.job_id, job.used, job.max_attempts, job.backoff_base_s, item.error, item.delay_s)
         WHEN 'fail' THEN alkstore.fail(queue, item.job_id, item.attempt, item.error)
         WHEN 'release' THEN alkstore._release(queue, item.job_id, item.attempt, item.delay_s, valid_at)
         ELSE alkstore.heartbeat(queue, item.job_id, item.attempt)

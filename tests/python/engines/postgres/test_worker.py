@@ -437,5 +437,5 @@ def test_a_stop_while_the_server_is_away_ends_in_time(
 
 def test_claims_are_sent_in_the_order_of_their_ids() -> None:
     acks = [(*claim, "ack", None, None) for claim in [(10, 1), (9, 2), (11, 3)]]
-    batch = calls._settle_arguments("q", acks)
+    [batch] = calls._settle_batches("q", acks)
     assert batch == {"queue": "q", "job_ids": "{9,10,11}", "attempts": "{2,1,3}"}
