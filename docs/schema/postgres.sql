@@ -782,10 +782,10 @@ BEGIN
   SELECT
     c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at, c.run_at,
     c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
-  FROM alkstore._claim(_claim.queue, _claim.worker_id, n, NULL, true) c;
+  FROM alkstore._claim(_claim.queue, _claim.worker_id, n, NULL, true, NULL, NULL) c;
 END $$;
 
-CREATE FUNCTION alkstore._claim(queue text, worker_id text, n bigint, capacity bigint, idle boolean) RETURNS SETOF alkstore.claim_result
+CREATE FUNCTION alkstore._claim(queue text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint) RETURNS SETOF alkstore.claim_result
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -795,12 +795,25 @@ DECLARE
   pages bigint := alkstore._pages_read();
   rows_read bigint := alkstore._rows_read();
   picked bigint[];
+  -- For each picked job, its ctid, which is faster to look up than its ID, and the attempt that it is about to get.
+  row_ids tid[];
+  new_attempts bigint[];
+  longest_s bigint;  -- the longest visibility timeout of the picked jobs
+  marked record;
+  receipt record;
   epoch_s float8;
   limit_row tid;  -- NULL on a queue without limits
   held bigint[];  -- the jobs that count toward a concurrency limit, or NULL without one
   reason text;  -- why the claim returns fewer than n jobs
 BEGIN
   worker_id := alkstore._check_name('worker_id', worker_id);
+  IF instance IS NOT NULL OR request IS NOT NULL THEN
+    receipt := alkstore._latest_receipt(queue, alkstore._check_request(instance, request), moment);
+    IF receipt.request >= request THEN
+      RETURN QUERY SELECT * FROM alkstore._stop_row(queue, 'duplicate');
+      RETURN;
+    END IF;
+  END IF;
   -- The size checks are explained in pause.sql. The conditions are nested so that the common case evaluates no subquery.
   IF wanted <= 0 OR pg_relation_size('alkstore._paused_queue'::regclass, 'main') > 0 THEN
     IF wanted <= 0 OR EXISTS (SELECT FROM alkstore._paused_queue p WHERE p.queue = _claim.queue) THEN
@@ -824,28 +837,35 @@ BEGIN
   END IF;
   -- After a long scan, the session has a mark that says where to start (walk.sql).
   IF current_setting('alkstore._claim_mark', true) <> '' THEN
-    picked := alkstore._pick_from_mark(queue, moment, wanted, pages, capacity, idle);
+    marked := alkstore._pick_from_mark(queue, moment, wanted, pages, capacity, idle);
+    picked := marked.picked;
+    row_ids := marked.row_ids;
+    new_attempts := marked.new_attempts;
+    longest_s := marked.longest_s;
   END IF;
 
   IF picked IS NULL THEN
-    -- The fast path. The result is NULL if jobs outside the ready index are due.
+    -- The fast path. It returns no row if jobs outside the ready index are due; OFFSET 0 makes it check that before it locks.
     -- The IDs are collected in an array, because a semi-join could run the locking subquery again and claim more than n jobs.
     -- FOR NO KEY UPDATE does not skip a job that is only locked by a foreign key check.
-    picked := CASE
-      WHEN NOT EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _claim.queue AND NOT j.ready AND j.due_at <= moment)
-      THEN ARRAY(
-        SELECT CASE
+    SELECT coalesce(p.ids, '{}'), p.row_ids, p.new_attempts, p.longest_s INTO picked, row_ids, new_attempts, longest_s
+    FROM (
+      SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.attempts + 1), max(l.visibility_timeout_s)
+      FROM (
+        SELECT j.ctid, j.attempts, j.visibility_timeout_s, CASE
           WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
             OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
           ELSE j.id
-        END
+        END AS id
         FROM alkstore._job j
         WHERE j.queue = _claim.queue AND j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
         ORDER BY -j.priority, j.run_at, j.id
         LIMIT wanted
-        FOR NO KEY UPDATE SKIP LOCKED)
-    END;
+        FOR NO KEY UPDATE SKIP LOCKED) l
+      OFFSET 0) p (ids, row_ids, new_attempts, longest_s)
+    WHERE NOT EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _claim.queue AND NOT j.ready AND j.due_at <= moment);
     IF picked IS NULL OR 0 > ANY (picked) THEN
+      row_ids := NULL;
       picked := alkstore._pick_slowly(queue, moment, wanted, picked, NULL, pages, rows_read, capacity, idle);
     ELSIF alkstore._pages_read() - pages > 25 + 3 * cardinality(picked) THEN  -- a long scan; see _shorten_walk
       PERFORM alkstore._shorten_walk(queue, moment, picked, '{}', alkstore._pages_read() - pages, alkstore._rows_read() - rows_read);
@@ -869,6 +889,12 @@ BEGIN
     reason := NULL;  -- the jobs ran out before the limit did
   END IF;
 
+  IF row_ids IS NULL THEN
+    SELECT array_agg(j.id), array_agg(j.ctid), array_agg(j.attempts + 1), max(j.visibility_timeout_s)
+    INTO picked, row_ids, new_attempts, longest_s
+    FROM alkstore._job j WHERE j.id = ANY (picked);
+  END IF;
+
   -- Read the clock again. Picking may have waited for a table lock, for example during an upgrade, and a lease that counted from
   -- before the wait could already have expired.
   moment := alkstore._now();
@@ -886,67 +912,20 @@ BEGIN
     slot = CASE WHEN held IS NOT NULL THEN true END,
     due_at = to_timestamp(epoch_s + j.visibility_timeout_s + 1),
     lapsed = j.lapsed OR j.claim_expires_at IS NOT NULL
-  WHERE j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment)
+  WHERE j.ctid = ANY (row_ids) AND (j.expires_at IS NULL OR j.expires_at >= moment)
   RETURNING
     j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
     j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key,
     j.attempts - j.released, limit_row IS NOT NULL, NULL::text;
   IF NOT FOUND THEN  -- every picked job has expired in the meantime, so start over
-    RETURN QUERY SELECT * FROM alkstore._claim(queue, worker_id, n, capacity, idle);
-  ELSIF capacity IS NOT NULL AND reason IS NOT NULL THEN
+    RETURN QUERY SELECT * FROM alkstore._claim(queue, worker_id, n, capacity, idle, instance, request);
+    RETURN;
+  END IF;
+  IF instance IS NOT NULL THEN
+    instance := alkstore._write_receipt(queue, instance, request, receipt.replaced, picked, new_attempts, longest_s, moment);
+  END IF;
+  IF capacity IS NOT NULL AND reason IS NOT NULL THEN
     RETURN QUERY SELECT * FROM alkstore._stop_row(queue, reason);
-  END IF;
-END $$;
-
-CREATE FUNCTION alkstore._claim_with_capacity(queue text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint) RETURNS SETOF alkstore.claim_result
-    LANGUAGE plpgsql
-    AS $$
-DECLARE
-  moment timestamptz := alkstore._now();
-  latest bigint;
-  replaced bigint;  -- the request whose receipt this claim deletes
-BEGIN
-  worker_id := alkstore._check_name('worker_id', worker_id);
-  capacity := coalesce(alkstore._check_option('capacity', capacity, 0), n, 1);
-  IF instance IS NOT NULL OR request IS NOT NULL THEN
-    instance := alkstore._check_request(instance, request);
-    -- An empty receipt is not deleted, because its claim may still be running. An expired one is left to _prune_receipts, which may
-    -- have locked it. The DELETE does not check kept_until itself, because the planner could then scan the index on that column.
-    SELECT r.request, CASE WHEN cardinality(r.job_ids) > 0 AND r.kept_until >= moment THEN r.request END INTO latest, replaced
-    FROM alkstore._receipt r
-    WHERE r.instance = _claim_with_capacity.instance AND r.queue = _claim_with_capacity.queue
-    ORDER BY r.request DESC LIMIT 1;
-    IF latest >= request THEN
-      RETURN QUERY SELECT * FROM alkstore._stop_row(queue, 'duplicate');
-      RETURN;
-    ELSIF latest IS NOT NULL AND replaced IS NULL THEN  -- an earlier receipt may list jobs
-      SELECT CASE WHEN r.kept_until >= moment THEN r.request END INTO replaced FROM alkstore._receipt r
-      WHERE r.instance = _claim_with_capacity.instance AND r.queue = _claim_with_capacity.queue AND cardinality(r.job_ids) > 0
-      ORDER BY r.request DESC LIMIT 1;
-    END IF;
-  END IF;
-  -- If find_claims has inserted the same key since the check above, the insert fails, which rolls the claim back.
-  RETURN QUERY
-  WITH claimed AS MATERIALIZED (
-    SELECT * FROM alkstore._claim(_claim_with_capacity.queue, _claim_with_capacity.worker_id, n, capacity, idle IS NOT FALSE)
-  ), receipt AS (
-    INSERT INTO alkstore._receipt
-    SELECT
-      request, to_timestamp(date_part('epoch', max(c.claim_expires_at)) + 3600), instance, _claim_with_capacity.queue,
-      array_agg(c.job_id), array_agg(c.attempt)
-    FROM claimed c WHERE instance IS NOT NULL AND c.job_id IS NOT NULL
-    HAVING count(*) > 0
-    RETURNING 1
-  ), previous AS (
-    DELETE FROM alkstore._receipt r
-    WHERE r.instance = _claim_with_capacity.instance AND r.queue = _claim_with_capacity.queue AND r.request = replaced
-      AND EXISTS (SELECT FROM receipt)
-  )
-  SELECT * FROM claimed c ORDER BY c.priority DESC NULLS LAST, c.run_at, c.job_id;
-  IF FOUND AND instance IS NOT NULL AND replaced IS NULL THEN  -- prune only if a receipt was added, so an empty claim writes nothing
-    PERFORM alkstore._prune_receipts(moment) FROM alkstore._receipt r
-    WHERE r.instance = _claim_with_capacity.instance AND r.queue = _claim_with_capacity.queue
-      AND r.request = _claim_with_capacity.request;
   END IF;
 END $$;
 
@@ -1148,6 +1127,21 @@ CREATE FUNCTION alkstore._is_unchecked(sequence regclass) RETURNS boolean
     pg_sequence_last_value(sequence) < nullif(current_setting('alkstore._checked_' || sequence::oid::text, true), '')::bigint, true)
 $$;
 
+CREATE FUNCTION alkstore._latest_receipt(queue text, instance text, moment timestamp with time zone, OUT request bigint, OUT replaced bigint) RETURNS record
+    LANGUAGE plpgsql STABLE
+    AS $$
+BEGIN
+  SELECT r.request, CASE WHEN cardinality(r.job_ids) > 0 AND r.kept_until >= moment THEN r.request END INTO request, replaced
+  FROM alkstore._receipt r
+  WHERE r.instance = _latest_receipt.instance AND r.queue = _latest_receipt.queue
+  ORDER BY r.request DESC LIMIT 1;
+  IF request IS NOT NULL AND replaced IS NULL THEN  -- an earlier receipt may list jobs
+    SELECT CASE WHEN r.kept_until >= moment THEN r.request END INTO replaced FROM alkstore._receipt r
+    WHERE r.instance = _latest_receipt.instance AND r.queue = _latest_receipt.queue AND cardinality(r.job_ids) > 0
+    ORDER BY r.request DESC LIMIT 1;
+  END IF;
+END $$;
+
 CREATE FUNCTION alkstore._leave(job_ids bigint[]) RETURNS void
     LANGUAGE plpgsql
     SET plan_cache_mode TO 'force_generic_plan'
@@ -1211,48 +1205,54 @@ CREATE FUNCTION alkstore._limit_key(queue text) RETURNS bigint
     LANGUAGE sql STABLE
     AS $$ SELECT hashtextextended(queue, 'alkstore._queue_limit'::regclass::oid::bigint) $$;
 
-CREATE FUNCTION alkstore._lock_to_end(queue text, job_ids bigint[]) RETURNS bigint[]
+CREATE FUNCTION alkstore._lock_to_end(queue text, job_ids bigint[], attempts bigint[], moment timestamp with time zone, OUT locked bigint[], OUT row_ids tid[], OUT keyed bigint[], OUT has_successor boolean, OUT has_slot boolean) RETURNS record
     LANGUAGE plpgsql
     AS $$
 DECLARE
+  common_attempt bigint := CASE WHEN attempts[1] = ALL (attempts) THEN attempts[1] END;
   first_id bigint := job_ids[1];
   last_id bigint := job_ids[cardinality(job_ids)];
-  locked bigint[];
-  keyed bigint[];
+  free bigint[];
 BEGIN
-  -- ack_batch explains the range scan. FOR UPDATE is the lock of a DELETE, which also conflicts with FOR KEY SHARE (choose.sql).
-  IF last_id::numeric - first_id < least(cardinality(job_ids), 1000) AND first_id <= ALL (job_ids) AND last_id >= ALL (job_ids) THEN
-    SELECT array_agg(l.id), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL) INTO locked, keyed
+  -- ack_batch explains the two scans. FOR UPDATE is the lock of a DELETE, which also conflicts with FOR KEY SHARE (choose.sql).
+  IF common_attempt IS NOT NULL AND last_id::numeric - first_id < least(cardinality(job_ids), 1000)
+    AND first_id <= ALL (job_ids) AND last_id >= ALL (job_ids)
+  THEN
+    SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL), bool_or(l.slot)
+    INTO locked, row_ids, keyed, has_slot
     FROM (
-      SELECT j.id, j.serial_key FROM alkstore._job j
-      WHERE j.id BETWEEN first_id AND last_id AND j.queue = _lock_to_end.queue AND j.claim_expires_at IS NOT NULL
-        AND (j.id = job_ids[j.id - first_id + 1] OR j.id = ANY (job_ids))
+      SELECT j.id, j.ctid, j.serial_key, j.slot FROM alkstore._job j
+      WHERE j.id BETWEEN first_id AND last_id AND j.queue = _lock_to_end.queue AND j.claim_expires_at >= moment
+        AND j.attempts = common_attempt AND (j.id = job_ids[j.id - first_id + 1] OR j.id = ANY (job_ids))
       FOR UPDATE SKIP LOCKED) l;
   ELSE
-    SELECT array_agg(l.id), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL) INTO locked, keyed
+    SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL), bool_or(l.slot)
+    INTO locked, row_ids, keyed, has_slot
     FROM (
-      SELECT j.id, j.serial_key FROM alkstore._job j
-      WHERE j.id = ANY (job_ids) AND j.queue = _lock_to_end.queue AND j.claim_expires_at IS NOT NULL
+      SELECT j.id, j.ctid, j.serial_key, j.slot FROM alkstore._job j
+      WHERE j.id = ANY (job_ids) AND j.queue = _lock_to_end.queue AND j.claim_expires_at >= moment
+        AND (j.attempts = common_attempt OR (j.id, j.attempts) IN (SELECT unnest(job_ids), unnest(_lock_to_end.attempts)))
       FOR UPDATE SKIP LOCKED) l;
   END IF;
-  IF keyed IS NOT NULL THEN
-    -- These are the rows that _leave (keys.sql) changes. Whoever has locked the next job's row in _keyed_job has its row in _job too.
-    keyed := ARRAY(
-      SELECT k.job_id FROM alkstore._keyed_job k
-      LEFT JOIN LATERAL (
-        SELECT b.job_id FROM alkstore._keyed_job b
-        WHERE b.queue = k.queue AND b.serial_key = k.serial_key AND b.turn = 2
-        ORDER BY b.job_id
-        LIMIT 1) successor ON true
-      WHERE k.job_id = ANY (keyed) AND (
-        (SELECT o.job_id FROM alkstore._keyed_job o WHERE o.job_id = k.job_id FOR UPDATE SKIP LOCKED) IS NULL
-        OR successor.job_id IS NOT NULL
-          AND (SELECT n.id FROM alkstore._job n WHERE n.id = successor.job_id FOR NO KEY UPDATE SKIP LOCKED) IS NULL));
-    IF keyed <> '{}' THEN
-      locked := ARRAY(SELECT unnest(locked) EXCEPT SELECT unnest(keyed));
-    END IF;
+  IF keyed IS NULL THEN
+    RETURN;
   END IF;
-  RETURN coalesce(locked, '{}');
+  -- These are the rows that _leave (keys.sql) changes. Whoever has locked the next job's row in _keyed_job has its row in _job too.
+  SELECT coalesce(array_agg(k.job_id), '{}'), count(k.next_id) > 0 INTO free, has_successor
+  FROM (
+    SELECT o.job_id, (
+      SELECT b.job_id FROM alkstore._keyed_job b
+      WHERE b.queue = o.queue AND b.serial_key = o.serial_key AND b.turn = 2
+      ORDER BY b.job_id
+      LIMIT 1) AS next_id
+    FROM alkstore._keyed_job o WHERE o.job_id = ANY (keyed)
+    FOR UPDATE SKIP LOCKED) k
+  WHERE k.next_id IS NULL OR (SELECT n.id FROM alkstore._job n WHERE n.id = k.next_id FOR NO KEY UPDATE SKIP LOCKED) IS NOT NULL;
+  IF cardinality(free) < cardinality(keyed) THEN
+    SELECT array_agg(l.id), array_agg(l.row_id) INTO locked, row_ids FROM unnest(locked, row_ids) l (id, row_id)
+    WHERE l.id NOT IN (SELECT k.job_id FROM alkstore._keyed_job k WHERE k.job_id = ANY (keyed) EXCEPT SELECT unnest(free));
+    keyed := nullif(free, '{}');
+  END IF;
 END $$;
 
 CREATE FUNCTION alkstore._mark_key(stream text) RETURNS integer
@@ -1344,39 +1344,44 @@ CREATE FUNCTION alkstore._pick(j alkstore._job) RETURNS bigint
   SELECT CASE WHEN alkstore._alone(j) OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL THEN -j.id ELSE j.id END
 $$;
 
-CREATE FUNCTION alkstore._pick_from_mark(queue text, moment timestamp with time zone, wanted bigint, pages bigint, capacity bigint DEFAULT NULL::bigint, idle boolean DEFAULT true) RETURNS bigint[]
+CREATE FUNCTION alkstore._pick_from_mark(queue text, moment timestamp with time zone, wanted bigint, pages bigint) RETURNS bigint[]
+    LANGUAGE sql IMMUTABLE
+    AS $$ SELECT NULL::bigint[] $$;
+
+CREATE FUNCTION alkstore._pick_from_mark(queue text, moment timestamp with time zone, wanted bigint, pages bigint, capacity bigint, idle boolean, OUT picked bigint[], OUT row_ids tid[], OUT new_attempts bigint[], OUT longest_s bigint) RETURNS record
     LANGUAGE plpgsql
     AS $$
 DECLARE
   mark bigint[] := current_setting('alkstore._claim_mark')::bigint[];
-  picked bigint[];
 BEGIN
   IF mark[1] <> date_part('epoch', moment) THEN
     PERFORM set_config('alkstore._claim_mark', '', false);
-    RETURN NULL;
+    RETURN;
   ELSIF mark[2] <> alkstore._mark_scope(queue) THEN
-    RETURN NULL;
+    RETURN;
   END IF;
-  picked := ARRAY(
-    SELECT CASE
+  SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.attempts + 1), max(l.visibility_timeout_s)
+  INTO picked, row_ids, new_attempts, longest_s
+  FROM (
+    SELECT j.ctid, j.attempts, j.visibility_timeout_s, CASE
       WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
         OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
       ELSE j.id
-    END
+    END AS id
     FROM alkstore._job j
     WHERE j.queue = _pick_from_mark.queue AND j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
       AND (-j.priority, j.run_at, j.id) > (mark[3], to_timestamp(mark[4]), mark[5])
     ORDER BY -j.priority, j.run_at, j.id
     LIMIT wanted
-    FOR NO KEY UPDATE SKIP LOCKED);
+    FOR NO KEY UPDATE SKIP LOCKED) l;
   IF 0 > ANY (picked) THEN
-    picked := alkstore._pick_slowly(queue, moment, wanted, picked, mark, pages, NULL, capacity, idle);
+    row_ids := NULL;
+    picked := nullif(alkstore._pick_slowly(queue, moment, wanted, picked, mark, pages, NULL, capacity, idle), '{}');
   END IF;
   -- Moving the mark costs about as much as reading a few pages, so it moves only after 8 pages more than the 2 for each job.
   IF picked[cardinality(picked)] > 0 AND alkstore._pages_read() - pages > 8 + 2 * cardinality(picked) THEN
     PERFORM alkstore._set_mark(queue, moment, picked[cardinality(picked)]);
   END IF;
-  RETURN nullif(picked, '{}');
 END $$;
 
 CREATE FUNCTION alkstore._pick_merged(queue text, moment timestamp with time zone, wanted bigint, mark bigint[], due bigint[], passed text[], max_rows bigint, capacity bigint) RETURNS bigint[]
@@ -1751,6 +1756,32 @@ BEGIN
   END IF;
 END $$;
 
+CREATE FUNCTION alkstore._retry(queue text, job_id bigint, used bigint, max_attempts bigint, backoff_base_s bigint, error text, delay_s bigint) RETURNS boolean
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  moment timestamptz := alkstore._now();  -- the lock may have involved a wait, and the delay starts after it
+  cut_error text := alkstore._cut(error);
+  due timestamptz;
+BEGIN
+  IF used >= max_attempts THEN
+    PERFORM alkstore._bury(ARRAY[job_id], coalesce(cut_error, 'max attempts exceeded'), moment, cut_error);
+    RETURN true;
+  END IF;
+  due := moment + make_interval(secs => coalesce(delay_s, alkstore._backoff_s(backoff_base_s, used)));
+  UPDATE alkstore._job j SET
+    worker_id = NULL,
+    claimed_at = NULL,
+    claim_expires_at = NULL,
+    run_at = due,
+    retry_error = coalesce(cut_error, j.retry_error),
+    ready = (due <= moment),
+    due_at = CASE WHEN due > moment THEN due ELSE '-infinity' END
+  WHERE j.id = job_id;
+  queue := alkstore._wake(queue);
+  RETURN true;
+END $$;
+
 CREATE FUNCTION alkstore._revoke_defaults(role text) RETURNS void
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -2036,6 +2067,22 @@ CREATE FUNCTION alkstore._wake_key(queue text) RETURNS bigint
     LANGUAGE sql IMMUTABLE
     AS $$ SELECT 7021796452614000 + (hashtext(queue) & 1023) $$;
 
+CREATE FUNCTION alkstore._write_receipt(queue text, instance text, request bigint, replaced bigint, job_ids bigint[], attempts bigint[], longest_s bigint, moment timestamp with time zone) RETURNS text
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  expires_at timestamptz := moment + make_interval(secs => longest_s + 3600);
+BEGIN
+  UPDATE alkstore._receipt r SET
+    request = _write_receipt.request, kept_until = expires_at, job_ids = _write_receipt.job_ids, attempts = _write_receipt.attempts
+  WHERE r.instance = _write_receipt.instance AND r.queue = _write_receipt.queue AND r.request = replaced;
+  IF NOT FOUND THEN
+    INSERT INTO alkstore._receipt VALUES (request, expires_at, instance, queue, job_ids, attempts);
+    PERFORM alkstore._prune_receipts(moment);
+  END IF;
+  RETURN instance;
+END $$;
+
 CREATE FUNCTION alkstore.ack(queue text, job_id bigint, attempt bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -2281,7 +2328,8 @@ BEGIN
   SELECT
     c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at, c.run_at,
     c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
-  FROM alkstore._claim(claim.queue, claim.worker_id, claim.n, NULL, true) c ORDER BY c.priority DESC, c.run_at, c.job_id;
+  FROM alkstore._claim(claim.queue, claim.worker_id, claim.n, NULL, true, NULL, NULL) c
+  ORDER BY c.priority DESC, c.run_at, c.job_id;
 END $$;
 
 COMMENT ON FUNCTION alkstore.claim(queue text, worker_id text, n bigint) IS 'Claims ready jobs for a worker, ordered by priority (highest first), `run_at` and ID. Each claim is a lease that lasts
@@ -2310,8 +2358,11 @@ CREATE FUNCTION alkstore.claim_with_capacity(queue text, worker_id text, n bigin
     AS $$
 BEGIN
   queue := alkstore._check_public_name('queue', queue);
+  worker_id := alkstore._check_name('worker_id', worker_id);
+  capacity := coalesce(alkstore._check_option('capacity', capacity, 0), n, 1);
   RETURN QUERY
-  SELECT * FROM alkstore._claim_with_capacity(claim_with_capacity.queue, claim_with_capacity.worker_id, n, capacity, idle, instance, request);
+  SELECT * FROM alkstore._claim(claim_with_capacity.queue, claim_with_capacity.worker_id, n, capacity, idle IS NOT FALSE, instance, request) c
+  ORDER BY c.priority DESC NULLS LAST, c.run_at, c.job_id;
 END $$;
 
 COMMENT ON FUNCTION alkstore.claim_with_capacity(queue text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint) IS 'Claims jobs like `claim`, for a worker that prefetches jobs or runs several at once. The batch ends before a job that
@@ -3061,7 +3112,7 @@ BEGIN
   SELECT
     c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at, c.run_at,
     c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
-  FROM alkstore._claim(alkstore._outbox_queue(outbox_claim.outbox), outbox_claim.worker_id, outbox_claim.n, NULL, true) c
+  FROM alkstore._claim(alkstore._outbox_queue(outbox_claim.outbox), outbox_claim.worker_id, outbox_claim.n, NULL, true, NULL, NULL) c
   ORDER BY c.priority DESC, c.run_at, c.job_id;
 END $$;
 
@@ -3083,10 +3134,14 @@ CREATE FUNCTION alkstore.outbox_claim_with_capacity(outbox text, worker_id text,
     SET enable_bitmapscan TO 'off'
     SET jit TO 'off'
     AS $$
+DECLARE
+  name text := alkstore._outbox_queue(outbox);
 BEGIN
+  worker_id := alkstore._check_name('worker_id', worker_id);
+  capacity := coalesce(alkstore._check_option('capacity', capacity, 0), n, 1);
   RETURN QUERY
-  SELECT * FROM alkstore._claim_with_capacity(
-    alkstore._outbox_queue(outbox), outbox_claim_with_capacity.worker_id, n, capacity, idle, instance, request);
+  SELECT * FROM alkstore._claim(name, outbox_claim_with_capacity.worker_id, n, capacity, idle IS NOT FALSE, instance, request) c
+  ORDER BY c.priority DESC NULLS LAST, c.run_at, c.job_id;
 END $$;
 
 COMMENT ON FUNCTION alkstore.outbox_claim_with_capacity(outbox text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint) IS 'Claims messages of `outbox` as `claim_with_capacity` claims jobs. `worker_id`, `n`, `capacity`, `idle`, `instance` and
@@ -3426,37 +3481,19 @@ CREATE FUNCTION alkstore.retry(queue text, job_id bigint, attempt bigint, error 
     AS $$
 DECLARE
   moment timestamptz := alkstore._now();
-  cut_error text := alkstore._cut(retry.error);
   job record;
-  due timestamptz;
 BEGIN
   queue := alkstore._check_name('queue', queue);
   IF delay_s IS NOT NULL THEN
     delay_s := alkstore._check_option('delay_s', delay_s, 0);
   END IF;
-  SELECT j.id, j.attempts - j.released AS used, j.max_attempts, j.backoff_base_s INTO job FROM alkstore._job j
+  SELECT j.attempts - j.released AS used, j.max_attempts, j.backoff_base_s INTO job FROM alkstore._job j
   WHERE j.id = retry.job_id AND j.queue = retry.queue AND j.attempts = retry.attempt AND j.claim_expires_at >= moment
   FOR NO KEY UPDATE;
   IF NOT FOUND THEN
     RETURN false;
   END IF;
-  moment := alkstore._now();  -- the lock may have involved a wait, and the delay starts after it
-  IF job.used >= job.max_attempts THEN
-    PERFORM alkstore._bury(ARRAY[job.id], coalesce(cut_error, 'max attempts exceeded'), moment, cut_error);
-    RETURN true;
-  END IF;
-  due := moment + make_interval(secs => coalesce(retry.delay_s, alkstore._backoff_s(job.backoff_base_s, job.used)));
-  UPDATE alkstore._job j SET
-    worker_id = NULL,
-    claimed_at = NULL,
-    claim_expires_at = NULL,
-    run_at = due,
-    retry_error = coalesce(cut_error, j.retry_error),
-    ready = (due <= moment),
-    due_at = CASE WHEN due > moment THEN due ELSE '-infinity' END
-  WHERE j.id = job.id;
-  queue := alkstore._wake(queue);
-  RETURN true;
+  RETURN alkstore._retry(queue, job_id, job.used, job.max_attempts, job.backoff_base_s, error, delay_s);
 END $$;
 
 COMMENT ON FUNCTION alkstore.retry(queue text, job_id bigint, attempt bigint, error text, delay_s bigint) IS 'Records a failed attempt and schedules the job to run again. A job with no attempts left moves to the dead-letter
@@ -3822,9 +3859,9 @@ DECLARE
   ack_attempts bigint[] := attempts;
   others bigint[] := '{}'::bigint[];  -- the positions of the outcomes that are sent one at a time
   results text[];
-  locked bigint[];
+  ending record;
   item record;
-  ends boolean;
+  job record;
   valid_at timestamptz;
 BEGIN
   queue := alkstore._check_name('queue', queue);
@@ -3837,33 +3874,32 @@ BEGIN
   END IF;
   results := array_fill('accepted'::text, ARRAY[cardinality(job_ids)]);
 
-  -- Acks are the common case, and are made together. A NULL attempt matches no claim, but ack_batch would not check it.
-  IF num_nonnulls(outcomes, errors, delays_s) > 0 OR (0 < ALL (attempts)) IS NOT TRUE THEN
+  -- Acks are the common case, and are made together.
+  IF num_nonnulls(outcomes, errors, delays_s) > 0 THEN
     SELECT
       array_agg(i.job_id) FILTER (WHERE i.is_ack), array_agg(i.attempt) FILTER (WHERE i.is_ack),
       coalesce(array_agg(i.position) FILTER (WHERE NOT i.is_ack), '{}')
     INTO ack_ids, ack_attempts, others
     FROM (
-      SELECT u.*, coalesce(u.outcome, 'ack') = 'ack' AND u.error IS NULL AND u.delay_s IS NULL AND u.attempt IS NOT NULL AS is_ack
+      SELECT u.*, coalesce(u.outcome, 'ack') = 'ack' AND u.error IS NULL AND u.delay_s IS NULL AS is_ack
       FROM unnest(job_ids, attempts, outcomes, errors, delays_s) WITH ORDINALITY u (job_id, attempt, outcome, error, delay_s, position)) i;
   END IF;
   IF cardinality(ack_ids) > 0 THEN
-    locked := alkstore._lock_to_end(queue, ack_ids);
-    IF cardinality(locked) < cardinality(ack_ids) THEN  -- a job is locked, gone or listed twice
-      SELECT
-        coalesce(array_agg(i.job_id) FILTER (WHERE i.is_ack), '{}'), coalesce(array_agg(i.attempt) FILTER (WHERE i.is_ack), '{}'),
-        array_agg(i.position) FILTER (WHERE i.is_ack IS NOT TRUE)
-      INTO ack_ids, ack_attempts, others
-      FROM (
-        SELECT u.*,
-          u.job_id IN (SELECT unnest(locked)) AND u.position NOT IN (SELECT unnest(others))
-            AND count(*) OVER (PARTITION BY u.job_id) = 1 AS is_ack
-        FROM unnest(job_ids, attempts) WITH ORDINALITY u (job_id, attempt, position)) i;
-    END IF;
-    IF alkstore.ack_batch(queue, ack_ids, ack_attempts) < cardinality(ack_ids) THEN  -- the jobs that remain had invalid claims
-      locked := ARRAY(SELECT j.id FROM alkstore._job j WHERE j.id = ANY (ack_ids));
+    ending := alkstore._lock_to_end(queue, ack_ids, ack_attempts, moment);
+    IF coalesce(cardinality(ending.locked), 0) < cardinality(ack_ids) THEN
+      -- The loop below finds out why an ack got no lock.
       others := others || ARRAY(
-        SELECT u.position FROM unnest(job_ids) WITH ORDINALITY u (job_id, position) WHERE u.job_id IN (SELECT unnest(locked)));
+        SELECT u.position FROM unnest(job_ids, attempts) WITH ORDINALITY u (job_id, attempt, position)
+        WHERE ((u.job_id, u.attempt) IN (SELECT j.id, j.attempts FROM alkstore._job j WHERE j.id = ANY (ending.locked))) IS NOT TRUE);
+    END IF;
+    DELETE FROM alkstore._job j WHERE j.ctid = ANY (ending.row_ids);
+    IF ending.has_successor THEN
+      PERFORM alkstore._leave(ending.keyed);
+    ELSIF ending.keyed IS NOT NULL THEN  -- _leave would only look for the successors again
+      DELETE FROM alkstore._keyed_job k WHERE k.job_id = ANY (ending.keyed);
+    END IF;
+    IF ending.keyed IS NOT NULL OR ending.has_slot AND ending.locked IS NOT NULL THEN
+      queue := alkstore._wake(queue);
     END IF;
   END IF;
 
@@ -3885,19 +3921,20 @@ BEGIN
       END IF;
       -- A lapsed claim can still be released, so that a worker that could not start the job gives the attempt back.
       valid_at := CASE item.outcome WHEN 'release' THEN '-infinity' ELSE moment END;
-      SELECT item.outcome IN ('ack', 'fail') OR item.outcome = 'retry' AND j.attempts - j.released >= j.max_attempts INTO ends
-      FROM alkstore._job j
+      SELECT j.attempts - j.released AS used, j.max_attempts, j.backoff_base_s INTO job FROM alkstore._job j
       WHERE j.id = item.job_id AND j.queue = settle_batch.queue AND j.attempts = item.attempt AND j.claim_expires_at >= valid_at
       FOR NO KEY UPDATE SKIP LOCKED;
       IF NOT FOUND THEN
         PERFORM FROM alkstore._job j
         WHERE j.id = item.job_id AND j.queue = settle_batch.queue AND j.attempts = item.attempt AND j.claim_expires_at >= valid_at;
         results[item.position] := CASE WHEN FOUND THEN 'locked' ELSE 'rejected' END;
-      ELSIF (CASE WHEN ends THEN alkstore._lock_to_end(queue, ARRAY[item.job_id]) = '{}' END) THEN
+      ELSIF (CASE WHEN item.outcome IN ('ack', 'fail') OR item.outcome = 'retry' AND job.used >= job.max_attempts
+        THEN (alkstore._lock_to_end(queue, ARRAY[item.job_id], ARRAY[item.attempt], moment)).locked IS NULL END)
+      THEN
         results[item.position] := 'locked';
       ELSIF NOT (CASE item.outcome
         WHEN 'ack' THEN alkstore.ack(queue, item.job_id, item.attempt)
-        WHEN 'retry' THEN alkstore.retry(queue, item.job_id, item.attempt, item.error, item.delay_s)
+        WHEN 'retry' THEN alkstore._retry(queue, item.job_id, job.used, job.max_attempts, job.backoff_base_s, item.error, item.delay_s)
         WHEN 'fail' THEN alkstore.fail(queue, item.job_id, item.attempt, item.error)
         WHEN 'release' THEN alkstore._release(queue, item.job_id, item.attempt, item.delay_s, valid_at)
         ELSE alkstore.heartbeat(queue, item.job_id, item.attempt)
@@ -3906,7 +3943,7 @@ BEGIN
       END IF;
     END LOOP;
   END IF;
-  RETURN QUERY SELECT * FROM unnest(job_ids, attempts, results);
+  RETURN QUERY SELECT unnest(job_ids), unnest(attempts), unnest(results);
 END $$;
 
 COMMENT ON FUNCTION alkstore.settle_batch(queue text, job_ids bigint[], attempts bigint[], outcomes text[], errors text[], delays_s bigint[]) IS 'Sends the outcomes or heartbeats of several claims of one queue. It never waits for a row that another transaction has
@@ -4186,7 +4223,7 @@ CREATE VIEW alkstore._doctor_claims AS
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_queue_limit","_receipt","_schedule","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_queue_limit_pkey","_receipt_kept","_receipt_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","settled_job","stream_event"], "view" : ["_doctor_claims","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","activity","consumers","dead_jobs","doctor","jobs","limit_usage","limits","locks","queue_stats","schedules","streams","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim","_claim_with_capacity","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_enqueue","_enqueue_keyed","_fire_keyed","_grant","_in_step","_interval_s","_is_unchecked","_leave","_limit_key","_lock_to_end","_mark_key","_mark_scope","_notify","_notify_if_always","_now","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_merged","_pick_slowly","_place_batch","_prepare_publishing","_promote","_prune_locks","_prune_receipts","_publish","_put_aside","_record_admitted","_refuse_name","_rejoin","_release","_release_lock","_request_lock_pruning","_revoke_defaults","_rights","_rows_read","_set_mark","_settled_offset","_shorten_walk","_stop_row","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_wait_for_turn","_wake","_wake_key","ack","ack_batch","acquire_lock","cancel","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","fail","find_claims","fire_schedules","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_limit","set_notify_default","set_payload_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_queue_limit","_receipt","_schedule","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_queue_limit_pkey","_receipt_kept","_receipt_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","settled_job","stream_event"], "view" : ["_doctor_claims","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","activity","consumers","dead_jobs","doctor","jobs","limit_usage","limits","locks","queue_stats","schedules","streams","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_enqueue","_enqueue_keyed","_fire_keyed","_grant","_in_step","_interval_s","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_to_end","_mark_key","_mark_scope","_notify","_notify_if_always","_now","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_place_batch","_prepare_publishing","_promote","_prune_locks","_prune_receipts","_publish","_put_aside","_record_admitted","_refuse_name","_rejoin","_release","_release_lock","_request_lock_pruning","_retry","_revoke_defaults","_rights","_rows_read","_set_mark","_settled_offset","_shorten_walk","_stop_row","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_wait_for_turn","_wake","_wake_key","_write_receipt","ack","ack_batch","acquire_lock","cancel","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","fail","find_claims","fire_schedules","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_limit","set_notify_default","set_payload_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -5610,9 +5647,7 @@ REVOKE ALL ON FUNCTION alkstore._choose(queue text, moment timestamp with time z
 
 REVOKE ALL ON FUNCTION alkstore._claim(queue text, worker_id text, n bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION alkstore._claim(queue text, worker_id text, n bigint, capacity bigint, idle boolean) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION alkstore._claim_with_capacity(queue text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION alkstore._claim(queue text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._cut(error text) FROM PUBLIC;
 
@@ -5636,11 +5671,13 @@ REVOKE ALL ON FUNCTION alkstore._interval_s(spec text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._is_unchecked(sequence regclass) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._latest_receipt(queue text, instance text, moment timestamp with time zone, OUT request bigint, OUT replaced bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._leave(job_ids bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._limit_key(queue text) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION alkstore._lock_to_end(queue text, job_ids bigint[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION alkstore._lock_to_end(queue text, job_ids bigint[], attempts bigint[], moment timestamp with time zone, OUT locked bigint[], OUT row_ids tid[], OUT keyed bigint[], OUT has_successor boolean, OUT has_slot boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._mark_key(stream text) FROM PUBLIC;
 
@@ -5660,7 +5697,9 @@ REVOKE ALL ON FUNCTION alkstore._pages_read() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._pick(j alkstore._job) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION alkstore._pick_from_mark(queue text, moment timestamp with time zone, wanted bigint, pages bigint, capacity bigint, idle boolean) FROM PUBLIC;
+REVOKE ALL ON FUNCTION alkstore._pick_from_mark(queue text, moment timestamp with time zone, wanted bigint, pages bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._pick_from_mark(queue text, moment timestamp with time zone, wanted bigint, pages bigint, capacity bigint, idle boolean, OUT picked bigint[], OUT row_ids tid[], OUT new_attempts bigint[], OUT longest_s bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._pick_merged(queue text, moment timestamp with time zone, wanted bigint, mark bigint[], due bigint[], passed text[], max_rows bigint, capacity bigint) FROM PUBLIC;
 
@@ -5692,6 +5731,8 @@ REVOKE ALL ON FUNCTION alkstore._release_lock(name text, owner text) FROM PUBLIC
 
 REVOKE ALL ON FUNCTION alkstore._request_lock_pruning(moment timestamp with time zone) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._retry(queue text, job_id bigint, used bigint, max_attempts bigint, backoff_base_s bigint, error text, delay_s bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._revoke_defaults(role text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._rights(kind text) FROM PUBLIC;
@@ -5719,6 +5760,8 @@ REVOKE ALL ON FUNCTION alkstore._wait_for_turn(queue text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore._wake(queue text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._wake_key(queue text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._write_receipt(queue text, instance text, request bigint, replaced bigint, job_ids bigint[], attempts bigint[], longest_s bigint, moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.ack(queue text, job_id bigint, attempt bigint) FROM PUBLIC;
 

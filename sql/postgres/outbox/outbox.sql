@@ -63,7 +63,7 @@ BEGIN
   SELECT
     c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at, c.run_at,
     c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
-  FROM alkstore._claim(alkstore._outbox_queue(outbox_claim.outbox), outbox_claim.worker_id, outbox_claim.n, NULL, true) c
+  FROM alkstore._claim(alkstore._outbox_queue(outbox_claim.outbox), outbox_claim.worker_id, outbox_claim.n, NULL, true, NULL, NULL) c
   ORDER BY c.priority DESC, c.run_at, c.job_id;
 END $$;
 COMMENT ON FUNCTION alkstore.outbox_claim(text, text, bigint) IS
@@ -84,10 +84,14 @@ RETURNS SETOF alkstore.claim_result
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
+DECLARE
+  name text := alkstore._outbox_queue(outbox);
 BEGIN
+  worker_id := alkstore._check_name('worker_id', worker_id);
+  capacity := coalesce(alkstore._check_option('capacity', capacity, 0), n, 1);
   RETURN QUERY
-  SELECT * FROM alkstore._claim_with_capacity(
-    alkstore._outbox_queue(outbox), outbox_claim_with_capacity.worker_id, n, capacity, idle, instance, request);
+  SELECT * FROM alkstore._claim(name, outbox_claim_with_capacity.worker_id, n, capacity, idle IS NOT FALSE, instance, request) c
+  ORDER BY c.priority DESC NULLS LAST, c.run_at, c.job_id;
 END $$;
 COMMENT ON FUNCTION alkstore.outbox_claim_with_capacity(text, text, bigint, bigint, boolean, text, bigint) IS
 'Claims messages of `outbox` as `claim_with_capacity` claims jobs. `worker_id`, `n`, `capacity`, `idle`, `instance` and

@@ -113,8 +113,8 @@ LANGUAGE sql STABLE
 AS $$ SELECT json_populate_record(NULL::alkstore.claim_result, json_build_object('queue', queue, 'stopped_by', reason)) $$;
 
 -- Implements all claims. The caller validates the queue name, sets the planner settings and sorts the result. `capacity` is NULL
--- for claim and outbox_claim, which get no row with stopped_by.
-CREATE OR REPLACE FUNCTION alkstore._claim(queue text, worker_id text, n bigint, capacity bigint, idle boolean)
+-- for claim and outbox_claim, which get no row with stopped_by. `instance` and `request` ask for a receipt (find_claims.sql).
+CREATE OR REPLACE FUNCTION alkstore._claim(queue text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint)
 RETURNS SETOF alkstore.claim_result
 LANGUAGE plpgsql VOLATILE
 AS $$
@@ -125,12 +125,25 @@ DECLARE
   pages bigint := alkstore._pages_read();
   rows_read bigint := alkstore._rows_read();
   picked bigint[];
+  -- For each picked job, its ctid, which is faster to look up than its ID, and the attempt that it is about to get.
+  row_ids tid[];
+  new_attempts bigint[];
+  longest_s bigint;  -- the longest visibility timeout of the picked jobs
+  marked record;
+  receipt record;
   epoch_s float8;
   limit_row tid;  -- NULL on a queue without limits
   held bigint[];  -- the jobs that count toward a concurrency limit, or NULL without one
   reason text;  -- why the claim returns fewer than n jobs
 BEGIN
   worker_id := alkstore._check_name('worker_id', worker_id);
+  IF instance IS NOT NULL OR request IS NOT NULL THEN
+    receipt := alkstore._latest_receipt(queue, alkstore._check_request(instance, request), moment);
+    IF receipt.request >= request THEN
+      RETURN QUERY SELECT * FROM alkstore._stop_row(queue, 'duplicate');
+      RETURN;
+    END IF;
+  END IF;
   -- The size checks are explained in pause.sql. The conditions are nested so that the common case evaluates no subquery.
   IF wanted <= 0 OR pg_relation_size('alkstore._paused_queue'::regclass, 'main') > 0 THEN
     IF wanted <= 0 OR EXISTS (SELECT FROM alkstore._paused_queue p WHERE p.queue = _claim.queue) THEN
@@ -154,28 +167,35 @@ BEGIN
   END IF;
   -- After a long scan, the session has a mark that says where to start (walk.sql).
   IF current_setting('alkstore._claim_mark', true) <> '' THEN
-    picked := alkstore._pick_from_mark(queue, moment, wanted, pages, capacity, idle);
+    marked := alkstore._pick_from_mark(queue, moment, wanted, pages, capacity, idle);
+    picked := marked.picked;
+    row_ids := marked.row_ids;
+    new_attempts := marked.new_attempts;
+    longest_s := marked.longest_s;
   END IF;
 
   IF picked IS NULL THEN
-    -- The fast path. The result is NULL if jobs outside the ready index are due.
+    -- The fast path. It returns no row if jobs outside the ready index are due; OFFSET 0 makes it check that before it locks.
     -- The IDs are collected in an array, because a semi-join could run the locking subquery again and claim more than n jobs.
     -- FOR NO KEY UPDATE does not skip a job that is only locked by a foreign key check.
-    picked := CASE
-      WHEN NOT EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _claim.queue AND NOT j.ready AND j.due_at <= moment)
-      THEN ARRAY(
-        SELECT CASE
+    SELECT coalesce(p.ids, '{}'), p.row_ids, p.new_attempts, p.longest_s INTO picked, row_ids, new_attempts, longest_s
+    FROM (
+      SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.attempts + 1), max(l.visibility_timeout_s)
+      FROM (
+        SELECT j.ctid, j.attempts, j.visibility_timeout_s, CASE
           WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
             OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
           ELSE j.id
-        END
+        END AS id
         FROM alkstore._job j
         WHERE j.queue = _claim.queue AND j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
         ORDER BY -j.priority, j.run_at, j.id
         LIMIT wanted
-        FOR NO KEY UPDATE SKIP LOCKED)
-    END;
+        FOR NO KEY UPDATE SKIP LOCKED) l
+      OFFSET 0) p (ids, row_ids, new_attempts, longest_s)
+    WHERE NOT EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _claim.queue AND NOT j.ready AND j.due_at <= moment);
     IF picked IS NULL OR 0 > ANY (picked) THEN
+      row_ids := NULL;
       picked := alkstore._pick_slowly(queue, moment, wanted, picked, NULL, pages, rows_read, capacity, idle);
     ELSIF alkstore._pages_read() - pages > 25 + 3 * cardinality(picked) THEN  -- a long scan; see _shorten_walk
       PERFORM alkstore._shorten_walk(queue, moment, picked, '{}', alkstore._pages_read() - pages, alkstore._rows_read() - rows_read);
@@ -199,6 +219,12 @@ BEGIN
     reason := NULL;  -- the jobs ran out before the limit did
   END IF;
 
+  IF row_ids IS NULL THEN
+    SELECT array_agg(j.id), array_agg(j.ctid), array_agg(j.attempts + 1), max(j.visibility_timeout_s)
+    INTO picked, row_ids, new_attempts, longest_s
+    FROM alkstore._job j WHERE j.id = ANY (picked);
+  END IF;
+
   -- Read the clock again. Picking may have waited for a table lock, for example during an upgrade, and a lease that counted from
   -- before the wait could already have expired.
   moment := alkstore._now();
@@ -216,14 +242,19 @@ BEGIN
     slot = CASE WHEN held IS NOT NULL THEN true END,
     due_at = to_timestamp(epoch_s + j.visibility_timeout_s + 1),
     lapsed = j.lapsed OR j.claim_expires_at IS NOT NULL
-  WHERE j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment)
+  WHERE j.ctid = ANY (row_ids) AND (j.expires_at IS NULL OR j.expires_at >= moment)
   RETURNING
     j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
     j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key,
     j.attempts - j.released, limit_row IS NOT NULL, NULL::text;
   IF NOT FOUND THEN  -- every picked job has expired in the meantime, so start over
-    RETURN QUERY SELECT * FROM alkstore._claim(queue, worker_id, n, capacity, idle);
-  ELSIF capacity IS NOT NULL AND reason IS NOT NULL THEN
+    RETURN QUERY SELECT * FROM alkstore._claim(queue, worker_id, n, capacity, idle, instance, request);
+    RETURN;
+  END IF;
+  IF instance IS NOT NULL THEN
+    instance := alkstore._write_receipt(queue, instance, request, receipt.replaced, picked, new_attempts, longest_s, moment);
+  END IF;
+  IF capacity IS NOT NULL AND reason IS NOT NULL THEN
     RETURN QUERY SELECT * FROM alkstore._stop_row(queue, reason);
   END IF;
 END $$;
@@ -238,7 +269,7 @@ BEGIN
   SELECT
     c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at, c.run_at,
     c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
-  FROM alkstore._claim(_claim.queue, _claim.worker_id, n, NULL, true) c;
+  FROM alkstore._claim(_claim.queue, _claim.worker_id, n, NULL, true, NULL, NULL) c;
 END $$;
 
 CREATE OR REPLACE FUNCTION alkstore.claim(queue text, worker_id text, n bigint DEFAULT 1) RETURNS SETOF alkstore.claimed_job
@@ -253,7 +284,8 @@ BEGIN
   SELECT
     c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at, c.run_at,
     c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
-  FROM alkstore._claim(claim.queue, claim.worker_id, claim.n, NULL, true) c ORDER BY c.priority DESC, c.run_at, c.job_id;
+  FROM alkstore._claim(claim.queue, claim.worker_id, claim.n, NULL, true, NULL, NULL) c
+  ORDER BY c.priority DESC, c.run_at, c.job_id;
 END $$;
 COMMENT ON FUNCTION alkstore.claim(text, text, bigint) IS
 'Claims ready jobs for a worker, ordered by priority (highest first), `run_at` and ID. Each claim is a lease that lasts

@@ -5,9 +5,9 @@
 --
 -- Problem: after a connection breaks, a worker cannot know whether its claim has committed, will commit, or never arrived. Its
 --   worker_id does not identify the jobs, because several processes may share one, and no index of _job lists only claimed jobs.
--- Approach: claim_with_capacity inserts a receipt that lists its jobs. find_claims inserts an empty receipt with the same key, and
+-- Approach: claim_with_capacity writes a receipt that lists its jobs. find_claims inserts an empty receipt with the same key, and
 --   the primary key decides which came first. A column and an index on _job would instead cost something for every job.
--- Bound: each claim deletes the previous receipt of its instance and queue. Receipts of workers that have exited are pruned.
+-- Bound: each claim replaces the previous receipt of its instance and queue. Receipts of workers that have exited are pruned.
 
 CREATE TABLE IF NOT EXISTS alkstore._receipt (
   request    bigint NOT NULL,
@@ -35,7 +35,7 @@ BEGIN
   RETURN instance;
 END $$;
 
--- Deletes up to 100 expired receipts. Every call that adds a receipt without deleting one calls this.
+-- Deletes up to 100 expired receipts. Every call that adds a receipt without replacing one calls this.
 CREATE OR REPLACE FUNCTION alkstore._prune_receipts(moment timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE
 AS $$
@@ -43,6 +43,43 @@ BEGIN
   DELETE FROM alkstore._receipt r
   WHERE r.ctid = ANY (ARRAY(
     SELECT e.ctid FROM alkstore._receipt e WHERE e.kept_until < moment ORDER BY e.kept_until LIMIT 100 FOR UPDATE SKIP LOCKED));
+END $$;
+
+-- Returns the highest request that has a receipt, and in `replaced` the request whose receipt the next claim overwrites. An empty
+-- receipt is kept, because its claim may still be running. An expired one is left to _prune_receipts, which may have locked it.
+CREATE OR REPLACE FUNCTION alkstore._latest_receipt(queue text, instance text, moment timestamptz, OUT request bigint, OUT replaced bigint)
+LANGUAGE plpgsql STABLE
+AS $$
+BEGIN
+  SELECT r.request, CASE WHEN cardinality(r.job_ids) > 0 AND r.kept_until >= moment THEN r.request END INTO request, replaced
+  FROM alkstore._receipt r
+  WHERE r.instance = _latest_receipt.instance AND r.queue = _latest_receipt.queue
+  ORDER BY r.request DESC LIMIT 1;
+  IF request IS NOT NULL AND replaced IS NULL THEN  -- an earlier receipt may list jobs
+    SELECT CASE WHEN r.kept_until >= moment THEN r.request END INTO replaced FROM alkstore._receipt r
+    WHERE r.instance = _latest_receipt.instance AND r.queue = _latest_receipt.queue AND cardinality(r.job_ids) > 0
+    ORDER BY r.request DESC LIMIT 1;
+  END IF;
+END $$;
+
+-- Stores the receipt of a claim, and returns `instance`. If find_claims has inserted the same key since _latest_receipt was called,
+-- this fails, which rolls the claim back.
+CREATE OR REPLACE FUNCTION alkstore._write_receipt(
+  queue text, instance text, request bigint, replaced bigint, job_ids bigint[], attempts bigint[], longest_s bigint, moment timestamptz)
+RETURNS text
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  expires_at timestamptz := moment + make_interval(secs => longest_s + 3600);
+BEGIN
+  UPDATE alkstore._receipt r SET
+    request = _write_receipt.request, kept_until = expires_at, job_ids = _write_receipt.job_ids, attempts = _write_receipt.attempts
+  WHERE r.instance = _write_receipt.instance AND r.queue = _write_receipt.queue AND r.request = replaced;
+  IF NOT FOUND THEN
+    INSERT INTO alkstore._receipt VALUES (request, expires_at, instance, queue, job_ids, attempts);
+    PERFORM alkstore._prune_receipts(moment);
+  END IF;
+  RETURN instance;
 END $$;
 
 CREATE OR REPLACE FUNCTION alkstore.find_claims(queue text, instance text, request bigint, peek boolean DEFAULT NULL)

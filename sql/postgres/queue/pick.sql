@@ -55,8 +55,8 @@ END $$;
 
 -- Returns the IDs of the jobs to claim, locked and no longer negated. `picked` is the result of the fast path, or NULL if jobs
 -- outside the ready index are due. `pages` and `rows_read` are the values of the counters in walk.sql at the start of the claim.
--- If a job does not fit `capacity` or `idle`, its negated ID is appended. Those arguments have defaults, here and below, because a
--- claim that is blocked during an upgrade resumes with its old function body, which omits them.
+-- If a job does not fit `capacity` or `idle`, its negated ID is appended. Those arguments have defaults because a claim
+-- that is blocked during an upgrade resumes with its old function body, which omits them.
 CREATE OR REPLACE FUNCTION alkstore._pick_slowly(
   queue text, moment timestamptz, wanted bigint, picked bigint[], mark bigint[], pages bigint, rows_read bigint,
   capacity bigint DEFAULT NULL, idle boolean DEFAULT true)
@@ -113,41 +113,42 @@ END $$;
 
 -- Picks like the fast path, but starts after the session's mark (walk.sql). It does not check the due index, because the claim
 -- that set the mark promoted the jobs that are due in this second.
--- Returns NULL if the mark is from another second or queue, or if no job follows it. The caller then scans from the beginning,
--- since only that can show that the queue is empty.
+-- `picked` is NULL if the mark is from another second or queue, or if no job follows it. The caller then scans from the beginning,
+-- since only that can show that the queue is empty. The other results are as in _claim, and `row_ids` is NULL after a slow path.
 CREATE OR REPLACE FUNCTION alkstore._pick_from_mark(
-  queue text, moment timestamptz, wanted bigint, pages bigint, capacity bigint DEFAULT NULL, idle boolean DEFAULT true)
-RETURNS bigint[]
+  queue text, moment timestamptz, wanted bigint, pages bigint, capacity bigint, idle boolean,
+  OUT picked bigint[], OUT row_ids tid[], OUT new_attempts bigint[], OUT longest_s bigint)
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
   mark bigint[] := current_setting('alkstore._claim_mark')::bigint[];
-  picked bigint[];
 BEGIN
   IF mark[1] <> date_part('epoch', moment) THEN
     PERFORM set_config('alkstore._claim_mark', '', false);
-    RETURN NULL;
+    RETURN;
   ELSIF mark[2] <> alkstore._mark_scope(queue) THEN
-    RETURN NULL;
+    RETURN;
   END IF;
-  picked := ARRAY(
-    SELECT CASE
+  SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.attempts + 1), max(l.visibility_timeout_s)
+  INTO picked, row_ids, new_attempts, longest_s
+  FROM (
+    SELECT j.ctid, j.attempts, j.visibility_timeout_s, CASE
       WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
         OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
       ELSE j.id
-    END
+    END AS id
     FROM alkstore._job j
     WHERE j.queue = _pick_from_mark.queue AND j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
       AND (-j.priority, j.run_at, j.id) > (mark[3], to_timestamp(mark[4]), mark[5])
     ORDER BY -j.priority, j.run_at, j.id
     LIMIT wanted
-    FOR NO KEY UPDATE SKIP LOCKED);
+    FOR NO KEY UPDATE SKIP LOCKED) l;
   IF 0 > ANY (picked) THEN
-    picked := alkstore._pick_slowly(queue, moment, wanted, picked, mark, pages, NULL, capacity, idle);
+    row_ids := NULL;
+    picked := nullif(alkstore._pick_slowly(queue, moment, wanted, picked, mark, pages, NULL, capacity, idle), '{}');
   END IF;
   -- Moving the mark costs about as much as reading a few pages, so it moves only after 8 pages more than the 2 for each job.
   IF picked[cardinality(picked)] > 0 AND alkstore._pages_read() - pages > 8 + 2 * cardinality(picked) THEN
     PERFORM alkstore._set_mark(queue, moment, picked[cardinality(picked)]);
   END IF;
-  RETURN nullif(picked, '{}');
 END $$;

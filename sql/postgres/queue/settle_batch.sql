@@ -170,7 +170,7 @@ BEGIN
       END IF;
     END LOOP;
   END IF;
-  RETURN QUERY SELECT * FROM unnest(job_ids, attempts, results);
+  RETURN QUERY SELECT unnest(job_ids), unnest(attempts), unnest(results);
 END $$;
 COMMENT ON FUNCTION alkstore.settle_batch(text, bigint[], bigint[], text[], text[], bigint[]) IS
 'Sends the outcomes or heartbeats of several claims of one queue. It never waits for a row that another transaction has
