@@ -114,10 +114,13 @@ BEGIN
   IF cardinality(ack_ids) > 0 THEN
     ending := alkstore._lock_to_end(queue, ack_ids, ack_attempts, moment);
     IF coalesce(cardinality(ending.locked), 0) < cardinality(ack_ids) THEN
-      -- The loop below finds out why an ack got no lock.
+      -- The loop below finds out why an ack got no lock, and rejects one that is repeated.
       others := others || ARRAY(
-        SELECT u.position FROM unnest(job_ids, attempts) WITH ORDINALITY u (job_id, attempt, position)
-        WHERE ((u.job_id, u.attempt) IN (SELECT j.id, j.attempts FROM alkstore._job j WHERE j.id = ANY (ending.locked))) IS NOT TRUE);
+        SELECT i.position FROM (
+          SELECT u.*, row_number() OVER (PARTITION BY u.job_id, u.attempt ORDER BY u.position) AS listing
+          FROM unnest(job_ids, attempts) WITH ORDINALITY u (job_id, attempt, position)) i
+        WHERE i.listing > 1
+          OR ((i.job_id, i.attempt) IN (SELECT j.id, j.attempts FROM alkstore._job j WHERE j.id = ANY (ending.locked))) IS NOT TRUE);
     END IF;
     DELETE FROM alkstore._job j WHERE j.ctid = ANY (ending.row_ids);
     IF ending.has_successor THEN
