@@ -140,8 +140,7 @@ class Dispatcher:
         self._claimers.release_unseen(session)
         if self._in_flight.unfetched:
             self._fetch_payloads(session)
-        if unconfirmed := self._in_flight.unconfirmed():
-            self._confirm(session, unconfirmed)
+        self._confirm_late_jobs(session)
         due, now = self._claimers.due(), time.monotonic()
         # Prefetching for any queue would leave no idle handler for a job that needs one.
         capacity = self._in_flight.capacity(may_prefetch=not any(c.needs_handler(now) for c in due))
@@ -159,12 +158,13 @@ class Dispatcher:
         self._release(self._in_flight.take_stale_prefetched())
         _ = self._settings._store._engine  # raises StoreClosed if the store has been closed
 
-    def _confirm(self, session: Session, claims: list[ClaimedJob]) -> None:
+    def _confirm_late_jobs(self, session: Session) -> None:
         """Ask the database about jobs that are past their deadline, and start or release them."""
-        send_heartbeats(self._engine, session, claims)
-        for claimed in claims:
+        if late := self._in_flight.unconfirmed():
+            send_heartbeats(self._engine, session, late)
+        for claimed in late:
             claimed.lost |= claimed.deadline <= time.monotonic()
-        self._start_jobs()
+        self._start_jobs()  # the heartbeat thread may have asked first
 
     def _on_claimed(self, claims: list[ClaimedJob]) -> None:
         self._burst.has_run_jobs |= bool(claims)

@@ -136,6 +136,8 @@ class InFlight:
             if claimed in self._abandoned:
                 self._abandoned.remove(claimed)
                 return False
+            if claimed.lost and outcome.call == "release":  # it ran, so its lapse must count
+                return False
             # Inside the lock, so that claims() finds the job either here or in the completer.
             return self._completer.add(outcome)
 

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
+
 import pytest
 
 from alkstore import StopToken, Worker
 from alkstore.consume.claimers import Claimers
-from alkstore.worker import rounds
+from alkstore.worker import dispatcher, rounds
 from alkstore.worker.in_flight import InFlight
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, is_gone, record, running
@@ -99,3 +101,41 @@ def test_a_worker_stops_waiting_for_a_job_that_another_runs_alone(store, clock, 
         assert until(lambda: queue.claim_one("idle")).alone  # the worker's claims lock it briefly
         until(lambda: is_gone(other, waiting))
         gate.open()
+
+
+def test_a_job_starts_if_the_heartbeat_thread_confirms_it_first(
+    store, delay_first_claim, monkeypatch
+):
+    job_id, unconfirmed = store.queue("q").enqueue(1), InFlight.unconfirmed
+
+    def after_the_heartbeat(in_flight):
+        until(lambda: not unconfirmed(in_flight))
+        return []
+
+    monkeypatch.setattr(InFlight, "unconfirmed", after_the_heartbeat)
+    delay_first_claim()
+    with running(store, {"q": lambda job: None}):
+        until(lambda: is_gone(store.queue("q"), job_id))
+
+
+def test_a_handler_that_is_stopped_after_its_claim_lapsed_has_used_the_attempt(
+    store, clock, monkeypatch
+):
+    """Otherwise a job that always loses its claim would run forever."""
+    monkeypatch.setattr(dispatcher, "_CANCEL_CHECK_S", 0.05)
+    queue, attempts = store.queue("q"), []
+    job_id = queue.enqueue(1, max_attempts=1)
+
+    async def hang(job):
+        attempts.append(job.attempt)
+        await asyncio.Event().wait()
+
+    with running(store, {"q": hang}, stop_cancelled=True, poll_s=0.05, drain_s=0):
+        until(lambda: attempts)
+
+        def lapses():  # a heartbeat that is under way may renew the claim once more
+            clock.advance(LONG_S)
+            return record(queue, job_id).state == "dead" or len(attempts) > 1
+
+        until(lapses)
+    assert attempts == [1]
