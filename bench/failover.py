@@ -17,8 +17,8 @@ from statistics import median
 import alkstore
 from bench.harness import options, report
 from bench.harness.rounds import interleave
+from tests.harness.proxy import Proxy
 from tests.harness.standby import Pair, original, paired
-from tests.python.helpers.proxy import Proxy
 from tests.python.helpers.waiting import until
 
 # Whether the standby is synchronous, whether the primary stops responding, and URL parameters.

@@ -2,7 +2,7 @@
 
     python -m bench workloads                                        # under three minutes
     python -m bench workloads --engine sqlite --rounds 2 queues retries
-    python -m bench workloads --against 0.8.1                        # each workload, to that release
+    python -m bench workloads --against 0.8.1                        # ratios to that release
 
 Each rate is divided by the rate of plain jobs in the same round, both that of this checkout and
 that of release 0.4.1, which runs on its own schema. A run of all workloads on both engines rewrites

@@ -18,7 +18,7 @@ from contextvars import copy_context
 from functools import partial
 from typing import TYPE_CHECKING, Any, cast, overload
 
-from .calls.rounds import Round
+from .calls.arguments import error_text
 from .calls.rows import decode_payload
 from .calls.transaction import AsyncTx, SyncTx
 from .consume.claimed_job import ClaimedJob
@@ -31,7 +31,7 @@ from .store import Store
 from .target import Target
 from .worker.executors.coroutines import as_async_store
 from .worker.handlers import Handler, check_result
-from .worker.outcomes import Fail, Retry, Snooze, encode, outcome_of
+from .worker.outcomes import Fail, Retry, Snooze, outcome_of
 from .worker.routes import HandlerLookup, Route, Routes
 from .worker.worker import queue_name
 
@@ -199,7 +199,10 @@ class _Jobs:
         try:
             yield
         except BaseException as error:
-            self._store._engine.run_round(Round(encode([outcome_of(ClaimedJob(job, 0.0), error)])))
+            outcome = outcome_of(ClaimedJob(job, 0.0), error)
+            details = {"error": error_text(outcome.error), "delay_s": outcome.delay_s}
+            given = {name: value for name, value in details.items() if value is not None}
+            self._store._execute(lambda: job._call(outcome.call, **given))
             if isinstance(error, Snooze):
                 self._snoozed.add((job.queue, job.id))
             elif not isinstance(error, Retry | Fail):

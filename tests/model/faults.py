@@ -15,13 +15,13 @@ POSTGRES = {
         "SELECT j.* FROM alkstore._job j WHERE j.id = ANY (ids)",
     ),
     "order by id": (
-        "claim.n, NULL, true) c ORDER BY c.priority DESC, c.run_at, c.job_id;",
-        "claim.n, NULL, true) c ORDER BY c.job_id;",
+        "claim.worker_id, claim.n, NULL, true, NULL, NULL) c\n  ORDER BY c.priority DESC,",
+        "claim.worker_id, claim.n, NULL, true, NULL, NULL) c\n  ORDER BY c.job_id,",
     ),
     "attempts not counted": ("attempts = j.attempts + 1", "attempts = greatest(j.attempts, 1)"),
     "a job expires a second early": (
-        "j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment)",
-        "j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at > moment)",
+        "j.ctid = ANY (row_ids) AND (j.expires_at IS NULL OR j.expires_at >= moment)",
+        "j.ctid = ANY (row_ids) AND (j.expires_at IS NULL OR j.expires_at > moment)",
     ),
     "heartbeat extends from the old deadline": (
         "claim_expires_at = to_timestamp(date_part('epoch', moment)",
@@ -101,8 +101,8 @@ POSTGRES = {
         "RETURN NULL;",
     ),
     "the newest job of a serial_key runs next": (
-        "b.turn = 2\n      ORDER BY b.job_id\n",
-        "b.turn = 2\n      ORDER BY b.job_id DESC\n",
+        "d.serial_key AND b.turn = 2\n      ORDER BY b.job_id\n",
+        "d.serial_key AND b.turn = 2\n      ORDER BY b.job_id DESC\n",
     ),
     "a finished job does not unblock its serial_key": (
         "IF blocked > 0 THEN",

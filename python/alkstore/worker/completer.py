@@ -95,10 +95,8 @@ class Completer:
         """Record that the round with `batch` has raised `error`."""
         for outcome in batch:
             outcome.maybe_sent |= self._engine.may_have_committed(error)
-            if (
-                outcome.has_failed
-                and time.monotonic() > outcome.claimed.deadline + _DEADLINE_MARGIN_S
-            ):
+            is_too_late = time.monotonic() > outcome.claimed.deadline + _DEADLINE_MARGIN_S
+            if outcome.has_failed and is_too_late:
                 _log_unsent(outcome)
             else:
                 self._defer(outcome, has_failed=True)
@@ -115,7 +113,6 @@ class Completer:
         """Drop the remaining outcomes, because the worker is exiting."""
         for outcome in self.take(failed_too=True, due_by=inf):
             _log_unsent(outcome)
-        self._sending = []
 
     def _send(self, session: Session, batch: list[Outcome]) -> None:
         """Send a batch in one round. If the error may concern only a part, send the others."""

@@ -21,8 +21,7 @@ from ..consume.maintenance import Maintenance
 from ..engines.backoff import is_permanent
 from ..engines.interface import Session
 from ..engines.wakeup import Wakeup
-from ..errors import WorkerStalled
-from .burst import Burst
+from ..errors import Busy, StoreClosed, Unavailable, WorkerStalled
 from .completer import Completer
 from .executors import Executor, start_executors
 from .forks import default_signals_in_children
@@ -279,10 +278,39 @@ class Dispatcher:
         give_up_at = time.monotonic() + _LAST_FLUSH_S
         while time.monotonic() < give_up_at:
             self._completer.flush(session, everything=True)
-            if (
-                self._claimers.release_unseen(session, is_last=True)
-                and not self._completer.claims()
-            ):
+            has_released = self._claimers.release_unseen(session, is_last=True)
+            if has_released and not self._completer.claims():
                 return
             time.sleep(_LAST_FLUSH_PAUSE_S)
         self._completer.give_up()
+
+
+class Burst:
+    """Ends a worker with `burst=True` once every queue was found empty after its last job."""
+
+    def __init__(self, in_flight: InFlight, claimers: Claimers) -> None:
+        self._in_flight = in_flight
+        self._claimers = claimers
+        self.has_run_jobs = False  # since the queues were last checked
+
+    def is_done(self, session: Session) -> bool:
+        if self._in_flight.claims() or self._in_flight.running():
+            return False
+        if self.has_run_jobs:  # they may have enqueued or unblocked others
+            self.has_run_jobs = False
+            for queue in self._claimers.by_queue:
+                self._claimers.recheck(queue)
+            return False
+        is_empty = all(claimer.found_empty for claimer in self._claimers.by_queue.values())
+        return is_empty and not self._has_held_jobs(session)
+
+    def _has_held_jobs(self, session: Session) -> bool:
+        """True if a queue only looks empty because of its limit."""
+        queues = {queue for queue, each in self._claimers.by_queue.items() if each.has_later_jobs}
+        try:
+            return bool(queues and queues & session.execute(session.calls.limited_backlogs()))
+        except StoreClosed:
+            raise
+        except Exception as error:
+            # Other errors would recur, as for a role that was not granted the view.
+            return isinstance(error, Busy | Unavailable)

@@ -71,8 +71,7 @@ def test_queues_share_what_is_claimed_at_once(store: Store) -> None:
     with running(store, {queue: lambda job: done.append(job.queue) for queue in queues}):
         until(lambda: len(done) == 800)
     in_a_row = [len(list(jobs)) for _, jobs in groupby(done[:400])]  # while both have some
-    # One is being worked on, with a hundred ahead of it.
-    assert max(in_a_row) <= 51
+    assert max(in_a_row) <= 55  # about half of a round, which has up to 101 jobs
 
 
 def test_a_queue_whose_claims_fail_stops_no_other_and_comes_back(

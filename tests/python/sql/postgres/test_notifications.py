@@ -118,6 +118,13 @@ CALLS = [
     ("retry('__alkstore_outbox_o', 10, 2, 'oops')", ["__alkstore_outbox_o"]),
     ("outbox_cancel('o', 10)", []),
     ("outbox_sweep_expired('o')", []),
+    ("outbox_claim_with_capacity('o', 'w')", []),
+    ("enqueue('q', '11', priority => 9)", ["q"]),
+    ("claim_with_capacity('q', 'w', instance => 'i', request => 1)", []),
+    ("find_claims('q', 'i', 1)", []),
+    ("settle_batch('q', '{11}', '{1}', '{heartbeat}')", []),
+    ("settle_batch('q', '{11}', '{1}', '{release}')", ["q"]),
+    ("settle_batch('q', '{11}', '{1}', '{release}')", []),
     ("schedule('s', '@every 1d', 'q', '1')", []),
     ("fire_schedules()", []),  # it is not due
     ("unschedule('s')", []),

@@ -41,6 +41,7 @@ class Slot:
         self._submissions = submissions
         self._current: Submission | None = None
         self._deaths_at_start = 0
+        self._transient_retries = 3.0  # unlimited once a child has started
         self._interrupt, self._interrupter = os.pipe()
         os.set_blocking(self._interrupter, False)
 
@@ -104,9 +105,11 @@ class Slot:
                 break
             match self._receive(child, deadline):
                 case Ready():
-                    self._deaths_at_start = 0
+                    self._deaths_at_start, self._transient_retries = 0, inf
                     return True
-                case StartFailed(reason, is_transient=True):  # the worker outlasts an outage
+                # A replacement outlasts an outage. For a first child, the URL may just be wrong.
+                case StartFailed(reason, is_transient=True) if self._transient_retries > 0:
+                    self._transient_retries -= 1
                     log.warning("%s; trying again", _start_error(reason.partition("\n")[0]))
                     self._shutdown.stop.wait(_RESTART_PAUSE_S)
                     break
