@@ -22,6 +22,7 @@ from ..engines.interface import Session
 from ..engines.notifier import Subscription
 from ..engines.wakeup import Wakeup
 from .activity import QueueActivity
+from ..errors import Unavailable
 from .claimed_job import ClaimedJob
 from .handles import to_handles
 from .large_payloads import fetch_medium_payloads
@@ -354,7 +355,7 @@ class Claimers:
     def _record_error(self, claimers: list[Claimer], error: Exception, is_cause: bool) -> None:
         for claimer in claimers:
             claimer.is_suspect = True
-            if self._engine.may_have_committed(error):
+            if isinstance(error, Unavailable) or self._engine.is_router:  # it may have committed
                 self._postpone(claimer, 0.0)
             else:
                 del self._unanswered[claimer.queue]

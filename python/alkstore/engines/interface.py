@@ -47,10 +47,6 @@ class Engine(Session):
         """True if the error would also have failed a call on any other queue."""
         return isinstance(error, Busy | Unavailable) and not self.is_router
 
-    def may_have_committed(self, error: Exception) -> bool:
-        """True if a call that raised this error may have taken effect, or may still do so."""
-        return isinstance(error, Unavailable) or self.is_router
-
     @abstractmethod
     async def execute_async(self, call: Call[T]) -> T:
         """Execute a call on the caller's async connection or transaction, `call.tx`."""

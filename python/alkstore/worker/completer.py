@@ -94,7 +94,7 @@ class Completer:
     def failed(self, batch: list[Outcome], error: Exception) -> None:
         """Record that the round with `batch` has raised `error`."""
         for outcome in batch:
-            outcome.maybe_sent |= self._engine.may_have_committed(error)
+            outcome.maybe_sent |= isinstance(error, Unavailable)
             is_too_late = time.monotonic() > outcome.claimed.deadline + _DEADLINE_MARGIN_S
             if outcome.has_failed and is_too_late:
                 _log_unsent(outcome)
@@ -137,7 +137,7 @@ class Completer:
                 )
                 self.failed(batch, error)
                 return
-            for outcome in batch:
+            for outcome in batch:  # a router cannot roll back what a shard has done
                 outcome.maybe_sent |= self._engine.is_router
             for part in parts:
                 self._send(session, part)
