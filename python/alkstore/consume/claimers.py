@@ -21,8 +21,8 @@ from ..engines.base_store import BaseStore
 from ..engines.interface import Session
 from ..engines.notifier import Subscription
 from ..engines.wakeup import Wakeup
-from .activity import QueueActivity
 from ..errors import Unavailable
+from .activity import QueueActivity
 from .claimed_job import ClaimedJob
 from .handles import to_handles
 from .large_payloads import fetch_medium_payloads
