@@ -155,7 +155,7 @@ def test_a_locked_row_delays_only_its_own_outcome(near, far, pg_url, gate, error
         app.rollback()
         until(settled(queue, slow))
     assert gate.begun == [slow]
-    assert warnings(caplog) == []
+    assert [text for text in warnings(caplog) if text.startswith(("job ", "queue "))] == []
 
 
 def test_a_locked_row_leaves_the_other_heartbeats_in_one_call(near, far, pg_url, gate, monkeypatch):

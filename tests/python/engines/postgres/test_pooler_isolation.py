@@ -56,7 +56,7 @@ def test_a_stream_consumer_receives_events(
             consumer.expect(1)
             stream.publish(2)
             consumer.expect(1, 2)
-    assert caplog.messages == []
+        assert caplog.messages == []  # the notifier may still be connected when PgBouncer stops
 
 
 @pytest.mark.parametrize("mode", ["transaction", "statement"])
