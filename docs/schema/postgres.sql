@@ -494,6 +494,33 @@ BEGIN
   RETURN batch;
 END $$;
 
+CREATE FUNCTION alkstore._check_calendar(spec text, run_times timestamp with time zone[], payloads anycompatible) RETURNS json
+    LANGUAGE plpgsql STABLE
+    AS $$
+DECLARE
+  checked json;
+BEGIN
+  IF (octet_length(spec) BETWEEN 1 AND 1000 AND NOT starts_with(spec, '@every')) IS NOT TRUE THEN
+    RAISE EXCEPTION 'invalid_spec: the spec of a calendar must be text of 1 to 1000 bytes that does not start with @every'
+      USING ERRCODE = 'AK004', HINT = 'Describe the calendar, as in ''0 6 1 * * Europe/Berlin''. An interval has no run_times.';
+  END IF;
+  IF run_times IS NULL OR cardinality(run_times) > 10000 OR EXISTS (
+    SELECT FROM unnest(run_times) t
+    WHERE (t >= timestamptz '0001-01-01 00:00:00+00' AND t < timestamptz '9999-01-01 00:00:00+00') IS NOT TRUE)
+  THEN
+    RAISE EXCEPTION 'invalid_option: run_times must be an array of at most 10000 timestamps in the years 1 to 9998'
+      USING ERRCODE = 'AK003';
+  END IF;
+  IF payloads IS NOT NULL THEN
+    checked := alkstore._check_payload(payloads);
+    IF (CASE json_typeof(checked) WHEN 'array' THEN json_array_length(checked) END) IS DISTINCT FROM cardinality(run_times) THEN
+      RAISE EXCEPTION 'invalid_payload: payloads must be a JSON array with one element for each of run_times'
+        USING ERRCODE = 'AK002', HINT = format('The length of run_times is %s.', cardinality(run_times));
+    END IF;
+  END IF;
+  RETURN checked;
+END $$;
+
 CREATE FUNCTION alkstore._check_histogram(name text, histogram bigint[]) RETURNS bigint[]
     LANGUAGE plpgsql IMMUTABLE
     AS $$
@@ -1055,7 +1082,34 @@ CREATE TABLE alkstore._schedule (
     serial_key text COLLATE pg_catalog."C"
 );
 
-CREATE FUNCTION alkstore._fire_keyed(due alkstore._schedule, boundary timestamp with time zone) RETURNS bigint
+CREATE TABLE alkstore._schedule_detail (
+    name text NOT NULL COLLATE pg_catalog."C",
+    catch_up text NOT NULL COLLATE pg_catalog."C",
+    job_payload json,
+    visibility_timeout_s bigint,
+    backoff_base_s bigint,
+    dead_letter_retention_s bigint,
+    fired_until timestamp with time zone,
+    job_ids bigint[] DEFAULT '{}'::bigint[] NOT NULL
+);
+
+CREATE FUNCTION alkstore._fire(due alkstore._schedule, detail alkstore._schedule_detail, boundary timestamp with time zone, payload json, moment timestamp with time zone) RETURNS bigint
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+  due.payload := coalesce(payload, detail.job_payload, due.payload);
+  IF detail.name IS NOT NULL THEN
+    due.expires_s := due.expires_s - extract(epoch FROM moment - boundary)::bigint;
+  END IF;
+  IF coalesce(due.unique_key, due.serial_key) IS NOT NULL THEN
+    RETURN alkstore._fire_keyed(due, boundary, detail);
+  END IF;
+  RETURN alkstore._enqueue(
+    due.queue, due.payload, NULL, boundary, due.priority, due.expires_s, due.max_attempts, detail.visibility_timeout_s,
+    detail.backoff_base_s, detail.dead_letter_retention_s);
+END $$;
+
+CREATE FUNCTION alkstore._fire_keyed(due alkstore._schedule, boundary timestamp with time zone, detail alkstore._schedule_detail DEFAULT NULL::alkstore._schedule_detail) RETURNS bigint
     LANGUAGE plpgsql
     SET lock_timeout TO '10ms'
     AS $$
@@ -1064,8 +1118,8 @@ DECLARE
 BEGIN
   SET LOCAL lock_timeout = '10ms';  -- Citus sends a SET statement to its node, but not the function's setting
   job_id := alkstore._enqueue_keyed(
-    due.queue, due.payload, NULL, boundary, due.priority, due.expires_s, due.max_attempts, NULL, NULL, NULL,
-    due.unique_key, due.serial_key);
+    due.queue, due.payload, NULL, boundary, due.priority, due.expires_s, due.max_attempts, detail.visibility_timeout_s,
+    detail.backoff_base_s, detail.dead_letter_retention_s, due.unique_key, due.serial_key);
   SET LOCAL lock_timeout TO DEFAULT;  -- for the node; here the caller's value returns when the function ends
   RETURN job_id;
 END $$;
@@ -1116,7 +1170,8 @@ BEGIN
           HINT = CASE
             WHEN spec ~ '^@every [1-9][0-9]*[smhd]$' THEN 'The interval must be at most 2147483647 seconds.'
             ELSE 'Use ''@every <number><unit>'' with one positive whole number and one unit (s, m, h or d), such as ''@every 90m''. '
-              'Cron expressions are not supported; to run at a fixed time of day, use ''@every 1d'' with start_at.'
+              'Cron expressions are not supported; to run at a fixed time of day, use ''@every 1d'' with start_at. '
+              'For other calendars, pass run_times to set_schedule.'
           END;
 END $_$;
 
@@ -1255,6 +1310,36 @@ BEGIN
   END IF;
 END $$;
 
+CREATE FUNCTION alkstore._make_way(queue text, catch_up text, job_ids bigint[], moment timestamp with time zone) RETURNS bigint[]
+    LANGUAGE plpgsql
+    SET lock_timeout TO '10ms'
+    SET enable_seqscan TO 'off'
+    AS $$
+DECLARE
+  job_id bigint;
+  live bigint[];
+  waiting bigint;
+BEGIN
+  IF catch_up = 'latest' THEN
+    SET LOCAL lock_timeout = '10ms';
+    FOR job_id IN
+      SELECT j.id FROM alkstore._job j
+      WHERE j.id = ANY (job_ids) AND j.queue = _make_way.queue AND j.claim_expires_at IS NULL AND j.attempts = j.released
+      ORDER BY j.id
+      FOR UPDATE SKIP LOCKED
+    LOOP
+      PERFORM alkstore._cancel(queue, job_id);
+    END LOOP;
+    SET LOCAL lock_timeout TO DEFAULT;
+  END IF;
+  -- A job that waits for a retry counts half, so that one failure does not delay the next run.
+  SELECT coalesce(array_agg(j.id ORDER BY j.id), '{}'),
+    sum(CASE WHEN j.claim_expires_at IS NOT NULL THEN 0 WHEN j.attempts > j.released THEN 1 ELSE 2 END)
+  INTO live, waiting
+  FROM alkstore._job j WHERE j.id = ANY (job_ids) AND j.queue = _make_way.queue AND (j.expires_at < moment) IS NOT TRUE;
+  RETURN CASE WHEN catch_up = 'merge' AND waiting >= 2 THEN NULL ELSE live END;
+END $$;
+
 CREATE FUNCTION alkstore._mark_key(stream text) RETURNS integer
     LANGUAGE sql STABLE
     AS $$ SELECT hashtext('alkstore._place'::regclass::oid || ' ' || stream) $$;
@@ -1262,6 +1347,12 @@ CREATE FUNCTION alkstore._mark_key(stream text) RETURNS integer
 CREATE FUNCTION alkstore._mark_scope(queue text) RETURNS bigint
     LANGUAGE sql STABLE
     AS $$ SELECT hashtextextended(queue, 'alkstore._job'::regclass::oid::bigint) $$;
+
+CREATE FUNCTION alkstore._next_planned(name text) RETURNS timestamp with time zone
+    LANGUAGE sql
+    AS $$
+  SELECT coalesce(min(r.run_at), timestamptz '9999-01-01 00:00:00+00') FROM alkstore._planned_run r WHERE r.name = _next_planned.name
+$$;
 
 CREATE FUNCTION alkstore._notify(queue text) RETURNS text
     LANGUAGE plpgsql
@@ -1505,6 +1596,27 @@ BEGIN
   INSERT INTO alkstore._place (stream, batch_id, position)
   SELECT NEW.stream, e.batch_id, e.position FROM alkstore._event e WHERE e.batch_id = NEW.batch_id ORDER BY e.position;
   RETURN NULL;
+END $$;
+
+CREATE FUNCTION alkstore._plan(name text, run_times timestamp with time zone[], payloads json, after timestamp with time zone, keeps_until timestamp with time zone) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  is_changed boolean;
+BEGIN
+  DELETE FROM alkstore._planned_run r
+  WHERE r.name = _plan.name AND r.run_at > keeps_until AND r.run_at NOT IN (SELECT date_trunc('second', t) FROM unnest(run_times) t);
+  is_changed := FOUND;
+  INSERT INTO alkstore._planned_run AS r (name, run_at, payload)
+  SELECT DISTINCT ON (date_trunc('second', g.run_at)) _plan.name, date_trunc('second', g.run_at), g.payload
+  FROM ROWS FROM (unnest(run_times), json_array_elements(payloads)) WITH ORDINALITY g (run_at, payload, position)
+  WHERE date_trunc('second', g.run_at) > after
+  ORDER BY date_trunc('second', g.run_at), g.position
+  ON CONFLICT ON CONSTRAINT _planned_run_pkey DO UPDATE SET payload = excluded.payload
+  WHERE r.payload::text IS DISTINCT FROM excluded.payload::text;
+  is_changed := is_changed OR FOUND;
+  UPDATE alkstore._schedule s SET next_run_at = alkstore._next_planned(s.name)
+  WHERE s.name = _plan.name AND (is_changed OR s.next_run_at <> alkstore._next_planned(s.name));
 END $$;
 
 CREATE FUNCTION alkstore._prepare_publishing(moment timestamp with time zone) RETURNS bigint
@@ -1863,10 +1975,11 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
       subscribe,read_stream,last_offset,save_offset,trim_stream,check_in,check_out,limits,limit_usage,_now}'),
     -- A scheduler reads schedules and locks to sleep until the next run is due or the leader's lock expires. Functions that a
     -- view calls, such as _now, run with the privileges of the role that reads the view, so they must be granted too.
-    ('scheduler', '{schedule,unschedule,fire_schedules,lead_schedules,resign_schedules,payload_limit,schedules,locks,_now}'),
+    ('scheduler', '{schedule,unschedule,fire_schedules,lead_schedules,resign_schedules,payload_limit,schedules,locks,_now,
+      set_schedule,extend_calendar,trigger_schedule,schedule_details,planned_runs}'),
     ('viewer', '{jobs,dead_jobs,queue_stats,schedules,locks,streams,consumers,workers,activity,doctor,_now,_rights,_doctor_jobs,
       _jobs_by_claim,_jobs_by_death,_jobs_by_due,_jobs_by_expiry,_jobs_by_id,_jobs_by_queue_death,_jobs_by_serial_key,
-      limits,limit_usage}'),
+      limits,limit_usage,schedule_details,planned_runs}'),
     ('operator', '{cancel,outbox_cancel,revive,discard,pause,resume,set_limit,unsubscribe,set_payload_limit,
       notify_default,set_notify_default}'),
     (_rights.kind, '{version}')) r (kind, names), unnest(r.names) name
@@ -1876,6 +1989,78 @@ $$;
 CREATE FUNCTION alkstore._rows_read() RETURNS bigint
     LANGUAGE sql
     AS $$ SELECT pg_stat_get_xact_tuples_fetched('alkstore._job_ready'::regclass) $$;
+
+CREATE FUNCTION alkstore._save_schedule(name text, spec text, seconds bigint, queue text, payload json, priority bigint, max_attempts bigint, expires_s bigint, start_at timestamp with time zone, unique_key text, serial_key text) RETURNS alkstore._schedule
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  boundary timestamptz;
+  is_new boolean;
+  previous alkstore._schedule%ROWTYPE;
+BEGIN
+  IF unique_key IS NOT NULL THEN
+    unique_key := alkstore._check_name('unique_key', unique_key);
+  END IF;
+  IF serial_key IS NOT NULL THEN
+    serial_key := alkstore._check_serial(serial_key, NULL, NULL, expires_s);
+  END IF;
+  PERFORM alkstore._check_options(moment, NULL, NULL, priority, expires_s, max_attempts, NULL, NULL, NULL);
+  IF start_at < timestamptz '0001-01-01 00:00:00+00' OR start_at >= timestamptz '10000-01-01 00:00:00+00' THEN
+    RAISE EXCEPTION 'invalid_option: start_at must be in the years 1 to 9999'
+      USING ERRCODE = 'AK003', HINT = format('The value is %s.', start_at);
+  END IF;
+  priority := coalesce(priority, 0);
+  max_attempts := coalesce(max_attempts, 3);
+  start_at := date_trunc('second', start_at);
+  boundary := CASE
+    WHEN start_at >= moment THEN start_at
+    ELSE moment + make_interval(secs => seconds - coalesce(extract(epoch FROM moment - start_at)::bigint % seconds, 0))
+  END;
+  INSERT INTO alkstore._schedule AS s (
+    name, spec, interval_s, queue, payload, priority, max_attempts, expires_s, next_run_at, created_at,
+    unique_key, serial_key)
+  VALUES (
+    _save_schedule.name, _save_schedule.spec, seconds, _save_schedule.queue, _save_schedule.payload,
+    _save_schedule.priority, _save_schedule.max_attempts, _save_schedule.expires_s,
+    boundary, moment, _save_schedule.unique_key, _save_schedule.serial_key)
+  ON CONFLICT ON CONSTRAINT _schedule_pkey DO UPDATE SET spec = excluded.spec WHERE false;  -- only locks an existing row
+  is_new := FOUND;
+  -- The insert may have waited for another transaction, and the first interval starts after that wait.
+  IF start_at IS NULL THEN
+    boundary := alkstore._now() + make_interval(secs => seconds);
+  END IF;
+  IF is_new THEN
+    UPDATE alkstore._schedule s SET next_run_at = boundary WHERE s.name = _save_schedule.name AND s.next_run_at <> boundary;
+    RETURN NULL;
+  END IF;
+  SELECT * INTO previous FROM alkstore._schedule s WHERE s.name = _save_schedule.name;
+  boundary := CASE
+    -- An unchanged spec keeps its next boundary. Otherwise an application that registers its schedules at every startup could
+    -- postpone them forever.
+    WHEN previous.spec = spec AND alkstore._in_step(previous.next_run_at, start_at, seconds) THEN previous.next_run_at
+    -- A worker of a release before 0.10.0 turns a daily calendar into '@every 1d', and must not skip its next run.
+    WHEN previous.interval_s = 0 AND start_at IS NULL THEN least(previous.next_run_at, boundary)
+    ELSE boundary
+  END;
+  UPDATE alkstore._schedule s SET
+    spec = _save_schedule.spec,
+    interval_s = seconds,
+    queue = _save_schedule.queue,
+    payload = _save_schedule.payload,
+    priority = _save_schedule.priority,
+    max_attempts = _save_schedule.max_attempts,
+    expires_s = _save_schedule.expires_s,
+    next_run_at = boundary,
+    unique_key = _save_schedule.unique_key,
+    serial_key = _save_schedule.serial_key
+  WHERE s.name = _save_schedule.name
+    AND (s.spec, s.queue, s.payload::text, s.priority, s.max_attempts, s.expires_s, s.next_run_at, s.unique_key, s.serial_key)
+      IS DISTINCT FROM (
+        _save_schedule.spec, _save_schedule.queue, _save_schedule.payload::text, _save_schedule.priority,
+        _save_schedule.max_attempts, _save_schedule.expires_s, boundary, _save_schedule.unique_key, _save_schedule.serial_key);
+  RETURN previous;
+END $$;
 
 CREATE FUNCTION alkstore._set_mark(queue text, moment timestamp with time zone, last_picked bigint) RETURNS void
     LANGUAGE plpgsql
@@ -2524,6 +2709,38 @@ Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
 Example:
   SELECT alkstore.enqueue_batch(''emails'', ''[{"to": 7}, {"to": 8}]'');';
 
+CREATE FUNCTION alkstore.extend_calendar(name text, spec text, run_times timestamp with time zone[], payloads anycompatible DEFAULT NULL::unknown) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+  checked json;
+BEGIN
+  name := alkstore._check_public_name('name', name);
+  checked := alkstore._check_calendar(spec, run_times, payloads);
+  PERFORM FROM alkstore._schedule s WHERE s.name = extend_calendar.name AND s.spec = extend_calendar.spec FOR UPDATE;
+  IF NOT FOUND THEN
+    RETURN false;
+  END IF;
+  PERFORM alkstore._plan(name, run_times, checked, greatest(
+    (SELECT d.fired_until FROM alkstore._schedule_detail d WHERE d.name = extend_calendar.name),
+    (SELECT max(r.run_at) FROM alkstore._planned_run r WHERE r.name = extend_calendar.name)), NULL);
+  RETURN true;
+END $$;
+
+COMMENT ON FUNCTION alkstore.extend_calendar(name text, spec text, run_times timestamp with time zone[], payloads anycompatible) IS 'Adds runs to the end of the calendar schedule `name`. Times that are not later than its last planned or
+fired run are ignored, so that several clients can make the same call.
+
+- `spec`: the description that the times were computed from. It must equal the schedule''s.
+- `run_times`, `payloads`: as in `set_schedule`.
+
+Returns false, and changes nothing, if there is no calendar with this name and spec.
+
+Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option, AK004 invalid_spec.
+
+Example:
+  SELECT alkstore.extend_calendar(''invoices'', ''monthly'', ''{2030-03-01 06:00Z, 2030-04-01 06:00Z}'');';
+
 CREATE FUNCTION alkstore.fail(queue text, job_id bigint, attempt bigint, error text DEFAULT NULL::text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -2611,8 +2828,14 @@ CREATE FUNCTION alkstore.fire_schedules(name text DEFAULT NULL::text, n bigint D
 DECLARE
   moment timestamptz := alkstore._now();
   due alkstore._schedule%ROWTYPE;
+  detail alkstore._schedule_detail%ROWTYPE;
   missed bigint;
-  job_ids bigint[];
+  last_due timestamptz;
+  after timestamptz;
+  earlier bigint[];
+  run record;
+  run_times timestamptz[];
+  new_ids bigint[];
   boundaries bigint := 0::bigint;
   -- Stop at half of statement_timeout, while there is time to commit. A cancelled call is rolled back, and the next one would
   -- have even more to do.
@@ -2626,28 +2849,55 @@ BEGIN
     ORDER BY s.next_run_at, s.name
     FOR UPDATE SKIP LOCKED
   LOOP
-    -- Count the boundaries that have passed. Only the oldest 64 get a job, which limits the backlog after an outage.
-    missed := floor(extract(epoch FROM moment - due.next_run_at) / due.interval_s)::bigint + 1;
+    SELECT * INTO detail FROM alkstore._schedule_detail d WHERE d.name = due.name;
+    IF due.interval_s = 0 THEN
+      SELECT count(*), max(r.run_at) INTO missed, last_due FROM alkstore._planned_run r WHERE r.name = due.name AND r.run_at <= moment;
+    ELSE
+      missed := floor(extract(epoch FROM moment - due.next_run_at) / due.interval_s)::bigint + 1;
+      last_due := due.next_run_at + make_interval(secs => due.interval_s * (missed - 1));
+    END IF;
+    -- Only boundaries after this time get a job, and only the oldest 64 of them, which limits the backlog after an outage.
+    after := greatest(
+      due.next_run_at - interval '1 second',
+      CASE WHEN detail.catch_up <> 'all' THEN last_due - interval '1 second' END,
+      CASE WHEN detail.name IS NOT NULL THEN moment - make_interval(secs => due.expires_s) END);
     BEGIN
-      job_ids := ARRAY(
-        SELECT CASE
-          WHEN coalesce(due.unique_key, due.serial_key) IS NOT NULL THEN alkstore._fire_keyed(due, b.boundary)
-          ELSE alkstore._enqueue(
-            due.queue, due.payload, NULL, b.boundary, due.priority, due.expires_s, due.max_attempts, NULL, NULL, NULL)
-        END
-        FROM (
-          SELECT due.next_run_at + make_interval(secs => due.interval_s * step) AS boundary
-          FROM generate_series(0, least(missed, 64) - 1) step) b
-        ORDER BY b.boundary);
+      earlier := NULL;
+      IF detail.catch_up <> 'all' AND last_due > after THEN
+        earlier := alkstore._make_way(due.queue, detail.catch_up, detail.job_ids, moment);
+        after := CASE WHEN earlier IS NULL THEN moment ELSE after END;
+      END IF;
+      run_times := '{}';
+      new_ids := '{}';
+      FOR run IN
+        SELECT r.run_at, r.payload FROM alkstore._planned_run r
+        WHERE due.interval_s = 0 AND r.name = due.name AND r.run_at > after AND r.run_at <= moment
+        UNION ALL
+        SELECT due.next_run_at + make_interval(secs => due.interval_s * step), NULL
+        FROM (SELECT floor(extract(epoch FROM after - due.next_run_at) / nullif(due.interval_s, 0))::bigint + 1) first (step_number),
+          generate_series(first.step_number, least(first.step_number + 64, missed) - 1) step
+        ORDER BY 1
+        LIMIT 64
+      LOOP
+        run_times := run_times || run.run_at;
+        new_ids := new_ids || alkstore._fire(due, detail, run.run_at, run.payload, moment);
+      END LOOP;
+      IF due.interval_s = 0 THEN
+        DELETE FROM alkstore._planned_run r WHERE r.name = due.name AND r.run_at <= moment;
+      END IF;
+      IF due.interval_s = 0 OR earlier IS NOT NULL THEN
+        UPDATE alkstore._schedule_detail d SET
+          fired_until = CASE WHEN due.interval_s = 0 THEN greatest(d.fired_until, last_due) END,
+          job_ids = CASE WHEN earlier IS NULL THEN d.job_ids ELSE earlier || array_remove(new_ids, NULL) END
+        WHERE d.name = due.name;
+      END IF;
       UPDATE alkstore._schedule s SET
-        next_run_at = due.next_run_at + make_interval(secs => due.interval_s * missed),
+        next_run_at = CASE due.interval_s WHEN 0 THEN alkstore._next_planned(due.name) ELSE last_due + make_interval(secs => due.interval_s) END,
         last_error = NULL
       WHERE s.name = due.name;
       -- Return the jobs only after the update has succeeded. An error rolls the jobs back, but not rows already returned.
       RETURN QUERY
-      SELECT due.name, due.queue, f.job_id, due.next_run_at + make_interval(secs => due.interval_s * (f.position - 1))
-      FROM unnest(job_ids) WITH ORDINALITY f (job_id, position)
-      WHERE f.job_id IS NOT NULL;
+      SELECT due.name, due.queue, f.job_id, f.boundary FROM unnest(new_ids, run_times) f (job_id, boundary) WHERE f.job_id IS NOT NULL;
       -- Only schedules that have advanced count, so that those which keep failing cannot fill every batch.
       boundaries := boundaries + least(missed, 64);
       EXIT WHEN boundaries >= n OR clock_timestamp() > stop_at;
@@ -2666,8 +2916,8 @@ END $$;
 
 COMMENT ON FUNCTION alkstore.fire_schedules(name text, n bigint) IS 'Enqueues the jobs of the schedules that are due, and advances each schedule to its next run. Each missed run gets one
 job whose `run_at` is the scheduled time, oldest first, up to 64 per schedule; further missed runs are skipped.
-Concurrent calls are safe and never enqueue a run twice. A run adds no job while a job with the schedule''s
-`unique_key` is waiting.
+`set_schedule` can choose to make up fewer. Concurrent calls are safe and never enqueue a run twice. A run adds no
+job while a job with the schedule''s `unique_key` is waiting.
 
 - `name`: fire only this schedule. Default: all schedules.
 - `n`: the batch size. The call stops after the schedule that brings the total to `n` runs, and the remaining
@@ -2862,9 +3112,10 @@ CREATE FUNCTION alkstore.grant_scheduler(role text) RETURNS void
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$ SELECT alkstore._revoke_defaults(grant_scheduler.role); SELECT alkstore._grant(grant_scheduler.role, 'scheduler') $$;
 
-COMMENT ON FUNCTION alkstore.grant_scheduler(role text) IS 'Allows `role` to manage schedules and run a scheduler. It grants `schedule`, `unschedule`, `fire_schedules`,
-`lead_schedules`, `resign_schedules`, `payload_limit`, `version` and the views `schedules` and `locks`. Only the owner
-of the schema can call this function.
+COMMENT ON FUNCTION alkstore.grant_scheduler(role text) IS 'Allows `role` to manage schedules and run a scheduler. It grants `schedule`, `set_schedule`, `extend_calendar`,
+`unschedule`, `fire_schedules`, `trigger_schedule`, `lead_schedules`, `resign_schedules`, `payload_limit`, `version`
+and the views `schedules`, `schedule_details`, `planned_runs` and `locks`. Only the owner of the schema can call this
+function.
 
 Example:
   SELECT alkstore.grant_scheduler(''example_app'');';
@@ -3624,78 +3875,16 @@ CREATE FUNCTION alkstore.schedule(name text, spec text, queue text, payload anyc
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
 DECLARE
-  moment timestamptz := alkstore._now();
   seconds bigint;
-  content json;
-  boundary timestamptz;
-  is_new boolean;
 BEGIN
   name := alkstore._check_public_name('name', name);
   queue := alkstore._check_public_name('queue', queue);
-  seconds := alkstore._interval_s(schedule.spec);
-  content := alkstore._check_payload(schedule.payload);
-  IF unique_key IS NOT NULL THEN
-    unique_key := alkstore._check_name('unique_key', unique_key);
-  END IF;
-  IF serial_key IS NOT NULL THEN
-    serial_key := alkstore._check_serial(serial_key, NULL, NULL, expires_s);
-  END IF;
-  PERFORM alkstore._check_options(
-    moment, NULL, NULL, schedule.priority, schedule.expires_s, schedule.max_attempts, NULL, NULL, NULL);
-  IF start_at < timestamptz '0001-01-01 00:00:00+00' OR start_at >= timestamptz '10000-01-01 00:00:00+00' THEN
-    RAISE EXCEPTION 'invalid_option: start_at must be in the years 1 to 9999'
-      USING ERRCODE = 'AK003', HINT = format('The value is %s.', start_at);
-  END IF;
-  priority := coalesce(priority, 0);
-  max_attempts := coalesce(max_attempts, 3);
-  start_at := date_trunc('second', start_at);
-  boundary := CASE
-    WHEN start_at >= moment THEN start_at
-    ELSE moment + make_interval(secs => seconds - coalesce(extract(epoch FROM moment - start_at)::bigint % seconds, 0))
-  END;
-  INSERT INTO alkstore._schedule AS s (
-    name, spec, interval_s, queue, payload, priority, max_attempts, expires_s, next_run_at, created_at,
-    unique_key, serial_key)
-  VALUES (
-    schedule.name, schedule.spec, seconds, schedule.queue, content,
-    schedule.priority, schedule.max_attempts, schedule.expires_s,
-    boundary, moment, schedule.unique_key, schedule.serial_key)
-  ON CONFLICT ON CONSTRAINT _schedule_pkey DO UPDATE SET spec = excluded.spec WHERE false;  -- only locks an existing row
-  is_new := FOUND;
-  -- The insert may have waited for another transaction, and the first interval starts after that wait.
-  IF start_at IS NULL THEN
-    boundary := alkstore._now() + make_interval(secs => seconds);
-  END IF;
-  IF is_new THEN
-    UPDATE alkstore._schedule s SET next_run_at = boundary WHERE s.name = schedule.name AND s.next_run_at <> boundary;
-    RETURN boundary;
-  END IF;
-  -- An unchanged spec keeps its next boundary. Otherwise an application that registers its schedules at every startup could
-  -- postpone them forever.
-  UPDATE alkstore._schedule s SET
-    spec = schedule.spec,
-    interval_s = seconds,
-    queue = schedule.queue,
-    payload = content,
-    priority = schedule.priority,
-    max_attempts = schedule.max_attempts,
-    expires_s = schedule.expires_s,
-    next_run_at = CASE
-      WHEN s.spec = schedule.spec AND alkstore._in_step(s.next_run_at, start_at, seconds) THEN s.next_run_at
-      ELSE boundary
-    END,
-    unique_key = schedule.unique_key,
-    serial_key = schedule.serial_key
-  WHERE s.name = schedule.name AND (
-    NOT alkstore._in_step(s.next_run_at, start_at, seconds)
-    OR (s.spec, s.queue, s.payload::text, s.priority, s.max_attempts, s.expires_s, s.unique_key, s.serial_key) IS DISTINCT FROM (
-      schedule.spec, schedule.queue, content::text, schedule.priority, schedule.max_attempts, schedule.expires_s,
-      schedule.unique_key, schedule.serial_key))
-  RETURNING s.next_run_at INTO boundary;
-  IF NOT FOUND THEN
-    boundary := (SELECT s.next_run_at FROM alkstore._schedule s WHERE s.name = schedule.name);
-  END IF;
-  RETURN boundary;
+  seconds := alkstore._interval_s(spec);
+  PERFORM alkstore._save_schedule(
+    name, spec, seconds, queue, alkstore._check_payload(payload), priority, max_attempts, expires_s, start_at, unique_key, serial_key);
+  DELETE FROM alkstore._schedule_detail d WHERE d.name = schedule.name;
+  DELETE FROM alkstore._planned_run r WHERE r.name = schedule.name;
+  RETURN (SELECT s.next_run_at FROM alkstore._schedule s WHERE s.name = schedule.name);
 END $$;
 
 COMMENT ON FUNCTION alkstore.schedule(name text, spec text, queue text, payload anycompatible, priority bigint, max_attempts bigint, expires_s bigint, start_at timestamp with time zone, unique_key text, serial_key text) IS 'Creates or replaces the schedule of a periodic job, and returns the time of its next run. Jobs are enqueued only when
@@ -3703,7 +3892,7 @@ a scheduler calls `fire_schedules`.
 
 - `name`: the schedule name.
 - `spec`: the interval, as `@every` followed by one whole number and one unit (`s`, `m`, `h` or `d`), such as
-  `@every 90m`. Cron expressions are not supported.
+  `@every 90m`. Cron expressions are not supported; for calendars, see `set_schedule`.
 - `start_at`: a timestamp. Runs are at this time and at every interval after it, skipping times that have passed. By
   default, the first run is one interval from now.
 - `queue`, `payload`, `priority`, `max_attempts`, `expires_s`, `unique_key`, `serial_key`: used for each job, with the
@@ -3844,6 +4033,98 @@ Errors: AK003 invalid_option.
 
 Example:
   SELECT alkstore.set_payload_limit(134217728);';
+
+CREATE FUNCTION alkstore.set_schedule(name text, spec text, queue text, payload anycompatible, run_times timestamp with time zone[] DEFAULT NULL::timestamp with time zone[], payloads anycompatible DEFAULT NULL::unknown, job_payload anycompatible DEFAULT NULL::unknown, catch_up text DEFAULT NULL::text, priority bigint DEFAULT NULL::bigint, max_attempts bigint DEFAULT NULL::bigint, expires_s bigint DEFAULT NULL::bigint, start_at timestamp with time zone DEFAULT NULL::timestamp with time zone, unique_key text DEFAULT NULL::text, serial_key text DEFAULT NULL::text, visibility_timeout_s bigint DEFAULT NULL::bigint, backoff_base_s bigint DEFAULT NULL::bigint, dead_letter_retention_s bigint DEFAULT NULL::bigint) RETURNS timestamp with time zone
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+  seconds bigint := 0::bigint;
+  run_payloads json;
+  content json;
+  previous alkstore._schedule%ROWTYPE;
+  moment timestamptz;
+  after timestamptz;
+BEGIN
+  name := alkstore._check_public_name('name', name);
+  queue := alkstore._check_public_name('queue', queue);
+  IF run_times IS NULL THEN
+    seconds := alkstore._interval_s(spec);
+  ELSE
+    run_payloads := alkstore._check_calendar(spec, run_times, payloads);
+  END IF;
+  IF run_times IS NULL AND payloads IS NOT NULL THEN
+    RAISE EXCEPTION 'invalid_option: payloads requires run_times' USING ERRCODE = 'AK003';
+  ELSIF run_times IS NOT NULL AND start_at IS NOT NULL THEN
+    RAISE EXCEPTION 'invalid_option: start_at cannot be combined with run_times' USING ERRCODE = 'AK003';
+  ELSIF catch_up NOT IN ('all', 'latest', 'merge') THEN
+    RAISE EXCEPTION 'invalid_option: catch_up must be all, latest or merge'
+      USING ERRCODE = 'AK003', HINT = format('The value is %L.', catch_up);
+  END IF;
+  IF job_payload IS NOT NULL THEN
+    content := alkstore._check_payload(job_payload);
+  END IF;
+  PERFORM alkstore._check_options(NULL, NULL, NULL, NULL, NULL, NULL, visibility_timeout_s, backoff_base_s, dead_letter_retention_s);
+  previous := alkstore._save_schedule(
+    name, spec, seconds, queue, alkstore._check_payload(payload), priority, max_attempts, expires_s, start_at, unique_key, serial_key);
+
+  moment := alkstore._now();
+  IF run_times IS NULL OR previous.interval_s IS DISTINCT FROM 0 THEN
+    DELETE FROM alkstore._planned_run r WHERE r.name = set_schedule.name;
+  END IF;
+  IF run_times IS NOT NULL THEN
+    -- A past time is accepted only if it may be a missed run of the schedule that is being replaced.
+    after := (SELECT d.fired_until FROM alkstore._schedule_detail d WHERE d.name = set_schedule.name AND previous.interval_s = 0);
+    after := CASE
+      WHEN previous.interval_s > 0 THEN least(moment, previous.next_run_at - make_interval(secs => previous.interval_s))
+      WHEN previous.spec = spec AND after IS NOT NULL THEN after
+      ELSE greatest(after, moment - interval '1 second')
+    END;
+    PERFORM alkstore._plan(name, run_times, run_payloads, after, moment);
+  END IF;
+  INSERT INTO alkstore._schedule_detail AS d (
+    name, catch_up, job_payload, visibility_timeout_s, backoff_base_s, dead_letter_retention_s, fired_until)
+  VALUES (
+    set_schedule.name, coalesce(set_schedule.catch_up, 'all'), content, set_schedule.visibility_timeout_s,
+    set_schedule.backoff_base_s, set_schedule.dead_letter_retention_s, after)
+  ON CONFLICT ON CONSTRAINT _schedule_detail_pkey DO UPDATE SET
+    catch_up = excluded.catch_up,
+    job_payload = excluded.job_payload,
+    visibility_timeout_s = excluded.visibility_timeout_s,
+    backoff_base_s = excluded.backoff_base_s,
+    dead_letter_retention_s = excluded.dead_letter_retention_s,
+    fired_until = excluded.fired_until
+  WHERE (d.catch_up, d.job_payload::text, d.visibility_timeout_s, d.backoff_base_s, d.dead_letter_retention_s, d.fired_until)
+    IS DISTINCT FROM (
+      excluded.catch_up, excluded.job_payload::text, excluded.visibility_timeout_s, excluded.backoff_base_s,
+      excluded.dead_letter_retention_s, excluded.fired_until);
+  RETURN (SELECT s.next_run_at FROM alkstore._schedule s WHERE s.name = set_schedule.name);
+END $$;
+
+COMMENT ON FUNCTION alkstore.set_schedule(name text, spec text, queue text, payload anycompatible, run_times timestamp with time zone[], payloads anycompatible, job_payload anycompatible, catch_up text, priority bigint, max_attempts bigint, expires_s bigint, start_at timestamp with time zone, unique_key text, serial_key text, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint) IS 'Creates or replaces a schedule, like `schedule`, but also accepts a calendar and every option of a job. A
+calendar is a list of run times that the client computes, for example from a cron expression and a time zone.
+
+- `name`, `queue`, `payload`, `start_at`: as in `schedule`. A calendar has no `start_at`.
+- `spec`: the interval, as in `schedule`. For a calendar, a description of up to 1000 bytes that does not start
+  with `@every`, such as `30 7 * * 1-5 Europe/Berlin`. The database does not interpret it.
+- `run_times`: makes the schedule a calendar. An array of up to 10000 timestamps.
+  They replace the planned runs that are not yet due. Keep at least 64 runs ahead with `extend_calendar`.
+- `payloads`: a JSON array with one payload for each of `run_times`.
+- `job_payload`: the payload of the jobs that have none in `payloads`. Default: `payload`. With it, `payload` is free
+  to describe the schedule to the client that maintains it.
+- `catch_up`: what happens to missed runs. `all` enqueues each of them, up to 64. `latest` enqueues only the latest,
+  and cancels the schedule''s jobs that have not started. `merge` enqueues only the latest, and none while an earlier
+  job is waiting. Default: `all`.
+- `expires_s`: seconds after its scheduled time at which a run expires. A run that has expired gets no job.
+- `priority`, `max_attempts`, `unique_key`, `serial_key`, `visibility_timeout_s`, `backoff_base_s`,
+  `dead_letter_retention_s`: used for each job, with the same units and defaults as in `enqueue`.
+
+Returns the time of the next run.
+
+Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option, AK004 invalid_spec.
+
+Example:
+  SELECT alkstore.set_schedule(''invoices'', ''monthly'', ''billing'', ''{}'', ''{2030-01-01 06:00Z, 2030-02-01 06:00Z}'');';
 
 CREATE FUNCTION alkstore.settle_batch(queue text, job_ids bigint[], attempts bigint[], outcomes text[] DEFAULT NULL::text[], errors text[] DEFAULT NULL::text[], delays_s bigint[] DEFAULT NULL::bigint[]) RETURNS SETOF alkstore.settled_job
     LANGUAGE plpgsql SECURITY DEFINER
@@ -4033,6 +4314,38 @@ Errors: AK001 invalid_name, AK003 invalid_option.
 Example:
   SELECT * FROM alkstore.sweep_expired(''emails'', 1000);';
 
+CREATE FUNCTION alkstore.trigger_schedule(name text) RETURNS SETOF alkstore.fired_schedule
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  stored record;
+  job record;
+  job_id bigint;
+BEGIN
+  name := alkstore._check_public_name('name', name);
+  -- One statement reads both rows, so that they belong to the same version of the schedule.
+  SELECT s AS job, d AS detail INTO stored
+  FROM alkstore._schedule s LEFT JOIN alkstore._schedule_detail d ON d.name = s.name WHERE s.name = trigger_schedule.name;
+  IF FOUND THEN
+    job := stored.job;
+    job.unique_key := NULL;
+    job_id := alkstore._fire(job, stored.detail, moment, NULL, moment);
+    RETURN QUERY SELECT job.name, job.queue, job_id, moment;
+  END IF;
+END $$;
+
+COMMENT ON FUNCTION alkstore.trigger_schedule(name text) IS 'Enqueues a job of the schedule `name` now, in addition to its scheduled runs. The job has the
+schedule''s payload and options, but no `unique_key`.
+
+Returns one `fired_schedule` row, or none if there is no such schedule.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT job_id FROM alkstore.trigger_schedule(''digest'');';
+
 CREATE FUNCTION alkstore.trim_stream(stream text, event_offset bigint DEFAULT NULL::bigint, n bigint DEFAULT NULL::bigint) RETURNS bigint
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -4085,7 +4398,12 @@ CREATE FUNCTION alkstore.unschedule(name text) RETURNS boolean
 BEGIN
   name := alkstore._check_public_name('name', name);
   DELETE FROM alkstore._schedule s WHERE s.name = unschedule.name;
-  RETURN FOUND;
+  IF NOT FOUND THEN
+    RETURN false;
+  END IF;
+  DELETE FROM alkstore._schedule_detail d WHERE d.name = unschedule.name;
+  DELETE FROM alkstore._planned_run r WHERE r.name = unschedule.name;
+  RETURN true;
 END $$;
 
 COMMENT ON FUNCTION alkstore.unschedule(name text) IS 'Removes the schedule `name`. Jobs that it has already enqueued are kept.
@@ -4120,7 +4438,7 @@ Example:
 CREATE FUNCTION alkstore.version() RETURNS text
     LANGUAGE sql IMMUTABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
-    AS $$ SELECT '0.9.0' $$;
+    AS $$ SELECT '0.10.0' $$;
 
 COMMENT ON FUNCTION alkstore.version() IS 'Returns the version of the installed alkstore schema, as text.
 
@@ -4226,7 +4544,7 @@ CREATE VIEW alkstore._doctor_claims AS
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_queue_limit","_receipt","_schedule","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_queue_limit_pkey","_receipt_kept","_receipt_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","settled_job","stream_event"], "view" : ["_doctor_claims","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","activity","consumers","dead_jobs","doctor","jobs","limit_usage","limits","locks","queue_stats","schedules","streams","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_enqueue","_enqueue_keyed","_fire_keyed","_grant","_in_step","_interval_s","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_to_end","_mark_key","_mark_scope","_notify","_notify_if_always","_now","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_place_batch","_prepare_publishing","_promote","_prune_locks","_prune_receipts","_publish","_put_aside","_record_admitted","_refuse_name","_rejoin","_release","_release_lock","_request_lock_pruning","_retry","_revoke_defaults","_rights","_rows_read","_set_mark","_settled_offset","_shorten_walk","_stop_row","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_wait_for_turn","_wake","_wake_key","_write_receipt","ack","ack_batch","acquire_lock","cancel","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","fail","find_claims","fire_schedules","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_limit","set_notify_default","set_payload_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_receipt","_schedule","_schedule_detail","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","settled_job","stream_event"], "view" : ["_doctor_claims","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","activity","consumers","dead_jobs","doctor","jobs","limit_usage","limits","locks","planned_runs","queue_stats","schedule_details","schedules","streams","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_calendar","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_enqueue","_enqueue_keyed","_fire","_fire_keyed","_grant","_in_step","_interval_s","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_to_end","_make_way","_mark_key","_mark_scope","_next_planned","_notify","_notify_if_always","_now","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_place_batch","_plan","_prepare_publishing","_promote","_prune_locks","_prune_receipts","_publish","_put_aside","_record_admitted","_refuse_name","_rejoin","_release","_release_lock","_request_lock_pruning","_retry","_revoke_defaults","_rights","_rows_read","_save_schedule","_set_mark","_settled_offset","_shorten_walk","_stop_row","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_wait_for_turn","_wake","_wake_key","_write_receipt","ack","ack_batch","acquire_lock","cancel","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","extend_calendar","fail","find_claims","fire_schedules","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_limit","set_notify_default","set_payload_limit","set_schedule","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -4276,7 +4594,7 @@ CREATE VIEW alkstore._doctor_objects AS
            FROM found) e
   GROUP BY kind;
 
-COMMENT ON VIEW alkstore._doctor_objects IS '0.9.0';
+COMMENT ON VIEW alkstore._doctor_objects IS '0.10.0';
 
 CREATE TABLE alkstore._event (
     batch_id bigint NOT NULL,
@@ -4298,6 +4616,12 @@ CREATE TABLE alkstore._place (
     event_offset bigint NOT NULL,
     batch_id bigint NOT NULL,
     "position" bigint NOT NULL
+);
+
+CREATE TABLE alkstore._planned_run (
+    name text NOT NULL COLLATE pg_catalog."C",
+    run_at timestamp with time zone NOT NULL,
+    payload json
 );
 
 CREATE VIEW alkstore.consumers AS
@@ -4328,6 +4652,39 @@ COMMENT ON VIEW alkstore.consumers IS 'Lists the consumers of each stream. A str
 Example:
   SELECT * FROM alkstore.consumers WHERE lag > 0;';
 
+CREATE VIEW alkstore.schedule_details AS
+ SELECT name,
+    catch_up,
+    job_payload,
+    visibility_timeout_s,
+    backoff_base_s,
+    dead_letter_retention_s,
+        CASE
+            WHEN (interval_s = 0) THEN ( SELECT count(*) AS count
+               FROM alkstore._planned_run r
+              WHERE ((name = name) AND (run_at > ( SELECT alkstore._now() AS _now))))
+            ELSE NULL::bigint
+        END AS runs_ahead,
+        CASE
+            WHEN (interval_s = 0) THEN GREATEST(fired_until, ( SELECT max(run_at) AS max
+               FROM alkstore._planned_run r
+              WHERE (name = name)))
+            ELSE NULL::timestamp with time zone
+        END AS planned_until
+   FROM (alkstore._schedule s
+     JOIN alkstore._schedule_detail d ON ((name = name)));
+
+COMMENT ON VIEW alkstore.schedule_details IS 'Lists what `set_schedule` stores for a schedule in addition to the columns of `schedules`. A schedule that
+was last written by `schedule` has no row.
+
+- `name`, `catch_up`, `job_payload`, `visibility_timeout_s`, `backoff_base_s`, `dead_letter_retention_s`: the
+  schedule''s settings. NULL selects the default.
+- `runs_ahead`: the number of planned runs that are not yet due. NULL for an interval.
+- `planned_until`: the time after which `extend_calendar` accepts runs. NULL for an interval.
+
+Example:
+  SELECT name, runs_ahead, planned_until FROM alkstore.schedule_details;';
+
 CREATE VIEW alkstore._doctor_others AS
  WITH clock AS (
          SELECT alkstore._now() AS now
@@ -4355,6 +4712,23 @@ UNION ALL
     'SELECT * FROM %1$fire_schedules(%2$s);  -- to remove the schedule instead: SELECT %1$unschedule(%2$s);'::text AS remedy
    FROM alkstore._schedule s
   WHERE (last_error IS NOT NULL)
+UNION ALL
+ SELECT
+        CASE runs_ahead
+            WHEN 0 THEN 'critical'::text
+            ELSE 'warning'::text
+        END AS severity,
+    'calendar ending'::text AS finding,
+    name AS subject,
+    NULL::timestamp with time zone AS since,
+        CASE runs_ahead
+            WHEN 0 THEN 'no runs are planned'::text
+            WHEN 1 THEN 'only 1 run is planned'::text
+            ELSE (('only '::text || runs_ahead) || ' runs are planned'::text)
+        END AS detail,
+    'SELECT * FROM %1$planned_runs WHERE name = %2$s;  -- add runs with extend_calendar or, for a periodic task, start its worker'::text AS remedy
+   FROM alkstore.schedule_details d
+  WHERE (runs_ahead < 32)
 UNION ALL
  SELECT 'notice'::text AS severity,
     'idle consumer'::text AS finding,
@@ -5458,6 +5832,23 @@ COMMENT ON VIEW alkstore.locks IS 'Lists the locks that are currently held.
 Example:
   SELECT * FROM alkstore.locks;';
 
+CREATE VIEW alkstore.planned_runs AS
+ SELECT name,
+    run_at,
+    COALESCE(payload, job_payload, payload) AS payload
+   FROM ((alkstore._planned_run r
+     JOIN alkstore._schedule s ON ((name = name)))
+     LEFT JOIN alkstore._schedule_detail d ON ((name = name)));
+
+COMMENT ON VIEW alkstore.planned_runs IS 'Lists the runs of calendar schedules that have not been fired.
+
+- `name`: the schedule name.
+- `run_at`: the scheduled time.
+- `payload`: the payload that the job will have.
+
+Example:
+  SELECT run_at FROM alkstore.planned_runs WHERE name = ''invoices'' ORDER BY run_at LIMIT 5;';
+
 CREATE VIEW alkstore.queue_stats AS
  SELECT queue,
     count(*) FILTER (WHERE (condition = 'ready'::text)) AS ready,
@@ -5510,7 +5901,7 @@ COMMENT ON VIEW alkstore.schedules IS 'Lists the schedules.
 
 - `name`, `spec`, `queue`, `payload`, `priority`, `max_attempts`, `expires_s`, `unique_key`, `serial_key`: the
   schedule''s settings; see `schedule`.
-- `next_run_at`: the time of the next run.
+- `next_run_at`: the time of the next run, or the start of the year 9999 for a calendar without planned runs.
 - `last_error`: why the last run could not be enqueued, or NULL if it succeeded.
 - `created_at`: when the schedule was created.
 
@@ -5544,11 +5935,17 @@ ALTER TABLE ONLY alkstore._paused_queue
 ALTER TABLE ONLY alkstore._place
     ADD CONSTRAINT _place_pkey PRIMARY KEY (stream, event_offset);
 
+ALTER TABLE ONLY alkstore._planned_run
+    ADD CONSTRAINT _planned_run_pkey PRIMARY KEY (name, run_at);
+
 ALTER TABLE ONLY alkstore._queue_limit
     ADD CONSTRAINT _queue_limit_pkey PRIMARY KEY (queue);
 
 ALTER TABLE ONLY alkstore._receipt
     ADD CONSTRAINT _receipt_pkey PRIMARY KEY (instance, queue, request);
+
+ALTER TABLE ONLY alkstore._schedule_detail
+    ADD CONSTRAINT _schedule_detail_pkey PRIMARY KEY (name);
 
 ALTER TABLE ONLY alkstore._schedule
     ADD CONSTRAINT _schedule_pkey PRIMARY KEY (name);
@@ -5626,6 +6023,8 @@ REVOKE ALL ON FUNCTION alkstore._channel(queue text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._check_batch(payloads anycompatible) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._check_calendar(spec text, run_times timestamp with time zone[], payloads anycompatible) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._check_histogram(name text, histogram bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._check_name(what text, name text) FROM PUBLIC;
@@ -5664,7 +6063,9 @@ REVOKE ALL ON FUNCTION alkstore._enqueue(queue text, payload json, delay_s bigin
 
 REVOKE ALL ON FUNCTION alkstore._enqueue_keyed(queue text, payload json, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint, unique_key text, serial_key text) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION alkstore._fire_keyed(due alkstore._schedule, boundary timestamp with time zone) FROM PUBLIC;
+REVOKE ALL ON FUNCTION alkstore._fire(due alkstore._schedule, detail alkstore._schedule_detail, boundary timestamp with time zone, payload json, moment timestamp with time zone) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._fire_keyed(due alkstore._schedule, boundary timestamp with time zone, detail alkstore._schedule_detail) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._grant(role text, kind text) FROM PUBLIC;
 
@@ -5682,9 +6083,13 @@ REVOKE ALL ON FUNCTION alkstore._limit_key(queue text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._lock_to_end(queue text, job_ids bigint[], attempts bigint[], moment timestamp with time zone, OUT locked bigint[], OUT row_ids tid[], OUT keyed bigint[], OUT has_successor boolean, OUT has_slot boolean) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._make_way(queue text, catch_up text, job_ids bigint[], moment timestamp with time zone) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._mark_key(stream text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._mark_scope(queue text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._next_planned(name text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._notify(queue text) FROM PUBLIC;
 
@@ -5709,6 +6114,8 @@ REVOKE ALL ON FUNCTION alkstore._pick_merged(queue text, moment timestamp with t
 REVOKE ALL ON FUNCTION alkstore._pick_slowly(queue text, moment timestamp with time zone, wanted bigint, picked bigint[], mark bigint[], pages bigint, rows_read bigint, capacity bigint, idle boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._place_batch() FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._plan(name text, run_times timestamp with time zone[], payloads json, after timestamp with time zone, keeps_until timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._prepare_publishing(moment timestamp with time zone) FROM PUBLIC;
 
@@ -5741,6 +6148,8 @@ REVOKE ALL ON FUNCTION alkstore._revoke_defaults(role text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore._rights(kind text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._rows_read() FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._save_schedule(name text, spec text, seconds bigint, queue text, payload json, priority bigint, max_attempts bigint, expires_s bigint, start_at timestamp with time zone, unique_key text, serial_key text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._set_mark(queue text, moment timestamp with time zone, last_picked bigint) FROM PUBLIC;
 
@@ -5787,6 +6196,8 @@ REVOKE ALL ON FUNCTION alkstore.discard(queue text, job_id bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore.enqueue(queue text, payload anycompatible, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint, unique_key text, serial_key text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.enqueue_batch(queue text, payloads anycompatible, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint, serial_key text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.extend_calendar(name text, spec text, run_times timestamp with time zone[], payloads anycompatible) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.fail(queue text, job_id bigint, attempt bigint, error text) FROM PUBLIC;
 
@@ -5872,6 +6283,8 @@ REVOKE ALL ON FUNCTION alkstore.set_notify_default(mode text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.set_payload_limit(max_bytes bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore.set_schedule(name text, spec text, queue text, payload anycompatible, run_times timestamp with time zone[], payloads anycompatible, job_payload anycompatible, catch_up text, priority bigint, max_attempts bigint, expires_s bigint, start_at timestamp with time zone, unique_key text, serial_key text, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore.settle_batch(queue text, job_ids bigint[], attempts bigint[], outcomes text[], errors text[], delays_s bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.subscribe(stream text, consumer text, after bigint) FROM PUBLIC;
@@ -5879,6 +6292,8 @@ REVOKE ALL ON FUNCTION alkstore.subscribe(stream text, consumer text, after bigi
 REVOKE ALL ON FUNCTION alkstore.sweep_expired(queue text, OUT expired bigint, OUT pruned bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.sweep_expired(queue text, n bigint, OUT expired bigint, OUT pruned bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.trigger_schedule(name text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.trim_stream(stream text, event_offset bigint, n bigint) FROM PUBLIC;
 

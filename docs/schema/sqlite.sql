@@ -1268,6 +1268,24 @@ CREATE TABLE __alkstore_schedule_2 (
   serial_key   TEXT
 ) WITHOUT ROWID;
 
+CREATE TABLE __alkstore_schedule_detail (
+  name                    TEXT PRIMARY KEY,
+  catch_up                TEXT NOT NULL,
+  job_payload             TEXT,
+  visibility_timeout_s    INTEGER,
+  backoff_base_s          INTEGER,
+  dead_letter_retention_s INTEGER,
+  fired_until             INTEGER, -- a calendar accepts only later run times
+  job_ids                 TEXT NOT NULL -- JSON: its jobs that were live at the last firing, unless catch_up is all
+) WITHOUT ROWID;
+
+CREATE TABLE __alkstore_planned_run (
+  name    TEXT NOT NULL,
+  run_at  INTEGER NOT NULL,
+  payload TEXT, -- NULL for the payload of the schedule
+  PRIMARY KEY (name, run_at)
+) WITHOUT ROWID;
+
 CREATE VIEW alkstore_schedule(
   name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
@@ -1275,15 +1293,39 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 CREATE TRIGGER __alkstore_schedule_check INSTEAD OF INSERT ON alkstore_schedule
 BEGIN
   INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name), ('queue', NEW.queue);
-  SELECT RAISE(ABORT, 'AK004 invalid_spec: spec must be "@every <number><unit>" with one positive whole number and one unit (s, m, h or d), such as "@every 90m". Cron expressions are not supported; to run at a fixed time of day, use "@every 1d" with start_at')
+  INSERT INTO __alkstore_check_interval(spec) VALUES (NEW.spec);
+  INSERT INTO __alkstore_save_schedule(name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key)
+  VALUES (
+    NEW.name, NEW.spec, NEW.queue, NEW.payload, NEW.priority, NEW.max_attempts, NEW.expires_s, NEW.start_at, NEW.unique_key,
+    NEW.serial_key);
+  DELETE FROM __alkstore_schedule_detail WHERE name = NEW.name;
+  DELETE FROM __alkstore_planned_run WHERE name = NEW.name;
+END;
+
+CREATE VIEW __alkstore_check_interval(spec) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_check_interval_call INSTEAD OF INSERT ON __alkstore_check_interval
+BEGIN
+  SELECT RAISE(ABORT, 'AK004 invalid_spec: spec must be "@every <number><unit>" with one positive whole number and one unit (s, m, h or d), such as "@every 90m". Cron expressions are not supported; to run at a fixed time of day, use "@every 1d" with start_at. For other calendars, pass run_times to alkstore_set_schedule')
   WHERE typeof(NEW.spec) <> 'text' OR instr(CAST(NEW.spec AS BLOB), x'00') > 0
     OR NEW.spec NOT GLOB '@every [1-9]*[smhd]'
     OR substr(NEW.spec, 8, length(NEW.spec) - 8) GLOB '*[^0-9]*';
+  SELECT RAISE(ABORT, 'AK004 invalid_spec: spec must be an interval of at most 2147483647 seconds')
+  WHERE CAST(substr(NEW.spec, 8) AS INTEGER)
+    > 2147483647 / CASE substr(NEW.spec, -1) WHEN 's' THEN 1 WHEN 'm' THEN 60 WHEN 'h' THEN 3600 ELSE 86400 END;
+END;
+
+CREATE VIEW __alkstore_save_schedule(
+  name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_save_schedule_call INSTEAD OF INSERT ON __alkstore_save_schedule
+BEGIN
   INSERT INTO __alkstore_schedule_set(
     name, spec, interval_s, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key, now)
   SELECT
     NEW.name, NEW.spec,
-    CAST(substr(NEW.spec, 8) AS INTEGER)
+    (NEW.spec GLOB '@every*') * CAST(substr(NEW.spec, 8) AS INTEGER)
       * CASE substr(NEW.spec, -1) WHEN 's' THEN 1 WHEN 'm' THEN 60 WHEN 'h' THEN 3600 ELSE 86400 END,
     NEW.queue, NEW.payload, coalesce(NEW.priority, 0), coalesce(NEW.max_attempts, 3), NEW.expires_s, NEW.start_at,
     NEW.unique_key, NEW.serial_key, now
@@ -1296,7 +1338,6 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WH
 
 CREATE TRIGGER __alkstore_schedule_set_call INSTEAD OF INSERT ON __alkstore_schedule_set
 BEGIN
-  SELECT RAISE(ABORT, 'AK004 invalid_spec: spec must be an interval of at most 2147483647 seconds') WHERE NEW.interval_s > 2147483647;
   INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
   INSERT INTO __alkstore_check_keys(unique_key, serial_key, timed) VALUES (NEW.unique_key, NEW.serial_key, NEW.expires_s);
   INSERT INTO __alkstore_check_options(priority, expires_s, max_attempts)
@@ -1332,12 +1373,119 @@ BEGIN
     expires_s = excluded.expires_s,
     unique_key = excluded.unique_key,
     serial_key = excluded.serial_key,
-    next_run_at = iif(
-      spec = excluded.spec AND coalesce((next_run_at - NEW.start_at) % interval_s, 0) = 0, next_run_at, excluded.next_run_at)
+    next_run_at = CASE
+      WHEN spec = excluded.spec AND coalesce((next_run_at - NEW.start_at) % interval_s, 0) = 0 THEN next_run_at
+      WHEN interval_s = 0 AND NEW.start_at IS NULL THEN min(next_run_at, excluded.next_run_at)
+      ELSE excluded.next_run_at
+    END
   WHERE (next_run_at - NEW.start_at) % interval_s <> 0
     OR (spec, queue, payload, priority, max_attempts, expires_s, unique_key, serial_key) IS NOT (
       excluded.spec, excluded.queue, excluded.payload, excluded.priority, excluded.max_attempts, excluded.expires_s,
       excluded.unique_key, excluded.serial_key);
+END;
+
+CREATE VIEW alkstore_extend_calendar(name, spec, run_times, payloads) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_extend_calendar_call INSTEAD OF INSERT ON alkstore_extend_calendar
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  INSERT INTO __alkstore_check_calendar(spec, run_times, payloads) VALUES (NEW.spec, NEW.run_times, NEW.payloads);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name AND spec = NEW.spec);
+  INSERT INTO __alkstore_plan(name, run_times, payloads, later_than)
+  SELECT name, NEW.run_times, NEW.payloads, planned_until FROM alkstore_schedule_details WHERE name = NEW.name;
+END;
+
+CREATE VIEW __alkstore_check_calendar(spec, run_times, payloads) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_check_calendar_call INSTEAD OF INSERT ON __alkstore_check_calendar
+BEGIN
+  SELECT RAISE(ABORT, 'AK004 invalid_spec: the spec of a calendar must be text of 1 to 1000 bytes that does not start with @every')
+  WHERE typeof(NEW.spec) <> 'text' OR length(CAST(NEW.spec AS BLOB)) NOT BETWEEN 1 AND 1000
+    OR instr(CAST(NEW.spec AS BLOB), x'00') > 0 OR NEW.spec GLOB '@every*';
+  SELECT RAISE(ABORT, 'AK003 invalid_option: run_times must be a JSON array of at most 10000 Unix timestamps in seconds, in the years 1 to 9998')
+  WHERE CASE
+    WHEN typeof(NEW.run_times) <> 'text' OR instr(CAST(NEW.run_times AS BLOB), x'00') > 0 OR NOT json_valid(NEW.run_times) THEN 1
+    WHEN json_type(NEW.run_times) <> 'array' OR json_array_length(NEW.run_times) > 10000 THEN 1
+    ELSE EXISTS (
+      SELECT 1 FROM json_each(NEW.run_times) t
+      WHERE t.type NOT IN ('integer', 'real', 'text') OR CAST(t.value AS INTEGER) IS NOT +t.value
+        OR CAST(t.value AS INTEGER) NOT BETWEEN -62135596800 AND 253370764799)
+  END;
+  INSERT INTO __alkstore_check_payload(payload) SELECT NEW.payloads WHERE NEW.payloads IS NOT NULL;
+  SELECT RAISE(ABORT, 'AK002 invalid_payload: payloads must be a JSON array with one element for each of run_times')
+  WHERE json_type(NEW.payloads) <> 'array' OR json_array_length(NEW.payloads) <> json_array_length(NEW.run_times);
+END;
+
+CREATE VIEW __alkstore_plan(name, run_times, payloads, later_than) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_plan_call INSTEAD OF INSERT ON __alkstore_plan
+BEGIN
+  INSERT INTO __alkstore_planned_run(name, run_at, payload)
+  SELECT NEW.name, run_at, NEW.payloads -> ('$[' || position || ']')
+  FROM (SELECT CAST(t.value AS INTEGER) AS run_at, min(t.key) AS position FROM json_each(NEW.run_times) t GROUP BY 1)
+  WHERE run_at > NEW.later_than
+  ON CONFLICT (name, run_at) DO UPDATE SET payload = excluded.payload WHERE payload IS NOT excluded.payload;
+  UPDATE __alkstore_schedule_2
+  SET next_run_at = coalesce((SELECT min(run_at) FROM __alkstore_planned_run WHERE name = NEW.name), 253370764800)
+  WHERE name = NEW.name
+    AND next_run_at <> coalesce((SELECT min(run_at) FROM __alkstore_planned_run WHERE name = NEW.name), 253370764800);
+END;
+
+CREATE VIEW alkstore_set_schedule(
+  name, spec, queue, payload, run_times, payloads, job_payload, catch_up, priority, max_attempts, expires_s, start_at, unique_key,
+  serial_key, visibility_timeout_s, backoff_base_s, dead_letter_retention_s) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_set_schedule_call INSTEAD OF INSERT ON alkstore_set_schedule
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name), ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_interval(spec) SELECT NEW.spec WHERE NEW.run_times IS NULL;
+  INSERT INTO __alkstore_check_calendar(spec, run_times, payloads)
+  SELECT NEW.spec, NEW.run_times, NEW.payloads WHERE NEW.run_times IS NOT NULL;
+  SELECT CASE
+    WHEN NEW.run_times IS NULL AND NEW.payloads IS NOT NULL THEN RAISE(ABORT, 'AK003 invalid_option: payloads requires run_times')
+    WHEN NEW.run_times IS NOT NULL AND NEW.start_at IS NOT NULL THEN
+      RAISE(ABORT, 'AK003 invalid_option: start_at cannot be combined with run_times')
+    WHEN NEW.catch_up NOT IN ('all', 'latest', 'merge') THEN RAISE(ABORT, 'AK003 invalid_option: catch_up must be all, latest or merge')
+    WHEN typeof(NEW.job_payload) = 'real' THEN RAISE(ABORT, 'AK002 invalid_payload: job_payload is a floating-point number; pass it as JSON text')
+  END;
+  INSERT INTO __alkstore_check_payload(payload) SELECT NEW.job_payload WHERE NEW.job_payload IS NOT NULL;
+  INSERT INTO __alkstore_check_options(visibility_timeout_s, backoff_base_s, dead_letter_retention_s)
+  VALUES (NEW.visibility_timeout_s, NEW.backoff_base_s, NEW.dead_letter_retention_s);
+  INSERT INTO __alkstore_schedule_detail(
+    name, catch_up, job_payload, visibility_timeout_s, backoff_base_s, dead_letter_retention_s, job_ids, fired_until)
+  SELECT
+    NEW.name, coalesce(NEW.catch_up, 'all'), NEW.job_payload, NEW.visibility_timeout_s, NEW.backoff_base_s,
+    NEW.dead_letter_retention_s, '[]',
+    CASE
+      WHEN NEW.run_times IS NULL THEN NULL
+      WHEN s.interval_s > 0 THEN min(c.now, s.next_run_at - s.interval_s)
+      WHEN s.spec = NEW.spec AND d.fired_until IS NOT NULL THEN d.fired_until
+      ELSE max(coalesce(d.fired_until, c.now - 1), c.now - 1)
+    END
+  FROM __alkstore_clock c
+  LEFT JOIN __alkstore_schedule_2 s ON s.name = NEW.name LEFT JOIN __alkstore_schedule_detail d ON d.name = s.name
+  WHERE 1
+  ON CONFLICT (name) DO UPDATE SET
+    catch_up = excluded.catch_up,
+    job_payload = excluded.job_payload,
+    visibility_timeout_s = excluded.visibility_timeout_s,
+    backoff_base_s = excluded.backoff_base_s,
+    dead_letter_retention_s = excluded.dead_letter_retention_s,
+    fired_until = excluded.fired_until
+  WHERE (catch_up, job_payload, visibility_timeout_s, backoff_base_s, dead_letter_retention_s, fired_until) IS NOT (
+    excluded.catch_up, excluded.job_payload, excluded.visibility_timeout_s, excluded.backoff_base_s,
+    excluded.dead_letter_retention_s, excluded.fired_until);
+  DELETE FROM __alkstore_planned_run
+  WHERE name = NEW.name AND (
+    NEW.run_times IS NULL OR (SELECT s.interval_s FROM __alkstore_schedule_2 s WHERE s.name = NEW.name) IS NOT 0
+    OR run_at > (SELECT now FROM __alkstore_clock) AND run_at NOT IN (SELECT CAST(t.value AS INTEGER) FROM json_each(NEW.run_times) t));
+  INSERT INTO __alkstore_save_schedule(name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key)
+  VALUES (
+    NEW.name, NEW.spec, NEW.queue, NEW.payload, NEW.priority, NEW.max_attempts, NEW.expires_s, NEW.start_at, NEW.unique_key,
+    NEW.serial_key);
+  INSERT INTO __alkstore_plan(name, run_times, payloads, later_than)
+  SELECT name, NEW.run_times, NEW.payloads, fired_until FROM __alkstore_schedule_detail WHERE name = NEW.name AND NEW.run_times IS NOT NULL;
 END;
 
 CREATE VIEW alkstore_unschedule(name) AS SELECT NULL WHERE 0;
@@ -1347,6 +1495,8 @@ BEGIN
   INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name);
   DELETE FROM __alkstore_schedule_2 WHERE name = NEW.name;
+  DELETE FROM __alkstore_schedule_detail WHERE name = NEW.name;
+  DELETE FROM __alkstore_planned_run WHERE name = NEW.name;
 END;
 
 CREATE TABLE __alkstore_fired (
@@ -1367,41 +1517,100 @@ BEGIN
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('batch size', NEW.n, 1, 2147483647);
   -- Without a WHERE clause, SQLite would write a page even if the table is empty, which wakes idle workers.
   DELETE FROM __alkstore_fired WHERE position > 0;
-  INSERT INTO __alkstore_fire_schedule(name, next_run_at, interval_s, missed)
-  SELECT name, next_run_at, interval_s, missed
+  INSERT INTO __alkstore_fire_schedule(name, queue, next_run_at, interval_s, catch_up, last_due, expired_until, now)
+  SELECT
+    s.name, s.queue, s.next_run_at, s.interval_s, coalesce(d.catch_up, 'all'),
+    iif(
+      s.interval_s = 0, (SELECT max(r.run_at) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at <= s.now),
+      s.next_run_at + (s.missed - 1) * s.interval_s),
+    iif(d.name IS NULL, NULL, s.now - s.expires_s), s.now
   FROM (
     SELECT *, sum(min(missed, 64)) OVER (ORDER BY next_run_at, name) - min(missed, 64) AS boundaries_before
     FROM (
-      SELECT s.name, s.next_run_at, s.interval_s, (c.now - s.next_run_at) / s.interval_s + 1 AS missed
+      SELECT
+        s.name, s.queue, s.next_run_at, s.interval_s, s.expires_s, c.now,
+        iif(
+          s.interval_s = 0, (SELECT count(*) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at <= c.now),
+          (c.now - s.next_run_at) / s.interval_s + 1) AS missed
       FROM __alkstore_clock c CROSS JOIN __alkstore_schedule_2 s ON s.next_run_at <= c.now
       WHERE NEW.name IS NULL OR s.name = NEW.name
       ORDER BY s.next_run_at, s.name
-      LIMIT coalesce(CAST(NEW.n AS INTEGER), -1)))
-  WHERE NEW.n IS NULL OR boundaries_before < CAST(NEW.n AS INTEGER)
-  ORDER BY next_run_at, name;
+      LIMIT coalesce(CAST(NEW.n AS INTEGER), -1))) s
+  LEFT JOIN __alkstore_schedule_detail d ON d.name = s.name
+  WHERE NEW.n IS NULL OR s.boundaries_before < CAST(NEW.n AS INTEGER)
+  ORDER BY s.next_run_at, s.name;
 END;
 
-CREATE VIEW __alkstore_fire_schedule(name, next_run_at, interval_s, missed) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_fire_schedule(name, queue, next_run_at, interval_s, catch_up, last_due, expired_until, now) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_fire_schedule_call INSTEAD OF INSERT ON __alkstore_fire_schedule
 BEGIN
-  INSERT INTO __alkstore_fire(name, boundary)
-  SELECT NEW.name, NEW.next_run_at + step * NEW.interval_s
+  INSERT INTO __alkstore_fire(name, boundary, now)
+  SELECT NEW.name, boundary, NEW.now
   FROM (
-    WITH RECURSIVE steps(step) AS (VALUES (0) UNION ALL SELECT step + 1 FROM steps WHERE step + 1 < min(NEW.missed, 64))
-    SELECT step FROM steps)
-  ORDER BY step;
-  UPDATE __alkstore_schedule_2 SET next_run_at = NEW.next_run_at + NEW.missed * NEW.interval_s, last_error = NULL
+    WITH RECURSIVE steps(boundary) AS (
+      SELECT NEW.next_run_at + NEW.interval_s * max(0, coalesce((NEW.expired_until - NEW.next_run_at + NEW.interval_s) / NEW.interval_s, 0))
+      WHERE NEW.interval_s > 0
+      UNION ALL
+      SELECT boundary + NEW.interval_s FROM steps WHERE boundary < NEW.last_due
+      LIMIT 64)
+    SELECT boundary FROM steps
+    UNION ALL
+    SELECT run_at FROM __alkstore_planned_run WHERE NEW.interval_s = 0 AND name = NEW.name)
+  WHERE NEW.catch_up = 'all' AND boundary <= NEW.last_due AND coalesce(boundary > NEW.expired_until, 1)
+  ORDER BY boundary
+  LIMIT 64;
+  INSERT INTO __alkstore_fire_latest(name, queue, catch_up, job_ids, boundary, now)
+  SELECT name, NEW.queue, catch_up, job_ids, NEW.last_due, NEW.now FROM __alkstore_schedule_detail
+  WHERE name = NEW.name AND catch_up <> 'all' AND NEW.last_due > coalesce(NEW.expired_until, NEW.last_due - 1);
+  DELETE FROM __alkstore_planned_run WHERE name = NEW.name AND run_at <= NEW.now;
+  UPDATE __alkstore_schedule_detail SET fired_until = NEW.last_due WHERE name = NEW.name AND fired_until < NEW.last_due;
+  UPDATE __alkstore_schedule_2 SET
+    next_run_at = iif(
+      NEW.interval_s = 0, coalesce((SELECT min(r.run_at) FROM __alkstore_planned_run r WHERE r.name = NEW.name), 253370764800),
+      NEW.last_due + NEW.interval_s),
+    last_error = NULL
   WHERE name = NEW.name;
 END;
 
-CREATE VIEW __alkstore_fire(name, boundary) AS SELECT NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_fire_latest(name, queue, catch_up, job_ids, boundary, now) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_fire_latest_call INSTEAD OF INSERT ON __alkstore_fire_latest
+WHEN NEW.catch_up = 'latest' OR 2 > (
+  SELECT total(CASE WHEN j.claim_expires_at IS NOT NULL THEN 0 WHEN j.attempts > j.released THEN 1 ELSE 2 END)
+  FROM json_each(NEW.job_ids) e CROSS JOIN __alkstore_job_2 j ON j.id = e.value
+  WHERE +j.queue = NEW.queue AND coalesce(j.expires_at >= NEW.now, 1))
+BEGIN
+  INSERT INTO alkstore_cancel(queue, job_id)
+  SELECT j.queue, j.id FROM json_each(NEW.job_ids) e CROSS JOIN __alkstore_job_2 j ON j.id = e.value
+  WHERE NEW.catch_up = 'latest' AND +j.queue = NEW.queue AND j.claim_expires_at IS NULL AND j.attempts = j.released;
+  INSERT INTO __alkstore_fire(name, boundary, now) VALUES (NEW.name, NEW.boundary, NEW.now);
+  UPDATE __alkstore_schedule_detail SET job_ids = (
+    SELECT json_group_array(id) FROM (
+      SELECT j.id FROM json_each(NEW.job_ids) e CROSS JOIN __alkstore_job_2 j ON j.id = e.value
+      WHERE +j.queue = NEW.queue AND coalesce(j.expires_at >= NEW.now, 1)
+      UNION ALL
+      SELECT f.job_id FROM __alkstore_fired f WHERE f.position = (SELECT max(position) FROM __alkstore_fired) AND f.name = NEW.name))
+  WHERE name = NEW.name;
+END;
+
+CREATE VIEW __alkstore_fire(name, boundary, now, is_extra) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_fire_call INSTEAD OF INSERT ON __alkstore_fire
 BEGIN
-  INSERT INTO alkstore_enqueue(queue, payload, run_at, priority, expires_s, max_attempts, unique_key, serial_key)
-  SELECT queue, payload, iif(serial_key IS NULL, NEW.boundary, NULL), priority, expires_s, max_attempts, unique_key, serial_key
-  FROM __alkstore_schedule_2 WHERE name = NEW.name;
+  INSERT INTO alkstore_enqueue(
+    queue, payload, run_at, priority, expires_s, max_attempts, unique_key, serial_key, visibility_timeout_s, backoff_base_s,
+    dead_letter_retention_s)
+  SELECT
+    s.queue, coalesce(r.payload, d.job_payload, s.payload), iif(s.serial_key IS NULL, NEW.boundary, NULL), s.priority,
+    s.expires_s - iif(d.name IS NULL, 0, NEW.now - NEW.boundary), s.max_attempts, iif(NEW.is_extra, NULL, s.unique_key), s.serial_key,
+    d.visibility_timeout_s, d.backoff_base_s, d.dead_letter_retention_s
+  FROM __alkstore_schedule_2 s
+  LEFT JOIN __alkstore_schedule_detail d ON d.name = s.name
+  LEFT JOIN __alkstore_planned_run r ON r.name = s.name AND r.run_at = NEW.boundary AND NEW.is_extra IS NULL
+  WHERE s.name = NEW.name;
   INSERT INTO __alkstore_fired(name, queue, job_id, boundary)
   SELECT name, queue, last_insert_rowid(), NEW.boundary FROM __alkstore_schedule_2 WHERE name = NEW.name AND changes() > 0;
   UPDATE __alkstore_job_2 SET run_at = NEW.boundary
@@ -1415,6 +1624,16 @@ CREATE TRIGGER __alkstore_schedule_failed_call INSTEAD OF INSERT ON __alkstore_s
 BEGIN
   UPDATE __alkstore_schedule_2 SET last_error = substr(NEW.error, 1, 65536)
   WHERE name = NEW.name AND last_error IS NOT substr(NEW.error, 1, 65536);
+END;
+
+CREATE VIEW alkstore_trigger_schedule(name) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_trigger_schedule_call INSTEAD OF INSERT ON alkstore_trigger_schedule
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  DELETE FROM __alkstore_fired WHERE position > 0;
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name);
+  INSERT INTO __alkstore_fire(name, boundary, now, is_extra) SELECT NEW.name, now, now, 1 FROM __alkstore_clock;
 END;
 
 CREATE VIEW alkstore_lead_schedules(owner, ttl_s) AS SELECT NULL, NULL WHERE 0;
@@ -1859,6 +2078,20 @@ CREATE VIEW alkstore_schedules AS
 SELECT name, spec, queue, payload, priority, max_attempts, expires_s, next_run_at, last_error, created_at, unique_key, serial_key
 FROM __alkstore_schedule_2;
 
+CREATE VIEW alkstore_schedule_details(
+  name, catch_up, job_payload, visibility_timeout_s, backoff_base_s, dead_letter_retention_s, runs_ahead, planned_until) AS
+SELECT
+  d.name, d.catch_up, d.job_payload, d.visibility_timeout_s, d.backoff_base_s, d.dead_letter_retention_s,
+  iif(
+    s.interval_s = 0,
+    (SELECT count(*) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at > (SELECT now FROM __alkstore_clock)), NULL),
+  max(d.fired_until, coalesce((SELECT max(r.run_at) FROM __alkstore_planned_run r WHERE r.name = s.name), d.fired_until))
+FROM __alkstore_schedule_2 s JOIN __alkstore_schedule_detail d ON d.name = s.name;
+
+CREATE VIEW alkstore_planned_runs(name, run_at, payload) AS
+SELECT r.name, r.run_at, coalesce(r.payload, d.job_payload, s.payload)
+FROM __alkstore_planned_run r JOIN __alkstore_schedule_2 s ON s.name = r.name LEFT JOIN __alkstore_schedule_detail d ON d.name = r.name;
+
 CREATE VIEW alkstore_locks AS
 SELECT l.name, l.owner, l.acquired_at, l.expires_at
 FROM __alkstore_lock l, __alkstore_clock c
@@ -1898,60 +2131,65 @@ FROM json_each('{
   "table": [
     "__alkstore_activity", "__alkstore_claim_stop", "__alkstore_claimed", "__alkstore_consumer", "__alkstore_dead_job",
     "__alkstore_event", "__alkstore_fired", "__alkstore_job_2", "__alkstore_key", "__alkstore_lock", "__alkstore_message",
-    "__alkstore_paused_queue", "__alkstore_payload", "__alkstore_queue_limit", "__alkstore_receipt", "__alkstore_schedule_2",
-    "__alkstore_setting", "__alkstore_swept", "__alkstore_trimmed", "__alkstore_worker", "alkstore_enqueue"],
+    "__alkstore_paused_queue", "__alkstore_payload", "__alkstore_planned_run", "__alkstore_queue_limit", "__alkstore_receipt",
+    "__alkstore_schedule_2", "__alkstore_schedule_detail", "__alkstore_setting", "__alkstore_swept", "__alkstore_trimmed",
+    "__alkstore_worker", "alkstore_enqueue"],
   "index": [
     "__alkstore_dead_job_died", "__alkstore_dead_job_prune", "__alkstore_dead_job_queue_died", "__alkstore_event_stream",
     "__alkstore_job_2_alone", "__alkstore_job_2_due", "__alkstore_job_2_expires", "__alkstore_job_2_ready", "__alkstore_key_serial",
     "__alkstore_key_unique", "__alkstore_lock_expires", "__alkstore_receipt_kept", "__alkstore_receipt_request"],
   "view": [
     "__alkstore_acquire_lock", "__alkstore_add_activity", "__alkstore_add_keys", "__alkstore_add_receipt", "__alkstore_admit",
-    "__alkstore_allowance", "__alkstore_bury", "__alkstore_check_consumer", "__alkstore_check_count", "__alkstore_check_histogram",
-    "__alkstore_check_keys", "__alkstore_check_name", "__alkstore_check_option", "__alkstore_check_options",
-    "__alkstore_check_outcome", "__alkstore_check_payload", "__alkstore_check_public_name", "__alkstore_check_request",
-    "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_claim", "__alkstore_claim_fitting",
-    "__alkstore_claimable", "__alkstore_clock", "__alkstore_delete_receipt", "__alkstore_discard", "__alkstore_fire",
-    "__alkstore_fire_schedule", "__alkstore_forget_event", "__alkstore_held", "__alkstore_jobs_by_claim",
-    "__alkstore_jobs_by_death", "__alkstore_jobs_by_due", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death",
-    "__alkstore_jobs_by_serial_key", "__alkstore_missing", "__alkstore_move", "__alkstore_next_due_of", "__alkstore_offer",
-    "__alkstore_offer_once", "__alkstore_past_activity", "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins",
-    "__alkstore_prune_locks", "__alkstore_record_admitted", "__alkstore_refuse_payload", "__alkstore_release",
+    "__alkstore_allowance", "__alkstore_bury", "__alkstore_check_calendar", "__alkstore_check_consumer", "__alkstore_check_count",
+    "__alkstore_check_histogram", "__alkstore_check_interval", "__alkstore_check_keys", "__alkstore_check_name",
+    "__alkstore_check_option", "__alkstore_check_options", "__alkstore_check_outcome", "__alkstore_check_payload",
+    "__alkstore_check_public_name", "__alkstore_check_request", "__alkstore_check_stream_name", "__alkstore_check_target",
+    "__alkstore_claim", "__alkstore_claim_fitting", "__alkstore_claimable", "__alkstore_clock", "__alkstore_delete_receipt",
+    "__alkstore_discard", "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule", "__alkstore_forget_event",
+    "__alkstore_held", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
+    "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_serial_key", "__alkstore_missing",
+    "__alkstore_move", "__alkstore_next_due_of", "__alkstore_offer", "__alkstore_offer_once", "__alkstore_past_activity",
+    "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins", "__alkstore_prune_locks",
+    "__alkstore_record_admitted", "__alkstore_refuse_payload", "__alkstore_release", "__alkstore_save_schedule",
     "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_set_claim_stop", "__alkstore_settle",
     "__alkstore_sweep_expired", "__alkstore_take", "__alkstore_trim_stream", "alkstore_ack", "alkstore_ack_batch",
     "alkstore_acquire_lock", "alkstore_activity", "alkstore_cancel", "alkstore_check_in", "alkstore_check_out", "alkstore_claim",
     "alkstore_claim_stop", "alkstore_claim_with_capacity", "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json",
-    "alkstore_consumers", "alkstore_dead_jobs", "alkstore_discard", "alkstore_doctor", "alkstore_events", "alkstore_fail",
-    "alkstore_find_claims", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_jobs",
-    "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits", "alkstore_locks", "alkstore_messages",
-    "alkstore_next_due", "alkstore_notify", "alkstore_pause", "alkstore_payload_limit", "alkstore_publish", "alkstore_queue_stats",
-    "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock", "alkstore_resign_schedules", "alkstore_resume",
-    "alkstore_retry", "alkstore_revive", "alkstore_save_offset", "alkstore_schedule", "alkstore_schedules", "alkstore_set_limit",
-    "alkstore_set_payload_limit", "alkstore_settle_batch", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired",
-    "alkstore_swept", "alkstore_trim_stream", "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe",
-    "alkstore_version", "alkstore_workers"],
+    "alkstore_consumers", "alkstore_dead_jobs", "alkstore_discard", "alkstore_doctor", "alkstore_events",
+    "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims", "alkstore_fire_schedules", "alkstore_fired",
+    "alkstore_heartbeat", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits", "alkstore_locks",
+    "alkstore_messages", "alkstore_next_due", "alkstore_notify", "alkstore_pause", "alkstore_payload_limit",
+    "alkstore_planned_runs", "alkstore_publish", "alkstore_queue_stats", "alkstore_release", "alkstore_release_lock",
+    "alkstore_renew_lock", "alkstore_resign_schedules", "alkstore_resume", "alkstore_retry", "alkstore_revive",
+    "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details", "alkstore_schedules", "alkstore_set_limit",
+    "alkstore_set_payload_limit", "alkstore_set_schedule", "alkstore_settle_batch", "alkstore_streams", "alkstore_subscribe",
+    "alkstore_sweep_expired", "alkstore_swept", "alkstore_trigger_schedule", "alkstore_trim_stream", "alkstore_trimmed",
+    "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
   "trigger": [
     "__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check",
     "__alkstore_add_activity_call", "__alkstore_add_keys_call", "__alkstore_add_receipt_call", "__alkstore_admit_call",
-    "__alkstore_bury_call", "__alkstore_cancel_call", "__alkstore_check_consumer_call", "__alkstore_check_count_call",
-    "__alkstore_check_histogram_call", "__alkstore_check_in_call", "__alkstore_check_keys_call", "__alkstore_check_name_call",
-    "__alkstore_check_option_call", "__alkstore_check_options_call", "__alkstore_check_out_call", "__alkstore_check_outcome_call",
-    "__alkstore_check_payload_call", "__alkstore_check_public_name_call", "__alkstore_check_request_call",
-    "__alkstore_check_stream_name_call", "__alkstore_check_target_call", "__alkstore_claim_call", "__alkstore_claim_check",
-    "__alkstore_claim_fitting_call", "__alkstore_claim_limited", "__alkstore_claim_with_capacity_check",
-    "__alkstore_delete_receipt_call", "__alkstore_discard_call", "__alkstore_discard_check", "__alkstore_enqueue_call",
-    "__alkstore_enqueue_check", "__alkstore_fail_call", "__alkstore_find_claims_call", "__alkstore_fire_call",
+    "__alkstore_bury_call", "__alkstore_cancel_call", "__alkstore_check_calendar_call", "__alkstore_check_consumer_call",
+    "__alkstore_check_count_call", "__alkstore_check_histogram_call", "__alkstore_check_in_call", "__alkstore_check_interval_call",
+    "__alkstore_check_keys_call", "__alkstore_check_name_call", "__alkstore_check_option_call", "__alkstore_check_options_call",
+    "__alkstore_check_out_call", "__alkstore_check_outcome_call", "__alkstore_check_payload_call",
+    "__alkstore_check_public_name_call", "__alkstore_check_request_call", "__alkstore_check_stream_name_call",
+    "__alkstore_check_target_call", "__alkstore_claim_call", "__alkstore_claim_check", "__alkstore_claim_fitting_call",
+    "__alkstore_claim_limited", "__alkstore_claim_with_capacity_check", "__alkstore_delete_receipt_call", "__alkstore_discard_call",
+    "__alkstore_discard_check", "__alkstore_enqueue_call", "__alkstore_enqueue_check", "__alkstore_extend_calendar_call",
+    "__alkstore_fail_call", "__alkstore_find_claims_call", "__alkstore_fire_call", "__alkstore_fire_latest_call",
     "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call", "__alkstore_forget_event_call", "__alkstore_heartbeat_call",
     "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new", "__alkstore_lead_schedules_call", "__alkstore_move_call",
     "__alkstore_notify_call", "__alkstore_offer_call", "__alkstore_offer_named", "__alkstore_offer_once_call",
-    "__alkstore_pause_call", "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_check_ins_call",
-    "__alkstore_prune_locks_call", "__alkstore_publish_call", "__alkstore_record_admitted_call", "__alkstore_refuse_payload_call",
-    "__alkstore_release_call", "__alkstore_release_job", "__alkstore_release_lock_call", "__alkstore_renew_lock_call",
-    "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_retry_call", "__alkstore_revive_call",
-    "__alkstore_save_offset_call", "__alkstore_schedule_check", "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call",
-    "__alkstore_set_claim_stop_call", "__alkstore_set_limit_call", "__alkstore_set_payload_limit_call",
-    "__alkstore_settle_batch_ack", "__alkstore_settle_batch_call", "__alkstore_settle_fail", "__alkstore_settle_heartbeat",
-    "__alkstore_settle_release", "__alkstore_settle_retry", "__alkstore_subscribe_call", "__alkstore_sweep_expired_call",
-    "__alkstore_sweep_expired_check", "__alkstore_take_call", "__alkstore_trim_stream_call", "__alkstore_trim_stream_check",
+    "__alkstore_pause_call", "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call",
+    "__alkstore_prune_check_ins_call", "__alkstore_prune_locks_call", "__alkstore_publish_call", "__alkstore_record_admitted_call",
+    "__alkstore_refuse_payload_call", "__alkstore_release_call", "__alkstore_release_job", "__alkstore_release_lock_call",
+    "__alkstore_renew_lock_call", "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_retry_call",
+    "__alkstore_revive_call", "__alkstore_save_offset_call", "__alkstore_save_schedule_call", "__alkstore_schedule_check",
+    "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call", "__alkstore_set_claim_stop_call",
+    "__alkstore_set_limit_call", "__alkstore_set_payload_limit_call", "__alkstore_set_schedule_call", "__alkstore_settle_batch_ack",
+    "__alkstore_settle_batch_call", "__alkstore_settle_fail", "__alkstore_settle_heartbeat", "__alkstore_settle_release",
+    "__alkstore_settle_retry", "__alkstore_subscribe_call", "__alkstore_sweep_expired_call", "__alkstore_sweep_expired_check",
+    "__alkstore_take_call", "__alkstore_trigger_schedule_call", "__alkstore_trim_stream_call", "__alkstore_trim_stream_check",
     "__alkstore_unschedule_call", "__alkstore_unsubscribe_call"]
 }') kind, json_each(kind.value) name
 WHERE (kind.key, name.value) NOT IN (
@@ -2136,6 +2374,13 @@ found(severity, finding, subject, since, detail, remedy) AS (
   FROM alkstore_schedules WHERE last_error IS NOT NULL
   UNION ALL
   SELECT
+    iif(runs_ahead = 0, 'critical', 'warning'), 'calendar ending', name, NULL,
+    CASE runs_ahead WHEN 0 THEN 'no runs are planned' WHEN 1 THEN 'only 1 run is planned' ELSE 'only ' || runs_ahead || ' runs are planned' END,
+    'SELECT * FROM alkstore_planned_runs WHERE name = %quoted;  -- add runs with alkstore_extend_calendar or, for a periodic task,'
+      || ' start its worker'
+  FROM alkstore_schedule_details WHERE runs_ahead < 32
+  UNION ALL
+  SELECT
     'notice', 'idle consumer', stream, min(since),
     'idle: ' || group_concat(consumer || ' has ' || lag || iif(lag = 1, ' unread event', ' unread events'), ', '),
     'SELECT * FROM alkstore_consumers WHERE stream = %quoted AND max(saved_at, oldest_unread_at) < unixepoch() - 3600;'
@@ -2184,4 +2429,4 @@ FROM (
   FROM found f, __alkstore_clock c)
 ORDER BY finding NOT IN ('missing objects', 'wrong clock'), instr('critical warning notice', severity), finding, subject;
 
-CREATE VIEW alkstore_version(version) AS SELECT '0.9.0';
+CREATE VIEW alkstore_version(version) AS SELECT '0.10.0';

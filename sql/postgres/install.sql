@@ -25,6 +25,7 @@
 --   alkstore.revive / discard('emails', job_id)        retries or deletes a dead job
 --   alkstore.pause / resume('emails')                  stops or resumes claims on the queue
 --   alkstore.schedule('digest', '@every 1h', 'emails', '{}'), fire_schedules()     enqueues a job periodically
+--   alkstore.set_schedule, extend_calendar(…)          do the same at run times that the client computes
 --   alkstore.acquire_lock('nightly', 'host-1', 60)     returns true for one owner at a time
 --   alkstore.publish('orders', '{"id": 7}')            appends an event to a stream in the caller's transaction
 --   alkstore.read_stream('orders', 'billing'), save_offset(…)                      reads each event once, in order
@@ -55,6 +56,7 @@ SET LOCAL client_min_messages = warning;
 \ir upgrades/0.7.0.sql
 \ir upgrades/0.8.0.sql
 \ir upgrades/0.9.0.sql
+\ir upgrades/0.10.0.sql
 
 -- Shared helpers: the clock, argument validation, wake-up notifications
 \ir core/clock.sql
@@ -100,8 +102,11 @@ SET LOCAL client_min_messages = warning;
 \ir locks/release_lock.sql
 \ir scheduler/tables.sql
 \ir scheduler/schedule.sql
+\ir scheduler/extend_calendar.sql
+\ir scheduler/set_schedule.sql
 \ir scheduler/unschedule.sql
 \ir scheduler/fire_schedules.sql
+\ir scheduler/trigger_schedule.sql
 \ir scheduler/leadership.sql
 
 -- Streams and messages

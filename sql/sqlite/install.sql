@@ -95,8 +95,11 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/locks/release_lock.sql
 .read sql/sqlite/scheduler/tables.sql
 .read sql/sqlite/scheduler/schedule.sql
+.read sql/sqlite/scheduler/extend_calendar.sql
+.read sql/sqlite/scheduler/set_schedule.sql
 .read sql/sqlite/scheduler/unschedule.sql
 .read sql/sqlite/scheduler/fire_schedules.sql
+.read sql/sqlite/scheduler/trigger_schedule.sql
 .read sql/sqlite/scheduler/leadership.sql
 
 -- Event streams and pub/sub messages

@@ -101,7 +101,7 @@ BEGIN
     EXECUTE format('GRANT SELECT ON %s TO %s', given.item, CASE given.grantee WHEN 0 THEN 'PUBLIC' ELSE given.grantee::regrole::text END);
   END LOOP;
   -- Roles that were granted privileges by hand get what the package has come to need for the same work: workers make the newer
-  -- calls, workers and the dashboard read the views on limits, and pg_dump fails on a table that it cannot read.
+  -- calls, workers and the dashboard read the newer views, and pg_dump fails on a table that it cannot read.
   FOR given IN
     SELECT DISTINCT n.privilege, n.item, g.grantee
     FROM json_to_recordset(current_setting('alkstore.grants')::json) g (name text, grantee oid, privilege text)
@@ -114,7 +114,14 @@ BEGIN
       ('{0,9,0}', 'EXECUTE ON FUNCTION', 'outbox_claim_with_capacity', '{outbox_claim}'),
       ('{0,9,0}', 'EXECUTE ON FUNCTION', 'find_claims', '{claim,outbox_claim}'),
       ('{0,9,0}', 'EXECUTE ON FUNCTION', 'settle_batch', '{ack,ack_batch}'),
-      ('{0,9,0}', 'SELECT ON', '_receipt', '{_job}')
+      ('{0,9,0}', 'SELECT ON', '_receipt', '{_job}'),
+      ('{0,10,0}', 'EXECUTE ON FUNCTION', 'set_schedule', '{schedule}'),
+      ('{0,10,0}', 'EXECUTE ON FUNCTION', 'extend_calendar', '{schedule}'),
+      ('{0,10,0}', 'EXECUTE ON FUNCTION', '_now', '{schedules}'),
+      ('{0,10,0}', 'SELECT ON', 'schedule_details', '{schedules}'),
+      ('{0,10,0}', 'SELECT ON', 'planned_runs', '{schedules}'),
+      ('{0,10,0}', 'SELECT ON', '_schedule_detail', '{_schedule}'),
+      ('{0,10,0}', 'SELECT ON', '_planned_run', '{_schedule}')
     ) n (since, privilege, item, held) ON g.name = ANY (n.held)
     WHERE g.privilege IN ('SELECT', 'EXECUTE') AND current_setting('alkstore.upgrade_from')::int[] < n.since
   LOOP

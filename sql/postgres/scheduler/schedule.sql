@@ -1,6 +1,6 @@
 -- schedule creates or replaces a schedule, which enqueues a job at a fixed interval. A boundary is one scheduled run time.
 --
--- Changes: inserts or updates one row of _schedule.
+-- Changes: inserts or updates one row of _schedule, and deletes the schedule's rows in _schedule_detail and _planned_run.
 -- Locks: the schedule's row, even if nothing changes; it waits for a concurrent schedule, unschedule or fire_schedules.
 
 -- Returns the interval of '@every <n><unit>' in seconds, or raises AK004. The number is limited to ten digits, so that even a
@@ -20,7 +20,8 @@ BEGIN
           HINT = CASE
             WHEN spec ~ '^@every [1-9][0-9]*[smhd]$' THEN 'The interval must be at most 2147483647 seconds.'
             ELSE 'Use ''@every <number><unit>'' with one positive whole number and one unit (s, m, h or d), such as ''@every 90m''. '
-              'Cron expressions are not supported; to run at a fixed time of day, use ''@every 1d'' with start_at.'
+              'Cron expressions are not supported; to run at a fixed time of day, use ''@every 1d'' with start_at. '
+              'For other calendars, pass run_times to set_schedule.'
           END;
 END $$;
 
@@ -29,32 +30,27 @@ CREATE OR REPLACE FUNCTION alkstore._in_step(boundary timestamptz, start_at time
 LANGUAGE sql IMMUTABLE
 AS $$ SELECT coalesce(extract(epoch FROM boundary - start_at)::bigint % interval_s = 0, true) $$;
 
-CREATE OR REPLACE FUNCTION alkstore.schedule(
-  name text, spec text, queue text, payload anycompatible,
-  priority bigint DEFAULT NULL, max_attempts bigint DEFAULT NULL, expires_s bigint DEFAULT NULL,
-  start_at timestamptz DEFAULT NULL, unique_key text DEFAULT NULL, serial_key text DEFAULT NULL)
-RETURNS timestamptz
-LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+-- Validates the keys and options, and writes the row of _schedule for schedule and set_schedule. Returns the row as it was, or
+-- NULL if it is new. For a calendar, `seconds` is 0 and the caller sets next_run_at.
+CREATE OR REPLACE FUNCTION alkstore._save_schedule(
+  name text, spec text, seconds bigint, queue text, payload json, priority bigint, max_attempts bigint, expires_s bigint,
+  start_at timestamptz, unique_key text, serial_key text)
+RETURNS alkstore._schedule
+LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
   moment timestamptz := alkstore._now();
-  seconds bigint;
-  content json;
   boundary timestamptz;
   is_new boolean;
+  previous alkstore._schedule%ROWTYPE;
 BEGIN
-  name := alkstore._check_public_name('name', name);
-  queue := alkstore._check_public_name('queue', queue);
-  seconds := alkstore._interval_s(schedule.spec);
-  content := alkstore._check_payload(schedule.payload);
   IF unique_key IS NOT NULL THEN
     unique_key := alkstore._check_name('unique_key', unique_key);
   END IF;
   IF serial_key IS NOT NULL THEN
     serial_key := alkstore._check_serial(serial_key, NULL, NULL, expires_s);
   END IF;
-  PERFORM alkstore._check_options(
-    moment, NULL, NULL, schedule.priority, schedule.expires_s, schedule.max_attempts, NULL, NULL, NULL);
+  PERFORM alkstore._check_options(moment, NULL, NULL, priority, expires_s, max_attempts, NULL, NULL, NULL);
   IF start_at < timestamptz '0001-01-01 00:00:00+00' OR start_at >= timestamptz '10000-01-01 00:00:00+00' THEN
     RAISE EXCEPTION 'invalid_option: start_at must be in the years 1 to 9999'
       USING ERRCODE = 'AK003', HINT = format('The value is %s.', start_at);
@@ -70,9 +66,9 @@ BEGIN
     name, spec, interval_s, queue, payload, priority, max_attempts, expires_s, next_run_at, created_at,
     unique_key, serial_key)
   VALUES (
-    schedule.name, schedule.spec, seconds, schedule.queue, content,
-    schedule.priority, schedule.max_attempts, schedule.expires_s,
-    boundary, moment, schedule.unique_key, schedule.serial_key)
+    _save_schedule.name, _save_schedule.spec, seconds, _save_schedule.queue, _save_schedule.payload,
+    _save_schedule.priority, _save_schedule.max_attempts, _save_schedule.expires_s,
+    boundary, moment, _save_schedule.unique_key, _save_schedule.serial_key)
   ON CONFLICT ON CONSTRAINT _schedule_pkey DO UPDATE SET spec = excluded.spec WHERE false;  -- only locks an existing row
   is_new := FOUND;
   -- The insert may have waited for another transaction, and the first interval starts after that wait.
@@ -80,35 +76,55 @@ BEGIN
     boundary := alkstore._now() + make_interval(secs => seconds);
   END IF;
   IF is_new THEN
-    UPDATE alkstore._schedule s SET next_run_at = boundary WHERE s.name = schedule.name AND s.next_run_at <> boundary;
-    RETURN boundary;
+    UPDATE alkstore._schedule s SET next_run_at = boundary WHERE s.name = _save_schedule.name AND s.next_run_at <> boundary;
+    RETURN NULL;
   END IF;
-  -- An unchanged spec keeps its next boundary. Otherwise an application that registers its schedules at every startup could
-  -- postpone them forever.
+  SELECT * INTO previous FROM alkstore._schedule s WHERE s.name = _save_schedule.name;
+  boundary := CASE
+    -- An unchanged spec keeps its next boundary. Otherwise an application that registers its schedules at every startup could
+    -- postpone them forever.
+    WHEN previous.spec = spec AND alkstore._in_step(previous.next_run_at, start_at, seconds) THEN previous.next_run_at
+    -- A worker of a release before 0.10.0 turns a daily calendar into '@every 1d', and must not skip its next run.
+    WHEN previous.interval_s = 0 AND start_at IS NULL THEN least(previous.next_run_at, boundary)
+    ELSE boundary
+  END;
   UPDATE alkstore._schedule s SET
-    spec = schedule.spec,
+    spec = _save_schedule.spec,
     interval_s = seconds,
-    queue = schedule.queue,
-    payload = content,
-    priority = schedule.priority,
-    max_attempts = schedule.max_attempts,
-    expires_s = schedule.expires_s,
-    next_run_at = CASE
-      WHEN s.spec = schedule.spec AND alkstore._in_step(s.next_run_at, start_at, seconds) THEN s.next_run_at
-      ELSE boundary
-    END,
-    unique_key = schedule.unique_key,
-    serial_key = schedule.serial_key
-  WHERE s.name = schedule.name AND (
-    NOT alkstore._in_step(s.next_run_at, start_at, seconds)
-    OR (s.spec, s.queue, s.payload::text, s.priority, s.max_attempts, s.expires_s, s.unique_key, s.serial_key) IS DISTINCT FROM (
-      schedule.spec, schedule.queue, content::text, schedule.priority, schedule.max_attempts, schedule.expires_s,
-      schedule.unique_key, schedule.serial_key))
-  RETURNING s.next_run_at INTO boundary;
-  IF NOT FOUND THEN
-    boundary := (SELECT s.next_run_at FROM alkstore._schedule s WHERE s.name = schedule.name);
-  END IF;
-  RETURN boundary;
+    queue = _save_schedule.queue,
+    payload = _save_schedule.payload,
+    priority = _save_schedule.priority,
+    max_attempts = _save_schedule.max_attempts,
+    expires_s = _save_schedule.expires_s,
+    next_run_at = boundary,
+    unique_key = _save_schedule.unique_key,
+    serial_key = _save_schedule.serial_key
+  WHERE s.name = _save_schedule.name
+    AND (s.spec, s.queue, s.payload::text, s.priority, s.max_attempts, s.expires_s, s.next_run_at, s.unique_key, s.serial_key)
+      IS DISTINCT FROM (
+        _save_schedule.spec, _save_schedule.queue, _save_schedule.payload::text, _save_schedule.priority,
+        _save_schedule.max_attempts, _save_schedule.expires_s, boundary, _save_schedule.unique_key, _save_schedule.serial_key);
+  RETURN previous;
+END $$;
+
+CREATE OR REPLACE FUNCTION alkstore.schedule(
+  name text, spec text, queue text, payload anycompatible,
+  priority bigint DEFAULT NULL, max_attempts bigint DEFAULT NULL, expires_s bigint DEFAULT NULL,
+  start_at timestamptz DEFAULT NULL, unique_key text DEFAULT NULL, serial_key text DEFAULT NULL)
+RETURNS timestamptz
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+AS $$
+DECLARE
+  seconds bigint;
+BEGIN
+  name := alkstore._check_public_name('name', name);
+  queue := alkstore._check_public_name('queue', queue);
+  seconds := alkstore._interval_s(spec);
+  PERFORM alkstore._save_schedule(
+    name, spec, seconds, queue, alkstore._check_payload(payload), priority, max_attempts, expires_s, start_at, unique_key, serial_key);
+  DELETE FROM alkstore._schedule_detail d WHERE d.name = schedule.name;
+  DELETE FROM alkstore._planned_run r WHERE r.name = schedule.name;
+  RETURN (SELECT s.next_run_at FROM alkstore._schedule s WHERE s.name = schedule.name);
 END $$;
 COMMENT ON FUNCTION alkstore.schedule(text, text, text, anycompatible, bigint, bigint, bigint, timestamptz, text, text) IS
 'Creates or replaces the schedule of a periodic job, and returns the time of its next run. Jobs are enqueued only when
@@ -116,7 +132,7 @@ a scheduler calls `fire_schedules`.
 
 - `name`: the schedule name.
 - `spec`: the interval, as `@every` followed by one whole number and one unit (`s`, `m`, `h` or `d`), such as
-  `@every 90m`. Cron expressions are not supported.
+  `@every 90m`. Cron expressions are not supported; for calendars, see `set_schedule`.
 - `start_at`: a timestamp. Runs are at this time and at every interval after it, skipping times that have passed. By
   default, the first run is one interval from now.
 - `queue`, `payload`, `priority`, `max_attempts`, `expires_s`, `unique_key`, `serial_key`: used for each job, with the

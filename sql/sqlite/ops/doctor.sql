@@ -214,6 +214,13 @@ found(severity, finding, subject, since, detail, remedy) AS (
   FROM alkstore_schedules WHERE last_error IS NOT NULL
   UNION ALL
   SELECT
+    iif(runs_ahead = 0, 'critical', 'warning'), 'calendar ending', name, NULL,
+    CASE runs_ahead WHEN 0 THEN 'no runs are planned' WHEN 1 THEN 'only 1 run is planned' ELSE 'only ' || runs_ahead || ' runs are planned' END,
+    'SELECT * FROM alkstore_planned_runs WHERE name = %quoted;  -- add runs with alkstore_extend_calendar or, for a periodic task,'
+      || ' start its worker'
+  FROM alkstore_schedule_details WHERE runs_ahead < 32
+  UNION ALL
+  SELECT
     'notice', 'idle consumer', stream, min(since),
     'idle: ' || group_concat(consumer || ' has ' || lag || iif(lag = 1, ' unread event', ' unread events'), ', '),
     'SELECT * FROM alkstore_consumers WHERE stream = %quoted AND max(saved_at, oldest_unread_at) < unixepoch() - 3600;'

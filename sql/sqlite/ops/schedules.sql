@@ -2,7 +2,7 @@
 --
 -- - `name`, `spec`, `queue`, `payload`, `priority`, `max_attempts`, `expires_s`, `unique_key`, `serial_key`: the
 --   schedule's settings; see `alkstore_schedule`.
--- - `next_run_at`: the time of the next run.
+-- - `next_run_at`: the time of the next run, or the start of the year 9999 for a calendar without planned runs.
 -- - `last_error`: why the last run could not be enqueued, or NULL if it succeeded.
 -- - `created_at`: when the schedule was created.
 --
@@ -11,3 +11,35 @@
 CREATE VIEW IF NOT EXISTS alkstore_schedules AS
 SELECT name, spec, queue, payload, priority, max_attempts, expires_s, next_run_at, last_error, created_at, unique_key, serial_key
 FROM __alkstore_schedule_2;
+
+-- alkstore_schedule_details: Lists what `alkstore_set_schedule` stores for a schedule in addition to the columns of
+-- `alkstore_schedules`. A schedule that was last written by `alkstore_schedule` has no row.
+--
+-- - `name`, `catch_up`, `job_payload`, `visibility_timeout_s`, `backoff_base_s`, `dead_letter_retention_s`: the
+--   schedule's settings. NULL selects the default.
+-- - `runs_ahead`: the number of planned runs that are not yet due. NULL for an interval.
+-- - `planned_until`: the time after which `alkstore_extend_calendar` accepts runs. NULL for an interval.
+--
+-- Example:
+--   SELECT name, runs_ahead, planned_until FROM alkstore_schedule_details;
+CREATE VIEW IF NOT EXISTS alkstore_schedule_details(
+  name, catch_up, job_payload, visibility_timeout_s, backoff_base_s, dead_letter_retention_s, runs_ahead, planned_until) AS
+SELECT
+  d.name, d.catch_up, d.job_payload, d.visibility_timeout_s, d.backoff_base_s, d.dead_letter_retention_s,
+  iif(
+    s.interval_s = 0,
+    (SELECT count(*) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at > (SELECT now FROM __alkstore_clock)), NULL),
+  max(d.fired_until, coalesce((SELECT max(r.run_at) FROM __alkstore_planned_run r WHERE r.name = s.name), d.fired_until))
+FROM __alkstore_schedule_2 s JOIN __alkstore_schedule_detail d ON d.name = s.name;
+
+-- alkstore_planned_runs: Lists the runs of calendar schedules that have not been fired.
+--
+-- - `name`: the schedule name.
+-- - `run_at`: the scheduled time.
+-- - `payload`: the payload that the job will have.
+--
+-- Example:
+--   SELECT run_at FROM alkstore_planned_runs WHERE name = 'invoices' ORDER BY run_at LIMIT 5;
+CREATE VIEW IF NOT EXISTS alkstore_planned_runs(name, run_at, payload) AS
+SELECT r.name, r.run_at, coalesce(r.payload, d.job_payload, s.payload)
+FROM __alkstore_planned_run r JOIN __alkstore_schedule_2 s ON s.name = r.name LEFT JOIN __alkstore_schedule_detail d ON d.name = r.name;

@@ -1,7 +1,7 @@
 -- alkstore_fire_schedules: Enqueues the jobs of the schedules that are due, and advances each schedule to its next run.
 -- Each missed run gets one job whose `run_at` is the scheduled time, oldest first, up to 64 per schedule; further missed
--- runs are skipped. Concurrent calls are safe and never enqueue a run twice. A run adds no job while a job with the
--- schedule's `unique_key` is waiting.
+-- runs are skipped. `alkstore_set_schedule` can choose to make up fewer. Concurrent calls are safe and never enqueue a
+-- run twice. A run adds no job while a job with the schedule's `unique_key` is waiting.
 --
 -- - `name`: fire only this schedule. Default: all schedules.
 -- - `n`: the batch size. The call stops after the schedule that brings the total to `n` runs, and the remaining
@@ -15,7 +15,7 @@
 -- Example:
 --   INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
 
--- Changes: __alkstore_schedule_2, __alkstore_fired, and the tables that alkstore_enqueue changes.
+-- Changes: the tables in tables.sql, __alkstore_fired, and the tables that alkstore_enqueue and alkstore_cancel change.
 
 -- Result table: the jobs that the most recent call enqueued, in order.
 CREATE TABLE IF NOT EXISTS __alkstore_fired (
@@ -26,8 +26,8 @@ CREATE TABLE IF NOT EXISTS __alkstore_fired (
   boundary INTEGER NOT NULL
 );
 
--- alkstore_fired: Lists the jobs that the most recent `alkstore_fire_schedules` call in this database enqueued. Read it
--- in the same transaction as that call.
+-- alkstore_fired: Lists the jobs that the most recent `alkstore_fire_schedules` or `alkstore_trigger_schedule` call in
+-- this database enqueued. Read it in the same transaction as that call.
 --
 -- - `name`: the schedule name.
 -- - `queue`, `job_id`: the job that was enqueued.
@@ -47,46 +47,107 @@ BEGIN
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('batch size', NEW.n, 1, 2147483647);
   -- Without a WHERE clause, SQLite would write a page even if the table is empty, which wakes idle workers.
   DELETE FROM __alkstore_fired WHERE position > 0;
-  INSERT INTO __alkstore_fire_schedule(name, next_run_at, interval_s, missed)
-  SELECT name, next_run_at, interval_s, missed
+  INSERT INTO __alkstore_fire_schedule(name, queue, next_run_at, interval_s, catch_up, last_due, expired_until, now)
+  SELECT
+    s.name, s.queue, s.next_run_at, s.interval_s, coalesce(d.catch_up, 'all'),
+    iif(
+      s.interval_s = 0, (SELECT max(r.run_at) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at <= s.now),
+      s.next_run_at + (s.missed - 1) * s.interval_s),
+    iif(d.name IS NULL, NULL, s.now - s.expires_s), s.now
   FROM (
     SELECT *, sum(min(missed, 64)) OVER (ORDER BY next_run_at, name) - min(missed, 64) AS boundaries_before
     FROM (
-      SELECT s.name, s.next_run_at, s.interval_s, (c.now - s.next_run_at) / s.interval_s + 1 AS missed
+      SELECT
+        s.name, s.queue, s.next_run_at, s.interval_s, s.expires_s, c.now,
+        iif(
+          s.interval_s = 0, (SELECT count(*) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at <= c.now),
+          (c.now - s.next_run_at) / s.interval_s + 1) AS missed
       FROM __alkstore_clock c CROSS JOIN __alkstore_schedule_2 s ON s.next_run_at <= c.now
       WHERE NEW.name IS NULL OR s.name = NEW.name
       ORDER BY s.next_run_at, s.name
-      LIMIT coalesce(CAST(NEW.n AS INTEGER), -1)))
-  WHERE NEW.n IS NULL OR boundaries_before < CAST(NEW.n AS INTEGER)
-  ORDER BY next_run_at, name;
+      LIMIT coalesce(CAST(NEW.n AS INTEGER), -1))) s
+  LEFT JOIN __alkstore_schedule_detail d ON d.name = s.name
+  WHERE NEW.n IS NULL OR s.boundaries_before < CAST(NEW.n AS INTEGER)
+  ORDER BY s.next_run_at, s.name;
 END;
 
--- Fires the first 64 due runs of one schedule, and advances next_run_at past all due runs. Without that limit, a long outage
--- would flood the queue.
-CREATE VIEW IF NOT EXISTS __alkstore_fire_schedule(name, next_run_at, interval_s, missed) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+-- Fires one schedule, and advances it past `last_due`, the latest of its due runs. The runs up to `expired_until` get no job. With
+-- catch_up 'all', the first 64 of the others do. Without that limit, a long outage would flood the queue.
+CREATE VIEW IF NOT EXISTS __alkstore_fire_schedule(name, queue, next_run_at, interval_s, catch_up, last_due, expired_until, now) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_fire_schedule_call INSTEAD OF INSERT ON __alkstore_fire_schedule
 BEGIN
-  INSERT INTO __alkstore_fire(name, boundary)
-  SELECT NEW.name, NEW.next_run_at + step * NEW.interval_s
+  INSERT INTO __alkstore_fire(name, boundary, now)
+  SELECT NEW.name, boundary, NEW.now
   FROM (
-    WITH RECURSIVE steps(step) AS (VALUES (0) UNION ALL SELECT step + 1 FROM steps WHERE step + 1 < min(NEW.missed, 64))
-    SELECT step FROM steps)
-  ORDER BY step;
-  UPDATE __alkstore_schedule_2 SET next_run_at = NEW.next_run_at + NEW.missed * NEW.interval_s, last_error = NULL
+    WITH RECURSIVE steps(boundary) AS (
+      SELECT NEW.next_run_at + NEW.interval_s * max(0, coalesce((NEW.expired_until - NEW.next_run_at + NEW.interval_s) / NEW.interval_s, 0))
+      WHERE NEW.interval_s > 0
+      UNION ALL
+      SELECT boundary + NEW.interval_s FROM steps WHERE boundary < NEW.last_due
+      LIMIT 64)
+    SELECT boundary FROM steps
+    UNION ALL
+    SELECT run_at FROM __alkstore_planned_run WHERE NEW.interval_s = 0 AND name = NEW.name)
+  WHERE NEW.catch_up = 'all' AND boundary <= NEW.last_due AND coalesce(boundary > NEW.expired_until, 1)
+  ORDER BY boundary
+  LIMIT 64;
+  INSERT INTO __alkstore_fire_latest(name, queue, catch_up, job_ids, boundary, now)
+  SELECT name, NEW.queue, catch_up, job_ids, NEW.last_due, NEW.now FROM __alkstore_schedule_detail
+  WHERE name = NEW.name AND catch_up <> 'all' AND NEW.last_due > coalesce(NEW.expired_until, NEW.last_due - 1);
+  DELETE FROM __alkstore_planned_run WHERE name = NEW.name AND run_at <= NEW.now;
+  UPDATE __alkstore_schedule_detail SET fired_until = NEW.last_due WHERE name = NEW.name AND fired_until < NEW.last_due;
+  UPDATE __alkstore_schedule_2 SET
+    next_run_at = iif(
+      NEW.interval_s = 0, coalesce((SELECT min(r.run_at) FROM __alkstore_planned_run r WHERE r.name = NEW.name), 253370764800),
+      NEW.last_due + NEW.interval_s),
+    last_error = NULL
   WHERE name = NEW.name;
 END;
 
--- Enqueues the job for one run, and records it in __alkstore_fired. If the job is deduplicated by its unique_key, changes() is
--- 0 and the last two statements do nothing. alkstore_enqueue rejects run_at together with serial_key, so the final UPDATE sets
--- the run_at of such a job.
-CREATE VIEW IF NOT EXISTS __alkstore_fire(name, boundary) AS SELECT NULL, NULL WHERE 0;
+-- Fires one run with catch_up 'latest' or 'merge'. `job_ids` are the schedule's earlier jobs. For 'merge', a job that waits for a
+-- retry counts half, so that one failure does not delay the next run.
+CREATE VIEW IF NOT EXISTS __alkstore_fire_latest(name, queue, catch_up, job_ids, boundary, now) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_fire_latest_call INSTEAD OF INSERT ON __alkstore_fire_latest
+WHEN NEW.catch_up = 'latest' OR 2 > (
+  SELECT total(CASE WHEN j.claim_expires_at IS NOT NULL THEN 0 WHEN j.attempts > j.released THEN 1 ELSE 2 END)
+  FROM json_each(NEW.job_ids) e CROSS JOIN __alkstore_job_2 j ON j.id = e.value
+  WHERE +j.queue = NEW.queue AND coalesce(j.expires_at >= NEW.now, 1))
+BEGIN
+  INSERT INTO alkstore_cancel(queue, job_id)
+  SELECT j.queue, j.id FROM json_each(NEW.job_ids) e CROSS JOIN __alkstore_job_2 j ON j.id = e.value
+  WHERE NEW.catch_up = 'latest' AND +j.queue = NEW.queue AND j.claim_expires_at IS NULL AND j.attempts = j.released;
+  INSERT INTO __alkstore_fire(name, boundary, now) VALUES (NEW.name, NEW.boundary, NEW.now);
+  UPDATE __alkstore_schedule_detail SET job_ids = (
+    SELECT json_group_array(id) FROM (
+      SELECT j.id FROM json_each(NEW.job_ids) e CROSS JOIN __alkstore_job_2 j ON j.id = e.value
+      WHERE +j.queue = NEW.queue AND coalesce(j.expires_at >= NEW.now, 1)
+      UNION ALL
+      SELECT f.job_id FROM __alkstore_fired f WHERE f.position = (SELECT max(position) FROM __alkstore_fired) AND f.name = NEW.name))
+  WHERE name = NEW.name;
+END;
+
+-- Enqueues the job for one run, and records it in __alkstore_fired. `is_extra` marks a run of alkstore_trigger_schedule. If the job
+-- is deduplicated by its unique_key, changes() is 0 and the last two statements do nothing. alkstore_enqueue rejects run_at
+-- together with serial_key, so the final UPDATE sets the run_at of such a job.
+CREATE VIEW IF NOT EXISTS __alkstore_fire(name, boundary, now, is_extra) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_fire_call INSTEAD OF INSERT ON __alkstore_fire
 BEGIN
-  INSERT INTO alkstore_enqueue(queue, payload, run_at, priority, expires_s, max_attempts, unique_key, serial_key)
-  SELECT queue, payload, iif(serial_key IS NULL, NEW.boundary, NULL), priority, expires_s, max_attempts, unique_key, serial_key
-  FROM __alkstore_schedule_2 WHERE name = NEW.name;
+  INSERT INTO alkstore_enqueue(
+    queue, payload, run_at, priority, expires_s, max_attempts, unique_key, serial_key, visibility_timeout_s, backoff_base_s,
+    dead_letter_retention_s)
+  SELECT
+    s.queue, coalesce(r.payload, d.job_payload, s.payload), iif(s.serial_key IS NULL, NEW.boundary, NULL), s.priority,
+    s.expires_s - iif(d.name IS NULL, 0, NEW.now - NEW.boundary), s.max_attempts, iif(NEW.is_extra, NULL, s.unique_key), s.serial_key,
+    d.visibility_timeout_s, d.backoff_base_s, d.dead_letter_retention_s
+  FROM __alkstore_schedule_2 s
+  LEFT JOIN __alkstore_schedule_detail d ON d.name = s.name
+  LEFT JOIN __alkstore_planned_run r ON r.name = s.name AND r.run_at = NEW.boundary AND NEW.is_extra IS NULL
+  WHERE s.name = NEW.name;
   INSERT INTO __alkstore_fired(name, queue, job_id, boundary)
   SELECT name, queue, last_insert_rowid(), NEW.boundary FROM __alkstore_schedule_2 WHERE name = NEW.name AND changes() > 0;
   UPDATE __alkstore_job_2 SET run_at = NEW.boundary

@@ -3,7 +3,7 @@
 --
 -- - `name`: the schedule name.
 -- - `spec`: the interval, as `@every` followed by one whole number and one unit (`s`, `m`, `h` or `d`), such as
---   `@every 90m`. Cron expressions are not supported.
+--   `@every 90m`. Cron expressions are not supported; for calendars, see `alkstore_set_schedule`.
 -- - `start_at`: a Unix timestamp in seconds. Runs are at this time and at every interval after it, skipping times that
 --   have passed. By default, the first run is one interval from now.
 -- - `queue`, `payload`, `priority`, `max_attempts`, `expires_s`, `unique_key`, `serial_key`: used for each job, with the
@@ -19,7 +19,7 @@
 --   VALUES ('digest', '@every 1d', 'emails', '{}', unixepoch('2030-01-01 03:00'))
 --   RETURNING (SELECT next_run_at FROM alkstore_schedules s WHERE s.name = alkstore_schedule.name);
 
--- Changes: __alkstore_schedule_2.
+-- Changes: __alkstore_schedule_2. It deletes the schedule's rows in __alkstore_schedule_detail and __alkstore_planned_run.
 CREATE VIEW IF NOT EXISTS alkstore_schedule(
   name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
@@ -27,15 +27,42 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 CREATE TRIGGER IF NOT EXISTS __alkstore_schedule_check INSTEAD OF INSERT ON alkstore_schedule
 BEGIN
   INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name), ('queue', NEW.queue);
-  SELECT RAISE(ABORT, 'AK004 invalid_spec: spec must be "@every <number><unit>" with one positive whole number and one unit (s, m, h or d), such as "@every 90m". Cron expressions are not supported; to run at a fixed time of day, use "@every 1d" with start_at')
+  INSERT INTO __alkstore_check_interval(spec) VALUES (NEW.spec);
+  INSERT INTO __alkstore_save_schedule(name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key)
+  VALUES (
+    NEW.name, NEW.spec, NEW.queue, NEW.payload, NEW.priority, NEW.max_attempts, NEW.expires_s, NEW.start_at, NEW.unique_key,
+    NEW.serial_key);
+  DELETE FROM __alkstore_schedule_detail WHERE name = NEW.name;
+  DELETE FROM __alkstore_planned_run WHERE name = NEW.name;
+END;
+
+-- Raises AK004 unless `spec` is an interval.
+CREATE VIEW IF NOT EXISTS __alkstore_check_interval(spec) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_interval_call INSTEAD OF INSERT ON __alkstore_check_interval
+BEGIN
+  SELECT RAISE(ABORT, 'AK004 invalid_spec: spec must be "@every <number><unit>" with one positive whole number and one unit (s, m, h or d), such as "@every 90m". Cron expressions are not supported; to run at a fixed time of day, use "@every 1d" with start_at. For other calendars, pass run_times to alkstore_set_schedule')
   WHERE typeof(NEW.spec) <> 'text' OR instr(CAST(NEW.spec AS BLOB), x'00') > 0
     OR NEW.spec NOT GLOB '@every [1-9]*[smhd]'
     OR substr(NEW.spec, 8, length(NEW.spec) - 8) GLOB '*[^0-9]*';
+  SELECT RAISE(ABORT, 'AK004 invalid_spec: spec must be an interval of at most 2147483647 seconds')
+  WHERE CAST(substr(NEW.spec, 8) AS INTEGER)
+    > 2147483647 / CASE substr(NEW.spec, -1) WHEN 's' THEN 1 WHEN 'm' THEN 60 WHEN 'h' THEN 3600 ELSE 86400 END;
+END;
+
+-- Writes the row of __alkstore_schedule_2 for alkstore_schedule and alkstore_set_schedule, which have validated the names and the
+-- spec. For a calendar, the caller then sets next_run_at.
+CREATE VIEW IF NOT EXISTS __alkstore_save_schedule(
+  name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_save_schedule_call INSTEAD OF INSERT ON __alkstore_save_schedule
+BEGIN
   INSERT INTO __alkstore_schedule_set(
     name, spec, interval_s, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key, now)
   SELECT
     NEW.name, NEW.spec,
-    CAST(substr(NEW.spec, 8) AS INTEGER)
+    (NEW.spec GLOB '@every*') * CAST(substr(NEW.spec, 8) AS INTEGER)
       * CASE substr(NEW.spec, -1) WHEN 's' THEN 1 WHEN 'm' THEN 60 WHEN 'h' THEN 3600 ELSE 86400 END,
     NEW.queue, NEW.payload, coalesce(NEW.priority, 0), coalesce(NEW.max_attempts, 3), NEW.expires_s, NEW.start_at,
     NEW.unique_key, NEW.serial_key, now
@@ -48,13 +75,15 @@ END;
 -- An existing schedule keeps its next_run_at if the spec is unchanged and start_at, if given, is a whole number of intervals
 -- away from it. Otherwise, an application that registers its schedules at every startup could postpone them forever. If nothing
 -- differs, the row is not written.
+--
+-- A calendar that becomes an interval keeps an earlier next_run_at. A worker of a release before 0.10.0 turns a daily calendar into
+-- '@every 1d', and must not skip its next run.
 CREATE VIEW IF NOT EXISTS __alkstore_schedule_set(
   name, spec, interval_s, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key, now) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_schedule_set_call INSTEAD OF INSERT ON __alkstore_schedule_set
 BEGIN
-  SELECT RAISE(ABORT, 'AK004 invalid_spec: spec must be an interval of at most 2147483647 seconds') WHERE NEW.interval_s > 2147483647;
   INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
   INSERT INTO __alkstore_check_keys(unique_key, serial_key, timed) VALUES (NEW.unique_key, NEW.serial_key, NEW.expires_s);
   INSERT INTO __alkstore_check_options(priority, expires_s, max_attempts)
@@ -90,8 +119,11 @@ BEGIN
     expires_s = excluded.expires_s,
     unique_key = excluded.unique_key,
     serial_key = excluded.serial_key,
-    next_run_at = iif(
-      spec = excluded.spec AND coalesce((next_run_at - NEW.start_at) % interval_s, 0) = 0, next_run_at, excluded.next_run_at)
+    next_run_at = CASE
+      WHEN spec = excluded.spec AND coalesce((next_run_at - NEW.start_at) % interval_s, 0) = 0 THEN next_run_at
+      WHEN interval_s = 0 AND NEW.start_at IS NULL THEN min(next_run_at, excluded.next_run_at)
+      ELSE excluded.next_run_at
+    END
   WHERE (next_run_at - NEW.start_at) % interval_s <> 0
     OR (spec, queue, payload, priority, max_attempts, expires_s, unique_key, serial_key) IS NOT (
       excluded.spec, excluded.queue, excluded.payload, excluded.priority, excluded.max_attempts, excluded.expires_s,

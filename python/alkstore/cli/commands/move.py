@@ -47,6 +47,8 @@ _TABLES: dict[str, tuple[str, dict[str, str]]] = {
     # No job is in flight, so none holds a slot. next_tick is copied, so a rate keeps its pace.
     "_queue_limit": ("__alkstore_queue_limit", {"held": "'[]'"}),
     "_schedule": ("__alkstore_schedule_2", {}),
+    "_schedule_detail": ("__alkstore_schedule_detail", {}),
+    "_planned_run": ("__alkstore_planned_run", {}),
     "_event": (_EVENTS, {}),
     "_place": (_EVENTS, {}),
     "_consumer": ("__alkstore_consumer", {}),
