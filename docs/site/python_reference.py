@@ -30,8 +30,8 @@ TOPICS = {
     "Queues and jobs": "Queue RawJson Job JobHandle JobRecord Limit Swept",
     "Workers": "Worker worker:Handler worker:HandlerLookup worker:Route "
     "Retry Snooze Fail StopToken",
-    "Tasks": "tasks: tasks:App tasks:Task tasks:PreparedCall tasks:Daily tasks:current_job "
-    "tasks:TaskContext tasks.tracing:OpenTelemetry",
+    "Tasks": "tasks: tasks:App tasks:Task tasks:PreparedCall tasks:Cron tasks:Daily "
+    "tasks:current_job tasks:TaskContext tasks.tracing:OpenTelemetry",
     "Periodic jobs": "Store@schedules Fired",
     "Locks": "Store@locks Lock",
     "Transactional outbox": "Outbox",
@@ -44,7 +44,8 @@ TOPICS = {
     "Testing": "testing: testing:enqueued testing:drain testing:adrain testing:use_database "
     "pytest_plugin:alkstore_url",
     "Django": "django:store django.tasks:AlkstoreBackend django.tasks:task_options "
-    "django.tasks:Daily django.tasks:run django.testing:run_tasks django.urls:urlpatterns",
+    "django.tasks:Cron django.tasks:Daily django.tasks:current_job "
+    "django.tasks:run django.testing:run_tasks django.urls:urlpatterns",
     "Dashboard and command line": "web:app cli:main cli:parser",
     "Exceptions": "AlkstoreError InvalidName InvalidPayload InvalidOption InvalidSpec Busy "
     "Unavailable StoreClosed TransactionAborted NotInstalled MissingObjects VersionMismatch "
@@ -53,7 +54,7 @@ TOPICS = {
 STORE_TOPICS = {f"alkstore.{name}" for name in re.findall(r"@(\w+)", " ".join(TOPICS.values()))}
 # Users construct these classes. They get the instances of all others from the package.
 CONSTRUCTED = {"RawJson", "Retry", "Snooze", "StopToken", "Worker", "HandlerLookup", "Route"}
-CONSTRUCTED |= {"App", "Daily", "OpenTelemetry"}
+CONSTRUCTED |= {"App", "Cron", "Daily", "OpenTelemetry"}
 # Modules that export names of the package a second time.
 ALIAS_MODULES = ("alkstore.types", "alkstore.worker")
 

@@ -89,13 +89,18 @@ TOPICS = {
     },
     "Periodic jobs": {
         "schedule": "schedule start-at schedule-keys",
+        "set_schedule": "set-schedule calendar catch-up",
+        "extend_calendar": "extend-calendar",
         "unschedule": "schedule",
+        "trigger_schedule": "trigger-schedule",
         "fire_schedules": "fire batch-size",
         "fired_schedule": "fire",
         "fired": "fire",
         "lead_schedules": "leader",
         "resign_schedules": "leader",
         "schedules": "schedule",
+        "schedule_details": "set-schedule extend-calendar",
+        "planned_runs": "calendar",
     },
     "Named locks": {
         "acquire_lock": "lock",

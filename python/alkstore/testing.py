@@ -26,7 +26,7 @@ from .consume.large_payloads import claim_jobs
 from .engines.base_store import BaseStore
 from .job import JobHandle, Limit
 from .queue_base import QueueBase
-from .runner.periodic import with_periodic
+from .runner.timers import with_timer_jobs
 from .store import Store
 from .target import Target
 from .worker.executors.coroutines import as_async_store
@@ -104,7 +104,7 @@ def drain(
         TypeError: A handler is not a function or a coroutine function.
     """
     if not isinstance(store, BaseStore) and handlers is None:
-        return drain(store.store, with_periodic(store._handlers(queues)))
+        return drain(store.store, with_timer_jobs(store._handlers(queues)))
     if not isinstance(store, BaseStore) or handlers is None or queues is not None:
         raise TypeError("call drain(store, handlers), drain(app) or drain(app, queues=[...])")
     by_queue = {queue_name(queue): handler for queue, handler in handlers.items()}
@@ -129,7 +129,7 @@ def drain(
 async def adrain(app: App, *, queues: Iterable[str] | None = None) -> int:
     """The version of `drain(app)` for async tests. Async tasks run in the test's event loop."""
     store = await app._database.async_store()
-    return await drain(store, with_periodic(app._handlers(queues)))
+    return await drain(store, with_timer_jobs(app._handlers(queues)))
 
 
 @contextmanager

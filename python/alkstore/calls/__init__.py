@@ -179,9 +179,22 @@ class Calls(Protocol):
         """Return the limited queues in which a claim would find a job if they had no limit."""
 
     def schedule(
-        self, name: str, spec: str, queue: str, payload: str, **options: int | str
+        self, call_name: str, name: str, spec: str, queue: str, payload: str, **options: int | str
     ) -> Call[int]:
-        """Create or update a schedule, and return the Unix time of its next run."""
+        """Describe `schedule` or `set_schedule`, which return the Unix time of the next run.
+
+        Here and for `extend_calendar`, `run_times` is a JSON array of Unix times.
+        """
+
+    def trigger_schedule(self, name: str) -> Call[Rows]:
+        """Return at most one row, as `fire_schedules` does."""
+
+    def stored_schedules(self) -> Call[Rows]:
+        """Return the database's time with each schedule, or with NULLs if there are no schedules.
+
+        The other columns are name, spec, queue, payload, next_run_at, whether `schedule` wrote it,
+        runs_ahead and planned_until.
+        """
 
     def publish(self, stream: str, payload: str) -> Call[None]: ...
     def publish_batch(self, stream: str, payloads: Sequence[Any]) -> Call[None]: ...

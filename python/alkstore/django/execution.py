@@ -13,7 +13,7 @@ from django.utils import timezone, translation
 from django.utils.module_loading import import_string
 
 from ..job import JobHandle
-from ..runner.attempts import log, logged_attempt, task_name, unknown_task
+from ..runner.attempts import attempt, log, task_name, unknown_task
 from ..worker.handlers import check_result
 from ..worker.outcomes import Snooze
 from .framework import (
@@ -70,7 +70,7 @@ def execute(task: Any, job: JobHandle[Any], call: Callable[..., Any]) -> None:
     )
     context = [TaskContext(task_result=result)] if task.takes_context else []
     sender = type(task.get_backend())
-    with logged_attempt(job.payload["task"], job), _default_locale():
+    with attempt(job.payload["task"], job), _default_locale():
         try:
             task_started.send(sender, task_result=result)
             value = call(*context, *result.args, **result.kwargs)

@@ -13,14 +13,16 @@ from django.utils import timezone
 
 from ..calls.durations import Duration, seconds
 from ..job import JobHandle
+from ..runner.attempts import current_job
+from ..runner.calendars import Cron, Daily, Schedule, validate_schedule
 from ..runner.declarations import QUEUE_ARGUMENTS, check_periodic_call, job_options
-from ..runner.periodic import Daily, PeriodicTask, Schedule, validate_schedule
+from ..runner.periodic import PeriodicTask
 from ..runner.timers import is_timer_job, run_timer_job
 from . import store
 from .execution import execute, find_task, new_result
 from .framework import BaseTaskBackend, Task, TaskResult, task_backends, task_enqueued
 
-__all__ = ["AlkstoreBackend", "Daily", "run", "task_options"]
+__all__ = ["AlkstoreBackend", "Cron", "Daily", "current_job", "run", "task_options"]
 
 
 _JOB_OPTIONS = ("unique_key", "serial_key", "expires_s", *QUEUE_ARGUMENTS)
@@ -78,7 +80,7 @@ class AlkstoreTask(Task):
 def task_options(
     *,
     timeout_s: Duration | None = None,
-    schedule: str | Daily | None = None,
+    schedule: str | Cron | Daily | None = None,
     max_attempts: int | None = None,
     expires_s: Duration | None = None,
     visibility_timeout_s: Duration | None = None,
@@ -97,7 +99,7 @@ def task_options(
     Args:
         timeout_s: How long an attempt may run. None uses the worker's `--timeout-s`.
         schedule: Also run the task periodically, without arguments. Pass an interval such as
-            `"@every 5m"`, or a `Daily`.
+            `"@every 5m"`, a `Cron` or a `Daily`.
 
     Raises:
         InvalidOption: An option is out of range, or a periodic task has required parameters.

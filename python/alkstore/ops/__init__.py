@@ -6,6 +6,7 @@ dead_scan    scanning dead jobs in short statements
 error_groups the text by which similar errors are grouped
 bulk         batched sweep, trim and firing of schedules
 bulk_jobs    batched revive, discard and cancel of the jobs that match a filter
+schedules    the schedules with their tasks and next runs
 id_spool     a list of job IDs that spills to disk
 metrics      Prometheus metrics
 cache        sharing a query's result between concurrent requests

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from abc import ABC, abstractmethod
 from collections.abc import Generator, Iterator, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from functools import cached_property
 from typing import Any, TypeAlias
 
@@ -45,6 +45,7 @@ _TEXT_COLUMNS = ("payload", "retry_error", "last_error")
 # Lists truncate payloads, and the first lines of errors, to this many characters. That is more
 # than a table shows.
 PREVIEW_CHARS = 1000
+NEXT_RUNS = 3  # that are listed for each schedule
 
 # The largest bigint, used as a LIMIT or an upper bound that excludes nothing.
 _MAX_BIGINT = 2**63 - 1
@@ -199,8 +200,28 @@ class Views(ABC):
         return self._select(("queue", *LIMIT_COLUMNS), "alkstore.limits ORDER BY queue")
 
     def schedules(self) -> tuple[int, list[Row]]:
-        """Return the schedules, sorted by name. SQL: schedules."""
-        return self._select(_SCHEDULE_COLUMNS, "alkstore.schedules ORDER BY name")
+        """Return the schedules, sorted by name. SQL: schedules, schedule_details, planned_runs.
+
+        `planned` has the next few run times of a calendar, and is None for an interval.
+        """
+        source = """(
+            SELECT name, run_at, row_number() OVER (PARTITION BY name ORDER BY run_at) AS n
+            FROM alkstore.planned_runs) runs WHERE n <= %s ORDER BY run_at"""
+        with self.snapshot():
+            now, rows = self._select(_SCHEDULE_COLUMNS, "alkstore.schedules ORDER BY name")
+            by_name = {row["name"]: row for row in rows}
+            for row in rows:
+                row |= {"catch_up": "all", "job_payload": None, "planned": None}
+            # A role that was granted the schedules view by hand gets its list without these.
+            if self.can_read("schedule_details", "planned_runs"):
+                columns = ("name", "catch_up", "job_payload", "runs_ahead")
+                for details in self._select(columns, "alkstore.schedule_details")[1]:
+                    planned: list[int] | None = None if details.pop("runs_ahead") is None else []
+                    by_name.get(details["name"], {}).update(details, planned=planned)
+                for run in self._select(("name", "run_at"), source, (NEXT_RUNS,))[1]:
+                    with suppress(KeyError, AttributeError):  # a router's reads share no snapshot
+                        by_name[run["name"]]["planned"].append(run["run_at"])
+        return now, rows
 
     def schedules_due(self, at: int) -> int:
         """Count the schedules whose next run is at or before `at`. SQL: schedules."""
@@ -224,7 +245,8 @@ class Views(ABC):
         self, columns: Sequence[str], source: str, values: Sequence[Any] = ()
     ) -> tuple[int, list[Row]]:
         """Select the columns from `source`. Returns the database's current time and the rows."""
-        special = {"payload": "CAST(payload AS text)", "minute": self.to_unix_sql.format("minute")}
+        special = {name: f"CAST({name} AS text)" for name in ("payload", "job_payload")}
+        special["minute"] = self.to_unix_sql.format("minute")
         selected = ", ".join(
             self.to_unix_sql.format(name) if name.endswith("_at") else special.get(name, name)
             for name in columns

@@ -22,3 +22,4 @@ class Application(NamedTuple):
     database: str = ""  # for the log, so without a password
     limits: Mapping[str, Limit] = {}  # by queue
     task_queues: Sequence[str] = ()  # if given, a limit on any other queue causes a warning
+    has_default_name: bool = False  # such a name changes when the application's module moves

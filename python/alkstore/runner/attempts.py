@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import time
+from contextvars import ContextVar
 from typing import Any
 
 from ..calls.arguments import short_repr
@@ -13,12 +14,31 @@ from ..worker.outcomes import Fail, Retry, Snooze
 
 log = logging.getLogger("alkstore.tasks")
 
+_current_job: ContextVar[JobHandle[Any]] = ContextVar("alkstore.tasks.current_job")
+
 # The default backoff would use up a job's attempts in 15 seconds, long before a rolling deploy
 # ends. An unknown task therefore waits longer, and longest before its last attempt.
 _UNKNOWN_TASK_DELAY_S = 60
 _UNKNOWN_TASK_LAST_DELAY_S = 600
 
 _OPTIONAL_KEYS = {"args": (list, "array"), "kwargs": (dict, "object"), "metadata": (dict, "object")}
+
+
+def current_job() -> JobHandle[Any]:
+    """Return the job of the running task. In an async task, await the job's methods.
+
+    pyright assumes a sync handle unless you write `job: AsyncJobHandle = current_job()`.
+
+    Raises:
+        RuntimeError: No task is running, for example because its function was called directly.
+    """
+    try:
+        return _current_job.get()
+    except LookupError:
+        raise RuntimeError(
+            "current_job() was called outside a running task: enqueue the task, and run it with a "
+            "worker or alkstore.testing.drain()"
+        ) from None
 
 
 def task_name(job: JobHandle[Any]) -> str:
@@ -54,17 +74,23 @@ def unknown_task(job: JobHandle[Any], name: str, explanation: str) -> Retry:
     return Retry(reason, _UNKNOWN_TASK_LAST_DELAY_S if is_last else _UNKNOWN_TASK_DELAY_S)
 
 
-class logged_attempt:
-    """Logs the start and the end of a block. A class costs much less per job than a generator."""
+class attempt:
+    """Sets the current job in a block, and logs its start and end.
+
+    A class costs much less per job than a generator.
+    """
 
     def __init__(self, name: str, job: JobHandle[Any]) -> None:
+        self._job = job
         self._attempt = (name, job.id, job.counted_attempt)
 
     def __enter__(self) -> None:
+        self._token = _current_job.set(self._job)
         log.info("task %s (job %d, attempt %d) started", *self._attempt)
         self._started_at = time.monotonic()
 
     def __exit__(self, kind: type[BaseException] | None, error: object, traceback: object) -> None:
+        _current_job.reset(self._token)
         attempt, duration_s = self._attempt, time.monotonic() - self._started_at
         if kind is None:
             log.info("task %s (job %d, attempt %d) succeeded in %.3f s", *attempt, duration_s)

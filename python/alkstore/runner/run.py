@@ -19,9 +19,9 @@ from .application import Application
 from .limits import apply_limits
 from .options import Options
 from .output import configure_logging, flush_each_line
-from .periodic import with_periodic
 from .scheduling import scheduling
 from .termination import limit_wait_at_exit, restoring_signals, stop_on_signals
+from .timers import with_timer_jobs
 
 log = logging.getLogger("alkstore")
 
@@ -104,7 +104,7 @@ def _prepare_process(load: Load, options: Options) -> Application:
     fallback = next(iter(declared.values()))
     selected = {queue: declared.get(queue, fallback) for queue in options.queues or declared}
     _handlers.clear()
-    _handlers.update(with_periodic(selected))
+    _handlers.update(with_timer_jobs(selected))
     return application
 
 

@@ -5,18 +5,21 @@ from __future__ import annotations
 import logging
 import threading
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from functools import partial
 
 from ..engines.retry import retry
 from ..errors import AlkstoreError, LeadershipLost, is_missing_privilege
 from ..stop import StopToken
+from ..store import Store
 from .application import Application
-from .periodic import register
+from .periodic import maintain, register
 
 log = logging.getLogger("alkstore")
 
 _RESIGN_TIMEOUT_S = 5.0  # an unresponsive database must not hold up the shutdown
+_MAINTENANCE_TIMEOUT_S = 1.0
+_MAINTENANCE_S = 30.0  # a calendar with a run every second has more than 64 left after this time
 
 
 @contextmanager
@@ -26,7 +29,14 @@ def scheduling(application: Application, stop: StopToken, *, once: bool) -> Iter
     If the scheduler fails permanently, it sets `stop`, and the block ends with its error.
     """
     store = application.store
-    work = partial(register, store, application.name, application.periodic, application.handlers)
+    work = partial(
+        register,
+        store,
+        application.name,
+        application.periodic,
+        application.handlers,
+        may_have_moved=application.has_default_name,
+    )
     with _explain_missing_privilege(application):
         retry(work, "cannot register the periodic tasks", store, stop)
         if once:
@@ -37,12 +47,36 @@ def scheduling(application: Application, stop: StopToken, *, once: bool) -> Iter
     scheduler = _SchedulerThread(application, stop)
     scheduler.start()
     try:
-        yield
+        with maintaining(store, application.name) if application.periodic else nullcontext():
+            yield
     finally:
         stop.set()
         scheduler.join(_RESIGN_TIMEOUT_S)
     if scheduler.error is not None:
         raise scheduler.error
+
+
+@contextmanager
+def maintaining(store: Store, owner: str | None) -> Iterator[None]:
+    """Keep the calendars of periodic tasks filled during the block."""
+    stop = StopToken()
+
+    def run() -> None:
+        while not stop.is_set():
+            try:
+                maintain(store, owner)
+            except Exception as error:  # the stored runs last until a later try
+                if not stop.is_set():
+                    log.warning("cannot plan further runs of periodic tasks: %s", error)
+            stop.wait(_MAINTENANCE_S)
+
+    thread = threading.Thread(target=run, name="calendars", daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        thread.join(_MAINTENANCE_TIMEOUT_S)
 
 
 class _SchedulerThread(threading.Thread):
@@ -74,11 +108,9 @@ def _explain_missing_privilege(application: Application) -> Iterator[None]:
     except Exception as error:
         if not is_missing_privilege(error.__cause__ or error):
             raise
-        # A worker enqueues the jobs of periodic tasks itself.
-        producer = " and alkstore.grant_producer" if application.periodic else ""
         message = (
             f"cannot run schedules: {str(error).splitlines()[0]}; grant the role access with "
-            f"alkstore.grant_scheduler{producer}, or turn the scheduler off (--no-scheduler)"
+            "alkstore.grant_scheduler, or turn the scheduler off (--no-scheduler)"
         )
         if application.periodic:
             raise AlkstoreError(message) from None

@@ -21,10 +21,10 @@ except ImportError as error:
         f"alkstore.tasks requires pydantic 2: run pip install 'pydantic>=2.11' ({error})"
     ) from error
 
-from ..runner.periodic import Daily
+from ..runner.attempts import current_job
+from ..runner.calendars import Cron, Daily
 from .app import App
-from .execution import current_job
 from .middleware import TaskContext
 from .task import PreparedCall, Task
 
-__all__ = ["App", "Daily", "PreparedCall", "Task", "TaskContext", "current_job"]
+__all__ = ["App", "Cron", "Daily", "PreparedCall", "Task", "TaskContext", "current_job"]

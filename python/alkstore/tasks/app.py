@@ -62,6 +62,7 @@ class App:
     ) -> None:
         module = _module_of(sys._getframe(1))
         self.name = import_name(module) if name is None else sized_name("name", name)
+        self._has_default_name = name is None
         self._database = Database(
             target,
             schema=validate_schema(schema),
@@ -106,7 +107,7 @@ class App:
             queue: The queue for the task's jobs. The default is `default`.
             timeout_s: How long an attempt may run. None uses the worker's `timeout_s`.
             schedule: Also run the task periodically, without arguments. Pass an interval such as
-                `"@every 5m"`, or a `Daily`.
+                `"@every 5m"`, a `Cron` or a `Daily`.
 
         Raises:
             InvalidName: A name is invalid, or the app already has a task with this name.
@@ -247,6 +248,7 @@ class App:
             list(self._definitions),
             limits=self._limits,
             task_queues=sorted(self._queues),
+            has_default_name=self._has_default_name,
         )
 
     def _handlers(self, queues: Iterable[str] | None) -> dict[str, HandlerLookup]:

@@ -6,8 +6,9 @@ from collections.abc import Mapping
 from typing import Any, TypedDict
 
 from ..calls.durations import Duration
+from ..runner.calendars import Cron, Daily, Schedule, validate_schedule
 from ..runner.declarations import check_periodic_call
-from ..runner.periodic import Daily, PeriodicTask, validate_schedule
+from ..runner.periodic import PeriodicTask
 from .task import Task
 
 
@@ -17,7 +18,7 @@ class TaskOptions(TypedDict, total=False):
     name: str | None
     queue: str | None
     timeout_s: Duration | None
-    schedule: str | Daily | None
+    schedule: str | Cron | Daily | None
     max_attempts: int | None
     priority: int | None
     expires_s: Duration | None
@@ -27,7 +28,7 @@ class TaskOptions(TypedDict, total=False):
 
 
 def periodic_task(
-    task: Task[..., Any], schedule: str | Daily, options: Mapping[str, Any]
+    task: Task[..., Any], schedule: Schedule, options: Mapping[str, Any]
 ) -> PeriodicTask:
     check_periodic_call(task.name, task._definition.parameters.signature)
     return PeriodicTask(

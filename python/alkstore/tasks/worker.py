@@ -6,8 +6,8 @@ from typing import Any
 
 from ..runner.application import Application
 from ..runner.limits import apply_limits
-from ..runner.periodic import with_periodic
 from ..runner.scheduling import scheduling
+from ..runner.timers import with_timer_jobs
 from ..stop import StopToken, UntilStopped
 from ..worker import Worker
 
@@ -16,7 +16,7 @@ class AppWorker(Worker[Any]):
     """A `Worker` that also sets limits and runs the scheduler, as `alkstore worker` does."""
 
     def __init__(self, application: Application, scheduler: bool, **options: Any) -> None:
-        handlers = with_periodic(application.handlers)
+        handlers = with_timer_jobs(application.handlers)
         super().__init__(application.store, handlers, **options)
         self._application = application
         self._scheduler = scheduler

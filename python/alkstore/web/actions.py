@@ -21,6 +21,7 @@ ACTIONS = {
     "pause": "queue",
     "resume": "queue",
     "fire": "schedules",
+    "trigger": "schedules",
 }
 
 
@@ -56,6 +57,9 @@ def _batches(
     if action == "fire":
         with connect_views(target, schema) as views:
             yield from bulk.fire_schedules(store, views)
+        return
+    if action == "trigger":
+        yield store.trigger_schedule(params["schedule"]) is not None
         return
     queue = params["queue"]
     [(kind, name)] = queue_argument(queue).items()

@@ -36,7 +36,7 @@ def app(
     clickjacking protection.
 
     By default the dashboard uses read-only connections. With `write=True` it has buttons to retry,
-    discard and cancel jobs, to sweep, pause and resume queues, and to run due schedules.
+    discard and cancel jobs, to sweep, pause and resume queues, and to run schedules.
     `payloads=False` hides job payloads, including task names and arguments, and refuses to search
     them. `target` and `schema` are the same as for `alkstore.open`. The dashboard does not connect
     to the database until it receives a request.

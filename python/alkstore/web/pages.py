@@ -5,16 +5,14 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
-from contextlib import suppress
 from typing import Any, NamedTuple, TypeAlias
 
 from starlette.exceptions import HTTPException
 
 from ..calls.batches import timed_out
 from ..errors import Busy
+from ..ops.schedules import describe_schedules
 from ..ops.views import COUNTS, EMPTY_STATS, Row, Views
-from ..runner.daily import Daily
-from ..runner.timers import Timer
 from .activity import MINUTES, HourlyActivity
 from .cached_views import CachedViews
 
@@ -31,6 +29,7 @@ _FINDING_PAGES = {
     "dead letters": "dead",
     "overdue schedule": "schedules",
     "failing schedule": "schedules",
+    "calendar ending": "schedules",
     "idle consumer": "streams",
 }
 
@@ -172,18 +171,8 @@ def _workers_page(cache: CachedViews, params: QueryParams) -> Context:
 
 
 def _schedules_page(cache: CachedViews, params: QueryParams) -> Context:
-    now, schedules = cache(Views.schedules)
-    return {"now": now, "schedules": [row | _periodic_task(row) for row in schedules]}
-
-
-def _periodic_task(schedule: Row) -> Row:
-    """Return the `task` that a schedule runs and its `daily` time. Either may be None."""
-    with suppress(ValueError, RecursionError):  # valid JSON can exceed the limits of the parser
-        timer = Timer.parse(schedule["queue"], schedule["payload"])
-        if timer is not None and timer.name == schedule["name"]:
-            daily = timer.schedule if isinstance(timer.schedule, Daily) else None
-            return {"task": timer.task, "daily": daily}
-    return {"task": None, "daily": None}
+    now, schedules = cache(describe_schedules)
+    return {"now": now, "schedules": schedules}
 
 
 def _streams_page(cache: CachedViews, params: QueryParams) -> Context:

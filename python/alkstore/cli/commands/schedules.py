@@ -1,10 +1,12 @@
-"""The commands for periodic jobs: `schedule`, `unschedule`, `schedules` and `run-schedules`."""
+"""The commands that create, list, trigger and fire the schedules of periodic jobs."""
 
 from __future__ import annotations
 
 import argparse
 import logging
 from collections.abc import Iterable
+from datetime import UTC, datetime
+from itertools import groupby
 
 from ...errors import LeadershipLost
 from ...ops.durations import duration
@@ -17,6 +19,10 @@ from ...ops.formatting import (
     relative_time,
     truncate,
 )
+from ...ops.schedules import describe_schedules
+from ...ops.views import Row
+from ...runner.periodic import stored_schedules
+from ...runner.scheduling import maintaining
 from ...stop import StopToken
 from ..database import open_store, open_views
 from ..errors import NotFoundError
@@ -34,7 +40,7 @@ from ..shared_arguments import (
 
 _SCHEDULE_COLUMNS = (
     *map(Column, ("NAME", "SPEC", "QUEUE", "NEXT")),
-    *(Column(title, truncate=truncate) for title in ("ERROR", "PAYLOAD")),
+    *(Column(title, truncate=truncate) for title in ("RUNS", "ERROR", "PAYLOAD")),
 )
 
 
@@ -82,11 +88,26 @@ def register(commands: Subparsers) -> None:
         commands,
         "schedules",
         _schedules,
-        "list the schedules with their next run and last error",
+        "list the schedules with their next runs and last error",
         ["alkstore schedules"],
         grant="viewer",
     )
     add_json(command, "one line per schedule")
+    add_url(command)
+
+    command = add_command(
+        commands,
+        "trigger-schedule",
+        _trigger_schedule,
+        "run a schedule or periodic task now",
+        ["alkstore trigger-schedule digest", "alkstore trigger-schedule shop:shop.report"],
+        grant="scheduler",
+        details="It enqueues one job in addition to the scheduled runs.",
+    )
+    command.add_argument(
+        "name", metavar="NAME", help="the name of the schedule, or of its periodic task"
+    )
+    add_json(command, "one object")
     add_url(command)
 
     command = add_command(
@@ -131,30 +152,55 @@ def _unschedule(options: argparse.Namespace) -> Iterable[str]:
     return [f"removed schedule {printable(options.name)}"]
 
 
+def _trigger_schedule(options: argparse.Namespace) -> Iterable[str]:
+    with open_store(options) as store:
+        if (job := store.trigger_schedule(options.name)) is None:
+            stored = stored_schedules(store)[1].values()
+            tasks = (each.declaration for each in stored if each.declaration)
+            names = sorted(task.name for task in tasks if task.task == options.name)
+            job = store.trigger_schedule(names[0]) if len(names) == 1 else None
+            if job is None:
+                advice = f": name one of {', '.join(map(repr, names))}" if len(names) > 1 else ""
+                raise NotFoundError(f"no schedule named {options.name!r}{advice}")
+    if options.json:
+        return [json_line({"name": job.name, "queue": job.queue, "job_id": job.job_id})]
+    return [f"enqueued job {job.job_id} in queue {printable(job.queue)}"]
+
+
 def _schedules(options: argparse.Namespace) -> Iterable[str]:
     with open_views(options) as views:
-        now, rows = views.schedules()
-    return format_listing(
-        options,
-        rows,
-        "no schedules",
-        _SCHEDULE_COLUMNS,
-        lambda schedule: [
-            *(schedule["name"], schedule["spec"], schedule["queue"]),
-            relative_time(schedule["next_run_at"], now),
-            schedule["last_error"] or "",
-            decode_escapes(schedule["payload"]),
-        ],
-    )
+        now, rows = describe_schedules(views)
+    if options.json:
+        rows = [row | {"next_runs": [run.isoformat() for run in row["next_runs"]]} for row in rows]
+
+    def cells(row: Row) -> list[str]:
+        return [
+            *(row["name"], f"{row['expression']} {row['zone'] or ''}".strip(), row["queue"]),
+            relative_time(row["next_run_at"], now) if row["next_runs"] else "none planned",
+            _format_runs(row["next_runs"]),
+            row["last_error"] or "",
+            decode_escapes(row["job_payload"] or row["payload"]),
+        ]
+
+    return format_listing(options, rows, "no schedules", _SCHEDULE_COLUMNS, cells)
+
+
+def _format_runs(runs: list[datetime]) -> str:
+    """Format local times briefly: a date is not repeated, and seconds appear only if needed."""
+    clock = "%H:%M:%S" if any(run.second for run in runs) else "%H:%M"
+    days = groupby(runs, datetime.date)
+    text = ", ".join(f"{day} {' '.join(f'{run:{clock}}' for run in group)}" for day, group in days)
+    return f"{text} UTC" if runs and runs[0].tzinfo is UTC else text
 
 
 def _run_schedules(options: argparse.Namespace) -> Iterable[str]:
     with open_store(options) as store:
         logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
         stop = StopToken.on_signals()
-        while not stop.is_set():
-            try:
-                store.run_schedules(stop, ttl_s=options.ttl_s)
-            except LeadershipLost as error:
-                logging.warning("%s", error)
+        with maintaining(store, None):
+            while not stop.is_set():
+                try:
+                    store.run_schedules(stop, ttl_s=options.ttl_s)
+                except LeadershipLost as error:
+                    logging.warning("%s", error)
     return []
