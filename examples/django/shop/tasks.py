@@ -3,7 +3,7 @@ try:
 except ImportError:  # before Django 6: pip install django-tasks
     from django_tasks import task
 
-from alkstore.django.tasks import Daily, task_options
+from alkstore.django.tasks import Cron, task_options
 
 from .models import Order
 
@@ -16,7 +16,7 @@ def confirm(order_id):
     order.save()
 
 
-@task_options(max_attempts=10, timeout_s=60, schedule=Daily("03:00", "Europe/Berlin"))
+@task_options(max_attempts=10, timeout_s=60, schedule=Cron("30 7 * * mon-fri", "Europe/Berlin"))
 @task
 def report():
     print("Unconfirmed orders:", Order.objects.filter(confirmed=False).count())

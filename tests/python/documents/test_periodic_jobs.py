@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 import subprocess
 from collections.abc import Iterator
@@ -54,16 +55,19 @@ def test_the_shells_answer_as_shown(empty_pg_url: str) -> None:
 
 def test_the_worker_runs_each_periodic_task_when_it_is_due(tmp_path: Path) -> None:
     code = blocks(PAGE, "python")[0].replace("-> None: ...", "-> None: print(current_job().run_at)")
-    (tmp_path / "shop.py").write_text(f"from alkstore.tasks import current_job\n{code}")
+    (tmp_path / "shop.py").write_text(code)
     alkstore.install(tmp_path / "app.db")
     clock = Clock(str(tmp_path / "app.db"))
     worker = "alkstore worker shop:app --burst"
     assert run_with_log(worker, tmp_path) == ""
     clock.advance(2 * 24 * 3600)
+    [trigger] = re.findall("`(alkstore trigger-schedule .*?)`", PAGE)
+    run_with_log(f"{trigger} --url app.db", tmp_path)
     assert sorted(run_with_log(f"{worker} --processes 1", tmp_path).splitlines()) == [
-        "2001-09-09 01:51:40+00:00",
-        "2001-09-10 01:00:00+00:00",
         "2001-09-11 01:00:00+00:00",
+        "2001-09-11 01:46:40+00:00",
+        "report for 2001-09-10 07:30:00+02:00",
+        "report for 2001-09-11 01:46:40+00:00",
     ]
 
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import random
 
 import alkstore
-from alkstore.runner.daily import Daily
-from alkstore.runner.timers import Timer
+from alkstore.runner.calendars import Daily
+from alkstore.runner.periodic import PeriodicTask, register
 from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.clock import Clock
 
@@ -35,7 +35,10 @@ def create_sample_data(store: alkstore.Store, clock: Clock) -> None:
     hooks = store.queue("webhooks", max_attempts=1)
     store.lead_schedules("shop-1:4011", 4000)
     daily = Daily("03:00", "Europe/Berlin")
-    Timer("shop", "shop.send_digest", daily, "emails", task("send_digest"), {}).save(store)
+    digest = PeriodicTask(
+        name="shop.send_digest", schedule=daily, queue="emails", payload=task("send_digest")
+    )
+    register(store, "shop", [digest], ["emails"])
     store.acquire_lock("reindex-search", "shop-1:4011", 4000)
     orders = store.stream("orders")
     orders.subscribe("billing")

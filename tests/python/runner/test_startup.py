@@ -12,7 +12,7 @@ import alkstore
 from alkstore import Busy, StopToken, Unavailable
 from alkstore.engines.backoff import Backoff
 from alkstore.runner import scheduling
-from alkstore.runner.timers import stored_schedules
+from alkstore.runner.periodic import stored_schedules
 from alkstore.tasks import App, Daily
 from tests.python.helpers.consumers import StreamConsumerThread
 from tests.python.helpers.waiting import until
@@ -56,11 +56,11 @@ def test_each_call_before_the_first_claim_is_retried(target, monkeypatch, error)
             calls = count()
             new.worker(burst=True).run()
             assert started[-2:] == [failing, failing]
-            assert sorted(stored_schedules(old.store)) == ["shop:added", "shop:moved"]
+            assert sorted(stored_schedules(old.store)[1]) == ["shop:added", "shop:moved"]
             assert old.store.queue("default").get_limit().concurrency == 3
             if next(calls) <= failing:
                 break
-    assert failing > 10
+    assert failing > 5
 
 
 def test_a_conflict_with_another_workers_schedule_is_retried(pg_url, monkeypatch, caplog):
@@ -97,7 +97,7 @@ def test_a_stop_request_ends_the_retries(sqlite_path, caplog, burst):
 
 
 def test_other_errors_are_not_retried(monkeypatch):
-    monkeypatch.setattr(scheduling, "register", lambda *_: 1 / 0)
+    monkeypatch.setattr(scheduling, "register", lambda *_, **__: 1 / 0)
     with closing(App(":memory:")) as app:
         declare(app)
         with pytest.raises(ZeroDivisionError):

@@ -3,7 +3,6 @@
 import json
 import sqlite3
 from contextlib import closing, suppress
-from datetime import UTC, datetime
 from io import StringIO
 from unittest import skipUnless
 from unittest.mock import patch
@@ -18,9 +17,9 @@ from django.test import TestCase, TransactionTestCase
 from alkstore import AlkstoreError, TransactionAborted, Unavailable
 from alkstore.django import store
 from alkstore.django.database import alias, fresh_connections, target
-from alkstore.runner.daily import Daily
-from alkstore.runner.periodic import PeriodicTask, register
-from alkstore.runner.timers import run_timer_job, stored_schedules
+from alkstore.runner.calendars import Daily
+from alkstore.runner.periodic import PeriodicTask, register, stored_schedules
+from alkstore.runner.timers import run_timer_job
 from alkstore.testing import enqueued
 
 from .models import Note
@@ -89,19 +88,18 @@ class TransactionCases:
 
     def test_periodic_tasks_register_and_fire(self):
         task = PeriodicTask(
-            name="report", schedule=Daily("03:00", "Europe/Berlin"), queue="q", payload="due"
+            name="report", schedule=Daily("03:00", "Europe/Berlin"), queue="q", payload={"due": 1}
         )
         register(store, "app", [task], ["q"])
         assert contents() == ([], [])
-        timer = stored_schedules(store)["app:report"].timer
-        timer.save(store, datetime(2100, 1, 1, tzinfo=UTC))
+        assert stored_schedules(store)[1]["app:report"].runs_ahead > 64
         with connection.cursor() as cursor:
             view = "alkstore_schedules" if connection.vendor == "sqlite" else "alkstore.schedules"
             cursor.execute(f"SELECT CAST(payload AS text) FROM {view}")
             queue.enqueue(json.loads(cursor.fetchone()[0]))
         run_timer_job(queue.claim_one("w"))
-        assert contents() == ([], ["due"])
-        assert stored_schedules(store)["app:report"].next_run_at.hour == 2  # aligned, in UTC
+        assert store.trigger_schedule("app:report").queue == "q"
+        assert [job["due"] for job in contents()[1]] == [1, 1]
 
 
 class InsideATransaction(TransactionCases, TestCase):
@@ -211,7 +209,7 @@ class Flush(TransactionTestCase):
         post_migrate.connect(create)
         self.addCleanup(post_migrate.disconnect, create)
         self.flush()
-        assert list(stored_schedules(store)) == ["report"]
+        assert list(stored_schedules(store)[1]) == ["report"]
 
     def test_migrate_installs_into_one_database(self):
         call_command("migrate", verbosity=0)
