@@ -46,6 +46,7 @@ LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
   is_changed boolean;
+  boundary timestamptz;
 BEGIN
   DELETE FROM alkstore._planned_run r
   WHERE r.name = _plan.name AND r.run_at > keeps_until AND r.run_at NOT IN (SELECT date_trunc('second', t) FROM unnest(run_times) t);
@@ -58,8 +59,8 @@ BEGIN
   ON CONFLICT ON CONSTRAINT _planned_run_pkey DO UPDATE SET payload = excluded.payload
   WHERE r.payload::text IS DISTINCT FROM excluded.payload::text;
   is_changed := is_changed OR FOUND;
-  UPDATE alkstore._schedule s SET next_run_at = alkstore._next_planned(s.name)
-  WHERE s.name = _plan.name AND (is_changed OR s.next_run_at <> alkstore._next_planned(s.name));
+  boundary := alkstore._next_planned(name);
+  UPDATE alkstore._schedule s SET next_run_at = boundary WHERE s.name = _plan.name AND (is_changed OR s.next_run_at <> boundary);
 END $$;
 
 CREATE OR REPLACE FUNCTION alkstore.extend_calendar(name text, spec text, run_times timestamptz[], payloads anycompatible DEFAULT NULL)
