@@ -1,6 +1,6 @@
 -- schedule creates or replaces a schedule, which enqueues a job at a fixed interval. A boundary is one scheduled run time.
 --
--- Changes: inserts or updates one row of _schedule, and deletes the schedule's rows in _schedule_detail and _planned_run.
+-- Changes: inserts or updates one row of _schedule, clears its row in _schedule_detail, and deletes its rows in _planned_run.
 -- Locks: the schedule's row, even if nothing changes; it waits for a concurrent schedule, unschedule or fire_schedules.
 
 -- Returns the interval of '@every <n><unit>' in seconds, or raises AK004. The number is limited to ten digits, so that even a
@@ -122,7 +122,10 @@ BEGIN
   seconds := alkstore._interval_s(spec);
   PERFORM alkstore._save_schedule(
     name, spec, seconds, queue, alkstore._check_payload(payload), priority, max_attempts, expires_s, start_at, unique_key, serial_key);
-  DELETE FROM alkstore._schedule_detail d WHERE d.name = schedule.name;
+  DELETE FROM alkstore._schedule_detail d WHERE d.name = schedule.name AND d.fired_until IS NULL;
+  UPDATE alkstore._schedule_detail d SET
+    catch_up = NULL, job_payload = NULL, visibility_timeout_s = NULL, backoff_base_s = NULL, dead_letter_retention_s = NULL, job_ids = '{}'
+  WHERE d.name = schedule.name AND d.catch_up IS NOT NULL;
   DELETE FROM alkstore._planned_run r WHERE r.name = schedule.name;
   RETURN (SELECT s.next_run_at FROM alkstore._schedule s WHERE s.name = schedule.name);
 END $$;

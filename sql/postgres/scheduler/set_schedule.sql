@@ -46,11 +46,11 @@ BEGIN
   IF run_times IS NULL OR previous.interval_s IS DISTINCT FROM 0 THEN
     DELETE FROM alkstore._planned_run r WHERE r.name = set_schedule.name;
   END IF;
+  after := (SELECT d.fired_until FROM alkstore._schedule_detail d WHERE d.name = previous.name);
   IF run_times IS NOT NULL THEN
     -- A past time is accepted only if it may be a missed run of the schedule that is being replaced.
-    after := (SELECT d.fired_until FROM alkstore._schedule_detail d WHERE d.name = set_schedule.name AND previous.interval_s = 0);
     after := CASE
-      WHEN previous.interval_s > 0 THEN least(moment, previous.next_run_at - make_interval(secs => previous.interval_s))
+      WHEN previous.interval_s > 0 THEN greatest(after, least(moment, previous.next_run_at - make_interval(secs => previous.interval_s)))
       WHEN previous.spec = spec AND after IS NOT NULL THEN after
       ELSE greatest(after, moment - interval '1 second')
     END;

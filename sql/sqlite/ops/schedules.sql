@@ -29,8 +29,10 @@ SELECT
   iif(
     s.interval_s = 0,
     (SELECT count(*) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at > (SELECT now FROM __alkstore_clock)), NULL),
-  max(d.fired_until, coalesce((SELECT max(r.run_at) FROM __alkstore_planned_run r WHERE r.name = s.name), d.fired_until))
-FROM __alkstore_schedule_2 s JOIN __alkstore_schedule_detail d ON d.name = s.name;
+  iif(
+    s.interval_s = 0,
+    max(d.fired_until, coalesce((SELECT max(r.run_at) FROM __alkstore_planned_run r WHERE r.name = s.name), d.fired_until)), NULL)
+FROM __alkstore_schedule_2 s JOIN __alkstore_schedule_detail d ON d.name = s.name WHERE d.catch_up IS NOT NULL;
 
 -- alkstore_planned_runs: Lists the runs of calendar schedules that have not been fired.
 --

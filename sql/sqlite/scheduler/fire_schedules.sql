@@ -53,7 +53,7 @@ BEGIN
     iif(
       s.interval_s = 0, (SELECT max(r.run_at) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at <= s.now),
       s.next_run_at + (s.missed - 1) * s.interval_s),
-    iif(d.name IS NULL, NULL, s.now - s.expires_s), s.now
+    iif(d.catch_up IS NULL, NULL, s.now - s.expires_s), s.now
   FROM (
     SELECT *, sum(min(missed, 64)) OVER (ORDER BY next_run_at, name) - min(missed, 64) AS boundaries_before
     FROM (
@@ -97,7 +97,7 @@ BEGIN
   SELECT name, NEW.queue, catch_up, job_ids, NEW.last_due, NEW.now FROM __alkstore_schedule_detail
   WHERE name = NEW.name AND catch_up <> 'all' AND NEW.last_due > coalesce(NEW.expired_until, NEW.last_due - 1);
   DELETE FROM __alkstore_planned_run WHERE name = NEW.name AND run_at <= NEW.now;
-  UPDATE __alkstore_schedule_detail SET fired_until = NEW.last_due WHERE name = NEW.name AND fired_until < NEW.last_due;
+  UPDATE __alkstore_schedule_detail SET fired_until = NEW.last_due WHERE NEW.interval_s = 0 AND name = NEW.name AND fired_until < NEW.last_due;
   UPDATE __alkstore_schedule_2 SET
     next_run_at = iif(
       NEW.interval_s = 0, coalesce((SELECT min(r.run_at) FROM __alkstore_planned_run r WHERE r.name = NEW.name), 253370764800),
@@ -142,7 +142,7 @@ BEGIN
     dead_letter_retention_s)
   SELECT
     s.queue, coalesce(r.payload, d.job_payload, s.payload), iif(s.serial_key IS NULL, NEW.boundary, NULL), s.priority,
-    s.expires_s - iif(d.name IS NULL, 0, NEW.now - NEW.boundary), s.max_attempts, iif(NEW.is_extra, NULL, s.unique_key), s.serial_key,
+    s.expires_s - iif(d.catch_up IS NULL, 0, NEW.now - NEW.boundary), s.max_attempts, iif(NEW.is_extra, NULL, s.unique_key), s.serial_key,
     d.visibility_timeout_s, d.backoff_base_s, d.dead_letter_retention_s
   FROM __alkstore_schedule_2 s
   LEFT JOIN __alkstore_schedule_detail d ON d.name = s.name

@@ -19,7 +19,7 @@
 --   VALUES ('digest', '@every 1d', 'emails', '{}', unixepoch('2030-01-01 03:00'))
 --   RETURNING (SELECT next_run_at FROM alkstore_schedules s WHERE s.name = alkstore_schedule.name);
 
--- Changes: __alkstore_schedule_2. It deletes the schedule's rows in __alkstore_schedule_detail and __alkstore_planned_run.
+-- Changes: __alkstore_schedule_2. It clears the schedule's rows in __alkstore_schedule_detail and __alkstore_planned_run.
 CREATE VIEW IF NOT EXISTS alkstore_schedule(
   name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
@@ -32,7 +32,10 @@ BEGIN
   VALUES (
     NEW.name, NEW.spec, NEW.queue, NEW.payload, NEW.priority, NEW.max_attempts, NEW.expires_s, NEW.start_at, NEW.unique_key,
     NEW.serial_key);
-  DELETE FROM __alkstore_schedule_detail WHERE name = NEW.name;
+  DELETE FROM __alkstore_schedule_detail WHERE name = NEW.name AND fired_until IS NULL;
+  UPDATE __alkstore_schedule_detail SET
+    catch_up = NULL, job_payload = NULL, visibility_timeout_s = NULL, backoff_base_s = NULL, dead_letter_retention_s = NULL, job_ids = '[]'
+  WHERE name = NEW.name AND catch_up IS NOT NULL;
   DELETE FROM __alkstore_planned_run WHERE name = NEW.name;
 END;
 

@@ -53,8 +53,8 @@ BEGIN
     NEW.name, coalesce(NEW.catch_up, 'all'), NEW.job_payload, NEW.visibility_timeout_s, NEW.backoff_base_s,
     NEW.dead_letter_retention_s, '[]',
     CASE
-      WHEN NEW.run_times IS NULL THEN NULL
-      WHEN s.interval_s > 0 THEN min(c.now, s.next_run_at - s.interval_s)
+      WHEN NEW.run_times IS NULL THEN d.fired_until
+      WHEN s.interval_s > 0 THEN max(min(c.now, s.next_run_at - s.interval_s), coalesce(d.fired_until, -1 << 62))
       WHEN s.spec = NEW.spec AND d.fired_until IS NOT NULL THEN d.fired_until
       ELSE max(coalesce(d.fired_until, c.now - 1), c.now - 1)
     END

@@ -19,10 +19,11 @@ CREATE TABLE IF NOT EXISTS __alkstore_schedule_2 (
   serial_key   TEXT
 ) WITHOUT ROWID;
 
--- What alkstore_set_schedule stores in addition. A schedule that was last written by alkstore_schedule has no row.
+-- What alkstore_set_schedule stores in addition. A schedule that was last written by alkstore_schedule has no row or, if it
+-- once was a calendar, a row with only fired_until. That keeps a run from firing again if the schedule becomes a calendar once more.
 CREATE TABLE IF NOT EXISTS __alkstore_schedule_detail (
   name                    TEXT PRIMARY KEY,
-  catch_up                TEXT NOT NULL,
+  catch_up                TEXT, -- NULL after alkstore_schedule
   job_payload             TEXT,
   visibility_timeout_s    INTEGER,
   backoff_base_s          INTEGER,
