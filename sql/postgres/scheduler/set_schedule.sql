@@ -72,6 +72,9 @@ BEGIN
     IS DISTINCT FROM (
       excluded.catch_up, excluded.job_payload::text, excluded.visibility_timeout_s, excluded.backoff_base_s,
       excluded.dead_letter_retention_s, excluded.fired_until);
+  IF FOUND AND previous.name IS NOT NULL THEN
+    UPDATE alkstore._schedule s SET spec = s.spec WHERE s.name = set_schedule.name;  -- for older snapshots; see tables.sql
+  END IF;
   RETURN (SELECT s.next_run_at FROM alkstore._schedule s WHERE s.name = set_schedule.name);
 END $$;
 COMMENT ON FUNCTION alkstore.set_schedule(
