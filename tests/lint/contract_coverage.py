@@ -142,6 +142,7 @@ SQLITE_ONLY_TITLES = {
         "[limit] a limit that is not a whole number is AK003",
         "[release] delay_s may be bound as REAL or TEXT, and must be a whole number",
         "[settle-batch] numbers may be bound as REAL or TEXT",
+        "[set-schedule] numbers may be bound as REAL or TEXT, and must be whole",
         "[claim-capacity] numbers may be bound as REAL or TEXT, and must be whole",
         "[find-claims] numbers may be bound as REAL or TEXT, and must be whole",
         "[payload] a number is taken as its text",

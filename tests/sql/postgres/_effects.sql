@@ -10,7 +10,7 @@ BEGIN
   PERFORM set_config('alkstore._marks', '', true);
   TRUNCATE alkstore._job, alkstore._dead_job, alkstore._schedule, alkstore._lock, alkstore._paused_queue, alkstore._keyed_job,
     alkstore._event, alkstore._place, alkstore._consumer, alkstore._activity, alkstore._setting, alkstore._queue_limit,
-    alkstore._receipt RESTART IDENTITY;
+    alkstore._receipt, alkstore._schedule_detail, alkstore._planned_run RESTART IDENTITY;
   PERFORM pg_temp.set_now('2001-09-09 01:46:40+00');
 END $$;
 
@@ -45,6 +45,10 @@ AS $$
     (SELECT (d.ctid, d.*)::text FROM alkstore._dead_job d ORDER BY d.id)
     UNION ALL
     (SELECT (s.ctid, s.*)::text FROM alkstore._schedule s ORDER BY s.name)
+    UNION ALL
+    (SELECT (d.ctid, d.*)::text FROM alkstore._schedule_detail d ORDER BY d.name)
+    UNION ALL
+    (SELECT (r.ctid, r.*)::text FROM alkstore._planned_run r ORDER BY r.name, r.run_at)
     UNION ALL
     (SELECT (l.ctid, l.*)::text FROM alkstore._lock l ORDER BY l.name)
     UNION ALL

@@ -63,8 +63,11 @@ SELECT is(
     mute,next_due,outbox_claim,outbox_claim_with_capacity,outbox_get_job,outbox_sweep_expired,read_stream,release,release_lock,
     renew_lock,retry,save_offset,settle_batch,subscribe,sweep_expired,trim_stream,version,wake_channel}',
   '[privileges] a worker can claim, settle, look at a job, sweep, lock, check in, and read and trim streams, and nothing else');
-SELECT is(pg_temp.calls('scheduler'), '{_now,fire_schedules,lead_schedules,payload_limit,resign_schedules,schedule,unschedule,version}',
-  '[privileges] a scheduler can schedule, fire, lead and resign, and nothing else; the clock is for the views');
+SELECT is(
+  pg_temp.calls('scheduler'),
+  '{_now,extend_calendar,fire_schedules,lead_schedules,payload_limit,resign_schedules,schedule,set_schedule,trigger_schedule,
+    unschedule,version}',
+  '[privileges] a scheduler can schedule, fire, trigger, lead and resign, and nothing else; the clock is for the views');
 SELECT is(
   pg_temp.calls('viewer'), '{_doctor_jobs,_now,_rights,version}',
   '[viewer] a viewer can call version, and nothing else; what is private is for the views');
@@ -91,13 +94,13 @@ SELECT is(
     SELECT r || ' SELECT relation ' || c.relname FROM unnest('{operator,viewer}'::text[]) r, pg_class c
     WHERE c.relnamespace = 'alkstore'::regnamespace AND c.relkind = 'v' AND c.relname !~ '^_(?!jobs_by_)'
     UNION ALL
-    SELECT 'scheduler SELECT relation ' || v FROM unnest('{locks,schedules}'::text[]) v
+    SELECT 'scheduler SELECT relation ' || v FROM unnest('{locks,planned_runs,schedule_details,schedules}'::text[]) v
     UNION ALL
     SELECT 'worker SELECT relation ' || v FROM unnest('{limit_usage,limits}'::text[]) v
     UNION ALL
     SELECT r || ' USAGE schema alkstore' FROM unnest('{operator,producer,scheduler,viewer,worker}'::text[]) r
     ORDER BY 1),
-  '[privileges] beside calls there is the use of the schema, and all views for viewer and operator, two each for scheduler and worker');
+  '[privileges] beside calls there is the use of the schema, and all views for viewer and operator, four for scheduler and two for worker');
 SELECT is(ARRAY(SELECT pg_temp.rights(0)), '{}', '[privileges] no grant gives PUBLIC anything');
 
 -- The same, tried.
@@ -147,9 +150,9 @@ SELECT is(
       unnest('{producer,worker,scheduler,viewer,operator}'::text[]) r, pg_class c,
       LATERAL (SELECT pg_temp.tried(r, format('SELECT * FROM %s', c.oid::regclass))) tried (answer)
     WHERE c.relnamespace = 'alkstore'::regnamespace AND c.relkind = 'v' AND c.relname !~ '^_' AND tried.answer <> CASE
-      WHEN r IN ('viewer', 'operator') OR r = 'scheduler' AND c.relname IN ('locks', 'schedules')
+      WHEN r IN ('viewer', 'operator') OR r = 'scheduler' AND c.relname IN ('locks', 'planned_runs', 'schedule_details', 'schedules')
         OR r = 'worker' AND c.relname IN ('limits', 'limit_usage') THEN 'done' ELSE '42501' END),
-  '{}', '[viewer] the views answer viewer and operator, two each the scheduler and the worker, and nobody else');
+  '{}', '[viewer] the views answer viewer and operator, four the scheduler, two the worker, and nobody else');
 SELECT is(
   ARRAY(SELECT pg_temp.tried(r, 'UPDATE alkstore.limits SET concurrency = 9') FROM unnest('{worker,viewer,operator}'::text[]) r),
   '{42501,42501,42501}', '[privileges] a limit cannot be changed through its view');
