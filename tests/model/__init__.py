@@ -22,12 +22,13 @@ Drivers, which give every implementation the same interface:
 
 The state machine:
 
-    state_machine   chooses steps; enqueue, schedule, clock and transaction steps
+    state_machine   chooses steps; enqueue, clock and transaction steps
     machine_base    shared state, ID mapping and the step log
     claim_steps     claim, ack, retry, release, fail and heartbeat
     batch_steps     claim_with_capacity, find_claims and settle_batch
     admin_steps     cancel, sweep, revive, discard, pause and resume
     limit_steps     set_limit
+    schedule_steps  define, extend, fire and trigger schedules
     stream_steps    publish, subscribe, read and trim
     comparison      the comparison of jobs and limits after every step
 

@@ -84,6 +84,8 @@ class Postgres(Driver, streams.Postgres):
         self.run("DELETE FROM alkstore._job")
         self.run("DELETE FROM alkstore._dead_job")
         self.run("DELETE FROM alkstore._schedule")
+        self.run("DELETE FROM alkstore._schedule_detail")
+        self.run("DELETE FROM alkstore._planned_run")
         self.run("DELETE FROM alkstore._paused_queue")
         self.run("DELETE FROM alkstore._queue_limit")
         self.run("DELETE FROM alkstore._keyed_job")
@@ -252,7 +254,7 @@ class Sqlite(Driver, streams.Sqlite):
 
     def reset(self) -> None:
         jobs = ("job_2", "dead_job", "payload", "schedule_2", "paused_queue", "queue_limit", "key")
-        for table in (*jobs, "receipt", "event", "consumer"):
+        for table in (*jobs, "schedule_detail", "planned_run", "receipt", "event", "consumer"):
             self.run(f"DELETE FROM __alkstore_{table}")
 
     def set_now(self, now: int) -> None:

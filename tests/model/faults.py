@@ -71,14 +71,14 @@ POSTGRES = {
         "AND (what = 'queue' OR NOT starts_with(name, '__alkstore_')) THEN",
     ),
     "a boundary fires a second late": ("s.next_run_at <= moment", "s.next_run_at < moment"),
-    "only one missed boundary fires": ("least(missed, 64) - 1)", "0)"),
+    "only one missed boundary fires": ("ORDER BY 1\n        LIMIT 64", "ORDER BY 1 LIMIT 1"),
     "boundaries drift": (
-        "next_run_at = due.next_run_at + make_interval(secs => due.interval_s * missed)",
-        "next_run_at = moment + make_interval(secs => due.interval_s)",
+        "ELSE last_due + make_interval(secs => due.interval_s)",
+        "ELSE moment + make_interval(secs => due.interval_s)",
     ),
     "another spec of the same interval keeps its time": (
-        "WHEN s.spec = schedule.spec AND alkstore._in_step(s",
-        "WHEN s.interval_s = seconds AND alkstore._in_step(s",
+        "WHEN previous.spec = spec AND alkstore._in_step(",
+        "WHEN previous.interval_s = seconds AND alkstore._in_step(",
     ),
     "a revived job has its old attempts only": (
         "r.priority, r.attempts, r.attempts, r.max_attempts",
@@ -114,8 +114,8 @@ POSTGRES = {
     ),
     "a schedule skips its start": ("WHEN start_at >= moment THEN", "WHEN start_at > moment THEN"),
     "a schedule keeps its time whatever its start": (
-        "WHEN s.spec = schedule.spec AND alkstore._in_step(s.next_run_at, start_at, seconds) THEN",
-        "WHEN s.spec = schedule.spec THEN",
+        " AND alkstore._in_step(previous.next_run_at, start_at, seconds) THEN",
+        " THEN",
     ),
     "an offset is saved wherever the consumer is": (
         "AND c.event_offset = coalesce(save_offset.after, c.event_offset);",
@@ -213,12 +213,12 @@ SQLITE = {
         "ON s.next_run_at < c.now",
     ),
     "only one missed boundary fires": (
-        "WHERE step + 1 < min(NEW.missed, 64))",
-        "WHERE false)",
+        "ORDER BY boundary\n  LIMIT 64;",
+        "ORDER BY boundary LIMIT 1;",
     ),
     "boundaries drift": (
-        "NEW.next_run_at + NEW.missed * NEW.interval_s",
-        "(SELECT now FROM __alkstore_clock) + NEW.interval_s",
+        "NEW.last_due + NEW.interval_s),",
+        "NEW.now + NEW.interval_s),",
     ),
     "another spec of the same interval keeps its time": (
         "spec = excluded.spec AND coalesce((next",
@@ -261,8 +261,8 @@ SQLITE = {
     ),
     "a schedule skips its start": ("NEW.start_at - NEW.now >= 0", "NEW.start_at - NEW.now > 0"),
     "a schedule keeps its time whatever its start": (
-        "spec = excluded.spec AND coalesce((next_run_at - NEW.start_at) % interval_s, 0) = 0, next",
-        "spec = excluded.spec, next",
+        "spec = excluded.spec AND coalesce((next_run_at - NEW.start_at) % interval_s, 0) = 0 THEN",
+        "spec = excluded.spec THEN",
     ),
     "an offset is saved wherever the consumer is": (
         "AND name = NEW.consumer AND event_offset = coalesce(NEW.after, event_offset));",
@@ -340,5 +340,44 @@ BATCHES = {
             "WHEN 'release' THEN moment ELSE moment END",
         ),
         ("AND (NEW.outcome = 'release' OR claim_expires_at", "AND (claim_expires_at"),
+    ),
+}
+
+# Bugs that only the steps in SCHEDULE_WEIGHTS expose, in the same form.
+SCHEDULES = {
+    "a calendar forgets which runs it has fired": (
+        ("greatest(d.fired_until, last_due)", "d.fired_until"),
+        ("SET fired_until = NEW.last_due", "SET fired_until = fired_until"),
+    ),
+    "replacing a calendar deletes its due runs": (
+        ("r.run_at > keeps_until AND", "keeps_until IS NOT NULL AND"),
+        ("OR run_at > (SELECT now FROM __alkstore_clock) AND run_at NOT IN", "OR run_at NOT IN"),
+    ),
+    "the last of several equal times counts": (
+        ("g.run_at), g.position", "g.run_at), g.position DESC"),
+        ("min(t.key) AS position", "max(t.key) AS position"),
+    ),
+    "an outdated client extends a calendar": (
+        ("s.spec = extend_calendar.spec", "s.interval_s = 0"),
+        ("name = NEW.name AND spec = NEW.spec);", "name = NEW.name AND interval_s = 0);"),
+    ),
+    "expiry counts from the firing": (
+        ("due.expires_s - extract(epoch FROM moment - boundary)::bigint", "due.expires_s"),
+        ("iif(d.name IS NULL, 0, NEW.now - NEW.boundary)", "0"),
+    ),
+    "latest cancels a job that waits for a retry": (
+        (
+            "j.claim_expires_at IS NULL AND j.attempts = j.released\n",
+            "j.claim_expires_at IS NULL\n",
+        ),
+        ("j.claim_expires_at IS NULL AND j.attempts = j.released;", "j.claim_expires_at IS NULL;"),
+    ),
+    "one retry holds back a merge schedule": (
+        ("j.released THEN 1 ELSE 2 END", "j.released THEN 2 ELSE 2 END"),
+        ("j.released THEN 1 ELSE 2 END", "j.released THEN 2 ELSE 2 END"),
+    ),
+    "a triggered job has the unique_key": (
+        ("job.unique_key := NULL;", ""),
+        ("iif(NEW.is_extra, NULL, s.unique_key)", "s.unique_key"),
     ),
 }

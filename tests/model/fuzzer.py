@@ -17,6 +17,8 @@ from typing import Any
 import psycopg
 
 from tests.model.drivers import JOB_COLUMNS, Postgres, Sqlite
+from tests.model.schedules import COLUMNS as SCHEDULE_COLUMNS
+from tests.model.schedules import NEVER
 
 NOW = 1_000_000_000
 
@@ -26,12 +28,14 @@ NOW = 1_000_000_000
 VALID_VALUES: dict[str, tuple[str, ...]] = {
     "queue": ("'q'", "'q'", "'q'", "'other'", "'Grüße 日本 😀'"),
     "outbox": ("'o'", "NULL"),
-    "name": ("'s'", "'l'", "'new'"),
+    "name": ("'s'", "'l'", "'c'", "'new'"),
     "owner": ("'w'", "'somebody'"),
     "worker_id": ("'w'", "'__alkstore_w'"),
     "spec": ("'@every 1s'", "'@every 90m'", "'@every 24855d'"),
     "payload": ("'{\"a\": 1}'", "'null'", "'[]'", "'\"\\u0000\"'"),
     "payloads": ("'[]'", "'[1, {\"a\": 2}]'"),
+    "job_payload": ("'{\"a\": 1}'", "'null'", "NULL"),
+    "catch_up": ("'all'", "'latest'", "'merge'"),
     "job_id": ("1", "2", "2", "2", "3", "4", "5", "6", "7", "8", "9"),
     "attempt": ("1", "1", "2"),
     "error": ("NULL", "''", "'boom'"),
@@ -62,6 +66,13 @@ VALID_VALUES: dict[str, tuple[str, ...]] = {
         ("1", "2147483647"),
     ),
 }
+# The arguments that make a calendar, which are valid only together. "{m,n}" stands for an array of
+# timestamps.
+CALENDAR_VALUES = {
+    "spec": ("'monthly'", "'monthly'", "'0 6 1 * * Europe/Zürich'"),
+    "run_times": ("{1000000010,1000000900}", "{253370764799,-62135596800}", "{0,0}"),
+    "payloads": ("'[1, {\"a\": 2}]'", "'[null, \"\\u0000\"]'", "NULL"),
+}
 NUMERIC = (
     "_s$|^(n$|priority|job|handlers|busy|done|retried|failed|concurrency|rate|capacity|request)"
     "|attempt"
@@ -78,6 +89,8 @@ TEXTS = (
     "'@every'", "'@every 0s'", "'@every 1 s'", "'@every  1s'", "'@every 01s'", "'@every -1s'",
     "'@every 2147483648s'", "'@every 99999999999999999999d'", "'@EVERY 1s'", "'@every 1s '",
     "'* * * * *'", "'q''; DROP TABLE x; --'", "'a\tb\nc'", "'%s %'", "'\u202e'", "'2001-01-01'",
+    "'[]'", "'[null, 1]'", "'[1.5, 1e99]'", "'[[1], {}]'", "'[253370764800, 1]'", "'{NULL,NULL}'",
+    "'{infinity,epoch}'", "'{9999-01-01,epoch}'", "'{{2030-01-01},{2031-01-01}}'",
 )  # fmt: skip
 POSTGRES_VALUES = (
     "NULL", "NULL::integer", "NULL::text", "NULL::jsonb", "NULL::bytea", "true", "1::smallint",
@@ -140,6 +153,12 @@ COMMON_CALLS: dict[str, tuple[str, ...]] = {
         *("name", "spec", "queue", "payload", "priority", "max_attempts", "expires_s"),
         *("start_at", "unique_key", "serial_key"),
     ),
+    "set_schedule": (
+        *("name", "spec", "queue", "payload", "run_times", "payloads", "job_payload", "catch_up"),
+        *("start_at", *OPTIONS[2:]),
+    ),
+    "extend_calendar": ("name", "spec", "run_times", "payloads"),
+    "trigger_schedule": ("name",),
     "unschedule": ("name",),
     "fire_schedules": ("name",),
     "lead_schedules": ("owner", "ttl_s"),
@@ -186,6 +205,8 @@ OPTIONAL = {
     "n",
     "extend_s",
     "start_at",
+    "job_payload",
+    "catch_up",
     "per_s",
     "idle",
     "peek",
@@ -199,6 +220,7 @@ class Fuzzer:
 
     name: str
     values: tuple[str, ...]
+    array: str  # The format of an array expression.
     optional: frozenset[tuple[str, str]]
     native_errors: re.Pattern[str]  # The engine's own errors that invalid values may cause.
 
@@ -216,6 +238,8 @@ class Fuzzer:
             optional = argument in OPTIONAL or (call, argument) in self.optional
             if rng.random() < (0.25 if optional else 0.99):
                 given.append(argument)
+        if call == "set_schedule" and rng.random() < 0.3:  # An interval.
+            given = [argument for argument in given if argument not in ("run_times", "payloads")]
         return call, given
 
     def arguments(self, rng: Random, names: list[str]) -> list[str]:
@@ -223,12 +247,20 @@ class Fuzzer:
         bad = rng.sample(names, min(1, len(names)))
         if rng.random() < 0.4:
             bad = [name for name in names if rng.random() < 0.3]
-        return [self.value(rng, name, valid=name not in bad) for name in names]
+        valid = VALID_VALUES | (CALENDAR_VALUES if "run_times" in names else {})
+        return [
+            self.invalid_value(rng, name) if name in bad else self.valid_value(rng, valid[name])
+            for name in names
+        ]
 
-    def value(self, rng: Random, argument: str, *, valid: bool) -> str:
-        if valid:
-            text = rng.choice(VALID_VALUES[argument])
-            return self.timestamp(text[1:-1]) if text.startswith("{") else text
+    def valid_value(self, rng: Random, choices: tuple[str, ...]) -> str:
+        text = rng.choice(choices)
+        if not text.startswith("{"):
+            return text
+        times = ", ".join(self.timestamp(seconds) for seconds in text[1:-1].split(","))
+        return self.array.format(times) if "," in text else times
+
+    def invalid_value(self, rng: Random, argument: str) -> str:
         if rng.random() < 0.003:
             return rng.choice(HUGE[self.name])
         # Prefer values of the right type, which get past the engine's type checks.
@@ -272,6 +304,7 @@ class Fuzzer:
 class PostgresFuzzer(Fuzzer):
     name = "postgres"
     values = POSTGRES_VALUES
+    array = "ARRAY[{}]"
     optional = frozenset({("fire_schedules", "name"), ("ack_batch", "attempts")})
     native_errors = re.compile(
         r"42883|"  # no function accepts these types
@@ -315,6 +348,8 @@ class PostgresFuzzer(Fuzzer):
             "_queue_limit",
             "_receipt",
             "_schedule",
+            "_schedule_detail",
+            "_planned_run",
             "_lock",
             "_activity",
         ]
@@ -328,6 +363,7 @@ READ_ONLY_CALLS = r"^SELECT \* FROM alkstore\.(get_job|next_due|wake_channel|mut
 class SqliteFuzzer(Fuzzer):
     name = "sqlite"
     values = SQLITE_VALUES
+    array = "json_array({})"
     optional = frozenset(
         {("fire_schedules", "name"), ("enqueue", "job_id"), ("settle_batch", "error")}
         | {("claim_with_capacity", "outbox")}
@@ -372,6 +408,8 @@ class SqliteFuzzer(Fuzzer):
             "queue_limit",
             "receipt",
             "schedule_2",
+            "schedule_detail",
+            "planned_run",
             "lock",
             "worker",
             "activity",
@@ -384,7 +422,16 @@ class SqliteFuzzer(Fuzzer):
 
 
 def invariant_violations(driver: Postgres | Sqlite) -> Iterator[str]:
-    """Yield a message for each stored value that no job or limit may have."""
+    """Yield a message for each stored value that no job, limit or calendar may have."""
+    schedules, _, runs = driver.schedule_views()
+    for name, run_at, _ in runs:
+        if not (type(run_at) is int and -62135596800 <= run_at < NEVER):
+            yield f"calendar {name!r:.300} has a run at {run_at!r:.100}"
+    for row in schedules:
+        schedule = dict(zip(SCHEDULE_COLUMNS, row, strict=True))
+        first = min((run[1] for run in runs if run[0] == schedule["name"]), default=NEVER)
+        if not schedule["spec"].startswith("@every") and schedule["next_run_at"] != first:
+            yield f"calendar {schedule['name']!r:.300} is not due at its first run"
     for queue, *settings in driver.limits():
         concurrency, rate, per_s = settings
         in_range = all(
@@ -413,7 +460,7 @@ MINIMUMS = {
 
 
 def prepare(driver: Postgres | Sqlite) -> None:
-    """Create the jobs, schedule and lock that VALID_VALUES refers to.
+    """Create the jobs, schedules and lock that VALID_VALUES refers to.
 
     Job 1 is pending, 2 processing, 3 lapsed, 4 and 5 dead, 6 expired and 7 delayed. Job 8 is in
     a limited queue, and job 9 is in the outbox "o". Request 1 of instance "i" claimed jobs 1 to 5.
@@ -439,4 +486,6 @@ def prepare(driver: Postgres | Sqlite) -> None:
         columns, values = "name, spec, queue, payload", "'s', '@every 5s', 'q', '8'"
         driver.run(f"INSERT INTO alkstore_schedule({columns}) VALUES ({values})")
         driver.run("INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'w', 1000)")
+    runs = {"run_times": [NOW + 5, NOW + 60], "payloads": None}
+    driver.set_schedule("c", "monthly", "q", "10", **runs, catch_up="latest")
     driver.set_now(NOW + 10)

@@ -12,6 +12,7 @@ from tests.model.reference import Model
 START = 1_000_000_000
 OUTBOX_QUEUE = OUTBOX + "a"  # An outbox with the same name as a queue, to detect mix-ups.
 QUEUES = ("a", "B", OUTBOX_QUEUE)
+KEYS = ("k", "l")
 MAX_LIVE = 5  # With few jobs, each one goes through more state changes.
 
 Handle = tuple[str, int, int]  # queue, job ID, attempt

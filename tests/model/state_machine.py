@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Callable
-from dataclasses import astuple
 from random import Random
 from typing import Any
 
@@ -13,15 +12,12 @@ from tests.model.batch_steps import BatchSteps
 from tests.model.comparison import Comparison
 from tests.model.drivers import dispatch
 from tests.model.limit_steps import LimitSteps
-from tests.model.machine_base import OUTBOX_QUEUE
+from tests.model.machine_base import KEYS, OUTBOX_QUEUE
+from tests.model.schedule_steps import ScheduleSteps
+from tests.model.schedules import NEVER
 from tests.model.stream_steps import StreamSteps
 
 CLAIM_OPERATIONS = ("ack", "release", "fail", "heartbeat", "retry")
-SCHEDULES = ("s1", "s2")
-KEYS = ("k", "l")
-# Includes two spellings of one interval, and an interval short enough to miss more than the 64
-# boundaries that fire at once.
-SPECS = ("@every 60s", "@every 1m", "@every 1m", "@every 100s", "@every 2s")
 
 # The relative frequency of each step. Keys are method names of StateMachine.
 WEIGHTS = {
@@ -42,13 +38,19 @@ BATCH_WEIGHTS = {
     "commit_or_rollback": 2,
 }  # fmt: skip
 LIMITED_BATCH_WEIGHTS = BATCH_WEIGHTS | {"set_limit": 10, "move_clock": 6}
+SCHEDULE_WEIGHTS = {
+    "set_schedule": 10, "extend_calendar": 5, "trigger_schedule": 1, "schedule": 1, "unschedule": 1,
+    "fire_schedules": 3, "reach_boundary": 20, "claim": 12, "ack": 3, "retry": 8, "snooze": 2,
+    "fail": 1, "revive": 1, "cancel": 2, "sweep_expired": 1, "move_clock": 4,
+    "begin_or_savepoint": 1, "commit_or_rollback": 2,
+}  # fmt: skip
 STREAM_WEIGHTS = {
     "publish": 6, "subscribe": 3, "unsubscribe": 1, "read_stream": 6, "save_offset": 6,
     "trim_stream": 2, "move_clock": 2, "begin_or_savepoint": 2, "commit_or_rollback": 4,
 }  # fmt: skip
 
 
-class StateMachine(BatchSteps, AdminSteps, LimitSteps, StreamSteps, Comparison):
+class StateMachine(BatchSteps, AdminSteps, LimitSteps, ScheduleSteps, StreamSteps, Comparison):
     """One test run, starting from an empty database.
 
     With `may_skip_jobs`, there must be only one engine, and its claims may skip ready jobs until
@@ -154,56 +156,6 @@ class StateMachine(BatchSteps, AdminSteps, LimitSteps, StreamSteps, Comparison):
             ),
         )
 
-    # -- Schedules
-
-    def schedule(self, rng: Random) -> None:
-        start = rng.choice((None, None, None, None, None, 0, 7, 60, -60, -100))
-        serial_key = rng.choice((None, None, *KEYS))
-        options = {
-            "priority": rng.choice((None, 1)),
-            "max_attempts": rng.choice((None, 1, 9)),
-            "expires_s": None if serial_key else rng.choice((None, 1, 100)),
-            "start_at": None if start is None else self.model.now + start,
-            "unique_key": rng.choice((None, None, *KEYS)),
-            "serial_key": serial_key,
-        }
-        payload = rng.choice(("1", '{"n":  1.0}'))
-        definition = (rng.choice(SCHEDULES), rng.choice(SPECS), rng.choice("aB"), payload)
-        arguments: Any = (*definition, *options.values())
-        self.log_step(f"schedule {arguments}")
-        expected = self.model.schedule(*arguments)
-        self.assert_agree(expected, lambda driver: driver.schedule(*arguments))
-        self.compare_schedules()
-
-    def unschedule(self, rng: Random) -> None:
-        name = rng.choice(SCHEDULES)
-        self.log_step(f"unschedule {name}")
-        expected = self.model.unschedule(name)
-        self.assert_agree(expected, lambda driver: driver.unschedule(name))
-        self.compare_schedules()
-
-    def fire_schedules(self, rng: Random, name: str | None = None) -> None:
-        if self.is_full():
-            return
-        name = name or rng.choice((None, None, *SCHEDULES))
-        self.log_step(f"fire {name or 'all'}")
-        expected = self.model.fire_schedules(name)
-        fired = [driver.fire_schedules(name) for driver in self.drivers]
-        for position, row in enumerate(expected):
-            self.map_ids(row[0], [rows[position][0] for rows in fired if position < len(rows)])
-        for driver, rows in zip(self.drivers, fired, strict=True):
-            actual = self.in_model_ids(driver, rows)
-            assert actual == expected, (
-                f"{type(driver).__name__}: {actual}, but the model has {expected}"
-            )
-        self.compare_schedules()
-
-    def compare_schedules(self) -> None:
-        schedules = sorted(self.model.schedules.values(), key=lambda schedule: schedule.name)
-        self.assert_agree(
-            [astuple(schedule) for schedule in schedules], lambda driver: driver.schedules()
-        )
-
     # -- The clock
 
     def move_clock(self, rng: Random) -> None:
@@ -225,7 +177,8 @@ class StateMachine(BatchSteps, AdminSteps, LimitSteps, StreamSteps, Comparison):
         for job in self.model.dead.values():
             add(job.pruned_after, ("sweep_expired",), job.queue)
         for schedule in self.model.schedules.values():
-            add(schedule.next_run_at - 1, ("fire_schedules",), schedule.name)
+            if schedule.next_run_at != NEVER:
+                add(schedule.next_run_at - 1, ("fire_schedules",), schedule.name)
         for queue, limit in self.model.limits.items():
             if limit.next_start is not None:
                 add(limit.rate_opens_at - 1, ("claim", "claim"), queue)
@@ -236,6 +189,14 @@ class StateMachine(BatchSteps, AdminSteps, LimitSteps, StreamSteps, Comparison):
             )
             self.set_now(last + rng.randint(0, 1))
             getattr(self, call)(rng, target)
+
+    def reach_boundary(self, rng: Random) -> None:
+        """Move the clock to a schedule's next boundary or beyond it, and fire the schedule."""
+        if pending := [s for s in self.model.schedules.values() if s.next_run_at != NEVER]:
+            schedule = rng.choice(pending)
+            late = rng.choice((0, 0, 0, 1, 4, 5, 70, 200))
+            self.set_now(max(self.model.now, schedule.next_run_at + late))
+            self.fire_schedules(rng, schedule.name)
 
     def lapse_claim(self, rng: Random) -> None:
         """Move the clock to the last second of a lease or the first after it, and act."""

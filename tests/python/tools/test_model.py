@@ -24,6 +24,7 @@ from tests.model.state_machine import (
     BATCH_WEIGHTS,
     LIMIT_WEIGHTS,
     LIMITED_BATCH_WEIGHTS,
+    SCHEDULE_WEIGHTS,
     STREAM_WEIGHTS,
     WEIGHTS,
     StateMachine,
@@ -122,8 +123,15 @@ def sqlite(path: str | Path, sql: str) -> Sqlite:
         (LIMIT_WEIGHTS, STEPS // 3),
         (BATCH_WEIGHTS, STEPS // 3),
         (LIMITED_BATCH_WEIGHTS, STEPS // 3),
+        (SCHEDULE_WEIGHTS, STEPS // 2),
     ],
-    ids=["without limits", "with limits", "batches without limits", "batches with limits"],
+    ids=[
+        "without limits",
+        "with limits",
+        "batches without limits",
+        "batches with limits",
+        "calendars",
+    ],
 )
 def test_both_engines_do_what_the_model_does_by_raw_sql(
     weights: dict[str, int], steps: int, empty_pg_url: str, auto_close: Any
@@ -184,15 +192,19 @@ def test_both_engines_have_the_same_faults_to_be_found() -> None:
     assert list(faults.POSTGRES) == list(faults.SQLITE)
 
 
-@pytest.mark.parametrize("fault", [*faults.POSTGRES, *faults.LIMITS, *faults.BATCHES])
+@pytest.mark.parametrize(
+    "fault", [*faults.POSTGRES, *faults.LIMITS, *faults.BATCHES, *faults.SCHEDULES]
+)
 def test_a_fault_is_found_in_both_engines(fault: str, empty_pg_url: str, auto_close: Any) -> None:
-    on_postgres, on_sqlite = (faults.LIMITS | faults.BATCHES).get(fault) or (
+    on_postgres, on_sqlite = (faults.LIMITS | faults.BATCHES | faults.SCHEDULES).get(fault) or (
         faults.POSTGRES[fault],
         faults.SQLITE[fault],
     )
     weights = LIMIT_WEIGHTS if fault in faults.LIMITS else WEIGHTS
     if fault in faults.BATCHES:
         weights = LIMITED_BATCH_WEIGHTS
+    elif fault in faults.SCHEDULES:
+        weights = SCHEDULE_WEIGHTS
     faulty = mutate(installer("sqlite"), *on_sqlite)
     seed = first_failing_seed(auto_close(sqlite(":memory:", faulty)), SEEDS, weights)
     assert seed is not None
