@@ -134,12 +134,69 @@ BEGIN
   IF code = 'XX000' THEN
     RAISE connection_failure USING MESSAGE = said;
   ELSIF code LIKE 'AK%' AND said !~ '^invalid_' THEN  -- errors raised by the router itself have no prefix
-    RAISE USING ERRCODE = code, MESSAGE = substring(said, '(?:\] REMOTE [^:]*: )(.*)'), HINT = regexp_replace(hint, '^Remote hint: ', '');
+    said := substring(said, '(?:\] REMOTE [^:]*: )(.*)');
+    IF hint = '' THEN
+      RAISE USING ERRCODE = code, MESSAGE = said;
+    END IF;
+    RAISE USING ERRCODE = code, MESSAGE = said, HINT = regexp_replace(hint, '^Remote hint: ', '');
   END IF;
 END $$;
 
 CREATE OR REPLACE FUNCTION alkstore_front.unschedule_elsewhere(text, text) RETURNS SETOF boolean LANGUAGE plproxy
 AS $$ CLUSTER 'alkstore'; RUN ON ALL; SELECT alkstore.unschedule(s.name) FROM alkstore.schedules s WHERE s.name = $1 AND s.queue <> $2; $$;
+
+-- Removes a schedule unless it has the given queue, and first fires its due runs. Returns the time up to which it has fired.
+CREATE OR REPLACE FUNCTION alkstore_front.retire_elsewhere(text, text, OUT old_queue text, OUT fired_until timestamptz)
+RETURNS SETOF record LANGUAGE plproxy
+AS $$
+  CLUSTER 'alkstore'; RUN ON ALL;
+  SELECT f.queue AS old_queue, f.moment AS fired_until
+  FROM (
+    SELECT l.name, l.queue, greatest(alkstore._now(), (SELECT max(j.boundary) FROM alkstore.fire_schedules(l.name) j)) AS moment
+    FROM (SELECT s.name, s.queue FROM alkstore._schedule s WHERE s.name = $1 AND s.queue <> $2 FOR UPDATE) l
+    OFFSET 0) f
+  WHERE alkstore.unschedule(f.name);
+$$;
+
+CREATE OR REPLACE FUNCTION alkstore_front.check_calendar(text, text, timestamptz[], text) RETURNS boolean LANGUAGE plproxy
+AS $$
+  CLUSTER 'alkstore'; RUN ON alkstore_front.checked_shard(coalesce($1, ''));
+  SELECT alkstore._check_calendar($2, $3, $4) IS NULL;
+$$;
+
+-- Prepares for a set_schedule that stores a calendar on another shard than the schedule's current one. Returns the run times to store.
+--
+-- No transaction spans two shards, so the old schedule is removed before the calendar is stored: a failure in between can lose runs,
+-- but cannot repeat them. Meanwhile, the new shard has an interval that does not fire. Storing it validates the options before
+-- anything is removed. Its last boundary is then set to the time of the removal, after which set_schedule accepts missed runs.
+CREATE OR REPLACE FUNCTION alkstore_front.move_calendar(
+  name text, spec text, queue text, payload text, run_times timestamptz[], payloads text, job_payload text, catch_up text,
+  priority bigint, max_attempts bigint, expires_s bigint, start_at timestamptz, unique_key text, serial_key text,
+  visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint)
+RETURNS timestamptz[] LANGUAGE plpgsql
+AS $$
+DECLARE
+  retired_at timestamptz;
+BEGIN
+  IF run_times IS NULL OR start_at IS NOT NULL OR NOT EXISTS (
+    SELECT FROM alkstore.schedules s
+    WHERE s.name = move_calendar.name AND alkstore_front.shard(s.queue) IS DISTINCT FROM alkstore_front.shard(move_calendar.queue))
+  THEN
+    RETURN run_times;
+  END IF;
+  PERFORM alkstore._check_public_name('queue', queue);
+  PERFORM alkstore_front.check_calendar(queue, spec, run_times, payloads);
+  PERFORM alkstore_front.set_schedule(
+    name, '@every 1d', queue, payload, NULL, NULL, job_payload, catch_up, priority, max_attempts, expires_s, '9999-01-01 00:00:00+00',
+    unique_key, serial_key, visibility_timeout_s, backoff_base_s, dead_letter_retention_s);
+  SELECT max(r.fired_until) INTO retired_at FROM alkstore_front.retire_elsewhere(name, queue) r WHERE alkstore._wake(r.old_queue) IS NOT NULL;
+  PERFORM alkstore_front.schedule(
+    name, '@every 2147483647s', queue, payload, NULL, NULL, NULL, retired_at + interval '2147483647 seconds', NULL, NULL);
+  -- The new shard's clock may be behind, so the times that the old shard has passed are replaced by one that is always ignored.
+  RETURN ARRAY(
+    SELECT CASE WHEN date_trunc('second', g.run_at) <= retired_at THEN timestamptz '0001-01-01 00:00:00+00' ELSE g.run_at END
+    FROM unnest(run_times) WITH ORDINALITY g (run_at, position) ORDER BY g.position);
+END $$;
 $script$;
 
 -- Copy the functions that run on the router itself: wake-up notifications, pub/sub messages and grants.
@@ -213,8 +270,9 @@ WITH call AS (
      FROM unnest(p.proargtypes) WITH ORDINALITY a (type, n)) AS inner_call,
     -- The name that selects the shard, or NULL to run on all shards. Schedules and check-ins are stored with their queue.
     CASE
-      WHEN p.proname IN ('unschedule', 'fire_schedules', 'check_out', 'payload_limit', 'set_payload_limit') THEN NULL
-      WHEN p.proname IN ('schedule', 'check_in') THEN 'queue'
+      WHEN p.proname IN (
+        'unschedule', 'extend_calendar', 'fire_schedules', 'trigger_schedule', 'check_out', 'payload_limit', 'set_payload_limit') THEN NULL
+      WHEN p.proname IN ('schedule', 'set_schedule', 'check_in') THEN 'queue'
       WHEN p.proname IN ('lead_schedules', 'resign_schedules') THEN '''__alkstore_scheduler'''
       WHEN p.proargnames[1] = 'outbox' THEN '''__alkstore_outbox_'' || $1'
       ELSE '$1'
@@ -249,14 +307,28 @@ SELECT
   END IF$$ END,
       format(
         CASE
-          -- Changing a schedule's queue may move it to another shard. It keeps its next run time, and is removed from the old
-          -- shard last. The advisory lock serializes concurrent changes to one schedule.
-          WHEN c.name = 'schedule' THEN $$PERFORM pg_advisory_xact_lock(hashtextextended('alkstore.schedule ' || name, 0));
-  start_at := coalesce(start_at, (
-    SELECT min(s.next_run_at) FROM alkstore.schedules s WHERE (s.name, s.spec) = (schedule.name, schedule.spec)));
-  answer := %s;
-  PERFORM FROM alkstore_front.unschedule_elsewhere(name, queue)$$
-          WHEN c.name = 'fire_schedules' THEN $$RETURN QUERY SELECT f.* FROM %s f WHERE alkstore._wake(f.queue) IS NOT NULL
+          -- Changing a schedule's queue may move it to another shard. An interval keeps its next run time, or the earlier one of a
+          -- calendar that it replaces, and is removed from the old shard last. For a calendar, see move_calendar. The advisory
+          -- lock serializes concurrent changes to one schedule.
+          WHEN c.name IN ('schedule', 'set_schedule') THEN concat(
+            $$PERFORM pg_advisory_xact_lock(hashtextextended('alkstore.schedule ' || name, 0));
+  $$,
+            CASE c.name WHEN 'set_schedule' THEN
+              'run_times := ' || replace(replace(c.inner_call, '.set_schedule(', '.move_calendar('), '%', '%%') || E';\n  ' END,
+            $$start_at := coalesce(start_at, (
+    SELECT min(s.next_run_at) FROM alkstore.schedules s
+    WHERE (s.name, s.spec) = (%2$I.name, %2$I.spec) AND starts_with(s.spec, '@every')));
+  answer := %1$s;
+  IF start_at IS NULL AND starts_with(spec, '@every') THEN
+    start_at := (
+      SELECT min(s.next_run_at) FROM alkstore.schedules s
+      WHERE s.name = %2$I.name AND NOT starts_with(s.spec, '@every') AND s.next_run_at < answer);
+    IF start_at IS NOT NULL THEN
+      answer := %1$s;
+    END IF;
+  END IF;
+  PERFORM FROM alkstore_front.unschedule_elsewhere(name, queue)$$)
+          WHEN c.name IN ('fire_schedules', 'trigger_schedule') THEN $$RETURN QUERY SELECT f.* FROM %s f WHERE alkstore._wake(f.queue) IS NOT NULL
   ORDER BY min(f.boundary) OVER (PARTITION BY f.name), f.name COLLATE "C", f.boundary$$
           WHEN c.name = 'payload_limit' THEN 'answer := (SELECT min(a) FROM %s a)'
           WHEN c.route IS NULL AND c.shape = 'value' THEN 'answer := (SELECT bool_or(a) FROM %s a)'
@@ -264,7 +336,7 @@ SELECT
           WHEN c.shape = 'set' THEN 'RETURN QUERY SELECT * FROM %s'
           WHEN c.shape = 'record' THEN 'SELECT * FROM %s INTO ' || c.outputs
           WHEN c.shape = 'void' THEN 'PERFORM FROM %s'
-        END, c.inner_call),
+        END, c.inner_call, c.name),
       'PERFORM alkstore._wake(' || c.wakes || ')' || CASE
         WHEN c.name ~ 'sweep_expired$' THEN ' WHERE expired > 0'
         WHEN c.name = 'settle_batch' THEN ' WHERE FOUND AND (''heartbeat'' = ALL (outcomes)) IS NOT TRUE'
@@ -300,12 +372,19 @@ BEGIN
     SELECT format('GRANT SELECT ON alkstore.limits, alkstore.limit_usage TO %s', CASE had.grantee WHEN 0 THEN 'PUBLIC' ELSE had.grantee::regrole::text END)
     FROM had WHERE had.names && '{claim,outbox_claim,queue_stats}' AND 'limits' <> ALL (known)
     UNION ALL
-    -- As in core/upgraded.sql, such a worker also gets the calls that the package now makes instead.
+    -- Schedulers and the dashboard also read the newer views on schedules.
+    SELECT format(
+      'GRANT SELECT ON alkstore.schedule_details, alkstore.planned_runs TO %s',
+      CASE had.grantee WHEN 0 THEN 'PUBLIC' ELSE had.grantee::regrole::text END)
+    FROM had WHERE 'schedules' = ANY (had.names) AND 'planned_runs' <> ALL (known)
+    UNION ALL
+    -- As in core/upgraded.sql, such roles also get the calls that the package now makes instead.
     SELECT format(
       'GRANT EXECUTE ON FUNCTION alkstore.%I TO %s', n.name, CASE had.grantee WHEN 0 THEN 'PUBLIC' ELSE had.grantee::regrole::text END)
     FROM had JOIN (VALUES
       ('claim_with_capacity', '{claim}'::text[]), ('outbox_claim_with_capacity', '{outbox_claim}'),
-      ('find_claims', '{claim,outbox_claim}'), ('settle_batch', '{ack,ack_batch}')) n (name, held) ON had.names && n.held
+      ('find_claims', '{claim,outbox_claim}'), ('settle_batch', '{ack,ack_batch}'),
+      ('set_schedule', '{schedule}'), ('extend_calendar', '{schedule}')) n (name, held) ON had.names && n.held
     WHERE n.name <> ALL (known)
     UNION ALL
     -- A view calls its function with the reader's privileges. The function cannot be called directly, because no other role has

@@ -23,6 +23,7 @@ from tests.python.sql.postgres.test_notify_always import is_heard
 from tests.python.sql.postgres.test_upgrade import (
     CLAIM_CALLS,
     LIMIT_VIEWS,
+    assert_a_role_of_0_9_0_can_keep_calendars,
     assert_roles_of_0_8_1_gain_the_new_calls,
     rights,
 )
@@ -69,6 +70,10 @@ def test_it_has_the_calls_and_views_of_a_shard(pg_url: str, shards: list[str]) -
         "set_limit('q', concurrency => 0)",
         "release('q', 1, 1, delay_s => -1)",
         "schedule('s', '] REMOTE ERROR: ', 'q', '1')",
+        "set_schedule(NULL, 'c', NULL, '1', '{}')",
+        "set_schedule('s', 'c', 'q', '1', '{}', '[1]')",
+        "extend_calendar('s', 'c', NULL)",
+        "trigger_schedule('')",
     ],
 )
 def test_a_refusal_is_that_of_a_shard(pg_url: str, shards: list[str], call: str) -> None:
@@ -160,6 +165,11 @@ def test_roles_may_what_they_were_granted(roles: Roles, kind: str) -> None:
         "alkstore.settle_batch('q', '{}', '{}')": ("worker", "operator"),
         "alkstore.find_claims('q', 'i', 1)": ("worker", "operator"),
         "alkstore.schedules": ("scheduler", "viewer", "operator"),
+        "alkstore.schedule_details": ("scheduler", "viewer", "operator"),
+        "alkstore.planned_runs": ("scheduler", "viewer", "operator"),
+        "alkstore.set_schedule('s', 'c', 'q', '1', '{}')": ("scheduler", "operator"),
+        "alkstore.extend_calendar('s', 'c', '{}')": ("scheduler", "operator"),
+        "alkstore.trigger_schedule('s')": ("scheduler", "operator"),
         "alkstore.jobs": ("viewer", "operator"),
         "alkstore.set_limit('q', 1)": ("operator",),
         "alkstore.release('q', 1, 1, 60)": ("worker", "operator"),
@@ -219,6 +229,7 @@ BY_SUFFIX = """
         "outbox_enqueue('clicks/2', '1')",
         "acquire_lock('clicks/2', 'o', 60)",
         "schedule('s', '@every 1h', 'clicks/2', '1')",
+        "set_schedule('s', 'c', 'clicks/2', '1', '{}')",
         "check_in('w', 'clicks/2', 1)",
         "enqueue('clicks/-1', '1')",
     ],
@@ -397,6 +408,20 @@ def test_roles_on_a_router_of_0_8_1_gain_only_the_calls_that_replace_theirs(
     install_router("0.8.1", empty_pg_url, shard)
     alkstore.install(shard)
     assert_roles_of_0_8_1_gain_the_new_calls(
+        empty_pg_url, lambda: front.make(empty_pg_url, [shard])
+    )
+    assert rows(empty_pg_url, FACE) == rows(shard, FACE)
+    databases.drop(name)
+
+
+def test_a_role_on_a_router_of_0_9_0_can_keep_calendars(
+    databases: Databases, empty_pg_url: str
+) -> None:
+    name = databases.create()
+    shard = databases.url(name)
+    install_router("0.9.0", empty_pg_url, shard)
+    alkstore.install(shard)
+    assert_a_role_of_0_9_0_can_keep_calendars(
         empty_pg_url, lambda: front.make(empty_pg_url, [shard])
     )
     assert rows(empty_pg_url, FACE) == rows(shard, FACE)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import uuid
+from datetime import UTC, datetime
 from typing import Any
 
 import psycopg
@@ -109,6 +110,12 @@ def make_every_call(connection: psycopg.Connection, schema: str = "alkstore") ->
     assert call("schedule", "every hour", "@every 1h", queue, payload) is not None
     assert call("fire_schedules", "every hour") == []
     assert call("unschedule", "every hour") is True
+    runs = [datetime(year, 1, 1, tzinfo=UTC) for year in (3000, 3001)]
+    assert call("set_schedule", "every year", "yearly", queue, payload, runs[:1]) == runs[0]
+    assert call("extend_calendar", "every year", "yearly", runs, "[1, 2]") is True
+    ((_, _, triggered, _),) = call("trigger_schedule", "every year")
+    assert call("cancel", queue, triggered) is True
+    assert call("unschedule", "every year") is True
 
     message = call("outbox_enqueue", "every box", payload)
     ((job_id, box, *_),) = call("outbox_claim", "every box", "worker")

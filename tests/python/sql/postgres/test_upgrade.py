@@ -211,6 +211,8 @@ ORDER_VIEWS = {
 }
 # Every role that can claim jobs or read queue_stats gets these.
 LIMIT_VIEWS = {"limits", "limit_usage"}
+# Every role that can read the schedules view gets these.
+SCHEDULE_VIEWS = {"schedule_details", "planned_runs"}
 # What a role that was granted one object of 0.8.1 by hand gains in an upgrade.
 GAINED_BY_HAND = {
     "FUNCTION alkstore.claim": {"claim_with_capacity", "find_claims"},
@@ -219,6 +221,8 @@ GAINED_BY_HAND = {
     "FUNCTION alkstore.ack_batch": {"settle_batch"},
     "FUNCTION alkstore.heartbeat": set(),
     "FUNCTION alkstore.enqueue": set(),
+    "FUNCTION alkstore.schedule": {"set_schedule", "extend_calendar"},
+    "FUNCTION alkstore.fire_schedules": set(),
     "TABLE alkstore.queue_stats": set(),
 }
 CLAIM_CALLS = GAINED_BY_HAND["FUNCTION alkstore.claim"]
@@ -297,7 +301,9 @@ def test_who_makes_backups_can_go_on(roles: Roles, old: Connection, version: str
     before = rights(old, backup)
     assert before > {"_job", "_job_id_seq", "_dead_job", "jobs"}
     old.execute(installer("postgres").encode())
-    assert rights(old, backup) == before | ORDER_VIEWS | LIMIT_VIEWS | {"_queue_limit", "_receipt"}
+    tables = {"_queue_limit", "_receipt", "_schedule_detail", "_planned_run"}
+    views = ORDER_VIEWS | LIMIT_VIEWS | SCHEDULE_VIEWS
+    assert rights(old, backup) == before | tables | views | {"_now"}
 
 
 def test_a_backup_role_of_0_8_1_can_still_dump(empty_pg_url: str) -> None:
@@ -308,7 +314,8 @@ def test_a_backup_role_of_0_8_1_can_still_dump(empty_pg_url: str) -> None:
         )
         roles.owner.execute(installer("postgres").encode())
         text = subprocess.check_output(["pg_dump", "-d", backup], text=True)
-    assert text.count("COPY alkstore._receipt ") == 1
+    for table in ("_receipt", "_schedule_detail", "_planned_run"):
+        assert text.count(f"COPY alkstore.{table} ") == 1
 
 
 def create_role(roles: Roles, *objects: str) -> str:
@@ -324,8 +331,15 @@ def create_role(roles: Roles, *objects: str) -> str:
 
 def assert_roles_of_0_8_1_gain_the_new_calls(url: str, upgrade: Callable[[], object]) -> None:
     """Create roles in a database or router of 0.8.1, and check what `upgrade` grants them."""
-    new_calls = set().union(*GAINED_BY_HAND.values())
-    expected = {kind: new_calls if kind in ("worker", "operator") else set() for kind in KINDS}
+    worker = CLAIM_CALLS | {"outbox_claim_with_capacity", "settle_batch"}
+    scheduler = SCHEDULE_VIEWS | {"set_schedule", "extend_calendar", "trigger_schedule"}
+    expected = {
+        "producer": set(),
+        "worker": worker,
+        "scheduler": scheduler,
+        "viewer": SCHEDULE_VIEWS,
+        "operator": worker | scheduler,
+    }
     with closing(Roles(url)) as roles:
         urls = {kind: roles.create(kind) for kind in KINDS}
         urls |= {item: create_role(roles, item) for item in GAINED_BY_HAND}
@@ -347,6 +361,23 @@ def assert_roles_of_0_8_1_gain_the_new_calls(url: str, upgrade: Callable[[], obj
 def test_roles_of_0_8_1_gain_only_the_calls_that_replace_theirs(empty_pg_url: str) -> None:
     install_release("0.8.1", empty_pg_url)
     assert_roles_of_0_8_1_gain_the_new_calls(empty_pg_url, lambda: by_one_file(empty_pg_url))
+
+
+def assert_a_role_of_0_9_0_can_keep_calendars(url: str, upgrade: Callable[[], object]) -> None:
+    """Grant the schedules of 0.9.0 to a role by hand, and use their successors after `upgrade`."""
+    with closing(Roles(url)) as roles:
+        role = create_role(roles, "FUNCTION alkstore.schedule", "TABLE alkstore.schedules")
+        upgrade()
+        with psycopg.connect(role, autocommit=True) as scheduler:
+            scheduler.execute("SELECT alkstore.set_schedule('s', 'c', 'q', '1', '{3000-01-01}')")
+            scheduler.execute("SELECT alkstore.extend_calendar('s', 'c', '{3001-01-01}')")
+            runs = "SELECT runs_ahead FROM alkstore.schedule_details, alkstore.planned_runs"
+            assert scheduler.execute(runs).fetchall() == [(2,), (2,)]
+
+
+def test_a_role_of_0_9_0_can_keep_calendars(empty_pg_url: str) -> None:
+    install_release("0.9.0", empty_pg_url)
+    assert_a_role_of_0_9_0_can_keep_calendars(empty_pg_url, lambda: by_one_file(empty_pg_url))
 
 
 def test_all_belongs_to_who_owned_it(roles: Roles) -> None:
