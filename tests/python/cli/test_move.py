@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import os
 import re
 import sqlite3
+import subprocess
+import sys
 from contextlib import closing
 from datetime import UTC, datetime
 from pathlib import Path
@@ -15,7 +18,9 @@ import pytest
 import alkstore
 from alkstore.cli.commands import move
 from alkstore.ops.connections import connect_views
-from tests.python.helpers.clock import Clock
+from tests.harness import releases
+from tests.model import drivers
+from tests.python.helpers.clock import START, Clock
 from tests.python.helpers.commands import failure, run, trouble
 from tests.python.helpers.roles import Roles
 from tests.python.helpers.workers import execute
@@ -142,6 +147,56 @@ def test_limits_are_kept_and_a_rate_keeps_its_pace(capsys, sqlite_path, pg_url):
         assert paced.claim_batch("w", 5) == []
         there.advance(1)
         assert len(paced.claim_batch("w", 5)) == 1
+
+
+def test_calendars_and_catch_up_rules_behave_the_same_afterwards(capsys, sqlite_path, pg_url):
+    alkstore.install(sqlite_path)
+    here, there = Clock(str(sqlite_path)), Clock(pg_url)
+    start = int(START.timestamp())
+    times = [start + 60 * n for n in range(1, 6)]
+    calendar = {"run_times": times, "payloads": ["1", "null", '"ü\\t"', "4.0", "5"]}
+    interval = {"run_times": None, "payloads": None, "job_payload": "[ 7]", "backoff_base_s": 9}
+
+    def continue_on(driver: Any, clock: Clock) -> list[Any]:
+        history = [driver.schedule_views()]
+        driver.set_schedule("calendar", "c", "q", "0", **calendar)  # The first run has fired.
+        for held_back in (["merge"], []):
+            clock.advance(60)
+            fired = driver.fire_schedules(None)
+            assert {row[1] for row in fired} == {"calendar", "latest", "merge"} - {*held_back}
+            history += [fired, driver.jobs(), driver.schedule_views()]
+            driver.claim("merge", "w", 1)
+        return history
+
+    with (
+        closing(drivers.Sqlite(str(sqlite_path))) as file,
+        closing(drivers.Postgres(pg_url)) as server,
+    ):
+        file.set_schedule("calendar", "c", "q", "0", **calendar)
+        for rule in ("latest", "merge"):
+            file.set_schedule(rule, "@every 1m", rule, "0", **interval, catch_up=rule)
+        for clock in (here, there):
+            clock.advance(60)
+        assert len(file.fire_schedules(None)) == 3
+        assert run(capsys, "move", str(sqlite_path), pg_url)[0] == 0
+        file.script("""
+            DROP VIEW __alkstore_clock;
+            CREATE VIEW __alkstore_clock(now) AS SELECT now FROM test_clock""")
+        assert continue_on(server, there) == continue_on(file, here)
+
+
+def test_the_package_of_0_9_0_refuses_a_later_file(sqlite_path: Path, pg_url: str) -> None:
+    """It would leave the planned runs behind."""
+    alkstore.install(sqlite_path)
+    moved = subprocess.run(
+        [sys.executable, "-m", "alkstore", "move", sqlite_path, pg_url],
+        env={**os.environ, "PYTHONPATH": str(releases.unpacked("0.9.0"))},
+        check=False,
+        capture_output=True,
+        text=True,
+    )
+    assert moved.returncode == 1
+    assert f"has alkstore {alkstore.__version__}, but this package is version 0.9.0" in moved.stderr
 
 
 def test_every_table_is_thought_of(pg_url: str) -> None:

@@ -169,8 +169,13 @@ class Flush(TransactionTestCase):
                 INSERT INTO alkstore_claim_with_capacity(
                   queue, worker_id, n, capacity, instance, request)
                 VALUES ('many', 'w', 2, 1, 'i', 1)"""
+            calendar = """
+                INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times)
+                VALUES ('yearly', 'c', 'q', '1', json_array(unixepoch('3000-01-01')))"""
         else:
             claim = "SELECT alkstore.claim_with_capacity('many', 'w', 2, 1, true, 'i', 1)"
+            calendar = "SELECT alkstore.set_schedule('yearly', 'c', 'q', '1', '{3000-01-01}')"
+        connection.cursor().execute(calendar)
         store.queue("many").enqueue_batch([1, 2], max_attempts=1)
         connection.cursor().execute(claim)  # Leaves a receipt, and on SQLite a stopped_by.
         queue.pause()

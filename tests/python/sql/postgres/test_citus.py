@@ -49,7 +49,7 @@ def test_the_tables_of_jobs_move_to_one_node_once(empty_pg_url: str) -> None:
             return {name for (name,) in connection.execute(query, [setting])}
 
         assert functions_with("plan_cache_mode") == set()
-        assert functions_with("propagate_set_commands") == {"_begin", "_fire_keyed"}
+        assert functions_with("propagate_set_commands") == {"_begin", "_fire_keyed", "_make_way"}
         assert functions_with("DateStyle") >= {"enqueue", "claim", "_doctor_jobs"}
         make_every_call(connection, "mail")
 

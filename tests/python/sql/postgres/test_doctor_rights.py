@@ -131,7 +131,8 @@ def test_rights_that_were_granted_by_hand(
     lacks = (
         "_doctor_jobs, _jobs_by_claim, _jobs_by_death, _jobs_by_due, _jobs_by_expiry, _jobs_by_id, "
         "_jobs_by_queue_death, _jobs_by_serial_key, _now, _rights, activity, consumers, dead_jobs, "
-        "doctor, jobs, limit_usage, limits, locks, schedules, streams, version, workers"
+        "doctor, jobs, limit_usage, limits, locks, planned_runs, schedule_details, schedules, "
+        "streams, version, workers"
     )
     assert doctor_db.findings() == [
         (

@@ -56,6 +56,8 @@ def source(empty_pg_url: str, schema: str) -> Iterator[psycopg.Connection]:
         call("outbox_enqueue", "box", '"another"')
         call("outbox_cancel", "box", 8)
         call("schedule", "nightly", "@every 1d", "q", "{}", priority=3)
+        runs = "{3000-01-01, 3001-01-01}"
+        call("set_schedule", "yearly", "c", "q", "{}", runs, "[1, 2.0]", catch_up="merge")
         call("acquire_lock", "lock", "owner", 3600)
         call("publish_batch", "s", '[1, {"b":1, "a":[1.0,1e2]}, 3]')
         call("subscribe", "s", "reader", 2)
@@ -89,6 +91,8 @@ def contents(connection: psycopg.Connection, schema: str) -> dict[str, list[str]
             "jobs",
             "dead_jobs",
             "schedules",
+            "schedule_details",
+            "planned_runs",
             "locks",
             "queue_stats",
             "streams",

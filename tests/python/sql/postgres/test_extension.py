@@ -233,12 +233,14 @@ WORK = """
     SELECT {0}.claim('q', 'w', 3);
     SELECT {0}.fail('q', 1, 1, 'e'), {0}.ack('q', 3, 1);
     SELECT {0}.schedule('s', '@every 1s', 'q', '4'), {0}.acquire_lock('l', 'o', 1000);
+    SELECT {0}.set_schedule('c', 'yearly', 'q', '4', '{{3000-01-01, 3001-01-01}}');
     SELECT {0}.outbox_enqueue('o', '5');
     SELECT {0}.publish_batch('s', '[1, 2]'), {0}.subscribe('s', 'c');
     SELECT {0}.check_in('w', 'q', 1);
     SELECT {0}.grant_worker('dumper')
 """
 TABLES = ("_job", "_dead_job", "_schedule", "_lock", "_event", "_place", "_consumer", "_activity")
+TABLES += ("_schedule_detail", "_planned_run")
 
 
 @pytest.mark.parametrize("schema", ["alkstore", "Jobs-2"])
@@ -259,7 +261,7 @@ def test_a_dump_keeps_everything(
             ).fetchall()
             for table in TABLES
         ]
-        assert [len(table) for table in rows] == [3, 1, 1, 1, 2, 2, 1, 1]
+        assert [len(table) for table in rows] == [3, 1, 2, 1, 2, 2, 1, 1, 1, 2]
         return [*rows, snapshot(connection, schema)]
 
     with psycopg.connect(url, autocommit=True) as connection:

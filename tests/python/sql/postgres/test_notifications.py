@@ -127,7 +127,11 @@ CALLS = [
     ("settle_batch('q', '{11}', '{1}', '{release}')", []),
     ("schedule('s', '@every 1d', 'q', '1')", []),
     ("fire_schedules()", []),  # it is not due
+    ("set_schedule('s', 'yearly', 'q', '1', '{3000-01-01}')", []),
+    ("extend_calendar('s', 'yearly', '{3001-01-01}')", []),
+    ("trigger_schedule('s')", ["q"]),
     ("unschedule('s')", []),
+    ("trigger_schedule('s')", []),
     ("lead_schedules('w', 60)", []),
     ("resign_schedules('w')", []),
     ("acquire_lock('q', 'w', 60)", []),

@@ -284,9 +284,8 @@ def test_nothing_of_another_schema_can_be_read(roles: Roles) -> None:
                 f"SELECT f::text FROM alkstore.{function}({', '.join(f'%s::{t}' for t in types)}) f"
             )
             for name in names:
-                values = [
-                    name if t == "text" else ["1"] if t.endswith("[]") else None for t in types
-                ]
+                samples = {"text": name, "timestamp with time zone[]": ["epoch"]}
+                values = [samples.get(t, ["1"] if t.endswith("[]") else None) for t in types]
                 if function.startswith(("enqueue", "outbox_enqueue")):
                     values[1] = "[1]"
                 try:

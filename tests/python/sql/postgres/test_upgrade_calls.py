@@ -12,7 +12,7 @@ from contextlib import ExitStack
 import psycopg
 import pytest
 
-from alkstore.engines.installers import SCHEMA_VERSION, installer
+from alkstore.engines.installers import SCHEMA_VERSION, installer, parse_version
 from tests.harness import releases
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.waiting import until
@@ -230,6 +230,27 @@ def test_a_claim_of_0_8_1_resumes_from_its_mark(empty_pg_url: str) -> None:
         assert blocked.result().fetchall() == [(2,)]
 
 
+@pytest.mark.parametrize("used", [False, True], ids=["new session", "used session"])
+def test_schedule_calls_of_0_9_0_resume(empty_pg_url: str, used: bool) -> None:
+    """A firing blocks at its first job, and then calls a _fire_keyed that has gained an argument.
+
+    `schedule` does not wait for an upgrade itself, but a statement that also enqueues does.
+    """
+    install_release("0.9.0", empty_pg_url)
+    setup = """
+        SELECT alkstore.schedule('a', '@every 1m', 'q', '1');
+        SELECT alkstore.schedule('b', '@every 1m', 'q', '2', unique_key => 'k');
+        SELECT alkstore.schedule('c', '@every 1m', 'q', '3', serial_key => 'k');
+        CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz LANGUAGE sql VOLATILE
+        RETURN date_trunc('second', clock_timestamp())"""
+    expected = {
+        "SELECT name FROM alkstore.fire_schedules()": ["a", "b", "c"],
+        "SELECT alkstore.schedule('d', '@every 1h', 'q', '4') > now() "
+        "FROM alkstore.enqueue('q', '5')": [True],
+    }
+    assert results_after_upgrade(empty_pg_url, expected, setup, used=used) == expected
+
+
 def test_an_upgrade_waits_for_receipts_before_it_blocks_calls(pg_url: str) -> None:
     """A claim locks _receipt before _job, so the opposite order would deadlock with it."""
     later = installer("postgres").replace(f"'{SCHEMA_VERSION}'", "'99.0.0'")
@@ -267,7 +288,7 @@ def test_a_statement_of_several_enqueues_is_whole_or_nothing(
         with psycopg.connect(empty_pg_url, autocommit=True) as looking:
             until(lambda: looking.execute(f"SELECT 1 {WAITING}".encode()).fetchall() == [(1,)])
         upgrade.commit()
-        if version < "0.3.0":
+        if parse_version(version) < parse_version("0.3.0"):
             lost = "cache lookup failed for function"
             with pytest.raises(psycopg.errors.InternalError_, match=lost):
                 answer.result()
