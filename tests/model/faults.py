@@ -363,7 +363,7 @@ SCHEDULES = {
     ),
     "expiry counts from the firing": (
         ("due.expires_s - extract(epoch FROM moment - boundary)::bigint", "due.expires_s"),
-        ("iif(d.name IS NULL, 0, NEW.now - NEW.boundary)", "0"),
+        ("iif(d.catch_up IS NULL, 0, NEW.now - NEW.boundary)", "0"),
     ),
     "latest cancels a job that waits for a retry": (
         (

@@ -65,6 +65,7 @@ class Schedule:
     serial_key: str | None
     details: Details | None = None
     calendar: Calendar | None = None
+    former_calendar: Calendar | None = None  # The last calendar that this schedule has replaced.
 
     @property
     def interval_s(self) -> int:
@@ -125,6 +126,7 @@ class Schedules:
             name, spec, queue, payload, priority or 0, max_attempts or 3, expires_s, 0, None,
             old.created_at if old else self.now, unique_key, serial_key, calendar=calendar,
         )  # fmt: skip
+        new.former_calendar = (old.calendar or old.former_calendar) if old else None
         new.next_run_at = (
             calendar.next_run_at if calendar else self.next_boundary(new, old, start_at)
         )
@@ -173,7 +175,8 @@ class Schedules:
         if old is None:
             return self.now - 1
         if old.calendar is None:
-            return min(self.now, old.next_run_at - old.interval_s)
+            last = min(self.now, old.next_run_at - old.interval_s)
+            return max(last, old.former_calendar.closed_until) if old.former_calendar else last
         if old.spec == spec:
             return old.calendar.closed_until
         return max(old.calendar.closed_until, self.now - 1)
