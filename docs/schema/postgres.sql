@@ -1084,7 +1084,7 @@ CREATE TABLE alkstore._schedule (
 
 CREATE TABLE alkstore._schedule_detail (
     name text NOT NULL COLLATE pg_catalog."C",
-    catch_up text NOT NULL COLLATE pg_catalog."C",
+    catch_up text COLLATE pg_catalog."C",
     job_payload json,
     visibility_timeout_s bigint,
     backoff_base_s bigint,
@@ -1098,7 +1098,7 @@ CREATE FUNCTION alkstore._fire(due alkstore._schedule, detail alkstore._schedule
     AS $$
 BEGIN
   due.payload := coalesce(payload, detail.job_payload, due.payload);
-  IF detail.name IS NOT NULL THEN
+  IF detail.catch_up IS NOT NULL THEN
     due.expires_s := due.expires_s - extract(epoch FROM moment - boundary)::bigint;
   END IF;
   IF coalesce(due.unique_key, due.serial_key) IS NOT NULL THEN
@@ -1332,9 +1332,10 @@ BEGIN
     END LOOP;
     SET LOCAL lock_timeout TO DEFAULT;
   END IF;
-  -- A job that waits for a retry counts half, so that one failure does not delay the next run.
+  -- A job that is being retried counts half, so that one failure does not delay the next run. It counts while it runs again too, as
+  -- a released job does, because their delays can end at the same second as every interval.
   SELECT coalesce(array_agg(j.id ORDER BY j.id), '{}'),
-    sum(CASE WHEN j.claim_expires_at IS NOT NULL THEN 0 WHEN j.attempts > j.released THEN 1 ELSE 2 END)
+    sum(CASE WHEN j.attempts = 0 OR j.released > 0 THEN 2 WHEN j.attempts = 1 AND j.claim_expires_at IS NOT NULL THEN 0 ELSE 1 END)
   INTO live, waiting
   FROM alkstore._job j WHERE j.id = ANY (job_ids) AND j.queue = _make_way.queue AND (j.expires_at < moment) IS NOT TRUE;
   RETURN CASE WHEN catch_up = 'merge' AND waiting >= 2 THEN NULL ELSE live END;
@@ -1603,6 +1604,7 @@ CREATE FUNCTION alkstore._plan(name text, run_times timestamp with time zone[], 
     AS $$
 DECLARE
   is_changed boolean;
+  boundary timestamptz;
 BEGIN
   DELETE FROM alkstore._planned_run r
   WHERE r.name = _plan.name AND r.run_at > keeps_until AND r.run_at NOT IN (SELECT date_trunc('second', t) FROM unnest(run_times) t);
@@ -1615,8 +1617,8 @@ BEGIN
   ON CONFLICT ON CONSTRAINT _planned_run_pkey DO UPDATE SET payload = excluded.payload
   WHERE r.payload::text IS DISTINCT FROM excluded.payload::text;
   is_changed := is_changed OR FOUND;
-  UPDATE alkstore._schedule s SET next_run_at = alkstore._next_planned(s.name)
-  WHERE s.name = _plan.name AND (is_changed OR s.next_run_at <> alkstore._next_planned(s.name));
+  boundary := alkstore._next_planned(name);
+  UPDATE alkstore._schedule s SET next_run_at = boundary WHERE s.name = _plan.name AND (is_changed OR s.next_run_at <> boundary);
 END $$;
 
 CREATE FUNCTION alkstore._prepare_publishing(moment timestamp with time zone) RETURNS bigint
@@ -2831,6 +2833,7 @@ DECLARE
   detail alkstore._schedule_detail%ROWTYPE;
   missed bigint;
   last_due timestamptz;
+  next_due timestamptz;
   after timestamptz;
   earlier bigint[];
   run record;
@@ -2860,7 +2863,7 @@ BEGIN
     after := greatest(
       due.next_run_at - interval '1 second',
       CASE WHEN detail.catch_up <> 'all' THEN last_due - interval '1 second' END,
-      CASE WHEN detail.name IS NOT NULL THEN moment - make_interval(secs => due.expires_s) END);
+      CASE WHEN detail.catch_up IS NOT NULL THEN moment - make_interval(secs => due.expires_s) END);
     BEGIN
       earlier := NULL;
       IF detail.catch_up <> 'all' AND last_due > after THEN
@@ -2887,14 +2890,15 @@ BEGIN
       END IF;
       IF due.interval_s = 0 OR earlier IS NOT NULL THEN
         UPDATE alkstore._schedule_detail d SET
-          fired_until = CASE WHEN due.interval_s = 0 THEN greatest(d.fired_until, last_due) END,
+          fired_until = CASE WHEN due.interval_s = 0 THEN greatest(d.fired_until, last_due) ELSE d.fired_until END,
           job_ids = CASE WHEN earlier IS NULL THEN d.job_ids ELSE earlier || array_remove(new_ids, NULL) END
         WHERE d.name = due.name;
       END IF;
-      UPDATE alkstore._schedule s SET
-        next_run_at = CASE due.interval_s WHEN 0 THEN alkstore._next_planned(due.name) ELSE last_due + make_interval(secs => due.interval_s) END,
-        last_error = NULL
-      WHERE s.name = due.name;
+      next_due := CASE due.interval_s
+        WHEN 0 THEN alkstore._next_planned(due.name)
+        ELSE last_due + make_interval(secs => due.interval_s)
+      END;
+      UPDATE alkstore._schedule s SET next_run_at = next_due, last_error = NULL WHERE s.name = due.name;
       -- Return the jobs only after the update has succeeded. An error rolls the jobs back, but not rows already returned.
       RETURN QUERY
       SELECT due.name, due.queue, f.job_id, f.boundary FROM unnest(new_ids, run_times) f (job_id, boundary) WHERE f.job_id IS NOT NULL;
@@ -3882,7 +3886,10 @@ BEGIN
   seconds := alkstore._interval_s(spec);
   PERFORM alkstore._save_schedule(
     name, spec, seconds, queue, alkstore._check_payload(payload), priority, max_attempts, expires_s, start_at, unique_key, serial_key);
-  DELETE FROM alkstore._schedule_detail d WHERE d.name = schedule.name;
+  DELETE FROM alkstore._schedule_detail d WHERE d.name = schedule.name AND d.fired_until IS NULL;
+  UPDATE alkstore._schedule_detail d SET
+    catch_up = NULL, job_payload = NULL, visibility_timeout_s = NULL, backoff_base_s = NULL, dead_letter_retention_s = NULL, job_ids = '{}'
+  WHERE d.name = schedule.name AND d.catch_up IS NOT NULL;
   DELETE FROM alkstore._planned_run r WHERE r.name = schedule.name;
   RETURN (SELECT s.next_run_at FROM alkstore._schedule s WHERE s.name = schedule.name);
 END $$;
@@ -4072,11 +4079,11 @@ BEGIN
   IF run_times IS NULL OR previous.interval_s IS DISTINCT FROM 0 THEN
     DELETE FROM alkstore._planned_run r WHERE r.name = set_schedule.name;
   END IF;
+  after := (SELECT d.fired_until FROM alkstore._schedule_detail d WHERE d.name = previous.name);
   IF run_times IS NOT NULL THEN
     -- A past time is accepted only if it may be a missed run of the schedule that is being replaced.
-    after := (SELECT d.fired_until FROM alkstore._schedule_detail d WHERE d.name = set_schedule.name AND previous.interval_s = 0);
     after := CASE
-      WHEN previous.interval_s > 0 THEN least(moment, previous.next_run_at - make_interval(secs => previous.interval_s))
+      WHEN previous.interval_s > 0 THEN greatest(after, least(moment, previous.next_run_at - make_interval(secs => previous.interval_s)))
       WHEN previous.spec = spec AND after IS NOT NULL THEN after
       ELSE greatest(after, moment - interval '1 second')
     END;
@@ -4098,6 +4105,9 @@ BEGIN
     IS DISTINCT FROM (
       excluded.catch_up, excluded.job_payload::text, excluded.visibility_timeout_s, excluded.backoff_base_s,
       excluded.dead_letter_retention_s, excluded.fired_until);
+  IF FOUND AND previous.name IS NOT NULL THEN
+    UPDATE alkstore._schedule s SET spec = s.spec WHERE s.name = set_schedule.name;  -- for older snapshots; see tables.sql
+  END IF;
   RETURN (SELECT s.next_run_at FROM alkstore._schedule s WHERE s.name = set_schedule.name);
 END $$;
 
@@ -4672,7 +4682,8 @@ CREATE VIEW alkstore.schedule_details AS
             ELSE NULL::timestamp with time zone
         END AS planned_until
    FROM (alkstore._schedule s
-     JOIN alkstore._schedule_detail d ON ((name = name)));
+     JOIN alkstore._schedule_detail d ON ((name = name)))
+  WHERE (catch_up IS NOT NULL);
 
 COMMENT ON VIEW alkstore.schedule_details IS 'Lists what `set_schedule` stores for a schedule in addition to the columns of `schedules`. A schedule that
 was last written by `schedule` has no row.

@@ -1270,7 +1270,7 @@ CREATE TABLE __alkstore_schedule_2 (
 
 CREATE TABLE __alkstore_schedule_detail (
   name                    TEXT PRIMARY KEY,
-  catch_up                TEXT NOT NULL,
+  catch_up                TEXT, -- NULL after alkstore_schedule
   job_payload             TEXT,
   visibility_timeout_s    INTEGER,
   backoff_base_s          INTEGER,
@@ -1298,7 +1298,10 @@ BEGIN
   VALUES (
     NEW.name, NEW.spec, NEW.queue, NEW.payload, NEW.priority, NEW.max_attempts, NEW.expires_s, NEW.start_at, NEW.unique_key,
     NEW.serial_key);
-  DELETE FROM __alkstore_schedule_detail WHERE name = NEW.name;
+  DELETE FROM __alkstore_schedule_detail WHERE name = NEW.name AND fired_until IS NULL;
+  UPDATE __alkstore_schedule_detail SET
+    catch_up = NULL, job_payload = NULL, visibility_timeout_s = NULL, backoff_base_s = NULL, dead_letter_retention_s = NULL, job_ids = '[]'
+  WHERE name = NEW.name AND catch_up IS NOT NULL;
   DELETE FROM __alkstore_planned_run WHERE name = NEW.name;
 END;
 
@@ -1458,8 +1461,8 @@ BEGIN
     NEW.name, coalesce(NEW.catch_up, 'all'), NEW.job_payload, NEW.visibility_timeout_s, NEW.backoff_base_s,
     NEW.dead_letter_retention_s, '[]',
     CASE
-      WHEN NEW.run_times IS NULL THEN NULL
-      WHEN s.interval_s > 0 THEN min(c.now, s.next_run_at - s.interval_s)
+      WHEN NEW.run_times IS NULL THEN d.fired_until
+      WHEN s.interval_s > 0 THEN max(min(c.now, s.next_run_at - s.interval_s), coalesce(d.fired_until, -1 << 62))
       WHEN s.spec = NEW.spec AND d.fired_until IS NOT NULL THEN d.fired_until
       ELSE max(coalesce(d.fired_until, c.now - 1), c.now - 1)
     END
@@ -1523,7 +1526,7 @@ BEGIN
     iif(
       s.interval_s = 0, (SELECT max(r.run_at) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at <= s.now),
       s.next_run_at + (s.missed - 1) * s.interval_s),
-    iif(d.name IS NULL, NULL, s.now - s.expires_s), s.now
+    iif(d.catch_up IS NULL, NULL, s.now - s.expires_s), s.now
   FROM (
     SELECT *, sum(min(missed, 64)) OVER (ORDER BY next_run_at, name) - min(missed, 64) AS boundaries_before
     FROM (
@@ -1565,7 +1568,7 @@ BEGIN
   SELECT name, NEW.queue, catch_up, job_ids, NEW.last_due, NEW.now FROM __alkstore_schedule_detail
   WHERE name = NEW.name AND catch_up <> 'all' AND NEW.last_due > coalesce(NEW.expired_until, NEW.last_due - 1);
   DELETE FROM __alkstore_planned_run WHERE name = NEW.name AND run_at <= NEW.now;
-  UPDATE __alkstore_schedule_detail SET fired_until = NEW.last_due WHERE name = NEW.name AND fired_until < NEW.last_due;
+  UPDATE __alkstore_schedule_detail SET fired_until = NEW.last_due WHERE NEW.interval_s = 0 AND name = NEW.name AND fired_until < NEW.last_due;
   UPDATE __alkstore_schedule_2 SET
     next_run_at = iif(
       NEW.interval_s = 0, coalesce((SELECT min(r.run_at) FROM __alkstore_planned_run r WHERE r.name = NEW.name), 253370764800),
@@ -1579,7 +1582,7 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_fire_latest_call INSTEAD OF INSERT ON __alkstore_fire_latest
 WHEN NEW.catch_up = 'latest' OR 2 > (
-  SELECT total(CASE WHEN j.claim_expires_at IS NOT NULL THEN 0 WHEN j.attempts > j.released THEN 1 ELSE 2 END)
+  SELECT total(CASE WHEN j.attempts = 0 OR j.released > 0 THEN 2 WHEN j.attempts = 1 AND j.claim_expires_at IS NOT NULL THEN 0 ELSE 1 END)
   FROM json_each(NEW.job_ids) e CROSS JOIN __alkstore_job_2 j ON j.id = e.value
   WHERE +j.queue = NEW.queue AND coalesce(j.expires_at >= NEW.now, 1))
 BEGIN
@@ -1605,7 +1608,7 @@ BEGIN
     dead_letter_retention_s)
   SELECT
     s.queue, coalesce(r.payload, d.job_payload, s.payload), iif(s.serial_key IS NULL, NEW.boundary, NULL), s.priority,
-    s.expires_s - iif(d.name IS NULL, 0, NEW.now - NEW.boundary), s.max_attempts, iif(NEW.is_extra, NULL, s.unique_key), s.serial_key,
+    s.expires_s - iif(d.catch_up IS NULL, 0, NEW.now - NEW.boundary), s.max_attempts, iif(NEW.is_extra, NULL, s.unique_key), s.serial_key,
     d.visibility_timeout_s, d.backoff_base_s, d.dead_letter_retention_s
   FROM __alkstore_schedule_2 s
   LEFT JOIN __alkstore_schedule_detail d ON d.name = s.name
@@ -2085,8 +2088,10 @@ SELECT
   iif(
     s.interval_s = 0,
     (SELECT count(*) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at > (SELECT now FROM __alkstore_clock)), NULL),
-  max(d.fired_until, coalesce((SELECT max(r.run_at) FROM __alkstore_planned_run r WHERE r.name = s.name), d.fired_until))
-FROM __alkstore_schedule_2 s JOIN __alkstore_schedule_detail d ON d.name = s.name;
+  iif(
+    s.interval_s = 0,
+    max(d.fired_until, coalesce((SELECT max(r.run_at) FROM __alkstore_planned_run r WHERE r.name = s.name), d.fired_until)), NULL)
+FROM __alkstore_schedule_2 s JOIN __alkstore_schedule_detail d ON d.name = s.name WHERE d.catch_up IS NOT NULL;
 
 CREATE VIEW alkstore_planned_runs(name, run_at, payload) AS
 SELECT r.name, r.run_at, coalesce(r.payload, d.job_payload, s.payload)

@@ -373,8 +373,8 @@ SCHEDULES = {
         ("j.claim_expires_at IS NULL AND j.attempts = j.released;", "j.claim_expires_at IS NULL;"),
     ),
     "one retry holds back a merge schedule": (
-        ("j.released THEN 1 ELSE 2 END", "j.released THEN 2 ELSE 2 END"),
-        ("j.released THEN 1 ELSE 2 END", "j.released THEN 2 ELSE 2 END"),
+        ("IS NOT NULL THEN 0 ELSE 1 END", "IS NOT NULL THEN 0 ELSE 2 END"),
+        ("IS NOT NULL THEN 0 ELSE 1 END", "IS NOT NULL THEN 0 ELSE 2 END"),
     ),
     "a triggered job has the unique_key": (
         ("job.unique_key := NULL;", ""),

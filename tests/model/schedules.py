@@ -230,8 +230,8 @@ class Schedules:
                 if job.state == "pending" and not job.attempts_used:
                     self.cancel(job.queue, job.id)
         jobs = [job for job in jobs if job.id in self.live and not job.expired(self.now)]
-        pending = [job for job in jobs if job.state == "pending"]
-        is_waiting = len(pending) >= 2 or any(not job.attempts_used for job in pending)
+        waiting = [job for job in jobs if job.state == "pending" or job.attempts > 1]
+        is_waiting = len(waiting) >= 2 or any(job.released or not job.attempts for job in jobs)
         if details.catch_up == "merge" and is_waiting:
             return []
         fired = self.enqueue_run(s, boundary)

@@ -155,6 +155,16 @@ def size_limits(store: alkstore.Store) -> None:
     assert store.fire_schedules(n=10) == []
 
 
+def calendars(store: alkstore.Store) -> None:
+    first = datetime.now(UTC).replace(microsecond=0) + timedelta(days=1)
+    assert store.set_schedule("calendar", "weekly", "calendar", 1, run_times=[first]) == first
+    assert store.extend_calendar("calendar", "weekly", [first + timedelta(days=7)], [2])
+    job = store.trigger_schedule("calendar")
+    assert job is not None
+    assert store.queue("calendar").cancel(job.job_id)
+    assert store.unschedule("calendar")
+
+
 def queue_limits(store: alkstore.Store) -> None:
     queue = store.queue("limited")
     assert queue.set_limit(concurrency=1, rate=1000)
@@ -190,5 +200,7 @@ if __name__ == "__main__":
             size_limits(store)
         if version >= [0, 8]:
             queue_limits(store)
+        if version >= [0, 10]:
+            calendars(store)
     asyncio.run(async_calls(sys.argv[1]))
     print(alkstore.__version__)

@@ -106,14 +106,15 @@ BEGIN
   WHERE name = NEW.name;
 END;
 
--- Fires one run with catch_up 'latest' or 'merge'. `job_ids` are the schedule's earlier jobs. For 'merge', a job that waits for a
--- retry counts half, so that one failure does not delay the next run.
+-- Fires one run with catch_up 'latest' or 'merge'. `job_ids` are the schedule's earlier jobs. For 'merge', a job that is being
+-- retried counts half, so that one failure does not delay the next run. It counts while it runs again too, as a released job does,
+-- because their delays can end at the same second as every interval.
 CREATE VIEW IF NOT EXISTS __alkstore_fire_latest(name, queue, catch_up, job_ids, boundary, now) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_fire_latest_call INSTEAD OF INSERT ON __alkstore_fire_latest
 WHEN NEW.catch_up = 'latest' OR 2 > (
-  SELECT total(CASE WHEN j.claim_expires_at IS NOT NULL THEN 0 WHEN j.attempts > j.released THEN 1 ELSE 2 END)
+  SELECT total(CASE WHEN j.attempts = 0 OR j.released > 0 THEN 2 WHEN j.attempts = 1 AND j.claim_expires_at IS NOT NULL THEN 0 ELSE 1 END)
   FROM json_each(NEW.job_ids) e CROSS JOIN __alkstore_job_2 j ON j.id = e.value
   WHERE +j.queue = NEW.queue AND coalesce(j.expires_at >= NEW.now, 1))
 BEGIN

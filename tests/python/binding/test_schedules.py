@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
+from datetime import timedelta
 from typing import Any
 
 import pytest
@@ -243,3 +244,40 @@ def test_a_leader_killed_between_firing_and_commit_has_fired_nothing(
     fired = until(store.fire_schedules)
     assert [f.boundary for f in fired] == [after(10 * n) for n in range(1, 7)]
     assert boundaries(store) == [after(10 * n) for n in range(1, 7)]
+
+
+def test_a_calendar_is_stored_extended_fired_and_triggered(store, clock):
+    options = {"job_payload": "extra", "backoff_base_s": timedelta(minutes=1), "catch_up": "all"}
+    times = (after(seconds) for seconds in (20, 10))
+    assert store.set_schedule(
+        "s", "c", "q", 0, run_times=times, payloads=["b", "a"], **options
+    ) == after(10)
+    assert store.extend_calendar("s", "c", [after(20), after(30)], [None, alkstore.RawJson('"c"')])
+    assert not store.extend_calendar("s", "outdated", [after(40)])
+    clock.advance(60)
+    fired = [*store.fire_schedules(), store.trigger_schedule("s")]
+    assert [each.boundary for each in fired] == [after(10), after(20), after(30), after(60)]
+    jobs = [store.queue("q").get_job(each.job_id) for each in fired]
+    assert [job.payload for job in jobs] == ["a", "b", "c", "extra"]
+    assert {job.backoff_base_s for job in jobs} == {60}
+    assert store.trigger_schedule("missing") is None
+
+
+@pytest.mark.parametrize(
+    ("spec", "options", "error"),
+    [
+        ("0 3 * * *", {}, alkstore.InvalidSpec),
+        ("@every 1h", {"run_times": []}, alkstore.InvalidSpec),
+        ("@every 1h", {"catch_up": "some"}, alkstore.InvalidOption),
+        ("@every 1h", {"catch_up": True}, alkstore.InvalidOption),
+        ("c", {"run_times": after(1)}, alkstore.InvalidOption),
+        ("c", {"run_times": [None]}, alkstore.InvalidOption),
+        ("c", {"run_times": [after(1).replace(tzinfo=None)]}, alkstore.InvalidOption),
+        ("c", {"run_times": [after(1)], "payloads": [1, 2]}, alkstore.InvalidPayload),
+        ("c", {"run_times": [after(1)], "payloads": "a"}, alkstore.InvalidPayload),
+    ],
+)
+def test_set_schedule_rejects_invalid_arguments(store, spec, options, error):
+    with pytest.raises(error):
+        store.set_schedule("s", spec, "q", 0, **options)
+    assert not store.unschedule("s")

@@ -37,7 +37,11 @@ QUEUE_COMMANDS = [
     ("resume", "q"),
     ("limit", "q", "--rate", "1"),
 ]
-SCHEDULE_COMMANDS = [("schedule", "s", "@every 1h", "q", "1"), ("unschedule", "s")]
+SCHEDULE_COMMANDS = [
+    ("schedule", "s", "@every 1h", "q", "1"),
+    ("trigger-schedule", "s"),
+    ("unschedule", "s"),
+]
 WITH_OUTBOX = [*QUEUE_COMMANDS, *((*command, "--outbox") for command in QUEUE_COMMANDS[1:])]
 STREAM_COMMANDS = [("trim", "s"), ("publish", "s", "1")]
 STAYING = [("run-schedules",), ("work", "q", "--exec", "true"), ("tail", "s"), ("web",)]
@@ -53,7 +57,7 @@ GRANTS = {
     **dict.fromkeys(("cancel", "revive", "discard", "pause", "resume", "limit"), "operator"),
     **dict.fromkeys(("sweep", "work", "worker", "trim", "tail"), "worker"),
     **dict.fromkeys(("enqueue", "publish"), "producer"),
-    **dict.fromkeys(("run-schedules", "schedule", "unschedule"), "scheduler"),
+    **dict.fromkeys(("run-schedules", "schedule", "trigger-schedule", "unschedule"), "scheduler"),
 }
 
 

@@ -81,9 +81,9 @@ def test_schedules(command: Command, store: alkstore.Store, clock: Clock) -> Non
     assert command("schedules") == (
         0,
         """\
-NAME    SPEC        QUEUE    NEXT       ERROR  PAYLOAD
-digest  @every 90s  emails   in 1m 30s         []
-hourly  @every 1h   reports  in 59m            {"é": "xxxxxxxxxxxxxxxxxxxxxxxxx…
+NAME    SPEC        QUEUE    NEXT       RUNS             ERROR  PAYLOAD
+digest  @every 90s  emails   in 1m 30s  2001-09-09 01:…         []
+hourly  @every 1h   reports  in 59m     2001-09-09 02:…         {"é": "xxxxxxxx…
 """,
         "",
     )
@@ -102,6 +102,12 @@ hourly  @every 1h   reports  in 59m            {"é": "xxxxxxxxxxxxxxxxxxxxxxxxx
         "created_at": "2001-09-09T01:46:40Z",
         "unique_key": None,
         "serial_key": None,
+        "catch_up": "all",
+        "job_payload": None,
+        "task": None,
+        "expression": "@every 1h",
+        "zone": None,
+        "next_runs": [f"2001-09-09T0{hour}:46:40+00:00" for hour in (2, 3, 4)],
     }
 
 

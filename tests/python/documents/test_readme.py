@@ -39,7 +39,7 @@ BLOCK = re.compile(r"^```(\S*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
 # The page's database, and how its prompts tell which shell is meant.
 URL = "postgresql://localhost/app"
-PROMPT = re.compile(r"(?:(?P<psql>app[=-]\*?>)|sqlite>|   \.\.\.>) (?P<text>.*)")
+PROMPT = re.compile(r"(?:(?P<psql>app[=(-]\*?>)|sqlite>|   \.\.\.>) (?P<text>.*)")
 
 
 @pytest.fixture(params=[README, QUICKSTART], ids=["readme", "quickstart"])

@@ -209,7 +209,8 @@ def test_the_scheduled_time_survives_a_retry_and_a_revive(target, store, clock):
         app.worker(burst=True).run()
         for seconds in (22 * 86400, 86400):
             clock.advance(seconds)
-            app.worker(burst=True).run()
+            store.fire_schedules()
+            drain(app)
         [dead] = store.queue("default").dead_jobs()
         store.queue("default").revive([dead.id])
         drain(app)

@@ -84,6 +84,12 @@ def test_overdue_schedules(store: alkstore.Store, clock: Clock, press: Press) ->
     assert [job.id for job in store.queue("q").claim_batch("w", 9)] == [1, 2]
 
 
+def test_a_schedule_can_be_run_now(store: alkstore.Store, press: Press) -> None:
+    store.schedule("a & <b>", "@every 1h", "q", "now")
+    assert press("/schedules", "trigger") == "Jobs enqueued: 1"
+    assert [job.payload for job in store.queue("q").claim_batch("w", 9)] == ["now"]
+
+
 def test_all_who_look_share_a_reading_until_one_acts(
     store: alkstore.Store, target: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -104,6 +110,7 @@ def test_what_is_no_longer_so_takes_nothing(store: alkstore.Store, target: str) 
         "cancel?queue=q&id=1": "queue?queue=q&did=cancel&took=0",
         "resume?queue=q": "queue?queue=q&did=resume&took=0",
         "fire": "schedules?did=fire&took=0",
+        "trigger?schedule=s": "schedules?did=trigger&took=0",
     }.items():
         answer = app.post(f"/{form}", headers=SAME_ORIGIN_HEADERS)
         assert (answer.status_code, answer.headers["location"]) == (303, says)

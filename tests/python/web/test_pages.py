@@ -84,19 +84,27 @@ def test_an_hour_of_work(target: str, store: alkstore.Store, clock: Clock) -> No
         ["Scheduler leader", "shop-1:4011", "1h ago", "in 6m 10s"],
         ["reindex-search", "shop-1:4011", "1h ago", "in 6m 10s"],
     ]
+    rates = " ".join(f"Sun 2001-09-09 {at}:00 UTC" for at in ("01:53", "01:58", "02:03"))
+    days = ("Mon 2001-09-10", "Tue 2001-09-11", "Wed 2001-09-12")
+    digests = " ".join(f"{day} 03:00:00 CEST" for day in days)
     assert seen(target, "/schedules").rows == [
-        ["Schedule", "Runs", "Queue", "Next run", "Details"],
-        ["exchange-rates", "every 5m", "imports", "7m 30s ago", ""],
+        ["Schedule", "Runs", "Queue", "Next runs", "Details"],
+        ["exchange-rates", "every 5m", "imports", f"7m 30s ago {rates}", ""],
         [
             "shop:shop.send_digest",
             "daily at 03:00 Europe/Berlin",
             "emails",
-            "in 22h 59m",
+            f"in 22h 59m {digests}",
             "Task shop.send_digest",
         ],
     ]
     hidden = seen(target, "/schedules", payloads=False)
-    assert hidden.rows[2][1:] == ["every 1d", "emails", "in 22h 59m", ""]
+    assert hidden.rows[2][1:] == [
+        "daily at 03:00 Europe/Berlin",
+        "emails",
+        f"in 22h 59m {digests}",
+        "",
+    ]
     assert seen(target, "/streams").rows == [
         ["Stream", "Consumer", "Unread events", "Oldest unread", "Offset saved"],
         ["orders", "billing", "17", "30m 30s ago", "1h ago"],

@@ -85,15 +85,14 @@ def test_schedules_run_until_the_scheduler_loses_its_privilege(pg_project, roles
     pg_project.write(PERIODIC)
     url = roles.create("worker")
     [role] = roles._made
-    for grant in ("scheduler", "producer"):
-        roles.owner.execute(f"SELECT alkstore.grant_{grant}(%s)", (role,))
+    roles.owner.execute("SELECT alkstore.grant_scheduler(%s)", (role,))
     worker = pg_project.start(target=url)
     worker.wait_for("reporting")
     assert "schedule report: @every 1s\n" in worker.log
     roles.owner.execute(f'REVOKE EXECUTE ON FUNCTION alkstore.lead_schedules FROM "{role}"')
     assert worker.status() == 1
     assert worker.log.endswith(
-        "alkstore.grant_producer, or turn the scheduler off (--no-scheduler)\n"
+        "alkstore.grant_scheduler, or turn the scheduler off (--no-scheduler)\n"
     )
     assert pg_project.target.rpartition("@")[2] in worker.log
     assert PASSWORD not in worker.log

@@ -110,6 +110,23 @@ SELECT pg_temp.expect($$SELECT job_id, state FROM alkstore.jobs ORDER BY job_id$
 SELECT pg_temp.verdict('[catch-up] merge ignores a job that is processing');
 
 SELECT pg_temp.fresh();
+SELECT alkstore.set_schedule('s', '@every 10s', 'q', '1', catch_up => 'merge');
+SELECT alkstore.set_schedule('t', '@every 10s', 'r', '1', catch_up => 'merge');
+SELECT pg_temp.set_now(to_timestamp(1000000010));
+SELECT count(*) FROM alkstore.fire_schedules();
+SELECT pg_temp.expect($$SELECT alkstore.release('q', job_id, attempt) FROM alkstore.claim('q', 'w')$$, 'true');
+SELECT pg_temp.expect($$SELECT alkstore.retry('r', job_id, attempt, delay_s => 0) FROM alkstore.claim('r', 'w')$$, 'true');
+SELECT pg_temp.expect($$SELECT job_id FROM alkstore.claim('q', 'w')$$, '1');
+SELECT pg_temp.expect($$SELECT job_id FROM alkstore.claim('r', 'w')$$, '2');
+SELECT pg_temp.set_now(to_timestamp(1000000020));
+SELECT pg_temp.expect($$SELECT name, job_id FROM alkstore.fire_schedules()$$, 't|3');
+SELECT pg_temp.expect($$SELECT alkstore.retry('r', job_id, attempt, delay_s => 0) FROM alkstore.claim('r', 'w')$$, 'true');
+SELECT pg_temp.expect($$SELECT job_id FROM alkstore.claim('r', 'w')$$, '3');
+SELECT pg_temp.set_now(to_timestamp(1000000030));
+SELECT pg_temp.expect($$SELECT count(*) FROM alkstore.fire_schedules()$$, '0');
+SELECT pg_temp.verdict('[catch-up] merge counts a released job, and two retried jobs, while they run again');
+
+SELECT pg_temp.fresh();
 SELECT alkstore.set_schedule('s', '@every 10s', 'q', '1');
 SELECT alkstore.set_schedule('t', '@every 10s', 'q', '1', catch_up => 'merge');
 SELECT pg_temp.set_now(to_timestamp(1000000010));

@@ -150,6 +150,27 @@ SELECT job_id, boundary FROM alkstore_fired;
 SELECT payload FROM alkstore_jobs ORDER BY job_id;
 --> 8
 
+-- [catch-up] merge counts a released job, and two retried jobs, while they run again
+INSERT INTO alkstore_set_schedule(name, spec, queue, payload, catch_up)
+VALUES ('s', '@every 10s', 'q', '1', 'merge'), ('t', '@every 10s', 'r', '1', 'merge');
+UPDATE test_clock SET now = 1000000010;
+INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w'), ('r', 'w');
+INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('q', 1, 1);
+INSERT INTO alkstore_retry(queue, job_id, attempt, delay_s) VALUES ('r', 2, 1, 0);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w'), ('r', 'w');
+UPDATE test_clock SET now = 1000000020;
+INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
+SELECT name, job_id FROM alkstore_fired;
+--> t|3
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('r', 'w');
+INSERT INTO alkstore_retry(queue, job_id, attempt, delay_s) VALUES ('r', 3, 1, 0);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('r', 'w');
+UPDATE test_clock SET now = 1000000030;
+INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
+SELECT name, job_id FROM alkstore_fired;
+--> (no rows)
+
 -- [catch-up] merge ignores a job that is processing
 INSERT INTO alkstore_set_schedule(name, spec, queue, payload, catch_up) VALUES ('s', '@every 10s', 'q', '1', 'merge');
 UPDATE test_clock SET now = 1000000010;
