@@ -84,7 +84,7 @@ def test_an_hour_of_work(target: str, store: alkstore.Store, clock: Clock) -> No
         ["Scheduler leader", "shop-1:4011", "1h ago", "in 6m 10s"],
         ["reindex-search", "shop-1:4011", "1h ago", "in 6m 10s"],
     ]
-    rates = " ".join(f"Sun 2001-09-09 {at}:00 UTC" for at in ("01:53", "01:58", "02:03"))
+    rates = " ".join(f"Sun 2001-09-09 {at}:40 UTC" for at in ("02:39", "02:44", "02:49"))
     days = ("Mon 2001-09-10", "Tue 2001-09-11", "Wed 2001-09-12")
     digests = " ".join(f"{day} 03:00:00 CEST" for day in days)
     assert seen(target, "/schedules").rows == [

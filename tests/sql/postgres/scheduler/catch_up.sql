@@ -1,6 +1,6 @@
 -- the catch_up rules of set_schedule
 BEGIN;
-SELECT plan(29);
+SELECT plan(30);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
