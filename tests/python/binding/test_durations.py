@@ -55,6 +55,7 @@ def calls(store):
         "open_async": lambda **given: alkstore.open_async(":memory:", **given)._open().close(),
         "Store.queue": lambda **given: store.queue("q", **given).enqueue({}),
         "Store.schedule": partial(store.schedule, "s", "@every 1h", "q", {}),
+        "Store.set_schedule": partial(store.set_schedule, "s", "@every 1h", "q", {}),
         "Store.lead_schedules": partial(store.lead_schedules, "me"),
         "Store.run_schedules": partial(store.run_schedules, stopped()),
         "Store.lock": partial(hold, store),

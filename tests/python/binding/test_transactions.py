@@ -58,7 +58,7 @@ def test_every_method_takes_tx_by_its_name_alone() -> None:
         if inspect.isfunction(method) and not method.__name__.startswith("_")
         if "tx" in inspect.signature(method).parameters
     ]
-    assert kinds == [inspect.Parameter.KEYWORD_ONLY] * 46
+    assert kinds == [inspect.Parameter.KEYWORD_ONLY] * 49
 
 
 # -- store.transaction() --------------------------------------------------------------------------
