@@ -37,7 +37,7 @@ Manage = Callable[..., list[str]]
 def python(request: pytest.FixtureRequest) -> str:
     if request.param == "here":
         return sys.executable
-    found = environment("3.12", "django>=6", "psycopg[binary,pool]")
+    found = environment("3.12", "cronsim", "django>=6", "psycopg[binary,pool]")
     return found or pytest.skip("there is no Python 3.12")
 
 

@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import dataclass
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -35,6 +36,7 @@ class Scene:
     dead: int = 1
 
 
+LATER = datetime(2100, 1, 1, tzinfo=UTC)
 CALLS: dict[str, Callable[[Scene, Any], object]] = {
     "Queue.enqueue": lambda s, tx: s.queue.enqueue(1, tx=tx),
     "Queue.enqueue_batch": lambda s, tx: s.queue.enqueue_batch([1, 2], tx=tx),
@@ -58,6 +60,13 @@ CALLS: dict[str, Callable[[Scene, Any], object]] = {
     "JobHandle.fail": lambda s, tx: s.claimed.fail("x", tx=tx),
     "JobHandle.heartbeat": lambda s, tx: s.claimed.heartbeat(60, tx=tx),
     "ScheduleCalls.schedule": lambda s, tx: s.store.schedule("t", "@every 1h", "q", 1, tx=tx),
+    "ScheduleCalls.set_schedule": lambda s, tx: s.store.set_schedule(
+        "t", "@every 1h", "q", 1, tx=tx
+    ),
+    "ScheduleCalls.extend_calendar": lambda s, tx: s.store.extend_calendar(
+        "calendar", "c", [LATER], tx=tx
+    ),
+    "ScheduleCalls.trigger_schedule": lambda s, tx: s.store.trigger_schedule("due", tx=tx),
     "ScheduleCalls.unschedule": lambda s, tx: s.store.unschedule("due", tx=tx),
 }
 WITHOUT_TX: dict[str, Callable[[Scene, Any], object]] = {
@@ -91,6 +100,7 @@ def template(tmp_path_factory: pytest.TempPathFactory) -> Path:
         with store.transaction() as tx:
             tx.connection.execute("UPDATE __alkstore_schedule_2 SET next_run_at = unixepoch()")
             tx.connection.execute("CREATE TABLE business (id INTEGER PRIMARY KEY)")
+        store.set_schedule("calendar", "c", "q", 1, run_times=[])
         queue = store.queue("q")
         queue.enqueue("dead")
         assert [job.fail("error") for job in queue.claim_batch("w", 1)] == [True]
