@@ -94,7 +94,7 @@ def test_an_hour_of_work(target: str, store: alkstore.Store, clock: Clock) -> No
             "shop:shop.send_digest",
             "daily at 03:00 Europe/Berlin",
             "emails",
-            f"in 22h 59m {digests}",
+            f"in 22h 12m {digests}",
             "Task shop.send_digest",
         ],
     ]
@@ -102,7 +102,7 @@ def test_an_hour_of_work(target: str, store: alkstore.Store, clock: Clock) -> No
     assert hidden.rows[2][1:] == [
         "daily at 03:00 Europe/Berlin",
         "emails",
-        f"in 22h 59m {digests}",
+        f"in 22h 12m {digests}",
         "",
     ]
     assert seen(target, "/streams").rows == [
