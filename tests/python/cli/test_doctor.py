@@ -111,7 +111,7 @@ def test_nothing_printed_moves_the_cursor(
 @pytest.mark.parametrize(
     ("package", "finding", "remedy"),
     [
-        ("0.9.9", "old schema", "-- alkstore install"),
+        ("0.99.0", "old schema", "-- alkstore install"),
         ("0.0.1", "old package", "-- Upgrade the alkstore Python package."),
     ],
 )
@@ -143,6 +143,6 @@ def test_the_upgrade_of_another_schema(
 ) -> None:
     """Without its name it would be installed once more, beside the old one."""
     alkstore.install(target, schema="my jobs")
-    monkeypatch.setattr(views, "SCHEMA_VERSION", "0.9.9")
+    monkeypatch.setattr(views, "SCHEMA_VERSION", "0.99.0")
     _, output, _ = command("doctor", "--schema", "my jobs")
     assert output.endswith("\n  -- alkstore install --schema 'my jobs'\n")
