@@ -17,7 +17,7 @@ from alkstore.web.pages import PAGES
 from tests.harness.server import Server
 from tests.harness.standby import Copy, Pair, original, paired
 from tests.python.documents.test_readme import ROOT, blocks, run_python
-from tests.python.helpers.clock import Clock
+from tests.python.helpers.clock import Clock, after
 from tests.python.helpers.commands import failure, run, trouble
 from tests.python.helpers.consumers import StreamConsumerThread
 from tests.python.helpers.html import SAME_ORIGIN_HEADERS, client
@@ -65,6 +65,8 @@ def fill(store: Store, pair: Pair) -> None:
     clock.hide()
     trouble(store, clock)
     store.schedule("s", "@every 1h", "fired", 1)
+    days = [after(86400 * n) for n in range(1, 65)]
+    store.set_schedule("calendar", "daily", "fired", 1, run_times=days)
     store.acquire_lock("l", "me", 60)
     store.queue("limited").set_limit(rate=1)
     store.stream("s").publish_batch([1, 2])
