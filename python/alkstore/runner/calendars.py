@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, time, timedelta, tzinfo
 from itertools import count, takewhile
-from typing import Literal, TypeAlias
+from typing import Any, Literal, TypeAlias
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from ..calls.arguments import short_repr
@@ -198,11 +198,11 @@ def zone_of(calendar: Calendar) -> ZoneInfo:
 
 def _check_shared_fields(calendar: Calendar) -> None:
     zone: object = calendar.zone
-    name = "UTC" if zone is UTC else zone.key if isinstance(zone, ZoneInfo) else zone
+    name: Any = "UTC" if zone is UTC else zone.key if isinstance(zone, ZoneInfo) else zone
     if isinstance(zone, tzinfo) and not isinstance(name, str):
         raise _invalid(zone, "has no IANA name. Pass a name, or ZoneInfo('Europe/Berlin').")
     try:
-        ZoneInfo(name)  # type: ignore[arg-type]
+        ZoneInfo(name)
     except (ZoneInfoNotFoundError, ValueError, TypeError, OSError):
         raise _invalid(
             zone,
