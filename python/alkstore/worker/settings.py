@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 from ..engines.base_store import BaseStore
 from ..job import Handler
+from .lifespan import Lifespan
 from .routes import HandlerLookup
 
 if TYPE_CHECKING:
@@ -35,6 +36,7 @@ class Settings(Protocol):
     max_jobs_per_process: int | None
     start_timeout_s: float | None
     initializer: Callable[[], object] | None
+    lifespan: Lifespan | None
 
 
 class Caller(NamedTuple):

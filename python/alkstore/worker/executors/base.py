@@ -8,6 +8,8 @@ from contextlib import AbstractContextManager
 from ...consume.claimed_job import ClaimedJob
 from ..routes import Route
 
+STUCK_S = 45.0  # so that a health check fails within a minute
+
 
 class Executor(ABC):
     """Runs handlers, and reports exactly one `Outcome` for each job through a callback.
@@ -33,6 +35,10 @@ class Executor(ABC):
     @abstractmethod
     def cancel(self, claimed: ClaimedJob) -> None:
         """Interrupt the job's handler if it runs here and can be interrupted. Do not block."""
+
+    def is_stuck(self) -> bool:
+        """True if no handler has been able to make progress for `STUCK_S`. Any thread may ask."""
+        return False
 
     def reserve_spares(self, count: int) -> bool:
         """Prepare to run `concurrency` jobs beside `count` hung ones, or return False."""
