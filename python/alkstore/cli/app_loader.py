@@ -6,7 +6,7 @@ import os
 import sys
 import traceback
 from operator import attrgetter
-from types import ModuleType
+from types import FunctionType, ModuleType
 from typing import TYPE_CHECKING, TypeGuard
 
 from ..errors import AlkstoreError
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class AppLoader:
-    """The runner's `load` function for `MODULE:NAME`, or for a `MODULE` with exactly one App.
+    """The runner's `load` function for `MODULE:NAME`, `MODULE:FACTORY()` or a bare `MODULE`.
 
     `database` and `schema` are the values of --url and --schema, or None if they were not given.
     """
@@ -47,7 +47,7 @@ class AppLoader:
 
     def _checked_target(self, app: App) -> Target:
         """Return the App's database, and report any option or variable that it overrides."""
-        own, given = app._database.target, os.environ.get("ALKSTORE_URL")
+        own, given = app._database.own_target(), os.environ.get("ALKSTORE_URL")
         target = (given or None) if own is None else own
         if target is None:
             raise UsageError(
@@ -99,9 +99,18 @@ def _find_app(module: ModuleType, module_name: str, attribute: str) -> App:
             raise AlkstoreError(f"{described} has several Apps: {advice}")
         return next(iter(apps.values()))
     try:
-        app = attrgetter(attribute)(module)
+        app = attrgetter(attribute.removesuffix("()"))(module)
     except AttributeError:
         raise AlkstoreError(f"{described} has no attribute {attribute!r}: {advice}") from None
+    if attribute.endswith("()"):
+        try:
+            app = app()
+        except (Exception, SystemExit) as error:
+            _print_traceback(error)
+            raise AlkstoreError(f"{attribute} failed: see the traceback above") from None
+        advice = "a factory must return the App"
+    elif type(app) is FunctionType:
+        advice = f"if it creates the App, pass '{module_name}:{attribute}()'"
     if not _is_app(app):
         raise AlkstoreError(
             f"{module_name}:{attribute} is of type {type(app).__name__}, not an "
@@ -121,6 +130,8 @@ def _split_reference(reference: str) -> tuple[str, str]:
         if not dotted.startswith("."):
             example = f"{dotted.removesuffix('.__init__')}:{attribute or 'app'}"
         raise UsageError(f"{reference!r} names a file instead of a module: pass {example}")
+    if "(" in attribute.removesuffix("()"):
+        raise UsageError(f"invalid APP {reference!r}: a factory is called without arguments")
     if not all(module_name.split(".")):
         raise UsageError(f"invalid APP {reference!r}: expected MODULE:NAME, such as shop:app")
     return module_name, attribute
@@ -136,10 +147,15 @@ def _import(name: str, directory: str, is_bare: bool) -> ModuleType:
             raise AlkstoreError(
                 f"{message}: {advice}{f'. {WORKER_COMMANDS}' if is_bare else ''}"
             ) from None
-        frames = error.__traceback__ and error.__traceback__.tb_next
-        traceback.print_exception(type(error), error, frames)
+        _print_traceback(error)
         raise AlkstoreError(f"cannot import {name!r}: see the traceback above") from None
     return sys.modules[name]
+
+
+def _print_traceback(error: BaseException) -> None:
+    """Print an exception of the application, without the loader's own frame."""
+    frames = error.__traceback__ and error.__traceback__.tb_next
+    traceback.print_exception(type(error), error, frames)
 
 
 def _is_app(value: object) -> TypeGuard[App]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 import time
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from math import inf
 
@@ -33,6 +33,7 @@ class Maintenance:
         activity: The counters of each queue that the worker serves.
         check_in: Whether to send check-ins.
         sweep_s: The interval between sweeps, or None for no sweeps.
+        is_stuck: If this returns true, check-ins report no handlers, which doctor notices.
     """
 
     def __init__(
@@ -45,11 +46,13 @@ class Maintenance:
         *,
         check_in: bool = True,
         sweep_s: float | None = None,
+        is_stuck: Callable[[], object] = lambda: False,
     ) -> None:
         self._log_throttled = engine.log_throttled
         self._session = session
         self._worker_id = worker_id
         self._handlers = handlers
+        self._is_stuck = is_stuck
         self._activity = activity
         if check_in:
             for counters in activity.values():
@@ -148,8 +151,9 @@ class Maintenance:
         statement may have stored some of its reports, and repeating it would count those twice.
         """
         batch: list[CheckIn] = []
+        handlers = 0 if self._is_stuck() else self._handlers
         for queue, counters in self._activity.items():
-            report = counters.check_in(self._worker_id, queue, self._handlers)
+            report = counters.check_in(self._worker_id, queue, handlers)
             alone = bool(counters.calls) and not session.calls.SINGLE_WRITER
             if batch and (alone or len(batch) == _CHECK_IN_BATCH_SIZE):
                 yield batch

@@ -9,6 +9,7 @@ bulk_jobs    batched revive, discard and cancel of the jobs that match a filter
 schedules    the schedules with their tasks and next runs
 id_spool     a list of job IDs that spills to disk
 metrics      Prometheus metrics
+http         the server for metrics and health checks
 cache        sharing a query's result between concurrent requests
 formatting   tables, times, JSON and escaping
 durations    parsing DURATION arguments, which the runner shares too

@@ -13,6 +13,7 @@ scheduling    running the scheduler beside the worker
 periodic      storing periodic tasks as schedules
 calendars     Daily and Cron, which compute run times
 timers        the jobs through which earlier releases enqueued periodic tasks
+health        the HTTP endpoints for liveness and readiness
 output        logging and the buffering of standard output
 termination   signals, and exiting although a handler is still running
 reload        restarting the worker when a Python file changes

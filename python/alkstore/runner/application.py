@@ -8,6 +8,7 @@ from typing import NamedTuple
 from ..job import Handler, Limit
 from ..store import Store
 from ..worker import HandlerLookup
+from ..worker.lifespan import Lifespan
 from .periodic import PeriodicTask
 
 
@@ -23,3 +24,4 @@ class Application(NamedTuple):
     limits: Mapping[str, Limit] = {}  # by queue
     task_queues: Sequence[str] = ()  # if given, a limit on any other queue causes a warning
     has_default_name: bool = False  # such a name changes when the application's module moves
+    lifespan: Lifespan | None = None

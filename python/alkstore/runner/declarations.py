@@ -44,6 +44,17 @@ def job_options(options: Mapping[str, Any]) -> dict[str, int]:
     }
 
 
+def exception_classes(retry_on: Any) -> tuple[type[BaseException], ...] | None:
+    """Validate a task's `retry_on`."""
+    if retry_on is None:
+        return None
+    classes = tuple(retry_on) if isinstance(retry_on, tuple | list | set) else (retry_on,)
+    for each in classes:
+        if not (isinstance(each, type) and issubclass(each, BaseException)):
+            raise InvalidOption(f"invalid_option: retry_on takes exception classes, not {each!r}")
+    return classes
+
+
 def queue_limit(
     concurrency: int | None = None, rate: int | None = None, per_s: Duration | None = None
 ) -> Limit:

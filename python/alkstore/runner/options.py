@@ -6,10 +6,11 @@ from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from ..calls.arguments import at_least, public_name
+from ..calls.arguments import at_least, public_name, sized_name
 from ..calls.durations import seconds
-from ..errors import AlkstoreError, InvalidOption
+from ..errors import AlkstoreError, InvalidName, InvalidOption
 from ..ops.durations import duration
+from ..ops.http import parse_address
 
 
 class Options(NamedTuple):
@@ -28,6 +29,8 @@ class Options(NamedTuple):
     scheduler: bool
     stop_cancelled: bool
     log_level: str | None
+    health: tuple[str, int] | None = None
+    worker_id: str | None = None
 
 
 def add_options(parser: ArgumentParser) -> None:
@@ -111,6 +114,18 @@ def add_options(parser: ArgumentParser) -> None:
         "or process",
     )
     parser.add_argument(
+        "--health",
+        type=parse_address,
+        metavar="HOST:PORT",
+        help="serve /healthz and /readyz for liveness and readiness probes",
+    )
+    parser.add_argument(
+        "--worker-id",
+        metavar="NAME",
+        help="the worker's name in logs and views, which should be unique (default: the host name, "
+        "the process ID and a random suffix)",
+    )
+    parser.add_argument(
         "--log-level",
         type=str.lower,
         choices=("debug", "info", "warning", "error"),
@@ -125,6 +140,13 @@ def read_options(parsed: Mapping[str, Any]) -> Options:
     options = Options(*(parsed[name] for name in Options._fields))
     if options.concurrency is not None:  # Django's call_command() bypasses the parser
         at_least(1, "--concurrency", options.concurrency)
+    try:
+        if isinstance(address := parsed["health"], str):
+            options = options._replace(health=parse_address(address))
+        if options.worker_id is not None:
+            sized_name("--worker-id", options.worker_id)
+    except (ArgumentTypeError, InvalidName) as error:
+        raise InvalidOption(str(error).removeprefix("invalid_name: ")) from None
     if options.burst and options.reload:
         raise InvalidOption(
             "--burst exits when the queues are empty, but --reload keeps running: pass only one"

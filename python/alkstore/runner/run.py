@@ -14,8 +14,10 @@ from ..errors import AlkstoreError
 from ..job import Handler, JobHandle
 from ..stop import StopToken
 from ..worker import HandlerLookup, Route, Worker
+from ..worker.lifespan import Lifespan
 from . import reload
 from .application import Application
+from .health import serving_health
 from .limits import apply_limits
 from .options import Options
 from .output import configure_logging, flush_each_line
@@ -32,6 +34,7 @@ _SHORTEST_EXIT_WAIT_S = 1.0  # idle thread pools need a moment to end
 # The handlers of this process, by queue. Each child process builds its own by loading the
 # application again, so an application's handlers need not be picklable.
 _handlers: dict[str, Handler | HandlerLookup] = {}
+_lifespans: list[Lifespan] = []  # the application's, if it has one
 
 
 def run(
@@ -67,11 +70,12 @@ def _run(
     scheduler = scheduling(application, stop, once=options.burst)
     status, exit_wait_s = 1, _SHORTEST_EXIT_WAIT_S
     try:
-        if apply_limits(application, worker.handlers, stop):
-            with scheduler if options.scheduler else nullcontext():
-                exit_wait_s = 0  # if run() raises, it leaves its running handlers behind
-                _run_worker(worker)
-                exit_wait_s = _exit_wait_s(stop, options.drain_s)
+        with serving_health(options.health, worker) if options.health else nullcontext():
+            if apply_limits(application, worker.handlers, stop):
+                with scheduler if options.scheduler else nullcontext():
+                    exit_wait_s = 0  # if run() raises, it leaves its running handlers behind
+                    _run_worker(worker)
+                    exit_wait_s = _exit_wait_s(stop, options.drain_s)
         log.info("worker %s stopped", worker.worker_id)
         status = 0
     except SystemExit as second_signal:
@@ -105,7 +109,12 @@ def _prepare_process(load: Load, options: Options) -> Application:
     selected = {queue: declared.get(queue, fallback) for queue in options.queues or declared}
     _handlers.clear()
     _handlers.update(with_timer_jobs(selected))
+    _lifespans[:] = [application.lifespan] if application.lifespan else []
     return application
+
+
+def _lifespan() -> Any:
+    return _lifespans[0]()
 
 
 def _route(job: JobHandle[Any]) -> Route:
@@ -124,6 +133,8 @@ def _create_worker(
         max_jobs_per_process=options.max_jobs_per_process,
         start_timeout_s=options.start_timeout_s,
         initializer=partial(_prepare_process, load, options) if options.processes else None,
+        lifespan=application.lifespan and _lifespan,
+        worker_id=options.worker_id,
         stop=stop,
         timeout_s=options.timeout_s,
         drain_s=options.drain_s,

@@ -14,7 +14,7 @@ from ..calls.durations import Duration, seconds
 from ..errors import InvalidName, InvalidOption
 from ..job import JobHandle, Limit
 from ..runner.application import Application
-from ..runner.declarations import QUEUE_ARGUMENTS, job_options, queue_limit
+from ..runner.declarations import QUEUE_ARGUMENTS, exception_classes, job_options, queue_limit
 from ..runner.periodic import PeriodicTask
 from ..store import DEFAULT_BUSY_TIMEOUT_S, Store, validate_schema
 from ..target import Target, is_postgres
@@ -23,7 +23,7 @@ from ..worker.handlers import validate_handler
 from .arguments import Parameters
 from .database import Database
 from .execution import route, route_of
-from .middleware import Middleware, validate_middleware
+from .middleware import Middleware, lifespan_function, validate_middleware
 from .modules import find_variable, import_name
 from .options import TaskOptions, periodic_task
 from .task import Definition, Task, queue_finder
@@ -32,6 +32,7 @@ from .worker import AppWorker
 P = ParamSpec("P")
 R = TypeVar("R")
 M = TypeVar("M", bound=Middleware)
+L = TypeVar("L")
 
 
 class TaskDecorator(Protocol):
@@ -45,14 +46,15 @@ class App:
     Options that are not listed below are the same as for `open()`.
 
     Args:
-        target: A file path or a PostgreSQL URL. None reads `ALKSTORE_URL` at first use.
+        target: A file path or a PostgreSQL URL, or a function that returns one at first use, such
+            as `lambda: settings.database_url`. None reads `ALKSTORE_URL` at first use.
         name: Identifies the app's schedules among those of other apps in the same database. The
             default is the name of the module that creates the app.
     """
 
     def __init__(
         self,
-        target: Target | None = None,
+        target: Target | Callable[[], Target] | None = None,
         *,
         name: str | None = None,
         busy_timeout_s: Duration = DEFAULT_BUSY_TIMEOUT_S,
@@ -76,6 +78,7 @@ class App:
         self._periodic: list[PeriodicTask] = []
         self._limits: dict[str, Limit] = {}
         self._middleware: list[Middleware] = []
+        self._lifespan: Any = None
         self._modules = [module]  # those that a child process must import to get the same app
 
     def __repr__(self) -> str:
@@ -106,6 +109,8 @@ class App:
                 module and name, such as `shop.welcome`.
             queue: The queue for the task's jobs. The default is `default`.
             timeout_s: How long an attempt may run. None uses the worker's `timeout_s`.
+            retry_on: An exception class, or a tuple of them. Any other exception moves the job to
+                the dead-letter queue at once. `Retry`, time limits and crashes are still retried.
             schedule: Also run the task periodically, without arguments. Pass an interval such as
                 `"@every 5m"`, a `Cron` or a `Daily`.
 
@@ -160,22 +165,59 @@ class App:
 
         Args:
             middleware: A function that takes a `TaskContext` and returns a context manager. The
-                same function serves sync and async code, so it should not block.
+                same function serves sync and async code, so it should not block. To await, use
+                `contextlib.asynccontextmanager`.
 
         Returns:
             The middleware.
         """
         validate_middleware(middleware)
         self._middleware.append(middleware)
+        self._routes = {name: route_of(each) for name, each in self._definitions.items()}
         self._modules.append(_module_of(sys._getframe(1)))
         return middleware
+
+    def lifespan(self, lifespan: L) -> L:
+        """Open resources for the tasks before the first job, and close them after the last.
+
+            @app.lifespan
+            @asynccontextmanager
+            async def http_client():
+                async with httpx.AsyncClient() as state.client:
+                    yield
+
+        Each process that runs tasks enters the lifespan once. An async one runs on the loop of the
+        async tasks. If entering it fails, the worker ends before it claims a job.
+
+        Args:
+            lifespan: A sync or async context manager, or a function that returns one. The function
+                may take the app as its argument.
+
+        Returns:
+            The argument.
+
+        Raises:
+            InvalidOption: The app already has a lifespan.
+        """
+        if self._lifespan is not None:
+            raise InvalidOption(
+                "invalid_option: the app already has a lifespan: enter both context managers in one"
+            )
+        self._lifespan = lifespan_function(lifespan, self)
+        self._modules.append(_module_of(sys._getframe(1)))
+        return lifespan
+
+    def _open_lifespan(self) -> Any:
+        """Unlike the function that it calls, this method can be pickled with the app."""
+        return self._lifespan()
 
     def worker(
         self, queues: Iterable[str] | None = None, *, scheduler: bool = True, **options: Any
     ) -> Worker:
         """Return a `Worker` for the app's tasks, to run inside your own program.
 
-        Its `run()` first stores the limits that `limit()` declares.
+        Call its `run()`, or await its `arun()` to run async tasks in your own event loop. Both
+        first store the limits that `limit()` declares.
 
         Args:
             queues: The queues to serve. The default is every queue that a task declares.
@@ -203,7 +245,14 @@ class App:
         declared = job_options(options)
         find_queue = queue_finder({key: declared.get(key) for key in QUEUE_ARGUMENTS})
         definition = Definition(
-            name, function, parameters, timeout_s, self._database, self._middleware, find_queue
+            name,
+            function,
+            parameters,
+            timeout_s,
+            self._database,
+            self._middleware,
+            find_queue,
+            retry_on=exception_classes(options.get("retry_on")),
         )
         queue = "default" if options.get("queue") is None else options["queue"]
         others = {key: value for key, value in declared.items() if key not in QUEUE_ARGUMENTS}
@@ -249,6 +298,7 @@ class App:
             limits=self._limits,
             task_queues=sorted(self._queues),
             has_default_name=self._has_default_name,
+            lifespan=self._lifespan and self._open_lifespan,
         )
 
     def _handlers(self, queues: Iterable[str] | None) -> dict[str, HandlerLookup]:
@@ -277,6 +327,7 @@ class App:
     def _contents(self) -> Counter[str]:
         middleware = (getattr(each, "__name__", type(each).__name__) for each in self._middleware)
         tasks = Counter(f"task {name}" for name in self._definitions)
+        tasks += Counter(["the lifespan"] if self._lifespan else [])
         return tasks + Counter(f"middleware {name}" for name in middleware)
 
 

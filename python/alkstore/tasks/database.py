@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+from collections.abc import Callable
 from typing import Any
 
 from ..awaited import AsyncStore
@@ -25,7 +26,7 @@ class Database:
     and all but one close theirs again.
     """
 
-    def __init__(self, target: Target | None, **options: Any) -> None:
+    def __init__(self, target: Target | Callable[[], Target] | None, **options: Any) -> None:
         self.target = target
         self.options = options  # the other arguments of open()
         self._stores: dict[str, AsyncStore] = {}  # each wraps a Store, and works in any event loop
@@ -44,7 +45,7 @@ class Database:
             await execute_in_tx(opened, lambda: _INSTALL.within(tx))
         return opened
 
-    def switch(self, target: Target | None, schema: str) -> None:
+    def switch(self, target: Target | Callable[[], Target] | None, schema: str) -> None:
         """Switch to another database, which is opened at first use."""
         self.close()
         self.target, self.options["schema"] = target, schema
@@ -54,8 +55,20 @@ class Database:
             if opened := self._stores.pop(key, None):
                 opened._sync_store.close()
 
+    def own_target(self) -> Target | None:
+        """Return the database that the App names, if it names one."""
+        if not callable(self.target):
+            return self.target
+        if not (target := self.target()):  # ALKSTORE_URL could be another database
+            raise InvalidOption(
+                f"invalid_option: the App's database function returned {target!r}: load the "
+                "settings before the app is used, and return a file path or a PostgreSQL URL"
+            )
+        return target
+
     def resolved_target(self) -> Target:
-        target = (os.environ.get("ALKSTORE_URL") or None) if self.target is None else self.target
+        own = self.own_target()
+        target = (os.environ.get("ALKSTORE_URL") or None) if own is None else own
         if target is None:
             raise InvalidOption(
                 "invalid_option: the App has no database: pass a file path or a PostgreSQL URL to "

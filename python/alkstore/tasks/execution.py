@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import inspect
-from collections.abc import Mapping
-from contextlib import AbstractContextManager, nullcontext
+from collections.abc import Awaitable, Callable, Mapping
+from contextlib import nullcontext
 from functools import partial
-from typing import Any
+from typing import Any, TypeAlias
 
 from ..errors import InvalidPayload
 from ..job import JobHandle
@@ -15,8 +15,10 @@ from ..runner.attempts import attempt, task_name, unknown_task
 from ..worker import Route
 from ..worker.handlers import check_result, is_async
 from ..worker.outcomes import Fail
-from .middleware import TaskContext, applied
+from .middleware import TaskContext, applied, applied_async, is_async_middleware
 from .task import Definition
+
+_AsyncCall: TypeAlias = Callable[[Callable[[], Any], JobHandle[Any]], Awaitable[Any]]
 
 _NO_MIDDLEWARE = nullcontext()
 
@@ -31,23 +33,70 @@ def route(routes: Mapping[str, Route], job: JobHandle[Any]) -> Route:
 
 def route_of(task: Definition) -> Route:
     """Return the handler and time limit for the jobs of a task."""
-    is_coroutine = is_async(task.function)
-    if is_coroutine or is_async(inspect.unwrap(task.function)):
-        return Route(partial(_run_async, task, is_coroutine), task.timeout_s)
-    return Route(partial(_run, task), task.timeout_s)
+    call: _AsyncCall
+    if is_async(task.function):
+        call = _await
+    elif is_async(inspect.unwrap(task.function)):
+        call = _call_decorated
+    elif any(map(is_async_middleware, task.middleware)):
+        call = _call_sync
+    else:
+        return Route(partial(_run, task), task.timeout_s)
+    return Route(partial(_run_async, task, call), task.timeout_s)
 
 
 def _run(task: Definition, job: JobHandle[Any]) -> None:
-    with attempt(task.name, job), _middleware(task, job):
+    if task.retry_on is not None:
+        job._retry_only(task.retry_on)
+    with (
+        attempt(task.name, job),
+        applied(task.middleware, _context(task, job)) if task.middleware else _NO_MIDDLEWARE,
+    ):
         check_result(_bind(task, job)())
+        if job._timeout is not None:  # the job has failed, and the middleware must see that
+            raise job._timeout
 
 
-async def _run_async(task: Definition, is_coroutine: bool, job: JobHandle[Any]) -> None:
-    with attempt(task.name, job), _middleware(task, job):
-        call = _bind(task, job)
-        # A sync decorator on a coroutine function may return the coroutine, or block to run it.
-        result = call() if is_coroutine else await asyncio.to_thread(call)
-        check_result(await result if inspect.isawaitable(result) else result)
+async def _run_async(task: Definition, call: _AsyncCall, job: JobHandle[Any]) -> None:
+    if task.retry_on is not None:
+        job._retry_only(task.retry_on)
+    with attempt(task.name, job):
+        if not task.middleware:
+            check_result(await call(_bind(task, job), job))
+            return
+        async with applied_async(task.middleware, _context(task, job)):
+            try:
+                check_result(await call(_bind(task, job), job))
+            except asyncio.CancelledError as error:
+                if job._timeout is None:
+                    raise
+                # Middleware would not take a cancellation for a failure.
+                raise job._timeout from error
+
+
+def _await(function: Callable[[], Any], job: JobHandle[Any]) -> Any:
+    return function()
+
+
+async def _call_decorated(function: Callable[[], Any], job: JobHandle[Any]) -> Any:
+    """A sync decorator on a coroutine function may return the coroutine, or block to run it."""
+    result = await asyncio.to_thread(function)
+    return await result if inspect.isawaitable(result) else result
+
+
+async def _call_sync(function: Callable[[], Any], job: JobHandle[Any]) -> Any:
+    """Run a sync task in a thread, inside async middleware."""
+    async_store: Any = job._store
+    job._bind(async_store._sync_store)
+    finished = asyncio.ensure_future(asyncio.to_thread(function))
+    try:
+        return await asyncio.shield(finished)
+    except asyncio.CancelledError:
+        await finished  # a thread cannot be stopped, and the job must not end before it does
+        raise
+    finally:
+        if finished.done() and not finished.cancelled():
+            job._bind(async_store)
 
 
 def _bind(task: Definition, job: JobHandle[Any]) -> partial[Any]:
@@ -59,8 +108,5 @@ def _bind(task: Definition, job: JobHandle[Any]) -> partial[Any]:
     return partial(task.function, *args, **kwargs)
 
 
-def _middleware(task: Definition, job: JobHandle[Any]) -> AbstractContextManager[None]:
-    if not task.middleware:
-        return _NO_MIDDLEWARE
-    context = TaskContext(task.name, job.queue, job, dict(job.payload.get("metadata") or {}))
-    return applied(task.middleware, context)
+def _context(task: Definition, job: JobHandle[Any]) -> TaskContext:
+    return TaskContext(task.name, job.queue, job, dict(job.payload.get("metadata") or {}))

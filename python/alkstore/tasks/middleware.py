@@ -1,11 +1,21 @@
-"""The hook around enqueueing and running a task."""
+"""The hooks of an App: middleware around enqueue calls and attempts, and the lifespan."""
 
 from __future__ import annotations
 
+import asyncio
 import inspect
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import AbstractContextManager, ExitStack, contextmanager
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator
+from contextlib import (
+    AbstractAsyncContextManager,
+    AbstractContextManager,
+    AsyncExitStack,
+    ExitStack,
+    asynccontextmanager,
+    contextmanager,
+    suppress,
+)
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any, TypeAlias
 
 from ..job import JobHandle
@@ -30,7 +40,9 @@ class TaskContext:
     """The IDs of the new jobs, once they have been enqueued."""
 
 
-Middleware: TypeAlias = Callable[[TaskContext], AbstractContextManager[object]]
+Middleware: TypeAlias = Callable[
+    [TaskContext], AbstractContextManager[object] | AbstractAsyncContextManager[object]
+]
 
 
 def validate_middleware(middleware: object) -> None:
@@ -38,13 +50,20 @@ def validate_middleware(middleware: object) -> None:
         advice = "pass a function, or an instance of the class"
     elif inspect.isgeneratorfunction(middleware):
         advice = "decorate it with contextlib.contextmanager"
-    elif inspect.isasyncgenfunction(inner := inspect.unwrap(middleware)) or (
-        inspect.iscoroutinefunction(inner)
-    ):
-        advice = "use `def` and contextlib.contextmanager, which also works for async tasks"
+    elif inspect.isasyncgenfunction(middleware):
+        advice = "decorate it with contextlib.asynccontextmanager"
+    elif inspect.iscoroutinefunction(inspect.unwrap(middleware)):
+        advice = "add a `yield`, and decorate it with contextlib.asynccontextmanager"
     else:
         return
     raise TypeError(f"{middleware!r} is not a function that returns a context manager: {advice}")
+
+
+def is_async_middleware(middleware: Any) -> bool:
+    while isinstance(middleware, partial):
+        middleware = middleware.func
+    functions = (middleware, type(middleware).__call__)
+    return any(inspect.isasyncgenfunction(inspect.unwrap(each)) for each in functions)
 
 
 @contextmanager
@@ -52,5 +71,62 @@ def applied(middleware: Iterable[Middleware], context: TaskContext) -> Iterator[
     """Run the block inside each middleware. The first one is the outermost."""
     with ExitStack() as stack:
         for each in middleware:
-            stack.enter_context(each(context))
+            manager = each(context)
+            if isinstance(manager, AbstractAsyncContextManager) and not isinstance(
+                manager, AbstractContextManager
+            ):
+                manager = _in_own_loop(manager)
+            stack.enter_context(manager)
         yield
+
+
+@asynccontextmanager
+async def applied_async(
+    middleware: Iterable[Middleware], context: TaskContext
+) -> AsyncIterator[None]:
+    """The version of `applied` for a block in an event loop."""
+    async with AsyncExitStack() as stack:
+        for each in middleware:
+            manager = each(context)
+            if isinstance(manager, AbstractAsyncContextManager):
+                await stack.enter_async_context(manager)
+            else:
+                stack.enter_context(manager)
+        yield
+
+
+@contextmanager
+def _in_own_loop(manager: AbstractAsyncContextManager[object]) -> Iterator[None]:
+    """Enter async middleware from sync code."""
+    loop = None
+    with suppress(RuntimeError):
+        loop = asyncio.get_running_loop()
+    if loop is not None:
+        raise TypeError("the app has async middleware, so async code must use aenqueue()")
+    # With a factory, the runner leaves the thread's current loop alone.
+    with asyncio.Runner(loop_factory=asyncio.new_event_loop) as runner, ExitStack() as stack:
+        runner.run(manager.__aenter__())
+        stack.push(lambda *error: runner.run(manager.__aexit__(*error)))
+        yield
+
+
+def lifespan_function(lifespan: Any, app: object) -> Callable[[], Any]:
+    """Return a function without parameters that returns the lifespan's context manager."""
+    if isinstance(lifespan, AbstractContextManager | AbstractAsyncContextManager):
+        return lambda: lifespan
+    if not callable(lifespan) or inspect.iscoroutinefunction(lifespan):
+        raise TypeError(
+            f"{lifespan!r} is not a context manager or a function that returns one: write a "
+            "function with a `yield`, and decorate it with contextlib.asynccontextmanager"
+        )
+    if inspect.isgeneratorfunction(lifespan):
+        lifespan = contextmanager(lifespan)
+    elif inspect.isasyncgenfunction(lifespan):
+        lifespan = asynccontextmanager(lifespan)
+    signature = inspect.signature(lifespan)
+    try:
+        signature.bind()
+    except TypeError:
+        signature.bind(app)
+        return partial(lifespan, app)
+    return partial(lifespan)

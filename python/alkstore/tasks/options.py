@@ -19,6 +19,7 @@ class TaskOptions(TypedDict, total=False):
     queue: str | None
     timeout_s: Duration | None
     schedule: str | Cron | Daily | None
+    retry_on: type[BaseException] | tuple[type[BaseException], ...] | None
     max_attempts: int | None
     priority: int | None
     expires_s: Duration | None

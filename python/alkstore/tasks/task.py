@@ -60,6 +60,7 @@ class Definition:
     database: Database
     middleware: Sequence[Middleware]  # the App's own list, which can still grow
     find_queue: QueueFinder
+    retry_on: tuple[type[BaseException], ...] | None = None
 
 
 def queue_finder(queue_options: Mapping[str, Any]) -> QueueFinder:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from asyncio import AbstractEventLoop
 from typing import Any
 
 from ..runner.application import Application
@@ -17,12 +18,13 @@ class AppWorker(Worker[Any]):
 
     def __init__(self, application: Application, scheduler: bool, **options: Any) -> None:
         handlers = with_timer_jobs(application.handlers)
+        options.setdefault("lifespan", application.lifespan)
         super().__init__(application.store, handlers, **options)
         self._application = application
         self._scheduler = scheduler
 
-    def _until_stopped(self) -> UntilStopped[None]:
-        work = super()._until_stopped()
+    def _until_stopped(self, loop: AbstractEventLoop | None = None) -> UntilStopped[None]:
+        work = super()._until_stopped(loop)
 
         def run(stop: StopToken) -> None:
             if not apply_limits(self._application, self.handlers, stop):

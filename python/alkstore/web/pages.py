@@ -30,6 +30,7 @@ _FINDING_PAGES = {
     "overdue schedule": "schedules",
     "failing schedule": "schedules",
     "calendar ending": "schedules",
+    "stuck worker": "workers",
     "idle consumer": "streams",
 }
 

@@ -75,7 +75,9 @@ class Dispatcher:
         with self._started() as session:
             try:
                 while not self._shutdown.is_requested():
+                    self._settings._health.start_round()
                     self._run_round(session)
+                self._settings._health.stop()
                 self._drain(session)
             finally:
                 self._release_all(session)
@@ -125,6 +127,7 @@ class Dispatcher:
                     {queue: each.activity for queue, each in self._claimers.by_queue.items()},
                     check_in=settings.check_in,
                     sweep_s=settings.sweep_s,
+                    is_stuck=settings._health.problem,
                 )
                 stack.enter_context(maintenance)
             yield session

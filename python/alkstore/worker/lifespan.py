@@ -3,8 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Coroutine, Iterator
-from contextlib import AbstractAsyncContextManager, AbstractContextManager, contextmanager
-from typing import Any, TypeAlias
+from contextlib import (
+    AbstractAsyncContextManager,
+    AbstractContextManager,
+    ExitStack,
+    contextmanager,
+)
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+from ..stop import StopToken
+
+if TYPE_CHECKING:
+    from asyncio import AbstractEventLoop
+
+_STARTUP_CHECK_S = 0.02
 
 Lifespan: TypeAlias = Callable[[], AbstractContextManager[Any] | AbstractAsyncContextManager[Any]]
 # Runs a coroutine on the loop of the async handlers, and waits for it.
@@ -39,6 +51,31 @@ def entered(lifespan: Lifespan | None, run: RunInLoop) -> Iterator[None]:
             f"the lifespan returned {manager!r} instead of a context manager: decorate it with "
             "contextlib.contextmanager or contextlib.asynccontextmanager"
         )
+
+
+@contextmanager
+def entered_beside(loop: AbstractEventLoop, lifespan: Lifespan, stop: StopToken) -> Iterator[None]:
+    """Like `entered`, for a loop in another thread. Setting `stop` cancels an async startup."""
+    import asyncio
+    from concurrent.futures import CancelledError
+
+    is_entered = False
+
+    def run(coroutine: Coroutine[Any, Any, None]) -> None:
+        future = asyncio.run_coroutine_threadsafe(coroutine, loop)
+        while not (is_entered or future.done()):
+            if stop.wait(_STARTUP_CHECK_S):
+                future.cancel()
+        future.result()
+
+    with ExitStack() as stack:
+        try:
+            stack.enter_context(entered(lifespan, run))
+        except CancelledError:
+            if not stop.is_set():
+                raise
+        is_entered = True
+        yield
 
 
 class _Holder:

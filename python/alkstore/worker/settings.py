@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 from ..engines.base_store import BaseStore
 from ..job import Handler
+from .health import Health
 from .lifespan import Lifespan
 from .routes import HandlerLookup
 
@@ -19,6 +20,7 @@ class Settings(Protocol):
     """The validated attributes of a `Worker`. See that class for their meaning."""
 
     _store: BaseStore[Any]
+    _health: Health
     handlers: dict[str, Handler | HandlerLookup]
     concurrency: int
     prefetch: int

@@ -5,16 +5,13 @@ from __future__ import annotations
 import argparse
 import sys
 from collections.abc import Callable, Iterable
-from socket import AF_INET6
-from socketserver import ThreadingMixIn
-from threading import Thread
 from typing import TYPE_CHECKING, Any
-from wsgiref.simple_server import WSGIRequestHandler, WSGIServer, make_server
 
 from ...errors import Unavailable
 from ...ops.cache import QueryCache
 from ...ops.connections import connect_views
 from ...ops.formatting import printable
+from ...ops.http import parse_address, serving
 from ...stop import StopToken
 from ..database import resolve_target
 from ..errors import expected_errors, format_error
@@ -38,23 +35,14 @@ def register(commands: Subparsers) -> None:
     )
     command.add_argument(
         "--listen",
-        type=_parse_address,
+        type=parse_address,
         nargs="?",
-        const=_parse_address(_DEFAULT_ADDRESS),
+        const=parse_address(_DEFAULT_ADDRESS),
         metavar="HOST:PORT",
         help=f"serve http://HOST:PORT/metrics (default: {_DEFAULT_ADDRESS}) "
         "until SIGTERM or SIGINT",
     )
     add_url(command)
-
-
-def _parse_address(text: str) -> tuple[str, int]:
-    host, colon, port = text.rpartition(":")
-    if not colon or not port.isdecimal() or int(port) > 65535:
-        raise argparse.ArgumentTypeError(
-            f"invalid address {text!r}: expected HOST:PORT, such as {_DEFAULT_ADDRESS}"
-        )
-    return host.removeprefix("[").removesuffix("]"), int(port)
 
 
 def _metrics(options: argparse.Namespace) -> Iterable[str]:
@@ -111,32 +99,6 @@ def _serve(options: argparse.Namespace, app: Callable[..., Any]) -> None:
             start_response("503 Service Unavailable", [("Content-Type", "text/plain")])
             return [f"{message}\n".encode()]
 
-    host, port = options.listen
-    try:
-        server = make_server(
-            host,
-            port,
-            app_with_error_response,
-            _IPv6Server if ":" in host else _Server,
-            _QuietRequestHandler,
-        )
-    except OSError as error:
-        raise Unavailable(f"cannot listen on {host}:{port}: {error.strerror}") from error
     stop = StopToken.on_signals()
-    with server:
-        Thread(target=server.serve_forever, daemon=True).start()
+    with serving(options.listen, app_with_error_response):
         stop.wait()
-        server.shutdown()
-
-
-class _Server(ThreadingMixIn, WSGIServer):
-    daemon_threads = True
-
-
-class _IPv6Server(_Server):
-    address_family = AF_INET6
-
-
-class _QuietRequestHandler(WSGIRequestHandler):
-    def log_message(self, format: str, *args: Any) -> None:
-        """Do not log each scrape."""

@@ -50,7 +50,7 @@ def _register_worker(commands: Subparsers) -> None:
         "app",
         metavar="APP",
         help="the alkstore.tasks.App as MODULE:NAME, imported from the current directory; MODULE "
-        "is enough if it has exactly one App",
+        "is enough if it has exactly one App, and MODULE:FUNCTION() calls a factory",
     )
     add_options(command)
     command.add_argument(

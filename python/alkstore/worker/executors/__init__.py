@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
+from typing import Any
 
+from ..lifespan import entered_beside
 from ..outcomes import Outcome
 from ..routes import Routes
 from ..settings import Caller, Settings
@@ -32,11 +34,16 @@ def start_executors(
     else:
         if routes.may_be(is_async=False):
             executors[False] = ThreadExecutor(settings, shutdown, caller, on_outcome)
-        if routes.may_be(is_async=True):
+        if routes.may_be(is_async=True) or settings.lifespan is not None:
             from .coroutines import CoroutineExecutor  # importing asyncio is slow
 
             executors[True] = CoroutineExecutor(settings, shutdown, caller, on_outcome)
     with ExitStack() as stack:
+        settings._health.executors = set(executors.values())
+        stack.callback(settings._health.stop)
         for each in set(executors.values()):
             stack.enter_context(each.running())
+        if settings.processes is None and settings.lifespan is not None:
+            coroutines: Any = executors[True]
+            stack.enter_context(entered_beside(coroutines._loop, settings.lifespan, shutdown.stop))
         yield executors

@@ -23,6 +23,18 @@ UPDATE test_clock SET now = now + 61;
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> warning|no worker|q|61 seconds without a worker: 2 jobs are ready to run|-- start a worker:  alkstore work q --exec …
 
+-- [doctor] the remedy for a queue of tasks starts the application's worker
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '{"args": [], "task": "t"}'), ('q', '"task"');
+UPDATE test_clock SET now = now + 61;
+SELECT remedy FROM alkstore_doctor WHERE finding = 'no worker';
+--> -- start a worker:  alkstore worker MODULE:APP  (in Django: manage.py alkstore_worker)
+--> -- start a worker:  alkstore work q --exec …
+
+-- [doctor] a worker that reports no handlers for any queue is stuck
+INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES ('v', 'p', 0), ('v', 'q', 1), ('w', 'p', 0), ('w', 'q', 0);
+SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
+--> critical|stuck worker|w|the worker is running, but cannot start jobs|SELECT * FROM alkstore_jobs WHERE worker_id = 'w';  -- read the log of this worker, and restart it
+
 -- [doctor] a worker that has checked in has five minutes
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
 UPDATE test_clock SET now = now + 300;
