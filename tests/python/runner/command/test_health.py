@@ -1,0 +1,121 @@
+"""`alkstore worker --health` reports a stuck worker, but not a database outage, as unhealthy."""
+
+import re
+import signal
+import socket
+from http.client import HTTPConnection
+
+import pytest
+
+from tests.python.helpers.waiting import until
+from tests.python.helpers.workers import execute
+
+# The application shortens the limits of its own worker.
+IMPATIENT = """
+import sys
+import alkstore.worker.executors.coroutines
+for name, module in list(sys.modules.items()):
+    if name.startswith("alkstore.worker") and hasattr(module, "STUCK_S"):
+        module.STUCK_S = 2.5
+sys.modules["alkstore.runner.health"]._PROBE_INTERVAL_S = 0.05
+sys.modules["alkstore.consume.maintenance"]._CHECK_IN_INTERVAL_S = 0.1
+
+@app.task(name="block_loop")
+async def block_loop(file: str):
+    wait_for(file)
+
+@app.task(name="block_dispatcher")
+def block_dispatcher(file: str):
+    completer = sys.modules["alkstore.worker.completer"].Completer
+    due_in_s = completer.due_in_s
+    def blocked(self):
+        if threading.current_thread().name == "dispatcher":
+            until_exists(file)
+        return due_in_s(self)
+    completer.due_in_s = blocked
+
+def until_exists(file):
+    while not os.path.exists(file):
+        time.sleep(0.01)
+"""
+
+
+def start(project, *options, **arguments):
+    """Start a worker. Return it, and a function that returns the status and text of a path."""
+    project.write(IMPATIENT)
+    worker = project.start("--health", "127.0.0.1:0", *options, **arguments)
+    worker.wait_for("health checks are served")
+    [port] = re.findall(r"served on port (\d+)", worker.log)
+
+    def get(path):
+        connection = HTTPConnection("127.0.0.1", int(port), timeout=60)
+        try:
+            connection.request("GET", path)
+            response = connection.getresponse()
+            return response.status, response.read().decode().strip()
+        finally:
+            connection.close()
+
+    until(lambda: get("/readyz") == (200, "ok"))
+    return worker, get
+
+
+@pytest.mark.parametrize(
+    ("task", "reason"),
+    [("block_loop", "the event loop is blocked"), ("block_dispatcher", "the dispatcher is stuck")],
+)
+def test_a_stuck_worker_is_unhealthy_and_doctor_names_it(project, task, reason):
+    _, get = start(project, "--worker-id", "shop-1")
+    query = "SELECT subject FROM alkstore_doctor WHERE finding = 'stuck worker'"
+    project.enqueue(task, "unblock")
+    until(lambda: get("/healthz")[1].startswith(reason))
+    assert (get("/healthz")[0], get("/readyz")[0]) == (503, 503)
+    until(lambda: execute(project.store, query) == [("shop-1",)])
+    (project.directory / "unblock").touch()
+    until(lambda: get("/healthz") == (200, "ok"))
+    until(lambda: execute(project.store, query) == [])
+
+
+def test_a_worker_that_is_shutting_down_is_healthy_but_not_ready(project):
+    worker, get = start(project)
+    project.enqueue("wait_for", "finish")
+    worker.wait_for("waiting")
+    worker.process.send_signal(signal.SIGTERM)
+    worker.wait_for("shutting down")
+    assert get("/readyz") == (503, "the worker is shutting down")
+    assert get("/healthz") == (200, "ok")
+    assert get("/other")[0] == 404
+    (project.directory / "finish").touch()
+    assert worker.status() == 0
+
+
+def test_a_database_outage_makes_a_worker_unready_but_not_unhealthy(pg_project, roles):
+    url = roles.create("operator")
+    [role] = roles._made
+    _, get = start(pg_project, target=url)
+    pg_project.enqueue("block_dispatcher", "unblock")  # as a call that gets no answer would
+    until(lambda: get("/healthz")[0] == 503)
+    roles.owner.execute(f'ALTER ROLE "{role}" NOLOGIN')
+    sql = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = %s"
+    roles.owner.execute(sql, (role,))
+    until(lambda: get("/readyz") == (503, "the database is not answering"))
+    assert get("/healthz") == (200, "ok")
+    (pg_project.directory / "unblock").touch()
+    roles.owner.execute(f'ALTER ROLE "{role}" LOGIN')
+    until(lambda: get("/readyz") == (200, "ok"))
+
+
+def test_an_address_that_is_in_use_ends_the_worker_before_any_claim(project):
+    job_id = project.enqueue("fail")
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        worker = project.start("--health", f"127.0.0.1:{taken.getsockname()[1]}")
+        assert worker.status() == 1
+    assert "cannot listen on 127.0.0.1:" in worker.log
+    assert project.store.queue("default").get_job(job_id).attempts == 0
+
+
+@pytest.mark.parametrize("options", [("--health", "8080"), ("--worker-id", "")])
+def test_an_invalid_address_or_worker_id_is_a_usage_error(project, options):
+    worker = project.start(*options)
+    assert worker.status() == 2
+    assert options[0] in worker.log
