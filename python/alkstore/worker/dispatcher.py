@@ -54,7 +54,7 @@ class Dispatcher:
         self._completer = Completer(self._engine)
         self._in_flight = InFlight(settings.concurrency, settings.prefetch, self._completer)
         self._heartbeats: Heartbeats | None = None
-        self._time_limits = TimeLimits(settings.concurrency, self._in_flight, self._completer)
+        self._time_limits = TimeLimits(settings, self._in_flight, self._completer)
         self._routes = Routes(settings.handlers, settings.timeout_s)
         self._executors: dict[bool, Executor] = {}  # by whether the handler is async
         self._stall: WorkerStalled | None = None
@@ -143,11 +143,11 @@ class Dispatcher:
         if self._in_flight.unfetched:
             self._fetch_payloads(session)
         self._confirm_late_jobs(session)
-        due, now = self._claimers.due(), time.monotonic()
+        due, now = self._rounds.due(), time.monotonic()
         # Prefetching for any queue would leave no idle handler for a job that needs one.
         capacity = self._in_flight.capacity(may_prefetch=not any(c.needs_handler(now) for c in due))
         if not (capacity and due):
-            claim_in_s = self._claimers.due_in_s() if capacity else inf
+            claim_in_s = self._claimers.due_in_s() if capacity and not self._rounds.paused else inf
         elif not (claim_in_s := self._rounds.run(session, due, capacity)):
             return
         self._claimers.defer()
@@ -236,12 +236,17 @@ class Dispatcher:
                 executor.cancel(claimed)
 
     def _enforce_time_limits(self) -> None:
+        executors = self._executors.values()
+        self._rounds.paused = {queue for executor in executors for queue in executor.check()}
         self._time_limits.enforce(on_capacity=self._start_jobs)
         if self._stall is None and (stall := self._time_limits.stall()):
             self._stall = stall
             self._shutdown.request()
         if self._stall is not None:
             self._abandon_overdue()
+            running = self._in_flight.running()
+            if running and any(all(map(each.is_blocked, running)) for each in executors):
+                self._shutdown.force()  # these jobs cannot finish
 
     def _abandon_overdue(self) -> None:
         """Let the claims of timed-out jobs expire. A release would let their key's jobs overlap."""

@@ -52,6 +52,12 @@ class Rounds:
         self._undelivered: Reply | None = None
         self._delivery_error: Exception | None = None
         self._stragglers: set[ClaimedJob] = set()  # still in flight after _ALONE_WAIT_S
+        self.paused: set[str] = set()  # queues whose jobs an executor cannot start for now
+
+    def due(self) -> list[Claimer]:
+        """Return the queues that need a claim or a poll, except for paused ones."""
+        due = self._claimers.due()
+        return [each for each in due if each.queue not in self.paused] if self.paused else due
 
     def run(self, session: Session, due: Sequence[Claimer], capacity: int) -> float:
         """Send the pending outcomes, and claim up to `capacity` jobs from the queues in `due`.
@@ -123,7 +129,7 @@ class Rounds:
             and time.monotonic() < ends_at
             and not (self._shutdown.is_requested() or self._delivery_error)
         ):
-            due, now = self._claimers.due(), time.monotonic()
+            due, now = self.due(), time.monotonic()
             if not any(claimer.has_backlog for claimer in due) or any(
                 each.needs_handler(now) or each.empty_claim_at or each.stopped_by or each.is_suspect
                 for each in due

@@ -5,6 +5,8 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Callable
+from traceback import walk_stack
+from types import FrameType, TracebackType
 from typing import NamedTuple
 
 from ..consume.claimed_job import ClaimedJob
@@ -13,6 +15,7 @@ from .completer import Completer
 from .executors import Executor
 from .in_flight import InFlight
 from .outcomes import outcome_of, timeout_error
+from .settings import Settings
 
 log = logging.getLogger("alkstore")
 
@@ -21,9 +24,13 @@ _GRACE_S = 1.0  # how long a handler may clean up after its time limit
 # worker's concurrency if that is more.
 _MIN_SPARE_THREADS = 16
 # Only a restart ends a hung handler. The worker exits when timed-out handlers have blocked all of
-# its capacity, or any part of it or a serial_key, for this long.
+# its capacity or its event loop, or any part of its capacity or a serial_key, for this long.
 _ALL_BLOCKED_S = 30.0
 _ANY_BLOCKED_S = 300.0
+
+
+def spare_threads(concurrency: int) -> int:
+    return max(_MIN_SPARE_THREADS, concurrency)
 
 
 class _Limit(NamedTuple):
@@ -39,12 +46,14 @@ class TimeLimits:
     key could then overlap it. The worker keeps its claim and uses the handler's own outcome.
     """
 
-    def __init__(self, concurrency: int, in_flight: InFlight, completer: Completer) -> None:
-        self._concurrency = concurrency
+    def __init__(self, settings: Settings, in_flight: InFlight, completer: Completer) -> None:
+        self._concurrency = settings.concurrency
+        self._tracebacks = settings.tracebacks
         self._in_flight = in_flight
         self._completer = completer
         self._limits: dict[ClaimedJob, _Limit] = {}  # any thread adds and removes entries
         self._overdue: dict[ClaimedJob, _Limit] = {}  # used only by the dispatcher, oldest first
+        self._is_held_up = False  # a job would be overdue if its loop had not been blocked
 
     def started(self, claimed: ClaimedJob, timeout_s: float, executor: Executor) -> None:
         self._limits[claimed] = _Limit(timeout_s, time.monotonic() + timeout_s + _GRACE_S, executor)
@@ -61,19 +70,30 @@ class TimeLimits:
             return
         now, limits = time.monotonic(), self._limits.copy()
         self._overdue = {c: limit for c, limit in self._overdue.items() if c in limits}
+        self._is_held_up = False
         for claimed, limit in limits.items():
             if limit.overdue_at <= now and claimed not in self._overdue:
-                self._overdue[claimed] = limit
-                self._time_out(claimed, limit)
+                if limit.executor.run_s(claimed) < limit.timeout_s + _GRACE_S:
+                    self._is_held_up = True
+                else:
+                    self._overdue[claimed] = limit._replace(overdue_at=now)
+                    self._time_out(claimed, limit)
         for claimed, limit in self._overdue.items():
             if self._in_flight.holds_slot(claimed) and self._replace(claimed, limit.executor):
                 on_capacity()
 
     def stall(self) -> WorkerStalled | None:
         """Return the error with which the worker must exit, if there is one."""
-        if not self._overdue:
+        if not self._overdue and not self._is_held_up:
             return None
         now = time.monotonic()
+        for claimed, limit in self._limits.copy().items():
+            if limit.executor.is_blocked(claimed):
+                overdue = self._overdue.get(claimed)
+                if overdue and now >= overdue.overdue_at + _ALL_BLOCKED_S:
+                    return _stalled(claimed, "it blocks the event loop")
+                if now >= limit.overdue_at + _ANY_BLOCKED_S:
+                    return _stalled(claimed, "the event loop is blocked")
         late_s = {claimed: now - limit.overdue_at for claimed, limit in self._overdue.items()}
         in_slots = [claimed for claimed in late_s if self._in_flight.holds_slot(claimed)]
         if sum(late_s[claimed] >= _ALL_BLOCKED_S for claimed in in_slots) >= self._concurrency:
@@ -87,23 +107,35 @@ class TimeLimits:
         return None
 
     def _time_out(self, claimed: ClaimedJob, limit: _Limit) -> None:
+        stack = _traceback(limit.executor.frame(claimed))
+        error = timeout_error(limit.timeout_s).with_traceback(stack)
         if claimed.job.serial_key is not None:
             log.warning(
                 "%s: the handler took longer than %g s; its serial_key is blocked until it returns",
                 claimed,
                 limit.timeout_s,
+                exc_info=error if stack else None,
             )
         elif self._in_flight.abandon([claimed]):
-            self._completer.add(outcome_of(claimed, timeout_error(limit.timeout_s)))
-            limit.executor.cancel(claimed)  # so that a blocked event loop does not start it later
+            limit.executor.abandon(claimed)
+            # Not `error`, whose traceback the handler's thread would change by raising it.
+            claimed.job._time_out(claimed.job._timeout or timeout_error(limit.timeout_s))
+            self._completer.add(outcome_of(claimed, error, self._tracebacks))
 
     def _replace(self, claimed: ClaimedJob, executor: Executor) -> bool:
         spares = self._in_flight.detached() + 1
         return (
-            spares <= max(_MIN_SPARE_THREADS, self._concurrency)
+            spares <= spare_threads(self._concurrency)
             and executor.reserve_spares(spares)
             and self._in_flight.detach(claimed)
         )
+
+
+def _traceback(innermost: FrameType | None) -> TracebackType | None:
+    traceback = None
+    for frame, line in walk_stack(innermost) if innermost else ():
+        traceback = TracebackType(traceback, frame, frame.f_lasti, line or 0)
+    return traceback
 
 
 def _stalled(claimed: ClaimedJob, consequence: str) -> WorkerStalled:

@@ -328,7 +328,7 @@ def test_a_hanging_handler_does_not_keep_its_job(
         gate.open()
     error = "TimeoutError: the handler took longer than 0.5 s"
     assert [record(plain, first).retry_error, record(awaited, blocking).retry_error] == [error] * 2
-    assert sorted(warnings(caplog)) == [
+    assert sorted(each for each in warnings(caplog) if "event loop is blocked" not in each) == [
         f"job {first} in queue 'plain', attempt 1: the handler raised an exception",
         f"job {blocking} in queue 'awaited', attempt 1: the handler raised an exception",
     ]

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import time
 from abc import ABC, abstractmethod
+from collections.abc import Collection
 from contextlib import AbstractContextManager
+from types import FrameType
 
 from ...consume.claimed_job import ClaimedJob
 from ..routes import Route
@@ -35,6 +38,29 @@ class Executor(ABC):
     @abstractmethod
     def cancel(self, claimed: ClaimedJob) -> None:
         """Interrupt the job's handler if it runs here and can be interrupted. Do not block."""
+
+    def abandon(self, claimed: ClaimedJob) -> None:
+        """Note that the worker has reported the job's timeout, so that it is not logged again."""
+        return
+
+    def run_s(self, claimed: ClaimedJob) -> float:
+        """Return the seconds that count toward the time limit of a submitted job."""
+        return time.monotonic() - claimed.started_at
+
+    def frame(self, claimed: ClaimedJob) -> FrameType | None:
+        """Return the innermost frame of the job's handler, if a thread is executing it."""
+        return None
+
+    def check(self) -> Collection[str]:
+        """Release the jobs that cannot start, and return the queues to leave alone for now.
+
+        The dispatcher calls this in every round, and at least once a second.
+        """
+        return ()
+
+    def is_blocked(self, claimed: ClaimedJob) -> bool:
+        """True if the job is on an event loop that `check` has found to be blocked."""
+        return False
 
     def is_stuck(self) -> bool:
         """True if no handler has been able to make progress for `STUCK_S`. Any thread may ask."""

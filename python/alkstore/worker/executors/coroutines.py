@@ -3,27 +3,55 @@
 from __future__ import annotations
 
 import asyncio
+import logging
+import os
+import sys
 import threading
-from collections.abc import Callable, Iterator
+import time
+from collections.abc import Callable, Collection, Iterator
 from concurrent.futures import wait
 from contextlib import contextmanager, nullcontext, suppress
 from functools import partial
+from math import inf
+from traceback import format_stack, walk_stack
+from types import FrameType
 from typing import Any
 
 from ...calls import Call
-from ...calls.transaction import AsyncTx
 from ...consume.claimed_job import ClaimedJob
 from ...engines.base_store import BaseStore
 from ...engines.interface import Engine
-from ...job import JobHandle
+from ...errors import WorkerStalled
 from ..handlers import check_result
 from ..outcomes import Outcome, timeout_error
 from ..routes import Route
 from ..settings import Caller, Settings
 from ..shutdown import Shutdown
+from ..time_limits import spare_threads
+from .base import STUCK_S
+from .call_threads import CallThreads, owner
+from .call_threads import in_thread as in_thread
 from .in_process import InProcessExecutor
 
+log = logging.getLogger("alkstore")
+
 _CLEANUP_TIMEOUT_S = 1.0  # how long to wait for cancelled handlers
+_PING_AFTER_S = 0.1  # a loop that has started a job more recently needs no ping
+_BLOCKED_S = 1.0  # a loop is blocked if a ping waits this long
+_LOG_INTERVAL_S = 30.0
+_MAX_STORE_CALLS = 32
+_TOO_MANY_HUNG_S = 30.0  # how long hung calls may keep async jobs from starting
+
+
+class _Timer:
+    """The time limit of a coroutine that has started."""
+
+    __slots__ = ("handle", "is_abandoned", "started_at")
+    handle: asyncio.TimerHandle
+
+    def __init__(self, started_at: float) -> None:
+        self.started_at = started_at  # moves forward while other code blocks the loop
+        self.is_abandoned = False
 
 
 class CoroutineExecutor(InProcessExecutor):
@@ -41,16 +69,31 @@ class CoroutineExecutor(InProcessExecutor):
         self._callers_loop = caller.loop
         self._tasks: dict[ClaimedJob, asyncio.Task[None]] = {}
         self._done_callbacks: dict[ClaimedJob, Callable[[asyncio.Task[None]], None]] = {}
-        self._loop_thread: int | None = None  # known once the loop has created a task
+        self._loop_thread: int | None = None  # known once the loop runs
+        self._threads = CallThreads(settings.concurrency, spare_threads(settings.concurrency))
+        # Whichever thread removes a job from here must start it or report it.
+        self._unstarted: dict[ClaimedJob, bool] = {}
+        self._timers: dict[ClaimedJob, _Timer] = {}
+        self._refused_queues: set[str] = set()
+        self._ran_at = time.monotonic()  # when the loop was last known to run
+        self._pinged_at = inf  # of the oldest unanswered ping
+        self._lock = threading.Lock()  # guards the next two attributes
+        self._blocked_at: float | None = None  # set while blocked; timers are adjusted up to then
+        self._blocker: ClaimedJob | None = None
+        self._logged_at = -inf
+        self._stall_at = inf
 
     @contextmanager
     def running(self) -> Iterator[None]:
         loop = self._callers_loop
-        with _background_loop() if loop is None else nullcontext(loop) as self._loop:
+        manager = _background_loop(self._threads) if loop is None else nullcontext(loop)
+        with self._threads, manager as self._loop:
+            self._loop.call_soon_threadsafe(self._on_loop_start)
             yield
 
     def submit(self, claimed: ClaimedJob, route: Route) -> None:
         claimed.job._bind(self._store)
+        self._unstarted[claimed] = True
         # Most jobs are submitted by the loop itself, when the previous one has finished. The
         # thread-safe call would cost each of them a write to the loop's socket. A task factory may
         # start tasks eagerly, though, and each job would then run inside the previous one.
@@ -72,6 +115,110 @@ class CoroutineExecutor(InProcessExecutor):
             cancelling = asyncio.run_coroutine_threadsafe(self._cancel_tasks(), self._loop)
             wait([cancelling], _CLEANUP_TIMEOUT_S)
 
+    def abandon(self, claimed: ClaimedJob) -> None:
+        if timer := self._timers.get(claimed):
+            timer.is_abandoned = True
+
+    def run_s(self, claimed: ClaimedJob) -> float:
+        # Later time does not count yet, because another job may turn out to block the loop.
+        until, timer = self._blocked_at or self._ran_at, self._timers.get(claimed)
+        return until - timer.started_at if timer else 0.0
+
+    def frame(self, claimed: ClaimedJob) -> FrameType | None:
+        frame = sys._current_frames().get(self._loop_thread or 0)
+        return frame if self._job_in(frame) is claimed else None
+
+    def is_blocked(self, claimed: ClaimedJob) -> bool:
+        return self._blocked_at is not None and claimed in self._tasks
+
+    def is_stuck(self) -> bool:
+        return self._ping() >= STUCK_S
+
+    def check(self) -> Collection[str]:
+        is_blocked = self._ping() >= _BLOCKED_S
+        if is_blocked:
+            self._on_blocked()
+        if not self._threads.has_too_many_hung():
+            self._stall_at = inf
+            if not is_blocked:
+                self._refused_queues.clear()
+        elif self._stall_at == inf:
+            self._stall_at = time.monotonic() + _TOO_MANY_HUNG_S
+        elif time.monotonic() >= self._stall_at and (hung := self._threads.hung.copy()):
+            self._shutdown.fail(
+                WorkerStalled(
+                    f"{len(hung)} calls in threads are still running after they were cancelled, "
+                    f"the first for {hung[0].claimed or 'code outside a job'}, and no async job "
+                    "can start: restart the process, and give blocking calls their own timeout"
+                )
+            )
+        return self._refused_queues.copy()
+
+    def _ping(self) -> float:
+        """Make sure that the loop has a callback to run, and return how long that has waited."""
+        now = time.monotonic()
+        if self._pinged_at == inf and now >= self._ran_at + _PING_AFTER_S:
+            self._pinged_at = now
+            with suppress(RuntimeError):  # the loop is closed
+                self._loop.call_soon_threadsafe(self._on_progress)
+        return now - self._pinged_at
+
+    def _on_loop_start(self) -> None:
+        self._loop_thread = threading.get_ident()
+
+    def _on_progress(self) -> None:
+        self._ran_at, self._pinged_at = time.monotonic(), inf
+        if self._blocked_at is not None:
+            with self._lock:
+                self._extend_limits(self._blocked_at)
+                self._blocked_at = None
+
+    def _on_blocked(self) -> None:
+        frame = sys._current_frames().get(self._loop_thread or 0)
+        blocker, now, ran_at = self._job_in(frame), time.monotonic(), self._ran_at
+        with self._lock:
+            # Set first, so that a loop which resumes after the next line waits for the lock.
+            self._blocker, self._blocked_at = blocker, self._blocked_at or ran_at
+            if self._pinged_at == inf:  # the loop has just resumed
+                self._blocked_at = None
+                return
+            self._extend_limits(self._blocked_at)
+        if now >= self._logged_at + _LOG_INTERVAL_S:
+            self._logged_at = now
+            log.warning(
+                "the event loop is blocked by %s; async jobs cannot run\n%s",
+                blocker or "code outside a job",
+                "".join(format_stack(frame, 10)).rstrip() if frame else "",
+            )
+        for claimed in self._unstarted.copy():
+            if self._unstarted.pop(claimed, False):
+                self._refuse(claimed)
+
+    def _extend_limits(self, since: float | None) -> None:
+        """Count the time for which the loop has been blocked only toward the blocker's limit."""
+        now = time.monotonic()
+        for claimed, timer in self._timers.copy().items():
+            if since is not None and claimed is not self._blocker:
+                timer.started_at += now - since
+        self._blocked_at = now
+
+    def _job_in(self, frame: FrameType | None) -> ClaimedJob | None:
+        """Return the job that the loop's thread is running, given the thread's innermost frame."""
+        current = asyncio.current_task(self._loop)
+        for claimed, task in self._tasks.copy().items():
+            if task is current:
+                return claimed
+        # Subtasks and callbacks inherit the job's context, which only their handle reveals.
+        for each, _ in walk_stack(frame) if frame else ():
+            if each.f_code is asyncio.Handle._run.__code__:
+                found: ClaimedJob | None = each.f_locals["self"]._context.get(owner, [None])[0]
+                return found
+        return None
+
+    def _refuse(self, claimed: ClaimedJob) -> None:
+        self._refused_queues.add(claimed.job.queue)
+        self._on_outcome(Outcome(claimed, "release"))
+
     async def _cancel_tasks(self) -> None:
         for task in self._tasks.values():
             task.cancel()
@@ -84,7 +231,6 @@ class CoroutineExecutor(InProcessExecutor):
             task.cancel()
 
     def _create_task(self, claimed: ClaimedJob, route: Route) -> None:
-        self._loop_thread = threading.get_ident()
         run, name = self._run(claimed, route), f"job {claimed.job.id}"
         # Not create_task(context=), which task factories written before Python 3.11 do not accept.
         self._watch(claimed, self._context.copy().run(self._loop.create_task, run, name=name))
@@ -96,15 +242,22 @@ class CoroutineExecutor(InProcessExecutor):
 
     def _on_task_done(self, claimed: ClaimedJob, task: asyncio.Task[None]) -> None:
         del self._tasks[claimed], self._done_callbacks[claimed]
-        if task.cancelled():  # it was cancelled before it started, so _run() reported nothing
+        if self._unstarted.pop(claimed, False):  # it was cancelled, so _run() reported nothing
             self._report(claimed, asyncio.CancelledError(), cancelled=True)
 
     async def _run(self, claimed: ClaimedJob, route: Route) -> None:
+        self._on_progress()
+        if not self._unstarted.pop(claimed, False):
+            return  # it was released while the loop was blocked
+        if self._threads.has_too_many_hung():
+            self._refuse(claimed)
+            return
+        owner.set((claimed, self._threads))
         try:
             if route.timeout_s is None:
                 check_result(await route.handler(claimed.job))
             else:
-                check_result(await _call_with_timeout(route, route.timeout_s, claimed.job))
+                check_result(await self._call_with_timeout(claimed, route, route.timeout_s))
         except asyncio.CancelledError as error:
             # A closing event loop cancels all tasks at once, including the one that awaits the
             # worker. Report on the next iteration, after that task has requested the shutdown.
@@ -118,32 +271,56 @@ class CoroutineExecutor(InProcessExecutor):
             if task := self._tasks.pop(claimed, None):
                 task.remove_done_callback(self._done_callbacks.pop(claimed))
 
-
-async def _call_with_timeout(route: Route, timeout_s: float, job: JobHandle[AsyncTx]) -> object:
-    try:
-        async with asyncio.timeout(timeout_s) as limit:
+    async def _call_with_timeout(self, claimed: ClaimedJob, route: Route, limit_s: float) -> object:
+        job = claimed.job
+        timer = self._timers[claimed] = _Timer(self._ran_at)
+        timer.handle = self._loop.call_later(limit_s, self._on_timer, claimed, limit_s)
+        try:
             return await route.handler(job)
-    except TimeoutError as error:
-        if not limit.expired():
-            raise  # the handler raised this TimeoutError itself
-        raise timeout_error(timeout_s) from error
+        except (asyncio.CancelledError, TimeoutError) as error:
+            if timer.is_abandoned:
+                return None  # the worker has reported the timeout, and ignores this outcome
+            if job._timeout is None:
+                raise
+            raise job._timeout from (error.__context__ if error is job._timeout else error)
+        finally:
+            timer.handle.cancel()
+            del self._timers[claimed]
+
+    def _on_timer(self, claimed: ClaimedJob, limit_s: float) -> None:
+        self._on_progress()
+        timer = self._timers[claimed]
+        if (left_s := limit_s - self.run_s(claimed)) > 0:
+            timer.handle = self._loop.call_later(left_s, self._on_timer, claimed, limit_s)
+        else:
+            claimed.job._time_out(claimed.job._timeout or timeout_error(limit_s))
+            self._tasks[claimed].cancel()
 
 
 @contextmanager
-def _background_loop() -> Iterator[asyncio.AbstractEventLoop]:
-    """Run an event loop in a new thread for the duration of the block."""
-    loop = asyncio.new_event_loop()
+def _background_loop(threads: CallThreads) -> Iterator[asyncio.AbstractEventLoop]:
+    """Run an event loop in a new thread for the duration of the block. Handlers cannot end it."""
+    loop, is_over = asyncio.new_event_loop(), threading.Event()
+    loop.set_default_executor(threads)
 
     def run() -> None:
         with asyncio.Runner(loop_factory=lambda: loop) as runner:
-            runner.get_loop().run_forever()
+            while not is_over.is_set() and os.getpid() == threads.pid:
+                try:
+                    runner.get_loop().run_forever()
+                except (SystemExit, KeyboardInterrupt) as error:
+                    log.warning("a task or callback raised %r; the event loop continues", error)
+
+    def stop() -> None:
+        is_over.set()
+        loop.stop()
 
     thread = threading.Thread(target=run, name="handler loop", daemon=True)
     thread.start()
     try:
         yield loop
     finally:
-        loop.call_soon_threadsafe(loop.stop)
+        loop.call_soon_threadsafe(stop)
         thread.join(_CLEANUP_TIMEOUT_S)  # a handler that ignores cancellation is left running
 
 
@@ -158,6 +335,8 @@ class _AsyncAdapter:
     def __init__(self, store: BaseStore[Any]) -> None:
         self._store = store
         self._calls = store._calls
+        # If hundreds of calls competed for a connection, the last ones would raise Busy.
+        self._turns = threading.Semaphore(_MAX_STORE_CALLS)
 
     @property
     def _engine(self) -> Engine:
@@ -166,5 +345,9 @@ class _AsyncAdapter:
     async def _execute(self, describe: Callable[[], Call[Any]]) -> Any:
         call, engine = describe(), self._engine
         if call.tx is None:
-            return await asyncio.to_thread(engine.execute, call)
+            return await in_thread(partial(self._execute_in_turn, engine, call))
         return await engine.execute_async(call)
+
+    def _execute_in_turn(self, engine: Engine, call: Call[Any]) -> Any:
+        with self._turns:
+            return engine.execute(call)

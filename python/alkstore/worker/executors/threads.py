@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from queue import SimpleQueue
+from types import FrameType
 
 from ...consume.claimed_job import ClaimedJob
 from ..handlers import check_result
@@ -32,6 +34,7 @@ class ThreadExecutor(InProcessExecutor):
     ) -> None:
         super().__init__(settings, shutdown, caller, on_outcome)
         self._size = 0
+        self._thread_ids: dict[ClaimedJob, int] = {}
         self._jobs: SimpleQueue[tuple[ClaimedJob, Route] | None] = SimpleQueue()  # None ends one
 
     @contextmanager
@@ -45,6 +48,9 @@ class ThreadExecutor(InProcessExecutor):
 
     def submit(self, claimed: ClaimedJob, route: Route) -> None:
         self._jobs.put((claimed, route))
+
+    def frame(self, claimed: ClaimedJob) -> FrameType | None:
+        return sys._current_frames().get(self._thread_ids.get(claimed, 0))
 
     def reserve_spares(self, count: int) -> bool:
         try:
@@ -66,11 +72,15 @@ class ThreadExecutor(InProcessExecutor):
             self._size += 1
 
     def _run(self) -> None:
+        thread_id = threading.get_ident()
         while (submitted := self._jobs.get()) is not None:
             claimed, route = submitted
+            self._thread_ids[claimed] = thread_id
             try:
                 check_result(self._context.copy().run(route.handler, claimed.job))
             except BaseException as error:  # even sys.exit() fails only the job
-                self._report(claimed, error)
+                # The worker has already reported a timeout, and ignores this outcome.
+                self._report(claimed, None if error is claimed.job._timeout else error)
             else:
                 self._report(claimed, None)
+            del self._thread_ids[claimed]

@@ -1,0 +1,259 @@
+"""Async handlers share an event loop and its threads, and must not harm each other."""
+
+import asyncio
+import sys
+import threading
+from contextvars import ContextVar, copy_context
+from functools import partial
+
+import pytest
+
+from alkstore import AsyncStore, Worker, WorkerStalled
+from alkstore.worker import HandlerLookup, Route, dispatcher, time_limits
+from alkstore.worker.executors import coroutines
+from alkstore.worker.settings import Caller
+from alkstore.worker.shutdown import Shutdown
+from tests.python.helpers.waiting import until
+from tests.python.helpers.workers import LONG_S, Running, is_gone, record, running, warnings
+
+TIMED_OUT = "TimeoutError: the handler took longer than 0.05 s"
+
+
+@pytest.fixture(autouse=True)
+def short_waits(monkeypatch):
+    monkeypatch.setattr(dispatcher, "_MAX_SLEEP_S", 0.02)
+
+
+def by_payload(**routes):
+    return {"q": HandlerLookup(lambda job: routes[job.payload])}
+
+
+async def nothing(job):
+    pass
+
+
+async def forever(job):
+    await asyncio.Event().wait()
+
+
+def blocking(gate, in_subtask=False):
+    async def blocks(job):
+        gate(job)
+
+    async def delegates(job):
+        await asyncio.create_task(blocks(job))
+
+    return delegates if in_subtask else blocks
+
+
+def is_dead(queue, *job_ids):
+    return all(record(queue, job_id).state == "dead" for job_id in job_ids)
+
+
+@pytest.mark.parametrize("in_subtask", [False, True])
+def test_a_blocked_loop_releases_the_jobs_that_it_cannot_start(local, gate, caplog, in_subtask):
+    queue, plain, started = local.queue("q", max_attempts=1), local.queue("plain"), []
+
+    async def note(job):
+        started.append(job.id)
+
+    routes = by_payload(block=Route(blocking(gate, in_subtask)), note=Route(note, LONG_S))
+    blocker = queue.enqueue("block")
+    with running(local, {**routes, "plain": lambda job: None}, concurrency=2):
+        until(lambda: gate.begun)
+        waiting = queue.enqueue("note")
+        until(lambda: record(queue, waiting).released)
+        for _ in range(3):
+            until(partial(is_gone, plain, plain.enqueue(1)))
+        job = record(queue, waiting)
+        assert (job.state, job.attempts) == ("pending", job.released)
+        until(lambda: f"by job {blocker} in queue 'q'" in caplog.text)
+        assert "in blocks\n    gate(job)" in caplog.text
+        until(partial(is_gone, plain, plain.enqueue(1)))
+        assert record(queue, waiting).attempts == job.attempts
+        gate.open()
+        until(lambda: is_gone(queue, blocker, waiting))
+    assert started == [waiting]
+
+
+@pytest.mark.parametrize("in_subtask", [False, True])
+def test_only_the_job_that_blocks_the_loop_times_out(local, gate, caplog, in_subtask):
+    queue, resume = local.queue("q", max_attempts=1), asyncio.Event()
+
+    async def waits(job):
+        await resume.wait()
+
+    async def blocks(job):
+        try:
+            await blocking(gate, in_subtask)(job)
+        finally:
+            resume.set()
+        await forever(job)
+
+    victim, blocker = queue.enqueue_batch(["wait", "block"])
+    routes = by_payload(wait=Route(waits, 1), block=Route(blocks, 0.05))
+    with running(local, routes, concurrency=2):
+        until(lambda: is_dead(queue, blocker))
+        gate.open()
+        until(lambda: is_gone(queue, victim))
+    (failure,) = [each for each in caplog.records if each.exc_info]
+    assert "in blocks\n    gate(job)" in failure.exc_text
+
+
+@pytest.mark.parametrize("limit", ["_ALL_BLOCKED_S", "_ANY_BLOCKED_S"])
+def test_a_loop_that_stays_blocked_stalls_the_worker(local, gate, monkeypatch, limit):
+    monkeypatch.setattr(time_limits, limit, 0.1)
+    queue = local.queue("q", max_attempts=1)
+    victim, _ = queue.enqueue_batch(["wait", "block"])
+    block = Route(blocking(gate), 0.05 if limit == "_ALL_BLOCKED_S" else None)
+    routes = by_payload(wait=Route(forever, 1), block=block)
+    worker = Running(local, routes, concurrency=8, drain_s=None)
+    worker.join()
+    assert isinstance(worker.error, WorkerStalled)
+    assert (record(queue, victim).state, record(queue, victim).released) == ("pending", 1)
+
+
+def test_an_executor_is_stuck_while_its_loop_does_not_run(local, monkeypatch):
+    monkeypatch.setattr(coroutines, "STUCK_S", 0.05)
+    worker, resume = Worker(local, {"q": nothing}), threading.Event()
+    shutdown, caller = Shutdown(worker, worker.stop), Caller(copy_context(), None)
+    executor = coroutines.CoroutineExecutor(worker, shutdown, caller, print)
+    with executor.running():
+        assert not executor.is_stuck()
+        executor._loop.call_soon_threadsafe(resume.wait, LONG_S)
+        until(executor.is_stuck)
+        resume.set()
+        until(lambda: not executor.is_stuck())
+
+
+def test_the_threads_of_one_job_do_not_starve_another(local, gate):
+    queue = local.queue("q")
+
+    async def floods(job):
+        await asyncio.gather(*(asyncio.to_thread(gate, job) for _ in range(100)))
+
+    async def healthy(job):
+        await asyncio.to_thread(int)
+        await job.ack()
+
+    flood = queue.enqueue("flood")
+    with running(local, by_payload(flood=Route(floods), healthy=Route(healthy)), concurrency=2):
+        until(lambda: gate.begun)
+        until(partial(is_gone, queue, queue.enqueue("healthy")))
+        assert len(gate.begun) <= 34
+        gate.open()
+        until(lambda: is_gone(queue, flood))
+    assert len(gate.begun) == 100
+
+
+@pytest.mark.parametrize("in_thread", [asyncio.to_thread, coroutines.in_thread])
+def test_too_many_hung_threads_stall_the_worker(local, gate, monkeypatch, in_thread):
+    monkeypatch.setattr(time_limits, "_MIN_SPARE_THREADS", 40)
+    monkeypatch.setattr(coroutines, "_TOO_MANY_HUNG_S", 0.1)
+
+    async def gives_up(job):
+        call = asyncio.create_task(in_thread(partial(gate, job)))
+        await coroutines.in_thread(partial(until, lambda: job.id in gate.begun))
+        call.cancel()
+        await asyncio.wait([call])
+
+    queue = local.queue("q")
+    jobs = queue.enqueue_batch(range(50))
+    worker = Running(local, {"q": gives_up})
+    worker.join()
+    assert isinstance(worker.error, WorkerStalled)
+    assert len(gate.begun) == 41
+    waiting = [record(queue, each) for each in jobs if each not in gate.begun]
+    assert all(job.attempts == job.released for job in waiting)
+
+
+@pytest.mark.parametrize("is_callers_loop", [False, True])
+def test_in_thread_has_the_context_and_the_whole_concurrency(local, is_callers_loop):
+    queue, barrier, variable, seen = local.queue("q"), threading.Barrier(50), ContextVar("v"), []
+
+    def meet():
+        barrier.wait(60)
+        seen.append(variable.get())
+
+    async def handle(job):
+        variable.set(job.id)
+        await coroutines.in_thread(meet)
+        assert (asyncio.get_running_loop()._default_executor is None) == is_callers_loop
+
+    jobs, awaited = queue.enqueue_batch(range(50)), AsyncStore(local)
+    with running(awaited if is_callers_loop else local, {"q": handle}, concurrency=50):
+        until(lambda: is_gone(queue, *jobs))
+    awaited._threads.shutdown()
+    assert sorted(seen) == jobs
+
+
+def test_in_thread_works_without_a_worker():
+    assert asyncio.run(coroutines.in_thread(lambda: 7)) == 7
+    with pytest.raises(RuntimeError, match="StopIteration"):
+        asyncio.run(coroutines.in_thread(iter([]).__next__))
+
+
+@pytest.mark.parametrize("error", [SystemExit, KeyboardInterrupt])
+def test_a_handler_cannot_end_the_loop(local, error):
+    queue, resume = local.queue("q", max_attempts=1), asyncio.Event()
+
+    async def raises():
+        raise error
+
+    async def in_subtask(job):
+        await asyncio.gather(raises())
+
+    async def in_callback(job):
+        asyncio.get_running_loop().call_soon(sys.exit)
+
+    async def stops(job):
+        asyncio.get_running_loop().stop()
+
+    async def waits(job):
+        await resume.wait()
+
+    async def resumes(job):
+        resume.set()
+
+    handlers = {f.__name__: Route(f) for f in (waits, in_subtask, in_callback, stops, resumes)}
+    beside, failing, *others = queue.enqueue_batch(list(handlers))
+    with running(local, by_payload(**handlers), concurrency=2):
+        until(lambda: is_gone(queue, beside, *others) and is_dead(queue, failing))
+    assert record(queue, failing).last_error == error.__name__
+
+
+def test_a_coroutine_may_raise_its_timeout_itself(local, caplog, monkeypatch):
+    monkeypatch.setattr(time_limits, "_GRACE_S", LONG_S)
+
+    async def handle(job):
+        try:
+            await forever(job)
+        except asyncio.CancelledError:
+            raise job._timeout from None
+
+    queue = local.queue("q", max_attempts=1)
+    job_id = queue.enqueue(1)
+    Worker(local, {"q": handle}, timeout_s=0.05, tracebacks=True, burst=True).run()
+    error = record(queue, job_id).last_error
+    assert error.startswith(TIMED_OUT + "\n")
+    assert "in forever" in error
+    assert len([each for each in caplog.records if each.exc_info]) == 1
+
+
+def test_an_abandoned_thread_is_logged_once_with_its_stack(local, gate, caplog, monkeypatch):
+    monkeypatch.setattr(time_limits, "_GRACE_S", 0.5)
+    queue, threads = local.queue("q", max_attempts=1), []
+
+    def hangs(job):
+        threads.append(threading.current_thread())
+        gate(job)
+        raise job._timeout
+
+    job_id = queue.enqueue(1)
+    with running(local, {"q": hangs}, timeout_s=2, tracebacks=True):
+        until(lambda: is_dead(queue, job_id))
+        gate.open()
+    until(lambda: not threads[0].is_alive())
+    assert len(warnings(caplog)) == 1
+    assert "in hangs\n    gate(job)" in caplog.text
+    assert "in hangs\n    gate(job)" in record(queue, job_id).last_error
