@@ -186,9 +186,9 @@ class CoroutineExecutor(InProcessExecutor):
         if now >= self._logged_at + _LOG_INTERVAL_S:
             self._logged_at = now
             log.warning(
-                "the event loop is blocked by %s; async jobs cannot run\n%s",
+                "the event loop is blocked by %s; async jobs cannot run%s",
                 blocker or "code outside a job",
-                "".join(format_stack(frame, 10)).rstrip() if frame else "",
+                "\n" + "".join(format_stack(frame, 10)).rstrip() if frame else "",
             )
         for claimed in self._unstarted.copy():
             if self._unstarted.pop(claimed, False):
