@@ -16,6 +16,7 @@ import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import asynccontextmanager, contextmanager, suppress
 from pathlib import Path
 
 import alkstore
@@ -78,6 +79,10 @@ def configure_logging():
     logging.config.dictConfig({"version": 1, "loggers": {"shop": {"propagate": False}}})
 
 
+def import_asyncio():
+    __import__("asyncio")
+
+
 def start_slowly():
     time.sleep(1.2)
 
@@ -98,6 +103,11 @@ def meet_an_outage_once():
         raise alkstore.Unavailable("too many connections")
 
 
+def meet_an_outage_at_restart():
+    if notes("pids"):
+        raise alkstore.Unavailable("connection refused")
+
+
 def restart_when_told():
     if notes("pids"):
         note("restarts")
@@ -113,6 +123,27 @@ def hang_at_first_start():
 def crash_at_start():
     note("starts")
     os._exit(3)
+
+
+# -- Lifespans
+
+
+@asynccontextmanager
+async def async_lifespan():
+    import asyncio
+
+    loops.append(asyncio.get_running_loop())
+    note("events", ["entered", os.getpid(), tenant.get()])
+    yield
+    await asyncio.sleep(0)
+    note("events", ["left", os.getpid(), len(loops) - 1])
+
+
+@contextmanager
+def fail_to_leave():
+    tenant.set("lifespan")
+    yield
+    raise RuntimeError("cannot flush")
 
 
 # -- Handlers
@@ -158,6 +189,63 @@ async def switch_tenant_async(job):
     switch_tenant(job)
     loops.append(asyncio.get_running_loop())
     note("loops", len(set(loops)))
+
+
+def close_current_loop(job):
+    import asyncio
+
+    loop = asyncio.get_event_loop()
+    loop.run_until_complete(asyncio.sleep(0))
+    loop.close()
+
+
+def run_own_loop(job):
+    import asyncio
+
+    asyncio.run(asyncio.sleep(0))
+
+
+def close_shared_loop(job):
+    loops[0].close()
+
+
+async def stop_loop(job):
+    import asyncio
+
+    asyncio.get_running_loop().stop()
+    await asyncio.sleep(0)
+
+
+async def exit_in_subtask(job):
+    import asyncio
+
+    async def subtask():
+        sys.exit(2)
+
+    await asyncio.create_task(subtask())
+
+
+async def hang_async(job):
+    import asyncio
+
+    _ = start_descendants()
+    try:
+        await asyncio.Event().wait()
+    finally:
+        await asyncio.sleep(0)
+        note("cleanups", str(job._timeout))
+
+
+async def ignore_cancellation(job):
+    import asyncio
+
+    while True:
+        with suppress(asyncio.CancelledError):
+            await asyncio.Event().wait()
+
+
+async def block_loop(job):
+    wait_for("never")
 
 
 def start_descendants():

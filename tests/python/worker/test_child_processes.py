@@ -5,13 +5,16 @@ import logging
 import os
 import signal
 import sys
+import time
 from types import ModuleType
 
 import pytest
 
 import alkstore
 from alkstore import AlkstoreError, InvalidOption, Worker
+from alkstore.worker.executors import base
 from alkstore.worker.executors.processes import slot
+from alkstore.worker.executors.processes.executor import ProcessExecutor
 from alkstore.worker.in_flight import InFlight
 from tests.python.helpers import process_handlers as handlers
 from tests.python.helpers.process_handlers import HANDLERS, is_alive, note, notes
@@ -40,6 +43,20 @@ def folder(tmp_path, monkeypatch):
 @pytest.fixture
 def queue(store):
     return store.queue("q", backoff_base_s=3600)
+
+
+@pytest.fixture
+def executors(monkeypatch):
+    """The executors that workers create."""
+    created, init = [], ProcessExecutor.__init__
+
+    def record_executor(executor, *arguments):
+        init(executor, *arguments)
+        created.append(executor)
+
+    monkeypatch.setattr(ProcessExecutor, "__init__", record_executor)
+    monkeypatch.setattr(slot, "_PROBE_INTERVAL_S", 0.01)
+    return created
 
 
 def add(queue, do, *, payload=None, **options):
@@ -93,6 +110,119 @@ def test_each_job_has_a_fresh_context_and_async_jobs_share_a_loop(store, queue):
     burst(store, initializer=handlers.set_tenant)
     assert notes("tenants") == ["initial"] * 4
     assert notes("loops") == [1, 1]
+
+
+@sqlite_only
+def test_a_job_cannot_break_the_event_loop_of_later_jobs(store, queue):
+    exits = add(queue, "exit_in_subtask")
+    names = ("close_current_loop", "run_own_loop", "close_current_loop", "stop_loop")
+    ids = [add(queue, each) for name in names for each in (name, "switch_tenant_async")]
+    ids += [add(queue, "close_shared_loop"), add(queue, "switch_tenant_async")]
+    burst(store)
+    assert record(queue, exits).retry_error == "SystemExit: 2"
+    assert is_gone(queue, *ids)
+    assert notes("loops") == [1] * 5
+
+
+@sqlite_only
+def test_each_child_runs_its_jobs_inside_the_lifespan(store, queue, caplog):
+    for _ in range(3):
+        add(queue, "switch_tenant_async")
+    options = {"initializer": handlers.set_tenant, "lifespan": handlers.async_lifespan}
+    burst(store, max_jobs_per_process=2, **options)
+    a, b = dict.fromkeys(pid for _, pid, _ in notes("events"))
+    assert notes("events") == [
+        ["entered", a, "initial"],
+        ["left", a, 2],
+        ["entered", b, "initial"],
+        ["left", b, 1],
+    ]
+    assert notes("loops") == [1, 1, 1]
+    assert warnings(caplog) == []
+
+
+@sqlite_only
+def test_a_lifespan_that_fails_to_start_ends_the_worker(store, queue):
+    job_id = add(queue, "succeed")
+    with pytest.raises(AlkstoreError, match="could not start: RuntimeError: no license"):
+        burst(store, lifespan=handlers.fail_to_start)
+    assert record(queue, job_id).attempts == 0
+
+
+@sqlite_only
+def test_an_error_on_leaving_the_lifespan_is_logged(store, queue, caplog):
+    add(queue, "switch_tenant")
+    burst(store, lifespan=handlers.fail_to_leave)
+    assert notes("tenants") == ["lifespan"]
+    assert "RuntimeError: cannot flush" in caplog.text
+
+
+@sqlite_only
+def test_a_timeout_cancels_an_async_handler_and_then_ends_its_child(store, queue, monkeypatch):
+    monkeypatch.setattr(slot, "_CLEANUP_TIMEOUT_S", 60)
+    hung = add(queue, "hang_async", payload={"timeout_s": 0.1}, serial_key="k", max_attempts=1)
+    add(queue, "find_survivors", serial_key="k")
+    burst(store, processes=2, tracebacks=True, initializer=handlers.note_exit)
+    summary, traceback = record(queue, hung).retry_error.split("\n", 1)
+    assert summary == "TimeoutError: the handler took longer than 0.1 s"
+    assert "in hang_async" in traceback
+    assert notes("cleanups") == ["the handler took longer than 0.1 s"]
+    assert notes("survivors") == [[]]
+    assert notes("trees")[0][0] in notes("exits")
+
+
+@sqlite_only
+def test_a_timeout_reports_where_a_killed_handler_was(store, queue, caplog, monkeypatch):
+    monkeypatch.setattr("alkstore.worker.executors.processes.process._DUMP_TIMEOUT_S", 60)
+    ids = {name: add(queue, name) for name in ("hang", "block_loop", "ignore_cancellation")}
+    monkeypatch.setattr(slot, "_CLEANUP_TIMEOUT_S", 4)
+    burst(store, processes=3, timeout_s=4, tracebacks=True, initializer=handlers.import_asyncio)
+    for name, job_id in ids.items():
+        error = record(queue, job_id).retry_error
+        assert error.startswith("TimeoutError: the handler took longer than 4 s\n")
+        assert f" in {name}\n" in error
+        assert f" in {name}\n" in caplog.text
+
+
+def until_able_again(executor):
+    """Wait until the executor has found once more that its only child is not stuck."""
+    now = time.monotonic()
+    until(lambda: executor._slots[0].able_at > now)
+
+
+@sqlite_only
+@pytest.mark.parametrize("handler", ["succeed", "wait"])
+def test_a_stopped_child_is_stuck_but_an_idle_or_busy_one_is_not(
+    store, queue, executors, monkeypatch, handler
+):
+    add(queue, handler)
+    with running(store, HANDLERS, processes=1, drain_s=0):
+        [pid], [executor] = until(lambda: notes("pids")), executors
+        until_able_again(executor)
+        assert not executor.is_stuck()
+        monkeypatch.setattr(base, "STUCK_S", 0.5)
+        os.kill(pid, signal.SIGSTOP)
+        until(executor.is_stuck)
+        os.kill(pid, signal.SIGCONT)
+        until(lambda: not executor.is_stuck())
+
+
+@sqlite_only
+def test_a_child_that_hangs_while_starting_is_stuck(store, queue, executors, monkeypatch):
+    monkeypatch.setattr(base, "STUCK_S", 0.5)
+    add(queue, "succeed")
+    options = {"max_jobs_per_process": 1, "initializer": handlers.restart_when_told}
+    with running(store, HANDLERS, processes=1, **options):
+        until(lambda: notes("restarts") and executors[0].is_stuck())
+
+
+@sqlite_only
+def test_a_child_that_waits_for_the_database_is_not_stuck(store, queue, executors, caplog):
+    add(queue, "succeed")
+    options = {"max_jobs_per_process": 1, "initializer": handlers.meet_an_outage_at_restart}
+    with running(store, HANDLERS, processes=1, **options):
+        until(lambda: warnings(caplog))
+        until_able_again(executors[0])
 
 
 def test_handlers_ack_in_their_own_transactions(target, store, queue, caplog):
@@ -349,6 +479,8 @@ def test_what_cannot_be_sent_to_a_child_is_refused(store):
         Worker(store, {"q": lambda job: None}, processes=1).run()
     with pytest.raises(InvalidOption, match="the initializer cannot be sent"):
         Worker(store, HANDLERS, processes=1, initializer=lambda: None).run()
+    with pytest.raises(InvalidOption, match="the lifespan cannot be sent"):
+        Worker(store, HANDLERS, processes=1, lifespan=lambda: None).run()
     with alkstore.open(":memory:") as memory, pytest.raises(InvalidOption, match=":memory:"):
         Worker(memory, HANDLERS, processes=1).run()
 

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import faulthandler
 import io
+import logging
 import mmap
 import multiprocessing
 import os
@@ -11,7 +13,7 @@ import signal
 import socket
 import sys
 import threading
-from contextlib import ExitStack, suppress
+from contextlib import AbstractContextManager, ExitStack, closing, suppress
 from contextvars import Context, copy_context
 from functools import cached_property, partial
 from multiprocessing import spawn
@@ -24,9 +26,10 @@ from ....errors import AlkstoreError, Busy, Unavailable
 from ....job import JobHandle
 from ...forks import default_signals_in_children
 from ...handlers import check_result
+from ...lifespan import entered
 from ...outcomes import Fail, Retry, Snooze, outcome_of
 from ...routes import Routes
-from ..in_process import exit_forked_child
+from ..in_process import exit_forked_child, is_from_signal
 from .logs import forward_logs
 from .messages import (
     ACK,
@@ -37,13 +40,16 @@ from .messages import (
     Settling,
     Setup,
     StartFailed,
+    TimedOut,
     decode_job,
     encode,
 )
-from .process import SHUTDOWN_SIGNALS
+from .process import DUMP_SIGNAL, SHUTDOWN_SIGNALS
 
 if TYPE_CHECKING:
-    from asyncio import Runner
+    from .loop import Loop
+
+log = logging.getLogger("alkstore")
 
 
 class _Channel:
@@ -81,7 +87,10 @@ class _Channel:
 
 def main(descriptor: int, receipt_descriptor: int) -> None:
     receipt = mmap.mmap(receipt_descriptor, 1)
-    os.close(receipt_descriptor)
+    os.set_inheritable(receipt_descriptor, False)
+    # The stacks follow the receipt. This works even while a handler holds the GIL.
+    os.lseek(receipt_descriptor, 1, os.SEEK_SET)
+    faulthandler.register(DUMP_SIGNAL, receipt_descriptor, chain=True)
     channel = _Channel.current = _ChildJob.channel = _Channel(descriptor)
     with default_signals_in_children(), ExitStack() as cleanup:
         child = _Child(channel, cleanup)
@@ -93,8 +102,8 @@ def main(descriptor: int, receipt_descriptor: int) -> None:
             summary = "".join(format_exception_only(error)).strip()
             channel.send(StartFailed(f"{summary}\n{format_exc().rstrip()}", _is_transient(error)))
             return
-        channel.send(Ready())
-        while size := channel.next_size():
+        channel.send(Ready(os.getpid()))
+        while child.is_usable() and (size := channel.next_size()):
             # This comes first, so that a payload which exhausts the memory uses up its attempts.
             receipt[0] = 1
             channel.send(child.run(decode_job(channel.read(size))))
@@ -103,6 +112,13 @@ def main(descriptor: int, receipt_descriptor: int) -> None:
 def _is_transient(error: BaseException) -> bool:
     # `alkstore worker` wraps an error that the application raises at import.
     return any(isinstance(each, Busy | Unavailable) for each in (error, error.__context__))
+
+
+def _leave(lifespan: AbstractContextManager[None]) -> None:
+    try:
+        lifespan.__exit__(None, None, None)
+    except BaseException:
+        log.warning("the lifespan raised an exception at shutdown", exc_info=True)
 
 
 def refuse_in_child() -> None:
@@ -124,25 +140,33 @@ class _Child:
         # Only the worker decides when a job ends. Unlike SIG_IGN, a handler is not inherited by
         # the programs that a job runs.
         for number in SHUTDOWN_SIGNALS:
-            signal.signal(number, self._on_signal)
-            signal.siginterrupt(number, False)
+            if number != signal.SIGHUP or signal.getsignal(number) != signal.SIG_IGN:  # nohup
+                signal.signal(number, self._on_signal)
+                signal.siginterrupt(number, False)
         signal.pthread_sigmask(signal.SIG_UNBLOCK, SHUTDOWN_SIGNALS)
         if isinstance(sys.stdout, io.TextIOWrapper):
             sys.stdout.reconfigure(line_buffering=True)  # a kill would lose buffered output
 
     def load(self, setup: Setup) -> None:
-        """Import the main module, call the initializer, and load the handlers."""
+        """Import the main module, call the initializer, load the handlers and enter the lifespan."""
         spawn.prepare(setup.preparation)
         if initializer := pickle.loads(setup.initializer):
             check_result(initializer())
-        self._routes = Routes(pickle.loads(setup.handlers))
+        self._routes = Routes(pickle.loads(setup.handlers), setup.timeout_s)
         self._store = self._cleanup.enter_context(pickle.loads(setup.store)())
         self._tracebacks = setup.tracebacks
+        lifespan = entered(pickle.loads(setup.lifespan), lambda step: self._loop.run(step))
+        lifespan.__enter__()
+        self._cleanup.callback(_leave, lifespan)
         self._context = copy_context()
         # These come last, because they would interfere with the application's own setup.
         forward_logs(setup.log_levels, self._channel.send)
         if multiprocessing.get_start_method(allow_none=True) is None:
             multiprocessing.set_start_method(setup.start_method)
+
+    def is_usable(self) -> bool:
+        """False if a handler has closed the loop, and with it the resources of the lifespan."""
+        return "_loop" not in vars(self) or not self._loop.is_closed()
 
     def run(self, fields: dict[str, Any]) -> Finished:
         job = object.__new__(_ChildJob)
@@ -157,9 +181,12 @@ class _Child:
     def _call(self, job: _ChildJob, context: Context) -> object:
         route = context.run(self._routes.find, job)
         if not route._is_async:
+            if "asyncio" in sys.modules:
+                self._loop.restore_current()
             return context.run(route.handler, job)
         job._bind(self._async_store)
-        return self._runner.run(route.handler(job), context=context)
+        call = self._loop.call(route, job, lambda stack: self._channel.send(TimedOut(stack)))
+        return context.run(self._loop.run, call)
 
     def _finish(self, job: _ChildJob, error: BaseException | None) -> Finished:
         if self._channel.is_forked():
@@ -167,7 +194,8 @@ class _Child:
         if error is None:
             return ACK
         outcome = outcome_of(ClaimedJob(job, 0.0), error, self._tracebacks)
-        interrupted = self._is_signalled and not isinstance(error, Retry | Snooze | Fail)
+        is_deliberate = isinstance(error, Retry | Snooze | Fail) and not is_from_signal(error)
+        interrupted = self._is_signalled and not is_deliberate and job._timeout is None
         # The text may be of a subclass of str, which the worker should not have to import.
         text = None if outcome.error is None else str.__str__(outcome.error)
         return Finished(outcome.call, text, outcome.delay_s, interrupted)
@@ -176,10 +204,10 @@ class _Child:
         self._is_signalled = True
 
     @cached_property
-    def _runner(self) -> Runner:
-        from asyncio import Runner  # importing asyncio is slow
+    def _loop(self) -> Loop:
+        from .loop import Loop  # importing asyncio is slow
 
-        return self._cleanup.enter_context(Runner())
+        return self._cleanup.enter_context(closing(Loop()))
 
     @cached_property
     def _async_store(self) -> Any:

@@ -2,7 +2,7 @@
 
 The worker sends `Setup`, and the child answers with `Ready` or `StartFailed`. For each job, the
 worker then sends the fields of its handle, and the child answers with `Finished`.
-The child can send `Logged` and `Settling` at any time. It exits when the worker stops sending.
+The child can also send `Logged`, `Settling` and `TimedOut`. It exits when the worker stops sending.
 
 Before it reads a job, the child sets a byte of shared memory as a receipt. If the child dies, the
 job loses an attempt only if there is a receipt. Unlike a message, it costs no system call.
@@ -33,13 +33,17 @@ class Setup(NamedTuple):
     start_method: str  # the default for handlers that use multiprocessing
     initializer: bytes
     handlers: bytes
+    lifespan: bytes
     store: bytes  # a function that returns the child's store
     log_levels: dict[str, int]
     tracebacks: bool
+    timeout_s: float | None
 
 
 class Ready(NamedTuple):
-    """The child has loaded the handlers."""
+    """The child has loaded the handlers and entered the lifespan."""
+
+    pid: int
 
 
 class StartFailed(NamedTuple):
@@ -57,13 +61,19 @@ class Settling(NamedTuple):
     call: str | None
 
 
+class TimedOut(NamedTuple):
+    """An async handler has reached its time limit, and is about to be cancelled."""
+
+    stack: str
+
+
 class Finished(NamedTuple):
     """The handler has ended. The first three fields are those of its `Outcome`."""
 
     call: str
     error: str | None = None
     delay_s: int | None = None
-    interrupted: bool = False  # it raised an unexpected exception after SIGTERM or SIGINT
+    interrupted: bool = False  # it raised an unexpected exception after a shutdown signal
 
 
 class Logged(NamedTuple):

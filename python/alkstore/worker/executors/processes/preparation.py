@@ -35,9 +35,11 @@ def setup_for(settings: Settings) -> Setup:
         start_method=start_method,
         initializer=_pickled("the initializer", settings.initializer),
         handlers=pickle.dumps(settings.handlers),
+        lifespan=_pickled("the lifespan", settings.lifespan),
         store=pickle.dumps(store._opener()),
         log_levels=log_levels(),
         tracebacks=settings.tracebacks,
+        timeout_s=settings.timeout_s,
     )
 
 

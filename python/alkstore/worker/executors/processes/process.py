@@ -19,7 +19,8 @@ from typing import IO, NamedTuple
 from . import watchdog
 from .messages import take_message
 
-SHUTDOWN_SIGNALS = (signal.SIGINT, signal.SIGTERM)
+SHUTDOWN_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+DUMP_SIGNAL = signal.SIGVTALRM  # makes a child record its stacks and die; few programs use it
 
 _PATH_VARIABLE = "ALKSTORE_CHILD_PATH"
 _BOOTSTRAP = (
@@ -27,7 +28,7 @@ _BOOTSTRAP = (
     f"from {__package__}.child import main; main(*map(int, sys.argv[1:]))"
 )
 _READ_BYTES = 65536
-_LONGEST_POLL_S = 3600.0  # poll() rejects very long timeouts
+_DUMP_TIMEOUT_S = 1.0
 _NO_SIGPIPE = getattr(socket, "MSG_NOSIGNAL", 0)
 
 
@@ -54,6 +55,8 @@ class ChildProcess:
 
     def __init__(self, interrupt: int) -> None:
         self.exited: Exited | None = None
+        self.pid: int | None = None  # set when the child is ready
+        self.stacks = ""  # set when the child has died of DUMP_SIGNAL
         self._interrupt = interrupt
         self._incoming = bytearray()
         self._outgoing = memoryview(b"")
@@ -65,7 +68,7 @@ class ChildProcess:
                 their_end.setblocking(True)
                 pairs.append((ours.enter_context(our_end), theirs.enter_context(their_end)))
             self._control, self._channel = (end for end, _ in pairs)
-            receipt = theirs.enter_context(_anonymous_file())
+            receipt = self._receipt_file = ours.enter_context(_anonymous_file())
             receipt.truncate(1)
             self._receipt = mmap.mmap(receipt.fileno(), 1)  # it is read after the child has ended
             control, channel = (end.fileno() for _, end in pairs)
@@ -86,7 +89,7 @@ class ChildProcess:
         Return None when interrupted, or at the monotonic time `deadline`.
         """
         while (message := take_message(self._incoming)) is None and self.exited is None:
-            wait_s = min(max(0.0, deadline - time.monotonic()), _LONGEST_POLL_S)
+            wait_s = max(0.0, deadline - time.monotonic())
             events = dict(self._poll.poll(1000 * wait_s))
             if self._control.fileno() in events:
                 self._collect()
@@ -112,6 +115,23 @@ class ChildProcess:
         """True if the child has begun to read the last job. Call this once, when that job ends."""
         has_receipt, self._receipt[0] = self._receipt[0], 0
         return bool(has_receipt)
+
+    def is_responsive(self, has_job: bool) -> bool:
+        """True if the child is ready, is not stopped, and has begun to read its job, if any."""
+        if self.pid is None or self.exited or (has_job and not self._receipt[0]):
+            return False
+        with suppress(OSError), open(f"/proc/{self.pid}/stat", "rb") as stat:
+            return stat.read().rpartition(b") ")[2][:1] not in (b"T", b"t")
+        return True
+
+    def dump_stacks(self) -> None:
+        """Make the child record where its threads are and die. Call `kill` afterward."""
+        if self.pid and not self.exited:
+            with suppress(ProcessLookupError, PermissionError):
+                os.kill(self.pid, DUMP_SIGNAL)
+                report = select.poll()
+                report.register(self._control, select.POLLIN)
+                report.poll(1000 * _DUMP_TIMEOUT_S)
 
     def request_exit(self) -> None:
         """Ask an idle child to exit normally."""
@@ -162,6 +182,9 @@ class ChildProcess:
         self.exited = Exited(int(report) if report else code)
         while self._read():
             pass
+        self._receipt_file.seek(1)
+        threads = self._receipt_file.read().decode(errors="replace").strip().split("\n\n")
+        self.stacks = "\n".join(reversed(threads))  # the main thread first
         self._sockets.close()
 
 

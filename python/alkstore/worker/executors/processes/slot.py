@@ -14,17 +14,24 @@ from ....errors import AlkstoreError
 from ...outcomes import Outcome, outcome_of, outcome_of_lost_claim, timeout_error
 from ...settings import Settings
 from ...shutdown import Shutdown
+from ..in_process import SIGNAL_DELAY_S, released_at_shutdown
 from . import logs
-from .messages import Finished, Logged, Ready, Settling, StartFailed, encode_job
+from .messages import Finished, Logged, Ready, Settling, StartFailed, TimedOut, encode_job
 from .process import ChildProcess, Exited
 from .submissions import Submission, Submissions
 
 log = logging.getLogger("alkstore")
 
 EXIT_TIMEOUT_S = 3.0  # how long an idle child may take to exit before it is killed
+_LIFESPAN_EXIT_TIMEOUT_S = 10.0  # the same with a lifespan, unless the drain period ends earlier
+_CLEANUP_TIMEOUT_S = 2.0  # for an async handler and its child, after the time limit
+_PROBE_INTERVAL_S = 1.0
 _MAX_DEATHS_AT_START = 3  # the worker gives up when this many children in a row die while starting
 _RESTART_PAUSE_S = 1.0  # before replacing a child that has not run a job
-_SIGNAL_DELAY_S = 1.0  # how much later than its children the worker may notice a signal
+
+
+class HandlerStack(Exception):
+    """The cause of a timeout, whose message says where the handler was."""
 
 
 class Slot:
@@ -34,6 +41,9 @@ class Slot:
         self, settings: Settings, shutdown: Shutdown, setup: bytes, submissions: Submissions
     ) -> None:
         self.ready = threading.Event()  # set when the first child is ready
+        self.able_at = time.monotonic()  # when the slot was last known not to be stuck
+        self._probe_at = 0.0
+        self._settings = settings
         self._max_jobs = settings.max_jobs_per_process or inf
         self._start_timeout_s = settings.start_timeout_s or inf
         self._shutdown = shutdown
@@ -57,6 +67,11 @@ class Slot:
             self._submissions.unregister(self._wake)
             os.close(self._interrupt)
             os.close(self._interrupter)
+
+    def exit_deadline(self, requested_at: float) -> float:
+        """Return when to kill a child that was asked to exit at `requested_at`."""
+        extended = requested_at + (_LIFESPAN_EXIT_TIMEOUT_S if self._settings.lifespan else 0)
+        return max(requested_at + EXIT_TIMEOUT_S, min(extended, self._shutdown.drain_deadline()))
 
     def _wake(self) -> None:
         with suppress(BlockingIOError):  # the thread has plenty of wake-ups pending
@@ -89,6 +104,8 @@ class Slot:
                 if child.exited and not jobs and not self._submissions.is_closed:
                     self._shutdown.stop.wait(_RESTART_PAUSE_S)
                 self._let_exit(child)
+            elif self._settings.lifespan and self._submissions.is_closed:
+                self._let_exit(child)  # it may have entered the lifespan already
         finally:
             self._kill(child)
 
@@ -104,12 +121,14 @@ class Slot:
                 self._start_timeout_s *= 2  # so that an application that is only slow still starts
                 break
             match self._receive(child, deadline):
-                case Ready():
+                case Ready(pid):
+                    child.pid, self.able_at = pid, time.monotonic()
                     self._deaths_at_start, self._transient_retries = 0, inf
                     return True
                 # A replacement outlasts an outage. For a first child, the URL may just be wrong.
                 case StartFailed(reason, is_transient=True) if self._transient_retries > 0:
                     self._transient_retries -= 1
+                    self.able_at = time.monotonic()  # restarting the worker would not help
                     log.warning("%s; trying again", _start_error(reason.partition("\n")[0]))
                     self._shutdown.stop.wait(_RESTART_PAUSE_S)
                     break
@@ -153,49 +172,62 @@ class Slot:
         except MemoryError:
             return _failure(submission, "the worker has no memory to send the payload to a child")
         deadline = time.monotonic() + (submission.timeout_s or inf)
-        is_killed = False
+        deadline += _CLEANUP_TIMEOUT_S * submission.is_async
+        is_killed, awaiting = False, ""
         while not isinstance(end := self._receive(child, deadline), Finished | Exited):
+            if isinstance(end, TimedOut):
+                awaiting, deadline = end.stack, time.monotonic() + _CLEANUP_TIMEOUT_S
             if submission.is_cancelled and (claimed.job._is_settling or child.has_unread(Settling)):
                 submission.is_cancelled = False  # the handler itself has ended the claim
             if not child.exited and (self._must_stop(submission) or time.monotonic() >= deadline):
+                if not self._must_stop(submission):
+                    child.dump_stacks()
                 child.kill()
                 is_killed = True
+        if awaiting:  # cancelling a handler does not end its threads and subprocesses
+            child.request_exit()
+            while not (child.exited or self._must_stop(submission)) and time.monotonic() < deadline:
+                self._receive(child, deadline)
+            child.kill()
         submission.is_started = child.take_receipt()
         if isinstance(end, Finished):
             return self._outcome_of_handler(submission, end)
         if not submission.is_started:
             return Outcome(claimed, "release")
         if is_killed:
-            return self._outcome_of_kill(submission)
+            return self._outcome_of_kill(submission, awaiting + child.stacks)
         return _failure(submission, f"the handler's process {end}")
 
     def _must_stop(self, submission: Submission) -> bool:
         return submission.is_cancelled or self._submissions.is_closed
 
     def _outcome_of_handler(self, submission: Submission, finished: Finished) -> Outcome:
-        if finished.interrupted and self._shutdown.stop.wait(_SIGNAL_DELAY_S):
+        if finished.interrupted and self._shutdown.stop.wait(SIGNAL_DELAY_S):
             # The signal has probably ended one of the handler's subprocesses.
-            return _released_at_shutdown(submission)
+            return released_at_shutdown(submission.claimed)
         return Outcome(submission.claimed, finished.call, finished.error, finished.delay_s)
 
-    def _outcome_of_kill(self, submission: Submission) -> Outcome:
+    def _outcome_of_kill(self, submission: Submission, stacks: str) -> Outcome:
         if submission.is_cancelled:
             return outcome_of_lost_claim(submission.claimed)
         if self._submissions.is_closed or submission.timeout_s is None:
-            return _released_at_shutdown(submission)
-        return outcome_of(submission.claimed, timeout_error(submission.timeout_s))
+            return released_at_shutdown(submission.claimed)
+        error = timeout_error(submission.timeout_s)
+        error.__cause__ = HandlerStack(f"\n{stacks}") if stacks else None
+        return outcome_of(submission.claimed, error, self._settings.tracebacks)
 
     def _finish(self, outcome: Outcome) -> None:
         self._current = None
         self._submissions.finish(outcome)
 
     def _let_exit(self, child: ChildProcess) -> None:
-        """Give an idle child time to run its exit handlers."""
+        """Give an idle child time to leave the lifespan and run its exit handlers."""
         child.request_exit()
-        deadline = time.monotonic() + EXIT_TIMEOUT_S
+        requested_at = time.monotonic()
         while not child.exited:
-            if time.monotonic() >= deadline:
-                log.warning("a child process did not exit in %g s; killing it", EXIT_TIMEOUT_S)
+            if time.monotonic() >= (deadline := self.exit_deadline(requested_at)):
+                waited_s = round(deadline - requested_at, 1)
+                log.warning("a child process did not exit in %g s; killing it", waited_s)
                 return
             self._receive(child, deadline)
 
@@ -206,7 +238,11 @@ class Slot:
 
     def _receive(self, child: ChildProcess, deadline: float) -> object | None:
         """Receive a message, and deal with the kinds that can arrive at any time."""
-        message = child.receive(deadline)
+        message = child.receive(min(deadline, self._probe_at))
+        if (now := time.monotonic()) >= self._probe_at:
+            self._probe_at = now + _PROBE_INTERVAL_S
+            if child.is_responsive(has_job=self._current is not None):
+                self.able_at = now
         if isinstance(message, Logged):
             with suppress(Exception):  # a faulty log filter or handler must not end the worker
                 logs.emit(message)
@@ -227,11 +263,6 @@ def _failure(submission: Submission, error: str) -> Outcome:
     claimed = submission.claimed
     log.warning("%s, attempt %d: %s", claimed, claimed.job.counted_attempt, error)
     return Outcome(claimed, "retry", error)
-
-
-def _released_at_shutdown(submission: Submission) -> Outcome:
-    log.warning("%s: the handler was cancelled at shutdown; releasing the job", submission.claimed)
-    return Outcome(submission.claimed, "release")
 
 
 def _start_error(reason: str) -> AlkstoreError:

@@ -17,6 +17,7 @@ Wake = Callable[[], None]  # interrupts the thread of one slot
 class Submission:
     claimed: ClaimedJob
     timeout_s: float | None
+    is_async: bool
     is_cancelled: bool = False
     is_started: bool = False  # True once a child has received the job
     wake: Wake | None = None  # of the slot that has taken it
