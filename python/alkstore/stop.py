@@ -14,6 +14,9 @@ from .engines.wakeup import Wakeup
 
 T_co = TypeVar("T_co", covariant=True)
 
+# A stop arrives twice if a supervisor signals every process and a wrapper also forwards the signal.
+_DUPLICATE_S = 1.0
+
 
 class StopToken:
     """A thread-safe flag that asks workers, schedulers and consumers to shut down gracefully.
@@ -29,18 +32,23 @@ class StopToken:
     def on_signals(cls, *signals: int) -> StopToken:
         """Return a token that is set when the process receives one of these signals.
 
-        The default signals are SIGTERM and SIGINT. If the same signal arrives again, its previous
-        handler runs, so a second Ctrl-C interrupts the shutdown.
+        The default signals are SIGTERM and SIGINT. If the same signal arrives again a second or
+        more later, its previous handler runs, so another Ctrl-C interrupts the shutdown.
 
         Call this method from the main thread only. Do not use it inside a web server or another
         program that handles these signals itself, because that program would miss the signal.
         """
         token = cls()
         previous: dict[int, Any] = {}
+        received_at: dict[int, float] = {}
 
         def handle(number: int, frame: FrameType | None) -> None:
-            signal.signal(number, previous[number] or signal.SIG_DFL)
-            token.set()
+            if number not in received_at:
+                received_at[number] = monotonic()
+                token.set()
+            elif not is_duplicate(received_at[number]):
+                signal.signal(number, previous[number] or signal.SIG_DFL)
+                signal.raise_signal(number)
 
         for number in signals or (signal.SIGTERM, signal.SIGINT):
             # Save the previous handler first, because the signal can arrive immediately.
@@ -117,6 +125,11 @@ class UntilStopped(NamedTuple, Generic[T_co]):
 
     def __call__(self, execute: object) -> T_co:
         return self.run(self.stop)
+
+
+def is_duplicate(first_at: float) -> bool:
+    """True if a signal that arrives now belongs to the stop at the monotonic time `first_at`."""
+    return monotonic() - first_at < _DUPLICATE_S
 
 
 def token_or_default(stop: StopToken | None) -> StopToken:

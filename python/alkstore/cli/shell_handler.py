@@ -53,7 +53,9 @@ class ShellHandler:
         with self._lock:
             self._running.discard(process)
         if status != 0:
-            raise Retry(": ".join(filter(None, (description, stderr_tail.text()))))
+            # The cause lets the worker release the job if a shutdown signal ended the command.
+            cause = subprocess.CalledProcessError(status, self._command)
+            raise Retry(": ".join(filter(None, (description, stderr_tail.text())))) from cause
 
     def kill(self) -> None:
         """Kill all running commands and their child processes, and refuse to start new ones."""

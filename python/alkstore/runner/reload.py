@@ -27,6 +27,7 @@ log = logging.getLogger("alkstore.reload")
 _SUPERVISOR_PID = "ALKSTORE_RELOAD_PID"  # an environment variable that marks the child
 _CHECK_INTERVAL_MS = 250
 _EXIT_TIMEOUT_S = 15.0  # how long the worker may take to exit after its drain period
+_FORCING_SIGNALS = 60  # the first few may count as duplicates
 
 
 def supervise(stop: StopToken, options: Options) -> None:
@@ -44,7 +45,7 @@ def supervise(stop: StopToken, options: Options) -> None:
             _wait_for_change(changes, worker)
             worker.stop(options.drain_s + _EXIT_TIMEOUT_S)
         except BaseException:  # such as the SystemExit of a second signal
-            worker.stop(_EXIT_TIMEOUT_S)
+            worker.stop(_EXIT_TIMEOUT_S, signals=_FORCING_SIGNALS)
             raise
 
 
@@ -58,7 +59,9 @@ def follow_supervisor(stop: StopToken) -> bool:
         while os.getppid() == int(supervisor):
             time.sleep(_CHECK_INTERVAL_MS / 1000)
         stop.set()
-        os.kill(os.getpid(), signal.SIGTERM)  # acts as a second signal
+        for _ in range(_FORCING_SIGNALS):
+            os.kill(os.getpid(), signal.SIGTERM)
+            time.sleep(_CHECK_INTERVAL_MS / 1000)
 
     if os.name == "posix":
         threading.Thread(target=watch, name="supervisor", daemon=True).start()
@@ -68,20 +71,21 @@ def follow_supervisor(stop: StopToken) -> bool:
 class _WorkerProcess:
     def __init__(self) -> None:
         # The new session keeps Ctrl-C from reaching the worker directly. Together with the
-        # supervisor's SIGTERM, it would count as two signals.
+        # supervisor's SIGTERM, it could count as two signals.
         self.process = subprocess.Popen(
             [sys.executable, *sys.orig_argv[1:]],
             env=os.environ | {_SUPERVISOR_PID: str(os.getpid())},
             start_new_session=True,
         )
 
-    def stop(self, timeout_s: float) -> None:
+    def stop(self, timeout_s: float, signals: int = 1) -> None:
         """Send SIGTERM and wait. Then kill what is left, including processes that tasks started."""
         if self.process.returncode is not None:
             return
-        self.process.terminate()
-        with suppress(subprocess.TimeoutExpired):
-            self.process.wait(timeout_s)
+        for _ in range(signals):
+            self.process.terminate()
+            with suppress(subprocess.TimeoutExpired):
+                self.process.wait(timeout_s / signals)
         self.kill()
 
     def kill(self) -> None:

@@ -14,33 +14,55 @@ from types import FrameType
 from typing import NoReturn
 
 from ..engines.wakeup import Wakeup
-from ..stop import StopToken
+from ..stop import StopToken, is_duplicate
 
 log = logging.getLogger("alkstore")
 
 _SIGNALS = (signal.SIGTERM, signal.SIGINT)
+_HANGUP = (signal.SIGHUP,) if hasattr(signal, "SIGHUP") else ()  # Windows has none
 
 
 def stop_on_signals(stop: StopToken) -> None:
-    """Set `stop` on SIGTERM or SIGINT. If it is already set, raise SystemExit instead."""
+    """Set `stop` on SIGTERM, SIGINT or SIGHUP. A later SIGTERM or SIGINT raises SystemExit."""
 
     def handle(number: int, frame: FrameType | None) -> None:
-        if not stop.is_set():
+        if stop._stopped_at is None:
             stop.set()
-            return
-        # Further signals must not interrupt the release of the jobs in flight.
-        for ignored in _SIGNALS:
-            signal.signal(ignored, signal.SIG_IGN)
-        sys.exit(128 + number)
+        elif number in _SIGNALS and not is_duplicate(stop._stopped_at):
+            # Further signals must not interrupt the release of the jobs in flight.
+            for ignored in _SIGNALS:
+                signal.signal(ignored, signal.SIG_IGN)
+            sys.exit(128 + number)
 
-    for number in _SIGNALS:
-        signal.signal(number, handle)
+    for number in _SIGNALS + _HANGUP:
+        # SIGHUP is left alone under nohup, and if the application handles it.
+        if number in _SIGNALS or signal.getsignal(number) == signal.SIG_DFL:
+            signal.signal(number, handle)
+
+
+def fork_if_process_1() -> None:
+    """As process 1, continue in a child, while this process reaps orphans and forwards signals.
+
+    Reaping in the worker's own process would take the exit statuses that handlers wait for.
+    """
+    if os.getpid() != 1 or threading.active_count() > 1:  # a fork would lose the other threads
+        return
+    mask = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
+    worker = os.fork()
+    while worker:
+        if (number := signal.sigwait(signal.valid_signals())) != signal.SIGCHLD:
+            os.kill(worker, number)
+        while (exited := os.waitpid(-1, os.WNOHANG))[0]:
+            if exited[0] == worker:
+                code = os.waitstatus_to_exitcode(exited[1])
+                os._exit(code if code >= 0 else 128 - code)
+    signal.pthread_sigmask(signal.SIG_SETMASK, mask)
 
 
 @contextmanager
 def restoring_signals() -> Iterator[None]:
     """Undo `stop_on_signals` at the end of the block."""
-    handlers = {number: signal.getsignal(number) for number in _SIGNALS}
+    handlers = {number: signal.getsignal(number) for number in _SIGNALS + _HANGUP}
     try:
         yield
     finally:

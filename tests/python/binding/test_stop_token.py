@@ -60,7 +60,8 @@ def test_every_thread_that_waits_wakes() -> None:
 
 WAITS = """
 import sys
-from alkstore import StopToken
+from alkstore import StopToken, stop as module
+module._DUPLICATE_S = 0
 stop = StopToken.on_signals(*map(int, sys.argv[1:]))
 print("ready", flush=True)
 stop.wait()
@@ -92,6 +93,22 @@ def test_a_signal_sets_it_and_a_second_one_acts_as_ever(number: int) -> None:
     _, stderr = process.communicate(timeout=60)
     assert process.returncode == -number
     assert ("KeyboardInterrupt" in stderr) == (number == signal.SIGINT)
+
+
+def test_a_signal_that_is_delivered_twice_counts_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    passed_on: list[int] = []
+    old = signal.signal(signal.SIGUSR1, lambda number, frame: passed_on.append(number))
+    try:
+        stop = StopToken.on_signals(signal.SIGUSR1)
+        monkeypatch.setattr("alkstore.stop._DUPLICATE_S", 3600)
+        signal.raise_signal(signal.SIGUSR1)
+        signal.raise_signal(signal.SIGUSR1)
+        assert (stop.is_set(), passed_on) == (True, [])
+        monkeypatch.setattr("alkstore.stop._DUPLICATE_S", 0)
+        signal.raise_signal(signal.SIGUSR1)
+        assert passed_on == [signal.SIGUSR1]
+    finally:
+        signal.signal(signal.SIGUSR1, old)
 
 
 def test_only_the_signals_that_are_named_set_it() -> None:

@@ -178,6 +178,15 @@ def test_what_does_not_finish_is_killed_and_handed_back(
     assert (job.state, job.attempts, job.released, job.retry_error) == ("pending", 1, 1, None)
 
 
+def test_a_job_is_released_if_the_stop_also_ends_its_command(store: Store, start: Start) -> None:
+    queue = store.queue("q")
+    job_id = queue.enqueue(1)
+    process = start("kill $PPID $$")
+    process.communicate(timeout=60)
+    job = record(queue, job_id)
+    assert (process.returncode, job.attempts, job.released, job.retry_error) == (0, 1, 1, None)
+
+
 def test_ctrl_c_is_a_stop_too_and_does_not_reach_the_command(
     store: Store, start: Start, tmp_path: Path
 ) -> None:

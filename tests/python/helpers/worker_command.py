@@ -6,6 +6,7 @@ import os
 import signal
 import subprocess
 import sys
+from collections.abc import Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
@@ -39,6 +40,10 @@ def wait_for(file: str):
     while not os.path.exists(file):
         time.sleep(0.01)
 
+@app.task(name="run", max_attempts=1)
+def run(script: str):
+    subprocess.run(script, shell=True, check=True)
+
 @app.task(name="pool")
 def pool():
     threading.Thread(target=threading.Event().wait, daemon=False).start()
@@ -54,14 +59,16 @@ async def to_thread():
 class WorkerProcess:
     """A running command. Its output goes to files, which Python buffers just like pipes."""
 
-    def __init__(self, directory: Path, target: str, *arguments: str) -> None:
+    def __init__(
+        self, directory: Path, target: str, *arguments: str, prefix: Sequence[str] = ()
+    ) -> None:
         self._files = [directory / "stdout.txt", directory / "stderr.txt"]
         environment = os.environ | {"ALKSTORE_URL": target}
         environment.pop("PYTHONUNBUFFERED", None)
         with self._files[0].open("w") as stdout, self._files[1].open("w") as stderr:
             self.process = subprocess.Popen(
                 # Unlike `python -m`, the console script does not search the current directory.
-                [Path(sys.executable).with_name("alkstore"), "worker", *arguments],
+                [*prefix, Path(sys.executable).with_name("alkstore"), "worker", *arguments],
                 cwd=directory,
                 env=environment,
                 stdout=stdout,
@@ -89,6 +96,10 @@ class WorkerProcess:
     def ctrl_c(self) -> None:
         """Signal the whole process group, as a terminal does."""
         os.killpg(self.process.pid, signal.SIGINT)
+
+    def force_exit(self) -> None:
+        """Press Ctrl-C until it no longer counts as a duplicate of the first signal."""
+        until(lambda: self.process.poll() is not None or self.ctrl_c())
 
     def status(self) -> int:
         return self.process.wait(60)
@@ -118,8 +129,12 @@ class Project:
         payload = {"task": task, "args": args, "kwargs": {}}
         return self.store.queue(queue).enqueue(payload, **options)
 
-    def start(self, *options: str, target: str | None = None) -> WorkerProcess:
-        worker = WorkerProcess(self.directory, target or self.target, "shop:app", *options)
+    def start(
+        self, *options: str, target: str | None = None, prefix: Sequence[str] = ()
+    ) -> WorkerProcess:
+        worker = WorkerProcess(
+            self.directory, target or self.target, "shop:app", *options, prefix=prefix
+        )
         self._stack.callback(worker.kill)
         return worker
 

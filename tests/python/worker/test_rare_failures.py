@@ -308,5 +308,8 @@ def test_a_signal_may_come_before_its_handler_is_known_to_be_there(
         return before
 
     monkeypatch.setattr(signal, "signal", install_and_raise)
-    assert StopToken.on_signals(signal.SIGALRM).is_set()
-    assert signal.getsignal(signal.SIGALRM) is signal.SIG_DFL
+    old = signal.getsignal(signal.SIGALRM)
+    try:
+        assert StopToken.on_signals(signal.SIGALRM).is_set()
+    finally:
+        install(signal.SIGALRM, old)

@@ -4,13 +4,10 @@ from __future__ import annotations
 
 import argparse
 import logging
-import signal
-import sys
 from collections.abc import Iterable
-from types import FrameType
 
 from ...ops.durations import duration
-from ...stop import StopToken
+from ...runner.termination import fork_if_process_1, stop_on_signals
 from ...worker.worker import Worker
 from ..database import open_store
 from ..errors import WORKER_COMMANDS
@@ -100,18 +97,19 @@ def _parse_command(text: str) -> str:
 
 
 def _work(options: argparse.Namespace) -> Iterable[str]:
+    fork_if_process_1()
     handler = ShellHandler(options.exec, options.timeout_s)
     with open_store(options) as store:
         worker = Worker(
             store,
             {queue_or_outbox(store, options): handler},
             concurrency=options.concurrency,
-            stop=_install_signal_handlers(),
             poll_s=options.poll_s,
             drain_s=options.drain_s,
             worker_id=options.worker_id,
             sweep_s=options.sweep_s,
         )
+        stop_on_signals(worker.stop)
         if is_interactive():
             warn_if_unknown_queue(options)
         logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
@@ -123,20 +121,3 @@ def _work(options: argparse.Namespace) -> Iterable[str]:
         finally:
             handler.kill()
     return []
-
-
-def _install_signal_handlers() -> StopToken:
-    """Return a token that the first SIGTERM or SIGINT sets, to start a graceful shutdown.
-
-    A second signal exits immediately, which kills the running commands.
-    """
-
-    def exit_now(number: int, frame: FrameType | None) -> None:
-        # Further signals must not interrupt the release of the jobs in flight.
-        for ignored in (signal.SIGTERM, signal.SIGINT):
-            signal.signal(ignored, signal.SIG_IGN)
-        sys.exit(128 + number)
-
-    for number in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(number, exit_now)
-    return StopToken.on_signals()

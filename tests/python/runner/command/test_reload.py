@@ -40,7 +40,7 @@ def test_a_second_signal_reaches_the_worker(project):
     worker.wait_for("blocked")
     worker.ctrl_c()
     worker.wait_for("shutting down")
-    worker.ctrl_c()
+    worker.force_exit()
     assert worker.status() == 128 + signal.SIGINT
     assert has_ended(worker)
     assert project.store.queue("default").get_job(job_id).state == "pending"

@@ -1,20 +1,86 @@
 """`alkstore worker` shuts down gracefully, and exits even if a handler leaves threads behind."""
 
+import os
 import signal
+import subprocess
 
 import pytest
 
+from tests.python.helpers.waiting import until
 
-def test_sigterm_lets_the_running_job_finish(project):
+DEFAULT_SIGHUP = ["env", "--default-signal=HUP"]  # the tests may run under nohup
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
+def test_a_signal_lets_the_running_job_finish(project, number):
     job_id = project.enqueue("wait_for", "go")
-    worker = project.start()
+    worker = project.start(prefix=DEFAULT_SIGHUP)
     worker.wait_for("waiting")
-    worker.process.terminate()
+    worker.process.send_signal(number)
     worker.wait_for("shutting down")
     (project.directory / "go").touch()
     assert worker.status() == 0
     assert worker.output == "waiting\natexit ran\n"
     assert project.store.queue("default").get_job(job_id) is None
+
+
+def test_a_stop_that_is_delivered_twice_counts_once(project):
+    project.write(
+        "import alkstore.stop, signal; alkstore.stop._DUPLICATE_S = 3600\n"
+        "def stop_repeatedly():\n"
+        "    for number in signal.SIGTERM, signal.SIGTERM, signal.SIGINT:\n"
+        "        signal.getsignal(number)(number, None)\n"
+        "app.task(name='stop', max_attempts=1)(stop_repeatedly)\n"
+    )
+    job_id = project.enqueue("stop")
+    assert project.start().status() == 0
+    assert project.store.queue("default").get_job(job_id) is None
+
+
+@pytest.mark.parametrize("options", [[], ["--processes", "1"]])
+def test_sighup_stays_ignored_under_nohup(project, options):
+    project.enqueue("run", "kill -HUP $$ $PPID; echo survived")
+    worker = project.start(*options, prefix=["nohup"])
+    worker.wait_for("survived")
+    project.enqueue("greet", "Ada", queue="emails")
+    worker.wait_for("hello Ada")
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT, signal.SIGHUP])
+def test_a_job_is_released_if_the_stop_also_ends_its_command(project, number):
+    script = "mkfifo pipe; echo armed >text; exec cat text pipe"
+    killed = project.enqueue("run", script, max_attempts=1)
+    script = "trap '' TERM INT HUP; echo armed; until test -e go; do sleep 0.01; done; exit 1"
+    failed = project.enqueue("run", script, max_attempts=1)
+    worker = project.start("--concurrency", "2", prefix=DEFAULT_SIGHUP)
+    worker.wait_for("armed\n", 2)
+    os.killpg(worker.process.pid, number)
+    worker.wait_for("shutting down")
+    (project.directory / "go").touch()
+    assert worker.status() == 0
+    queue = project.store.queue("default")
+    assert [queue.get_job(job_id).state for job_id in (killed, failed)] == ["pending", "dead"]
+
+
+def test_a_command_that_is_terminated_without_a_stop_fails_its_job(project):
+    job_id = project.enqueue("run", "kill $$", max_attempts=1)
+    assert project.start("--burst").status() == 0
+    assert "SIGTERM" in project.store.queue("default").get_job(job_id).last_error
+
+
+def test_as_process_1_the_worker_reaps_orphans_and_passes_on_signals(project):
+    unshare = ["unshare", "--map-root-user", "--pid", "--fork", "--kill-child"]
+    if subprocess.run(["env", *unshare, "true"], capture_output=True).returncode:
+        pytest.skip("process namespaces are not available")
+    # A zombie still accepts signals.
+    script = "pid=$(sh -c 'sleep 0.1 & echo $!'); while kill -0 $pid; do sleep 0.01; done"
+    job_id = project.enqueue("run", f"{script}; exit 7", max_attempts=1)
+    worker = project.start(prefix=unshare)
+    error = until(lambda: project.store.queue("default").get_job(job_id).last_error)
+    assert "exit status 7" in error
+    project.enqueue("run", "kill 1")
+    assert worker.status() == 0
+    assert worker.output == "atexit ran\n"
 
 
 @pytest.mark.parametrize(("task", "drain"), [("pool", "100ms"), ("to_thread", "0")])
@@ -33,7 +99,7 @@ def test_a_second_signal_of_either_kind_releases_the_job_and_exits(project):
     worker.wait_for("blocked")
     worker.process.terminate()
     worker.wait_for("shutting down")
-    worker.ctrl_c()
+    worker.force_exit()
     assert worker.status() == 128 + signal.SIGINT
     assert "Traceback" not in worker.log
     assert project.store.queue("default").get_job(job_id).state == "pending"

@@ -148,7 +148,7 @@ class _Child:
             sys.stdout.reconfigure(line_buffering=True)  # a kill would lose buffered output
 
     def load(self, setup: Setup) -> None:
-        """Import the main module, call the initializer, load the handlers and enter the lifespan."""
+        """Import the main module, call the initializer, load the handlers, enter the lifespan."""
         spawn.prepare(setup.preparation)
         if initializer := pickle.loads(setup.initializer):
             check_result(initializer())

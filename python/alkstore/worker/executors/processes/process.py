@@ -19,8 +19,9 @@ from typing import IO, NamedTuple
 from . import watchdog
 from .messages import take_message
 
-SHUTDOWN_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
-DUMP_SIGNAL = signal.SIGVTALRM  # makes a child record its stacks and die; few programs use it
+# Tools import every module even on Windows, which lacks SIGHUP and SIGVTALRM.
+SHUTDOWN_SIGNALS = (signal.SIGINT, signal.SIGTERM, getattr(signal, "SIGHUP", 1))
+DUMP_SIGNAL = getattr(signal, "SIGVTALRM", 26)  # makes a child record its stacks and die
 
 _PATH_VARIABLE = "ALKSTORE_CHILD_PATH"
 _BOOTSTRAP = (
