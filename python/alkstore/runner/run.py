@@ -22,7 +22,7 @@ from .limits import apply_limits
 from .options import Options
 from .output import configure_logging, flush_each_line
 from .scheduling import scheduling
-from .termination import limit_wait_at_exit, restoring_signals, stop_on_signals
+from .termination import fork_if_process_1, limit_wait_at_exit, restoring_signals, stop_on_signals
 from .timers import with_timer_jobs
 
 log = logging.getLogger("alkstore")
@@ -56,6 +56,8 @@ def run(
 def _run(
     load: Load, options: Options, exits: bool, on_start: Callable[[Worker[Any]], None] | None
 ) -> None:
+    if exits:
+        fork_if_process_1()
     stop = StopToken()
     stop_on_signals(stop)
     if options.reload and not reload.follow_supervisor(stop):
