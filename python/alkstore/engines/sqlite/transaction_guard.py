@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 import sqlite3
+from contextlib import suppress
 from typing import Any, Literal, Self
 
 from ...errors import TransactionAborted
@@ -52,6 +53,11 @@ class Connection(sqlite3.Connection):
 
     in_block = False  # inside the `with` block of Store.transaction()
     committed = False  # the caller has committed, and has not begun another transaction
+
+    def __del__(self) -> None:
+        """Close without a ResourceWarning: a store may stay open until the program ends."""
+        with suppress(sqlite3.ProgrammingError):  # it could not be opened
+            self.close()
 
     def check(self, sql: str) -> None:
         """Raise TransactionAborted if the statement would run outside the block's transaction."""
