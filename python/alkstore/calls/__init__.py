@@ -20,12 +20,14 @@ database driver.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator, Mapping, Sequence
+from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from typing import Any, Generic, NamedTuple, Protocol, TypeAlias, TypeVar
 
 from .rounds import Round, RoundResult
 
 Rows: TypeAlias = Sequence[Sequence[Any]]
+# For each job, the arguments of `enqueue` by name: `queue`, `payload` as JSON text, and options.
+Jobs: TypeAlias = Sequence[Mapping[str, Any]]
 
 T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
@@ -137,9 +139,12 @@ class Calls(Protocol):
         """Return the new job ID, or None for a duplicate `unique_key`. `payload` is JSON text."""
 
     def enqueue_batch(
-        self, queue: str, payloads: Sequence[Any], **options: int | str
+        self, queue: str, payloads: Iterable[Any], **options: int | str
     ) -> Call[list[int]]:
         """Return the new job IDs in order. Unlike in `enqueue`, payloads are not encoded yet."""
+
+    def enqueue_each(self, jobs: Jobs) -> Call[list[int]]:
+        """Like `enqueue_batch`, for jobs that have their own options, except `unique_key`."""
 
     def claim(self, queue: str, worker_id: str, n: int | None) -> Call[Rows]:
         """Return rows of CLAIM_COLUMNS. A large payload is replaced with an empty string."""
@@ -197,7 +202,7 @@ class Calls(Protocol):
         """
 
     def publish(self, stream: str, payload: str) -> Call[None]: ...
-    def publish_batch(self, stream: str, payloads: Sequence[Any]) -> Call[None]: ...
+    def publish_batch(self, stream: str, payloads: Iterable[Any]) -> Call[None]: ...
     def read_stream(
         self, stream: str, n: int | None, *, consumer: str | None = None, after: int | None = None
     ) -> Call[list[list[Any]]]:

@@ -16,7 +16,7 @@ from typing import Any, TypeVar
 
 from ..errors import InvalidName, InvalidOption, InvalidPayload
 from . import Call
-from .payloads import TOO_DEEP, on_empty_stack, with_explanation
+from .payloads import TOO_DEEP, byte_size, check_batch_size, on_empty_stack, with_explanation
 from .rows import EPOCH
 from .specs import invalid_spec
 
@@ -214,14 +214,24 @@ def with_syntax_errors(call: Call[T], payload: Any) -> Call[T]:
     return call
 
 
-def batch_of(payloads: Iterable[Any]) -> list[Any]:
-    """Return the payloads as a list. A single payload is rejected, even if it is iterable."""
+def batch_of(payloads: Iterable[Any]) -> Iterable[Any]:
+    """Return the payloads of a batch. A single payload is rejected, even if it is iterable."""
     if isinstance(payloads, _NOT_A_BATCH):
         raise InvalidPayload(
             f"invalid_payload: payloads must be a list or another iterable of payloads, not a "
             f"{type(payloads).__name__}. To add it as one payload, put it in a list."
         )
-    return list(payloads)
+    return payloads
+
+
+def batch_texts(payloads: Iterable[Any]) -> tuple[list[str], bool]:
+    """Encode a batch, and return whether it has RawJson. An oversized batch is not read further."""
+    texts, total, has_raw = [], 0, False
+    for payload in payloads:
+        texts.append(text := payload_text(payload))
+        check_batch_size(total := total + byte_size(text) + 2)
+        has_raw = has_raw or isinstance(payload, RawJson)
+    return texts, has_raw
 
 
 def check_ids(option: str, job_ids: object) -> None:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import json
 import threading
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, TypeVar
 
 from ..errors import InvalidPayload
-from . import Call, Script
+from . import Call, Jobs, Rows, Script
 from .json_syntax import syntax_problem
 
 T = TypeVar("T")
@@ -100,19 +101,26 @@ def with_batch_checks(
         if len(longest) <= DEFAULT_LIMIT // 4:
             return with_explanation(describe(), texts)
         return _with_checks(describe(), texts, limit)
-    total = sum(_escaped_size(text) if escaped else byte_size(text) + 2 for text in texts)
-    if total <= STATEMENT_LIMIT:
-        return _with_checks(describe(), texts, limit)
+    check_batch_size(sum(_escaped_size(text) if escaped else byte_size(text) + 2 for text in texts))
+    return _with_checks(describe(), texts, limit)
 
-    def refuse(max_bytes: int) -> T:
-        _check_size(max(map(byte_size, texts)), max_bytes)
+
+def check_batch_size(total: int) -> None:
+    if total > STATEMENT_LIMIT:
         raise InvalidPayload(
-            f"invalid_payload: the batch has {total} bytes as it is sent, and the limit for one "
-            f"statement is {STATEMENT_LIMIT} bytes. Send smaller batches, in one transaction if "
-            "they must be added together."
+            f"invalid_payload: the batch has at least {total} bytes as it is sent, and the limit "
+            f"for one statement is {STATEMENT_LIMIT} bytes. Send smaller batches, in one "
+            "transaction if they must be added together."
         )
 
-    return limit().then(refuse)
+
+def call_with_jobs(
+    sql: str, jobs: Jobs, read: Callable[[Rows], T], limit: Callable[[], Call[int]]
+) -> Call[T]:
+    """Describe a statement whose only parameter is `jobs` as a JSON array."""
+    array = json.dumps(jobs, ensure_ascii=False)
+    check_batch_size(byte_size(array))
+    return _with_checks(Call(sql, (array,), read), [job["payload"] for job in jobs], limit)
 
 
 def _escaped_size(text: str) -> int:

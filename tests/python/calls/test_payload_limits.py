@@ -90,10 +90,20 @@ def test_a_batch_too_large_for_one_statement_is_refused(store, monkeypatch, payl
     monkeypatch.setattr(payloads, "STATEMENT_LIMIT", 10_000)
     queue, stream = store.queue("q"), store.stream("s")
     for write in (queue.enqueue_batch, stream.publish_batch):
-        with pytest.raises(InvalidPayload, match=r"the batch has 1\d{4} bytes.*smaller batches"):
+        with pytest.raises(InvalidPayload, match=r"at least 1\d{4} bytes.*smaller batches"):
             write([payload] * 4)
         write([payload] * 2)
     assert len(queue.claim_batch("w", 9)) == len(stream.read_after(0)) == 2
+
+
+@pytest.mark.parametrize("payload", ["x" * 3000, RawJson(f'"{"é" * 1500}"')], ids=type)
+def test_an_oversized_batch_is_not_read_to_the_end(store, monkeypatch, payload):
+    monkeypatch.setattr(payloads, "STATEMENT_LIMIT", 10_000)
+    for write in (store.queue("q").enqueue_batch, store.stream("s").publish_batch):
+        batch = iter([payload] * 10)
+        with pytest.raises(InvalidPayload, match="smaller batches"):
+            write(batch)
+        assert len(list(batch)) == 6
 
 
 def test_an_oversized_message_is_refused_with_its_size(store):
