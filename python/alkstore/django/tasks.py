@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import inspect
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, fields, replace
@@ -15,7 +14,7 @@ from ..calls.durations import Duration, seconds
 from ..job import JobHandle
 from ..runner.attempts import current_job
 from ..runner.calendars import Cron, Daily, Schedule, validate_schedule
-from ..runner.declarations import QUEUE_ARGUMENTS, check_periodic_call, job_options
+from ..runner.declarations import QUEUE_ARGUMENTS, check_expiry, check_periodic_call, job_options
 from ..runner.periodic import PeriodicTask
 from ..runner.timers import is_timer_job, run_timer_job
 from . import store
@@ -123,7 +122,7 @@ def task_options(
         declared: AlkstoreTask = replace(task, **_given(options))
         if schedule is not None:
             name, context = _name_of(declared), [None] if declared.takes_context else []
-            check_periodic_call(name, inspect.signature(declared.func), *context)
+            check_periodic_call(name, declared.func, *context)
             _schedules[name] = declared, validate_schedule(schedule)
         return declared
 
@@ -150,11 +149,9 @@ class AlkstoreBackend(BaseTaskBackend):
             payload["backend"] = self.alias
         options = _options_of(task)
         queue_options = {name: options.pop(name) for name in QUEUE_ARGUMENTS if name in options}
+        options["run_at"] = task.run_after and task.run_after.astimezone()  # naive without USE_TZ
         job_id = store.queue(task.queue_name, **{**self.options, **queue_options}).enqueue(
-            payload,
-            priority=int(task.priority),
-            run_at=task.run_after and task.run_after.astimezone(),  # naive without USE_TZ
-            **options,
+            payload, priority=int(task.priority), **check_expiry(options)
         )
         result = replace(result, id=str(job_id or ""), enqueued_at=timezone.now())
         task_enqueued.send(type(self), task_result=result)

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from inspect import Signature
+import time
+from collections.abc import Callable, Mapping
 from typing import Any
 
-from ..calls.arguments import integer
-from ..calls.durations import Duration, whole_seconds
+from ..calls.arguments import integer, unix_seconds
+from ..calls.durations import Duration, whole_seconds, whole_seconds_or_none
 from ..errors import InvalidOption
 from ..job import Limit
+from .signatures import call_signature
 
 # The arguments of Store.queue.
 QUEUE_ARGUMENTS = (
@@ -55,6 +56,23 @@ def exception_classes(retry_on: Any) -> tuple[type[BaseException], ...] | None:
     return classes
 
 
+def check_expiry(options: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return the options of a job, or raise InvalidOption if it could never run."""
+    if options.get("expires_s") is None:
+        return options
+    expires_s = whole_seconds("expires_s", options["expires_s"])
+    delay_s = whole_seconds_or_none("delay_s", options.get("delay_s"))
+    if delay_s is None and (run_at := unix_seconds("run_at", options.get("run_at"))):
+        delay_s = run_at - int(time.time())
+    if 0 < expires_s <= (delay_s or 0):
+        raise InvalidOption(
+            f"invalid_option: the job would expire before it is due: it is delayed by {delay_s} "
+            f"seconds, and expires_s is {expires_s}, counted from now. Pass a larger expires_s to "
+            "using()."
+        )
+    return options
+
+
 def queue_limit(
     concurrency: int | None = None, rate: int | None = None, per_s: Duration | None = None
 ) -> Limit:
@@ -80,10 +98,10 @@ def _in_range(name: str, value: Any, minimum: int, maximum: int) -> int:
     return number
 
 
-def check_periodic_call(name: str, signature: Signature, *args: object) -> None:
+def check_periodic_call(name: str, function: Callable[..., Any], *args: object) -> None:
     """Raise InvalidOption unless a periodic task can be called with only `args`."""
     try:
-        signature.bind(*args)
+        call_signature(function).bind(*args)
     except TypeError as error:
         raise InvalidOption(
             f"invalid_option: task {name!r} has a schedule, so each of its parameters needs "

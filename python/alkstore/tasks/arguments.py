@@ -16,6 +16,7 @@ from pydantic import ConfigDict, PydanticUserError, TypeAdapter, ValidationError
 
 from ..calls.arguments import short_repr
 from ..errors import InvalidPayload
+from ..runner.signatures import call_signature
 from .comparison import difference
 from .scalars import is_plain, scalar_types
 
@@ -32,20 +33,37 @@ class Parameters:
 
     def __init__(self, task: str, function: Callable[..., Any], local_names: Mapping[str, Any]):
         self._task = task
-        self.signature = inspect.signature(function)
+        self._function = function
+        self.signature = call_signature(function)
         inner = inspect.unwrap(function.func if isinstance(function, partial) else function)
         self._global_names = getattr(inner, "__globals__", None) or vars(inspect.getmodule(inner))
-        self._local_names = local_names
+        type_parameters = {each.__name__: each for each in getattr(inner, "__type_params__", ())}
+        self._local_names = {**local_names, **type_parameters}
         self._codecs: dict[str, _Codec] = {}
+        self._is_resolved = False
         self._cached_bind = lru_cache(_MAX_CACHED_BINDINGS)(self._bind)
         with suppress(NameError):  # a forward reference is resolved at first use
+            inspect.signature(function)  # raises for one without quotes, since Python 3.14
             self.resolve()
 
     def resolve(self) -> None:
         """Evaluate the annotations. Raises NameError or TypeError if one cannot be used."""
+        if self._is_resolved:
+            return
+        self.signature = call_signature(self._function)  # more names may be defined by now
         for name, parameter in self.signature.parameters.items():
-            if name in self._codecs:
-                continue
+            try:
+                self._codec(name)
+            except (NameError, TypeError):
+                # Under a decorator, a default such as `Provide[...]` marks a supplied parameter.
+                is_marked = not isinstance(parameter.default, type | str | int | float | None)
+                if not (is_marked and hasattr(self._function, "__wrapped__")):
+                    raise
+        self._is_resolved = True
+
+    def _codec(self, name: str) -> _Codec:
+        if name not in self._codecs:
+            parameter = self.signature.parameters[name]
             annotation = Any if parameter.annotation is parameter.empty else parameter.annotation
             problem = f"task {self._task!r} cannot use the annotation of its parameter {name!r}"
             try:
@@ -60,6 +78,7 @@ class Parameters:
                 raise TypeError(
                     f"{problem}: pydantic cannot restore {annotation!r} from JSON. {advice}"
                 ) from error
+        return self._codecs[name]
 
     def encode(
         self, args: Sequence[Any], kwargs: Mapping[str, Any]
@@ -106,13 +125,13 @@ class Parameters:
         try:
             # Binding the positions and keywords, not the values, shows where each one belongs.
             bound = self.signature.bind(*range(positionals), **{key: key for key in keywords})
-        except TypeError as error:
+            return [
+                (key, name if isinstance(key, int) else key, self._codec(name))
+                for name, keys in bound.arguments.items()
+                for key in (keys if isinstance(keys, tuple | dict) else [keys])
+            ]
+        except (NameError, TypeError) as error:
             raise self._invalid(error) from None
-        return [
-            (key, name if isinstance(key, int) else key, self._codecs[name])
-            for name, keys in bound.arguments.items()
-            for key in (keys if isinstance(keys, tuple | dict) else [keys])
-        ]
 
     def _invalid(self, reason: Exception) -> InvalidPayload:
         return InvalidPayload(

@@ -31,7 +31,7 @@ class TaskOptions(TypedDict, total=False):
 def periodic_task(
     task: Task[..., Any], schedule: Schedule, options: Mapping[str, Any]
 ) -> PeriodicTask:
-    check_periodic_call(task.name, task._definition.parameters.signature)
+    check_periodic_call(task.name, task._definition.function)
     return PeriodicTask(
         name=task.name,
         schedule=validate_schedule(schedule),

@@ -5,18 +5,21 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from functools import lru_cache, update_wrapper
 from typing import Any, Generic, ParamSpec, Protocol, TypeAlias, TypedDict, Unpack, cast, overload
 
 from typing_extensions import TypeVar
 
-from ..calls.arguments import public_name, short_repr
+from ..calls.arguments import payload_text, public_name, short_repr
 from ..calls.durations import Duration
+from ..calls.methods import execute_in_tx
+from ..calls.payloads import check_batch_size
 from ..calls.transaction import AsyncTx, SyncTx, Tx
 from ..errors import InvalidOption, InvalidPayload
 from ..queue import Queue
+from ..runner.declarations import check_expiry
 from ..store import Store, StoreCalls
 from .arguments import Parameters
 from .database import Database
@@ -70,9 +73,10 @@ def queue_finder(queue_options: Mapping[str, Any]) -> QueueFinder:
 
 @dataclass(frozen=True)
 class PreparedCall:
-    """The validated arguments of one job in a batch, as returned by `Task.prepare()`."""
+    """The arguments and options of one job in a batch, as returned by `Task.prepare()`."""
 
     _payload: dict[str, Any]
+    _changes: Mapping[str, Any] = field(default_factory=dict)  # the arguments of using()
 
 
 class Task(Generic[P, R, JobId]):
@@ -86,6 +90,7 @@ class Task(Generic[P, R, JobId]):
         """The name of the queue that receives the task's jobs."""
         self._definition = definition
         self._options = options  # the keyword arguments of Queue.enqueue
+        self._changes: Mapping[str, Any] = {}  # the arguments of using(), which prepare() keeps
 
     def __repr__(self) -> str:
         return f"<alkstore.tasks.Task {self.name!r}>"
@@ -124,8 +129,10 @@ class Task(Generic[P, R, JobId]):
             raise TypeError(f"using() got an unexpected keyword argument {min(unknown)!r}")
         changes: dict[str, Any] = {"unique_key": unique_key, **options}
         given = {name: value for name, value in changes.items() if value is not None}
-        queue = given.pop("queue", self.queue)
-        return Task(self._definition, queue, {**self._options, **given})
+        merged = {"queue": self.queue, **self._options, **given}
+        task: Task[P, R, Any] = Task(self._definition, merged.pop("queue"), merged)
+        task._changes = {**self._changes, **given}
+        return task
 
     def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> JobId:
         """Add a job that calls the task with these arguments.
@@ -136,11 +143,12 @@ class Task(Generic[P, R, JobId]):
         Raises:
             InvalidPayload: The arguments do not match the function's signature and annotations, or
                 would not be restored unchanged.
-            InvalidOption: An option from `Task.using()` is invalid.
+            InvalidOption: An option from `Task.using()` is invalid, or the job would expire before
+                it is due.
         """
         with self._enqueueing([self._payload(args, kwargs)]) as ([payload], job_ids):
             queue = self._definition.find_queue(self._store(), self.queue)
-            job_id = queue.enqueue(payload, **self._options)
+            job_id = queue.enqueue(payload, **check_expiry(self._options))
             job_ids += [] if job_id is None else [job_id]
         return cast(JobId, job_id)
 
@@ -148,40 +156,47 @@ class Task(Generic[P, R, JobId]):
         """The async version of `Task.enqueue()`. It works for both sync and async tasks."""
         with self._enqueueing([self._payload(args, kwargs)]) as ([payload], job_ids):
             queue = self._definition.find_queue(await self._async_store(), self.queue)
-            job_id = await queue.enqueue(payload, **self._options)
+            job_id = await queue.enqueue(payload, **check_expiry(self._options))
             job_ids += [] if job_id is None else [job_id]
         return cast(JobId, job_id)
 
     def prepare(self, /, *args: P.args, **kwargs: P.kwargs) -> PreparedCall:
         """Validate the arguments of one job for `Task.enqueue_batch()`, without enqueueing it.
 
+        The job keeps the options from `Task.using()`.
+
         Raises:
             InvalidPayload: See `Task.enqueue()`.
         """
-        return PreparedCall(self._payload(args, kwargs))
+        return PreparedCall(self._payload(args, kwargs), self._changes)
 
     def enqueue_batch(self, calls: Iterable[PreparedCall]) -> list[int]:
         """Add one job for each call, atomically. A batch cannot have a `unique_key`.
 
             welcome.enqueue_batch(welcome.prepare(user.id) for user in users)
 
+        The options that a call was prepared with override those of this task. If any call has a
+        `tx`, the whole batch is enqueued in that transaction.
+
         Returns:
             The job IDs, in the order of the calls.
 
         Raises:
-            InvalidPayload: A call did not come from this task's `prepare()`.
-            InvalidOption: An option from `Task.using()` is invalid.
+            InvalidPayload: A call did not come from this task's `prepare()`, or the batch is too
+                large.
+            InvalidOption: An option from `Task.using()` is invalid, or the batch has different
+                transactions.
         """
-        with self._enqueueing(self._batch(calls)) as (payloads, job_ids):
-            queue = self._definition.find_queue(self._store(), self.queue)
-            job_ids += queue.enqueue_batch(payloads, **self._options)
+        task, payloads, changes = self._batch(calls)
+        with task._enqueueing(payloads) as (payloads, job_ids):
+            job_ids += task._send_batch(task._store(), payloads, changes)
         return job_ids
 
     async def aenqueue_batch(self, calls: Iterable[PreparedCall]) -> list[int]:
         """The async version of `Task.enqueue_batch()`."""
-        with self._enqueueing(self._batch(calls)) as (payloads, job_ids):
-            queue = self._definition.find_queue(await self._async_store(), self.queue)
-            job_ids += await queue.enqueue_batch(payloads, **self._options)
+        task, payloads, changes = self._batch(calls)
+        with task._enqueueing(payloads) as (payloads, job_ids):
+            job_ids += await task._send_batch(await task._async_store(), payloads, changes)
         return job_ids
 
     def cancel(self, job_id: int) -> bool:
@@ -238,16 +253,54 @@ class Task(Generic[P, R, JobId]):
         if failure is not None:  # a middleware suppressed it, but the caller has no job
             raise failure
 
-    def _batch(self, calls: Iterable[PreparedCall]) -> list[dict[str, Any]]:
-        if "unique_key" in self._options:
-            raise InvalidOption(
-                "invalid_option: a batch cannot have a unique_key: enqueue each job separately"
-            )
-        batch = list(calls)
-        for call in batch:
+    def _batch(
+        self, calls: Iterable[PreparedCall]
+    ) -> tuple[Task[P, R, Any], list[dict[str, Any]], list[Mapping[str, Any]]]:
+        """Return the task that enqueues a batch, the payloads, and the options if they differ."""
+        payloads, changes, size, tx = [], [], 0, self._options.get("tx")
+        for call in calls:
             if not isinstance(call, PreparedCall) or call._payload["task"] != self.name:
                 raise InvalidPayload(
                     "invalid_payload: each item of a batch must come from the prepare() method of "
                     f"task {self.name!r}, but one is {short_repr(call)}"
                 )
-        return [call._payload for call in batch]
+            check_batch_size(size := size + len(payload_text(call._payload)))
+            if (own_tx := call._changes.get("tx", tx)) is not tx and tx is not None:
+                raise InvalidOption(
+                    "invalid_option: the jobs of a batch have different transactions: pass the "
+                    "same tx to each using(), or enqueue one batch for each transaction"
+                )
+            tx = own_tx
+            payloads.append(call._payload)
+            changes.append(call._changes)
+        if any("unique_key" in each for each in (self._options, *changes)):
+            raise InvalidOption(
+                "invalid_option: a batch cannot have a unique_key: enqueue each job separately"
+            )
+        if not any(changes):
+            return self, payloads, []
+        if all(each is changes[0] for each in changes):
+            return self._overridden(changes[0]), payloads, []
+        return self.using(tx=tx), payloads, changes
+
+    def _overridden(self, changes: Mapping[str, Any]) -> Task[P, R, Any]:
+        task = self.using(**changes)
+        if "run_at" in changes and "delay_s" not in changes:  # a delay would take precedence
+            task._options = {**task._options, "delay_s": None}
+        return task
+
+    def _send_batch(
+        self, store: StoreCalls[Any], payloads: list[Any], changes: list[Mapping[str, Any]]
+    ) -> Any:
+        """Enqueue the jobs in one statement. Returns the IDs, or a coroutine on an async store."""
+        find_queue = self._definition.find_queue
+        if not changes:
+            queue = find_queue(store, self.queue)
+            return queue.enqueue_batch(payloads, **check_expiry(self._options))
+        jobs = []
+        for payload, task in zip(payloads, map(self._overridden, changes), strict=True):
+            options = {name: value for name, value in task._options.items() if name != "tx"}
+            job = find_queue(store, task.queue)._options(**check_expiry(options))
+            jobs.append(job | {"queue": task.queue, "payload": payload_text(payload)})
+        call = store._calls.enqueue_each(jobs).within(self._options.get("tx"))
+        return execute_in_tx(store, lambda: call)

@@ -4,7 +4,7 @@
 
 from contextlib import contextmanager
 from datetime import datetime, timedelta
-from functools import partial
+from functools import partial, wraps
 from unittest import skipUnless
 from unittest.mock import patch
 
@@ -61,6 +61,16 @@ def refuse():
 @task
 def echo(value=None):
     return value, b"bytes"
+
+
+def in_german(function):
+    return wraps(function)(lambda: function(language="de"))
+
+
+@task
+@in_german
+def greet(language):
+    return language
 
 
 @task
@@ -242,6 +252,16 @@ class Options(TestCase):
         job = self.job(echo.using(max_attempts=2, expires_s=60).using(priority=1.0).enqueue())
         assert (job.max_attempts, job.visibility_timeout_s, job.priority) == (2, 77, 1)
         assert round((job.expires_at - job.created_at) / timedelta(minutes=1)) == 1
+
+    def test_run_after_beyond_the_expiry_is_refused(self):
+        late = echo.using(run_after=timezone.now() + timedelta(hours=2))
+        with self.assertRaisesRegex(InvalidOption, "would expire before it is due"):
+            late.enqueue()
+        assert self.job(late.using(expires_s=timedelta(hours=3)).enqueue()).condition == "delayed"
+
+    def test_a_decorator_can_supply_the_parameter_of_a_periodic_task(self):
+        with patch.dict("alkstore.django.tasks._schedules"):
+            task_options(schedule="@every 1h")(greet)
 
     def test_mistakes_fail_at_import(self):
         with self.assertRaisesRegex(TypeError, "above @task"):

@@ -1,12 +1,14 @@
 """Enqueueing, cancelling, transactions and the lazy connection."""
 
 import asyncio
+import gc
 import multiprocessing
+import os
 import sqlite3
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, ExitStack, closing
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 
 import aiosqlite
 import asyncpg
@@ -18,6 +20,7 @@ from sqlalchemy.orm import Session
 
 import alkstore
 from alkstore import InvalidOption, InvalidPayload, StoreClosed
+from alkstore.calls import payloads
 from alkstore.tasks import App, database
 from alkstore.testing import adrain, drain, enqueued, use_database
 from tests.python.helpers.workers import LONG_S
@@ -66,6 +69,94 @@ def test_a_batch_is_enqueued_whole_or_not_at_all(engine_app):
         task.using(unique_key="k").enqueue_batch([task.prepare(4)])
     other.enqueue(6)
     assert numbers(task) == [1, 2, 3]
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_each_job_of_a_batch_has_its_own_options(engine_app, is_async):
+    task = engine_app.task(send, priority=1, max_attempts=5, backoff_base_s=7)
+    later = datetime(2100, 1, 1, tzinfo=UTC)
+    calls = [
+        task.prepare(0),
+        task.using(priority=3, max_attempts=9).prepare(1),
+        task.using(delay_s=timedelta(hours=1), expires_s=7200).prepare(2),
+        task.using(run_at=later).prepare(3),
+        task.using(queue="default").prepare(4),
+    ]
+    batch = task.using(priority=2, delay_s=60, queue="bulk")
+    ids = asyncio.run(batch.aenqueue_batch(calls)) if is_async else batch.enqueue_batch(calls)
+    queues = ["bulk"] * 4 + ["default"]
+    jobs = [engine_app.store.queue(q).get_job(n) for q, n in zip(queues, ids, strict=True)]
+    assert [(*job.payload["args"], job.priority, job.max_attempts) for job in jobs] == [
+        *((0, 2, 5), (1, 3, 9), (2, 2, 5), (3, 2, 5), (4, 2, 5))
+    ]
+    assert {job.backoff_base_s for job in jobs} == {7}
+    assert [(job.run_at - job.created_at).seconds for job in jobs[:3]] == [60, 60, 3600]
+    assert [job.expires_at is None for job in jobs] == [True, True, False, True, True]
+    assert jobs[3].run_at == later
+
+
+def test_a_batch_keeps_the_order_of_each_serial_key(engine_app):
+    task, queue = engine_app.task(send), engine_app.store.queue("default")
+    calls = (task.using(serial_key='é"'[n % 2], priority=n).prepare(n) for n in range(6))
+    ids = task.enqueue_batch(calls)
+    for first in (0, 2, 4):
+        jobs = queue.claim_batch("w", 9)
+        assert sorted(job.id for job in jobs) == ids[first : first + 2]
+        queue.ack_batch(jobs)
+
+
+def test_an_invalid_option_fails_the_whole_batch(engine_app, engine):
+    task = engine_app.task(send)
+    for options in ({"max_attempts": 0}, {"priority": "1"}, {"unique_key": "k"}):
+        with pytest.raises(InvalidOption, match=min(options)):
+            task.enqueue_batch([task.prepare(1), task.using(**options).prepare(2)])
+    if engine == "sqlite":  # where the caller's transaction survives an error
+        with engine_app.store.transaction() as tx, pytest.raises(InvalidOption):
+            task.enqueue_batch([task.prepare(1), task.using(tx=tx, max_attempts=0).prepare(2)])
+    assert numbers(task) == []
+
+
+def test_a_batch_runs_in_the_transaction_of_its_calls(engine_app):
+    task = engine_app.task(send)
+    with pytest.raises(ZeroDivisionError), engine_app.store.transaction() as tx:  # noqa: PT012
+        task.enqueue_batch([task.using(tx=tx).prepare(1)])
+        task.enqueue_batch([task.prepare(2), task.using(tx=tx).prepare(3)])
+        raise ZeroDivisionError
+    first, second = task.using(tx=object()), task.using(tx=object())
+    for batch, other in ((task, first), (first, task)):
+        with pytest.raises(InvalidOption, match="different transactions"):
+            batch.enqueue_batch([other.prepare(4), second.prepare(5)])
+    assert numbers(task) == []
+
+
+def test_an_oversized_batch_is_refused_before_it_is_read_to_the_end(engine_app, monkeypatch):
+    monkeypatch.setattr(payloads, "STATEMENT_LIMIT", 1000)
+    task = engine_app.task(send)
+    calls = (task.prepare(n) for n in range(100))
+    with pytest.raises(InvalidPayload, match="smaller batches"):
+        task.enqueue_batch(calls)
+    assert len(list(calls)) > 50
+    with pytest.raises(InvalidPayload, match="smaller batches"):  # the options count too
+        task.enqueue_batch(task.using(serial_key="k" * 255).prepare(n) for n in range(4))
+
+
+@pytest.mark.parametrize(
+    "options",
+    [{"delay_s": 60}, {"delay_s": timedelta(days=1)}, {"run_at": datetime(2100, 1, 1, tzinfo=UTC)}],
+)
+def test_a_delay_beyond_the_expiry_is_refused(app, options):
+    task = app.task(send, expires_s=60)
+    late = task.using(**options)
+    for enqueue in (
+        lambda: late.enqueue(1),
+        lambda: asyncio.run(late.aenqueue(1)),
+        lambda: late.enqueue_batch([task.prepare(1)]),
+        lambda: task.enqueue_batch([task.prepare(1), late.prepare(1)]),
+    ):
+        with pytest.raises(InvalidOption, match="would expire before it is due"):
+            enqueue()
+    late.using(delay_s=59).enqueue(2)
+    assert numbers(task) == [2]
 
 
 def test_cancel_deletes_the_job(app):
@@ -140,17 +231,17 @@ def test_asyncpg_and_async_store_transactions(pg_url):
     async def main():
         connection = await asyncpg.connect(pg_url)
         async with connection.transaction():
-            await task.using(tx=connection).aenqueue(1)
+            await task.aenqueue_batch([task.using(tx=connection).prepare(0), task.prepare(1)])
             assert numbers(task) == []
         await connection.close()
         async with alkstore.open_async(pg_url) as store, store.transaction() as tx:
             await task.using(tx=tx).aenqueue(2)
-            assert numbers(task) == [1]
+            assert numbers(task) == [0, 1]
 
     with closing(App(pg_url)) as app:
         task = app.task(send)
         asyncio.run(main())
-        assert numbers(task) == [1, 2]
+        assert numbers(task) == [0, 1, 2]
 
 
 @pytest.mark.parametrize("state", ["empty", "empty in WAL mode", "installed"])
@@ -257,3 +348,9 @@ def test_use_database_switches_the_database_and_back(sqlite_path):
             assert (numbers(task), numbers(task.using(queue="other"))) == ([], [2])
             assert (drain(app), asyncio.run(adrain(app, queues=["other"]))) == (0, 1)
         assert numbers(task) == [1]
+
+
+def test_an_app_that_is_never_closed_releases_its_file_without_a_warning(sqlite_path):
+    App(sqlite_path).task(send).enqueue(1)
+    gc.collect()
+    assert not os.path.exists(f"{sqlite_path}-wal")
