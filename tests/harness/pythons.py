@@ -1,4 +1,8 @@
-"""Finds other installed Python versions and creates virtual environments for them."""
+"""Finds other installed Python versions and creates virtual environments for them.
+
+`python -m tests.harness.pythons 3.14` prints the interpreter's path. If that version is not
+installed, micromamba downloads it from conda-forge into build/.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,8 @@ def python(version: str) -> str | None:
     """Return the interpreter for a version such as "3.12", or None if it is not installed."""
     current = sys.executable if sys.version.startswith(f"{version}.") else None
     pyenv = sorted(Path.home().glob(f".pyenv/versions/{version}.*/bin/python"))
-    for program in (current, shutil.which(f"python{version}"), *pyenv):
+    downloaded = ROOT.glob(f"build/python-{version}/bin/python")
+    for program in (current, shutil.which(f"python{version}"), *pyenv, *downloaded):
         # Try to run it, because pyenv also has shims for versions that are not enabled.
         if program and subprocess.run([program, "-c", ""], capture_output=True).returncode == 0:
             return str(program)
@@ -39,3 +44,17 @@ def environment(version: str, *packages: str) -> Path | None:
             subprocess.run([*pip, *packages], check=True)
             stamp.write_text(f"{packages}")
     return folder / "bin/python"
+
+
+def download(version: str) -> Path:
+    if not shutil.which("micromamba"):
+        raise SystemExit(f"Python {version} was not found: install it, or micromamba, on PATH")
+    folder = ROOT / "build" / f"python-{version}"
+    create = ["micromamba", "create", "--quiet", "--yes", "--prefix", str(folder)]
+    packages = ["--override-channels", "--channel", "conda-forge", f"python={version}"]
+    subprocess.run([*create, *packages], check=True, stdout=sys.stderr)
+    return folder / "bin/python"
+
+
+if __name__ == "__main__":
+    print(python(sys.argv[1]) or download(sys.argv[1]))

@@ -6,6 +6,7 @@ import dataclasses
 import enum
 import functools
 import math
+from collections import deque
 from collections.abc import Iterable, Sequence
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
@@ -127,6 +128,7 @@ def round_trip(declare, annotation, value):
     ("annotation", "value"),
     [
         (UUID, ID),
+        (deque[int], deque([1, 2])),
         (datetime, datetime(2030, 1, 2, 3, 4, 5, 6)),
         (date, date(2030, 1, 2)),
         (time, time(3, 4)),
