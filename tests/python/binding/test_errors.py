@@ -231,7 +231,7 @@ def test_a_message_that_is_not_json_is_refused_with_its_cause(store: Store) -> N
 
 
 def test_an_integer_that_python_cannot_format_gets_the_usual_error(store, queue):
-    with pytest.raises(InvalidName, match="must be a string, not (a very large |<)int"):
+    with pytest.raises(InvalidName, match=r"must be a string, not (a very large |<)int"):
         store.queue(10**5000)
-    with pytest.raises(InvalidOption, match="a very large list"):
+    with pytest.raises(InvalidOption, match=r"a very large list|\[<int instance"):
         queue.enqueue(1, run_at=[10**5000])
