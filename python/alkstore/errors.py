@@ -117,6 +117,11 @@ def is_missing_privilege(error: BaseException) -> bool:
     return getattr(error, "sqlstate", None) == "42501"
 
 
+def with_notes(message: str, error: BaseException) -> str:
+    """Append an error's notes to a message about it. Python shows them only in tracebacks."""
+    return "; ".join([message, *getattr(error, "__notes__", ())])
+
+
 def driver_error(raised: Exception) -> Any:
     """Return the driver's own error, unwrapping one from SQLAlchemy or Django."""
     if type(raised).__module__ == "django.db.utils":

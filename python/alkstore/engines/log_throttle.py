@@ -1,4 +1,4 @@
-"""Rate-limited logging for transient errors."""
+"""Rate-limited logging for transient errors, and keeping the package's loggers enabled."""
 
 from __future__ import annotations
 
@@ -6,7 +6,16 @@ import logging
 import threading
 import time
 
+from ..errors import with_notes
+
 log = logging.getLogger("alkstore")
+
+
+def enable_loggers() -> None:
+    """Undo `dictConfig` and `fileConfig`, which by default disable every existing logger."""
+    for name, logger in logging.root.manager.loggerDict.copy().items():
+        if name.partition(".")[0] == "alkstore" and isinstance(logger, logging.Logger):
+            logger.disabled = False
 
 
 class LogThrottle:
@@ -42,7 +51,7 @@ class LogThrottle:
 
 
 def _first_line(value: object) -> object:
-    """Shorten an exception to its first line, which drops PostgreSQL's CONTEXT lines."""
+    """Shorten an exception to its first line and its notes, without PostgreSQL's CONTEXT lines."""
     if isinstance(value, Exception):
-        return (str(value).splitlines() or [type(value).__name__])[0]
+        return with_notes((str(value).splitlines() or [type(value).__name__])[0], value)
     return value

@@ -24,15 +24,17 @@ _PAIR = re.compile(
 )
 _PASSWORD = re.compile(r"(password|pwd)\s*=", re.IGNORECASE)
 _MAY_HOLD_PASSWORD = ("password", "sslpassword", "options")
-# Parameters of other drivers. These can be named even where they follow a password.
+# Advice for the parameters of other drivers. These can be named even where they follow a password.
 _OTHER_DRIVERS_PARAMETERS = {
-    "schema",
-    "currentSchema",
-    "search_path",
-    "database",
-    "username",
-    "pgbouncer",
-    "ssl",
+    **dict.fromkeys(("schema", "currentSchema", "search_path"), "pass schema= or --schema instead"),
+    "database": "use dbname= instead",
+    "username": "use user= instead",
+    "pgbouncer": "remove it",
+    "ssl": "use sslmode={} instead",
+}
+_SSL_MODES = {
+    **{mode: mode for mode in ("disable", "allow", "prefer", "verify-ca", "verify-full")},
+    **dict.fromkeys(("false", "0", "off", "no"), "disable"),
 }
 _ESCAPE_HINT = "in a password, write @ as %40 and / as %2F"
 
@@ -105,7 +107,8 @@ def unknown_parameter(url: str, known: Collection[str]) -> str | None:
                 "password, percent-encode the password (quote it in a connection string)"
             )
         elif re.fullmatch(r"[\w.-]+", key):
-            hint = "pass schema= or --schema instead" if key == "schema" else "remove it"
+            mode = _SSL_MODES.get(value.lower().replace("_", "-"), "require")
+            hint = _OTHER_DRIVERS_PARAMETERS.get(key, "remove it").format(mode)
             return f"unknown parameter {key!r}: {hint}"
     return None
 

@@ -18,7 +18,7 @@ from ..installers import SCHEMA_VERSION, inspection_query, installer, parse_vers
 from ..interface import Engine, Session
 from ..log_throttle import LogThrottle
 from . import connections as pg
-from .errors import errors_by_code, raise_by_code
+from .errors import add_grant_advice, errors_by_code, raise_by_code, server_message
 from .notifier import PostgresNotifier
 from .pool import Pool
 
@@ -88,7 +88,7 @@ class PostgresEngine(_PooledSession, Engine):
                 )
             if ("function", "version") not in state.missing:
                 # This fails early for a role that has no access to the schema at all.
-                connection.execute("SELECT %s::regprocedure", (f"{pg.quoted(schema)}.version()",))
+                _check_access(connection, schema)
             # Functions with an untrusted owner are only safe to call if they run with that owner's
             # privileges instead of the caller's.
             if untrusted_owner is not None and not _runs_as_owner(connection, schema):
@@ -201,6 +201,15 @@ def _inspect(
     missing = missing if version == SCHEMA_VERSION else None
     missing, lost = (tuple(map(tuple, rows or ())) for rows in (missing, lost))
     return Inspection(version, missing, lost, is_router), untrusted_owner
+
+
+def _check_access(connection: psycopg.Connection[TupleRow], schema: str) -> None:
+    try:
+        connection.execute("SELECT %s::regprocedure", (f"{pg.quoted(schema)}.version()",))
+    except psycopg.errors.InsufficientPrivilege as refusal:
+        error = Unavailable(f"cannot use the PostgreSQL database: {server_message(refusal)}")
+        add_grant_advice(error, refusal)
+        raise error from refusal
 
 
 def _runs_as_owner(connection: psycopg.Connection[TupleRow], schema: str) -> bool:

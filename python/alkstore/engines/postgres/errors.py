@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
@@ -9,6 +10,7 @@ from typing import Any
 import psycopg
 
 from ...errors import BY_CODE, AlkstoreError, Busy, Unavailable, driver_error
+from ..installers import installer
 from ..lost_connections import is_lost, sqlstate, unavailable
 
 # Serialization failure, deadlock, lock not available, and statement cancelled or timed out.
@@ -17,6 +19,8 @@ _BUSY = {"40001", "40P01", "55P03", "57014"}
 _SERVER_GONE = ("08", "57P")
 # Out of disk, memory or connections; I/O errors; and a read-only server, as after a failover.
 _UNUSABLE = ("53", "58", "25006")
+# Finds the lists in core/rights.sql, which say what each grant function provides.
+_RIGHTS = r"\('(producer|worker|scheduler|viewer|operator)', '\{([^}]*)\}'"
 
 
 @contextmanager
@@ -41,6 +45,8 @@ def raise_by_code(raised: Exception, tx: object = None) -> None:
     code = sqlstate(cause)
     if code in BY_CODE:
         raise BY_CODE[code](server_message(cause)) from cause
+    if code == "42501" and not hasattr(raised, "__notes__"):
+        add_grant_advice(raised, cause)
     if code in _BUSY:
         raise Busy(one_line(cause)) from cause
     is_disconnected = isinstance(cause, psycopg.OperationalError) and not code
@@ -49,6 +55,18 @@ def raise_by_code(raised: Exception, tx: object = None) -> None:
         raise (Unavailable(message) if tx is None else unavailable(message, raised)) from cause
     if code.startswith(_UNUSABLE):
         raise Unavailable(f"PostgreSQL cannot be used: {server_message(cause)}") from cause
+
+
+def add_grant_advice(error: Exception, refusal: Exception) -> None:
+    """Add a note that names the grant function for what the server has refused."""
+    words = set(re.findall(r"\w+", str(refusal).partition("\n")[0], re.ASCII))
+    rights = re.findall(_RIGHTS, installer("postgres"))
+    kinds = [kind for kind, names in rights if words.intersection(re.findall(r"\w+", names))]
+    if not kinds and "schema" in words:  # the role has no grant at all
+        kinds = ["producer to enqueue jobs,", "worker to run them"]
+    if kinds:
+        functions = " or ".join(f"alkstore.grant_{kind}" for kind in kinds)
+        error.add_note(f"grant the role access with {functions}")
 
 
 def server_message(error: Any) -> str:
