@@ -6,6 +6,8 @@ import io
 import logging
 import sys
 
+from ..engines.log_throttle import enable_loggers
+
 _FORMAT = "%(asctime)s %(levelname)s %(message)s"
 
 
@@ -20,6 +22,7 @@ def configure_logging(level: str | None) -> None:
 
     Call this after loading the application, whose own basicConfig() would otherwise do nothing.
     """
+    enable_loggers()
     root = logging.getLogger()
     if level is not None:
         logging.getLogger("alkstore").setLevel(level.upper())
@@ -35,7 +38,7 @@ def log_to_stderr(logger: logging.Logger, level: str | None) -> None:
     handler.setFormatter(logging.Formatter(_FORMAT))
     logger.addHandler(handler)
     logger.setLevel((level or "info").upper())
-    logger.propagate = False
+    logger.propagate = logger.disabled = False
 
 
 def _has_no_other_handler(record: logging.LogRecord) -> bool:
