@@ -1,0 +1,56 @@
+"""A worker logs one error when an attempt moves its job to the dead-letter queue."""
+
+import pytest
+
+from alkstore import Fail, Retry, Snooze, Worker
+from alkstore.consume.claimed_job import ClaimedJob
+from alkstore.worker.outcomes import outcome_of, outcome_of_failure
+
+DEAD = "job 1 in queue 'q' failed permanently and is dead after attempt"
+
+
+def errors(caplog):
+    return [record for record in caplog.records if record.levelname == "ERROR"]
+
+
+@pytest.mark.parametrize(
+    ("error", "ending", "has_traceback"),
+    [
+        (ValueError("declined"), "2: ValueError: declined", True),
+        (Fail("no such user"), "1: no such user", True),
+        (Retry("busy"), "2: busy", False),
+    ],
+)
+def test_only_the_attempt_that_kills_a_job_logs_an_error(
+    store, caplog, error, ending, has_traceback
+):
+    def handler(job):
+        raise error
+
+    store.queue("q", backoff_base_s=0).enqueue(1, max_attempts=2)
+    Worker(store, {"q": handler}, burst=True).run()
+    [record] = errors(caplog)
+    assert record.getMessage() == f"{DEAD} {ending}"
+    assert bool(record.exc_info) == has_traceback
+    assert "attempt 2: the handler raised" not in caplog.text
+
+
+@pytest.fixture
+def last_attempt(store):
+    store.queue("q").enqueue(1, max_attempts=1)
+    return ClaimedJob(store.queue("q").claim_one("w"), 0.0)
+
+
+def test_a_failure_without_an_exception_logs_an_error(last_attempt, caplog):
+    outcome = outcome_of_failure(last_attempt, "it crashed")
+    assert (outcome.call, outcome.error) == ("retry", "it crashed")
+    assert caplog.messages == [record.message for record in errors(caplog)]
+    assert caplog.messages == [f"{DEAD} 1: it crashed"]
+
+
+def test_a_job_that_may_survive_its_last_attempt_is_not_called_dead(last_attempt, caplog):
+    outcome_of(last_attempt, Snooze(1))
+    outcome_of(last_attempt, ValueError(), settles=False)
+    last_attempt.lost = True
+    outcome_of(last_attempt, Fail())
+    assert errors(caplog) == []
