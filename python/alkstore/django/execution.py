@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import fields
-from traceback import format_exception
+from traceback import format_exception, format_exception_only
 from typing import Any
 
 from django.conf import settings
@@ -13,7 +14,7 @@ from django.utils import timezone, translation
 from django.utils.module_loading import import_string
 
 from ..job import JobHandle
-from ..runner.attempts import attempt, log, task_name, unknown_task
+from ..runner.attempts import _current_job, attempt, log, task_name, unknown_task
 from ..worker.handlers import check_result
 from ..worker.outcomes import Snooze
 from .framework import (
@@ -73,7 +74,11 @@ def execute(task: Any, job: JobHandle[Any], call: Callable[..., Any]) -> None:
     with attempt(job.payload["task"], job), _default_locale():
         try:
             task_started.send(sender, task_result=result)
-            value = call(*context, *result.args, **result.kwargs)
+            try:
+                value = call(*context, *result.args, **result.kwargs)
+            finally:
+                if job._timeout:  # whether the task was cancelled, returned or raised
+                    raise job._timeout
             check_result(value)
         except Snooze:
             raise  # the task has neither failed nor finished
@@ -120,6 +125,21 @@ def _finish(sender: type, result: TaskResult, status: TaskResultStatus) -> None:
         if isinstance(response, Exception):
             message = "job %s: a receiver of task_finished raised an exception"
             log.error(message, result.id, exc_info=response)
+
+
+def _omit_traceback(record: logging.LogRecord) -> bool:
+    """Shorten Django's message about a failed attempt, because the worker logs the traceback.
+
+    Formatters prefer `exc_text`. Error reporters and `mail_admins` still get `exc_info`.
+    """
+    job, error = _current_job.get(None), record.exc_info and record.exc_info[1]
+    if job and error and str(job.id) in (record.args or ()):
+        record.exc_text = "".join(format_exception_only(error)).strip()
+    return True
+
+
+logging.getLogger("django.tasks").addFilter(_omit_traceback)
+logging.getLogger("django_tasks").addFilter(_omit_traceback)
 
 
 @contextmanager

@@ -46,7 +46,6 @@ def task_name(job: JobHandle[Any]) -> str:
     try:
         return _name_in(job.payload)
     except InvalidPayload as error:
-        log.warning("job %d in queue %r is not a task: %s", job.id, job.queue, error)
         raise Fail(str(error)) from None
 
 
@@ -92,6 +91,8 @@ class attempt:
     def __exit__(self, kind: type[BaseException] | None, error: object, traceback: object) -> None:
         _current_job.reset(self._token)
         attempt, duration_s = self._attempt, time.monotonic() - self._started_at
+        if self._job._timeout:  # whether the task was cancelled, returned or raised
+            kind = TimeoutError
         if kind is None:
             log.info("task %s (job %d, attempt %d) succeeded in %.3f s", *attempt, duration_s)
         elif issubclass(kind, Snooze):

@@ -47,7 +47,7 @@ class OpenTelemetry:
             yield
             if len(context.job_ids) == 1:
                 span.set_attribute("messaging.message.id", str(context.job_ids[0]))
-            else:
+            elif len(context.job_ids) > 1:
                 span.set_attribute("messaging.batch.message_count", len(context.job_ids))
 
     @contextmanager
@@ -73,9 +73,10 @@ class OpenTelemetry:
         if snooze is not None:
             raise snooze
 
+    @contextmanager
     def _span(
         self, operation: str, kind: trace.SpanKind, context: TaskContext
-    ) -> AbstractContextManager[trace.Span]:
+    ) -> Iterator[trace.Span]:
         attributes = {
             "messaging.system": "alkstore",
             "messaging.operation.name": operation,
@@ -84,4 +85,11 @@ class OpenTelemetry:
             "alkstore.task": context.task,
         }
         name = f"{operation} {context.task}"
-        return self._tracer.start_as_current_span(name, kind=kind, attributes=attributes)
+        with self._tracer.start_as_current_span(name, kind=kind, attributes=attributes) as span:
+            try:
+                yield span
+            except BaseException as error:
+                path = f"{type(error).__module__}.{type(error).__qualname__}"
+                span.set_attribute("error.type", path.removeprefix("builtins."))
+                span.set_status(trace.StatusCode.ERROR)  # the SDK sets it only for an Exception
+                raise
