@@ -9,8 +9,6 @@ import sys
 from ..errors import AlkstoreError, is_missing_privilege
 from ..ops.formatting import printable
 
-# PostgreSQL's SQLSTATE for a missing privilege.
-
 # The three commands have similar names, so their help and their usage errors include this text.
 WORKER_COMMANDS = (
     "Use `alkstore worker MODULE:NAME` to run Python tasks, `alkstore work QUEUE --exec COMMAND` "

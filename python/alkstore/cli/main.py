@@ -7,10 +7,12 @@ import os
 import re
 import signal
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from typing import Any, NoReturn
 
 from .. import __version__
+from ..errors import AlkstoreError
 from .commands import COMMAND_MODULES
 from .errors import NotFoundError, UsageError, expected_errors, format_error
 from .output_encoding import escape_unencodable
@@ -41,24 +43,33 @@ def main(arguments: Sequence[str] | None = None) -> int:
     try:
         try:
             for text in options.run(options):
-                print(text)
+                with _writing_output():
+                    print(text)
         finally:
-            sys.stdout.flush()
+            with _writing_output():
+                sys.stdout.flush()
     except KeyboardInterrupt:
         return 128 + signal.SIGINT
-    except OSError as error:
-        # Python flushes standard output again at exit, which would fail with the same error.
-        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
-        # A broken pipe is normal when the reader is a program such as `head`.
-        if not isinstance(error, BrokenPipeError):
-            print(f"alkstore: cannot write the output: {error.strerror}", file=sys.stderr)
+    except BrokenPipeError:  # normal when the reader is a program such as `head`
         return 1
     except Exception as error:
-        if not isinstance(error, expected_errors()):
+        if not isinstance(error, (OSError, *expected_errors())):
             raise
         print(format_error(error, options), file=sys.stderr)
         return 2 if isinstance(error, UsageError) else 3 if isinstance(error, NotFoundError) else 1
     return 0
+
+
+@contextmanager
+def _writing_output() -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        # Python flushes standard output again at exit, which would fail with the same error.
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+        if isinstance(error, BrokenPipeError):
+            raise
+        raise AlkstoreError(f"cannot write the output: {error.strerror}") from error
 
 
 def _replace_closed_streams() -> None:

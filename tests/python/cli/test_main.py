@@ -167,6 +167,16 @@ def test_output_that_cannot_be_written() -> None:
     assert done.stderr == "alkstore: cannot write the output: No space left on device\n"
 
 
+def test_another_system_error_is_not_an_output_error(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def missing(engine: str) -> str:
+        raise OSError(2, "No such file", "a.sql")
+
+    monkeypatch.setattr(_cli_sql, "installer", missing)
+    assert run(capsys, "sql", "sqlite") == (1, "", "alkstore: [Errno 2] No such file: 'a.sql'\n")
+
+
 def test_ctrl_c(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
     def interrupted(engine: str) -> str:
         raise KeyboardInterrupt

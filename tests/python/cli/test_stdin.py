@@ -186,3 +186,12 @@ def test_a_temporary_file_that_cannot_be_written(capsys, store, engine, monkeypa
     feed(monkeypatch, b"1\n2\n")
     assert "nothing was added; set TMPDIR" in failure(capsys, "enqueue", "q", "-", "--lines")
     assert payloads(store, engine) == []
+
+
+def test_unreadable_input_is_not_reported_as_an_output_error(command, store, monkeypatch):
+    def unreadable(size):
+        raise OSError(5, "Input/output error")
+
+    feed_from(monkeypatch, unreadable)
+    message = "alkstore: cannot read standard input: Input/output error\n"
+    assert command("enqueue", "q", "-") == (1, "", message)
