@@ -16,8 +16,10 @@ from collections.abc import Coroutine, Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager
 from contextvars import copy_context
 from functools import partial
-from typing import TYPE_CHECKING, Any, cast, overload
+from inspect import signature
+from typing import TYPE_CHECKING, Any, Protocol, cast, overload
 
+from .calls import Call, nothing
 from .calls.arguments import error_text
 from .calls.rows import decode_payload
 from .calls.transaction import AsyncTx, SyncTx
@@ -39,29 +41,51 @@ if TYPE_CHECKING:  # tasks need pydantic, and this module does not
     from .tasks import App, Task
 
 _SET_ASIDE_S = 86_400  # longer than any test
+_MAX_CALLS = 1000  # with fast_forward
+
+# No SQL call makes a job due, so fast_forward sets due_at in the private job table. For each
+# engine, these are the statements that list jobs and that make one due.
+_IS_DELAYED = """NOT ready AND claim_expires_at IS NULL AND due_at > created_at
+    AND (expires_at IS NULL OR expires_at >= due_at)"""
+_SQLITE_DELAYS = (
+    "SELECT queue, id, attempts, priority, due_at, now FROM __alkstore_job_2, __alkstore_clock",
+    "UPDATE __alkstore_job_2 SET due_at = created_at WHERE id = ?",
+)
+_POSTGRES_DELAYS = (
+    """SELECT queue, id, attempts, priority, date_part('epoch', due_at),
+    date_part('epoch', alkstore._now()) FROM alkstore._job""",
+    "UPDATE alkstore._job SET due_at = created_at WHERE id = $1::bigint RETURNING id",
+)
+
+
+class _DjangoTask(Protocol):
+    @property
+    def module_path(self) -> str: ...
 
 
 @overload
-def enqueued(store: Task[..., Any, Any], queue: str | None = ...) -> list[dict[str, Any]]: ...
+def enqueued(
+    store: Task[..., Any, Any] | _DjangoTask, queue: str | None = ...
+) -> list[dict[str, Any]]: ...
 @overload
 def enqueued(store: BaseStore[SyncTx], queue: str | QueueBase[Any]) -> list[Any]: ...
 @overload
 def enqueued(
     store: BaseStore[AsyncTx], queue: str | QueueBase[Any]
 ) -> Coroutine[Any, Any, list[Any]]: ...
-def enqueued(
-    store: BaseStore[Any] | Task[..., Any, Any], queue: str | QueueBase[Any] | None = None
-) -> Any:
+def enqueued(store: Any, queue: str | QueueBase[Any] | None = None) -> Any:
     """Return the payloads of the pending jobs, including delayed ones, in the order of their IDs.
 
     `enqueued(task)` returns the pending calls of a task instead. Each is a dict of the restored
     arguments by parameter name, without defaults.
 
     Args:
-        store: A `Store`, a `Task`, or an `AsyncStore`, in which case you await the result.
+        store: A `Store`, a `Task`, a Django task, or an `AsyncStore` (then await the result).
         queue: A queue name, a `Queue` or an `Outbox`. For a task, the default is its own queue.
     """
     if not isinstance(store, BaseStore):
+        if hasattr(store, "module_path"):
+            return _django_calls(store, queue or store.queue_name)
         if not hasattr(store, "_definition"):
             raise TypeError(f"enqueued() takes a task, or a store and a queue, not {store!r}")
         return store._arguments_in(enqueued(store._store(), queue or store.queue))
@@ -71,19 +95,40 @@ def enqueued(
     return store._execute(lambda: call.then(lambda jobs: [decode_payload(*job) for job in jobs]))
 
 
+def _django_calls(task: Any, queue: str | QueueBase[Any]) -> list[dict[str, Any]]:
+    from django.apps import apps
+
+    integration: Any = apps.get_app_config("alkstore").module
+    function = partial(task.func, None) if task.takes_context else task.func
+    return [
+        signature(function).bind(*each.get("args") or [], **each.get("kwargs") or {}).arguments
+        for each in enqueued(cast(Store, integration.store), queue)
+        if isinstance(each, dict) and each.get("task") == task.module_path
+    ]
+
+
 @overload
-def drain(store: App, *, queues: Iterable[str] | None = ...) -> int: ...
-@overload
-def drain(store: BaseStore[SyncTx], handlers: Mapping[Any, Handler | HandlerLookup]) -> int: ...
+def drain(store: App, *, queues: Iterable[str] | None = ..., fast_forward: bool = ...) -> int: ...
 @overload
 def drain(
-    store: BaseStore[AsyncTx], handlers: Mapping[Any, Handler | HandlerLookup]
+    store: BaseStore[SyncTx],
+    handlers: Mapping[Any, Handler | HandlerLookup],
+    *,
+    fast_forward: bool = ...,
+) -> int: ...
+@overload
+def drain(
+    store: BaseStore[AsyncTx],
+    handlers: Mapping[Any, Handler | HandlerLookup],
+    *,
+    fast_forward: bool = ...,
 ) -> Coroutine[Any, Any, int]: ...
 def drain(
     store: BaseStore[Any] | App,
     handlers: Mapping[Any, Handler | HandlerLookup] | None = None,
     *,
     queues: Iterable[str] | None = None,
+    fast_forward: bool = False,
 ) -> Any:
     """Run all ready jobs in the calling thread, including the jobs that they enqueue.
 
@@ -96,20 +141,24 @@ def drain(
         store: An `App`, a `Store`, or an `AsyncStore`, in which case you await the result.
         handlers: With a store, a mapping from queues to handlers, as for `Worker`.
         queues: With an app, the queues to run. The default is every queue that a task declares.
+        fast_forward: Also run delayed, snoozed and retried jobs, without waiting, in the order in
+            which they become due. An exception then propagates only from a job's last attempt.
 
     Returns:
         The number of handler calls.
 
     Raises:
         TypeError: A handler is not a function or a coroutine function.
+        RuntimeError: With `fast_forward`, jobs remain after 1,000 handler calls.
     """
     if not isinstance(store, BaseStore) and handlers is None:
-        return drain(store.store, with_timer_jobs(store._handlers(queues)))
+        handlers = with_timer_jobs(store._handlers(queues))
+        return drain(store.store, handlers, fast_forward=fast_forward)
     if not isinstance(store, BaseStore) or handlers is None or queues is not None:
         raise TypeError("call drain(store, handlers), drain(app) or drain(app, queues=[...])")
     by_queue = {queue_name(queue): handler for queue, handler in handlers.items()}
     routes = Routes(by_queue)
-    jobs = _Jobs(store._sync_store, list(by_queue))
+    jobs = _Jobs(store._sync_store, list(by_queue), fast_forward)
     if store is not store._sync_store:
         return _drain_async(store, jobs, routes)
     count = 0
@@ -126,10 +175,12 @@ def drain(
     return count
 
 
-async def adrain(app: App, *, queues: Iterable[str] | None = None) -> int:
+async def adrain(
+    app: App, *, queues: Iterable[str] | None = None, fast_forward: bool = False
+) -> int:
     """The version of `drain(app)` for async tests. Async tasks run in the test's event loop."""
     store = await app._database.async_store()
-    return await drain(store, with_timer_jobs(app._handlers(queues)))
+    return await drain(store, with_timer_jobs(app._handlers(queues)), fast_forward=fast_forward)
 
 
 @contextmanager
@@ -172,13 +223,52 @@ async def _await_handler(store: BaseStore[Any], job: JobHandle[Any], route: Rout
 class _Jobs:
     """Claims and settles the jobs of one call of `drain`."""
 
-    def __init__(self, store: BaseStore[Any], queues: list[str]) -> None:
+    def __init__(self, store: BaseStore[Any], queues: list[str], fast_forward: bool) -> None:
         self._store = cast(Store, store)
         self._queues = queues
+        self._fast_forward = fast_forward
+        self._skipped_s = 0.0  # how far the simulated time is ahead of the database's clock
+        self._due_at: dict[tuple[int, int], float] = {}  # simulated, by job ID and attempt
         self._snoozed: set[tuple[str, int]] = set()
         self._set_aside: list[JobHandle[Any]] = []
 
     def __iter__(self) -> Iterator[JobHandle[Any]]:
+        for count, job in enumerate(self._all() if self._fast_forward else self._ready()):
+            if self._fast_forward and count == _MAX_CALLS:
+                job.release()
+                raise RuntimeError(
+                    f"fast_forward stopped after {count} handler calls, at job {job.id} in queue "
+                    f"{job.queue!r}: check for a job that snoozes or enqueues itself forever"
+                )
+            yield job
+
+    def _all(self) -> Iterator[JobHandle[Any]]:
+        """Yield the ready jobs, and whenever none is left, skip to the next delayed job."""
+        while True:
+            yield from self._ready()
+            if not self._skip_to_next_job() and not self._set_aside:
+                return
+            self.close()
+            self._snoozed.clear()
+
+    def _skip_to_next_job(self) -> bool:
+        """Make the next delayed job due. Return False if there is none."""
+        is_sqlite = self._store._calls.SINGLE_WRITER
+        select, update = _SQLITE_DELAYS if is_sqlite else _POSTGRES_DELAYS
+        delayed = []
+        rows = self._store._execute(lambda: Call(f"{select} WHERE {_IS_DELAYED}", (), list))
+        for queue, job_id, attempts, priority, due_at, now in rows:
+            if queue in self._queues:
+                # A delay starts at the simulated time at which it was set.
+                simulated = self._due_at.setdefault((job_id, attempts), due_at + self._skipped_s)
+                delayed.append((simulated, -priority, job_id, now))
+        if delayed:
+            simulated, _, job_id, now = min(delayed)
+            self._skipped_s = max(self._skipped_s, simulated - now)
+            self._store._execute(lambda: Call(update, (job_id,), nothing))
+        return bool(delayed)
+
+    def _ready(self) -> Iterator[JobHandle[Any]]:
         """Claim one job at a time until all queues are empty, including jobs that handlers add."""
         found = True
         while found:
@@ -206,13 +296,15 @@ class _Jobs:
             if isinstance(error, Snooze):
                 self._snoozed.add((job.queue, job.id))
             elif not isinstance(error, Retry | Fail):
-                raise
+                is_retried = self._fast_forward and job.counted_attempt < job.max_attempts
+                if not (is_retried and isinstance(error, Exception)):
+                    raise
         else:
             self._store._execute(lambda: job._call("ack"))
 
     def close(self) -> None:
-        for job in self._set_aside:
-            job.release()
+        while self._set_aside:
+            self._set_aside.pop().release()
 
     def _claim(self, queue: str) -> list[JobHandle[Any]]:
         store, calls = self._store, self._store._calls

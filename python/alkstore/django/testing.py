@@ -16,7 +16,7 @@ from . import store
 from .tasks import queues, run
 
 
-def run_tasks(*queue: str) -> int:
+def run_tasks(*queue: str, fast_forward: bool = False) -> int:
     """Run all ready tasks, including any that they enqueue, on the test's database connection.
 
     Tasks that `run_after` delays or that raise `Snooze` stay in the queue. If a task fails, it is
@@ -26,6 +26,8 @@ def run_tasks(*queue: str) -> int:
 
     Args:
         *queue: The queues to run. The default is all `QUEUES` in the `TASKS` setting.
+        fast_forward: Also run delayed, snoozed and retried tasks without waiting, as `drain` does.
+            An exception then propagates only from a task's last attempt.
 
     Returns:
         The number of tasks that ran.
@@ -33,7 +35,7 @@ def run_tasks(*queue: str) -> int:
     Raises:
         ImproperlyConfigured: No queue is given, and `TASKS` lists none for alkstore's backend.
     """
-    return drain(store, dict.fromkeys(queue or queues(), _run))
+    return drain(store, dict.fromkeys(queue or queues(), _run), fast_forward=fast_forward)
 
 
 def _run(job: JobHandle[Any]) -> None:

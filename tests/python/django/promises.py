@@ -2,6 +2,7 @@
 
 # ruff: noqa: PT027 (there is no pytest)
 
+from asyncio import CancelledError
 from contextlib import contextmanager
 from datetime import datetime, timedelta
 from functools import partial, wraps
@@ -10,7 +11,7 @@ from unittest.mock import patch
 
 import psycopg
 from django.core.exceptions import ImproperlyConfigured
-from django.db import IntegrityError, connection, transaction
+from django.db import IntegrityError, ProgrammingError, connection, transaction
 from django.test import TestCase, TransactionTestCase, override_settings
 from django.utils import timezone, translation
 from shop.models import Order
@@ -18,7 +19,7 @@ from shop.models import Order
 from alkstore import InvalidOption, InvalidSpec, Limit, Snooze
 from alkstore.django import store
 from alkstore.django.database import target
-from alkstore.django.tasks import run, task_options
+from alkstore.django.tasks import current_job, run, task_options
 from alkstore.django.testing import run_tasks
 from alkstore.testing import drain, enqueued
 
@@ -96,6 +97,20 @@ async def snooze_async(delay_s):
     raise Snooze(delay_s)
 
 
+@task(takes_context=True)
+def flaky(context, failures):
+    if context.attempt <= failures:
+        refuse.call()
+    Order.objects.create(email=f"attempt {context.attempt}")
+
+
+@task
+def overrun(is_cancelled):
+    current_job()._time_out(TimeoutError("too slow"))
+    if is_cancelled:
+        raise CancelledError
+
+
 def not_a_task(to="nobody"):
     Order.objects.create(email=to)
 
@@ -153,6 +168,54 @@ class Tasks(TestCase):
         assert results_of_run() == []
         assert len(enqueued(store, "default")) == 2
         assert run_tasks() == 1
+
+    def test_fast_forward_runs_delayed_tasks_and_retries(self):
+        send.using(run_after=timezone.now() + timedelta(days=1)).enqueue("later")
+        flaky.enqueue(2)
+        with patch.object(Order, "save", side_effect=ValueError), self.assertRaises(ValueError):
+            run_tasks("default", fast_forward=True)
+        assert [job.attempts for job in store.queue("default").dead_jobs()] == [5]
+        flaky.enqueue(2)
+        assert run_tasks(fast_forward=True) == 4
+        assert [email for email in sent() if email] == ["attempt 3", "later"]
+
+    def test_enqueued_returns_the_arguments_of_a_task(self):
+        send.enqueue("ada")
+        send_twice.enqueue("eve")
+        send.using(queue_name="default").enqueue(to="bob")
+        tell.enqueue("word")
+        store.queue("emails").enqueue("not a task")
+        assert enqueued(send) == [{"to": "ada"}]
+        assert enqueued(send, "default") == [{"to": "bob"}]
+        assert enqueued(tell) == [{"word": "word"}]
+
+    def test_a_timed_out_attempt_has_failed(self):
+        results = []
+        for is_cancelled in (False, True):
+            overrun.using(max_attempts=1).enqueue(is_cancelled)
+            with (
+                connected(task_finished, lambda task_result, **_: results.append(task_result)),
+                self.assertRaises(TimeoutError),
+            ):
+                run_tasks()
+        assert [(each.status, each.errors[0].exception_class) for each in results] == [
+            ("FAILED", TimeoutError)
+        ] * 2
+
+    def test_a_traceback_is_logged_once(self):
+        overrun.using(max_attempts=1).enqueue(False)
+        with self.assertLogs(level="ERROR") as logs, self.assertRaises(TimeoutError):
+            run_tasks()
+        assert ["Traceback" in text for text in logs.output] == [False, True]
+        assert all(record.exc_info for record in logs.records)  # for error reporters
+
+    @skipUnless(connection.vendor == "postgresql", "SQLite has no roles")
+    def test_a_missing_privilege_names_the_grant_function(self):
+        with connection.cursor() as cursor:
+            cursor.execute("SET LOCAL ROLE pg_monitor")
+        with self.assertRaises(ProgrammingError) as refused, transaction.atomic():
+            send.enqueue("ada")
+        assert "alkstore.grant_producer" in refused.exception.__notes__[0]
 
     def test_a_limit_does_not_hold_tasks_back(self):
         store.queue("emails").set_limit(concurrency=1, rate=1, per_s=3600)
