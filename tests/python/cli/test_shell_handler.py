@@ -85,7 +85,9 @@ def test_the_log_tells_whose_command_failed_and_how(
     with caplog.at_level("INFO", "alkstore"):
         job = buried(store, command)
     told = [record.message for record in caplog.records if "attempt" in record.message]
-    assert told == [f"job {job.id} in queue 'q', attempt 1: retry requested: {ended}"]
+    assert told == [
+        f"job {job.id} in queue 'q' failed permanently and is dead after attempt 1: {ended}"
+    ]
 
 
 def test_of_a_long_error_the_end_is_kept(store: Store) -> None:

@@ -89,7 +89,8 @@ def test_a_failing_command_is_tried_again_and_tells_why(store: Store, start: Sta
         "attempt 1",
         f"job {job_id} in queue 'q', attempt 1: retry requested: exit status 1: attempt 1",
         "attempt 2",
-        f"job {job_id} in queue 'q', attempt 2: retry requested: exit status 1: attempt 2",
+        f"job {job_id} in queue 'q' failed permanently and is dead after attempt 2: "
+        "exit status 1: attempt 2",
         "shutting down; handlers still running: 0",
     ]
 

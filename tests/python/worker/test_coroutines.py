@@ -195,7 +195,7 @@ def test_retry_says_when_and_fail_buries(
         (2, "not yet"),
         (1, "never"),
     ]
-    assert warnings(caplog) == []
+    assert [" is dead " in text for text in warnings(caplog)] == [True, True]
 
 
 class Sender:
@@ -496,4 +496,5 @@ def test_a_handler_that_cancels_its_task_as_it_ends_has_one_outcome(store, error
     Worker(store, {"q": handle}, burst=True).run()
     assert sorted(job.id for job in queue.dead_jobs()) == (job_ids if error else [])
     assert queue.next_due() is None
-    assert [each for each in caplog.records if each.levelno >= logging.WARNING] == []
+    levels = [each.levelname for each in caplog.records if each.levelno >= logging.WARNING]
+    assert levels == (["ERROR"] * 3 if error else [])

@@ -56,6 +56,7 @@ def test_what_a_handler_foresees_is_told_in_a_line(
 ) -> None:
     queue = store.queue("q")
     first, second = queue.enqueue_batch([1, 2])
+    dead = "in queue 'q' failed permanently and is dead after attempt"
     long = "later\n" * 10_000
 
     def handler(job: alkstore.JobHandle) -> None:
@@ -64,7 +65,7 @@ def test_what_a_handler_foresees_is_told_in_a_line(
     with running(store, {"q": handler}):
         until(lambda: queue.get_job(second).retry_error == long)
     assert told(caplog) == [
-        ("INFO", f"job {first} in queue 'q' failed permanently: no such user"),
+        ("ERROR", f"job {first} {dead} 1: no such user"),
         ("INFO", f"job {second} in queue 'q', attempt 1: retry requested: {'later ' * 32}[...]"),
         ("INFO", "shutting down; handlers still running: 0"),
     ]

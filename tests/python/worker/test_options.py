@@ -116,7 +116,8 @@ def test_logs_count_only_the_attempts_that_max_attempts_counts(local, caplog):
     job_id = queue.enqueue(1)
     assert queue.claim_one("w").release()
     burst(local, {"q": lambda job: 1 / 0})
-    message = f"job {job_id} in queue 'q', attempt 1: the handler raised an exception"
+    message = f"job {job_id} in queue 'q' failed permanently and is dead after attempt 1: "
+    message += "ZeroDivisionError: division by zero"
     assert warnings(caplog) == [message]
 
 

@@ -54,7 +54,8 @@ def test_an_exception_retries_with_its_text(store: Store, caplog: pytest.LogCapt
     assert record(queue, job_id).last_error == "ValueError: attempt 2"
     assert warnings(caplog) == [
         f"job {job_id} in queue 'q', attempt 1: the handler raised an exception",
-        f"job {job_id} in queue 'q', attempt 2: the handler raised an exception",
+        f"job {job_id} in queue 'q' failed permanently and is dead after attempt 2: "
+        "ValueError: attempt 2",
     ]
     assert "raise ValueError" in caplog.text
 
@@ -89,7 +90,7 @@ def test_fail_buries_and_retry_says_when(store: Store, caplog: pytest.LogCapture
         job = record(queue, job_id)
         assert (job.state, job.retry_error) == ("pending", error)
         assert timedelta(seconds=580) < job.run_at - datetime.now(UTC) <= timedelta(seconds=600)
-    assert warnings(caplog) == []
+    assert [" is dead " in text for text in warnings(caplog)] == [True, True]
 
 
 class Unreadable(Exception):

@@ -342,7 +342,7 @@ def test_the_grants_of_a_worker_are_enough(
         assert is_gone(queue, acked)
         assert record(queue, failed).last_error == "never"
         assert record(queue, retried).retry_error == "later"
-        assert warnings(caplog) == []
+        assert [" is dead " in text for text in warnings(caplog)] == [True]
 
 
 def test_what_a_role_may_not_do_is_tried_until_it_may(
@@ -381,6 +381,7 @@ def test_who_may_not_check_in_works_on_and_says_it_once(
             workers = "SELECT worker_id FROM alkstore.workers"
             until(lambda: roles.owner.execute(workers).fetchall() == [("w",)])
     denied = "permission denied for function check_in"
+    denied += "; grant the role access with alkstore.grant_worker"
     assert warnings(caplog) == [f"queue 'q': check-in failed: {denied}; jobs are not affected"]
 
 
