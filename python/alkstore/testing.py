@@ -13,7 +13,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Coroutine, Iterable, Iterator, Mapping
-from contextlib import closing, contextmanager
+from contextlib import (
+    AbstractAsyncContextManager,
+    AsyncExitStack,
+    closing,
+    contextmanager,
+    nullcontext,
+)
 from contextvars import copy_context
 from functools import partial
 from inspect import signature
@@ -33,6 +39,7 @@ from .store import Store
 from .target import Target
 from .worker.executors.coroutines import as_async_store
 from .worker.handlers import Handler, check_result
+from .worker.lifespan import entered
 from .worker.outcomes import Fail, Retry, Snooze, outcome_of
 from .worker.routes import HandlerLookup, Route, Routes
 from .worker.worker import queue_name
@@ -135,7 +142,7 @@ def drain(
     Delayed jobs stay in the queue, as do jobs that are waiting for a retry. `Retry`, `Snooze` and
     `Fail` work as they do in a worker, except that one call never runs a snoozed job again. Any
     other exception from a handler counts as a failed attempt and then propagates to the caller.
-    Rate and concurrency limits are ignored.
+    Rate and concurrency limits are ignored. An app's lifespan surrounds the call.
 
     Args:
         store: An `App`, a `Store`, or an `AsyncStore`, in which case you await the result.
@@ -151,9 +158,10 @@ def drain(
         TypeError: A handler is not a function or a coroutine function.
         RuntimeError: With `fast_forward`, jobs remain after 1,000 handler calls.
     """
+    lifespan = None
     if not isinstance(store, BaseStore) and handlers is None:
-        handlers = with_timer_jobs(store._handlers(queues))
-        return drain(store.store, handlers, fast_forward=fast_forward)
+        handlers, lifespan = with_timer_jobs(store._handlers(queues)), store._lifespan
+        store, queues = store.store, None
     if not isinstance(store, BaseStore) or handlers is None or queues is not None:
         raise TypeError("call drain(store, handlers), drain(app) or drain(app, queues=[...])")
     by_queue = {queue_name(queue): handler for queue, handler in handlers.items()}
@@ -163,7 +171,7 @@ def drain(
         return _drain_async(store, jobs, routes)
     count = 0
     # The loop runs only during async handlers, so that sync handlers can start their own.
-    with closing(jobs), closing(asyncio.Runner()) as runner:
+    with closing(jobs), closing(asyncio.Runner()) as runner, entered(lifespan, runner.run):
         for job in jobs:
             count += 1
             route = routes.find(job)
@@ -180,7 +188,13 @@ async def adrain(
 ) -> int:
     """The version of `drain(app)` for async tests. Async tasks run in the test's event loop."""
     store = await app._database.async_store()
-    return await drain(store, with_timer_jobs(app._handlers(queues)), fast_forward=fast_forward)
+    async with AsyncExitStack() as stack:
+        lifespan = app._lifespan() if app._lifespan else nullcontext()
+        if isinstance(lifespan, AbstractAsyncContextManager):
+            await stack.enter_async_context(lifespan)
+        else:
+            stack.enter_context(lifespan)
+        return await drain(store, with_timer_jobs(app._handlers(queues)), fast_forward=fast_forward)
 
 
 @contextmanager

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
 from collections.abc import Callable
 from typing import Any
@@ -14,6 +13,7 @@ from ..engines.migrations import migration_statements
 from ..errors import Busy, InvalidOption
 from ..store import Store, open
 from ..target import Target, is_postgres
+from ..worker.executors.call_threads import in_thread
 
 _MAIN, _DETACHED = "main", "detached"
 
@@ -40,7 +40,7 @@ class Database:
 
     async def async_store(self, tx: object = None) -> AsyncStore:
         """Like `store`, without blocking the event loop."""
-        opened = self._stores.get(_MAIN) or await asyncio.to_thread(self._open, tx)
+        opened = self._stores.get(_MAIN) or await in_thread(lambda: self._open(tx))
         if opened is self._stores.get(_DETACHED):
             await execute_in_tx(opened, lambda: _INSTALL.within(tx))
         return opened

@@ -13,6 +13,7 @@ from ..errors import InvalidPayload
 from ..job import JobHandle
 from ..runner.attempts import attempt, task_name, unknown_task
 from ..worker import Route
+from ..worker.executors.call_threads import in_thread
 from ..worker.handlers import check_result, is_async
 from ..worker.outcomes import Fail
 from .middleware import TaskContext, applied, applied_async, is_async_middleware
@@ -80,7 +81,7 @@ def _await(function: Callable[[], Any], job: JobHandle[Any]) -> Any:
 
 async def _call_decorated(function: Callable[[], Any], job: JobHandle[Any]) -> Any:
     """A sync decorator on a coroutine function may return the coroutine, or block to run it."""
-    result = await asyncio.to_thread(function)
+    result = await in_thread(function)
     return await result if inspect.isawaitable(result) else result
 
 
@@ -88,7 +89,7 @@ async def _call_sync(function: Callable[[], Any], job: JobHandle[Any]) -> Any:
     """Run a sync task in a thread, inside async middleware."""
     async_store: Any = job._store
     job._bind(async_store._sync_store)
-    finished = asyncio.ensure_future(asyncio.to_thread(function))
+    finished = asyncio.ensure_future(in_thread(function))
     try:
         return await asyncio.shield(finished)
     except asyncio.CancelledError:

@@ -3,11 +3,18 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import (
+    AbstractAsyncContextManager,
+    AbstractContextManager,
+    ExitStack,
+    asynccontextmanager,
+    contextmanager,
+    nullcontext,
+)
 from dataclasses import dataclass, field
 from datetime import datetime
-from functools import lru_cache, update_wrapper
+from functools import lru_cache, partial, update_wrapper
 from typing import Any, Generic, ParamSpec, Protocol, TypeAlias, TypedDict, Unpack, cast, overload
 
 from typing_extensions import TypeVar
@@ -23,7 +30,7 @@ from ..runner.declarations import check_expiry
 from ..store import Store, StoreCalls
 from .arguments import Parameters
 from .database import Database
-from .middleware import Middleware, TaskContext, applied
+from .middleware import Middleware, TaskContext, applied, applied_async
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -154,7 +161,7 @@ class Task(Generic[P, R, JobId]):
 
     async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> JobId:
         """The async version of `Task.enqueue()`. It works for both sync and async tasks."""
-        with self._enqueueing([self._payload(args, kwargs)]) as ([payload], job_ids):
+        async with self._aenqueueing([self._payload(args, kwargs)]) as ([payload], job_ids):
             queue = self._definition.find_queue(await self._async_store(), self.queue)
             job_id = await queue.enqueue(payload, **check_expiry(self._options))
             job_ids += [] if job_id is None else [job_id]
@@ -195,7 +202,7 @@ class Task(Generic[P, R, JobId]):
     async def aenqueue_batch(self, calls: Iterable[PreparedCall]) -> list[int]:
         """The async version of `Task.enqueue_batch()`."""
         task, payloads, changes = self._batch(calls)
-        with task._enqueueing(payloads) as (payloads, job_ids):
+        async with task._aenqueueing(payloads) as (payloads, job_ids):
             job_ids += await task._send_batch(await task._async_store(), payloads, changes)
         return job_ids
 
@@ -240,18 +247,32 @@ class Task(Generic[P, R, JobId]):
             return self._in_middleware(payloads)
         return nullcontext((payloads, []))
 
+    def _aenqueueing(
+        self, payloads: list[dict[str, Any]]
+    ) -> AbstractAsyncContextManager[_Enqueueing]:
+        if self._definition.middleware:
+            return self._in_async_middleware(payloads)
+        return nullcontext((payloads, []))
+
     @contextmanager
     def _in_middleware(self, payloads: list[dict[str, Any]]) -> Iterator[_Enqueueing]:
-        context, failure = TaskContext(self.name, self.queue), None
-        with applied(self._definition.middleware, context):
-            metadata = {"metadata": context.metadata} if context.metadata else {}
-            try:
-                yield [payload | metadata for payload in payloads], context.job_ids
-            except BaseException as error:
-                failure = error
-                raise
-        if failure is not None:  # a middleware suppressed it, but the caller has no job
-            raise failure
+        context = TaskContext(self.name, self.queue)
+        with (
+            ExitStack() as last,
+            applied(self._definition.middleware, context),
+            _enqueue_step(payloads, context, last) as enqueueing,
+        ):
+            yield enqueueing
+
+    @asynccontextmanager
+    async def _in_async_middleware(
+        self, payloads: list[dict[str, Any]]
+    ) -> AsyncIterator[_Enqueueing]:
+        context = TaskContext(self.name, self.queue)
+        with ExitStack() as last:
+            async with applied_async(self._definition.middleware, context):
+                with _enqueue_step(payloads, context, last) as enqueueing:
+                    yield enqueueing
 
     def _batch(
         self, calls: Iterable[PreparedCall]
@@ -304,3 +325,21 @@ class Task(Generic[P, R, JobId]):
             jobs.append(job | {"queue": task.queue, "payload": payload_text(payload)})
         call = store._calls.enqueue_each(jobs).within(self._options.get("tx"))
         return execute_in_tx(store, lambda: call)
+
+
+@contextmanager
+def _enqueue_step(
+    payloads: list[dict[str, Any]], context: TaskContext, last: ExitStack
+) -> Iterator[_Enqueueing]:
+    """Add the metadata. If middleware suppresses a failure, `last` raises it: there is no job."""
+    metadata = {"metadata": context.metadata} if context.metadata else {}
+    try:
+        yield [payload | metadata for payload in payloads], context.job_ids
+    except BaseException as error:
+        last.push(partial(_raise_if_suppressed, error))
+        raise
+
+
+def _raise_if_suppressed(error: BaseException, kind: object, *details: object) -> None:
+    if kind is None:
+        raise error

@@ -9,9 +9,8 @@ from contextlib import AbstractContextManager
 from types import FrameType
 
 from ...consume.claimed_job import ClaimedJob
+from ..health import STUCK_S as STUCK_S
 from ..routes import Route
-
-STUCK_S = 45.0  # so that a health check fails within a minute
 
 
 class Executor(ABC):

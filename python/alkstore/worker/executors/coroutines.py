@@ -333,7 +333,7 @@ class _AsyncAdapter:
     """Runs a sync store's calls in a thread, so that they do not block the event loop."""
 
     def __init__(self, store: BaseStore[Any]) -> None:
-        self._store = store
+        self._store = self._sync_store = store
         self._calls = store._calls
         # If hundreds of calls competed for a connection, the last ones would raise Busy.
         self._turns = threading.Semaphore(_MAX_STORE_CALLS)

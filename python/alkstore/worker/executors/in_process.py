@@ -100,7 +100,7 @@ def exit_forked_child(claimed: ClaimedJob, error: BaseException | None) -> NoRet
     if isinstance(error, SystemExit):
         status = error.code if isinstance(error.code, int) else int(bool(error.code))
     elif error is not None:
-        outcome_of(claimed, error)  # logs it
+        outcome_of(claimed, error, settles=False)  # logs it
     for stream in (sys.stdout, sys.stderr):
         with suppress(Exception):
             stream.flush()

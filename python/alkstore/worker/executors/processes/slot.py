@@ -11,7 +11,13 @@ from contextlib import suppress
 from math import inf
 
 from ....errors import AlkstoreError
-from ...outcomes import Outcome, outcome_of, outcome_of_lost_claim, timeout_error
+from ...outcomes import (
+    Outcome,
+    outcome_of,
+    outcome_of_failure,
+    outcome_of_lost_claim,
+    timeout_error,
+)
 from ...settings import Settings
 from ...shutdown import Shutdown
 from ..in_process import SIGNAL_DELAY_S, released_at_shutdown
@@ -170,7 +176,9 @@ class Slot:
         try:
             child.send(encode_job(claimed.job))
         except MemoryError:
-            return _failure(submission, "the worker has no memory to send the payload to a child")
+            return outcome_of_failure(
+                submission.claimed, "the worker has no memory to send the payload to a child"
+            )
         deadline = time.monotonic() + (submission.timeout_s or inf)
         deadline += _CLEANUP_TIMEOUT_S * submission.is_async
         is_killed, awaiting = False, ""
@@ -196,7 +204,7 @@ class Slot:
             return Outcome(claimed, "release")
         if is_killed:
             return self._outcome_of_kill(submission, awaiting + child.stacks)
-        return _failure(submission, f"the handler's process {end}")
+        return outcome_of_failure(submission.claimed, f"the handler's process {end}")
 
     def _must_stop(self, submission: Submission) -> bool:
         return submission.is_cancelled or self._submissions.is_closed
@@ -257,12 +265,6 @@ class Slot:
 
 def _log_idle_death(exited: Exited) -> None:
     log.warning("an idle child process %s; replacing it", exited)
-
-
-def _failure(submission: Submission, error: str) -> Outcome:
-    claimed = submission.claimed
-    log.warning("%s, attempt %d: %s", claimed, claimed.job.counted_attempt, error)
-    return Outcome(claimed, "retry", error)
 
 
 def _start_error(reason: str) -> AlkstoreError:
