@@ -193,9 +193,9 @@ class _Child:
             exit_forked_child(ClaimedJob(job, 0.0), error)
         if error is None:
             return ACK
-        outcome = outcome_of(ClaimedJob(job, 0.0), error, self._tracebacks)
         is_deliberate = isinstance(error, Retry | Snooze | Fail) and not is_from_signal(error)
         interrupted = self._is_signalled and not is_deliberate and job._timeout is None
+        outcome = outcome_of(ClaimedJob(job, 0.0), error, self._tracebacks, settles=not interrupted)
         # The text may be of a subclass of str, which the worker should not have to import.
         text = None if outcome.error is None else str.__str__(outcome.error)
         return Finished(outcome.call, text, outcome.delay_s, interrupted)

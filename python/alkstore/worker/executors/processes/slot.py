@@ -177,7 +177,7 @@ class Slot:
             child.send(encode_job(claimed.job))
         except MemoryError:
             return outcome_of_failure(
-                submission.claimed, "the worker has no memory to send the payload to a child"
+                claimed, "the worker has no memory to send the payload to a child"
             )
         deadline = time.monotonic() + (submission.timeout_s or inf)
         deadline += _CLEANUP_TIMEOUT_S * submission.is_async
