@@ -4696,6 +4696,27 @@ was last written by `schedule` has no row.
 Example:
   SELECT name, runs_ahead, planned_until FROM alkstore.schedule_details;';
 
+CREATE VIEW alkstore.workers AS
+ SELECT DISTINCT ON (worker_id, queue) worker_id,
+    queue,
+    seen_at,
+    handlers,
+    busy
+   FROM alkstore._activity a,
+    ( SELECT alkstore._now() AS now) clock
+  WHERE ((seen_at >= (clock.now - '00:00:30'::interval)) AND (seen_at <= clock.now))
+  ORDER BY worker_id, queue, seen_at DESC;
+
+COMMENT ON VIEW alkstore.workers IS 'Lists the workers that have checked in during the last 30 seconds and have not checked out, with one row for each
+queue that they serve. To see which scheduler is the leader, use `locks`.
+
+- `worker_id`, `queue`: the worker and the queue.
+- `seen_at`: the time of the last check-in.
+- `handlers`, `busy`: the number of handlers, and how many of them were running jobs of this queue.
+
+Example:
+  SELECT * FROM alkstore.workers;';
+
 CREATE VIEW alkstore._doctor_others AS
  WITH clock AS (
          SELECT alkstore._now() AS now
@@ -4723,6 +4744,16 @@ UNION ALL
     'SELECT * FROM %1$fire_schedules(%2$s);  -- to remove the schedule instead: SELECT %1$unschedule(%2$s);'::text AS remedy
    FROM alkstore._schedule s
   WHERE (last_error IS NOT NULL)
+UNION ALL
+ SELECT 'critical'::text AS severity,
+    'stuck worker'::text AS finding,
+    worker_id AS subject,
+    NULL::timestamp with time zone AS since,
+    'the worker is running, but cannot start jobs'::text AS detail,
+    'SELECT * FROM %1$jobs WHERE worker_id = %2$s;  -- read the log of this worker, and restart it'::text AS remedy
+   FROM alkstore.workers w
+  GROUP BY worker_id
+ HAVING (max(handlers) = 0)
 UNION ALL
  SELECT
         CASE runs_ahead
@@ -4909,27 +4940,6 @@ COMMENT ON VIEW alkstore.limits IS 'Lists the queues that have a limit; see `set
 Example:
   SELECT queue, concurrency, rate, per_s FROM alkstore.limits;';
 
-CREATE VIEW alkstore.workers AS
- SELECT DISTINCT ON (worker_id, queue) worker_id,
-    queue,
-    seen_at,
-    handlers,
-    busy
-   FROM alkstore._activity a,
-    ( SELECT alkstore._now() AS now) clock
-  WHERE ((seen_at >= (clock.now - '00:00:30'::interval)) AND (seen_at <= clock.now))
-  ORDER BY worker_id, queue, seen_at DESC;
-
-COMMENT ON VIEW alkstore.workers IS 'Lists the workers that have checked in during the last 30 seconds and have not checked out, with one row for each
-queue that they serve. To see which scheduler is the leader, use `locks`.
-
-- `worker_id`, `queue`: the worker and the queue.
-- `seen_at`: the time of the last check-in.
-- `handlers`, `busy`: the number of handlers, and how many of them were running jobs of this queue.
-
-Example:
-  SELECT * FROM alkstore.workers;';
-
 CREATE VIEW alkstore._doctor_queues AS
  WITH clock AS (
          SELECT alkstore._now() AS now
@@ -4948,7 +4958,8 @@ CREATE VIEW alkstore._doctor_queues AS
                 END) AS since,
             count(*) FILTER (WHERE (condition = 'processing'::text)) AS processing,
             count(*) FILTER (WHERE (condition = 'expired'::text)) AS expired,
-            min(expires_at) AS expires_at
+            min(expires_at) AS expires_at,
+            max(job_id) AS job_id
            FROM alkstore.jobs j
           WHERE (state <> 'dead'::text)
           GROUP BY queue,
@@ -4965,6 +4976,18 @@ CREATE VIEW alkstore._doctor_queues AS
             min(expires_at) AS expires_at
            FROM work w
           GROUP BY queue
+        ), command AS NOT MATERIALIZED (
+         SELECT queue,
+                CASE
+                    WHEN ( SELECT ("left"((payload)::text, 1000) ~~ '{%"task":%'::text)
+                       FROM alkstore._job j
+                      WHERE (id = job_id)) THEN 'alkstore worker MODULE:APP  (in Django: manage.py alkstore_worker)'::text
+                    ELSE 'alkstore work %3$s'::text
+                END AS text
+           FROM ( SELECT w_1.queue,
+                    max(w_1.job_id) AS job_id
+                   FROM work w_1
+                  GROUP BY w_1.queue) w
         ), held AS MATERIALIZED (
          SELECT queue,
             concurrency,
@@ -5034,7 +5057,9 @@ CREATE VIEW alkstore._doctor_queues AS
     queue AS subject,
     since,
     ('without a worker: '::text || detail) AS detail,
-    '-- start a worker:  alkstore work %3$s'::text AS remedy
+    ('-- start a worker:  '::text || ( SELECT text
+           FROM command m
+          WHERE (queue = queue))) AS remedy
    FROM behind b
   WHERE (finding = 'no worker'::text)
 UNION ALL
@@ -5093,7 +5118,9 @@ UNION ALL
         CASE
             WHEN (queue IN ( SELECT queue
                FROM held h)) THEN 'SELECT * FROM %1$limits WHERE queue = %2$s;  -- these jobs will be claimed again when the limit allows it'::text
-            ELSE '-- start a worker, which will claim these jobs again:  alkstore work %3$s'::text
+            ELSE ('-- start a worker, which will claim these jobs again:  '::text || ( SELECT text
+               FROM command m
+              WHERE (queue = queue)))
         END AS remedy
    FROM work w
   WHERE (lost_worker IS NOT NULL)

@@ -2235,6 +2235,12 @@ held AS MATERIALIZED (
       w.queue IS NOT NULL OR l.queue NOT IN (SELECT queue FROM alkstore_activity)
       OR l.queue IN (SELECT queue FROM work WHERE condition = 'processing')))
 ),
+command AS NOT MATERIALIZED (
+  SELECT queue, iif(
+    (SELECT substr(j.payload, 1, 1000) GLOB '{*"task":*' FROM alkstore_jobs j WHERE j.job_id = w.job_id),
+    'alkstore worker MODULE:APP  (in Django: manage.py alkstore_worker)', 'alkstore work %command') AS line
+  FROM (SELECT queue, max(job_id) AS job_id FROM work GROUP BY queue) w
+),
 behind AS MATERIALIZED (
   SELECT
     queue, min(since) FILTER (WHERE condition IN ('ready', 'lapsed')) AS since,
@@ -2288,7 +2294,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
   SELECT
     iif(queue IN (SELECT queue FROM alkstore_activity), 'critical', 'warning'), finding, queue, since,
     'without a worker: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
-    '-- start a worker:  alkstore work %command'
+    '-- start a worker:  ' || (SELECT m.line FROM command m WHERE m.queue = behind.queue)
   FROM behind, __alkstore_clock WHERE finding = 'no worker' AND since < now - 60
   UNION ALL
   SELECT
@@ -2339,10 +2345,10 @@ found(severity, finding, subject, since, detail, remedy) AS (
     'since a lease expired: ' || group_concat(worker_id, ', ') || ' did not finish ' || sum(jobs) || iif(sum(jobs) = 1, ' job', ' jobs'),
     iif(queue IN (SELECT queue FROM held),
       'SELECT * FROM alkstore_limits WHERE queue = %quoted;  -- these jobs will be claimed again when the limit allows it',
-      '-- start a worker, which will claim these jobs again:  alkstore work %command')
+      '-- start a worker, which will claim these jobs again:  ' || (SELECT m.line FROM command m WHERE m.queue = lost.queue))
   FROM (
     SELECT queue, worker_id, sum(jobs) AS jobs, min(since) AS since
-    FROM work WHERE condition = 'lapsed' GROUP BY queue, worker_id ORDER BY queue, worker_id)
+    FROM work WHERE condition = 'lapsed' GROUP BY queue, worker_id ORDER BY queue, worker_id) lost
   GROUP BY queue
   UNION ALL
   -- These two checks report only the worst job of each queue.
@@ -2377,6 +2383,11 @@ found(severity, finding, subject, since, detail, remedy) AS (
     'INSERT INTO alkstore_fire_schedules(name) VALUES (%quoted);  -- to remove the schedule instead: '
       || 'INSERT INTO alkstore_unschedule(name) VALUES (%quoted);'
   FROM alkstore_schedules WHERE last_error IS NOT NULL
+  UNION ALL
+  SELECT
+    'critical', 'stuck worker', worker_id, NULL, 'the worker is running, but cannot start jobs',
+    'SELECT * FROM alkstore_jobs WHERE worker_id = %quoted;  -- read the log of this worker, and restart it'
+  FROM alkstore_workers GROUP BY worker_id HAVING max(handlers) = 0
   UNION ALL
   SELECT
     iif(runs_ahead = 0, 'critical', 'warning'), 'calendar ending', name, NULL,

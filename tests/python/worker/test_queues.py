@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 import time
 from collections import Counter
 from datetime import UTC, datetime
@@ -115,15 +116,27 @@ def test_what_cannot_be_acked_is_let_lapse(
     execute(store, FORBID[engine].format("DELETE"))
     job_id = queue.enqueue("bad")
     begun: list[int] = []
-    with running(store, {"q": lambda job: begun.append(job.attempt)}):
+    is_permitted = threading.Event()
+
+    def handle(job: JobHandle) -> None:
+        begun.append(job.attempt)
+        # If both acks failed together, a router could have applied either, and no warning is due.
+        if job.attempt > 1:
+            is_permitted.wait(30)
+
+    with running(store, {"q": handle}):
         until(lambda: len(begun) >= 2)
         execute(store, PERMIT[engine])
+        is_permitted.set()
         until(lambda: is_gone(queue, job_id))
-    assert (
-        f"job {job_id} in queue 'q': "
-        "the ack was rejected because the claim expired or the job was cancelled"
-        in warnings(caplog)
-    )
+    # On a slow machine, the worker gives up the first ack before the database can reject it.
+    assert {
+        f"job {job_id} in queue 'q': the ack {fate}"
+        for fate in (
+            "was rejected because the claim expired or the job was cancelled",
+            "could not be sent; the job may run again",
+        )
+    } & set(warnings(caplog))
 
 
 def test_a_job_that_is_done_is_kept_until_its_ack_arrives(
