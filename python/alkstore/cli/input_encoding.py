@@ -6,7 +6,7 @@ import codecs
 from collections.abc import Iterator
 from typing import IO
 
-from ..errors import InvalidPayload
+from ..errors import AlkstoreError, InvalidPayload
 
 _CHUNK_BYTES = 8192
 # UTF-32 comes first, because its little-endian mark begins with that of UTF-16.
@@ -22,7 +22,7 @@ _ADVICE = "save the input as UTF-8, or convert it with iconv"
 
 def utf8_chunks(source: IO[bytes]) -> Iterator[bytes]:
     """Yield the input as valid UTF-8 without its byte order mark, in chunks of bounded size."""
-    chunk = source.read(_CHUNK_BYTES)
+    chunk = _read_chunk(source)
     mark = next((mark for mark in _MARKS if chunk.startswith(mark)), b"")
     if not mark and b"\0" in chunk[:2]:
         raise InvalidPayload(
@@ -46,4 +46,11 @@ def utf8_chunks(source: IO[bytes]) -> Iterator[bytes]:
         if is_last:
             return
         line += text.count("\n")
-        chunk, mark = source.read(_CHUNK_BYTES), b""
+        chunk, mark = _read_chunk(source), b""
+
+
+def _read_chunk(source: IO[bytes]) -> bytes:
+    try:
+        return source.read(_CHUNK_BYTES)
+    except OSError as error:
+        raise AlkstoreError(f"cannot read standard input: {error.strerror}") from error

@@ -8,7 +8,7 @@ import sys
 
 from ..calls.arguments import RawJson
 from ..calls.json_syntax import EXTRA_TEXT, SyntaxProblem, syntax_problem
-from ..errors import AlkstoreError, InvalidPayload
+from ..errors import InvalidPayload
 from ..store import Store
 from .input_encoding import utf8_chunks
 
@@ -35,14 +35,11 @@ def read_payload(argument: str, store: Store, *, offers_lines: bool = True) -> R
 def _read(limit: int) -> str:
     """Read standard input, stopping at the payload limit because the input may be endless."""
     data = bytearray()
-    try:
-        for chunk in utf8_chunks(sys.stdin.buffer):
-            data += chunk
-            # Allow two bytes for a final CRLF, which is not part of the payload.
-            if len(data) > limit + 2:
-                break
-    except OSError as error:
-        raise AlkstoreError(f"cannot read standard input: {error.strerror}") from error
+    for chunk in utf8_chunks(sys.stdin.buffer):
+        data += chunk
+        # Allow two bytes for a final CRLF, which is not part of the payload.
+        if len(data) > limit + 2:
+            break
     if data.endswith(b"\n"):
         del data[-2 if data.endswith(b"\r\n") else -1 :]
     if len(data) > limit:

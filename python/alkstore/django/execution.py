@@ -71,6 +71,8 @@ def execute(task: Any, job: JobHandle[Any], call: Callable[..., Any]) -> None:
     )
     context = [TaskContext(task_result=result)] if task.takes_context else []
     sender = type(task.get_backend())
+    if (retry_on := getattr(task, "retry_on", None)) is not None:
+        job._retry_only(retry_on)
     with attempt(job.payload["task"], job), _default_locale():
         try:
             task_started.send(sender, task_result=result)

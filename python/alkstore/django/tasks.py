@@ -14,7 +14,13 @@ from ..calls.durations import Duration, seconds
 from ..job import JobHandle
 from ..runner.attempts import current_job
 from ..runner.calendars import Cron, Daily, Schedule, validate_schedule
-from ..runner.declarations import QUEUE_ARGUMENTS, check_expiry, check_periodic_call, job_options
+from ..runner.declarations import (
+    QUEUE_ARGUMENTS,
+    check_expiry,
+    check_periodic_call,
+    exception_classes,
+    job_options,
+)
 from ..runner.periodic import PeriodicTask
 from ..runner.timers import is_timer_job, run_timer_job
 from . import store
@@ -41,6 +47,7 @@ class AlkstoreTask(Task):
     visibility_timeout_s: Duration | None = None
     backoff_base_s: Duration | None = None
     dead_letter_retention_s: Duration | None = None
+    retry_on: tuple[type[BaseException], ...] | None = None
 
     def __post_init__(self) -> None:
         Task.__post_init__(self)
@@ -85,6 +92,7 @@ def task_options(
     visibility_timeout_s: Duration | None = None,
     backoff_base_s: Duration | None = None,
     dead_letter_retention_s: Duration | None = None,
+    retry_on: type[BaseException] | tuple[type[BaseException], ...] | None = None,
 ) -> Callable[[Any], AlkstoreTask]:
     """Set the options of a Django task. Put this decorator above `@task`.
 
@@ -99,6 +107,8 @@ def task_options(
         timeout_s: How long an attempt may run. None uses the worker's `--timeout-s`.
         schedule: Also run the task periodically, without arguments. Pass an interval such as
             `"@every 5m"`, a `Cron` or a `Daily`.
+        retry_on: An exception class, or a tuple of them. Any other exception moves the job to the
+            dead-letter queue at once. Timeouts, crashes and `Retry` are still retried.
 
     Raises:
         InvalidOption: An option is out of range, or a periodic task has required parameters.
@@ -112,6 +122,7 @@ def task_options(
         "visibility_timeout_s": visibility_timeout_s,
         "backoff_base_s": backoff_base_s,
         "dead_letter_retention_s": dead_letter_retention_s,
+        "retry_on": exception_classes(retry_on),
     }
 
     def decorate(task: Any) -> AlkstoreTask:

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable
+from contextvars import copy_context
 from typing import Any
 
 from ..awaited import AsyncStore
 from ..calls import Call, Script
 from ..calls.methods import execute_in_tx
+from ..engines.async_bridge import DedicatedThread, run_in_thread
 from ..engines.migrations import migration_statements
 from ..errors import Busy, InvalidOption
 from ..store import Store, open
 from ..target import Target, is_postgres
-from ..worker.executors.call_threads import in_thread
 
 _MAIN, _DETACHED = "main", "detached"
 
@@ -40,7 +41,9 @@ class Database:
 
     async def async_store(self, tx: object = None) -> AsyncStore:
         """Like `store`, without blocking the event loop."""
-        opened = self._stores.get(_MAIN) or await in_thread(lambda: self._open(tx))
+        if not (opened := self._stores.get(_MAIN)):
+            with DedicatedThread() as thread:  # the loop's default pool may be full of hung calls
+                opened = await run_in_thread(thread, copy_context().run, self._open, tx)
         if opened is self._stores.get(_DETACHED):
             await execute_in_tx(opened, lambda: _INSTALL.within(tx))
         return opened

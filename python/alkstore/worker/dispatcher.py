@@ -16,7 +16,7 @@ from operator import attrgetter
 from ..calls import FETCH_BYTES, run_script
 from ..consume.claimed_job import ClaimedJob, send_heartbeats
 from ..consume.claimers import Claimers
-from ..consume.large_payloads import UnreadablePayload, fetch_payload, log_unreadable
+from ..consume.large_payloads import UnreadablePayload, fetch_payload
 from ..consume.maintenance import Maintenance
 from ..engines.backoff import is_permanent
 from ..engines.interface import Session
@@ -27,7 +27,7 @@ from .executors import Executor, start_executors
 from .forks import default_signals_in_children
 from .heartbeats import Heartbeats
 from .in_flight import InFlight
-from .outcomes import Outcome
+from .outcomes import Outcome, outcome_of_failure
 from .rounds import Rounds
 from .routes import Routes
 from .settings import Caller, Settings
@@ -187,8 +187,7 @@ class Dispatcher:
             try:
                 run_script(fetch_payload(session.calls, claimed.job), session.execute)
             except UnreadablePayload as error:
-                log_unreadable(claimed.job, error)
-                self._completer.add(Outcome(claimed, "retry", str(error)))
+                self._completer.add(outcome_of_failure(claimed, str(error)))
             except Exception as error:
                 if is_permanent(error):
                     raise

@@ -15,6 +15,14 @@ from .routes import HandlerLookup
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop
 
+# Hung threads keep their memory and connections, so only this many are replaced, or as many as the
+# worker's concurrency if that is more.
+_MIN_SPARE_THREADS = 16
+
+
+def spare_threads(concurrency: int) -> int:
+    return max(_MIN_SPARE_THREADS, concurrency)
+
 
 class Settings(Protocol):
     """The validated attributes of a `Worker`. See that class for their meaning."""

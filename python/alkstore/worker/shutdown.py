@@ -21,6 +21,7 @@ class Shutdown:
         self._settings = settings
         self._requested_at = inf  # by the worker itself, which must not set the caller's token
         self._forced_at = inf
+        self.is_leaving_lifespan = False
         self.error: BaseException | None = None  # what `run()` raises afterward
 
     def is_requested(self) -> bool:

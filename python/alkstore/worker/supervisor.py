@@ -19,7 +19,7 @@ from .shutdown import Shutdown
 log = logging.getLogger("alkstore")
 
 _CHECK_INTERVAL_S = 1.0
-_SHUTDOWN_TIMEOUT_S = 8.0  # for the last acks and releases, after the drain period
+_SHUTDOWN_TIMEOUT_S = 8.0  # for the last acks and releases and the lifespan, after the drain period
 
 
 def run(settings: Settings, stop: StopToken, caller: Caller) -> None:
@@ -60,5 +60,8 @@ def _wait(thread: _DispatcherThread, shutdown: Shutdown) -> None:
     # notification.
     while thread.is_alive() and not thread.finished.wait(_CHECK_INTERVAL_S):
         if time.monotonic() >= shutdown.drain_deadline() + _SHUTDOWN_TIMEOUT_S:
-            log.warning("the database is not responding; shutting down without waiting for it")
+            if shutdown.is_leaving_lifespan:
+                log.warning("the lifespan has not ended; shutting down without waiting for it")
+            else:
+                log.warning("the database is not responding; shutting down without waiting for it")
             return

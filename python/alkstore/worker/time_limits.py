@@ -15,22 +15,15 @@ from .completer import Completer
 from .executors import Executor
 from .in_flight import InFlight
 from .outcomes import outcome_of, timeout_error
-from .settings import Settings
+from .settings import Settings, spare_threads
 
 log = logging.getLogger("alkstore")
 
 _GRACE_S = 1.0  # how long a handler may clean up after its time limit
-# Hung threads keep their memory and connections, so only this many are replaced, or as many as the
-# worker's concurrency if that is more.
-_MIN_SPARE_THREADS = 16
 # Only a restart ends a hung handler. The worker exits when timed-out handlers have blocked all of
 # its capacity or its event loop, or any part of its capacity or a serial_key, for this long.
 _ALL_BLOCKED_S = 30.0
 _ANY_BLOCKED_S = 300.0
-
-
-def spare_threads(concurrency: int) -> int:
-    return max(_MIN_SPARE_THREADS, concurrency)
 
 
 class _Limit(NamedTuple):

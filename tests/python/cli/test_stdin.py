@@ -195,3 +195,4 @@ def test_unreadable_input_is_not_reported_as_an_output_error(command, store, mon
     feed_from(monkeypatch, unreadable)
     message = "alkstore: cannot read standard input: Input/output error\n"
     assert command("enqueue", "q", "-") == (1, "", message)
+    assert command("enqueue", "q", "-", "--lines") == (1, "", message)

@@ -104,6 +104,12 @@ def flaky(context, failures):
     Order.objects.create(email=f"attempt {context.attempt}")
 
 
+@task_options(retry_on=ConnectionError)
+@task
+def fetch(is_transient):
+    raise ConnectionError if is_transient else KeyError
+
+
 @task
 def overrun(is_cancelled):
     current_job()._time_out(TimeoutError("too slow"))
@@ -178,6 +184,13 @@ class Tasks(TestCase):
         flaky.enqueue(2)
         assert run_tasks(fast_forward=True) == 4
         assert [email for email in sent() if email] == ["attempt 3", "later"]
+
+    def test_retry_on_retries_only_the_listed_exceptions(self):
+        for is_transient, error in [(False, KeyError), (True, ConnectionError)]:
+            fetch.using(max_attempts=3).enqueue(is_transient)
+            with self.assertRaises(error):
+                run_tasks("default", fast_forward=True)
+        assert sorted(job.attempts for job in store.queue("default").dead_jobs()) == [1, 3]
 
     def test_enqueued_returns_the_arguments_of_a_task(self):
         send.enqueue("ada")

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import json
 import os
+import socket
 import sqlite3
 import subprocess
 import sys
 from contextlib import closing
+from http.client import HTTPConnection
 from pathlib import Path
 
 import pytest
@@ -76,6 +78,20 @@ def test_reload_and_processes_keep_the_settings_option(blog):
         assert " started; " in worker.stdout.readline()
         blog.enqueue({"task": "blog.tasks.greet"})
         assert worker.stdout.readline() == "hello again\n"
+        worker.terminate()
+        assert worker.wait(60) == 0
+
+
+def test_the_worker_serves_health_checks(blog):
+    with socket.create_server(("127.0.0.1", 0)) as unused:
+        port = unused.getsockname()[1]
+    options = [f"--health=127.0.0.1:{port}", "--worker-id=blog-1"]
+    with running([*DJANGO_ADMIN, "alkstore_worker", *options, *PROJECT]) as worker:
+        assert "blog-1" in worker.stdout.readline()
+        assert worker.stdout.readline() == "hello\n"
+        with closing(HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
+            connection.request("GET", "/healthz")
+            assert connection.getresponse().status == 200
         worker.terminate()
         assert worker.wait(60) == 0
 

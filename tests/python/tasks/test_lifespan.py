@@ -173,3 +173,22 @@ def test_the_database_can_come_from_settings_that_are_loaded_after_import(sqlite
         task.enqueue()
     with alkstore.open(sqlite_path) as store:
         assert len(enqueued(store, "default")) == 1
+
+
+def test_a_lifespan_that_does_not_end_is_named_in_the_log(engine_app, caplog, monkeypatch):
+    monkeypatch.setattr("alkstore.worker.supervisor._SHUTDOWN_TIMEOUT_S", 0)
+    stop, may_end = alkstore.StopToken(), threading.Event()
+
+    @engine_app.lifespan
+    @contextmanager
+    def resources():
+        yield
+        stop.set()
+        may_end.wait(30)
+
+    engine_app.task(name="unused")(lambda: None)
+    try:
+        engine_app.worker(burst=True, stop=stop, drain_s=1).run()
+    finally:
+        may_end.set()
+    assert "the lifespan has not ended; shutting down without waiting for it" in caplog.messages

@@ -32,7 +32,7 @@ def register(commands: Subparsers) -> None:
         "ALKSTORE_JOB_ID, ALKSTORE_ATTEMPT and ALKSTORE_COUNTED_ATTEMPT in its environment. "
         "Exit status 0 acks the job. Any "
         "other status retries it, and the status and standard error are stored as the job's "
-        "error. SIGTERM or SIGINT starts a graceful shutdown. "
+        "error. SIGTERM, SIGINT or SIGHUP starts a graceful shutdown. "
         f"{WORKER_COMMANDS}",
     )
     command.set_defaults(usage_hint=WORKER_COMMANDS)

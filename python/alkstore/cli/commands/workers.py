@@ -41,8 +41,9 @@ def _register_worker(commands: Subparsers) -> None:
             "alkstore worker shop:app --reload",
         ],
         grant="worker",
-        details="SIGTERM or Ctrl-C starts a graceful shutdown, and a second signal ends it at "
-        "once. Running schedules also requires the privileges of a scheduler; see run-schedules. "
+        details="SIGTERM, SIGHUP or Ctrl-C starts a graceful shutdown, and a later SIGTERM or "
+        "Ctrl-C ends it at once. "
+        "Running schedules also requires the privileges of a scheduler; see run-schedules. "
         f"{WORKER_COMMANDS}",
     )
     command.set_defaults(usage_hint=WORKER_COMMANDS)

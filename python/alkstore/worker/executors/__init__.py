@@ -46,4 +46,5 @@ def start_executors(
         if settings.processes is None and settings.lifespan is not None:
             coroutines: Any = executors[True]
             stack.enter_context(entered_beside(coroutines._loop, settings.lifespan, shutdown.stop))
+            stack.callback(setattr, shutdown, "is_leaving_lifespan", True)
         yield executors

@@ -25,9 +25,8 @@ from ...errors import WorkerStalled
 from ..handlers import check_result
 from ..outcomes import Outcome, timeout_error
 from ..routes import Route
-from ..settings import Caller, Settings
+from ..settings import Caller, Settings, spare_threads
 from ..shutdown import Shutdown
-from ..time_limits import spare_threads
 from .base import STUCK_S
 from .call_threads import CallThreads, owner
 from .call_threads import in_thread as in_thread
