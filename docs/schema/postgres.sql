@@ -4981,7 +4981,7 @@ CREATE VIEW alkstore._doctor_queues AS
                 CASE
                     WHEN ( SELECT ("left"((payload)::text, 1000) ~~ '{%"task":%'::text)
                        FROM alkstore._job j
-                      WHERE (id = job_id)) THEN 'alkstore worker MODULE:APP  (in Django: manage.py alkstore_worker)'::text
+                      WHERE (id = job_id)) THEN ('alkstore worker MODULE:'::text || 'APP  (in Django: manage.py alkstore_worker)'::text)
                     ELSE 'alkstore work %3$s'::text
                 END AS text
            FROM ( SELECT w_1.queue,

@@ -2238,7 +2238,7 @@ held AS MATERIALIZED (
 command AS NOT MATERIALIZED (
   SELECT queue, iif(
     (SELECT substr(j.payload, 1, 1000) GLOB '{*"task":*' FROM alkstore_jobs j WHERE j.job_id = w.job_id),
-    'alkstore worker MODULE:APP  (in Django: manage.py alkstore_worker)', 'alkstore work %command') AS line
+    'alkstore worker MODULE:' || 'APP  (in Django: manage.py alkstore_worker)', 'alkstore work %command') AS line
   FROM (SELECT queue, max(job_id) AS job_id FROM work GROUP BY queue) w
 ),
 behind AS MATERIALIZED (

@@ -22,7 +22,7 @@
 --   those that are busy with other queues. A rate can stay used up long after the last worker has stopped, so it counts only with
 --   a worker or a running job, or if no worker has ever checked in. python/alkstore/ops/limits.py applies the same rule.
 -- - `command` is the command that serves each queue, judging by one of its jobs. `alkstore work` would ack a task's job without
---   running the task.
+--   running the task. Its text is split at the colon, which migration tools would read as a placeholder.
 -- - `behind` counts the claimable jobs of each queue, and names the finding that applies if they have waited too long.
 -- - `errors` groups the dead jobs by the first line of their error. `is_over` marks those that are more than a minute past
 --   their retention period.
@@ -75,7 +75,7 @@ held AS MATERIALIZED (
 command AS NOT MATERIALIZED (
   SELECT queue, iif(
     (SELECT substr(j.payload, 1, 1000) GLOB '{*"task":*' FROM alkstore_jobs j WHERE j.job_id = w.job_id),
-    'alkstore worker MODULE:APP  (in Django: manage.py alkstore_worker)', 'alkstore work %command') AS line
+    'alkstore worker MODULE:' || 'APP  (in Django: manage.py alkstore_worker)', 'alkstore work %command') AS line
   FROM (SELECT queue, max(job_id) AS job_id FROM work GROUP BY queue) w
 ),
 behind AS MATERIALIZED (

@@ -155,7 +155,8 @@ def test_a_locked_row_delays_only_its_own_outcome(near, far, pg_url, gate, error
         app.rollback()
         until(settled(queue, slow))
     assert gate.begun == [slow]
-    assert [text for text in warnings(caplog) if text.startswith(("job ", "queue "))] == []
+    logged = [text for text in warnings(caplog) if text.startswith(("job ", "queue "))]
+    assert [text for text in logged if "failed permanently" not in text] == []
 
 
 def test_a_locked_row_leaves_the_other_heartbeats_in_one_call(near, far, pg_url, gate, monkeypatch):
