@@ -1,7 +1,7 @@
 """The middleware hook, and tracing with the OpenTelemetry SDK."""
 
 import asyncio
-from contextlib import asynccontextmanager, contextmanager, suppress
+from contextlib import contextmanager, suppress
 
 import pytest
 from opentelemetry.sdk.trace import TracerProvider
@@ -53,11 +53,14 @@ def test_unusable_middleware_is_refused(app):
     def generator(context):
         yield
 
-    @asynccontextmanager
     async def awaited(context):
         yield
 
-    for wrong, advice in [(generator, "decorate"), (awaited, "`def`"), (OpenTelemetry, "instance")]:
+    for wrong, advice in [
+        (generator, "decorate"),
+        (awaited, "decorate"),
+        (OpenTelemetry, "instance"),
+    ]:
         with pytest.raises(TypeError, match=advice):
             app.use(wrong)
 
