@@ -41,12 +41,15 @@ class Database:
 
     async def async_store(self, tx: object = None) -> AsyncStore:
         """Like `store`, without blocking the event loop."""
-        if not (opened := self._stores.get(_MAIN)):
-            with DedicatedThread() as thread:  # the loop's default pool may be full of hung calls
-                opened = await run_in_thread(thread, copy_context().run, self._open, tx)
+        opened = self._stores.get(_MAIN) or await self._open_async(tx)
         if opened is self._stores.get(_DETACHED):
             await execute_in_tx(opened, lambda: _INSTALL.within(tx))
         return opened
+
+    async def _open_async(self, tx: object) -> AsyncStore:
+        context = copy_context()
+        with DedicatedThread() as thread:  # the loop's default pool may be full of hung calls
+            return await run_in_thread(thread, lambda: context.run(self._open, tx))
 
     def switch(self, target: Target | Callable[[], Target] | None, schema: str) -> None:
         """Switch to another database, which is opened at first use."""

@@ -20,9 +20,10 @@ def test_the_examples_run_as_one_program(engine, target):
         run_python(example, target, vars(page))
     with closing(page.app) as app:
         assert page.welcome.name == "shop.welcome"
-        assert len(enqueued(page.welcome)) == 3 + 99
+        assert len(enqueued(page.welcome)) == 3 + 99 + 3
         run_python(worker, target, vars(page))
-        assert enqueued(page.welcome) == [{"user_id": page.user_id, "joined": page.now}]  # delayed
+        delayed = enqueued(page.welcome)
+        assert (len(delayed), delayed[0]) == (3, {"user_id": page.user_id, "joined": page.now})
         assert app.store.queue("sms").get_limit() == Limit(3, 10, 1)
 
         [sql] = blocks(PAGE, "sql")

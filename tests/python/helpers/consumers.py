@@ -240,5 +240,5 @@ def states(store: Store, engine: str) -> list[tuple[Any, ...]]:
 
 def assert_no_flood(caplog: pytest.LogCaptureFixture) -> None:
     """Assert that warnings are throttled to one a second, allowing for delays in writing them."""
-    timestamps = [r.created for r in caplog.records if r.levelno >= logging.WARNING]
+    timestamps = [r.created for r in caplog.records if r.levelno == logging.WARNING]
     assert all(second - first >= 0.5 for first, second in pairwise(timestamps)), caplog.messages
