@@ -20,7 +20,7 @@ from functools import partial
 from typing import Any, TypeAlias
 
 from .calls import Call, Operation
-from .calls.durations import Duration
+from .calls.arguments import Duration
 from .calls.transaction import AsyncTransaction, AsyncTx, Transaction
 from .engines.async_bridge import DedicatedThread, enter_in_thread, run_in_thread, run_until_stopped
 from .engines.interface import Engine

@@ -13,7 +13,7 @@ from .calls.methods import call_method
 from .calls.payloads import MESSAGE_LIMIT, byte_size, with_explanation
 from .calls.rows import decode_payload
 from .calls.transaction import AsyncTx, SyncTx, Tx
-from .engines.base_store import BaseStore
+from .engines.interface import BaseStore
 from .engines.wakeup import Wakeup
 from .errors import AlkstoreError, InvalidPayload, Unavailable
 from .stop import StopToken, UntilStopped, token_or_default

@@ -8,6 +8,7 @@ from typing import Any, Generic, TypedDict, Unpack, overload
 
 from .calls import Call, Execute, Operation, batches
 from .calls.arguments import (
+    Duration,
     at_least,
     check_ids,
     given_options,
@@ -16,12 +17,12 @@ from .calls.arguments import (
     payload_text,
     queue_argument,
     unix_seconds,
+    whole_seconds_or_none,
     with_syntax_errors,
 )
-from .calls.durations import Duration, whole_seconds_or_none
 from .calls.methods import call_method, execute_in_tx
 from .calls.transaction import AsyncTx, SyncTx, Tx
-from .engines.base_store import BaseStore
+from .engines.interface import BaseStore
 from .job import JobRecord, Limit, Swept
 
 

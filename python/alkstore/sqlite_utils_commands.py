@@ -11,9 +11,8 @@ from typing import Any
 import click
 import sqlite_utils
 
-from .cli.json_lines import enqueue_lines
-from .cli.payloads import read_payload
-from .cli.timestamps import timestamp
+from .cli.arguments import timestamp
+from .cli.payloads import enqueue_lines, read_payload
 from .engines.installers import SCHEMA_VERSION
 from .errors import AlkstoreError
 from .ops.durations import duration

@@ -9,7 +9,7 @@ from time import monotonic
 from types import FrameType
 from typing import Any, Generic, NamedTuple, TypeVar
 
-from .calls.durations import Duration, any_seconds
+from .calls.arguments import Duration, any_seconds
 from .engines.wakeup import Wakeup
 
 T_co = TypeVar("T_co", covariant=True)

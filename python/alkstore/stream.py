@@ -8,6 +8,7 @@ from typing import Any, Generic, overload
 
 from .calls import Call, Operation, batches
 from .calls.arguments import (
+    Duration,
     at_least,
     batch_of,
     integer,
@@ -15,14 +16,14 @@ from .calls.arguments import (
     name_text,
     payload_text,
     public_name,
+    seconds,
     sized_name,
     with_syntax_errors,
 )
-from .calls.durations import Duration, seconds
 from .calls.methods import call_method
 from .calls.transaction import AsyncTx, SyncTx, Tx
 from .consume.stream import StreamConsumer, report_save
-from .engines.base_store import BaseStore
+from .engines.interface import BaseStore
 from .job import Event
 from .stop import StopToken, UntilStopped, token_or_default
 

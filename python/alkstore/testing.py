@@ -29,19 +29,17 @@ from .calls import Call, nothing
 from .calls.arguments import error_text
 from .calls.rows import decode_payload
 from .calls.transaction import AsyncTx, SyncTx
-from .consume.claimed_job import ClaimedJob
-from .consume.large_payloads import claim_jobs
-from .engines.base_store import BaseStore
-from .job import JobHandle, Limit
+from .consume.claimed_job import ClaimedJob, claim_jobs
+from .engines.interface import BaseStore
+from .job import Handler, JobHandle, Limit
 from .queue_base import QueueBase
-from .runner.timers import with_timer_jobs
+from .runner.periodic import with_timer_jobs
 from .store import Store
 from .target import Target
 from .worker.executors.coroutines import as_async_store
-from .worker.handlers import Handler, check_result
+from .worker.handlers import HandlerLookup, Route, Routes, check_result
 from .worker.lifespan import entered
 from .worker.outcomes import Fail, Retry, Snooze, outcome_of
-from .worker.routes import HandlerLookup, Route, Routes
 from .worker.worker import queue_name
 
 if TYPE_CHECKING:  # tasks need pydantic, and this module does not

@@ -21,7 +21,7 @@ LAYERS = {
     "runtime": "worker",
     "binding": "store awaited queue queue_base outbox stream schedules messages types",
     "consumers": "consume",
-    "jobs and locks": "job event_delivery locks",
+    "jobs and locks": "job locks",
     "engines": "engines target stop",
     "calls": "calls errors",
 }
@@ -34,7 +34,7 @@ EXTRAS = {
     ".sqlite_utils_plugin": (),
     ".sqlite_utils_commands": (".sqlite_utils_plugin",),
     ".django": (),
-    ".tasks": (".testing", ".cli.app_loader"),  # both only for type checking
+    ".tasks": (".testing", ".cli.commands.workers"),  # both only for type checking
     ".web": (".cli.commands.web", ".django.urls"),
 }
 

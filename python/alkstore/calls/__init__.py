@@ -23,8 +23,6 @@ from __future__ import annotations
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from typing import Any, Generic, NamedTuple, Protocol, TypeAlias, TypeVar
 
-from .rounds import Round, RoundResult
-
 Rows: TypeAlias = Sequence[Sequence[Any]]
 # For each job, the arguments of `enqueue` by name: `queue`, `payload` as JSON text, and options.
 Jobs: TypeAlias = Sequence[Mapping[str, Any]]
@@ -38,8 +36,12 @@ U = TypeVar("U")
 Script: TypeAlias = Generator["Call[Any]", Any, T]
 
 # The payload bytes that one claim may return. A worker divides them among the jobs that it
-# requests. Larger payloads are fetched separately; consume/large_payloads.py explains why.
+# requests. Larger payloads are fetched separately; consume/claimed_job.py explains why.
 FETCH_BYTES = 8_000_000
+
+Claim: TypeAlias = tuple[int, int]  # (job_id, attempt)
+Settlement: TypeAlias = tuple[int, int, str, str | None, int | None]  # a row of settle_batch
+Settlements: TypeAlias = Mapping[str, Sequence[Settlement]]  # by queue
 
 
 class CheckIn(NamedTuple):
@@ -245,3 +247,24 @@ def nothing(rows: Rows) -> None:
 def value(rows: Rows) -> Any:
     """The `read` function of a call that returns a single value. It is None without a row."""
     return rows[0][0] if rows else None
+
+
+class Round(NamedTuple):
+    """The arguments of `settle_batch` and `claim_with_capacity`, for one transaction.
+
+    The outcomes go first, because they can unblock jobs.
+    """
+
+    outcomes: Settlements
+    wanted: Mapping[str, tuple[int, int]] = {}  # `n` and `capacity` for each queue
+    worker_id: str = ""
+    idle: bool = False
+    instance: str | None = None
+    request: int | None = None
+    meanwhile: Callable[[], None] | None = None  # see `Call`; only PostgreSQL calls it
+
+
+class RoundResult(NamedTuple):
+    rows: Sequence[Sequence[Any]]  # the claimed jobs, as `Calls.claim` returns them
+    stopped_by: Mapping[str, str]  # by queue
+    unsettled: Mapping[Claim, str]  # "rejected" or "locked"; the other outcomes were accepted

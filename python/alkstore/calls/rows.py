@@ -27,7 +27,7 @@ _SHARED_COLUMNS = (
     "claimed_at",
     "claim_expires_at",
 )
-# consume/handles.py reads these by position. The first three usually differ within a batch.
+# consume/claimed_job.py reads these by position. The first three usually differ within a batch.
 CLAIM_COLUMNS = (
     *("job_id", "payload", "serial_key"),
     *("queue", "priority", "attempt", *_SHARED_COLUMNS, "alone", "counted_attempt", "limited"),

@@ -6,10 +6,9 @@ import argparse
 from collections.abc import Sequence
 
 from ..errors import InvalidOption
-from ..ops.job_filter import JobFilter
+from ..ops.job_search import JobFilter
+from .arguments import add_queue, describe_queue, queue_name
 from .errors import UsageError
-from .queue_names import describe_queue, queue_name
-from .shared_arguments import add_queue
 
 _TEXT_FILTERS = {
     "task": ("NAME", "select the jobs of this task"),

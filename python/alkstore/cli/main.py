@@ -13,11 +13,11 @@ from typing import Any, NoReturn
 
 from .. import __version__
 from ..errors import AlkstoreError
+from .arguments import DEFAULT_SCHEMA, add_url, explain_formats
 from .commands import COMMAND_MODULES
 from .errors import NotFoundError, UsageError, expected_errors, format_error
-from .output_encoding import escape_unencodable
+from .output import escape_unencodable
 from .payloads import QUOTING_HINT
-from .shared_arguments import DEFAULT_SCHEMA, add_url, explain_formats
 
 _EPILOG = """\
 Run "alkstore COMMAND --help" for a command's options and examples.

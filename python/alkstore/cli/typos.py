@@ -14,9 +14,8 @@ from difflib import get_close_matches
 
 from ..calls.arguments import queue_argument
 from ..ops.formatting import printable
-from .database import open_views
+from .arguments import describe_queue, open_views, queue_as_arguments, queue_name
 from .errors import expected_errors
-from .queue_names import describe_queue, queue_as_arguments, queue_name
 
 _RECORDED_QUEUES = """
 SELECT queue FROM alkstore.workers UNION SELECT queue FROM alkstore.activity

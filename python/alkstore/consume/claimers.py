@@ -13,19 +13,15 @@ from math import inf
 from operator import attrgetter
 from typing import Any, NamedTuple
 
-from ..calls import FETCH_BYTES, Rows, run_script
-from ..calls.rounds import Claim, Round, Settlements
+from ..calls import FETCH_BYTES, Claim, Round, Rows, Settlements, run_script
 from ..calls.rows import JOB_ID, LIMITED, PAYLOAD, QUEUE
-from ..engines.backoff import Backoff, is_permanent
-from ..engines.base_store import BaseStore
-from ..engines.interface import Session
+from ..engines.interface import BaseStore, Session
 from ..engines.notifier import Subscription
+from ..engines.retries import Backoff, is_permanent
 from ..engines.wakeup import Wakeup
 from ..errors import Unavailable
-from .activity import QueueActivity
-from .claimed_job import ClaimedJob
-from .handles import to_handles
-from .large_payloads import fetch_medium_payloads
+from .claimed_job import ClaimedJob, fetch_medium_payloads, to_handles
+from .maintenance import QueueActivity
 
 log = logging.getLogger("alkstore")
 

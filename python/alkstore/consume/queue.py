@@ -9,19 +9,23 @@ from collections.abc import Collection, Generator
 from contextlib import suppress
 from typing import Any
 
-from ..calls import run_script
-from ..calls.rounds import Round
+from ..calls import Round, run_script
 from ..calls.transaction import Tx
-from ..engines.backoff import is_permanent
-from ..engines.base_store import BaseStore
-from ..engines.interface import Engine, Session
+from ..engines.interface import BaseStore, Engine, Session
+from ..engines.retries import is_permanent
 from ..engines.wakeup import Wakeup
 from ..errors import AlkstoreError
 from ..job import JobHandle
 from ..stop import StopToken
-from .claimed_job import ClaimedJob, same_outcome, send_heartbeats
+from .claimed_job import (
+    ClaimedJob,
+    UnreadablePayload,
+    fetch_payload,
+    log_unreadable,
+    same_outcome,
+    send_heartbeats,
+)
 from .claimers import Claimers
-from .large_payloads import UnreadablePayload, fetch_payload, log_unreadable
 from .maintenance import Maintenance
 
 

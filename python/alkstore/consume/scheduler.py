@@ -10,9 +10,8 @@ from typing import Any
 
 from ..calls import Execute
 from ..calls.batches import BATCH_SIZE, pause_after
-from ..engines.backoff import Backoff
-from ..engines.base_store import BaseStore
-from ..engines.retry import retry
+from ..engines.interface import BaseStore
+from ..engines.retries import Backoff, retry
 from ..errors import LeadershipLost
 from ..stop import StopToken
 
@@ -37,7 +36,8 @@ class Scheduler:
     def run(self, stop: StopToken) -> None:
         try:
             work = partial(self._run_session, stop)
-            retry(work, "scheduler", self._store, stop, self._backoff, errors=(Exception,))
+            log_throttled = self._store._engine.log_throttled
+            retry(work, "scheduler", log_throttled, stop, self._backoff, errors=(Exception,))
         finally:
             self._resign()
 

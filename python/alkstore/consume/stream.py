@@ -11,14 +11,13 @@ from typing import Any, TypeVar
 
 from ..calls import Call
 from ..calls.arguments import sized_name, stream_channel
-from ..engines.backoff import Backoff, is_permanent
-from ..engines.base_store import BaseStore
-from ..engines.lost_connections import sqlstate
+from ..engines.adapters import sqlstate
+from ..engines.interface import BaseStore
 from ..engines.notifier import Subscription
+from ..engines.retries import Backoff, is_permanent
 from ..engines.wakeup import Wakeup
 from ..errors import AlkstoreError, Busy, InvalidOption, LockHeld, LockLost, Unavailable
-from ..event_delivery import Delivery
-from ..job import Event
+from ..job import Delivery, Event
 from ..locks import Lock, unique_owner
 from ..stop import StopToken
 

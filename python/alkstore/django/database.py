@@ -15,17 +15,15 @@ from django.db import DEFAULT_DB_ALIAS, connections, transaction
 from ..calls import Call, Calls, Operation
 from ..calls.transaction import Transaction
 from ..engines.adapters import POSTGRES, SQLITE, execute_on
-from ..engines.installers import installer
+from ..engines.installers import installer, split_sqlite
 from ..engines.interface import Engine
-from ..engines.migrations import split_sqlite
 from ..engines.sqlite import installation as sqlite_installation
 from ..engines.sqlite.engine import SqliteEngine
-from ..engines.sqlite.inspection import inspect, installer_preamble
+from ..engines.sqlite.installation import inspect, installer_preamble
 from ..errors import InvalidOption
 from ..store import Store, open, postgres_engine
 from ..target.postgres import RenewableUrl, postgres_url
-from .task_connections import for_task, provider_failure
-from .transactions import errors_by_code, joined_transaction
+from .connections import errors_by_code, for_task, joined_transaction, provider_failure
 
 T = TypeVar("T")
 

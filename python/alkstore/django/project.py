@@ -2,30 +2,37 @@
 
 from __future__ import annotations
 
+import asyncio
+import inspect
 import logging
 import pickle
-from collections.abc import Sequence
+import sys
+from collections.abc import Callable, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack, suppress
+from contextvars import copy_context
 from functools import partial
 from importlib import import_module
 from pathlib import Path
 from typing import Any
 
 import django
+from asgiref.sync import async_to_sync
 from django.apps import apps
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS, connections
 from django.utils.module_loading import module_has_submodule
 
+from ..job import JobHandle
 from ..runner.application import Application
 from ..runner.options import Options
 from ..store import Store, open
 from ..target import display_name
-from ..worker import HandlerLookup
+from ..worker import HandlerLookup, Route
 from . import store
-from .database import alias, target
-from .handlers import route
+from .database import alias, fresh_connections, target
+from .execution import execute, find_task
 from .limits import declared_limits
 from .tasks import backends, periodic_tasks, queues
 
@@ -33,6 +40,9 @@ log = logging.getLogger("alkstore")
 
 _SCHEDULE_OWNER = "django"
 _DEFAULT_POOL_SIZE = 4  # psycopg_pool's min_size, which is also the default of max_size
+
+# The worker limits the concurrency. Threads are reused so that their connections can persist.
+_threads = ThreadPoolExecutor(sys.maxsize, "async task")
 
 
 class Loader:
@@ -122,3 +132,47 @@ def _load_in_child(
         django.setup()
     _import_tasks_modules()
     return _describe(store, selected)  # a child needs only the handlers, so it opens no store
+
+
+def route(job: JobHandle[Any]) -> Route:
+    task = find_task(job)
+    timeout_s = getattr(task, "timeout_s", None)
+    if inspect.iscoroutinefunction(task.func):
+        return Route(partial(_run_async, task), timeout_s)
+    return Route(partial(_run, task, task.call), timeout_s)
+
+
+def _run(task: Any, call: Callable[..., Any], job: JobHandle[Any]) -> None:
+    with fresh_connections():
+        execute(task, job, call)
+
+
+async def _run_async(task: Any, job: JobHandle[Any]) -> None:
+    """Run an async task as `Task.call` does, and pass the worker's cancellation on to it.
+
+    The task gets its own event loop, and a thread for its ORM calls. In the worker's loop, all
+    tasks would share one thread and one connection.
+    """
+    stop: Future[None] = Future()  # cancelling it cancels the task
+
+    async def call(*args: Any, **kwargs: Any) -> Any:
+        stopped, running = asyncio.wrap_future(stop), asyncio.current_task()
+        assert running is not None
+
+        def cancel(_: object) -> None:
+            running.cancel()
+
+        stopped.add_done_callback(cancel)
+        try:
+            return await task.func(*args, **kwargs)
+        finally:
+            stopped.remove_done_callback(cancel)
+            stopped.cancel()  # detaches it from this loop, which is about to close
+
+    run = partial(copy_context().run, _run, task, async_to_sync(call), job)
+    finished = asyncio.wrap_future(_threads.submit(run))
+    try:
+        await asyncio.shield(finished)
+    except asyncio.CancelledError:
+        stop.cancel()
+        await finished

@@ -10,7 +10,7 @@ from typing import Any
 from django.core.exceptions import ImproperlyConfigured
 from django.utils import timezone
 
-from ..calls.durations import Duration, seconds
+from ..calls.arguments import Duration, seconds
 from ..job import JobHandle
 from ..runner.attempts import current_job
 from ..runner.calendars import Cron, Daily, Schedule, validate_schedule
@@ -21,8 +21,7 @@ from ..runner.declarations import (
     exception_classes,
     job_options,
 )
-from ..runner.periodic import PeriodicTask
-from ..runner.timers import is_timer_job, run_timer_job
+from ..runner.periodic import PeriodicTask, is_timer_job, run_timer_job
 from . import store
 from .execution import execute, find_task, new_result
 from .framework import BaseTaskBackend, Task, TaskResult, task_backends, task_enqueued

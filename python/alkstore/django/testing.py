@@ -10,7 +10,7 @@ from django.db import DatabaseError, connections
 from django.utils.module_loading import import_string
 
 from ..job import JobHandle
-from ..runner.timers import is_timer_job
+from ..runner.periodic import is_timer_job
 from ..testing import drain
 from . import store
 from .tasks import queues, run

@@ -1,16 +1,19 @@
-"""`Engine` and `Session`, the interfaces that PostgreSQL and SQLite both implement."""
+"""`BaseStore`, `Engine` and `Session`, through which the higher layers reach a database."""
 
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
+from collections.abc import Callable, Generator
 from contextlib import AbstractContextManager, nullcontext
 from typing import Any, TypeVar
 
-from ..calls import Call, Calls
-from ..calls.rounds import Round, RoundResult
+from ..calls import Call, Calls, Round, RoundResult
+from ..calls.methods import CallExecutor
+from ..calls.transaction import Tx
 from ..errors import Busy, Unavailable
-from .log_throttle import LogThrottle
+from ..stop import UntilStopped
 from .notifier import Notifier
+from .retries import LogThrottle
 
 T = TypeVar("T")
 
@@ -62,3 +65,33 @@ class Engine(Session):
     @abstractmethod
     def claiming_session(self, worker_id: str) -> AbstractContextManager[Session]:
         """Return the session on which a consumer claims jobs."""
+
+
+class BaseStore(CallExecutor[Tx]):
+    """The internal interface that the sync and async stores share."""
+
+    @property
+    def _store(self) -> BaseStore[Tx]:
+        return self  # the store's own methods execute calls too
+
+    @property
+    @abstractmethod
+    def _engine(self) -> Engine:
+        """The engine of the current process. Raises StoreClosed."""
+
+    @property
+    def _sync_store(self) -> BaseStore[Any]:
+        """The sync store: this one, or the one that an async store wraps."""
+        return self
+
+    def _opener(self) -> Callable[[], BaseStore[Any]]:
+        """Return a picklable function that copies the sync store for a spawned process."""
+        return self._sync_store._opener()
+
+    @abstractmethod
+    def _iterate(self, until_stopped: UntilStopped[Generator[Any, None, None]]) -> Any:
+        """Return an iterator for `for` on a sync store, or for `async for` on an async one."""
+
+    @abstractmethod
+    def _context(self, block: AbstractContextManager[Any]) -> Any:
+        """Return a context manager for `with` on a sync store, or `async with` on an async one."""

@@ -22,8 +22,7 @@ from contextlib import AbstractContextManager, contextmanager
 from typing import TypeVar
 
 from ..errors import StoreClosed
-from .backoff import Backoff
-from .log_throttle import LogThrottle
+from .retries import Backoff, LogThrottle
 from .wakeup import Wakeup
 
 S = TypeVar("S", bound="Subscription")

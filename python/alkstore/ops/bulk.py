@@ -1,15 +1,255 @@
-"""Batched operations for the command line and the dashboard, which yield after every commit."""
+"""Operations on many jobs, events or schedules, in batches that each commit on their own."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+import sqlite3
+import zlib
+from array import array
+from base64 import urlsafe_b64decode, urlsafe_b64encode
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import closing, contextmanager, suppress
+from dataclasses import dataclass, replace
+from functools import partial
+from itertools import accumulate, groupby, islice, pairwise
+from operator import itemgetter
+from tempfile import SpooledTemporaryFile
+from time import monotonic
+from typing import IO, TypeAlias, TypeVar
 
 from ..calls import batches
-from ..calls.arguments import queue_argument
+from ..calls.arguments import queue_argument, short_repr
+from ..calls.transaction import Transaction
+from ..errors import InvalidOption
 from ..outbox import Outbox
 from ..queue import Queue
 from ..store import Store
+from .dead_jobs import is_router, retrying
+from .job_search import JobFilter, find_jobs
 from .views import Views
+
+T = TypeVar("T")
+Job: TypeAlias = tuple[str, int]  # the stored name of the queue, and the job ID
+
+# The jobs to which each action applies.
+_CONDITIONS = {"revive": "dead", "discard": "dead", "cancel": "live"}
+# A preview covers at most this many jobs, which limits the size of its bound and the duration of
+# the request that applies it.
+_PREVIEW_JOBS = 100_000
+_DIGITS = 21  # of a 64-bit integer, with its sign and a separator
+_ROUTER_CHECK_JOBS = 100_000
+_LIVE_JOBS = "alkstore.jobs WHERE state <> 'dead'"
+_DEAD_JOBS = "alkstore.dead_jobs WHERE true"
+
+_CHUNK = 1000  # IDs
+_ID_BYTES = array("q").itemsize
+_IN_MEMORY = 1 << 20  # bytes
+
+
+# Revives, discards or cancels many jobs, in batches that each commit on their own.
+#
+# The IDs of the matching jobs are collected first, and the user confirms their number. The action
+# then applies to exactly those jobs, except for any that have stopped matching in the meantime.
+
+
+@dataclass(frozen=True)
+class Preview:
+    count: int
+    is_complete: bool  # False if more jobs may match than were counted
+    # Names the counted jobs. It is URL-safe, but can be 300 kB long and belongs in a POST body.
+    bound: str
+
+
+class _Changed(Exception):
+    """Rolls back a batch in which a job stopped matching before it was locked."""
+
+
+def preview(views: Views, action: str, filter: JobFilter, *, time_limit_s: float | None) -> Preview:
+    """Count the matching jobs to which the action applies. Pass the `bound` to `apply`."""
+    found: set[int] = set()
+    is_complete = True
+    try:
+        for job_id in matching_ids(views, action, filter, time_limit_s):
+            if len(found) == _PREVIEW_JOBS:
+                is_complete = False
+                break
+            found.add(job_id)
+    except TimeoutError:
+        is_complete = False
+    return Preview(len(found), is_complete, _encode(views.now(), in_order(action, found)))
+
+
+def apply(store: Store, views: Views, action: str, filter: JobFilter, bound: str) -> Iterator[int]:
+    """Act on the jobs of a preview that still match. Yields a count after each commit."""
+    found_at, job_ids = _decode(bound)
+    return apply_to_found(store, views, action, filter, job_ids, found_at)
+
+
+def apply_to(store: Store, action: str, jobs: Iterable[Job]) -> Iterator[int]:
+    """Act on the given jobs, skipping those to which it does not apply. Yields as `apply` does."""
+    _check_action(action)
+    return _in_batches(store, jobs, lambda batch, tx: _change(store, action, batch, tx))
+
+
+def matching_ids(
+    views: Views, action: str, filter: JobFilter, time_limit_s: float | None = None
+) -> Iterator[int]:
+    """Yield the IDs of the matching jobs to which the action applies.
+
+    A job that changes during the search may be yielded twice. Raises TimeoutError at the limit.
+    """
+    _check_action(action)
+    if filter.condition is None:
+        filter = replace(filter, condition=_CONDITIONS[action])
+    elif (filter.condition == "dead") != (_CONDITIONS[action] == "dead"):
+        return
+    started_at, after, left_s = monotonic(), None, time_limit_s
+    while True:
+        page = find_jobs(views, filter, after=after, limit=batches.BATCH_SIZE, time_limit_s=left_s)
+        yield from (job["job_id"] for job in page.jobs)
+        if (after := page.next) is None:
+            return
+        if time_limit_s is not None and (left_s := started_at + time_limit_s - monotonic()) <= 0:
+            raise TimeoutError
+
+
+def dead_ids(
+    views: Views, filter: JobFilter, last_error: str, died_before: int | None
+) -> Iterator[int]:
+    """Yield the matching dead jobs that have a text in their last_error and died before a time."""
+    if filter.queue is not None and filter == JobFilter(filter.queue, filter.condition):
+        yield from views.dead_ids(filter.queue, last_error, died_before)  # reads no payloads
+        return
+    criteria = {
+        f"{views.find_function}(last_error, %s) > 0": last_error or None,
+        f"{views.to_unix_sql.format('died_at')} < %s": died_before,
+    }
+    for chunk in _chunks(matching_ids(views, "revive", filter), batches.BATCH_SIZE):
+        yield from (job_id for _, job_id in _select(views, _DEAD_JOBS, chunk, criteria))
+
+
+def in_order(action: str, job_ids: Iterable[int]) -> Iterator[int]:
+    """Yield each ID once, in the order in which to apply the action.
+
+    Revived jobs run in the order of their batches, so the oldest come first. Cancelling starts with
+    the newest, which workers reach last and which do not unblock other jobs of their serial key.
+    """
+    return sorted_ids(job_ids, descending=action == "cancel")
+
+
+def apply_to_found(
+    store: Store,
+    views: Views,
+    action: str,
+    filter: JobFilter,
+    job_ids: Iterable[int],
+    found_at: int,
+) -> Iterator[int]:
+    """Act on those jobs from a search that still match. Yields a count after each commit."""
+    _check_action(action)
+    matching = partial(_still_matching, views, action, filter, found_at)
+    if is_router(views.rows, views.connection):
+        # A router reads all jobs for every query, and cannot roll a call back.
+        chunks = _chunks(job_ids, _ROUTER_CHECK_JOBS)
+        return apply_to(store, action, (job for chunk in chunks for job in matching(chunk)))
+
+    def change(batch: list[int], tx: Transaction) -> list[int]:
+        changed = _change(store, action, matching(batch), tx)
+        # On SQLite the transaction has excluded other writers since before the check. On PostgreSQL
+        # a worker may have claimed a job since. The jobs are now locked, and the views' connection
+        # still sees them, so a second check is conclusive.
+        may_have_changed = action == "cancel" and not store._calls.SINGLE_WRITER
+        if may_have_changed and len(matching(changed)) < len(changed):
+            raise _Changed
+        return changed
+
+    return _in_batches(store, job_ids, change)
+
+
+def _still_matching(
+    views: Views, action: str, filter: JobFilter, found_at: int, job_ids: list[int]
+) -> list[Job]:
+    """Check the criteria that can change during the life of a job."""
+    criteria: dict[str, str | int | None] = {"queue = %s": filter.queue}
+    if action == "cancel":
+        criteria["condition = %s"] = None if filter.condition == "live" else filter.condition
+        criteria[f"{views.find_function}(retry_error, %s) > 0"] = filter.error
+    else:
+        # A dead job changes only if it is revived and dies again.
+        criteria[f"{views.to_unix_sql.format('died_at')} <= %s"] = found_at
+    return _select(views, _LIVE_JOBS if action == "cancel" else _DEAD_JOBS, job_ids, criteria)
+
+
+def _select(
+    views: Views, source: str, job_ids: list[int], criteria: Mapping[str, str | int | None]
+) -> list[Job]:
+    """Return the jobs that pass each SQL test whose parameter is not None."""
+    if not job_ids:
+        return []
+    given = {test: value for test, value in criteria.items() if value is not None}
+    tests = " AND ".join([f"job_id IN ({', '.join(map(str, job_ids))})", *given])
+    sql = f"SELECT queue, job_id FROM {source} AND {tests}"
+    return sorted(retrying(views.rows)(sql, [*given.values()]))
+
+
+def _chunks(job_ids: Iterable[int], size: int) -> Iterator[list[int]]:
+    remaining = iter(job_ids)
+    return iter(lambda: [*islice(remaining, size)], [])
+
+
+def _in_batches(
+    store: Store, items: Iterable[T], change: Callable[[list[T], Transaction], list[int]]
+) -> Iterator[int]:
+    """Call `change` for each batch in a transaction, and yield how many IDs it returned."""
+
+    def commit(batch: list[T]) -> list[int]:
+        while batch:
+            with suppress(_Changed), store.transaction() as tx:
+                return change(batch, tx)
+        return []
+
+    return batches.change_in_batches(store._calls, items, commit)
+
+
+def _change(store: Store, action: str, jobs: list[Job], tx: Transaction) -> list[int]:
+    """Apply the action, locking jobs in ID order as workers do. Returns the IDs that it changed."""
+    changed: list[int] = []
+    for queue, group in groupby(sorted(set(jobs)), itemgetter(0)):
+        target = queue_or_outbox(store, queue)
+        job_ids = [job_id for _, job_id in group]
+        if action != "cancel":
+            changed += getattr(target, action)(job_ids, tx=tx)
+        elif "outbox" in queue_argument(queue):  # cancel rejects the stored name of an outbox
+            changed += [job_id for job_id in job_ids if target.cancel(job_id, tx=tx)]
+        else:
+            changed += store._execute(partial(target._each(action, job_ids).within, tx))
+    return changed
+
+
+def _check_action(action: str) -> None:
+    if action not in _CONDITIONS:
+        raise InvalidOption(
+            f"invalid_option: action must be revive, discard or cancel, not {short_repr(action)}"
+        )
+
+
+def _encode(found_at: int, job_ids: Iterable[int]) -> str:
+    """Write each number as its difference from the one before, which compresses well."""
+    text = ",".join(str(b - a) for a, b in pairwise((0, found_at, *job_ids)))
+    return urlsafe_b64encode(zlib.compress(text.encode())).decode().rstrip("=")
+
+
+def _decode(bound: str) -> tuple[int, list[int]]:
+    try:
+        stream = zlib.decompressobj()
+        text = stream.decompress(urlsafe_b64decode(f"{bound}=="), _DIGITS * (_PREVIEW_JOBS + 1))
+        found_at, *job_ids = accumulate(map(int, text.split(b",", _PREVIEW_JOBS)))
+        if stream.eof and all(0 <= number < 2**63 for number in (found_at, *job_ids)):
+            return found_at, job_ids
+    except (ValueError, zlib.error):
+        pass
+    raise InvalidOption(
+        f"invalid_option: the confirmation {short_repr(bound)} is damaged; start the action again"
+    )
 
 
 def revive_or_discard(store: Store, call: str, queue: str, job_ids: Iterable[int]) -> Iterator[int]:
@@ -55,3 +295,42 @@ def queue_or_outbox(store: Store, queue: str) -> Queue | Outbox:
     """Return the queue or outbox that is stored under this name. Raises InvalidName."""
     [(kind, name)] = queue_argument(queue).items()
     return store.outbox(name) if kind == "outbox" else store.queue(name)
+
+
+class IdSpool:
+    """Job IDs in the order in which they were added. Add all IDs before iterating."""
+
+    def __init__(self, file: IO[bytes]) -> None:
+        self._file = file
+        self._length = 0
+
+    def extend(self, job_ids: Iterable[int]) -> None:
+        remaining = iter(job_ids)
+        while chunk := array("q", islice(remaining, _CHUNK)):
+            self._file.write(chunk)
+            self._length += len(chunk)
+        self._file.flush()  # a full disk must fail here, before the caller commits
+
+    def __len__(self) -> int:
+        return self._length
+
+    def __iter__(self) -> Iterator[int]:
+        self._file.seek(0)
+        while chunk := self._file.read(_CHUNK * _ID_BYTES):
+            yield from array("q", chunk)
+
+
+@contextmanager
+def id_spool() -> Iterator[IdSpool]:
+    """Create an empty spool, which moves to a temporary file when it exceeds 1 MiB."""
+    with SpooledTemporaryFile(_IN_MEMORY) as file:
+        yield IdSpool(file)
+
+
+def sorted_ids(job_ids: Iterable[int], *, descending: bool) -> Iterator[int]:
+    """Yield each ID once. They are sorted in a temporary database on disk."""
+    with closing(sqlite3.connect("")) as scratch:
+        scratch.execute("CREATE TABLE job (id INTEGER PRIMARY KEY)")
+        scratch.executemany("INSERT OR IGNORE INTO job VALUES (?)", zip(job_ids))
+        rows = scratch.execute(f"SELECT id FROM job ORDER BY id {'DESC' if descending else 'ASC'}")
+        yield from (job_id for (job_id,) in rows)

@@ -15,11 +15,11 @@ from ..calls.batches import timed_out
 from ..engines.inspection import Inspection, check_version, install_command
 from ..engines.sqlite.connections import connected
 from ..engines.sqlite.errors import errors_by_code, primary_code
-from ..engines.sqlite.inspection import inspect
+from ..engines.sqlite.installation import inspect
 from ..errors import Busy, NotInstalled
 from ..store import Store, open, postgres_engine, validate_schema
 from ..target import Target, is_postgres, path, url
-from .error_groups import error_group, postgres_error_group
+from .dead_jobs import error_group, postgres_error_group
 from .views import PREVIEW_CHARS, Row, StepTimeout, Views
 
 # How long a query waits for a locked PostgreSQL table. It matches the busy timeout on SQLite.

@@ -6,18 +6,22 @@ so a long search neither exceeds a statement_timeout nor holds back vacuum or WA
 
 from __future__ import annotations
 
+import hashlib
+import json
 import math
 import time
+from base64 import urlsafe_b64decode, urlsafe_b64encode
 from collections.abc import Callable
+from dataclasses import dataclass
 from functools import partial
-from typing import NamedTuple, TypeAlias
+from typing import Any, NamedTuple, TypeAlias
 
-from ..calls.arguments import at_least
-from . import job_cursor
-from .job_cursor import Position
-from .job_filter import JobFilter, text_criteria
-from .job_order import JobOrder, Reading
-from .views import Row, StepTimeout, Views
+from ..calls.arguments import at_least, integer_or_none, short_repr
+from ..errors import InvalidOption
+from .views import COUNTS, ESCAPED_BACKSLASH, TASK_CHARS, Row, StepTimeout, Views, json_pattern
+
+CONDITIONS = (*COUNTS, "live")
+_MAX_CHARS = 1000
 
 _MAX_FOUND = 1000  # the most jobs that a step returns
 _MAX_EXAMINED = 10_000  # the most jobs that a step examines
@@ -26,7 +30,87 @@ _QUICK_STEP_S = 0.05  # the next step is larger if a step takes less than this
 _STEP_TIMEOUT_S = 0.5  # under a time limit, a slower step is repeated with fewer jobs
 _RETRIES = 3  # for a step that times out although it cannot be made smaller
 
-Matches: TypeAlias = list[tuple[Position, Row]]
+_CHECKSUM_BYTES = 6
+
+_MAX_MERGED = 1000  # the most overdue jobs that are sorted into the claim order
+_MAX_TIED = 5000  # the most jobs with the same time that are sorted
+_TIMES = range(-210_866_803_200, 9_224_318_016_000)  # PostgreSQL's timestamps, in Unix seconds
+_INTEGERS = range(-(2**63), 2**63)
+
+Key: TypeAlias = tuple[int | str, ...]
+
+
+@dataclass(frozen=True)
+class JobFilter:
+    """Selects the jobs that meet all of the given criteria. None means any value.
+
+    Text is literal and case-sensitive. Raises InvalidOption for a value that is not valid.
+    """
+
+    queue: str | None = None
+    condition: str | None = None  # one of CONDITIONS; "live" is any condition but dead
+    task: str | None = None  # the exact task name in the payload
+    key: str | None = None  # the exact unique_key or serial_key
+    job_id: int | None = None
+    payload: str | None = None  # a part of the payload
+    error: str | None = None  # a part of last_error or retry_error
+
+    def __post_init__(self) -> None:
+        if self.condition is not None and self.condition not in CONDITIONS:
+            raise InvalidOption(
+                f"invalid_option: condition must be one of {', '.join(CONDITIONS)}, "
+                f"not {short_repr(self.condition)}"
+            )
+        integer_or_none("job_id", self.job_id)
+        for name in ("queue", "task", "key", "payload", "error"):
+            _check_text(name, getattr(self, name))
+
+
+def text_criteria(views: Views, filter: JobFilter) -> list[str]:
+    """Return the task, key, payload and error criteria as SQL conditions on the jobs view.
+
+    The condition for the task only finds its name somewhere in the payload, because the JSON
+    functions of both engines fail on some valid payloads. The caller compares the row's `task`.
+    """
+    criteria = []
+    payload = "CAST(payload AS text)"
+    if filter.key is not None:
+        criteria.append(f"{views.literal(filter.key)} IN (unique_key, serial_key)")
+    if filter.error is not None:
+        found = (_contains(views, name, filter.error) for name in ("last_error", "retry_error"))
+        criteria.append(f"({' OR '.join(found)})")
+    if filter.task is not None:
+        start = f"substr({payload}, 1, {TASK_CHARS})"
+        criteria.append(_json_contains(views, start, f'"{filter.task}"'))
+    if filter.payload is not None:
+        criteria.append(_json_contains(views, payload, filter.payload))
+    return criteria
+
+
+def _contains(views: Views, sql: str, text: str) -> str:
+    return f"{views.find_function}({sql}, {views.literal(text)}) > 0"
+
+
+def _json_contains(views: Views, sql: str, text: str) -> str:
+    """Return a condition that finds the text in JSON, whether or not it is escaped there."""
+    has_escapes = _contains(views, sql, "\\")
+    pair, replacement = views.literal("\\\\"), views.literal(ESCAPED_BACKSLASH)
+    matches = views.regexp_sql.format(
+        f"replace({sql}, {pair}, {replacement})", views.literal(json_pattern(text))
+    )
+    return f"({_contains(views, sql, text)} OR {has_escapes} AND {matches})"
+
+
+def _check_text(name: str, text: object) -> None:
+    # An empty text is an error, so that an unset shell variable does not select every job.
+    if text is not None and not (isinstance(text, str) and 1 <= len(text) <= _MAX_CHARS):
+        raise InvalidOption(
+            f"invalid_option: {name} must be text of 1 to {_MAX_CHARS} characters, "
+            f"not {short_repr(text)}"
+        )
+
+
+Matches: TypeAlias = list[tuple["Position", Row]]
 
 
 class JobPage(NamedTuple):
@@ -57,9 +141,9 @@ def find_jobs(
     at_least(1, "limit", limit)
     deadline = time.monotonic() + (math.inf if time_limit_s is None else time_limit_s)
     order, search = JobOrder(views, filter), f"{views.is_postgres} {filter!a}"
-    position = None if after is None else job_cursor.decode(after, search)
+    position = None if after is None else decode(after, search)
     if position is not None and not order.is_valid(position):
-        raise job_cursor.invalid_cursor(after)
+        raise invalid_cursor(after)
     if filter.job_id is not None:
         where = " AND ".join(["TRUE", *text_criteria(views, filter)])
         jobs = views.jobs([filter.job_id], where, whole=whole)
@@ -77,7 +161,7 @@ def find_jobs(
             position = found[limit - 1][0]
         if position is None or len(found) > limit or time.monotonic() >= deadline:
             break
-    cursor = None if position is None else job_cursor.encode(position, search)
+    cursor = None if position is None else encode(position, search)
     jobs = [job for _, job in found[:limit]]
     return JobPage(views.now(), jobs, cursor, cursor is not None and len(jobs) < limit)
 
@@ -141,3 +225,297 @@ class _Pace:
             if reading.is_too_small and time.monotonic() - started_at < _QUICK_STEP_S:
                 self._size = min(self._size * 2, _MAX_EXAMINED)
             return matches, reading.next
+
+
+class Position(NamedTuple):
+    """How far a search has come. The comment below explains the terms."""
+
+    as_of: int  # the time of the first page
+    queue: str
+    stage: int
+    merged: bool = False  # the queue's overdue jobs are listed in claim order
+    crowded_at: int | None = None  # from this time on, the stage is listed by ID
+    key: tuple[int | str, ...] = ()  # all jobs whose sort key starts with this have been read
+
+
+def encode(position: Position, search: str) -> str:
+    """Return a cursor that is valid only for the search that `search` describes."""
+    body = json.dumps(position, separators=(",", ":")).encode()
+    checksum = hashlib.sha256(search.encode() + body).digest()[:_CHECKSUM_BYTES]
+    # The body comes first, so that a cursor never starts with a dash, like a command-line option.
+    return urlsafe_b64encode(body + checksum).decode().rstrip("=")
+
+
+def decode(cursor: str, search: str) -> Position:
+    """Return a cursor's position. The checksum detects mistakes; it is not a signature."""
+    try:
+        body = urlsafe_b64decode(cursor + "==")[:-_CHECKSUM_BYTES]
+        as_of, queue, stage, merged, crowded_at, key = json.loads(body)
+        position = Position(as_of, queue, stage, merged, crowded_at, tuple(key))
+        if encode(position, search) == cursor:
+            return position
+    except (ValueError, TypeError, RecursionError):
+        pass
+    raise invalid_cursor(cursor)
+
+
+def invalid_cursor(cursor: object) -> InvalidOption:
+    return InvalidOption(
+        f"invalid_option: the cursor {short_repr(cursor)} is damaged or belongs to a search with "
+        "other filters. Start again from the first page."
+    )
+
+
+# Reads job IDs in list order, a bounded number at a time. SQL: ops/job_order.sql.
+#
+# No single index contains all jobs, so a list is a series of stages, each of which follows one
+# index. The stages of live jobs are repeated for each queue, and dead jobs come last. Times are
+# compared with `as_of`, the time of the first page, so that a job keeps its place while the clock
+# advances.
+#
+# Two cases need more than a scan of an index:
+#
+# - Overdue jobs have become claimable, but stay in the due index until a claim moves them. They are
+#   sorted into the claim order if there are few, and otherwise have a stage of their own.
+# - PostgreSQL's due and expiry indexes do not contain the ID, so jobs with the same time are
+#   sorted. If a second is too crowded for that, the rest of the stage is read in ID order.
+
+
+class Reading(NamedTuple):
+    candidates: list[Position]  # the last part of each key is the job's ID
+    next: Position | None  # where to continue, or None at the end of the list
+    is_too_small: bool = False  # examining more jobs might have found more
+
+
+class _Stage(NamedTuple):
+    view: str
+    order: tuple[str, ...]  # the terms of an ORDER BY that follows the view's index
+    bound: str = "TRUE"  # a condition on the first column of the order that limits the scan
+    keep: str = "TRUE"  # selects the scanned jobs that belong to the stage
+    part: str = "TRUE"  # fixes an index column between the queue and the order
+
+    @property
+    def columns(self) -> list[str]:
+        return [term.removesuffix(" DESC") for term in self.order]
+
+
+def _live_stages(condition: str | None, is_postgres: bool) -> list[_Stage]:
+    keep = "coalesce(expires_at >= {as_of}, TRUE)"
+    if condition in ("ready", "delayed"):
+        keep += " AND NOT claimed"
+    elif condition in ("lapsed", "processing"):
+        keep += " AND claimed"
+    priority, turn = ("rank", ("turn",)) if is_postgres else ("priority DESC", ())
+    overdue = _Stage("due", ("due_at", "job_id"), "due_at <= {as_of}", keep)
+    claim = _Stage("claim", (priority, "run_at", "job_id"), keep=keep)
+    future = overdue._replace(bound="due_at > {as_of}")
+    waiting = _Stage("serial_key", ("serial_key", *turn, "job_id"), keep="blocked")
+    expiry = _Stage("expiry", ("expires_at", "job_id"), "expires_at < {as_of}")
+    # On SQLite, claims move expired jobs only toward the end of this list, so none is skipped.
+    parts = ["TRUE"] if is_postgres else ["ready = 0", "ready = 1", "ready = -1"]
+    expired = [expiry._replace(part=part) for part in parts]
+    stages: dict[str | None, list[_Stage]] = {
+        "ready": [overdue, claim],
+        "lapsed": [overdue, claim],
+        "delayed": [future],
+        "processing": [future],
+        "waiting": [waiting],
+        "expired": expired,
+        "dead": [],
+    }
+    return stages.get(condition, [overdue, claim, future, waiting, *expired])
+
+
+class JobOrder:
+    """The order of the jobs that a filter selects. Call its methods inside a search step."""
+
+    def __init__(self, views: Views, filter: JobFilter) -> None:
+        self._views, self._queue = views, filter.queue
+        self._criteria = text_criteria(views, filter)
+        self._live = _live_stages(filter.condition, views.is_postgres)
+        self._stages = [*self._live]
+        if filter.condition in (None, "dead"):
+            view = "death" if filter.queue is None else "queue_death"
+            self._stages.append(_Stage(view, ("died_at DESC", "job_id DESC")))
+
+    def first(self) -> Position | None:
+        """Return the position before the first job, or None if there are no jobs."""
+        return self._next_queue(self._views.now(), "")
+
+    def state_sql(self, position: Position) -> str:
+        """Return a condition on the jobs view that selects the table of the position's stage."""
+        return "state <> 'dead'" if position.stage < len(self._live) else "state = 'dead'"
+
+    def is_valid(self, position: Position) -> bool:
+        """Check a position that comes from a user."""
+        if not (
+            _fits("due_at", position.as_of)
+            and _fits("queue", position.queue)
+            and self._queue in (None, position.queue)
+            and type(position.stage) is int
+            and position.stage in range(len(self._stages))
+        ):
+            return False
+        stage = self._stages[position.stage]
+        columns = stage.columns
+        if position.crowded_at is not None:
+            if not (self._sorts_ties(stage) and _fits("crowded_at", position.crowded_at)):
+                return False
+            columns = ["job_id"]
+        return len(position.key) <= len(columns) and all(map(_fits, columns, position.key))
+
+    def read(self, position: Position, size: int, limit: int) -> Reading:
+        """Examine up to `size` jobs after the position, and return up to `limit` likely matches."""
+        stage = self._stages[position.stage]
+        # Given two conditions on a column, a scan might start at the less selective one.
+        has_equality = len(position.key) > 1 and not self._views.is_postgres
+        if has_equality or (position.key and ">" in stage.bound):
+            stage = stage._replace(bound="TRUE")
+        where = [self._range(stage, position)]
+        after_window = None
+        if position.crowded_at is not None:
+            since = self._compare(stage.columns[0], ">=", position.crowded_at)
+            stage = _Stage("id", ("job_id",), keep=f"{where.pop()} AND {since} AND {stage.keep}")
+        elif self._sorts_ties(stage):
+            end, after_window = self._end_of_ties(stage, position, size)
+            where.append(end)
+        where.append(self._beyond(stage, position.key))
+        keys, last = self._window(stage, position, " AND ".join(where), size, limit)
+        found = [position._replace(key=key) for key in keys]
+        if len(found) == limit:
+            return Reading(found, found[-1])
+        if last is not None:
+            return Reading(found, position._replace(key=last), is_too_small=True)
+        if has_equality:
+            return Reading(found, position._replace(key=position.key[:-1]))  # see _beyond
+        return Reading(found, after_window or self._next_stage(position))
+
+    def _window(
+        self, stage: _Stage, position: Position, where: str, size: int, limit: int
+    ) -> tuple[list[Key], Key | None]:
+        """Return the keys of the matches among `size` jobs, and the last key of a full window."""
+        views, order = self._views, ", ".join(stage.order)
+        keep = stage.keep.replace("{as_of}", self._constant("due_at", position.as_of))
+        select = f"SELECT {', '.join(stage.columns)}, {keep} AS keep FROM alkstore._jobs_by_"
+        window = f"{select}{stage.view} WHERE {where} ORDER BY {order} LIMIT {size}"
+        if position.merged and stage.view == "claim":
+            overdue = f"{select}due WHERE {where} AND {self._range(self._live[0], position)}"
+            window = f"SELECT * FROM ({window}) c UNION ALL {overdue} ORDER BY {order} LIMIT {size}"
+        matches = "keep"
+        if self._criteria:
+            criteria = [self.state_sql(position), *self._criteria]
+            if not views.is_router:
+                ids = views.in_query_sql.format("SELECT job_id FROM examined WHERE keep")
+                criteria.insert(0, f"job_id {ids}")
+            # IS TRUE makes PostgreSQL hash the subquery, instead of planning a join.
+            matches += f""" AND (
+                job_id IN (SELECT job_id FROM alkstore.jobs WHERE {" AND ".join(criteria)})
+                ) IS TRUE"""
+        sql = f"""
+            WITH examined AS MATERIALIZED ({window})
+            SELECT is_match, {", ".join(map(self._selected, stage.columns))} FROM (
+              SELECT * FROM (
+                SELECT 1 AS is_match, * FROM examined WHERE {matches} ORDER BY {order} LIMIT {limit}
+              ) matches
+              UNION ALL
+              SELECT * FROM (
+                SELECT 0, * FROM examined ORDER BY {order} LIMIT 1 OFFSET {size - 1}
+              ) last
+            ) page ORDER BY {order}"""
+        rows = [*views.rows(sql, ())]
+        last = next((row[1:] for row in rows if not row[0]), None)
+        return [row[1:] for row in rows if row[0]], last
+
+    def _beyond(self, stage: _Stage, key: Key) -> str:
+        """Return a condition that starts a scan of the stage's index after a key.
+
+        SQLite cannot seek with a row comparison that includes the ID or mixes directions. There the
+        condition selects only the jobs that differ in the key's last part, and `read` shortens the
+        key when they run out.
+        """
+        if not key:
+            return "TRUE"
+        columns = stage.columns[: len(key)]
+        operator = "<" if stage.order[len(key) - 1].endswith(" DESC") else ">"
+        if self._views.is_postgres:
+            values = map(self._constant, columns, key)
+            return f"({', '.join(columns)}) {operator} ({', '.join(values)})"
+        return " AND ".join(map(self._compare, columns, ["="] * (len(key) - 1) + [operator], key))
+
+    def _sorts_ties(self, stage: _Stage) -> bool:
+        return self._views.is_postgres and stage.view in ("due", "expiry")
+
+    def _end_of_ties(
+        self, stage: _Stage, position: Position, size: int
+    ) -> tuple[str, Position | None]:
+        """Return an upper bound that keeps the sort small, and the position after that bound."""
+        time = stage.columns[0]
+        source = f"alkstore._jobs_by_{stage.view} WHERE {self._range(stage, position)}"
+        last = self._value(f"""
+            SELECT {self._selected(time)} FROM {source} AND {self._beyond(stage, position.key[:1])}
+            ORDER BY {time} LIMIT 1 OFFSET {size - 1}""")
+        if last is None:
+            return "TRUE", None
+        if self._has_more(f"{source} AND {self._compare(time, '=', last)}", _MAX_TIED):
+            return self._compare(time, "<", last), position._replace(crowded_at=last, key=())
+        return self._compare(time, "<=", last), position._replace(key=(last,))
+
+    def _next_stage(self, position: Position) -> Position | None:
+        if position.stage + 1 < len(self._live):
+            return position._replace(stage=position.stage + 1, crowded_at=None, key=())
+        if position.stage < len(self._live):
+            return self._next_queue(position.as_of, position.queue)
+        return None
+
+    def _next_queue(self, as_of: int, previous: str) -> Position | None:
+        """Return the start of the next queue's live jobs, or else that of the dead jobs."""
+        if not self._live:
+            queue = None
+        elif self._queue is not None:
+            queue = None if previous else self._queue
+        else:
+            later = f"WHERE {self._compare('queue', '>', previous)} ORDER BY queue LIMIT 1"
+            firsts = " UNION ALL ".join(
+                f"SELECT * FROM (SELECT queue FROM alkstore._jobs_by_{view} {later}) f"
+                for view in sorted({stage.view for stage in self._live})
+            )
+            queue = self._value(f"SELECT min(queue) FROM ({firsts}) firsts")
+        if queue is None:
+            dead = Position(as_of, self._queue or "", len(self._live))
+            return dead if dead.stage < len(self._stages) else None
+        start = Position(as_of, queue, 0)
+        if any(stage.view == "claim" for stage in self._live):
+            overdue = f"alkstore._jobs_by_due WHERE {self._range(self._live[0], start)}"
+            if not self._has_more(overdue, _MAX_MERGED):
+                return start._replace(stage=1, merged=True)
+        return start
+
+    def _range(self, stage: _Stage, position: Position) -> str:
+        if stage.view == "death":
+            return "TRUE"
+        bound = stage.bound.format(as_of=self._constant("due_at", position.as_of))
+        return f"{self._compare('queue', '=', position.queue)} AND {stage.part} AND {bound}"
+
+    def _compare(self, column: str, operator: str, value: int | str) -> str:
+        return f"{column} {operator} {self._constant(column, value)}"
+
+    def _constant(self, column: str, value: int | str) -> str:
+        if isinstance(value, str):
+            return self._views.literal(value)
+        return self._views.from_unix_sql % value if column.endswith("_at") else str(value)
+
+    def _selected(self, column: str) -> str:
+        return self._views.to_unix_sql.format(column) if column.endswith("_at") else column
+
+    def _has_more(self, source: str, count: int) -> bool:
+        return self._value(f"SELECT 1 FROM {source} LIMIT 1 OFFSET {count}") is not None
+
+    def _value(self, sql: str) -> Any:
+        rows = [*self._views.rows(sql, ())]
+        return rows[0][0] if rows else None
+
+
+def _fits(column: str, value: object) -> bool:
+    if column in ("queue", "serial_key"):
+        return isinstance(value, str)
+    return type(value) is int and value in (_TIMES if column.endswith("_at") else _INTEGERS)

@@ -3,21 +3,22 @@
 from __future__ import annotations
 
 import json
+import re
 from abc import ABC, abstractmethod
-from collections.abc import Generator, Iterator, Sequence
+from collections.abc import Generator, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, suppress
 from functools import cached_property
 from typing import Any, TypeAlias
 
 from ..engines.installers import SCHEMA_VERSION, parse_version
 from ..errors import Busy
-from .dead_scan import Query, id_ranges, is_router, largest_groups, retrying
-from .limits import LIMIT_COLUMNS, USAGE_COLUMNS, USAGE_SOURCE, is_held
-from .payload_text import TASK_CHARS, task_name
+from .dead_jobs import Query, id_ranges, is_router, largest_groups, retrying
 
 Row: TypeAlias = dict[str, Any]
 
 COUNTS = ("ready", "delayed", "waiting", "processing", "lapsed", "expired", "dead")
+
+LIMIT_COLUMNS = ("concurrency", "rate", "per_s")
 
 # The stats() row of a queue that has no jobs, workers or activity.
 EMPTY_STATS: Row = {
@@ -75,6 +76,32 @@ _CLAIM_ORDER = """
     WHEN 'ready' THEN 1 WHEN 'lapsed' THEN 1 WHEN 'waiting' THEN 3 WHEN 'expired' THEN 4 ELSE 2 END,
   CASE WHEN condition IN ('delayed', 'processing') THEN coalesce(claim_expires_at, run_at) END,
   priority DESC, run_at, job_id"""
+_PERIODS = {1: "second", 60: "minute", 3600: "hour", 86400: "day"}
+
+# A worker's handlers that are busy with its other queues cannot fill this queue's slots.
+USAGE_COLUMNS = ("queue", *LIMIT_COLUMNS, "has_backlog", "held_by", "handlers", "has_check_ins")
+USAGE_SOURCE = """
+(SELECT l.*, u.has_backlog, u.held_by, w.handlers,
+   l.queue IN (SELECT queue FROM alkstore.activity) AS has_check_ins
+ FROM alkstore.limits l JOIN alkstore.limit_usage u ON u.queue = l.queue
+ LEFT JOIN (
+   SELECT queue, sum(CASE WHEN handlers > 0 THEN handlers ELSE 0 END) AS handlers
+   FROM (
+     SELECT queue, handlers + busy - sum(busy) OVER (PARTITION BY worker_id) AS handlers
+     FROM alkstore.workers) w
+   GROUP BY queue) w ON w.queue = l.queue) limited"""
+
+# A task's name is recognized within this many characters from the start of the payload.
+TASK_CHARS = 65536
+# Stands for an escaped backslash, so that every remaining backslash starts an escape. JSON text
+# cannot contain this control character.
+ESCAPED_BACKSLASH = "\x01"
+
+_SHORT_ESCAPES = dict(zip('"/\b\f\n\r\t', '"/bfnrt', strict=True))
+_FIRST_KEY = re.compile(r'\s*\{\s*(?=")')
+_NEXT_KEY = re.compile(r'\s*,\s*(?=")')
+_COLON = re.compile(r"\s*:\s*")
+_decode = json.JSONDecoder(parse_int=float).raw_decode  # int() rejects very long numbers
 
 
 class StepTimeout(Busy):
@@ -393,3 +420,75 @@ def _version_mismatch(schema: str, install: str) -> Iterator[Row]:
 def _parse_histogram(histogram: Any) -> list[int]:
     """Return a histogram as a list. SQLite stores it as JSON text."""
     return list(json.loads(histogram) if isinstance(histogram, str) else histogram)
+
+
+def is_held(usage: Mapping[str, Any], processing: int) -> bool:
+    """Return whether a queue's limit holds its backlog, so that more workers would not help.
+
+    `usage` is a row of USAGE_SOURCE, and `processing` is the number of running jobs. This is the
+    rule of doctor's finding "held by limit", without its wait of five minutes.
+    """
+    if not usage["has_backlog"]:
+        return False
+    concurrency, handlers = usage["concurrency"], usage["handlers"]
+    # A slot is free for a moment after each ack, so enough handlers count as full slots.
+    if usage["held_by"] == "concurrency" or (concurrency and (handlers or 0) >= concurrency):
+        return True
+    # A rate can stay used up long after the last worker has stopped. Only for workers that never
+    # check in is it the best sign that they are running.
+    has_worker = handlers is not None or processing > 0 or not usage["has_check_ins"]
+    return usage["held_by"] == "rate" and has_worker
+
+
+def describe_limit(limit: Mapping[str, Any]) -> str:
+    """Return a phrase such as "3 at once and 10 per second". It is empty if there is no limit."""
+    parts = []
+    if limit["concurrency"] is not None:
+        parts.append(f"{limit['concurrency']} at once")
+    if limit["rate"] is not None:
+        period = _PERIODS.get(limit["per_s"], f"{limit['per_s']} seconds")
+        parts.append(f"{limit['rate']} per {period}")
+    return " and ".join(parts)
+
+
+def task_name(payload: str) -> str | None:
+    """Return the string under the top-level key "task". The payload may be truncated."""
+    text = payload[:TASK_CHARS]
+    separator = _FIRST_KEY.match(text) if '"task"' in text else None
+    try:
+        while separator:
+            key, end = _decode(text, separator.end())
+            if not (colon := _COLON.match(text, end)):
+                break
+            value, end = _decode(text, colon.end())
+            if key == "task":
+                return value if isinstance(value, str) else None
+            separator = _NEXT_KEY.match(text, end)
+    except (ValueError, RecursionError):
+        pass
+    return None
+
+
+def json_pattern(text: str) -> str:
+    """Return a regular expression for every way in which JSON can spell the text.
+
+    It is valid in Python and PostgreSQL, and applies to JSON that uses ESCAPED_BACKSLASH.
+    """
+    return "".join(f"(?:{'|'.join(_spellings(character))})" for character in text)
+
+
+def _spellings(character: str) -> list[str]:
+    units = re.findall("....", character.encode("utf-16-be", "surrogatepass").hex())
+    escape = "".join(r"\\u" + re.sub("[a-f]", _either_case, unit) for unit in units)
+    spellings = [escape]
+    if character in _SHORT_ESCAPES:
+        spellings.append(r"\\" + _SHORT_ESCAPES[character])
+    if character == "\\":
+        spellings.append(ESCAPED_BACKSLASH)
+    elif character >= " " and not "\ud800" <= character <= "\udfff":
+        spellings.append(re.escape(character))
+    return spellings
+
+
+def _either_case(digit: re.Match[str]) -> str:
+    return f"[{digit[0]}{digit[0].upper()}]"

@@ -6,7 +6,7 @@ import logging
 from collections.abc import Collection
 from functools import partial
 
-from ..engines.retry import retry
+from ..engines.retries import retry
 from ..errors import AlkstoreError, is_missing_privilege
 from ..job import Limit
 from ..stop import StopToken
@@ -36,7 +36,8 @@ def apply_limits(application: Application, served: Collection[str], stop: StopTo
                 ", ".join(known),
             )
         work = partial(_apply, application.store, queue, limit, is_served=queue in served)
-        if not retry(work, f"cannot set the limit of queue {queue!r}", application.store, stop):
+        label = f"cannot set the limit of queue {queue!r}"
+        if not retry(work, label, application.store._engine.log_throttled, stop):
             return False
     return True
 

@@ -1,16 +1,21 @@
-"""The command-line options of a worker."""
+"""The command-line options of a worker, and the log and output that they configure."""
 
 from __future__ import annotations
 
+import io
+import logging
+import sys
 from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from ..calls.arguments import at_least, public_name, sized_name
-from ..calls.durations import seconds
+from ..calls.arguments import at_least, public_name, seconds, sized_name
+from ..engines.retries import enable_loggers
 from ..errors import AlkstoreError, InvalidName, InvalidOption
 from ..ops.durations import duration
 from ..ops.http import parse_address
+
+_FORMAT = "%(asctime)s %(levelname)s %(message)s"
 
 
 class Options(NamedTuple):
@@ -179,3 +184,43 @@ def _count(text: str) -> int:
     if not text.isdecimal() or int(text) < 1:
         raise ArgumentTypeError(f"invalid count {text!r}: expected a whole number of at least 1")
     return int(text)
+
+
+def flush_each_line() -> None:
+    """Make print() appear at once, even if standard output is a pipe or a file."""
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        sys.stdout.reconfigure(line_buffering=True)
+
+
+def configure_logging(level: str | None) -> None:
+    """Log to standard error, unless the application has configured logging.
+
+    Call this after loading the application, whose own basicConfig() would otherwise do nothing.
+    """
+    enable_loggers()
+    root = logging.getLogger()
+    if level is not None:
+        logging.getLogger("alkstore").setLevel(level.upper())
+    if not root.handlers:
+        handler = logging.StreamHandler()
+        handler.addFilter(_has_no_other_handler)
+        logging.basicConfig(level=(level or "info").upper(), format=_FORMAT, handlers=[handler])
+
+
+def log_to_stderr(logger: logging.Logger, level: str | None) -> None:
+    """Write one logger's messages to standard error, and leave all other loggers alone."""
+    handler = logging.StreamHandler()
+    handler.setFormatter(logging.Formatter(_FORMAT))
+    logger.addHandler(handler)
+    logger.setLevel((level or "info").upper())
+    logger.propagate = logger.disabled = False
+
+
+def _has_no_other_handler(record: logging.LogRecord) -> bool:
+    """Return False for a record that a handler below the root logger has already written."""
+    logger = logging.getLogger(record.name)
+    while logger.parent is not None:
+        if any(not isinstance(handler, logging.NullHandler) for handler in logger.handlers):
+            return False
+        logger = logger.parent
+    return True

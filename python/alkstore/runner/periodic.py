@@ -12,14 +12,16 @@ from collections.abc import Container, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
+from functools import partial
 from itertools import islice, takewhile
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
-from ..calls.durations import whole_seconds
+from ..calls.arguments import whole_seconds
 from ..calls.rows import to_datetime
 from ..errors import InvalidName, InvalidOption, InvalidSpec, is_missing_privilege
-from ..job import scheduled_for_text
+from ..job import Handler, JobHandle, scheduled_for_text
 from ..store import Store
+from ..worker import HandlerLookup, Route
 from .calendars import (
     SECOND,
     Calendar,
@@ -31,6 +33,7 @@ from .calendars import (
     validate_schedule,
     zone_of,
 )
+from .declarations import QUEUE_ARGUMENTS
 
 log = logging.getLogger("alkstore")
 
@@ -38,6 +41,10 @@ DECLARATION_START = '{"periodic":'
 _MOST_MISSED = 64  # fire_schedules makes up no more
 # A calendar is filled up to the first number of runs when it falls below the second.
 _RUNS_AHEAD, _FEWEST_RUNS_AHEAD = 256, 192
+
+# A daily timer job belongs to the run that is nearest to this long before the job's time. That is a
+# run up to 3 hours later (the clocks went back) or up to 21 hours earlier (the job fired late).
+_LOOK_BACK = timedelta(hours=9)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -296,3 +303,53 @@ def _plan(
         times = list(islice(missed, _MOST_MISSED))
     times += islice(runs_after(calendar, max(after, now)), ahead)
     return {"run_times": times, "payloads": [task.payload_for(calendar, run) for run in times]}
+
+
+# Runs the timer jobs that the schedules of releases 0.7.0 to 0.9.0 enqueue.
+#
+# The payload of a timer job is the declaration of a periodic task, and a worker replaces the job
+# with the task's job. Such jobs remain after an upgrade, and appear while an earlier release is
+# running.
+
+
+def with_timer_jobs(
+    handlers: Mapping[str, Handler | HandlerLookup],
+) -> dict[str, Handler | HandlerLookup]:
+    """Return handlers that also run timer jobs, even those of another version's tasks."""
+    return {queue: HandlerLookup(partial(_route, handler)) for queue, handler in handlers.items()}
+
+
+def _route(handler: Handler | HandlerLookup, job: JobHandle[Any]) -> Route:
+    if is_timer_job(job):
+        return Route(run_timer_job)
+    return handler._function(job) if isinstance(handler, HandlerLookup) else Route(handler)
+
+
+def is_timer_job(job: JobHandle[Any]) -> bool:
+    return job.payload_text.startswith(DECLARATION_START)
+
+
+def run_timer_job(job: JobHandle) -> None:
+    """Replace a timer job with the job of its task."""
+    task = Declaration.parse(job.queue, job.payload_text)
+    if task is None or task.schedule is None:
+        # This is retried, because another worker may have a newer time zone database.
+        raise ValueError("the timer job of a periodic task has an invalid payload or time zone")
+    payload, options = task.payload, dict(task.options)
+    # run_at is the scheduled time, unless a retry has moved it past created_at.
+    run_at = min(job.run_at, job.created_at)
+    if isinstance(daily := task.schedule, Daily):
+        run_at = daily._run_on(daily._nearest_day(run_at - _LOOK_BACK))
+        payload = task.payload_for(daily, run_at)
+    if "expires_s" in options:
+        options["expires_s"] -= int((job.claimed_at - run_at).total_seconds())
+        if options["expires_s"] < 1:
+            log.info("skipped the run of %s at %s, because it has expired", task.name, run_at)
+            return
+    if "serial_key" not in options:  # it cannot be combined with run_at
+        options["run_at"] = run_at
+    store = cast(Store, job._store)
+    queue = store.queue(task.queue, **{key: options.pop(key, None) for key in QUEUE_ARGUMENTS})
+    with store.transaction() as tx:
+        if job.ack(tx=tx):
+            queue.enqueue(payload, tx=tx, **options)

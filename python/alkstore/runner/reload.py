@@ -19,8 +19,7 @@ from importlib.util import cache_from_source
 
 from ..errors import AlkstoreError
 from ..stop import StopToken
-from .options import Options
-from .output import log_to_stderr
+from .options import Options, log_to_stderr
 
 log = logging.getLogger("alkstore.reload")
 

@@ -19,11 +19,10 @@ from . import reload
 from .application import Application
 from .health import serving_health
 from .limits import apply_limits
-from .options import Options
-from .output import configure_logging, flush_each_line
+from .options import Options, configure_logging, flush_each_line
+from .periodic import with_timer_jobs
 from .scheduling import scheduling
 from .termination import fork_if_process_1, limit_wait_at_exit, restoring_signals, stop_on_signals
-from .timers import with_timer_jobs
 
 log = logging.getLogger("alkstore")
 

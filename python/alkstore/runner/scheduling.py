@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 from functools import partial
 
-from ..engines.retry import retry
+from ..engines.retries import retry
 from ..errors import AlkstoreError, LeadershipLost, is_missing_privilege
 from ..stop import StopToken
 from ..store import Store
@@ -38,9 +38,10 @@ def scheduling(application: Application, stop: StopToken, *, once: bool) -> Iter
         may_have_moved=application.has_default_name,
     )
     with _explain_missing_privilege(application):
-        retry(work, "cannot register the periodic tasks", store, stop)
+        log_throttled = store._engine.log_throttled
+        retry(work, "cannot register the periodic tasks", log_throttled, stop)
         if once:
-            retry(store.fire_schedules, "cannot fire the due schedules", store, stop)
+            retry(store.fire_schedules, "cannot fire the due schedules", log_throttled, stop)
     if once:
         yield
         return

@@ -15,10 +15,9 @@ import re
 
 from ..errors import InvalidOption
 from . import postgres, sqlite
-from .file_name_checks import check_file_name
 from .postgres import postgres_url as postgres_url
 from .sqlite import MAX_BUSY_TIMEOUT_S as MAX_BUSY_TIMEOUT_S
-from .sqlite import SqliteTarget
+from .sqlite import SqliteTarget, check_file_name
 
 Target = str | os.PathLike[str]
 

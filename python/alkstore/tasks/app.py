@@ -6,15 +6,22 @@ import sys
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from importlib import import_module
+from pathlib import Path
 from types import FrameType
-from typing import Any, ParamSpec, Protocol, TypeVar, Unpack, overload
+from typing import Any, ParamSpec, Protocol, TypedDict, TypeVar, Unpack, overload
 
-from ..calls.arguments import at_least, public_name, sized_name
-from ..calls.durations import Duration, seconds
+from ..calls.arguments import Duration, at_least, public_name, seconds, sized_name
 from ..errors import InvalidName, InvalidOption
 from ..job import JobHandle, Limit
 from ..runner.application import Application
-from ..runner.declarations import QUEUE_ARGUMENTS, exception_classes, job_options, queue_limit
+from ..runner.calendars import Cron, Daily, Schedule, validate_schedule
+from ..runner.declarations import (
+    QUEUE_ARGUMENTS,
+    check_periodic_call,
+    exception_classes,
+    job_options,
+    queue_limit,
+)
 from ..runner.periodic import PeriodicTask
 from ..store import DEFAULT_BUSY_TIMEOUT_S, Store, validate_schema
 from ..target import Target, is_postgres
@@ -24,8 +31,6 @@ from .arguments import Parameters
 from .database import Database
 from .execution import route, route_of
 from .middleware import Middleware, lifespan_function, validate_middleware
-from .modules import find_variable, import_name
-from .options import TaskOptions, periodic_task
 from .task import Definition, Task, queue_finder
 from .worker import AppWorker
 
@@ -33,6 +38,35 @@ P = ParamSpec("P")
 R = TypeVar("R")
 M = TypeVar("M", bound=Middleware)
 L = TypeVar("L")
+
+
+class TaskOptions(TypedDict, total=False):
+    """The keyword arguments of `App.task`."""
+
+    name: str | None
+    queue: str | None
+    timeout_s: Duration | None
+    schedule: str | Cron | Daily | None
+    retry_on: type[BaseException] | tuple[type[BaseException], ...] | None
+    max_attempts: int | None
+    priority: int | None
+    expires_s: Duration | None
+    visibility_timeout_s: Duration | None
+    backoff_base_s: Duration | None
+    dead_letter_retention_s: Duration | None
+
+
+def periodic_task(
+    task: Task[..., Any], schedule: Schedule, options: Mapping[str, Any]
+) -> PeriodicTask:
+    check_periodic_call(task.name, task._definition.function)
+    return PeriodicTask(
+        name=task.name,
+        schedule=validate_schedule(schedule),
+        queue=task.queue,
+        payload={"task": task.name, "args": [], "kwargs": {}},
+        options=options,
+    )
 
 
 class TaskDecorator(Protocol):
@@ -359,3 +393,31 @@ def _import_app(
 
 def _module_of(frame: FrameType) -> str:
     return str(frame.f_globals.get("__name__", "__main__"))
+
+
+def import_name(module_name: str) -> str:
+    """Return the name that a module has when it is imported, even if it is running as a script."""
+    if module_name not in ("__main__", "__mp_main__"):
+        return module_name
+    module = sys.modules.get(module_name)
+    if spec := getattr(module, "__spec__", None):  # python -m
+        return str(spec.name)
+    file = getattr(module, "__file__", None)
+    if file is None or file.startswith("<"):  # an interactive session, or standard input
+        return "__main__"
+    path = Path(file).absolute()
+    names = [path.stem]
+    for directory in path.parents:
+        if not (directory / "__init__.py").exists():
+            break
+        names.insert(0, directory.name)
+    return ".".join(names)
+
+
+def find_variable(value: object, likely_modules: Iterable[str]) -> tuple[str, str] | None:
+    """Return the module and name of a global variable that holds `value`, or None."""
+    for module_name in (*likely_modules, *sys.modules):
+        for name, each in list(getattr(sys.modules.get(module_name), "__dict__", {}).items()):
+            if each is value:
+                return module_name, name
+    return None

@@ -2,23 +2,35 @@
 
 from __future__ import annotations
 
+import dataclasses
 import inspect
 import json
-from collections.abc import Callable, Mapping, Sequence
+from collections import deque
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from datetime import datetime, time
 from decimal import Decimal
+from enum import Enum
 from functools import cached_property, lru_cache, partial
-from types import GenericAlias, SimpleNamespace
-from typing import Any, get_type_hints
+from math import isfinite
+from types import GenericAlias, NoneType, SimpleNamespace, UnionType
+from typing import Any, Union, get_args, get_origin, get_type_hints
 from uuid import UUID
 
-from pydantic import ConfigDict, PydanticUserError, TypeAdapter, ValidationError
+from pydantic import (
+    BaseModel,
+    ConfigDict,
+    PydanticUserError,
+    Secret,
+    SecretBytes,
+    SecretStr,
+    TypeAdapter,
+    ValidationError,
+)
 
-from ..calls.arguments import short_repr
+from ..calls.arguments import is_storable, short_repr
 from ..errors import InvalidPayload
-from ..runner.signatures import call_signature
-from .comparison import difference
-from .scalars import is_plain, scalar_types
+from ..runner.declarations import call_signature
 
 _CONFIG = ConfigDict(ser_json_bytes="base64", val_json_bytes="base64", ser_json_inf_nan="strings")
 _MAX_REPORTED_ERRORS = 5
@@ -26,6 +38,12 @@ _MAX_REPORTED_ERRORS = 5
 _MAX_CACHED_BINDINGS = 32
 _MAX_CACHED_ARGUMENTS = 64
 _UNKNOWN_TYPE = "Use a dataclass, a model or a standard type, or pass an ID instead of the object."
+
+_JSON_SCALARS = (str, int, float, bool, NoneType)
+
+# Two equal values of one of these types are the same. The exception is 0.0 and -0.0.
+_SIMPLE_TYPES = frozenset({str, int, float, bool, NoneType, bytes, UUID})
+_SEQUENCES = (list, tuple, deque)
 
 
 class Parameters:
@@ -238,3 +256,115 @@ def _explain(path: str, error: ValidationError) -> str:
         + ("" if each["type"] == "missing" else f" (got {short_repr(each['input'])})")
         for each in error.errors()[:_MAX_REPORTED_ERRORS]
     )
+
+
+# Recognizes the arguments that need no conversion, so that they can bypass pydantic.
+#
+# A value that is not recognized takes the general path, which also reports every error.
+
+
+def scalar_types(hint: Any) -> tuple[type, ...]:
+    """Return the JSON scalar types, or UUID, that an annotation accepts without any constraint."""
+    if hint is Any:
+        return _JSON_SCALARS
+    members = get_args(hint) if get_origin(hint) in (Union, UnionType) else (hint,)
+    # Any other member of a union could take the value when it is restored, as in `str | UUID`.
+    for allowed in (_JSON_SCALARS, (UUID, NoneType)):
+        if all(member in allowed for member in members):
+            return members
+    return ()
+
+
+def is_plain(value: Any, types: tuple[type, ...]) -> bool:
+    """True if the value has exactly one of the `scalar_types`, and is its own JSON form."""
+    kind = type(value)
+    if kind not in types:
+        return False
+    if kind is str:
+        return is_storable(value)
+    if kind is int:  # Python and pydantic both limit the number of digits
+        return bool(value.bit_length() <= 64)
+    if kind is float:
+        return isfinite(value)
+    return kind is not UUID
+
+
+# Finds where a restored argument differs from the original.
+#
+# `==` is not enough. It ignores types and some fields, and it is false for NaN and for a local time
+# that occurs twice.
+
+
+def difference(original: Any, restored: Any) -> str | None:
+    """Describe the first difference, or return None. The text continues the name of the value."""
+    kind = type(original)
+    is_simple = kind is type(restored) and kind in _SIMPLE_TYPES
+    if is_simple and original == restored and (original or kind is not float):
+        return None
+    before, after = _parts(original), _parts(restored)
+    if before is None or after is None:
+        if _is_same_value(original, restored):
+            return None
+    elif kind is type(restored) and before.keys() == after.keys():
+        for key, item in before.items():
+            if problem := difference(item, after[key]):
+                is_item = isinstance(original, (Mapping, *_SEQUENCES))
+                return f"[{key}]{problem}" if is_item else f".{key}{problem}"
+        return None
+    if isinstance(original, Secret | SecretStr | SecretBytes):
+        return (
+            " is a secret, which would be stored as asterisks. Payloads are not encrypted, "
+            "so let the task look it up"
+        )
+    if isinstance(original, Iterator):  # pydantic turns every Iterable into one
+        return " is an iterator or is annotated as Iterable. Use a list instead"
+    return (
+        f" is {_describe(original)}, but the task would receive {_describe(restored)}. "
+        "Annotate it with its exact type, or convert the value"
+    )
+
+
+def _parts(value: Any) -> dict[Any, Any] | None:
+    """Return the items or fields of a container, or None for any other value."""
+    if isinstance(value, _SEQUENCES):
+        return dict(enumerate(value))
+    if isinstance(value, (dict, Mapping)):  # the first test is quicker
+        return {_key_text(key): item for key, item in value.items()}
+    kind: type = type(value)
+    if (names := _field_names(kind)) is None:
+        return None
+    fields = {name: getattr(value, name, None) for name in names}
+    if isinstance(value, BaseModel):
+        fields |= (value.model_extra or {}) | (value.__pydantic_private__ or {})
+    return fields
+
+
+@lru_cache
+def _field_names(kind: type) -> tuple[str, ...] | None:
+    if issubclass(kind, BaseModel):
+        return tuple(kind.model_fields)
+    if dataclasses.is_dataclass(kind) and not issubclass(kind, Enum):
+        return tuple(each.name for each in dataclasses.fields(kind))
+    return None
+
+
+def _key_text(key: object) -> str:
+    return f"<{key.isoformat()}>" if isinstance(key, (datetime, time)) else repr(key)
+
+
+def _is_same_value(original: Any, restored: Any) -> bool:
+    if isinstance(original, Enum | bool):
+        return original is restored
+    if type(original) is int and isinstance(restored, float | Decimal):
+        return original == restored
+    if not isinstance(original, type(restored)):
+        return False
+    if isinstance(restored, datetime | time):
+        return bool(original.isoformat() == restored.isoformat())
+    if isinstance(restored, float | Decimal):
+        return repr(type(restored)(original)) == repr(restored)
+    return bool(original == restored)
+
+
+def _describe(value: object) -> str:
+    return f"{short_repr(value)} ({type(value).__name__})"

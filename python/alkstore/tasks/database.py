@@ -11,7 +11,7 @@ from ..awaited import AsyncStore
 from ..calls import Call, Script
 from ..calls.methods import execute_in_tx
 from ..engines.async_bridge import DedicatedThread, run_in_thread
-from ..engines.migrations import migration_statements
+from ..engines.installers import migration_statements
 from ..errors import Busy, InvalidOption
 from ..store import Store, open
 from ..target import Target, is_postgres

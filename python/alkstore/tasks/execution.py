@@ -13,7 +13,7 @@ from ..errors import InvalidPayload
 from ..job import JobHandle
 from ..runner.attempts import attempt, task_name, unknown_task
 from ..worker import Route
-from ..worker.executors.call_threads import in_thread
+from ..worker.executors.coroutines import in_thread
 from ..worker.handlers import check_result, is_async
 from ..worker.outcomes import Fail
 from .middleware import TaskContext, applied, applied_async, is_async_middleware

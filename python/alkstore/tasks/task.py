@@ -19,8 +19,7 @@ from typing import Any, Generic, ParamSpec, Protocol, TypeAlias, TypedDict, Unpa
 
 from typing_extensions import TypeVar
 
-from ..calls.arguments import payload_text, public_name, short_repr
-from ..calls.durations import Duration
+from ..calls.arguments import Duration, payload_text, public_name, short_repr
 from ..calls.methods import execute_in_tx
 from ..calls.payloads import check_batch_size
 from ..calls.transaction import AsyncTx, SyncTx, Tx

@@ -7,8 +7,8 @@ from typing import Any
 
 from ..runner.application import Application
 from ..runner.limits import apply_limits
+from ..runner.periodic import with_timer_jobs
 from ..runner.scheduling import scheduling
-from ..runner.timers import with_timer_jobs
 from ..stop import StopToken, UntilStopped
 from ..worker import Worker
 

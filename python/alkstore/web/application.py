@@ -17,14 +17,10 @@ from starlette.staticfiles import StaticFiles
 
 from ..errors import AlkstoreError, InvalidName, InvalidOption
 from ..target import Target, display_name, is_postgres
-from .actions import ACTIONS, perform_action
-from .bulk_actions import confirm_page, perform_confirmed, read_form
-from .cached_views import CachedViews
-from .job_list import jobs_page
-from .pages import MAX_JOBS, PAGES, Page
-from .redirects import RelativeRedirectMiddleware
+from .actions import ACTIONS, confirm_page, perform_action, perform_confirmed, read_form
+from .middleware import RelativeRedirectMiddleware, SecurityMiddleware
+from .pages import MAX_JOBS, PAGES, CachedViews, Page, jobs_page
 from .rendering import create_renderer, page_url
-from .security import SecurityMiddleware
 
 
 def app(

@@ -4,19 +4,34 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping
-from typing import Any, NamedTuple, TypeAlias
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from functools import lru_cache, partial
+from itertools import zip_longest
+from threading import BoundedSemaphore
+from typing import Any, NamedTuple, TypeAlias, TypeVar, TypeVarTuple
 
+from starlette.datastructures import QueryParams
 from starlette.exceptions import HTTPException
 
+from ..calls.arguments import short_repr
 from ..calls.batches import timed_out
-from ..errors import Busy
+from ..errors import Busy, InvalidName, InvalidOption
+from ..ops.cache import QueryCache
+from ..ops.connections import connect_views
+from ..ops.job_search import CONDITIONS, JobFilter, JobPage, find_jobs
 from ..ops.schedules import describe_schedules
 from ..ops.views import COUNTS, EMPTY_STATS, Row, Views
-from .activity import MINUTES, HourlyActivity
-from .cached_views import CachedViews
+from ..target import Target
 
-QueryParams: TypeAlias = Mapping[str, str]
+Args = TypeVarTuple("Args")
+T = TypeVar("T")
+
+_MAX_ENTRIES = 100
+# Every running search occupies a connection and one of the server's 40 threads.
+_MAX_SEARCHES = 4
+
 Context: TypeAlias = dict[str, Any]  # the variables of a template
 
 MAX_JOBS = 100  # per page
@@ -33,6 +48,66 @@ _FINDING_PAGES = {
     "stuck worker": "workers",
     "idle consumer": "streams",
 }
+
+PAGE_SIZE = 50
+_TIME_LIMIT_S = 3.0
+
+# The URL parameters of a filter.
+_CRITERIA = ("queue", "condition", "task", "key", "id", "payload", "error")
+# These criteria have no index, so a query may read every job.
+_SEARCH_CRITERIA = {"task", "key", "payload", "error"}
+
+MINUTES = 60  # the number of bars in a chart
+# Run-time percentiles cover only this many recent minutes.
+_RECENT_MINUTES = 10
+
+
+class CachedViews:
+    """Runs queries on read-only connections, with one cache entry per query and arguments."""
+
+    def __init__(self, target: Target, schema: str) -> None:
+        self._connect = partial(connect_views, target, schema)
+        # Job lists have their own entries, so that paging through them cannot evict the overview.
+        self._pages = lru_cache(_MAX_ENTRIES)(partial(_new_entry, self._read_in_snapshot))
+        self._job_lists = lru_cache(_MAX_ENTRIES)(partial(_new_entry, self._read))
+        self._searches = BoundedSemaphore(_MAX_SEARCHES)
+
+    def __call__(self, query: Callable[[Views, *Args], T], *args: *Args) -> T:
+        """Return `query(views, *args)` from one snapshot, or a recent result from the cache."""
+        result: T = self._pages(query, *args)()
+        return result
+
+    def job_list(self, query: Callable[[Views, *Args], T], *args: *Args) -> T:
+        """Do the same for a query that manages its own transactions."""
+        result: T = self._job_lists(query, *args)()
+        return result
+
+    def search(self, query: Callable[[Views, *Args], T], *args: *Args) -> T:
+        """Run a query that may take seconds. It is not cached: it would be stale for minutes."""
+        if not self._searches.acquire(blocking=False):
+            raise HTTPException(
+                503, f"{_MAX_SEARCHES} searches are already running. Try again in a few seconds."
+            )
+        try:
+            return self._read(query, *args)
+        finally:
+            self._searches.release()
+
+    def clear(self) -> None:
+        self._pages.cache_clear()
+        self._job_lists.cache_clear()
+
+    def _read(self, query: Callable[[Views, *Args], T], *args: *Args) -> T:
+        with self._connect() as views:
+            return query(views, *args)
+
+    def _read_in_snapshot(self, query: Callable[[Views, *Args], T], *args: *Args) -> T:
+        with self._connect() as views, views.snapshot():
+            return query(views, *args)
+
+
+def _new_entry(read: Callable[..., Any], *args: Hashable) -> QueryCache[Any]:
+    return QueryCache(partial(read, *args))
 
 
 class Page(NamedTuple):
@@ -192,3 +267,114 @@ PAGES: dict[str, Page] = {
     "schedules": Page("schedules", _schedules_page),
     "streams": Page("streams", _streams_page),
 }
+
+
+# The Jobs page: a filter from the URL, and one page of the jobs that match it.
+#
+# Nothing here counts jobs or reads the overview, so the cost does not grow with the backlog.
+
+
+@contextmanager
+def bad_request() -> Iterator[None]:
+    """Turn an invalid value into a response with status 400."""
+    try:
+        yield
+    except (InvalidName, InvalidOption) as error:
+        reason = str(error).removeprefix("invalid_option: ").removeprefix("invalid_name: ")
+        raise HTTPException(400, f"A parameter is invalid: {reason.rstrip('.')}.") from error
+
+
+def parse_id(text: str) -> int:
+    digits = text.strip()
+    if not (digits.isascii() and digits.isdecimal() and len(digits) < 20 and int(digits) < 2**63):
+        raise HTTPException(400, f"{short_repr(text)} is not a job ID. Use a number, such as 42.")
+    return int(digits)
+
+
+def parse_filter(
+    params: QueryParams, others: Collection[str], *, payloads: bool
+) -> tuple[JobFilter, dict[str, str]]:
+    """Return the filter in a URL, and the parameters that it consists of.
+
+    `others` names the page's other parameters. Any further one is refused, because a misspelled
+    criterion would otherwise select more jobs than the user intended.
+    """
+    for name in params:
+        if name not in _CRITERIA and name not in others:
+            raise HTTPException(
+                400, f"Unknown parameter {short_repr(name)}. Filter by {', '.join(_CRITERIA)}."
+            )
+        if len(params.getlist(name)) > 1:
+            raise HTTPException(400, f"The parameter '{name}' is repeated. Give it only once.")
+    # A browser also submits the fields that were left empty.
+    criteria = {name: params[name] for name in _CRITERIA if params.get(name)}
+    if not payloads and criteria.keys() & {"task", "payload"}:
+        raise HTTPException(
+            400,
+            "This dashboard hides payloads, so it cannot filter by task or payload text. "
+            "Remove the parameters 'task' and 'payload'.",
+        )
+    texts = {name: text for name, text in criteria.items() if name != "id"}
+    job_id = parse_id(criteria["id"]) if "id" in criteria else None
+    with bad_request():
+        return JobFilter(job_id=job_id, **texts), criteria
+
+
+def _read_page(views: Views, job_filter: JobFilter, after: str | None) -> JobPage:
+    return find_jobs(views, job_filter, after=after, limit=PAGE_SIZE, time_limit_s=_TIME_LIMIT_S)
+
+
+def jobs_page(cache: CachedViews, params: QueryParams, *, payloads: bool) -> Context:
+    job_filter, criteria = parse_filter(params, ("after", "did", "took", "of"), payloads=payloads)
+    after = params.get("after") or None
+    is_search = not _SEARCH_CRITERIA.isdisjoint(criteria)
+    read = cache.search if is_search else cache.job_list
+    with bad_request():
+        page = read(_read_page, job_filter, after)
+    return {
+        "now": page.now,
+        "page": page,
+        "after": after,
+        "criteria": criteria,
+        "conditions": CONDITIONS,
+        "live": not (is_search or page.stopped_early),
+    }
+
+
+def _zeros() -> list[int]:
+    return [0] * MINUTES
+
+
+@dataclass
+class HourlyActivity:
+    """The finished attempts in each of the last 60 full minutes, oldest first."""
+
+    done: list[int] = field(default_factory=_zeros)
+    failed: list[int] = field(default_factory=_zeros)  # retried or failed
+    run_times: list[int] = field(default_factory=list)  # a histogram of recent attempts
+
+    def add(self, row: Row, minutes_ago: int) -> None:
+        """Add a row of the activity view. `minutes_ago` is 1 for the last full minute."""
+        self.done[-minutes_ago] += row["done"]
+        self.failed[-minutes_ago] += row["retried"] + row["failed"]
+        if minutes_ago <= _RECENT_MINUTES:
+            self.run_times = [
+                a + b for a, b in zip_longest(self.run_times, row["took"], fillvalue=0)
+            ]
+
+    @property
+    def peak(self) -> int:
+        return max(map(sum, zip(self.done, self.failed, strict=True)))
+
+
+def quantile_range(histogram: Sequence[int], fraction: float) -> tuple[int, int] | None:
+    """Return the milliseconds between which a quantile lies, or None if the histogram is empty.
+
+    Bucket n holds durations from 2^(n-1) to 2^n ms, and bucket 0 those below 1 ms.
+    """
+    remaining = fraction * sum(histogram)
+    for n, count in enumerate(histogram):
+        if count and remaining <= count:
+            return (1 << n) // 2, 1 << n
+        remaining -= count
+    return None

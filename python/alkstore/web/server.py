@@ -15,7 +15,7 @@ from starlette.types import ASGIApp, Receive, Scope, Send
 from ..errors import Unavailable
 from ..target import Target
 from . import app
-from .security import LoginLinkMiddleware
+from .middleware import LoginLinkMiddleware
 
 
 def serve(

@@ -1,12 +1,12 @@
 """The worker runtime. Only the names exported here are public.
 
-`Worker.run` calls `supervisor.run`, which starts a `Dispatcher` in its own thread. The dispatcher
-claims jobs into `InFlight` and submits them to an `Executor`. Their outcomes go to the `Completer`,
-which the dispatcher flushes to the database. `Heartbeats` extends the claims meanwhile.
+`Worker.run` starts a `Dispatcher` in its own thread. The dispatcher claims jobs into `InFlight` and
+submits them to an `Executor`. Their outcomes go to the `Completer`, which the dispatcher flushes to
+the database. `Heartbeats` extends the claims meanwhile.
 """
 
-from .handlers import Handler
-from .routes import HandlerLookup, Route
+from ..job import Handler
+from .handlers import HandlerLookup, Route
 from .worker import Worker
 
 __all__ = ["Handler", "HandlerLookup", "Route", "Worker"]

@@ -8,7 +8,7 @@ import time
 from collections.abc import Mapping
 from math import inf
 
-from ..calls.rounds import Claim, Round
+from ..calls import Claim, Round
 from ..consume.claimed_job import ClaimedJob
 from ..engines.interface import Engine, Session
 from ..errors import Busy, StoreClosed, Unavailable

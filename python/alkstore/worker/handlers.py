@@ -1,4 +1,4 @@
-"""Checks that a handler really does its work when it is called or awaited."""
+"""Chooses the handler and time limit for each job, and checks that a handler does its work."""
 
 from __future__ import annotations
 
@@ -6,9 +6,100 @@ import inspect
 from collections.abc import Callable
 from functools import partial
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
-from typing import Any
+from typing import Any, NoReturn
 
-from ..job import Handler as Handler
+from ..calls.arguments import Duration, seconds
+from ..job import Handler, JobHandle
+
+
+class Route:
+    """The handler and time limit that a `HandlerLookup` chooses for a job.
+
+    Args:
+        handler: A function or coroutine function that takes the job.
+        timeout_s: How long the handler may run. None uses the worker's `timeout_s`.
+
+    Raises:
+        TypeError: `handler` is not a function or coroutine function.
+        InvalidOption: `timeout_s` is not a positive duration.
+    """
+
+    def __init__(self, handler: Handler, timeout_s: Duration | None = None) -> None:
+        self.handler: Any = validate_handler(handler)
+        self.timeout_s = None if timeout_s is None else seconds("timeout_s", timeout_s)
+        self._is_async = is_async(handler)
+
+    def _with_timeout(self, timeout_s: float) -> Route:
+        """Return a copy. Inspecting the handler again would cost as much as a short job."""
+        copy = object.__new__(Route)
+        copy.handler, copy.timeout_s, copy._is_async = self.handler, timeout_s, self._is_async
+        return copy
+
+
+class HandlerLookup:
+    """Chooses a handler for each job of a queue. Pass it to `Worker` in place of a handler.
+
+        routes = {"email": Route(send), "report": Route(build, timeout_s=600)}
+        Worker(store, {"default": HandlerLookup(lambda job: routes[job.payload["kind"]])})
+
+    Sync and async handlers can share a queue in this way.
+
+    Args:
+        function: Takes a job and returns its `Route`. It must be quick, must not use the database,
+            and may be called more than once for a job. If it raises an exception, such as `Fail`,
+            the effect is the same as if the handler had raised it.
+
+    Raises:
+        TypeError: `function` is not a plain function.
+    """
+
+    def __init__(self, function: Callable[[JobHandle[Any]], Route]) -> None:
+        if not callable(function) or is_async(function):
+            raise TypeError(f"HandlerLookup needs a function that returns a Route: {function!r}")
+        self._function = function
+
+
+class Routes:
+    """Finds the route of each job among a worker's handlers, and applies the default time limit."""
+
+    def __init__(
+        self, handlers: dict[str, Handler | HandlerLookup], timeout_s: float | None = None
+    ) -> None:
+        self._timeout_s = timeout_s
+        self._by_queue = {
+            queue: handler if isinstance(handler, HandlerLookup) else Route(handler, timeout_s)
+            for queue, handler in handlers.items()
+        }
+
+    def may_be(self, *, is_async: bool) -> bool:
+        """True if some job may get a handler of this kind."""
+        return any(
+            isinstance(route, HandlerLookup) or route._is_async == is_async
+            for route in self._by_queue.values()
+        )
+
+    def find(self, job: JobHandle[Any]) -> Route:
+        """Return the job's route. If the lookup fails, the route's handler raises its error."""
+        found = self._by_queue[job.queue]
+        if isinstance(found, Route):
+            return found
+        try:
+            route = found._function(job)
+            if not isinstance(route, Route):
+                raise TypeError(f"the HandlerLookup returned {route!r} instead of a Route")
+        except BaseException as error:
+            return Route(partial(_raise, error), self._timeout_s)
+        if route.timeout_s is None and self._timeout_s is not None:
+            return route._with_timeout(self._timeout_s)
+        return route
+
+
+def validate_handler_or_lookup(handler: Handler | HandlerLookup) -> Handler | HandlerLookup:
+    return handler if isinstance(handler, HandlerLookup) else validate_handler(handler)
+
+
+def _raise(error: BaseException, job: JobHandle[Any]) -> NoReturn:
+    raise error
 
 
 def validate_handler(handler: Handler) -> Handler:

@@ -15,7 +15,7 @@ from .completer import Completer
 from .executors import Executor
 from .in_flight import InFlight
 from .outcomes import outcome_of, timeout_error
-from .settings import Settings, spare_threads
+from .state import Settings, spare_threads
 
 log = logging.getLogger("alkstore")
 

@@ -20,7 +20,7 @@
 -- - `held` lists the queues whose backlog is held by their limit, so that more workers would not help. A slot is free for a
 --   moment after each ack, so the concurrency also counts as reached if the workers have enough handlers to fill it, apart from
 --   those that are busy with other queues. A rate can stay used up long after the last worker has stopped, so it counts only with
---   a worker or a running job, or if no worker has ever checked in. python/alkstore/ops/limits.py applies the same rule.
+--   a worker or a running job, or if no worker has ever checked in. python/alkstore/ops/views.py applies the same rule.
 -- - `command` is the command that serves each queue, judging by one of its jobs. `alkstore work` would ack a task's job without
 --   running the task. Its text is split at the colon, which migration tools would read as a placeholder.
 -- - `behind` counts the claimable jobs of each queue, and names the finding that applies if they have waited too long.

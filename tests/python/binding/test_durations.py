@@ -11,10 +11,10 @@ import pytest
 
 import alkstore
 from alkstore import InvalidOption, Retry, StopToken, Worker
-from alkstore.calls.durations import Duration
+from alkstore.calls.arguments import Duration
 from alkstore.queue_base import Options
 from alkstore.tasks import App
-from alkstore.tasks.options import TaskOptions
+from alkstore.tasks.app import TaskOptions
 from alkstore.tasks.task import CallOptions
 from alkstore.worker import Route
 from tests.python.helpers.clock import after

@@ -8,7 +8,7 @@ import pytest
 
 import alkstore
 from alkstore import InvalidPayload, RawJson
-from alkstore.calls.json_syntax import syntax_problem
+from alkstore.calls.payloads import syntax_problem
 
 PROBLEMS = {
     " ": "the text is empty at line 1, column 1",

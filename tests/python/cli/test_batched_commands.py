@@ -7,7 +7,7 @@ import psycopg
 import pytest
 
 import alkstore
-from alkstore.cli import progress
+from alkstore.cli import output as output_module
 from alkstore.ops import connections
 from tests.python.helpers.batches import (
     bury,
@@ -116,8 +116,8 @@ def test_a_command_that_stops_early_reports_its_count(command, error, status, re
 @pytest.mark.usefixtures("backlog")
 @pytest.mark.parametrize("engine", ["sqlite"])
 def test_progress_is_shown_only_on_a_terminal_and_then_erased(command, monkeypatch):
-    monkeypatch.setattr(progress, "_FIRST_S", 0)
-    monkeypatch.setattr(progress, "_EVERY_S", 0)
+    monkeypatch.setattr(output_module, "_FIRST_S", 0)
+    monkeypatch.setattr(output_module, "_EVERY_S", 0)
     assert command("sweep", "q", "--json") == (0, '{"queue": "q", "expired": 7, "pruned": 0}\n', "")
     monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
     shown = "".join(f"\revents deleted: {count}" for count in (3, 6, 7)) + f"\r{' ' * 17}\r"

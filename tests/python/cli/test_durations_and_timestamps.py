@@ -12,7 +12,7 @@ from itertools import groupby
 
 import pytest
 
-from alkstore.cli.timestamps import timestamp
+from alkstore.cli.arguments import timestamp
 from alkstore.ops.durations import duration
 
 ROUNDS = 2000

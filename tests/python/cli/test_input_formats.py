@@ -6,7 +6,8 @@ from datetime import UTC, datetime
 
 import pytest
 
-from alkstore.cli import input_encoding, parser
+from alkstore.cli import parser
+from alkstore.cli import payloads as payloads_module
 from tests.python.helpers.batches import set_batch_size
 from tests.python.helpers.commands import failure, feed, run
 
@@ -19,7 +20,7 @@ def payloads(store):
 
 @on_sqlite
 def test_byte_order_marks_crlf_and_blank_lines(command, store, monkeypatch):
-    monkeypatch.setattr(input_encoding, "_CHUNK_BYTES", 5)  # splits characters and line endings
+    monkeypatch.setattr(payloads_module, "_CHUNK_BYTES", 5)  # splits characters and line endings
     first, second = '{"to": "Grüße \u010a 😀"}', "[2]"
     for name in ("utf-8", "utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"):
         feed(monkeypatch, f"\ufeff{first}\r\n".encode(name))
@@ -32,7 +33,7 @@ def test_byte_order_marks_crlf_and_blank_lines(command, store, monkeypatch):
 @on_sqlite
 @pytest.mark.usefixtures("command")
 def test_refused_input_says_why_and_adds_nothing(capsys, store, monkeypatch):
-    monkeypatch.setattr(input_encoding, "_CHUNK_BYTES", 5)
+    monkeypatch.setattr(payloads_module, "_CHUNK_BYTES", 5)
     for data, flags, reason in [
         (b'{\r\n "a": 1,\r\n}', (), "not valid JSON: trailing comma at line 2, column 8\n"),
         (b'{"a": 1}\n{"a": 2}\n', (), "at line 2, column 1; the input looks like JSON Lines"),

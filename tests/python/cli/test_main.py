@@ -13,7 +13,7 @@ import psycopg
 import pytest
 
 import alkstore
-from alkstore.cli.commands import sql as _cli_sql
+from alkstore.cli.commands import installation as _cli_sql
 from alkstore.engines.installers import SCHEMA_VERSION, installer
 from tests.harness import releases
 from tests.harness.server import free_port

@@ -16,7 +16,7 @@ import psycopg
 import pytest
 
 import alkstore
-from alkstore.cli.commands import move
+from alkstore.cli.commands import installation
 from alkstore.ops.connections import connect_views
 from tests.harness import releases
 from tests.model import drivers
@@ -203,7 +203,7 @@ def test_every_table_is_thought_of(pg_url: str) -> None:
     sql = "SELECT tablename FROM pg_tables WHERE schemaname = 'alkstore'"
     with psycopg.connect(pg_url) as connection:
         assert {name for (name,) in connection.execute(sql)} == {
-            *move._TABLES,
+            *installation._TABLES,
             *("_lock", "_receipt", "_setting"),
         }
 
@@ -257,7 +257,7 @@ def test_nobody_else_writes_meanwhile(
     pg_url: str,
 ) -> None:
     alkstore.install(sqlite_path)
-    copy_table = move._copy_table
+    copy_table = installation._copy_table
 
     def look(source: Any, target: Any, table: str, within: str) -> int:
         with (
@@ -271,7 +271,7 @@ def test_nobody_else_writes_meanwhile(
                 there.execute("SELECT alkstore.enqueue('q', '1')")
         return copy_table(source, target, table, within)
 
-    monkeypatch.setattr(move, "_copy_table", look)
+    monkeypatch.setattr(installation, "_copy_table", look)
     assert run(capsys, "move", str(sqlite_path), pg_url)[0] == 0
 
 

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from alkstore import JobRecord, RawJson, Store
-from alkstore.cli.shell_handler import ShellHandler
+from alkstore.cli.commands.work import ShellHandler
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import is_gone, record, running
 

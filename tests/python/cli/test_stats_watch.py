@@ -18,7 +18,7 @@ from contextlib import contextmanager, suppress
 import pytest
 
 import alkstore
-from alkstore.cli.commands import stats as _cli_stats
+from alkstore.cli.commands import status as _cli_stats
 from alkstore.ops.views import Views
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import run

@@ -10,7 +10,8 @@ from contextlib import closing, redirect_stdout
 import psycopg
 import pytest
 
-from alkstore.cli import json_lines, main
+from alkstore.cli import main
+from alkstore.cli import payloads as payloads_module
 from alkstore.store import StoreCalls
 from tests.python.helpers.batches import record_results, set_batch_size
 from tests.python.helpers.commands import failure, feed
@@ -81,7 +82,7 @@ def test_the_final_newline_does_not_count(command, store, engine, monkeypatch, f
 @pytest.mark.parametrize("limit", ["MAX_LINES", "MAX_BYTES"])
 @pytest.mark.parametrize("line", [b"1\n", b"\n"])
 def test_endless_lines_are_refused(capsys, store, engine, monkeypatch, limit, line):
-    monkeypatch.setattr(json_lines, limit, 100)
+    monkeypatch.setattr(payloads_module, limit, 100)
     feed_endless(monkeypatch, line)
     error = failure(capsys, "enqueue", "q", "-", "--lines")
     assert error.startswith("alkstore: the input exceeds the limit of --lines, ")
@@ -126,7 +127,7 @@ def test_lines_with_a_serial_key_run_one_at_a_time(command, store, monkeypatch):
 @pytest.mark.usefixtures("store")
 def test_batches_are_limited_in_rows_and_bytes(command, monkeypatch):
     set_batch_size(monkeypatch, 3)
-    monkeypatch.setattr(json_lines, "_BATCH_BYTES", 20)
+    monkeypatch.setattr(payloads_module, "_BATCH_BYTES", 20)
     results = record_results(monkeypatch, "enqueue_batch")
     feed(monkeypatch, b"1\n" * 4 + b"1" * 30 + b"\n" + b"123456789\n" * 3)
     assert command("enqueue", "q", "-", "--lines")[0] == 0
@@ -158,8 +159,8 @@ def test_no_transaction_is_open_while_input_is_read(command, engine, target, mon
 @pytest.mark.parametrize("engine", ["sqlite"])
 def test_memory_does_not_grow_with_the_input(target, monkeypatch, tmp_path):
     set_batch_size(monkeypatch, 100)
-    monkeypatch.setattr(json_lines, "_IN_MEMORY", 1)
-    monkeypatch.setattr("alkstore.ops.id_spool._IN_MEMORY", 1)
+    monkeypatch.setattr(payloads_module, "_IN_MEMORY", 1)
+    monkeypatch.setattr("alkstore.ops.bulk._IN_MEMORY", 1)
 
     def peak(count):
         feed(monkeypatch, b'{"to": 1234567}\n' * count)
@@ -181,7 +182,7 @@ def test_memory_does_not_grow_with_the_input(target, monkeypatch, tmp_path):
 @pytest.mark.usefixtures("command")
 @pytest.mark.parametrize("engine", ["sqlite"])
 def test_a_temporary_file_that_cannot_be_written(capsys, store, engine, monkeypatch, tmp_path):
-    monkeypatch.setattr(json_lines, "_IN_MEMORY", 1)
+    monkeypatch.setattr(payloads_module, "_IN_MEMORY", 1)
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path / "missing"))
     feed(monkeypatch, b"1\n2\n")
     assert "nothing was added; set TMPDIR" in failure(capsys, "enqueue", "q", "-", "--lines")

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from alkstore.cli.shell_handler import ShellHandler
+from alkstore.cli.commands.work import ShellHandler
 from alkstore.engines.installers import installer
 from tests.python.cli.test_shell_handler import working
 from tests.python.helpers.waiting import until

@@ -13,7 +13,7 @@ import pytest
 import alkstore
 from alkstore import Fail, JobHandle, Retry, StopToken, Store, Worker
 from alkstore.consume import maintenance
-from alkstore.consume.activity import QueueActivity, _histogram
+from alkstore.consume.maintenance import QueueActivity, _histogram
 from tests.python.helpers.clock import START, Clock
 from tests.python.helpers.consumers import Consumer
 from tests.python.helpers.waiting import until

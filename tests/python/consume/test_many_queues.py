@@ -11,8 +11,7 @@ import pytest
 import alkstore
 from alkstore import AlkstoreError, Store
 from alkstore.calls import CheckIn
-from alkstore.consume.activity import QueueActivity
-from alkstore.consume.maintenance import _CHECK_IN_INTERVAL_S, Maintenance
+from alkstore.consume.maintenance import _CHECK_IN_INTERVAL_S, Maintenance, QueueActivity
 from tests.python.helpers.clock import START
 from tests.python.helpers.workers import execute, warnings
 

@@ -9,8 +9,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from alkstore import Store
-from alkstore.ops.job_filter import JobFilter
-from alkstore.ops.job_search import JobPage, find_jobs
+from alkstore.ops.job_search import JobFilter, JobPage, find_jobs
 from alkstore.ops.views import Views
 
 PAGE = 50

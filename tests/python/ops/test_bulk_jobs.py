@@ -5,10 +5,10 @@ import re
 import pytest
 
 import alkstore
-from alkstore.ops import bulk_jobs
-from alkstore.ops.bulk_jobs import apply, apply_to, preview
+from alkstore.ops import bulk
+from alkstore.ops.bulk import apply, apply_to, preview
 from alkstore.ops.connections import connect_views
-from alkstore.ops.job_filter import JobFilter
+from alkstore.ops.job_search import JobFilter
 from tests.python.helpers.batches import (
     bury,
     dead_ids,
@@ -126,7 +126,7 @@ def test_batches_before_an_error_are_committed_and_counted(store, views, monkeyp
 def test_an_incomplete_preview_covers_what_it_counted(
     store, views, monkeypatch, most, time_limit_s
 ):
-    monkeypatch.setattr(bulk_jobs, "_PREVIEW_JOBS", most)
+    monkeypatch.setattr(bulk, "_PREVIEW_JOBS", most)
     bury(store.queue("q"), 9)
     shown = preview(views, "discard", JobFilter(), time_limit_s=time_limit_s)
     assert not shown.is_complete
@@ -138,7 +138,7 @@ def test_an_incomplete_preview_covers_what_it_counted(
 def test_a_damaged_bound_or_an_unknown_action_is_refused(store, views):
     bury(store.queue("q"), 2)
     bound = preview(views, "discard", JobFilter(), time_limit_s=None).bound
-    for damaged in ("", "x", "é", bound[:-3], bulk_jobs._encode(1, [2**63])):
+    for damaged in ("", "x", "é", bound[:-3], bulk._encode(1, [2**63])):
         with pytest.raises(alkstore.InvalidOption, match="start the action again"):
             apply(store, views, "discard", JobFilter(), damaged)
     with pytest.raises(alkstore.InvalidOption, match="not 'ack'"):

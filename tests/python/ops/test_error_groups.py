@@ -6,7 +6,7 @@ from contextlib import closing
 
 import pytest
 
-from alkstore.ops import error_groups
+from alkstore.ops import dead_jobs
 from alkstore.ops.connections import connect_views
 
 # Each group's text in the dashboard, and its errors.
@@ -86,7 +86,7 @@ def test_both_engines_compute_the_same_text(target, store):
     for number, error in enumerate(errors):
         fail_with(store.queue(str(number)), [error])
     groups, details = read(target)
-    texts = [error_groups.error_group(error.encode()) for error in errors]
+    texts = [dead_jobs.error_group(error.encode()) for error in errors]
     assert sorted(groups) == [(str(number), text, 1) for number, text in enumerate(texts)]
     assert texts[0] == "..., ... and 東京@example.com"
     assert len(details) == len(errors)
@@ -105,7 +105,7 @@ def test_doctor_finishes_on_an_error_that_is_not_utf8(target, store):
 
 def test_the_patterns_take_linear_time():
     """In quadratic time, each of these searches would outlast the test's timeout."""
-    patterns = [error_groups._NUMBERS, *(pattern for pattern, _ in error_groups._ADDRESSES)]
+    patterns = [dead_jobs._NUMBERS, *(pattern for pattern, _ in dead_jobs._ADDRESSES)]
     for start, part in [("", "a"), ("", "a'"), ("", "a@"), ("a@", "1."), ("a://", ".")]:
         text = start + part * 300_000
         for pattern in patterns:

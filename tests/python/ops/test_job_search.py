@@ -8,12 +8,10 @@ import pytest
 
 import alkstore
 from alkstore import InvalidOption, RawJson
-from alkstore.ops import job_cursor, job_order, job_search
+from alkstore.ops import job_search
 from alkstore.ops.connections import connect_views
-from alkstore.ops.job_filter import CONDITIONS, JobFilter
-from alkstore.ops.job_search import find_jobs
-from alkstore.ops.payload_text import TASK_CHARS
-from alkstore.ops.views import PREVIEW_CHARS
+from alkstore.ops.job_search import CONDITIONS, JobFilter, find_jobs
+from alkstore.ops.views import PREVIEW_CHARS, TASK_CHARS
 
 
 @pytest.fixture
@@ -89,8 +87,8 @@ def test_every_condition_is_listed_in_order_whatever_the_page_size(store, clock,
 
 
 def test_many_overdue_jobs_and_crowded_seconds_are_listed_once(store, clock, views, monkeypatch):
-    monkeypatch.setattr(job_order, "_MAX_MERGED", 1)
-    monkeypatch.setattr(job_order, "_MAX_TIED", 2)
+    monkeypatch.setattr(job_search, "_MAX_MERGED", 1)
+    monkeypatch.setattr(job_search, "_MAX_TIED", 2)
     jobs = add_every_condition(store, "q", clock)
     jobs += [("ready", job_id) for job_id in store.queue("r").enqueue_batch(range(4), delay_s=1)]
     clock.advance(1)
@@ -203,9 +201,9 @@ def test_a_damaged_or_foreign_cursor_is_rejected(store, views):
     store.queue("q").enqueue_batch(range(3))
     cursor = next(read_pages(views, 1)).next
     search = f"{views.is_postgres} {JobFilter()!a}"
-    position = job_cursor.decode(cursor, search)
+    position = job_search.decode(cursor, search)
     changes = [{"stage": 9}, {"as_of": 2**62}, {"key": ("x",)}, {"queue": 1}, {"crowded_at": 1}]
-    forged = [job_cursor.encode(position._replace(**change), search) for change in changes]
+    forged = [job_search.encode(position._replace(**change), search) for change in changes]
     for bad in ["", "7", "é", cursor[:-1], cursor[1:], cursor.swapcase(), f"{cursor}A", *forged]:
         with pytest.raises(InvalidOption, match="Start again from the first page"):
             ids(views, after=bad)

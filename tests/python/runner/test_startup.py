@@ -10,7 +10,7 @@ import pytest
 
 import alkstore
 from alkstore import Busy, StopToken, Unavailable
-from alkstore.engines.backoff import Backoff
+from alkstore.engines.retries import Backoff
 from alkstore.runner import scheduling
 from alkstore.runner.periodic import stored_schedules
 from alkstore.tasks import App, Daily
@@ -34,7 +34,7 @@ def declare(app, schedule="@every 5m", name="refresh"):
 @pytest.mark.parametrize("error", [Busy, Unavailable])
 def test_each_call_before_the_first_claim_is_retried(target, monkeypatch, error):
     monkeypatch.setattr(Backoff, "next_s", lambda _: 0)
-    monkeypatch.setattr("alkstore.worker.supervisor.run", lambda *_: started.append(failing))
+    monkeypatch.setattr("alkstore.worker.worker.run", lambda *_: started.append(failing))
     started = []
     with closing(App(target, name="shop")) as old, closing(App(target, name="shop")) as new:
         declare(old, name="retired")

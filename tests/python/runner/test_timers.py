@@ -11,8 +11,13 @@ import pytest
 
 import alkstore
 from alkstore.runner.calendars import Daily
-from alkstore.runner.periodic import Declaration, maintain, stored_schedules
-from alkstore.runner.timers import run_timer_job, with_timer_jobs
+from alkstore.runner.periodic import (
+    Declaration,
+    maintain,
+    run_timer_job,
+    stored_schedules,
+    with_timer_jobs,
+)
 from alkstore.testing import drain, enqueued
 from tests.harness.releases import unpacked
 from tests.python.helpers.clock import START, Clock

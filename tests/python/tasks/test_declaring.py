@@ -10,7 +10,7 @@ import pytest
 
 from alkstore import InvalidName, InvalidOption, InvalidSpec
 from alkstore.tasks import App, Daily
-from alkstore.tasks.modules import import_name
+from alkstore.tasks.app import import_name
 
 module_app = App(":memory:")
 

@@ -15,8 +15,7 @@ from pydantic import BaseModel, Field, StrictInt
 
 from alkstore import InvalidPayload
 from alkstore.tasks import App, arguments, current_job
-from alkstore.tasks.arguments import Parameters
-from alkstore.tasks.comparison import difference
+from alkstore.tasks.arguments import Parameters, difference
 from alkstore.testing import drain, enqueued
 
 ID = UUID("12345678-1234-5678-1234-567812345678")

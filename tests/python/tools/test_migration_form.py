@@ -13,9 +13,8 @@ import psycopg
 import pytest
 
 import alkstore
-from alkstore.engines import migrations
-from alkstore.engines.installers import ENGINES
-from alkstore.engines.migrations import BREAKPOINT, migration_script
+from alkstore.engines import installers
+from alkstore.engines.installers import BREAKPOINT, ENGINES, migration_script
 from tests.python.helpers.catalog import snapshot
 from tests.python.helpers.commands import failure, run
 
@@ -68,7 +67,7 @@ def test_the_sqlite_statements_install_what_the_installer_does():
 def test_sqlite_is_split_only_between_statements(monkeypatch):
     trigger = "CREATE TRIGGER t AFTER INSERT ON a BEGIN\n  SELECT ';'; -- it's; here\nEND"
     script = f"-- a; b\nSELECT 1; ; /* c; */ SELECT 2 -- d\n;\n{trigger};  -- e;\n"
-    monkeypatch.setattr(migrations, "installer", lambda *_, **__: script)
+    monkeypatch.setattr(installers, "installer", lambda *_, **__: script)
     assert alkstore.migration_statements("sqlite") == ["SELECT 1", "SELECT 2 -- d\n", trigger]
 
 
@@ -77,7 +76,7 @@ def test_any_text_is_escaped_on_postgres_and_arrives_unchanged(
     empty_pg_url, monkeypatch, conforming
 ):
     script = f"-- a\nDO $do$ BEGIN CREATE TABLE t AS SELECT $t${AWKWARD}$t$::text; END $do$;\n"
-    monkeypatch.setattr(migrations, "installer", lambda *_, **__: script)
+    monkeypatch.setattr(installers, "installer", lambda *_, **__: script)
     [statement] = alkstore.migration_statements("postgres")
     assert all(re.search(pattern, AWKWARD) for pattern in HAZARDS.values())
     assert hazards(statement) == []

@@ -7,9 +7,9 @@ from urllib.parse import urlencode
 import pytest
 
 from alkstore import web
-from alkstore.ops import bulk_jobs, cache
+from alkstore.ops import bulk, cache
 from alkstore.ops.views import COUNTS, Views
-from alkstore.web import cached_views, job_list
+from alkstore.web import pages as pages_module
 from tests.python.helpers.batches import bury, dead_ids
 from tests.python.helpers.commands import trouble
 from tests.python.helpers.html import SAME_ORIGIN_HEADERS, Page, client
@@ -87,7 +87,7 @@ def test_pages_keep_the_filter_and_count_nothing(app, store, monkeypatch):
 @on_sqlite
 def test_a_search_that_stopped_early_offers_to_continue(app, store, monkeypatch):
     store.queue("q").enqueue_batch(["hay"] * 200 + ["needle"])
-    monkeypatch.setattr(job_list, "_TIME_LIMIT_S", 1e-9)
+    monkeypatch.setattr(pages_module, "_TIME_LIMIT_S", 1e-9)
     page = get(app, "jobs?payload=needle")
     assert "stopped at its time limit before it found a match. Continue the search" in page.text
     assert "no jobs" not in page.text.lower()
@@ -97,7 +97,7 @@ def test_a_search_that_stopped_early_offers_to_continue(app, store, monkeypatch)
 
 @on_sqlite
 def test_slow_searches_block_no_other_page(app, monkeypatch):
-    started, finish, find_jobs = Semaphore(0), Event(), job_list.find_jobs
+    started, finish, find_jobs = Semaphore(0), Event(), pages_module.find_jobs
 
     def find_slowly(views, job_filter, **options):
         if job_filter.error:
@@ -105,11 +105,11 @@ def test_slow_searches_block_no_other_page(app, monkeypatch):
             assert finish.wait(60)
         return find_jobs(views, job_filter, **options)
 
-    monkeypatch.setattr(job_list, "find_jobs", find_slowly)
-    with ThreadPoolExecutor(cached_views._MAX_SEARCHES) as pool:
+    monkeypatch.setattr(pages_module, "find_jobs", find_slowly)
+    with ThreadPoolExecutor(pages_module._MAX_SEARCHES) as pool:
         try:
             searches = [
-                pool.submit(app.get, "/jobs?error=x") for _ in range(cached_views._MAX_SEARCHES)
+                pool.submit(app.get, "/jobs?error=x") for _ in range(pages_module._MAX_SEARCHES)
             ]
             assert all(started.acquire(timeout=60) for _ in searches)
             statuses = [app.get(url).status_code for url in ("/", "/jobs", "/jobs?key=k")]
@@ -186,7 +186,7 @@ def test_a_confirmation_says_when_it_is_partial_or_empty(app, store, monkeypatch
     store.queue("q").enqueue_batch(range(3))
     nothing = get(app, "confirm?action=discard")
     assert ("Nothing to discard" in nothing.text, nothing.forms) == (True, [])
-    monkeypatch.setattr(bulk_jobs, "_PREVIEW_JOBS", 2)
+    monkeypatch.setattr(bulk, "_PREVIEW_JOBS", 2)
     page = get(app, "confirm?action=cancel")
     assert "more jobs may match. Only the 2 jobs counted so far" in page.text
     assert confirm(app, page) == "jobs?did=cancel&took=2"

@@ -11,8 +11,8 @@ import pytest
 import alkstore
 from alkstore import web
 from alkstore.target import display_name
-from alkstore.web.activity import quantile_range
-from alkstore.web.payloads import task_call
+from alkstore.web.pages import quantile_range
+from alkstore.web.rendering import task_call
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import trouble
 from tests.python.helpers.html import Page, client

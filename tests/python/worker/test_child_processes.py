@@ -13,7 +13,7 @@ import pytest
 import alkstore
 from alkstore import AlkstoreError, InvalidOption, Worker
 from alkstore.worker.executors import base
-from alkstore.worker.executors.processes import slot
+from alkstore.worker.executors.processes import executor as executor_module
 from alkstore.worker.executors.processes.executor import ProcessExecutor
 from alkstore.worker.in_flight import InFlight
 from tests.python.helpers import process_handlers as handlers
@@ -36,7 +36,7 @@ sqlite_only = pytest.mark.parametrize("engine", ["sqlite"])
 def folder(tmp_path, monkeypatch):
     monkeypatch.setenv(handlers.FOLDER_VARIABLE, str(tmp_path))
     monkeypatch.setitem(sys.modules, "__main__", ModuleType("__main__"))  # do not import pytest
-    monkeypatch.setattr(slot, "EXIT_TIMEOUT_S", 60)  # for a busy machine
+    monkeypatch.setattr(executor_module, "EXIT_TIMEOUT_S", 60)  # for a busy machine
     return tmp_path
 
 
@@ -55,7 +55,7 @@ def executors(monkeypatch):
         created.append(executor)
 
     monkeypatch.setattr(ProcessExecutor, "__init__", record_executor)
-    monkeypatch.setattr(slot, "_PROBE_INTERVAL_S", 0.01)
+    monkeypatch.setattr(executor_module, "_PROBE_INTERVAL_S", 0.01)
     return created
 
 
@@ -159,7 +159,7 @@ def test_an_error_on_leaving_the_lifespan_is_logged(store, queue, caplog):
 
 @sqlite_only
 def test_a_timeout_cancels_an_async_handler_and_then_ends_its_child(store, queue, monkeypatch):
-    monkeypatch.setattr(slot, "_CLEANUP_TIMEOUT_S", 60)
+    monkeypatch.setattr(executor_module, "_CLEANUP_TIMEOUT_S", 60)
     hung = add(queue, "hang_async", payload={"timeout_s": 0.1}, serial_key="k", max_attempts=1)
     add(queue, "find_survivors", serial_key="k")
     burst(store, processes=2, tracebacks=True, initializer=handlers.note_exit)
@@ -175,7 +175,7 @@ def test_a_timeout_cancels_an_async_handler_and_then_ends_its_child(store, queue
 def test_a_timeout_reports_where_a_killed_handler_was(store, queue, caplog, monkeypatch):
     monkeypatch.setattr("alkstore.worker.executors.processes.process._DUMP_TIMEOUT_S", 60)
     ids = {name: add(queue, name) for name in ("hang", "block_loop", "ignore_cancellation")}
-    monkeypatch.setattr(slot, "_CLEANUP_TIMEOUT_S", 4)
+    monkeypatch.setattr(executor_module, "_CLEANUP_TIMEOUT_S", 4)
     burst(store, processes=3, timeout_s=4, tracebacks=True, initializer=handlers.import_asyncio)
     for name, job_id in ids.items():
         error = record(queue, job_id).retry_error
@@ -355,7 +355,7 @@ def test_children_are_recycled(store, queue, caplog):
 
 @sqlite_only
 def test_a_child_that_does_not_exit_is_killed(store, queue, caplog, monkeypatch):
-    monkeypatch.setattr(slot, "EXIT_TIMEOUT_S", 0.1)
+    monkeypatch.setattr(executor_module, "EXIT_TIMEOUT_S", 0.1)
     add(queue, "leave_thread")
     burst(store)
     assert not is_alive(*notes("pids"))

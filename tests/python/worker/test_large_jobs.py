@@ -10,7 +10,7 @@ import pytest
 
 from alkstore import StopToken, Unavailable
 from alkstore.calls import postgres
-from alkstore.consume import claimers, large_payloads
+from alkstore.consume import claimed_job, claimers
 from alkstore.consume.claimers import Claimers
 from alkstore.engines.wakeup import Wakeup
 from alkstore.worker import dispatcher, in_flight
@@ -27,7 +27,7 @@ LARGE = "x" * 9_998  # an eighth of the budget, as 1 MB is of the real one
 def small_budget(monkeypatch):
     for module in (
         postgres,
-        large_payloads,
+        claimed_job,
         claimers,
         in_flight,
         dispatcher,

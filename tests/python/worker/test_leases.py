@@ -8,7 +8,7 @@ import pytest
 
 from alkstore import StopToken, Worker
 from alkstore.consume.claimers import Claimers
-from alkstore.worker import dispatcher, rounds
+from alkstore.worker import dispatcher
 from alkstore.worker.in_flight import InFlight
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, is_gone, record, running
@@ -65,7 +65,7 @@ def test_a_claim_that_lapsed_before_its_job_started_is_not_counted(
 @pytest.mark.parametrize("options", [{"serial_key": "k"}, {"max_attempts": 1}])
 def test_a_job_that_must_not_wait_does_not_pause_a_busy_worker(store, gate, monkeypatch, options):
     monkeypatch.setattr(InFlight, "_prefetch_target", lambda in_flight: 100)
-    monkeypatch.setattr(rounds, "_ALONE_WAIT_S", LONG_S)
+    monkeypatch.setattr(dispatcher, "_ALONE_WAIT_S", LONG_S)
     queue, ran = store.queue("q"), []
     store.queue("long").enqueue(1)
     with running(store, {"long": gate, "q": ran.append}, concurrency=2):
@@ -78,7 +78,7 @@ def test_a_job_that_must_not_wait_does_not_pause_a_busy_worker(store, gate, monk
 
 
 def test_a_worker_stops_waiting_for_a_job_that_another_runs_alone(store, clock, gate, monkeypatch):
-    monkeypatch.setattr(rounds, "_ALONE_WAIT_S", LONG_S)
+    monkeypatch.setattr(dispatcher, "_ALONE_WAIT_S", LONG_S)
     stops, run_round = [], store._calls.run_round
 
     def watched(execute, work):

@@ -10,7 +10,7 @@ import pytest
 
 import alkstore
 from alkstore import Busy, Store
-from alkstore.engines import log_throttle
+from alkstore.engines import retries
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, running
 
@@ -28,7 +28,7 @@ def test_what_fails_again_and_again_is_told_a_line_a_second_and_each_in_turn(
     store: Store, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     now = 1000.0
-    monkeypatch.setattr(log_throttle.time, "monotonic", lambda: now)
+    monkeypatch.setattr(retries.time, "monotonic", lambda: now)
     log_throttled = store._engine.log_throttled
     for _ in range(60):  # six seconds of two things that go wrong ten times a second
         log_throttled("wakes: %s", "gone")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from alkstore import JobHandle, Store
-from alkstore.worker import rounds
+from alkstore.worker import dispatcher
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, Gate, count, is_gone, record, running
 from tests.torture.poison import survivors
@@ -41,13 +41,13 @@ def test_what_is_to_be_alone_waits_for_the_end_of_the_others(store: Store, gate:
 def test_long_jobs_are_waited_for_once(
     store: Store, gate: Gate, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(rounds, "_ALONE_WAIT_S", 0.1)
+    monkeypatch.setattr(dispatcher, "_ALONE_WAIT_S", 0.1)
     queue = store.queue("q", visibility_timeout_s=1, max_attempts=2)
     store.queue("long").enqueue(1)
 
     def handle(job: JobHandle) -> None:
         assert job.alone
-        monkeypatch.setattr(rounds, "_ALONE_WAIT_S", LONG_S)
+        monkeypatch.setattr(dispatcher, "_ALONE_WAIT_S", LONG_S)
 
     with running(store, {"long": gate, "q": handle}, concurrency=4):
         until(lambda: len(gate.begun) == 1)

@@ -10,11 +10,11 @@ from types import SimpleNamespace
 import pytest
 
 from alkstore import Busy, Fail, Retry, Snooze, StopToken, Worker
-from alkstore.calls import Call
-from alkstore.calls.rounds import Round
+from alkstore.calls import Call, Round
 from alkstore.consume.claimed_job import ClaimedJob
 from alkstore.consume.claimers import Claimer
-from alkstore.worker import completer, pace, rounds
+from alkstore.worker import completer, dispatcher
+from alkstore.worker import in_flight as in_flight_module
 from alkstore.worker.completer import Completer
 from alkstore.worker.dispatcher import Dispatcher
 from alkstore.worker.in_flight import InFlight
@@ -178,7 +178,7 @@ def test_how_a_round_is_divided(wanted, free, backlogs, shares):
     due = [Claimer(str(number)) for number in range(len(backlogs))]
     for claimer, backlog in zip(due, backlogs, strict=True):
         claimer.has_backlog = backlog == "y"
-    assert list(rounds._divide(wanted, free, due).values()) == shares
+    assert list(dispatcher._divide(wanted, free, due).values()) == shares
 
 
 @pytest.mark.parametrize(
@@ -202,11 +202,11 @@ def chained(store, engine, monkeypatch):
     """Makes workers chain their rounds whenever they may. Lists the sizes of those rounds."""
     if engine != "postgres":
         pytest.skip("only a server can work during a claim")
-    monkeypatch.setattr(pace.Pace, "starts_per_round", lambda _: 1000)
+    monkeypatch.setattr(in_flight_module.Pace, "starts_per_round", lambda _: 1000)
     monkeypatch.setattr("alkstore.worker.in_flight._PREFETCH_WINDOW_S", LONG_S)
     monkeypatch.setattr("alkstore.worker.in_flight._STALE_AFTER_S", LONG_S)
-    monkeypatch.setattr(rounds, "_MAX_CHAIN_S", LONG_S)
-    commit, sizes = rounds.Rounds._commit, []
+    monkeypatch.setattr(dispatcher, "_MAX_CHAIN_S", LONG_S)
+    commit, sizes = dispatcher.Rounds._commit, []
 
     def watched(self, session, due, wanted, *more, **options):
         if self._undelivered:
@@ -215,7 +215,7 @@ def chained(store, engine, monkeypatch):
         if not self._shutdown.is_requested():  # as if the handlers were always faster
             until(lambda: self._shutdown.is_requested() or not self._in_flight._prefetched)
 
-    monkeypatch.setattr(rounds.Rounds, "_commit", watched)
+    monkeypatch.setattr(dispatcher.Rounds, "_commit", watched)
     return sizes
 
 
@@ -263,8 +263,8 @@ def test_an_executor_that_fails_during_chained_rounds_strands_no_job(
 
 def test_the_pace_is_that_of_the_jobs_that_waited(monkeypatch):
     now = 0.0
-    monkeypatch.setattr(pace, "time", SimpleNamespace(monotonic=lambda: now))
-    estimate = pace.Pace()
+    monkeypatch.setattr(in_flight_module, "time", SimpleNamespace(monotonic=lambda: now))
+    estimate = in_flight_module.Pace()
     estimate.claimed(2**-6, 0, 0)  # no job had to wait, so nothing is known
     estimate.all_started()
     assert estimate.starts_per_round() == 0

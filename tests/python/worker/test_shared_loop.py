@@ -11,8 +11,7 @@ import pytest
 from alkstore import AsyncStore, Worker, WorkerStalled
 from alkstore.worker import HandlerLookup, Route, dispatcher, time_limits
 from alkstore.worker.executors import coroutines
-from alkstore.worker.settings import Caller
-from alkstore.worker.shutdown import Shutdown
+from alkstore.worker.state import Caller, Shutdown
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, Running, is_gone, record, running, warnings
 

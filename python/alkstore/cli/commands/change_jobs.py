@@ -9,18 +9,27 @@ from collections.abc import Iterable
 from ...calls import batches
 from ...calls.arguments import name_text, unix_seconds
 from ...errors import AlkstoreError
-from ...ops import bulk_jobs
+from ...ops import bulk
+from ...ops.bulk import id_spool
 from ...ops.formatting import json_line, printable
-from ...ops.id_spool import id_spool
-from ...ops.job_filter import CONDITIONS
+from ...ops.job_search import CONDITIONS
 from ...store import Store
-from ..database import open_store, open_views
+from ..arguments import (
+    Subparsers,
+    add_command,
+    add_json,
+    add_positional,
+    add_url,
+    describe_queue,
+    open_store,
+    open_views,
+    queue_name,
+    queue_or_outbox,
+    timestamp,
+)
 from ..errors import NotFoundError, UsageError
 from ..job_filters import add_queue_and_filters, describe_scope, given_filters, job_filter
-from ..progress import Progress
-from ..queue_names import describe_queue, queue_name, queue_or_outbox
-from ..shared_arguments import Subparsers, add_command, add_json, add_positional, add_url
-from ..timestamps import timestamp
+from ..output import Progress
 from ..typos import warn_if_unknown_queue
 
 _SELECTION_HELP = "Select the jobs by ID, with filters, or with --all."
@@ -155,12 +164,12 @@ def _apply_to_matches(store: Store, options: argparse.Namespace) -> int:
             Progress(f"{_noun(options)} found", commits=False) as progress,
         ):
             if action == "cancel":
-                found = bulk_jobs.matching_ids(views, action, filter)
+                found = bulk.matching_ids(views, action, filter)
             else:
                 error = name_text("--error", options.error or "")
                 before = unix_seconds("--before", options.before)
-                found = bulk_jobs.dead_ids(views, filter, error, before)
-            job_ids.extend(bulk_jobs.in_order(action, progress.counted(found)))
+                found = bulk.dead_ids(views, filter, error, before)
+            job_ids.extend(bulk.in_order(action, progress.counted(found)))
             found_at = views.now()
         if not job_ids and action != "cancel" and not options.all_queues:
             # A missing privilege is reported even if no job matches.
@@ -170,7 +179,7 @@ def _apply_to_matches(store: Store, options: argparse.Namespace) -> int:
             open_views(options) as views,
             Progress(f"{_noun(options)} {_PAST[action]}", len(job_ids)) as progress,
         ):
-            for count in bulk_jobs.apply_to_found(store, views, action, filter, job_ids, found_at):
+            for count in bulk.apply_to_found(store, views, action, filter, job_ids, found_at):
                 progress.add(count)
     return progress.done
 

@@ -7,12 +7,7 @@ import sys
 from collections.abc import Iterable, Iterator
 
 from ...ops.formatting import json_line
-from ..database import open_store
-from ..errors import UsageError
-from ..json_lines import enqueue_lines
-from ..payloads import read_payload
-from ..queue_names import queue_name, queue_or_outbox
-from ..shared_arguments import (
+from ..arguments import (
     Subparsers,
     add_command,
     add_json,
@@ -20,7 +15,12 @@ from ..shared_arguments import (
     add_queue,
     add_url,
     job_options,
+    open_store,
+    queue_name,
+    queue_or_outbox,
 )
+from ..errors import UsageError
+from ..payloads import enqueue_lines, read_payload
 
 
 def register(commands: Subparsers) -> None:

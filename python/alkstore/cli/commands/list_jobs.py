@@ -1,34 +1,64 @@
-"""The `jobs` and `dead` commands, which list or search the jobs of a queue."""
+"""The `jobs`, `dead` and `get` commands, which list, search and show jobs."""
 
 from __future__ import annotations
 
 import argparse
 import sys
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import closing
 from dataclasses import dataclass
 from itertools import islice
+from shutil import get_terminal_size
 from tempfile import SpooledTemporaryFile
 from time import monotonic
+from typing import TypeAlias
 
+from ...calls.arguments import integer
 from ...ops.durations import duration
-from ...ops.formatting import json_line, printable
-from ...ops.job_filter import CONDITIONS
-from ...ops.job_search import find_jobs
+from ...ops.formatting import (
+    Column,
+    decode_escapes,
+    format_utc,
+    json_line,
+    printable,
+    relative_time,
+    table,
+    truncate,
+    truncate_middle,
+)
+from ...ops.job_search import CONDITIONS, find_jobs
 from ...ops.views import Row, Views
-from .. import job_tables
-from ..database import open_views
-from ..errors import UsageError
+from ..arguments import (
+    Subparsers,
+    add_command,
+    add_job,
+    add_json,
+    add_url,
+    describe_queue,
+    open_views,
+    queue_as_arguments,
+    queue_name,
+)
+from ..errors import NotFoundError, UsageError
 from ..job_filters import add_queue_and_filters, describe_scope, given_filters, job_filter
-from ..listing import without_now
-from ..queue_names import queue_name
-from ..shared_arguments import Subparsers, add_command, add_json, add_url
+from ..output import without_now
 from ..typos import warn_if_unknown_queue
 
 # The default limit fits a 24-line terminal, together with the header and the closing note.
 _DEFAULT_LIMIT = 20
 _DEFAULT_TIME_LIMIT_S = 10
 _PAGE_SIZE = 200  # with --json, this many whole payloads are in memory
+
+# The columns of a table, each with the function that formats a job's cell.
+Layout: TypeAlias = dict[Column, Callable[[Row], str]]
+
+# Long lists are printed as tables of this many rows, because column widths are computed in memory.
+_ROWS_PER_TABLE = 1000
+
+
+def register(commands: Subparsers) -> None:
+    _register_list_jobs(commands)
+    _register_get_job(commands)
 
 
 @dataclass
@@ -39,7 +69,7 @@ class _End:
     timed_out: bool = False
 
 
-def register(commands: Subparsers) -> None:
+def _register_list_jobs(commands: Subparsers) -> None:
     command = add_command(
         commands,
         "jobs",
@@ -114,7 +144,7 @@ def _list(options: argparse.Namespace) -> Iterator[str]:
     if options.time_limit_s is not None and options.time_limit_s <= 0:
         raise UsageError(f"--time-limit-s must be greater than 0, not {options.time_limit_s}")
     read, end = _search if is_search else _read_queue, _End()
-    layout = job_tables.DEAD if options.listed == "dead" else job_tables.LIVE
+    layout = DEAD if options.listed == "dead" else LIVE
     with SpooledTemporaryFile(1 << 20, "w+", encoding="utf-8") as spool:
         # Read all rows before printing any. A pager can stay open for hours, and a statement that
         # stayed open with it would block vacuum on PostgreSQL and let the WAL grow on SQLite.
@@ -122,7 +152,7 @@ def _list(options: argparse.Namespace) -> Iterator[str]:
             for text in (
                 (json_line(without_now(row)) for row in rows)
                 if options.json
-                else job_tables.tables(rows, layout, with_queue=options.all_queues)
+                else tables(rows, layout, with_queue=options.all_queues)
             ):
                 spool.write(f"{text}\n")
         empty = spool.tell() == 0
@@ -176,3 +206,95 @@ def _search(views: Views, options: argparse.Namespace, end: _End) -> Generator[R
                 f"may match; continue with --after={after}, or raise --time-limit-s"
             )
             return
+
+
+def _when(job: Row) -> str:
+    column = "claim_expires_at" if job["state"] == "processing" else "run_at"
+    column = {"expired": "expires_at", "dead": "died_at"}.get(job["condition"], column)
+    return relative_time(job[column], job["now"])
+
+
+def _attempts(job: Row) -> str:
+    """Format the attempts that count toward max_attempts, which excludes released claims."""
+    return f"{job['attempts'] - job['released']}/{job['max_attempts']}"
+
+
+def _worker_or_error(job: Row) -> str:
+    column = {"processing": "worker_id", "dead": "last_error"}.get(job["state"], "retry_error")
+    return job[column] or ""
+
+
+LIVE: Layout = {
+    Column("STATE"): lambda job: job["condition"],
+    Column("WHEN"): _when,
+    Column("ATTEMPTS", right=True): _attempts,
+    Column("PRIORITY", right=True): lambda job: str(job["priority"]),
+    Column("WORKER/ERROR", truncate=truncate): _worker_or_error,
+}
+DEAD: Layout = {
+    Column("DIED"): _when,
+    Column("ATTEMPTS", right=True): _attempts,
+    Column("ERROR", truncate=truncate): _worker_or_error,
+}
+
+
+def tables(jobs: Iterator[Row], details: Layout, *, with_queue: bool) -> Iterator[str]:
+    """Format jobs as tables, which have a TASK column if a search has found tasks."""
+    width = get_terminal_size().columns
+    gap = ""
+    while block := [*islice(jobs, _ROWS_PER_TABLE)]:
+        layout: Layout = {Column("ID", right=True): lambda job: str(job["job_id"])}
+        if with_queue:
+            layout[Column("QUEUE")] = lambda job: queue_as_arguments(job["queue"])
+        if any(job.get("task") for job in block):
+            layout[Column("TASK", truncate=truncate_middle)] = lambda job: job["task"] or ""
+        layout |= details
+        layout[Column("PAYLOAD", truncate=truncate)] = lambda job: decode_escapes(job["payload"])
+        yield gap + table([*layout], [[cell(j) for cell in layout.values()] for j in block], width)
+        gap = "\n"
+
+
+def _register_get_job(commands: Subparsers) -> None:
+    command = add_command(
+        commands,
+        "get",
+        _get,
+        "show the details, full payload and error of one job",
+        ["alkstore get emails 7", "alkstore get emails 7 --json | jq -r .payload"],
+        grant="viewer",
+    )
+    add_job(command)
+    add_json(command, "one object")
+    add_url(command)
+
+
+def _get(options: argparse.Namespace) -> Iterable[str]:
+    queue = queue_name(options)
+    with open_views(options) as views:
+        job = views.job(queue, integer("job_id", options.job_id))
+    if job is None:
+        raise NotFoundError(f"no job {options.job_id} in {describe_queue(options)}")
+    return [json_line(without_now(job)) if options.json else "\n".join(_detail_lines(job))]
+
+
+def _detail_lines(job: Row) -> Iterator[str]:
+    """Yield the lines that describe a job, labeled with the view's column names."""
+    fields = without_now(job)
+    texts = {name: fields.pop(name) for name in ("retry_error", "last_error", "payload")}
+    condition = fields.pop("condition")
+    if condition != fields["state"]:
+        fields["state"] += f", {condition}"
+    released = fields.pop("released")
+    fields["attempts"] = f"{fields['attempts'] - released} of {fields.pop('max_attempts')}"
+    if released:
+        fields["attempts"] += f" (plus {released} released)"
+    shown = {name: value for name, value in fields.items() if value is not None}
+    width = max(map(len, shown))
+    for name, value in shown.items():
+        if name.endswith("_at"):
+            value = f"{format_utc(value)}, {relative_time(value, job['now'])}"
+        yield f"{name:<{width}}  {printable(str(value))}"
+    for name, text in texts.items():
+        if text is not None:
+            yield f"\n{name}"
+            yield from map(printable, text.split("\n"))

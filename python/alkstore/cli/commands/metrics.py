@@ -13,10 +13,9 @@ from ...ops.connections import connect_views
 from ...ops.formatting import printable
 from ...ops.http import parse_address, serving
 from ...stop import StopToken
-from ..database import resolve_target
+from ..arguments import Subparsers, add_command, add_url, resolve_target
 from ..errors import expected_errors, format_error
-from ..output_encoding import use_utf8
-from ..shared_arguments import Subparsers, add_command, add_url
+from ..output import use_utf8
 
 if TYPE_CHECKING:
     from prometheus_client.core import Metric

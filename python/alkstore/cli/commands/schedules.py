@@ -24,11 +24,7 @@ from ...ops.views import Row
 from ...runner.periodic import stored_schedules
 from ...runner.scheduling import maintaining
 from ...stop import StopToken
-from ..database import open_store, open_views
-from ..errors import NotFoundError
-from ..listing import format_listing
-from ..payloads import read_payload
-from ..shared_arguments import (
+from ..arguments import (
     Subparsers,
     add_command,
     add_json,
@@ -36,7 +32,12 @@ from ..shared_arguments import (
     add_target,
     add_url,
     job_options,
+    open_store,
+    open_views,
 )
+from ..errors import NotFoundError
+from ..output import format_listing
+from ..payloads import read_payload
 
 _SCHEDULE_COLUMNS = (
     *map(Column, ("NAME", "SPEC", "QUEUE", "NEXT")),

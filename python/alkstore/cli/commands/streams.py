@@ -20,12 +20,17 @@ from ...ops.formatting import (
     relative_time,
 )
 from ...ops.views import Row
-from ..database import open_store, open_views
-from ..json_lines import publish_lines
-from ..listing import format_listing
-from ..payloads import read_payload
-from ..progress import Progress
-from ..shared_arguments import Subparsers, add_command, add_json, add_payload_and_options, add_url
+from ..arguments import (
+    Subparsers,
+    add_command,
+    add_json,
+    add_payload_and_options,
+    add_url,
+    open_store,
+    open_views,
+)
+from ..output import Progress, format_listing
+from ..payloads import publish_lines, read_payload
 from ..typos import is_interactive, warn_if_unknown_stream
 
 # `tail` polls at this interval, in case a wake-up notification is missed.

@@ -7,9 +7,8 @@ import re
 from collections.abc import Iterable
 
 from ...errors import Unavailable
-from ..database import open_views, resolve_target
+from ..arguments import Subparsers, add_command, add_url, open_views, resolve_target
 from ..errors import UsageError
-from ..shared_arguments import Subparsers, add_command, add_url
 
 _LOOPBACK = ("127.0.0.1", "localhost")
 _PUBLIC_URL = re.compile(r"https?://([\w.-]+|\[[0-9a-f:]+\])(:\d{1,5})?(/[^\s?#]*)?", re.ASCII)

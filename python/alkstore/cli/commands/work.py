@@ -4,17 +4,43 @@ from __future__ import annotations
 
 import argparse
 import logging
+import os
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
 from collections.abc import Iterable
+from contextlib import suppress
+from pathlib import Path
+from typing import IO
 
+from ...calls.arguments import seconds
+from ...job import JobHandle
 from ...ops.durations import duration
 from ...runner.termination import fork_if_process_1, stop_on_signals
+from ...worker.outcomes import Retry
 from ...worker.worker import Worker
-from ..database import open_store
+from ..arguments import (
+    Subparsers,
+    add_command,
+    add_queue,
+    add_url,
+    open_store,
+    queue_kind,
+    queue_or_outbox,
+)
 from ..errors import WORKER_COMMANDS
-from ..queue_names import queue_kind, queue_or_outbox
-from ..shared_arguments import Subparsers, add_command, add_queue, add_url
-from ..shell_handler import ShellHandler
 from ..typos import is_interactive, warn_if_unknown_queue
+
+# How much of standard error is kept. It is below the length limit of a job's error, which would
+# otherwise cut off the last lines.
+_MAX_ERROR_BYTES = 60_000
+# How long to wait for standard error to close. A background process that the command left behind
+# can keep the pipe open indefinitely.
+_STDERR_WAIT_S = 1.0
+# Windows ignores start_new_session and needs this flag instead.
+_NEW_PROCESS_GROUP = getattr(subprocess, "CREATE_NEW_PROCESS_GROUP", 0)
 
 
 def register(commands: Subparsers) -> None:
@@ -121,3 +147,121 @@ def _work(options: argparse.Namespace) -> Iterable[str]:
         finally:
             handler.kill()
     return []
+
+
+class ShellHandler:
+    """A job handler that runs a shell command with the payload on standard input.
+
+    Exit status 0 acks the job. Any other status retries it, with the status and the end of standard
+    error as the job's error. Standard error is also copied to the worker's own. After `timeout_s`
+    seconds, the command and its child processes are killed.
+    """
+
+    def __init__(self, command: str, timeout_s: float | None = None) -> None:
+        self._command = command
+        self._timeout_s = None if timeout_s is None else seconds("timeout_s", timeout_s)
+        self._lock = threading.Lock()
+        self._running: set[subprocess.Popen[bytes]] = set()
+        self._killed = False
+
+    def __call__(self, job: JobHandle) -> None:
+        # Writing to a pipe would block if the command did not read its input.
+        with tempfile.TemporaryFile() as payload:
+            payload.write(job.payload_text.encode("utf-8", "surrogateescape"))
+            payload.seek(0)
+            process = self._start(job, payload)
+        assert process.stderr is not None
+        stderr_tail = _StderrTail(process.stderr)
+        status, description = self._wait(process)
+        with self._lock:
+            self._running.discard(process)
+        if status != 0:
+            # The cause lets the worker release the job if a shutdown signal ended the command.
+            cause = subprocess.CalledProcessError(status, self._command)
+            raise Retry(": ".join(filter(None, (description, stderr_tail.text())))) from cause
+
+    def kill(self) -> None:
+        """Kill all running commands and their child processes, and refuse to start new ones."""
+        with self._lock:
+            self._killed = True
+            for process in self._running:
+                _kill(process)
+
+    def _start(self, job: JobHandle, payload: IO[bytes]) -> subprocess.Popen[bytes]:
+        environment = {
+            "ALKSTORE_QUEUE": job.queue,
+            "ALKSTORE_JOB_ID": str(job.id),
+            "ALKSTORE_ATTEMPT": str(job.attempt),
+            "ALKSTORE_COUNTED_ATTEMPT": str(job.counted_attempt),
+        }
+        with self._lock:
+            if self._killed:
+                raise InterruptedError("the worker is shutting down")
+            # The new session shields the command from Ctrl-C, so that it can finish during the
+            # worker's graceful shutdown.
+            process = subprocess.Popen(
+                self._command,
+                shell=True,
+                stdin=payload,
+                stderr=subprocess.PIPE,
+                env=os.environ | environment,
+                start_new_session=True,
+                creationflags=_NEW_PROCESS_GROUP,
+            )
+            self._running.add(process)
+            return process
+
+    def _wait(self, process: subprocess.Popen[bytes]) -> tuple[int, str]:
+        """Wait for the process. Returns its exit status and a description of how it ended."""
+        try:
+            status = process.wait(self._timeout_s)
+        except subprocess.TimeoutExpired:
+            _kill(process)
+            return process.wait(), f"took longer than {self._timeout_s:g} s"
+        return status, _describe_status(status)
+
+
+def _kill(process: subprocess.Popen[bytes]) -> None:
+    """Kill a process and its descendants."""
+    if hasattr(os, "killpg"):
+        # macOS raises PermissionError for a group that has only zombies left.
+        with suppress(ProcessLookupError, PermissionError):
+            os.killpg(process.pid, signal.SIGKILL)
+        return
+    # On Windows, taskkill /T ends a process tree. If that fails, at least the shell is killed.
+    taskkill = Path(os.environ.get("SYSTEMROOT", "C:/Windows"), "System32", "taskkill.exe")
+    with suppress(OSError):
+        subprocess.run([taskkill, "/F", "/T", "/PID", str(process.pid)], capture_output=True)
+    process.kill()
+
+
+class _StderrTail:
+    """Copies a command's standard error to the worker's, and keeps the last part of it."""
+
+    def __init__(self, stream: IO[bytes]) -> None:
+        self._stream = stream
+        self._tail = b""
+        self._thread = threading.Thread(target=self._read, name="stderr", daemon=True)
+        self._thread.start()
+
+    def text(self) -> str:
+        self._thread.join(_STDERR_WAIT_S)
+        return self._tail.decode("utf-8", "replace").strip()
+
+    def _read(self) -> None:
+        with self._stream:
+            while chunk := os.read(self._stream.fileno(), 65536):
+                self._tail = (self._tail + chunk)[-_MAX_ERROR_BYTES:]
+                # Keep draining the pipe even if the worker's standard error is closed.
+                with suppress(OSError):
+                    sys.stderr.buffer.write(chunk)
+                    sys.stderr.buffer.flush()
+
+
+def _describe_status(status: int) -> str:
+    if status >= 0:
+        return f"exit status {status}"
+    with suppress(ValueError):
+        return f"killed by {signal.Signals(-status).name}"
+    # Most real-time signals have no name.
+    return f"killed by signal {-status}"

@@ -3,18 +3,34 @@
 from __future__ import annotations
 
 import argparse
+import os
+import sys
+import traceback
 from collections.abc import Iterable
+from operator import attrgetter
+from types import FunctionType, ModuleType
+from typing import TYPE_CHECKING, TypeGuard
 
-from ...errors import InvalidOption
+from ...errors import AlkstoreError, InvalidOption
 from ...ops.formatting import Column, relative_time, truncate_middle
+from ...runner.application import Application
 from ...runner.options import add_options, read_options
 from ...runner.run import run
-from ..app_loader import AppLoader
-from ..database import open_views
+from ...target import Target, display_name, is_postgres, path, url
+from ..arguments import (
+    DEFAULT_SCHEMA,
+    Subparsers,
+    add_command,
+    add_json,
+    add_url,
+    open_views,
+    queue_as_arguments,
+)
 from ..errors import WORKER_COMMANDS, UsageError
-from ..listing import format_listing
-from ..queue_names import queue_as_arguments
-from ..shared_arguments import DEFAULT_SCHEMA, Subparsers, add_command, add_json, add_url
+from ..output import format_listing
+
+if TYPE_CHECKING:
+    from ...tasks import App
 
 _WORKER_COLUMNS = (
     *(Column(title, truncate=truncate_middle) for title in ("WORKER", "QUEUE")),
@@ -108,3 +124,149 @@ def _workers(options: argparse.Namespace) -> Iterable[str]:
             *(str(worker["handlers"]), str(worker["busy"])),
         ],
     )
+
+
+class AppLoader:
+    """The runner's `load` function for `MODULE:NAME`, `MODULE:FACTORY()` or a bare `MODULE`.
+
+    `database` and `schema` are the values of --url and --schema, or None if they were not given.
+    """
+
+    def __init__(self, reference: str, database: str | None, schema: str | None) -> None:
+        self._module_name, self._attribute = _split_reference(reference)
+        self._database = database
+        self._schema = schema
+        try:
+            self._directory = os.getcwd()
+        except OSError as error:
+            raise AlkstoreError(f"cannot access the current directory: {error.strerror}") from None
+        self._has_warned = False  # child processes get a copy, so they do not warn again
+
+    def __call__(self) -> Application:
+        if self._database is not None:
+            os.environ["ALKSTORE_URL"] = self._database
+        if sys.path[:1] != [self._directory]:  # as `python -m` does
+            sys.path.insert(0, self._directory)
+        module = _import(self._module_name, self._directory, is_bare=not self._attribute)
+        app = _find_app(module, self._module_name, self._attribute)
+        target = self._checked_target(app)
+        return app._application()._replace(database=_describe(target))
+
+    def _checked_target(self, app: App) -> Target:
+        """Return the App's database, and report any option or variable that it overrides."""
+        own, given = app._database.own_target(), os.environ.get("ALKSTORE_URL")
+        target = (given or None) if own is None else own
+        if target is None:
+            raise UsageError(
+                "no database given: pass it to App(), pass --url TARGET or set ALKSTORE_URL"
+            )
+        if self._database is not None and not _is_same(target, self._database):
+            raise UsageError(
+                f"--url ({_describe(self._database)}) differs from the App's own database "
+                f"({_describe(target)}): omit --url, or create the App without a database"
+            )
+        if given and not _is_same(target, given) and not self._has_warned:
+            self._has_warned = True
+            print(
+                "alkstore: warning: ALKSTORE_URL is not used, because the App names its own "
+                f"database ({_describe(target)})",
+                file=sys.stderr,
+            )
+        schema = app._database.options.get("schema", DEFAULT_SCHEMA)
+        if self._schema not in (None, schema):
+            raise UsageError(
+                f"--schema {self._schema!r} differs from the App's schema {schema!r}: "
+                "omit --schema, and pass schema= to App()"
+            )
+        return target
+
+
+def _describe(target: Target) -> str:
+    return display_name(target) if is_postgres(target) else path(target)
+
+
+def _is_same(target: Target, other: Target) -> bool:
+    try:
+        first, second = (url(each) if is_postgres(each) else path(each) for each in (target, other))
+    except AlkstoreError:  # an invalid target is reported if it is opened
+        return target == other
+    return first == second
+
+
+def _find_app(module: ModuleType, module_name: str, attribute: str) -> App:
+    apps = {name: value for name, value in vars(module).items() if _is_app(value)}
+    choices = " or ".join(f"{module_name}:{name}" for name in apps)
+    advice = f"pass {choices}" if apps else "define one with app = alkstore.tasks.App(...)"
+    # The file reveals a module that shadows the intended one, such as the standard library's.
+    described = f"module {module_name!r} ({getattr(module, '__file__', None) or 'no file'})"
+    if not attribute:
+        if not apps:
+            raise AlkstoreError(f"{described} has no App: {advice}. {WORKER_COMMANDS}")
+        if len(set(apps.values())) > 1:
+            raise AlkstoreError(f"{described} has several Apps: {advice}")
+        return next(iter(apps.values()))
+    try:
+        app = attrgetter(attribute.removesuffix("()"))(module)
+    except AttributeError:
+        raise AlkstoreError(f"{described} has no attribute {attribute!r}: {advice}") from None
+    if attribute.endswith("()"):
+        try:
+            app = app()
+        except (Exception, SystemExit) as error:
+            _print_traceback(error)
+            raise AlkstoreError(f"{attribute} failed: see the traceback above") from None
+        advice = "a factory must return the App"
+    elif type(app) is FunctionType:
+        advice = f"if it creates the App, pass '{module_name}:{attribute}()'"
+    if not _is_app(app):
+        raise AlkstoreError(
+            f"{module_name}:{attribute} is of type {type(app).__name__}, not an "
+            f"alkstore.tasks.App: {advice}"
+        )
+    return app
+
+
+def _split_reference(reference: str) -> tuple[str, str]:
+    """Return the module's name and the attribute, which may be empty. Raises UsageError."""
+    if "://" in reference or "=" in reference:  # not repeated, because it may hold a password
+        raise UsageError("APP must be MODULE:NAME, such as shop:app; pass a database with --url")
+    module_name, _, attribute = reference.partition(":")
+    if module_name.endswith(".py") or "/" in module_name or "\\" in module_name:
+        dotted = os.path.relpath(module_name).removesuffix(".py").replace(os.sep, ".")
+        example = "MODULE:NAME from the directory that contains the module"
+        if not dotted.startswith("."):
+            example = f"{dotted.removesuffix('.__init__')}:{attribute or 'app'}"
+        raise UsageError(f"{reference!r} names a file instead of a module: pass {example}")
+    if "(" in attribute.removesuffix("()"):
+        raise UsageError(f"invalid APP {reference!r}: a factory is called without arguments")
+    if not all(module_name.split(".")):
+        raise UsageError(f"invalid APP {reference!r}: expected MODULE:NAME, such as shop:app")
+    return module_name, attribute
+
+
+def _import(name: str, directory: str, is_bare: bool) -> ModuleType:
+    try:
+        __import__(name)  # unlike import_module, it keeps importlib's frames out of tracebacks
+    except (Exception, SystemExit) as error:
+        if isinstance(error, ModuleNotFoundError) and f"{name}.".startswith(f"{error.name}."):
+            message = f"no module named {error.name!r} in {directory} or on the Python path"
+            advice = "check the name, and run the command in your project's directory"
+            raise AlkstoreError(
+                f"{message}: {advice}{f'. {WORKER_COMMANDS}' if is_bare else ''}"
+            ) from None
+        _print_traceback(error)
+        raise AlkstoreError(f"cannot import {name!r}: see the traceback above") from None
+    return sys.modules[name]
+
+
+def _print_traceback(error: BaseException) -> None:
+    """Print an exception of the application, without the loader's own frame."""
+    frames = error.__traceback__ and error.__traceback__.tb_next
+    traceback.print_exception(type(error), error, frames)
+
+
+def _is_app(value: object) -> TypeGuard[App]:
+    # The tasks layer is an extra, and no App can exist unless the module has imported it.
+    tasks = sys.modules.get("alkstore.tasks")
+    # Not isinstance(): it reads __class__, which can raise on a lazy proxy object.
+    return tasks is not None and issubclass(type(value), tasks.App)

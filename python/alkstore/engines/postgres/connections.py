@@ -5,11 +5,13 @@ from __future__ import annotations
 import select
 from collections.abc import Generator, Iterator
 from contextlib import contextmanager
+from itertools import count
 from time import monotonic
 from typing import Any, Self, TypeVar
 
 import psycopg
-from psycopg import pq
+from psycopg import errors, generators, pq
+from psycopg.adapt import PyFormat, Transformer
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from psycopg.rows import TupleRow
 
@@ -18,7 +20,6 @@ from ...errors import TransactionAborted, Unavailable
 from ...target.postgres import RenewableUrl, invalid, unknown_parameter
 from ..adapters import postgres_rows, read_committed_rows
 from .errors import one_line, server_message
-from .statements import PreparedStatements
 
 # How long a background thread waits for a response before it treats the connection as lost. No call
 # that such a thread makes should take this long.
@@ -40,6 +41,10 @@ _DEFAULTS = {
 }
 
 T = TypeVar("T")
+
+_MAX_PREPARED = 100  # for each connection; further statements use a cursor
+_AUTO_FORMAT = (PyFormat.AUTO,)
+_FATAL_ERROR = pq.ExecStatus.FATAL_ERROR
 
 
 class Connection(psycopg.Connection[TupleRow]):
@@ -311,3 +316,53 @@ def schema_prefix(schema: str) -> str:
 
 def quoted(identifier: str) -> str:
     return '"' + identifier.replace('"', '""') + '"'
+
+
+# Executes calls as prepared statements through libpq, which takes half the CPU time of a cursor.
+#
+# psycopg still converts the values and waits for the server, so Ctrl-C cancels a statement as
+# usual.
+
+
+class PreparedStatements:
+    """The statements that are prepared on one connection, which must be in autocommit mode."""
+
+    def __init__(self, connection: Connection) -> None:
+        self._transformer = Transformer(connection.adapters)
+        self._names: dict[tuple[str, tuple[int, ...] | None], bytes] = {}  # by SQL and types
+        # A name is never reused, because an interrupted attempt may have prepared it.
+        self._numbers = count(1)
+
+    def execute(self, connection: Connection, call: Call[Any]) -> Rows:
+        """Return the rows of a call, and prepare its statement if this is the first use."""
+        if not call.values:  # it may consist of several statements, which cannot be prepared
+            return postgres_rows(connection, call)
+        pgconn, transformer = connection.pgconn, self._transformer
+        values = transformer.dump_sequence(call.values, _AUTO_FORMAT * len(call.values))
+        key = (call.sql, transformer.types)
+        name = self._names.get(key)
+        if name is None:
+            if len(self._names) >= _MAX_PREPARED:
+                return postgres_rows(connection, call)
+            name = b"alkstore_%d" % next(self._numbers)
+            pgconn.send_prepare(name, call.sql.encode(), transformer.types)
+            _result(connection)
+            self._names[key] = name
+        pgconn.send_query_prepared(name, values, transformer.formats)
+        if call.meanwhile:
+            call.meanwhile()
+        result = _result(connection)
+        transformer.set_pgresult(result)
+        try:
+            return transformer.load_rows(0, result.ntuples, tuple)
+        finally:
+            transformer.set_pgresult(None)  # an idle connection must not keep large payloads
+
+
+def _result(connection: Connection) -> pq.abc.PGresult:
+    """Wait for the result of the statement that was sent, and raise its error if it failed."""
+    results: list[pq.abc.PGresult] = connection.wait(generators.execute(connection.pgconn))
+    for result in results:  # an error at commit follows the rows
+        if result.status == _FATAL_ERROR:
+            raise errors.error_from_result(result)
+    return results[0]

@@ -16,7 +16,7 @@ from ..adapters import POSTGRES, execute_on, execute_on_async
 from ..inspection import Inspection, check_version, install_command
 from ..installers import SCHEMA_VERSION, inspection_query, installer, parse_version
 from ..interface import Engine, Session
-from ..log_throttle import LogThrottle
+from ..retries import LogThrottle
 from . import connections as pg
 from .errors import add_grant_advice, errors_by_code, raise_by_code, server_message
 from .notifier import PostgresNotifier

@@ -10,8 +10,8 @@ from typing import Any
 import psycopg
 
 from ...errors import BY_CODE, AlkstoreError, Busy, Unavailable, driver_error
+from ..adapters import is_lost, sqlstate, unavailable
 from ..installers import installer
-from ..lost_connections import is_lost, sqlstate, unavailable
 
 # Serialization failure, deadlock, lock not available, and statement cancelled or timed out.
 _BUSY = {"40001", "40P01", "55P03", "57014"}

@@ -24,8 +24,8 @@ from time import monotonic
 from psycopg.errors import LockNotAvailable
 from psycopg.sql import SQL, Identifier
 
-from ..log_throttle import LogThrottle
 from ..notifier import Notifier
+from ..retries import LogThrottle
 from . import connections as pg
 
 # After this long without traffic, the server is pinged. Otherwise a half-open connection would look

@@ -1,17 +1,23 @@
-"""Opens and configures SQLite connections."""
+"""Opens SQLite connections, and guards them against forks and ended transactions."""
 
 from __future__ import annotations
 
 import os
+import re
 import sqlite3
+import threading
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from typing import Any, Literal, Protocol, Self
 from urllib.parse import quote
+from weakref import WeakSet
 
-from ...errors import Unavailable
+from ...errors import TransactionAborted, Unavailable
 from .errors import errors_by_code, is_busy, primary_code
-from .transaction_guard import Connection
+
+_BEGIN = re.compile(r"\s*BEGIN\b", re.IGNORECASE)
+_COMMIT = re.compile(r"\s*(COMMIT|END)\b", re.IGNORECASE)
 
 
 def has_wal_reset_bug(version: tuple[int, ...]) -> bool:
@@ -81,3 +87,154 @@ def switch_to_wal(connection: sqlite3.Connection, busy_timeout_s: float) -> None
             time.sleep(0.005)
         else:
             return
+
+
+# A connection that refuses statements after the transaction of its block has ended.
+#
+# SQLite rolls the whole transaction back on some errors: ON CONFLICT ROLLBACK, a full disk, an
+# interrupt. If the block catches the error, each later statement would commit by itself.
+
+
+class SqliteTransactionAborted(TransactionAborted, sqlite3.OperationalError):
+    """Also an OperationalError, which sqlite3 raises for a COMMIT without a transaction."""
+
+
+class Cursor(sqlite3.Cursor):
+    """Checks each statement against the transaction, and records explicit commits."""
+
+    def execute(self, sql: str, parameters: Any = (), /) -> Self:
+        connection = self._checked(sql)
+        super().execute(sql, parameters)
+        connection.committed = not connection.in_transaction and bool(_COMMIT.match(sql))
+        return self
+
+    def executemany(self, sql: str, parameters: Any, /) -> Self:
+        self._checked(sql)
+        return super().executemany(sql, parameters)
+
+    def executescript(self, script: str, /) -> sqlite3.Cursor:
+        connection = self._checked(script)
+        try:
+            return super().executescript(script)  # which commits first, even if the script fails
+        finally:
+            connection.committed = not connection.in_transaction
+
+    def _checked(self, sql: str) -> Connection:
+        connection = self.connection
+        assert isinstance(connection, Connection)
+        connection.check(sql)
+        return connection
+
+
+class Connection(sqlite3.Connection):
+    __module__ = "sqlite3"  # programs recognize the engine by the module of tx.connection
+
+    in_block = False  # inside the `with` block of Store.transaction()
+    committed = False  # the caller has committed, and has not begun another transaction
+
+    def __del__(self) -> None:
+        """Close without a ResourceWarning: a store may stay open until the program ends."""
+        with suppress(sqlite3.ProgrammingError):  # it could not be opened
+            self.close()
+
+    def check(self, sql: str) -> None:
+        """Raise TransactionAborted if the statement would run outside the block's transaction."""
+        if not self.in_block or self.in_transaction:
+            return
+        if not self.committed:
+            raise SqliteTransactionAborted(
+                "the transaction was rolled back inside its block, by an error that was caught or "
+                "by a ROLLBACK: run the whole transaction again"
+            )
+        if not _BEGIN.match(sql):
+            raise SqliteTransactionAborted(
+                "the transaction was committed before the end of its block: do not use commit(), "
+                "executescript() or `with` on tx.connection"
+            )
+
+    def cursor(self, factory: Any = None) -> Any:
+        return super().cursor(factory or (Cursor if self.in_block else sqlite3.Cursor))
+
+    def execute(self, sql: str, parameters: Any = (), /) -> Any:
+        return self.cursor().execute(sql, parameters)
+
+    def executemany(self, sql: str, parameters: Any, /) -> Any:
+        return self.cursor().executemany(sql, parameters)
+
+    def executescript(self, script: str, /) -> Any:
+        return self.cursor().executescript(script)
+
+    def commit(self) -> None:
+        was_open = self.in_transaction
+        super().commit()
+        self.committed |= was_open
+
+    def __exit__(self, *error: Any) -> Literal[False]:
+        if error[0] is None and self.in_transaction:
+            super().__exit__(*error)
+            self.committed = True
+        return super().__exit__(*error)
+
+
+# Keeps SQLite connections out of forked processes.
+#
+# SQLite records in memory which locks its process holds on a file. A child inherits that record but
+# not the locks. If it opens a connection while an inherited one exists, SQLite assumes locks that
+# the child does not hold, and commits can be lost. Connections are therefore closed before a fork,
+# and each process reopens its own on demand.
+
+
+class Closable(Protocol):
+    path: str
+
+    def close_for_fork(self) -> bool:
+        """Close the connection until `after_fork`. Return False, unchanged, if it is in use."""
+        ...
+
+    def after_fork(self) -> None:
+        """Allow reconnecting. Only called if `close_for_fork` returned True."""
+        ...
+
+
+_lock = threading.RLock()  # held during a fork, so that no session is registered meanwhile
+_sessions: WeakSet[Closable] = WeakSet()
+_closed: list[Closable] = []  # closed for the fork in progress
+_left_open: set[str] = set()  # paths that could not be closed for the fork in progress
+_inherited: set[str] = set()  # paths that this process must never open
+
+
+def register(session: Closable) -> None:
+    with _lock:
+        _sessions.add(session)
+
+
+def is_inherited(path: str) -> bool:
+    """Whether this process was forked with a connection to the file left open."""
+    return path in _inherited
+
+
+def _before_fork() -> None:
+    _lock.acquire()
+    for session in _sessions:
+        if session.close_for_fork():
+            _closed.append(session)
+        else:
+            _left_open.add(session.path)
+
+
+def _after_fork() -> None:
+    while _closed:
+        _closed.pop().after_fork()
+    _left_open.clear()
+    _lock.release()
+
+
+def _after_fork_in_child() -> None:
+    _inherited.update(_left_open)
+    _after_fork()
+
+
+if hasattr(os, "register_at_fork"):  # Windows has no fork
+    os.register_at_fork(
+        before=_before_fork, after_in_parent=_after_fork, after_in_child=_after_fork_in_child
+    )

@@ -15,19 +15,17 @@ from contextlib import AbstractContextManager, closing, contextmanager, nullcont
 from typing import Any, TypeVar
 from weakref import WeakSet
 
-from ...calls import Call, Rows, sqlite
-from ...calls.rounds import Round, RoundResult
+from ...calls import Call, Round, RoundResult, Rows, sqlite
 from ...errors import AlkstoreError, Busy, StoreClosed, Unavailable
 from ..adapters import SQLITE, execute_on, execute_on_async, sqlite_rows
 from ..inspection import Inspection, check_version, missing_objects
 from ..interface import Engine, Session
-from ..log_throttle import LogThrottle
-from . import forks
-from .connections import connected, switch_to_wal
+from ..retries import LogThrottle
+from . import connections
+from .connections import Connection, connected, switch_to_wal
 from .errors import errors_by_code, is_busy, raise_by_code
 from .installation import install
 from .notifier import SqliteNotifier
-from .transaction_guard import Connection
 
 T = TypeVar("T")
 
@@ -60,10 +58,10 @@ class SqliteSession(Session):
         self._generation = 0  # how many connections this session has opened
         # An in-memory database has no file locks, and closing it would lose its contents.
         if path != ":memory:":
-            forks.register(self)
+            connections.register(self)
 
     def _open(self) -> Connection:
-        if forks.is_inherited(self.path):
+        if connections.is_inherited(self.path):
             raise Unavailable(
                 f"{self.path} cannot be opened in this process, which was forked while its parent "
                 "had a transaction open on the file: fork outside transactions, or use the "

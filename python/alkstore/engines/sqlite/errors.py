@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from ...errors import BY_CODE, AlkstoreError, Busy, Unavailable, driver_error
-from ..lost_connections import is_lost, unavailable
+from ..adapters import is_lost, unavailable
 
 _FILE_UNUSABLE = {
     sqlite3.SQLITE_READONLY,

@@ -16,8 +16,8 @@ from typing import Protocol, TypeVar
 from ...calls import Call
 from ...calls.arguments import STREAM_PREFIX
 from ...calls.sqlite import due_in_s, last_offset, messages
-from ..log_throttle import LogThrottle
 from ..notifier import Notifier
+from ..retries import LogThrottle
 
 T = TypeVar("T")
 

@@ -6,11 +6,10 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from typing import Any
 
+from ..handlers import Routes
 from ..lifespan import entered_beside
 from ..outcomes import Outcome
-from ..routes import Routes
-from ..settings import Caller, Settings
-from ..shutdown import Shutdown
+from ..state import Caller, Settings, Shutdown
 from .base import Executor as Executor
 from .threads import ThreadExecutor
 

@@ -10,12 +10,10 @@ from queue import SimpleQueue
 from types import FrameType
 
 from ...consume.claimed_job import ClaimedJob
-from ..handlers import check_result
+from ..handlers import Route, check_result
 from ..outcomes import Outcome
-from ..routes import Route
-from ..settings import Caller, Settings
-from ..shutdown import Shutdown
-from .in_process import InProcessExecutor
+from ..state import Caller, Settings, Shutdown
+from .base import InProcessExecutor
 
 
 class ThreadExecutor(InProcessExecutor):

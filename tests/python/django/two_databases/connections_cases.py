@@ -16,9 +16,9 @@ from django.db import OperationalError, connections, transaction
 from django.test import TransactionTestCase
 
 import alkstore
-from alkstore.django import task_connections
+from alkstore.django import connections as connections_module
 from alkstore.django.database import fresh_connections, target
-from alkstore.engines.log_throttle import LogThrottle
+from alkstore.engines.retries import LogThrottle
 from alkstore.ops.connections import connect_views
 from alkstore.testing import enqueued
 
@@ -138,7 +138,7 @@ class Server(TransactionTestCase):
             connection.close()
             set_login(login)
             with (
-                patch.object(task_connections, "_log_throttled", LogThrottle()),
+                patch.object(connections_module, "_log_throttled", LogThrottle()),
                 self.on_warning(lambda: set_login("")) as messages,
                 fresh_connections(),
             ):
@@ -151,7 +151,7 @@ class Server(TransactionTestCase):
         connection.close()
         set_login("nobody")
         with (
-            patch.object(task_connections, "_CONNECT_TIMEOUT_S", 0),
+            patch.object(connections_module, "_CONNECT_TIMEOUT_S", 0),
             self.assertRaisesRegex(OperationalError, "nobody"),
             fresh_connections(),
         ):

@@ -18,8 +18,7 @@ from alkstore import AlkstoreError, TransactionAborted, Unavailable
 from alkstore.django import store
 from alkstore.django.database import alias, fresh_connections, target
 from alkstore.runner.calendars import Daily
-from alkstore.runner.periodic import PeriodicTask, register, stored_schedules
-from alkstore.runner.timers import run_timer_job
+from alkstore.runner.periodic import PeriodicTask, register, run_timer_job, stored_schedules
 from alkstore.testing import enqueued
 
 from .models import Note

@@ -11,7 +11,7 @@ import pytest
 
 import alkstore
 from alkstore import Store
-from alkstore.worker import supervisor
+from alkstore.worker import worker as worker_module
 from tests.harness.proxy import Proxy
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import Gate, Running, record, warnings
@@ -28,7 +28,7 @@ def proxy(pg_url: str) -> Iterator[Proxy]:
 
 @pytest.fixture
 def through(pg_url: str, proxy: Proxy, monkeypatch: pytest.MonkeyPatch) -> Iterator[Store]:
-    monkeypatch.setattr(supervisor, "_SHUTDOWN_TIMEOUT_S", LET_GO_S)
+    monkeypatch.setattr(worker_module, "_SHUTDOWN_TIMEOUT_S", LET_GO_S)
     url = urlsplit(pg_url)._replace(netloc=f"postgres@127.0.0.1:{proxy.port}").geturl()
     with alkstore.open(f"{url}?connect_timeout=2") as store:
         yield store

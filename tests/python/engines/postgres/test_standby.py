@@ -12,7 +12,7 @@ import pytest
 import alkstore
 from alkstore import Event, Store, Unavailable, web
 from alkstore.consume import stream as stream_consumer
-from alkstore.engines import backoff
+from alkstore.engines import retries
 from alkstore.web.pages import PAGES
 from tests.harness.server import Server
 from tests.harness.standby import Copy, Pair, original, paired
@@ -192,7 +192,7 @@ def test_a_consumer_that_is_ahead_goes_back(
             if not finds_it_away:
                 promote()
 
-    class Backoff(backoff.Backoff):
+    class Backoff(retries.Backoff):
         def next_s(self) -> float:
             if finds_it_away:
                 promote()

@@ -13,7 +13,7 @@ import pytest
 import alkstore
 from alkstore import Store
 from alkstore.calls import Call
-from alkstore.engines.postgres import connections, statements
+from alkstore.engines.postgres import connections
 from tests.python.helpers.waiting import until
 
 
@@ -60,7 +60,7 @@ def test_an_error_at_commit_fails_the_call(store: Store, pg_url: str) -> None:
 
 
 def test_the_number_of_statements_is_limited(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(statements, "_MAX_PREPARED", 2)
+    monkeypatch.setattr(connections, "_MAX_PREPARED", 2)
     for n in range(4):
         assert store._engine.execute(Call(f"SELECT $1::int + {n}", (1,), list)) == [(n + 1,)]
     assert len(prepared(store)) == 2

@@ -20,7 +20,7 @@ from alkstore import AlkstoreError, JobHandle, Store, StoreClosed
 from alkstore.calls import sqlite as calls
 from alkstore.calls import sqlite as sqlite_calls
 from alkstore.consume import maintenance
-from alkstore.engines.log_throttle import LogThrottle
+from alkstore.engines.retries import LogThrottle
 from alkstore.engines.sqlite import notifier as _sqlite_notifier
 from alkstore.engines.sqlite.engine import SqliteSession
 from alkstore.engines.sqlite.notifier import SqliteNotifier

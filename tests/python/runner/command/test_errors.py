@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from alkstore.cli.app_loader import AppLoader
+from alkstore.cli.commands.workers import AppLoader
 from alkstore.cli.errors import WORKER_COMMANDS
 from tests.python.helpers.commands import failure, run
 

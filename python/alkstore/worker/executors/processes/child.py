@@ -25,12 +25,10 @@ from ....consume.claimed_job import ClaimedJob
 from ....errors import AlkstoreError, Busy, Unavailable
 from ....job import JobHandle
 from ...forks import default_signals_in_children
-from ...handlers import check_result
+from ...handlers import Routes, check_result
 from ...lifespan import entered
 from ...outcomes import Fail, Retry, Snooze, outcome_of
-from ...routes import Routes
-from ..in_process import exit_forked_child, is_from_signal
-from .logs import forward_logs
+from ..base import exit_forked_child, is_from_signal
 from .messages import (
     ACK,
     ENCODED_ACK,
@@ -43,6 +41,7 @@ from .messages import (
     TimedOut,
     decode_job,
     encode,
+    forward_logs,
 )
 from .process import DUMP_SIGNAL, SHUTDOWN_SIGNALS
 

@@ -9,8 +9,8 @@ from traceback import StackSummary
 from typing import Any
 
 from ....job import JobHandle
+from ...handlers import Route
 from ...outcomes import timeout_error
-from ...routes import Route
 
 
 class Loop:

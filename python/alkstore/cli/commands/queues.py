@@ -1,25 +1,110 @@
-"""The `limit` command, which shows, sets and removes the concurrency and rate limits of queues."""
+"""The commands that act on a whole queue: `sweep`, `pause`, `resume` and `limit`."""
 
 from __future__ import annotations
 
 import argparse
 from collections.abc import Iterable
 
+from ...ops import bulk
 from ...ops.durations import duration
 from ...ops.formatting import Column, json_line, printable, truncate_middle
-from ...ops.limits import LIMIT_COLUMNS, describe_limit
-from ...ops.views import Row
-from ..database import open_store, open_views
+from ...ops.views import LIMIT_COLUMNS, Row, describe_limit
+from ..arguments import (
+    Subparsers,
+    add_command,
+    add_json,
+    add_queue,
+    add_url,
+    describe_queue,
+    open_store,
+    open_views,
+    queue_as_arguments,
+    queue_name,
+    queue_or_outbox,
+)
 from ..errors import UsageError
-from ..listing import format_listing
-from ..queue_names import describe_queue, queue_as_arguments, queue_name, queue_or_outbox
-from ..shared_arguments import Subparsers, add_command, add_json, add_queue, add_url
-from ..typos import warn_if_unknown_queue
+from ..output import Progress, format_listing
+from ..typos import is_interactive, warn_if_unknown_queue
 
 _NO_LIMIT: Row = dict.fromkeys(LIMIT_COLUMNS)
 
 
 def register(commands: Subparsers) -> None:
+    _register_sweep(commands)
+    _register_pause_resume(commands)
+    _register_limit(commands)
+
+
+def _register_sweep(commands: Subparsers) -> None:
+    command = add_command(
+        commands,
+        "sweep",
+        _sweep,
+        "clean up a queue's expired jobs and old dead jobs",
+        ["alkstore sweep emails"],
+        grant="worker",
+        details="Expired jobs move to the dead-letter queue, and dead jobs are deleted once their "
+        "retention period has passed.",
+    )
+    add_queue(command)
+    add_json(command, "one object")
+    add_url(command)
+
+
+def _sweep(options: argparse.Namespace) -> Iterable[str]:
+    expired = pruned = 0
+    with open_store(options) as store, Progress("jobs swept") as progress:
+        for batch_expired, batch_pruned in bulk.sweep(store, queue_name(options)):
+            expired += batch_expired
+            pruned += batch_pruned
+            progress.add(batch_expired + batch_pruned)
+    if not expired + pruned and is_interactive():
+        warn_if_unknown_queue(options)
+    if options.json:
+        swept = {"queue": queue_name(options), "expired": expired, "pruned": pruned}
+        return [json_line(swept)]
+    return [
+        f"expired jobs moved to the dead-letter queue: {expired}; old dead jobs deleted: {pruned}"
+    ]
+
+
+def _register_pause_resume(commands: Subparsers) -> None:
+    pause_details = (
+        "Jobs in flight finish and producers can still enqueue. Use resume to undo this."
+    )
+    for name, run, summary, details in (
+        ("pause", _pause, "stop workers from claiming jobs from a queue", pause_details),
+        ("resume", _resume, "let workers claim jobs from a paused queue again", ""),
+    ):
+        example = f"alkstore {name} emails"
+        command = add_command(commands, name, run, summary, [example], "operator", details)
+        add_queue(command)
+        add_json(command, "one object")
+        add_url(command)
+
+
+def _pause(options: argparse.Namespace) -> Iterable[str]:
+    with open_store(options) as store:
+        changed = queue_or_outbox(store, options).pause()
+    warn_if_unknown_queue(options, always=True)
+    return [_format_result(options, True, "paused {}" if changed else "{} was already paused")]
+
+
+def _resume(options: argparse.Namespace) -> Iterable[str]:
+    with open_store(options) as store:
+        changed = queue_or_outbox(store, options).resume()
+    if not changed:
+        warn_if_unknown_queue(options, always=True)
+    return [_format_result(options, False, "resumed {}" if changed else "{} was not paused")]
+
+
+def _format_result(options: argparse.Namespace, paused: bool, template: str) -> str:
+    if options.json:
+        return json_line({"queue": queue_name(options), "paused": paused})
+    return template.format(printable(describe_queue(options)))
+
+
+def _register_limit(commands: Subparsers) -> None:
     command = add_command(
         commands,
         "limit",

@@ -1,19 +1,46 @@
-"""Progress of long commands, on standard error."""
+"""The output of commands: listings, progress and encoding."""
 
 from __future__ import annotations
 
+import argparse
+import io
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from shutil import get_terminal_size
 from time import monotonic
 from types import TracebackType
 from typing import TypeVar
+
+from ..ops.formatting import Column, json_line, table
+from ..ops.views import Row
 
 T = TypeVar("T")
 
 # A command that finishes within this time shows no progress.
 _FIRST_S = 0.5
 _EVERY_S = 0.1
+
+
+def format_listing(
+    options: argparse.Namespace,
+    rows: Sequence[Row],
+    empty_message: str,
+    columns: Sequence[Column],
+    cells: Callable[[Row], list[str]],
+) -> Iterable[str]:
+    """Format rows as a table, or as JSON Lines with --json. `empty_message` replaces an empty
+    table.
+    """
+    if options.json:
+        return map(json_line, rows)
+    return [
+        table(columns, [*map(cells, rows)], get_terminal_size().columns) if rows else empty_message
+    ]
+
+
+def without_now(job: Row) -> Row:
+    """Drop the database's current time, which the job queries add to each row."""
+    return {name: value for name, value in job.items() if name != "now"}
 
 
 class Progress:
@@ -67,3 +94,15 @@ class Progress:
 
     def _count(self) -> str:
         return str(self.done) if self._total is None else f"{self.done} of {self._total}"
+
+
+def escape_unencodable() -> None:
+    """Print an escape for each character that the locale's encoding lacks, instead of failing."""
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        sys.stdout.reconfigure(errors="backslashreplace")
+
+
+def use_utf8() -> None:
+    """Write UTF-8 with LF line ends on every platform, for formats that other programs read."""
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        sys.stdout.reconfigure(encoding="utf-8", errors="backslashreplace", newline="\n")

@@ -1,4 +1,4 @@
-"""The `move` command, which copies an installation's data from SQLite to PostgreSQL."""
+"""The commands that set up an installation: `sql`, `install` and `move`."""
 
 from __future__ import annotations
 
@@ -6,13 +6,23 @@ import argparse
 from collections.abc import Iterable
 from typing import Any
 
-from ...engines.installers import SCHEMA_VERSION
-from ...errors import AlkstoreError, VersionMismatch
+from ...engines.inspection import lost_tables, missing_objects
+from ...engines.installers import ENGINES, SCHEMA_VERSION, installer, migration_script
+from ...errors import AlkstoreError, InvalidOption, VersionMismatch
 from ...ops.connections import open_existing_store
 from ...ops.formatting import printable
-from ...target import is_postgres
+from ...store import run_installer
+from ...target import is_postgres, path
+from ..arguments import (
+    DEFAULT_SCHEMA,
+    Subparsers,
+    add_command,
+    add_schema,
+    add_target,
+    resolve_target,
+)
 from ..errors import UsageError
-from ..shared_arguments import Subparsers, add_command, add_schema
+from ..output import use_utf8
 
 # Expressions for the job columns that SQLite stores in separate tables.
 _SIDE_TABLE_COLUMNS = {
@@ -74,6 +84,98 @@ SELECT json_extract('{}', 'the jobs of this file have moved to PostgreSQL')"""
 
 
 def register(commands: Subparsers) -> None:
+    _register_sql(commands)
+    _register_install(commands)
+    _register_move(commands)
+
+
+def _register_sql(commands: Subparsers) -> None:
+    command = add_command(
+        commands,
+        "sql",
+        _sql,
+        "print the SQL that installs alkstore",
+        [
+            "alkstore sql postgres | psql",
+            "alkstore sql sqlite | sqlite3 app.db",
+            "alkstore sql postgres --migration > migrations/0002_alkstore.sql",
+        ],
+    )
+    command.add_argument("engine", choices=ENGINES, help="the database engine")
+    command.add_argument(
+        "--migration",
+        action="store_true",
+        help="print a script for migration tools, without BEGIN, COMMIT or placeholders",
+    )
+    # Not stored as `schema`: before the command, --schema is also accepted without --migration.
+    command.add_argument(
+        "--schema",
+        dest="migration_schema",
+        metavar="SCHEMA",
+        help="with --migration, the PostgreSQL schema to install into (default: alkstore)",
+    )
+
+
+def _sql(options: argparse.Namespace) -> Iterable[str]:
+    use_utf8()
+    schema = options.migration_schema
+    if not options.migration:
+        if schema is not None:
+            raise UsageError(
+                f"--schema {schema!r} needs --migration; "
+                "for the plain installer, run SET alkstore.schema before it"
+            )
+        return [installer(options.engine).rstrip("\n")]
+    if schema is None and options.schema != DEFAULT_SCHEMA:
+        schema = options.schema
+    try:
+        return [migration_script(options.engine, schema=schema).rstrip("\n")]
+    except ValueError as error:
+        raise UsageError(str(error)) from None
+
+
+def _register_install(commands: Subparsers) -> None:
+    command = add_command(
+        commands,
+        "install",
+        _install,
+        "install alkstore into a database, upgrade it, or recreate missing objects",
+        ["alkstore install app.db", "alkstore install postgresql://localhost/app --schema jobs"],
+        details="It is safe to run this command again, and while workers are running.",
+    )
+    add_target(command)
+    command.add_argument(
+        "--accept-data-loss",
+        action="store_true",
+        help="recreate dropped tables that held jobs or other data, as empty tables",
+    )
+
+
+def _install(options: argparse.Namespace) -> Iterable[str]:
+    database = resolve_target(options)
+    location = f"schema {options.schema}" if is_postgres(database) else path(database)
+    if location == ":memory:":
+        raise InvalidOption(
+            "an in-memory database would be lost when this command exits; pass a file path"
+        )
+    inspection = run_installer(database, options.schema, options.accept_data_loss)
+    location = printable(location)
+    if inspection.missing:
+        recreated = missing_objects(inspection.missing)
+        message = f"repaired alkstore {SCHEMA_VERSION} in {location}: recreated {recreated}"
+    elif inspection.version is None:
+        message = f"installed alkstore {SCHEMA_VERSION} into {location}"
+    elif inspection.needs_install:
+        earlier = printable(inspection.version)
+        message = f"upgraded alkstore from {earlier} to {SCHEMA_VERSION} in {location}"
+    else:
+        message = f"alkstore {printable(inspection.version)} is already installed in {location}"
+    if not inspection.lost:
+        return [message]
+    return [message, f"WARNING: the rows of these tables are lost: {lost_tables(inspection.lost)}"]
+
+
+def _register_move(commands: Subparsers) -> None:
     command = add_command(
         commands,
         "move",

@@ -1,14 +1,64 @@
-"""Rate-limited logging for transient errors, and keeping the package's loggers enabled."""
+"""Transient errors: which calls are retried, after how long, and how often that is logged."""
 
 from __future__ import annotations
 
 import logging
 import threading
 import time
+from collections.abc import Callable
 
-from ..errors import with_notes
+from ..errors import AlkstoreError, Busy, Unavailable, is_missing_privilege, with_notes
+from ..stop import StopToken
 
 log = logging.getLogger("alkstore")
+
+
+def is_permanent(error: Exception) -> bool:
+    """True if retrying cannot help. Long-running loops retry after every other error."""
+    return isinstance(error, AlkstoreError) and not isinstance(error, Busy | Unavailable)
+
+
+class Backoff:
+    """Exponential backoff: the delay starts at `first_s` and doubles up to `max_s`."""
+
+    def __init__(self, max_s: float = 2.0, first_s: float = 0.1) -> None:
+        self._max_s = max_s
+        self._next_s = self._first_s = min(first_s, max_s)
+
+    def next_s(self) -> float:
+        """Record a failure, and return the delay before the next attempt."""
+        delay_s = self._next_s
+        self._next_s = min(2 * delay_s, self._max_s)
+        return delay_s
+
+    def reset(self) -> bool:
+        """Record a success. Return True if the delay had grown since the previous one."""
+        failed = self._next_s > self._first_s
+        self._next_s = self._first_s
+        return failed
+
+
+def retry(
+    work: Callable[[], object],
+    label: str,
+    log_throttled: LogThrottle,
+    stop: StopToken,
+    backoff: Backoff | None = None,
+    errors: tuple[type[Exception], ...] = (Busy, Unavailable),
+) -> bool:
+    """Call `work` until it returns, and log its transient `errors`. Return False if stopped."""
+    backoff = backoff or Backoff()
+    while not stop.is_set():
+        try:
+            work()
+            return True
+        except errors as error:
+            if is_missing_privilege(error) or is_permanent(error):
+                raise
+            pause_s = backoff.next_s()
+            log_throttled("%s: %s; trying again in %.1f s", label, error, pause_s)
+            stop.wait(pause_s)
+    return False
 
 
 def enable_loggers() -> None:

@@ -1,0 +1,300 @@
+"""Declares subcommands, and reads the arguments that several of them share."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import re
+from argparse import ArgumentTypeError
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import AbstractContextManager
+from datetime import UTC, date, datetime, time, timedelta, timezone
+from textwrap import fill
+from typing import Any, TypeAlias
+
+from ..calls.arguments import name_text, outbox_queue_name, queue_argument
+from ..errors import InvalidName
+from ..ops.connections import connect_views, open_existing_store
+from ..ops.durations import DURATION_HELP, duration
+from ..ops.formatting import format_iso
+from ..ops.views import Views
+from ..outbox import Outbox
+from ..queue import Queue
+from ..store import Store
+from ..target import is_postgres
+from .errors import UsageError
+
+Subparsers: TypeAlias = "argparse._SubParsersAction[argparse.ArgumentParser]"
+
+# A command's implementation. It returns or yields the texts to print, and raises on failure.
+CommandFunction: TypeAlias = Callable[[argparse.Namespace], Iterable[str]]
+
+DEFAULT_SCHEMA = "alkstore"
+
+TIME_HELP = (
+    "A TIME is ISO 8601, such as 2030-01-31 or 2030-01-31T03:00+01:00. A time without a zone is "
+    "read as UTC."
+)
+
+_DATE = r"\d{4}-\d\d-\d\d | \d{8} | \d{4}-W\d\d(?:-\d)? | \d{4}W\d\d\d?"
+_OFFSET = r"[+-]\d\d (?: (?::\d\d){1,2} | (?:\d\d){1,2} )?"
+_TIME = re.compile(
+    rf"""
+    (?P<date>{_DATE})
+    (?: (?: [T_] | ,?\ + | [/@,.:;|](?=\d\d:) )
+        (?P<hour>\d\d)
+        (?: (?P<colon>:?) (?P<minute>\d\d)
+            (?: (?P=colon) (?P<second>\d\d) (?: [.,] (?P<fraction>\d+) )? )? )? )?
+    (?: \ * (?: Z | UTC | GMT | (?P<offset>{_OFFSET}) ) )?
+    """,
+    re.VERBOSE | re.ASCII | re.IGNORECASE,
+)
+_EXPECTED = "expected ISO 8601, such as 2030-01-31 or 2030-01-31T03:00Z"
+
+
+# Times on the command line, in ISO 8601.
+#
+# datetime.fromisoformat is not enough. It takes any character for the separator between date and
+# time, so it reads 2030-01-31+01:00 as one o'clock and 1801011200000 as a day in 1801. It also
+# reads the fraction in 03.5 as half a second.
+
+
+def timestamp(text: str) -> datetime:
+    """Parse a time into an aware datetime. Use this function as the `type` of an argparse option.
+
+    A time without a zone is in UTC. Raises ArgumentTypeError with the reason.
+    """
+    try:
+        return _parse(text.strip())
+    except ValueError as error:
+        raise ArgumentTypeError(f"invalid time {text!r}: {error}") from None
+
+
+def _parse(text: str) -> datetime:
+    match = _TIME.fullmatch(text)
+    if match is None:
+        raise ValueError(_explain_mismatch(text))
+    day = date.fromisoformat(match["date"].upper())
+    if match["offset"] and not match["hour"]:
+        day_text, offset = match["date"], match["offset"]
+        raise ValueError(
+            f"a UTC offset needs a time of day; for midnight, write {day_text}T00:00{offset}"
+        )
+    hour, minute, second = (int(match[name] or 0) for name in ("hour", "minute", "second"))
+    microsecond = int((match["fraction"] or "")[:6].ljust(6, "0"))
+    return datetime.combine(day, time(hour, minute, second, microsecond), _zone(match["offset"]))
+
+
+def _zone(offset: str | None) -> timezone:
+    if offset is None:
+        return UTC
+    digits = offset[1:].replace(":", "").ljust(6, "0")
+    hours, minutes, seconds = (int(digits[at : at + 2]) for at in (0, 2, 4))
+    if hours > 23 or minutes > 59 or seconds > 59:
+        raise ValueError(f"the UTC offset {offset} is out of range")
+    size = timedelta(hours=hours, minutes=minutes, seconds=seconds)
+    return timezone(-size if offset[0] == "-" else size)
+
+
+def _explain_mismatch(text: str) -> str:
+    if unix := re.fullmatch(r"@?([0-9]{10})([0-9]{3})?(\.[0-9]+)?", text):
+        unit = "milliseconds" if unix[2] else "seconds"
+        return (
+            f"a number is ambiguous; if it is Unix time in {unit}, write {format_iso(int(unix[1]))}"
+        )
+    if re.match(r"[0-9]{1,2}[./-][0-9]{1,2}[./-][0-9]{2}", text):
+        return f"the date must be in the order year-month-day; {_EXPECTED}"
+    named = re.fullmatch(r"(\S+(?: \S+)?) ([A-Za-z][\w/+:-]{2,})", text)
+    if named and _TIME.fullmatch(named[1]):
+        return f"unknown time zone {named[2]!r}; use Z, UTC or an offset such as +01:00"
+    return _EXPECTED
+
+
+# The options of a new job or schedule, each with its parser, metavar and help text.
+_JOB_OPTIONS: dict[str, tuple[Callable[[str], Any], str, str]] = {
+    "run_at": (timestamp, "TIME", "earliest time at which the job can be claimed (default: now)"),
+    "delay_s": (duration, "DURATION", "delay before the job can be claimed (default: 0)"),
+    "priority": (int, "N", "higher priorities are claimed first; may be negative (default: 0)"),
+    "expires_s": (
+        duration,
+        "DURATION",
+        "expire the job this long after it is enqueued (default: never)",
+    ),
+    "max_attempts": (int, "N", "attempts before the job is dead (default: 3)"),
+    "start_at": (timestamp, "TIME", "time of the first run; a past time aligns the runs to it"),
+    "unique_key": (str, "KEY", "skip the job if one with this key awaits its first claim"),
+    "serial_key": (str, "KEY", "run jobs with the same key one at a time, in ID order"),
+}
+
+
+def add_command(
+    commands: Subparsers,
+    name: str,
+    run: CommandFunction,
+    summary: str,
+    examples: Sequence[str],
+    grant: str | None = None,
+    details: str = "",
+) -> argparse.ArgumentParser:
+    """Declare a subcommand and return its parser, to which the caller adds the arguments.
+
+    grant: the privileges that a PostgreSQL role needs, such as "operator" for
+    alkstore.grant_operator.
+
+    details: sentences that follow the summary in the command's own help.
+    """
+    paragraphs = [f"{summary[0].upper()}{summary[1:]}. {details}"]
+    if grant is not None:
+        paragraphs.append(
+            f"On PostgreSQL, the role needs the privileges of alkstore.grant_{grant}."
+        )
+    command = commands.add_parser(
+        name,
+        help=summary,
+        description="\n\n".join(fill(text, 79, break_on_hyphens=False) for text in paragraphs),
+        epilog="\n  ".join(["examples:", *examples]),
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+        allow_abbrev=False,
+    )
+    command.set_defaults(run=run, grant=grant)
+    return command
+
+
+def explain_formats(command: argparse.ArgumentParser) -> None:
+    """Describe DURATION and TIME in the help of a command whose options take them."""
+    metavars = [action.metavar for action in command._actions]
+    formats = {"DURATION": DURATION_HELP, "TIME": TIME_HELP}
+    if notes := [note for metavar, note in formats.items() if metavar in metavars]:
+        command.epilog = f"{fill(' '.join(notes), 79, break_on_hyphens=False)}\n\n{command.epilog}"
+
+
+def add_url(command: argparse.ArgumentParser) -> None:
+    """Add --url and --schema, which are accepted both before and after the command name.
+
+    Their default is SUPPRESS, because a subcommand's default would overwrite a value that was given
+    before the command name.
+    """
+    command.add_argument(
+        "--url",
+        default=argparse.SUPPRESS,
+        metavar="TARGET",
+        help="the database: an SQLite file path, an sqlite:/// or postgresql:// URL, or a libpq "
+        "connection string (default: $ALKSTORE_URL)",
+    )
+    add_schema(command)
+
+
+def add_schema(command: argparse.ArgumentParser) -> None:
+    command.add_argument(
+        "--schema",
+        default=argparse.SUPPRESS,
+        help=f"the PostgreSQL schema that holds alkstore (default: {DEFAULT_SCHEMA})",
+    )
+
+
+def add_target(command: argparse.ArgumentParser) -> None:
+    """Accept the database as a positional argument too, for commands that have no other."""
+    command.add_argument("target", nargs="?", metavar="TARGET", help="the database, as with --url")
+    add_url(command)
+
+
+def add_json(command: argparse.ArgumentParser, shape: str) -> None:
+    command.add_argument("--json", action="store_true", help=f"print JSON ({shape})")
+
+
+def add_queue(command: argparse.ArgumentParser, *, required: bool = True) -> None:
+    add_positional(command, "queue", required, metavar="QUEUE", help="the name of the queue")
+    command.add_argument(
+        "--outbox", action="store_true", help="treat QUEUE as the name of an outbox"
+    )
+
+
+def add_positional(
+    command: argparse.ArgumentParser, name: str, required: bool, **settings: Any
+) -> None:
+    # With nargs="?", argparse would reject an option between two positional arguments.
+    command.add_argument(name, **settings).required = required
+
+
+def add_job(command: argparse.ArgumentParser) -> None:
+    add_queue(command)
+    command.add_argument("job_id", metavar="ID", type=int, help="the ID of the job")
+
+
+def add_payload_and_options(command: argparse.ArgumentParser, *names: str) -> None:
+    """Add the payload argument and the named job options. `job_options` returns their values."""
+    command.add_argument(
+        "payload", metavar="JSON", help="the payload as JSON, or - to read standard input"
+    )
+    for name in names:
+        type_, metavar, help_text = _JOB_OPTIONS[name]
+        command.add_argument(
+            f"--{name.replace('_', '-')}", type=type_, metavar=metavar, help=help_text
+        )
+    command.set_defaults(job_option_names=names)
+
+
+def job_options(options: argparse.Namespace) -> dict[str, Any]:
+    return {name: getattr(options, name) for name in options.job_option_names}
+
+
+def resolve_target(options: argparse.Namespace) -> str:
+    """Return the database from the command line, or else from ALKSTORE_URL."""
+    positional: str | None = getattr(options, "target", None)
+    if positional is not None and options.url is not None:
+        raise UsageError("the database is given twice: pass either TARGET or --url, not both")
+    explicit = positional if options.url is None else options.url
+    database: str | None = os.environ.get("ALKSTORE_URL") or None if explicit is None else explicit
+    if database is None:
+        raise UsageError("no database given: pass --url TARGET or set ALKSTORE_URL")
+    if not is_postgres(database) and options.schema != DEFAULT_SCHEMA:
+        raise UsageError(
+            f"--schema {options.schema!r} applies only to PostgreSQL: omit it for SQLite"
+        )
+    return database
+
+
+def open_store(options: argparse.Namespace) -> Store:
+    """Open a store for a command that writes. It never creates a database file."""
+    return open_existing_store(resolve_target(options), options.schema)
+
+
+def open_views(options: argparse.Namespace) -> AbstractContextManager[Views]:
+    """Open a read-only connection to the views."""
+    return connect_views(resolve_target(options), options.schema)
+
+
+def queue_or_outbox(store: Store, options: argparse.Namespace) -> Queue | Outbox:
+    """Return the queue that the command names, or the outbox with --outbox."""
+    queue_name(options)  # validates the name
+    return store.outbox(options.queue) if options.outbox else store.queue(options.queue)
+
+
+def queue_name(options: argparse.Namespace) -> str:
+    """Return the name under which the database stores the queue or outbox.
+
+    Raises InvalidName if the user passed the internal name of an outbox.
+    """
+    name = name_text(queue_kind(options), options.queue)
+    if options.outbox:
+        return outbox_queue_name(name)
+    if (outbox := queue_argument(name).get("outbox")) is not None:
+        raise InvalidName(
+            f"invalid_name: {name!r} is the internal name of an outbox; use {outbox} --outbox"
+        )
+    return name
+
+
+def queue_as_arguments(queue: str) -> str:
+    """Return the arguments that select a stored queue, such as "emails" or "mail --outbox"."""
+    [(keyword, name)] = queue_argument(queue).items()
+    return f"{name} --outbox" if keyword == "outbox" else name
+
+
+def describe_queue(options: argparse.Namespace) -> str:
+    """Return a phrase for messages, such as "queue emails" or "outbox mail"."""
+    return f"{queue_kind(options)} {options.queue}"
+
+
+def queue_kind(options: argparse.Namespace) -> str:
+    return "outbox" if options.outbox else "queue"

@@ -1,0 +1,129 @@
+"""What a worker's threads share: its settings, its caller, its shutdown and its health."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Collection
+from contextvars import Context
+from math import inf
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+
+from ..engines.interface import BaseStore
+from ..job import Handler
+from ..stop import StopToken
+from .handlers import HandlerLookup
+from .lifespan import Lifespan
+
+if TYPE_CHECKING:
+    from asyncio import AbstractEventLoop
+
+# Hung threads keep their memory and connections, so only this many are replaced, or as many as the
+# worker's concurrency if that is more.
+_MIN_SPARE_THREADS = 16
+
+STUCK_S = 45.0  # so that a health check fails within a minute
+
+
+def spare_threads(concurrency: int) -> int:
+    return max(_MIN_SPARE_THREADS, concurrency)
+
+
+class Settings(Protocol):
+    """The validated attributes of a `Worker`. See that class for their meaning."""
+
+    _store: BaseStore[Any]
+    _health: Health
+    handlers: dict[str, Handler | HandlerLookup]
+    concurrency: int
+    prefetch: int
+    heartbeat: bool
+    poll_s: float
+    drain_s: float | None
+    timeout_s: float | None
+    worker_id: str
+    check_in: bool
+    sweep_s: float | None
+    tracebacks: bool
+    stop_cancelled: bool
+    burst: bool
+    processes: int | None
+    max_jobs_per_process: int | None
+    start_timeout_s: float | None
+    initializer: Callable[[], object] | None
+    lifespan: Lifespan | None
+
+
+class Caller(NamedTuple):
+    """What handlers inherit from the code that called `Worker.run`."""
+
+    context: Context  # each job runs in its own copy
+    loop: AbstractEventLoop | None  # for async handlers; None makes the worker create one
+
+
+class Shutdown:
+    """The shutdown state of one `Worker.run` call, shared by its threads.
+
+    Setting the stop token, as SIGTERM does, starts a graceful shutdown: running handlers get
+    `drain_s` seconds. An exception such as KeyboardInterrupt forces one, with no time to drain.
+    """
+
+    def __init__(self, settings: Settings, stop: StopToken) -> None:
+        self.stop = stop
+        self._settings = settings
+        self._requested_at = inf  # by the worker itself, which must not set the caller's token
+        self._forced_at = inf
+        self.is_leaving_lifespan = False
+        self.error: BaseException | None = None  # what `run()` raises afterward
+
+    def is_requested(self) -> bool:
+        return self.stop.is_set() or self._requested_at < inf
+
+    def request(self) -> None:
+        """Start a graceful shutdown."""
+        self._requested_at = min(self._requested_at, time.monotonic())
+
+    def fail(self, error: BaseException) -> None:
+        """Start a graceful shutdown because of an error. Only the first error is kept."""
+        if self.error is None:
+            self.error = error
+        self.request()
+
+    def force(self) -> None:
+        """End the drain period now."""
+        self.request()
+        self._forced_at = min(self._forced_at, time.monotonic())
+
+    def drain_deadline(self) -> float:
+        """Return the monotonic time by which handlers must finish, or infinity if there is none."""
+        stopped_at, drain_s = self.stop._stopped_at, self._settings.drain_s
+        started_at = min(self._requested_at, inf if stopped_at is None else stopped_at)
+        return min(inf if drain_s is None else started_at + drain_s, self._forced_at)
+
+
+class _Executor(Protocol):
+    def is_stuck(self) -> bool: ...
+
+
+class Health:
+    """The dispatcher updates this state, and any thread may read it."""
+
+    def __init__(self) -> None:
+        self.executors: Collection[_Executor] = ()
+        self._round_at = inf  # while the worker is starting or shutting down
+
+    def start_round(self) -> None:
+        self._round_at = time.monotonic()
+
+    def stop(self) -> None:
+        self.executors, self._round_at = (), inf
+
+    def is_claiming(self) -> bool:
+        return self._round_at < inf
+
+    def problem(self, database_back_at: float = -inf) -> str | None:
+        """Return what is stuck. The dispatcher is excused until the database was last back."""
+        if time.monotonic() - max(self._round_at, database_back_at) > STUCK_S:
+            return "the dispatcher is stuck"
+        if any(executor.is_stuck() for executor in self.executors):
+            return "the event loop is blocked, or every child process is stuck"
+        return None
