@@ -1,11 +1,11 @@
-"""Error messages for schedule specs. SQL decides what is valid; this module suggests the fix."""
+"""Durations written as text: the parser, and the advice for a schedule spec that SQL rejects."""
 
 from __future__ import annotations
 
 import math
 import re
 from datetime import timedelta
-from itertools import pairwise
+from fractions import Fraction
 from typing import TypeVar
 
 from ..errors import InvalidSpec
@@ -15,39 +15,71 @@ T = TypeVar("T")
 
 _LONGEST_INTERVAL_S = 2**31 - 1
 _LONGEST_QUOTE = 200  # characters
-_UNITS = {"d": 86400, "h": 3600, "m": 60, "s": 1}
-_UNIT_WORDS: dict[str, float] = {
-    word: seconds
-    for words, seconds in {
-        "ms millisecond milliseconds": 0.001,
-        "s sec secs second seconds": 1,
-        "m min mins minute minutes": 60,
-        "h hr hrs hour hours": 3600,
-        "d day days": 86400,
-        "w wk wks week weeks": 604800,
+_UNITS = {
+    name: Fraction(size)
+    for names, size in {
+        "ms msec millisecond milliseconds": "0.001",
+        "s sec secs second seconds": "1",
+        "m min mins minute minutes": "60",
+        "h hr hrs hour hours": "3600",
+        "d day days": "86400",
+        "w week weeks": "604800",
     }.items()
-    for word in words.split()
+    for name in names.split()
 }
-_AMOUNT = r"\+?([0-9]+(?:\.[0-9]+)?) ?([a-z]+)"
+_PART = re.compile(r"([0-9]+(?:\.[0-9]+)?|\.[0-9]+) *([A-Za-z]+) *")
+_LONGEST_TEXT = 100
+
+_SPEC_UNITS = {"d": 86400, "h": 3600, "m": 60, "s": 1}
+_ADVERBS = {"minutely": "minute", "hourly": "hour", "daily": "day", "weekly": "week"}
 _CALENDAR = r"monthly|quarterly|yearly|annually|[0-9]* ?(?:mo|months?|y|yrs?|years?)"
 _CRON = r"(?:(?:cron_)?tz=\S+ )?[0-9*][0-9*/,-]* [0-9*][0-9*/,-]*(?: [0-9a-z*/,?#-]+){3,5}"
-_CRON_ALIASES = {
-    "minutely": "* * * * *",
-    "hourly": "0 * * * *",
-    "daily": "0 0 * * *",
-    "midnight": "0 0 * * *",
-    "nightly": "0 0 * * *",
-    "weekly": "0 0 * * 0",
-}
-_WEEKDAYS = ("sun", "mon", "tue", "wed", "thu", "fri", "sat")
-_WEEK_MINUTES = 7 * 24 * 60
 
 _GRAMMAR = (
     "The format is @every, one space, a whole number and one unit: "
     "s (seconds), m (minutes), h (hours) or d (days)."
 )
 _EXAMPLE = f"{_GRAMMAR} An example is '@every 90m'."
-_GUIDE = "See the periodic jobs guide, docs/guides/periodic-jobs.md."
+_GUIDE = "For calendar schedules, see docs/guides/periodic-jobs.md."
+
+
+def parse_seconds(text: str) -> float:
+    """Parse a duration such as 90, 1.5, 90s or 1h30m. Raises ValueError with the reason."""
+    if len(text) > _LONGEST_TEXT:
+        raise ValueError(f"expected at most {_LONGEST_TEXT} characters")
+    try:
+        seconds = float(text)
+    except ValueError:
+        return float(_sum_of_parts(text))
+    if not math.isfinite(seconds):
+        raise ValueError("expected a finite number of seconds")
+    return seconds
+
+
+def _sum_of_parts(text: str) -> Fraction:
+    total, position = Fraction(0), 0
+    previous: Fraction | None = None
+    while part := _PART.match(text, position):
+        size = _unit_size(part[2])
+        if previous is not None and size >= previous:
+            raise ValueError("write each unit once, from largest to smallest, as in 1h30m")
+        total += Fraction(part[1]) * size
+        previous, position = size, part.end()
+    if position and position == len(text):
+        return total
+    if position and text[position:].isdecimal():
+        raise ValueError("the last number needs a unit, as in 1h30m")
+    if text.startswith("-"):
+        raise ValueError("a duration cannot be negative")
+    raise ValueError("expected a number of seconds or a value such as 90s, 5m, 1.5h, 1h30m or 7d")
+
+
+def _unit_size(unit: str) -> Fraction:
+    if unit == "M":
+        raise ValueError("'M' could mean minutes or months; write 'm' for minutes or 'd' for days")
+    if unit.lower() not in _UNITS:
+        raise ValueError(f"unknown unit {unit!r}; use ms, s, m, h, d or w")
+    return _UNITS[unit.lower()]
 
 
 def with_spec_advice(call: Call[T], spec: str) -> Call[T]:
@@ -82,76 +114,21 @@ def invalid_spec(spec: object) -> InvalidSpec:
 def _advice(spec: str) -> str:
     text = " ".join(spec.lower().strip().strip("'\"").split())
     if re.fullmatch(_CRON, text):
-        return f"Cron expressions are not supported. {_cron_advice(text)}"
-    text = re.sub(r"^@? ?(?:every ?)?", "", text)
-    if text in _CRON_ALIASES:
-        return _cron_advice(_CRON_ALIASES[text])
+        return f"Cron expressions are not supported. {_GUIDE}"
+    text = re.sub(r"^@? ?(?:every ?)?|,| and", "", text)
     if re.fullmatch(_CALENDAR, text):
         return f"Months and years are not supported, because their length varies. {_GUIDE}"
     if re.fullmatch(r"[1-9][0-9]{0,8}", text):
         return f"The unit is missing, as in '@every {text}s'. {_GRAMMAR}"
-    if text in _UNIT_WORDS:  # "every hour"
-        text = f"1{text}"
-    if not re.fullmatch(f"{_AMOUNT}(?:(?:,? and |, ?| )?{_AMOUNT})*", text):
+    text = _ADVERBS.get(text, text)
+    try:
+        return _interval_advice(float(_sum_of_parts(f"1{text}" if text in _UNITS else text)))
+    except ValueError:
         return _EXAMPLE
-    amounts = re.findall(_AMOUNT, text)
-    if not all(word in _UNIT_WORDS for _, word in amounts):
-        return _EXAMPLE
-    seconds = math.fsum(float(number) * _UNIT_WORDS[word] for number, word in amounts)
-    return _interval_advice(round(seconds, 6), max(_UNIT_WORDS[word] for _, word in amounts))
 
 
-def _interval_advice(seconds: float, largest_unit_s: float = math.inf) -> str:
+def _interval_advice(seconds: float) -> str:
     if not (1 <= seconds <= _LONGEST_INTERVAL_S and seconds.is_integer()):
         return f"The interval must be a whole number of seconds from 1 to {_LONGEST_INTERVAL_S}."
-    return f"Use '{_every(int(seconds), largest_unit_s)}'. {_GRAMMAR}"
-
-
-def _every(seconds: int, largest_unit_s: float = math.inf) -> str:
-    """The spec of an interval, in the largest unit that divides it."""
-    for unit, unit_s in _UNITS.items():
-        if unit_s <= largest_unit_s and seconds % unit_s == 0:
-            return f"@every {seconds // unit_s}{unit}"
-    return f"@every {seconds}s"
-
-
-def _cron_advice(expression: str) -> str:
-    runs = _minutes_of_week(expression)
-    gaps = {b - a for a, b in pairwise([*runs, runs[0] + _WEEK_MINUTES])} if runs else set()
-    if len(gaps) != 1:
-        return _GUIDE
-    day, minutes = divmod(runs[0], 24 * 60)
-    start = f"2024-01-{7 + day:02}T{minutes // 60:02}:{minutes % 60:02}Z"  # the 7th is a Sunday
-    return (
-        f"Use '{_every(gaps.pop() * 60)}', and set start_at to the time of any one run, "
-        f"such as {start} (UTC)."
-    )
-
-
-def _minutes_of_week(expression: str) -> list[int]:
-    """When a cron expression runs, from Sunday 00:00. Empty unless every week is the same."""
-    try:
-        minute, hour, day_of_month, month, weekday = expression.replace("?", "*").split()
-        if (day_of_month, month) != ("*", "*"):
-            return []
-        weekday = re.sub("[a-z]+", lambda name: str(_WEEKDAYS.index(name[0])), weekday)
-        days = {day % 7 for day in _cron_field(weekday, 7)}
-        hours, minutes = _cron_field(hour, 23), _cron_field(minute, 59)
-    except ValueError:
-        return []
-    return sorted((d * 24 + h) * 60 + m for d in days for h in hours for m in minutes)
-
-
-def _cron_field(field: str, highest: int) -> set[int]:
-    """The values of a field such as `*/15` or `1-5,30`. Raises ValueError."""
-    values: set[int] = set()
-    for part in field.split(","):
-        span, slash, step = part.partition("/")
-        first, dash, last = (f"0-{highest}" if span == "*" else span).partition("-")
-        low = int(first)
-        high = int(last) if dash else highest if slash else low
-        stride = int(step) if slash else 1
-        if not (0 <= low <= high <= highest and stride > 0):
-            raise ValueError(field)
-        values.update(range(low, high + 1, stride))
-    return values
+    unit = next(unit for unit, unit_s in _SPEC_UNITS.items() if seconds % unit_s == 0)
+    return f"Use '@every {int(seconds) // _SPEC_UNITS[unit]}{unit}'. {_GRAMMAR}"

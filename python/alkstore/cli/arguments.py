@@ -162,7 +162,7 @@ def add_command(
 
 def explain_formats(command: argparse.ArgumentParser) -> None:
     """Describe DURATION and TIME in the help of a command whose options take them."""
-    metavars = [action.metavar for action in command._actions]
+    metavars = re.findall(r"[A-Z]+", command.format_usage())
     formats = {"DURATION": DURATION_HELP, "TIME": TIME_HELP}
     if notes := [note for metavar, note in formats.items() if metavar in metavars]:
         command.epilog = f"{fill(' '.join(notes), 79, break_on_hyphens=False)}\n\n{command.epilog}"

@@ -7,14 +7,15 @@ import os
 import re
 import signal
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from importlib import import_module
 from typing import Any, NoReturn
 
 from .. import __version__
 from ..errors import AlkstoreError
 from .arguments import DEFAULT_SCHEMA, add_url, explain_formats
-from .commands import COMMAND_MODULES
+from .commands import MODULES
 from .errors import NotFoundError, UsageError, expected_errors, format_error
 from .output import escape_unencodable
 from .payloads import QUOTING_HINT
@@ -39,7 +40,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """
     _replace_closed_streams()
     escape_unencodable()
-    options = parser().parse_args(arguments)
+    arguments = sys.argv[1:] if arguments is None else arguments
+    options = _parser_of(_modules_for(arguments)).parse_args(arguments)
     try:
         try:
             for text in options.run(options):
@@ -87,6 +89,23 @@ def _replace_closed_streams() -> None:
 
 def parser() -> argparse.ArgumentParser:
     """Return the argument parser of the `alkstore` command, with all of its subcommands."""
+    return _parser_of(MODULES)
+
+
+def _modules_for(arguments: Sequence[str]) -> Iterable[str]:
+    """Return the modules that a command line needs. The help and a usage error need all of them."""
+    words = iter(arguments)
+    for word in words:
+        if word in ("--url", "--schema"):
+            next(words, None)
+        elif word == "--version":
+            return ()
+        elif not word.startswith(("--url=", "--schema=")):
+            return [module for module, names in MODULES.items() if word in names] or MODULES
+    return MODULES
+
+
+def _parser_of(modules: Iterable[str]) -> argparse.ArgumentParser:
     parser = _Parser(
         prog="alkstore",
         description="Manage alkstore, a durable job queue in PostgreSQL or SQLite.",
@@ -98,14 +117,16 @@ def parser() -> argparse.ArgumentParser:
     add_url(parser)
     parser.set_defaults(url=None, schema=DEFAULT_SCHEMA)
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
-    for module in COMMAND_MODULES:
-        module.register(commands)
+    for module in modules:
+        import_module(f".commands.{module}", __package__).register(commands)
     for command in commands.choices.values():
         explain_formats(command)
     return parser
 
 
 class _Parser(argparse.ArgumentParser):
+    """Adds hints to usage errors. argparse has no error codes, so this matches its messages."""
+
     def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:
         options, unknown = super().parse_known_args(args, namespace)
         # The top-level parser would report these, but it does not have the command's hint.

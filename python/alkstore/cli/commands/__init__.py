@@ -3,33 +3,19 @@
 Each module has a function `register(commands)` that declares its commands with `add_command`.
 """
 
-from . import (
-    change_jobs,
-    enqueue,
-    installation,
-    list_jobs,
-    metrics,
-    queues,
-    schedules,
-    status,
-    streams,
-    web,
-    work,
-    workers,
-)
-
-# `alkstore --help` lists the commands in this order.
-COMMAND_MODULES = (
-    installation,
-    work,
-    workers,
-    status,
-    web,
-    list_jobs,
-    enqueue,
-    change_jobs,
-    queues,
-    schedules,
-    streams,
-    metrics,
-)
+# The commands of each module, so that a command imports only its own. `alkstore --help` lists them
+# in this order.
+MODULES = {
+    "installation": ("sql", "install", "move"),
+    "work": ("work",),
+    "workers": ("worker", "workers"),
+    "status": ("doctor", "stats", "locks"),
+    "web": ("web",),
+    "list_jobs": ("jobs", "dead", "get"),
+    "enqueue": ("enqueue",),
+    "change_jobs": ("cancel", "revive", "discard"),
+    "queues": ("sweep", "pause", "resume", "limit"),
+    "schedules": ("schedule", "unschedule", "schedules", "trigger-schedule", "run-schedules"),
+    "streams": ("streams", "tail", "publish", "trim"),
+    "metrics": ("metrics",),
+}
