@@ -6,7 +6,7 @@ from collections.abc import Coroutine, Iterable, Mapping
 from datetime import datetime
 from typing import Any, Generic, TypedDict, Unpack, overload
 
-from .calls import Call, Execute, Operation, batches
+from .calls import Call, Calls, Execute, Operation, batches
 from .calls.arguments import (
     Duration,
     at_least,
@@ -57,6 +57,10 @@ class QueueBase(Generic[Tx]):
         self._queue = queue  # the name in the database, which has a prefix for an outbox
         # These are stored with every job that is enqueued through this object.
         self._queue_options = given_options(_in_whole_seconds(queue_options))
+
+    @property
+    def _calls(self) -> Calls:
+        return self._store._calls
 
     def __repr__(self) -> str:
         return f"<alkstore.{type(self).__name__} {self.name!r}>"
@@ -135,8 +139,7 @@ class QueueBase(Generic[Tx]):
                 job_options = self._options(unique_key=unique_key, **options)
             else:
                 job_options = self._queue_options
-            enqueue = self._store._calls.enqueue
-            call = enqueue(self._queue, payload_text(payload), **job_options)
+            call = self._store._calls.enqueue(self._queue, payload_text(payload), **job_options)
             return with_syntax_errors(call, payload).within(tx)
 
         return (
@@ -154,7 +157,7 @@ class QueueBase(Generic[Tx]):
             False if the queue has no live job with this ID.
         """
         job_id = integer("job_id", job_id)
-        call = self._store._calls.boolean("cancel", **queue_argument(self._queue), job_id=job_id)
+        call = self._calls.boolean("cancel", **queue_argument(self._queue), job_id=job_id)
         return call.within(tx)
 
     @call_method
@@ -164,7 +167,7 @@ class QueueBase(Generic[Tx]):
         Returns:
             The job, or None if it was acked, cancelled or deleted, or was never in this queue.
         """
-        call = self._store._calls.get_job(self._queue, integer("job_id", job_id))
+        call = self._calls.get_job(self._queue, integer("job_id", job_id))
         return call.then(lambda row: None if row is None else JobRecord(*row)).within(tx)
 
     @call_method
@@ -174,7 +177,7 @@ class QueueBase(Generic[Tx]):
         Raises:
             InvalidOption: `n` is less than 1.
         """
-        call = self._store._calls.dead_jobs(self._queue, at_least(1, "n", n))
+        call = self._calls.dead_jobs(self._queue, at_least(1, "n", n))
         return call.then(lambda rows: [JobRecord(*row) for row in rows]).within(tx)
 
     @call_method
@@ -200,7 +203,7 @@ class QueueBase(Generic[Tx]):
     def _each(self, name: str, job_ids: Iterable[int]) -> Call[list[int]]:
         check_ids("job_ids", job_ids)
         ids = sorted(integer("job_id", job_id) for job_id in job_ids)
-        return self._store._calls.for_each_job(name, self._queue, ids)
+        return self._calls.for_each_job(name, self._queue, ids)
 
     @call_method
     def pause(self, *, tx: Tx | None = None) -> Call[bool]:
@@ -211,7 +214,7 @@ class QueueBase(Generic[Tx]):
         Returns:
             False if the queue was already paused.
         """
-        return self._store._calls.boolean("pause", queue=self._queue).within(tx)
+        return self._calls.boolean("pause", queue=self._queue).within(tx)
 
     @call_method
     def resume(self, *, tx: Tx | None = None) -> Call[bool]:
@@ -220,7 +223,7 @@ class QueueBase(Generic[Tx]):
         Returns:
             False if the queue was not paused.
         """
-        return self._store._calls.boolean("resume", queue=self._queue).within(tx)
+        return self._calls.boolean("resume", queue=self._queue).within(tx)
 
     @call_method
     def set_limit(
@@ -248,7 +251,7 @@ class QueueBase(Generic[Tx]):
         Raises:
             InvalidOption: A value is out of range, or `per_s` is given without `rate`.
         """
-        return self._store._calls.boolean(
+        return self._calls.boolean(
             "set_limit",
             queue=self._queue,
             concurrency=integer_or_none("concurrency", concurrency),
@@ -259,7 +262,7 @@ class QueueBase(Generic[Tx]):
     @call_method
     def get_limit(self, *, tx: Tx | None = None) -> Call[Limit | None]:
         """Return the queue's limits, or None if it has none."""
-        call = self._store._calls.limits(self._queue)
+        call = self._calls.limits(self._queue)
         return call.then(lambda rows: Limit(*rows[0]) if rows else None).within(tx)
 
     @call_method
@@ -275,7 +278,7 @@ class QueueBase(Generic[Tx]):
         Returns:
             The number of jobs moved and the number deleted.
         """
-        calls = self._store._calls
+        calls = self._calls
         if n is not None or tx is not None:
             swept = calls.sweep_expired(self._queue, integer_or_none("n", n))
             return swept.then(lambda counts: Swept(*counts)).within(tx)

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Iterable, Iterator
 from functools import partial
 from typing import Any, Generic, overload
 
-from .calls import Call, Operation, batches
+from .calls import Call, Calls, Operation, batches
 from .calls.arguments import (
     Duration,
     at_least,
@@ -40,6 +40,10 @@ class Stream(Generic[Tx]):
         """The name of the stream."""
         self._store = store
 
+    @property
+    def _calls(self) -> Calls:
+        return self._store._calls
+
     def __repr__(self) -> str:
         return f"<alkstore.Stream {self.name!r}>"
 
@@ -53,7 +57,7 @@ class Stream(Generic[Tx]):
         Raises:
             InvalidPayload: The payload is not valid JSON or exceeds `Store.payload_limit()`.
         """
-        call = self._store._calls.publish(self.name, payload_text(payload))
+        call = self._calls.publish(self.name, payload_text(payload))
         return with_syntax_errors(call, payload).within(tx)
 
     @call_method
@@ -66,7 +70,7 @@ class Stream(Generic[Tx]):
         Raises:
             InvalidPayload: A payload is invalid or too large, or the whole batch is too large.
         """
-        return self._store._calls.publish_batch(self.name, batch_of(payloads)).within(tx)
+        return self._calls.publish_batch(self.name, batch_of(payloads)).within(tx)
 
     @call_method
     def subscribe(
@@ -144,7 +148,7 @@ class Stream(Generic[Tx]):
     @call_method
     def last_offset(self, *, tx: Tx | None = None) -> Call[int]:
         """Return the offset of the newest event, or 0 if the stream is empty."""
-        return self._store._calls.last_offset(self.name).within(tx)
+        return self._calls.last_offset(self.name).within(tx)
 
     @call_method
     def trim_to(
@@ -162,7 +166,7 @@ class Stream(Generic[Tx]):
         Returns:
             The number of events deleted.
         """
-        calls, offset = self._store._calls, integer_or_none("offset", offset)
+        calls, offset = self._calls, integer_or_none("offset", offset)
         if n is not None or tx is not None:
             return calls.trim_stream(self.name, offset, integer_or_none("n", n)).within(tx)
         return lambda execute: sum(batches.trim(calls, execute, self.name, offset))
@@ -225,9 +229,9 @@ class Stream(Generic[Tx]):
         return self._store._iterate(UntilStopped(reader.run, token_or_default(stop)))
 
     def _read(self, n: int | None, **position: Any) -> Call[list[Event]]:
-        read = self._store._calls.read_stream(self.name, integer_or_none("n", n), **position)
+        read = self._calls.read_stream(self.name, integer_or_none("n", n), **position)
         return read.then(lambda rows: [Event(*row) for row in rows])
 
     def _consumer_call(self, call: str, consumer: str, **offsets: int | None) -> Call[bool]:
         consumer = name_text("consumer", consumer)
-        return self._store._calls.boolean(call, stream=self.name, consumer=consumer, **offsets)
+        return self._calls.boolean(call, stream=self.name, consumer=consumer, **offsets)

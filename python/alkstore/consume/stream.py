@@ -49,8 +49,8 @@ def lock_name(stream: str, consumer: str) -> str:
 def report_save(stream: str, consumer: str, offset: int, saved: bool) -> bool:
     """Pass the result of Stream.save_offset to the consumer's reader, and return it."""
     for reader in _active.copy():
-        if (reader._stream, reader._consumer) == (stream, consumer):
-            reader._record_save(offset, saved)
+        if (reader.stream, reader.consumer) == (stream, consumer):
+            reader.record_save(offset, saved)
     return saved
 
 
@@ -64,10 +64,10 @@ class StreamConsumer:
     def __init__(
         self, store: BaseStore[Any], stream: str, consumer: str, batch: int, poll_s: float
     ) -> None:
-        self._store = store
+        self._store, self._calls = store, store._calls
         self._log_throttled = store._engine.log_throttled
-        self._stream = stream
-        self._consumer = consumer
+        self.stream = stream
+        self.consumer = consumer
         self._lock_name = lock_name(stream, consumer)
         self._batch = batch
         self._read_size = batch  # smaller after a failed read
@@ -91,8 +91,8 @@ class StreamConsumer:
     def run(self, stop: StopToken) -> Generator[Event, None, None]:
         engine = self._store._engine
         with (
-            engine.claiming_session(self._consumer) as self._session,
-            engine.notifier.subscribe(stream_channel(self._stream), self._wakeup) as subscription,
+            engine.claiming_session(self.consumer) as self._session,
+            engine.notifier.subscribe(stream_channel(self.stream), self._wakeup) as subscription,
             stop._on_stop(self._wakeup.notify),
         ):
             while not stop.is_set():
@@ -118,11 +118,11 @@ class StreamConsumer:
                     # Unavailable, because the lock cannot be taken there.
                     is_refused = sqlstate(error) == "0A000"
                     if is_refused and self._was_refused:
-                        raise AlkstoreError(f"stream {self._stream!r}: {error}") from error
+                        raise AlkstoreError(f"stream {self.stream!r}: {error}") from error
                     self._was_refused = is_refused
                     pause_s = self._backoff.next_s()
                     text = "stream %r: %s; trying again in %.1f s"
-                    self._log_throttled(text, self._stream, error, pause_s)
+                    self._log_throttled(text, self.stream, error, pause_s)
                     self._wakeup.wait(pause_s)
 
     def _read_with_lock(
@@ -189,9 +189,7 @@ class StreamConsumer:
         The event counts as processed only after this check, so an error here delivers it again.
         Returns False if the rest of the batch must be discarded.
         """
-        upcoming = self._execute(
-            self._store._calls.read_stream(self._stream, 1, consumer=self._consumer)
-        )
+        upcoming = self._execute(self._calls.read_stream(self.stream, 1, consumer=self.consumer))
         stored = Event(*upcoming[0]).after if upcoming else None
         if delivery.saved is False and stored == self._saved:
             self._prepare_redelivery(delivery.offset)
@@ -227,8 +225,8 @@ class StreamConsumer:
     def _prepare_redelivery(self, offset: int) -> None:
         """Repeat an event whose save_offset was false although no other reader has handled it."""
         problem = (
-            f"stream {self._stream!r}: save_offset returned False for event {offset}, "
-            f"but consumer {self._consumer!r} has not moved"
+            f"stream {self.stream!r}: save_offset returned False for event {offset}, "
+            f"but consumer {self.consumer!r} has not moved"
         )
         if self._redelivered == offset:
             raise AlkstoreError(f"{problem}: call save_offset with after=event.after")
@@ -236,7 +234,7 @@ class StreamConsumer:
         log.warning("%s; delivering the event again", problem)
         self._save()
 
-    def _record_save(self, offset: int, saved: bool) -> None:
+    def record_save(self, offset: int, saved: bool) -> None:
         """Record the result of Stream.save_offset. This runs in the thread that called it."""
         delivery = self._delivery
         if delivery is not None and delivery.offset == offset:
@@ -246,7 +244,7 @@ class StreamConsumer:
                 "stream %r: save_offset returned False for event %d, which consume() has already "
                 "passed for consumer %r; save each offset before the next iteration, or use read()"
             )
-            log.warning(text, self._stream, offset, self._consumer)
+            log.warning(text, self.stream, offset, self.consumer)
 
     def _read(self) -> list[Event]:
         """Read the next batch.
@@ -256,9 +254,9 @@ class StreamConsumer:
         """
         all_saved = self._processed == self._saved and not self._uncommitted
         position: dict[str, Any] = (
-            {"consumer": self._consumer} if all_saved else {"after": self._processed}
+            {"consumer": self.consumer} if all_saved else {"after": self._processed}
         )
-        read = self._store._calls.read_stream(self._stream, self._read_size, **position)
+        read = self._calls.read_stream(self.stream, self._read_size, **position)
         try:
             events = [Event(*row) for row in self._execute(read)]
         except Exception:
@@ -300,11 +298,11 @@ class StreamConsumer:
                 self._save()
             except Exception as error:
                 text = "stream %r: saving the offset failed: %s; recent events will be redelivered"
-                self._log_throttled(text, self._stream, error)
+                self._log_throttled(text, self.stream, error)
 
     def _call(self, name: str, **offsets: int | None) -> Call[bool]:
-        names = {"stream": self._stream, "consumer": self._consumer}
-        return self._store._calls.boolean(name, **names, **offsets)
+        names = {"stream": self.stream, "consumer": self.consumer}
+        return self._calls.boolean(name, **names, **offsets)
 
     def _execute(self, call: Call[T]) -> T:
         self._check_process()

@@ -55,7 +55,8 @@ class Dispatcher:
         self._settings = settings
         self._shutdown = shutdown
         self._caller = caller
-        self._engine = settings._store._engine
+        self._health = settings._health
+        self._engine = settings.store._engine
         self._wakeup = Wakeup()
         self._completer = Completer(self._engine)
         self._in_flight = InFlight(settings.concurrency, settings.prefetch, self._completer)
@@ -65,7 +66,7 @@ class Dispatcher:
         self._executors: dict[bool, Executor] = {}  # by whether the handler is async
         self._stall: WorkerStalled | None = None
         self._claimers = Claimers(
-            settings._store._sync_store,
+            settings.store._sync_store,
             settings.handlers,
             self._wakeup,
             settings.worker_id,
@@ -81,9 +82,9 @@ class Dispatcher:
         with self._started() as session:
             try:
                 while not self._shutdown.is_requested():
-                    self._settings._health.start_round()
+                    self._health.start_round()
                     self._run_round(session)
-                self._settings._health.stop()
+                self._health.stop()
                 self._drain(session)
             finally:
                 self._release_all(session)
@@ -123,6 +124,8 @@ class Dispatcher:
                     self._on_handlers,
                 )
             )
+            self._health.executors = set(self._executors.values())
+            stack.callback(self._health.stop)
             stack.enter_context(self._claimers.subscribed())
             if settings.check_in or settings.sweep_s is not None:
                 maintenance = Maintenance(
@@ -133,7 +136,7 @@ class Dispatcher:
                     {queue: each.activity for queue, each in self._claimers.by_queue.items()},
                     check_in=settings.check_in,
                     sweep_s=settings.sweep_s,
-                    is_stuck=settings._health.problem,
+                    is_stuck=self._health.problem,
                 )
                 stack.enter_context(maintenance)
             yield session
@@ -164,7 +167,7 @@ class Dispatcher:
         else:
             self._completer.flush(session)
         self._release(self._in_flight.take_stale_prefetched())
-        _ = self._settings._store._engine  # raises StoreClosed if the store has been closed
+        _ = self._settings.store._engine  # raises StoreClosed if the store has been closed
 
     def _confirm_late_jobs(self, session: Session) -> None:
         """Ask the database about jobs that are past their deadline, and start or release them."""

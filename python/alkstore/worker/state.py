@@ -31,7 +31,7 @@ def spare_threads(concurrency: int) -> int:
 class Settings(Protocol):
     """The validated attributes of a `Worker`. See that class for their meaning."""
 
-    _store: BaseStore[Any]
+    store: BaseStore[Any]
     _health: Health
     handlers: dict[str, Handler | HandlerLookup]
     concurrency: int

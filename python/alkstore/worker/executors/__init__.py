@@ -38,8 +38,6 @@ def start_executors(
 
             executors[True] = CoroutineExecutor(settings, shutdown, caller, on_outcome)
     with ExitStack() as stack:
-        settings._health.executors = set(executors.values())
-        stack.callback(settings._health.stop)
         for each in set(executors.values()):
             stack.enter_context(each.running())
         if settings.processes is None and settings.lifespan is not None:

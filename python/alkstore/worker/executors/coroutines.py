@@ -65,7 +65,7 @@ class CoroutineExecutor(InProcessExecutor):
         on_outcome: Callable[[Outcome], None],
     ) -> None:
         super().__init__(settings, shutdown, caller, on_outcome)
-        self._store = as_async_store(settings._store)
+        self._store = as_async_store(settings.store)
         self._callers_loop = caller.loop
         self._tasks: dict[ClaimedJob, asyncio.Task[None]] = {}
         self._done_callbacks: dict[ClaimedJob, Callable[[asyncio.Task[None]], None]] = {}

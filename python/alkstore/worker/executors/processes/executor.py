@@ -123,7 +123,7 @@ class ProcessExecutor(base.Executor):
 
 def setup_for(settings: Settings) -> Setup:
     """Return the first message for each child. Raises InvalidOption."""
-    store = settings._store._sync_store
+    store = settings.store._sync_store
     if isinstance(engine := store._engine, SqliteEngine) and engine.path == MEMORY:
         raise InvalidOption(
             "invalid_option: child processes cannot open a :memory: database: "
