@@ -49,7 +49,7 @@ NEED_ALKSTORE = [*LOOKS, *QUEUE_COMMANDS, *SCHEDULE_COMMANDS, *STREAM_COMMANDS, 
 ALL = [*NEED_ALKSTORE, ("install",)]
 
 
-# By which function the role is granted what a command needs. grant_operator does for all.
+# The grant function that gives a role access to each command. grant_operator covers all of them.
 GRANTS = {
     **dict.fromkeys(
         (*(name for (name,) in LOOKS), "stats", "jobs", "dead", "get", "web"), "viewer"
@@ -82,7 +82,7 @@ def test_every_command_is_tested_here() -> None:
 @pytest.mark.parametrize(
     "command", [*LOOKS, *QUEUE_COMMANDS, *SCHEDULE_COMMANDS, STREAM_COMMANDS[0]], ids=" ".join
 )
-def test_url_and_schema(
+def test_commands_accept_url_and_schema(
     capsys: pytest.CaptureFixture[str], target: str, engine: str, command: tuple[str, ...]
 ) -> None:
     schema = ("--schema", "Jobs-%'\"2") if engine == "postgres" else ()
@@ -95,7 +95,7 @@ def test_url_and_schema(
     assert output
 
 
-def test_url_and_schema_before_the_command(
+def test_url_and_schema_can_precede_the_command(
     capsys: pytest.CaptureFixture[str], sqlite_path: Path, empty_pg_url: str
 ) -> None:
     first = ("--url", empty_pg_url, "--schema", "jobs")
@@ -118,7 +118,7 @@ def test_url_and_schema_before_the_command(
 @pytest.mark.parametrize(
     "url", ["postgresql://me:se cret's@h/app", 'postgresql://h/app?password=a"se cret']
 )
-def test_a_url_in_a_wrong_place_is_not_printed(
+def test_a_misplaced_url_is_redacted_in_the_error(
     capsys: pytest.CaptureFixture[str], command: tuple[str, ...], url: str
 ) -> None:
     status, output, error = run(capsys, *(word.replace("URL", url) for word in command))
@@ -127,7 +127,7 @@ def test_a_url_in_a_wrong_place_is_not_printed(
     assert re.search(r"\nalkstore.*: error: .*postgresql://…\n\Z", error)
 
 
-def test_install_takes_the_target_either_way(
+def test_install_takes_the_target_as_an_argument_or_an_option_but_not_both(
     capsys: pytest.CaptureFixture[str], sqlite_path: Path
 ) -> None:
     assert run(capsys, "install", "--url", str(sqlite_path))[0] == 0
@@ -138,13 +138,15 @@ def test_install_takes_the_target_either_way(
 
 
 @pytest.mark.parametrize("command", ALL, ids=" ".join)
-def test_no_target(capsys: pytest.CaptureFixture[str], command: tuple[str, ...]) -> None:
+def test_a_missing_target_is_a_usage_error(
+    capsys: pytest.CaptureFixture[str], command: tuple[str, ...]
+) -> None:
     says = "alkstore: no database given: pass --url TARGET or set ALKSTORE_URL\n"
     assert failure(capsys, *command, status=2) == says
 
 
 @pytest.mark.parametrize("command", ALL, ids=" ".join)
-def test_sqlite_has_no_schemas(
+def test_the_schema_option_is_refused_for_sqlite(
     capsys: pytest.CaptureFixture[str], sqlite_path: Path, command: tuple[str, ...]
 ) -> None:
     says = "alkstore: --schema 'jobs' applies only to PostgreSQL: omit it for SQLite\n"
@@ -154,7 +156,7 @@ def test_sqlite_has_no_schemas(
 
 
 @pytest.mark.parametrize("command", NEED_ALKSTORE, ids=" ".join)
-def test_only_install_makes_a_file(
+def test_only_install_creates_a_database_file(
     capsys: pytest.CaptureFixture[str], sqlite_path: Path, command: tuple[str, ...]
 ) -> None:
     for path in (sqlite_path, sqlite_path.with_name("100%#?.db")):
@@ -166,7 +168,7 @@ def test_only_install_makes_a_file(
 
 
 @pytest.mark.parametrize("command", NEED_ALKSTORE, ids=" ".join)
-def test_only_install_installs(
+def test_other_commands_do_not_install_alkstore(
     capsys: pytest.CaptureFixture[str],
     sqlite_path: Path,
     empty_pg_url: str,
@@ -184,7 +186,7 @@ def test_only_install_installs(
 
 
 @pytest.mark.parametrize("command", NEED_ALKSTORE, ids=" ".join)
-def test_what_is_no_database(
+def test_an_invalid_or_incompatible_database_file_is_reported(
     capsys: pytest.CaptureFixture[str], tmp_path: Path, command: tuple[str, ...]
 ) -> None:
     file = tmp_path / "notes.txt"
@@ -199,10 +201,10 @@ def test_what_is_no_database(
 
 
 @pytest.mark.parametrize("command", [*LOOKS, *QUEUE_COMMANDS[:4], ("limit", "q")], ids=" ".join)
-def test_a_look_leaves_the_file_as_it_is(
+def test_a_read_only_command_leaves_the_file_unchanged(
     capsys: pytest.CaptureFixture[str], sqlite_path: Path, command: tuple[str, ...]
 ) -> None:
-    alkstore.install(sqlite_path)  # and no WAL, into which alkstore.open would turn it
+    alkstore.install(sqlite_path)  # not in WAL mode, which alkstore.open would enable
     with closing(sqlite3.connect(sqlite_path)) as connection, connection:
         connection.execute("INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1')")
     sqlite_path.chmod(0o400)
@@ -212,7 +214,9 @@ def test_a_look_leaves_the_file_as_it_is(
     assert list(sqlite_path.parent.iterdir()) == [sqlite_path]
 
 
-def test_text_that_is_not_utf8(capsys: pytest.CaptureFixture[str], sqlite_path: Path) -> None:
+def test_a_payload_that_is_not_utf8_is_escaped(
+    capsys: pytest.CaptureFixture[str], sqlite_path: Path
+) -> None:
     alkstore.install(sqlite_path)
     sql = "INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', CAST(x'22ff22' AS TEXT))"
     with closing(sqlite3.connect(sqlite_path)) as connection, connection:
@@ -224,7 +228,7 @@ def test_text_that_is_not_utf8(capsys: pytest.CaptureFixture[str], sqlite_path: 
         assert '"payload": "\\"\\udcff\\""' in output
 
 
-def test_output_in_an_encoding_that_lacks_a_character(sqlite_path: Path) -> None:
+def test_a_character_that_the_output_encoding_lacks_is_escaped(sqlite_path: Path) -> None:
     with alkstore.open(sqlite_path) as store:
         store.queue("中").enqueue(1)
     done = subprocess.run(
@@ -239,7 +243,7 @@ def test_output_in_an_encoding_that_lacks_a_character(sqlite_path: Path) -> None
 @pytest.mark.parametrize(
     "command", [*LOOKS, *WITH_OUTBOX, *SCHEDULE_COMMANDS, *STREAM_COMMANDS], ids=" ".join
 )
-def test_the_grant_that_a_command_needs(
+def test_each_command_needs_its_documented_grant(
     capsys: pytest.CaptureFixture[str], roles: Roles, command: tuple[str, ...]
 ) -> None:
     with alkstore.open(roles.pg_url) as store:
@@ -252,13 +256,15 @@ def test_the_grant_that_a_command_needs(
     for kind in KINDS:
         url = roles.create(kind)
         if kind in (GRANTS[command[0]], "operator", also):
-            assert run(capsys, *command, "--url", url)[0] in (0, 3)  # the second finds no schedule
+            assert run(capsys, *command, "--url", url)[0] in (0, 3)  # 3: already unscheduled
         else:
             error = failure(capsys, *command, "--url", url)
             assert re.search(rf": permission denied for (view|function) \w+{hint}", error)
 
 
-def test_the_right_that_install_needs(capsys: pytest.CaptureFixture[str], roles: Roles) -> None:
+def test_install_needs_the_create_privilege_on_the_database(
+    capsys: pytest.CaptureFixture[str], roles: Roles
+) -> None:
     url = roles.create()
     install = ("install", url, "--schema", "jobs")
     assert "permission denied for database" in failure(capsys, *install)
@@ -269,7 +275,9 @@ def test_the_right_that_install_needs(capsys: pytest.CaptureFixture[str], roles:
 
 @pytest.mark.parametrize("kind", ["worker", "operator"])
 @pytest.mark.parametrize("outbox", [(), ("--outbox",)], ids=["queue", "outbox"])
-def test_the_grant_that_work_needs(roles: Roles, kind: str, outbox: tuple[str, ...]) -> None:
+def test_workers_and_operators_can_run_the_work_command(
+    roles: Roles, kind: str, outbox: tuple[str, ...]
+) -> None:
     with alkstore.open(roles.pg_url) as store:
         jobs = store.outbox("q") if outbox else store.queue("q")
         job_id = jobs.enqueue(1)
@@ -283,7 +291,7 @@ def test_the_grant_that_work_needs(roles: Roles, kind: str, outbox: tuple[str, .
 
 
 @pytest.mark.parametrize("kind", ["scheduler", "operator"])
-def test_the_grant_that_run_schedules_needs(roles: Roles, kind: str) -> None:
+def test_schedulers_and_operators_can_run_schedules(roles: Roles, kind: str) -> None:
     command = ("run-schedules", "--url", roles.create(kind))
     with alkstore.open(roles.pg_url) as store:
         store.schedule("s", "@every 1s", "q", 1)
@@ -300,7 +308,7 @@ def test_the_grant_that_run_schedules_needs(roles: Roles, kind: str) -> None:
 
 
 @pytest.mark.parametrize("kind", ["producer", "worker"])
-def test_others_cannot_run_schedules(
+def test_producers_and_workers_cannot_run_schedules(
     capsys: pytest.CaptureFixture[str], roles: Roles, kind: str
 ) -> None:
     error = failure(capsys, "run-schedules", "--url", roles.create(kind))
@@ -320,13 +328,15 @@ def test_others_cannot_run_schedules(
     ],
     ids=" ".join,
 )
-def test_wrong_usage(capsys: pytest.CaptureFixture[str], command: tuple[str, ...]) -> None:
+def test_invalid_arguments_are_a_usage_error(
+    capsys: pytest.CaptureFixture[str], command: tuple[str, ...]
+) -> None:
     status, output, error = run(capsys, *command)
     assert (status, output) == (2, "")
     assert error.startswith("usage: alkstore ")
 
 
-def test_a_name_that_looks_like_an_option(
+def test_a_name_that_looks_like_an_option_works_after_a_double_dash(
     capsys: pytest.CaptureFixture[str], sqlite_path: Path
 ) -> None:
     alkstore.install(sqlite_path)
@@ -335,7 +345,7 @@ def test_a_name_that_looks_like_an_option(
     assert run(capsys, "get", *url, "--", "--all", "1")[0] == 0
 
 
-def test_each_help_has_examples_that_are_right(
+def test_the_help_of_each_command_has_valid_examples(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     for name, parser in parsers().items():
@@ -351,9 +361,11 @@ def test_each_help_has_examples_that_are_right(
             parser.parse_args(arguments)
 
 
-def test_an_unread_list_keeps_no_transaction_open(target: str, engine: str) -> None:
+def test_a_listing_blocked_on_its_output_keeps_no_transaction_open(
+    target: str, engine: str
+) -> None:
     with alkstore.open(target) as store:
-        store.queue("q").enqueue_batch(["x" * 2000] * 1000)  # more than a pipe takes
+        store.queue("q").enqueue_batch(["x" * 2000] * 1000)  # more than a pipe can buffer
     command = [sys.executable, "-m", "alkstore", "jobs", "q", "--all", "--json", "--url", target]
     with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
         assert process.stdout is not None
@@ -365,7 +377,7 @@ def test_an_unread_list_keeps_no_transaction_open(target: str, engine: str) -> N
                 WHERE datname = current_database() AND pid <> pg_backend_pid()
                   AND backend_type = 'client backend'"""
             with psycopg.connect(target, autocommit=True) as connection:
-                # It is closed by now, but the server takes its time.
+                # The command has disconnected, but its backend takes a moment to exit.
                 until(lambda: connection.execute(sql).fetchall() == [(0,)])
         else:
             with closing(sqlite3.connect(target, timeout=0)) as connection:

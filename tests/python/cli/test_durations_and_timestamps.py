@@ -37,7 +37,7 @@ def read(parse, text):
     return None
 
 
-def test_durations():
+def test_valid_durations_are_parsed():
     expected = {
         "90": 90,
         "0": 0,
@@ -61,7 +61,7 @@ def test_durations():
     assert {text: duration(text) for text in expected} == expected
 
 
-def test_why_a_duration_is_refused():
+def test_an_invalid_duration_is_refused_with_a_reason():
     for text, reason in {
         "": "expected a number of seconds",
         "1,5h": "expected a number of seconds",
@@ -108,7 +108,7 @@ def test_any_duration_is_read_correctly_or_refused():
     assert ROUNDS / 10 < refused < ROUNDS * 9 / 10
 
 
-def test_times():
+def test_valid_timestamps_are_parsed():
     midnight = [
         "2030-01-31",
         "20300131",
@@ -123,7 +123,7 @@ def test_times():
     assert {timestamp(text) for text in three} == {datetime(2030, 1, 31, 3, tzinfo=UTC)}
 
 
-def test_why_a_time_is_refused():
+def test_an_invalid_timestamp_is_refused_with_a_reason():
     for text, reason in {
         "1801011200000": "Unix time in milliseconds, write 2027-01-27T00:53:20Z",
         "1801011200": "Unix time in seconds, write 2027-01-27T00:53:20Z",
@@ -191,7 +191,7 @@ def test_any_time_is_read_correctly_or_refused():
     assert ROUNDS / 10 < refused < ROUNDS * 9 / 10
 
 
-def test_no_long_number_is_a_time():
+def test_a_long_number_is_never_read_as_a_timestamp():
     rng = random.Random(3)
     for _ in range(ROUNDS):
         digits = f"{rng.randrange(1000, 3000)}0{rng.randrange(1, 10)}1{rng.randrange(10)}"

@@ -19,7 +19,7 @@ def payloads(store):
 
 
 @on_sqlite
-def test_byte_order_marks_crlf_and_blank_lines(command, store, monkeypatch):
+def test_byte_order_marks_crlf_and_blank_lines_are_accepted(command, store, monkeypatch):
     monkeypatch.setattr(payloads_module, "_CHUNK_BYTES", 5)  # splits characters and line endings
     first, second = '{"to": "Grüße \u010a 😀"}', "[2]"
     for name in ("utf-8", "utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"):
@@ -57,7 +57,7 @@ def test_refused_input_says_why_and_adds_nothing(capsys, store, monkeypatch):
 
 @on_sqlite
 @pytest.mark.usefixtures("store")
-def test_hints_for_arguments(command, monkeypatch, tmp_path):
+def test_errors_for_payload_arguments_include_hints(command, monkeypatch, tmp_path):
     for words in (["{to:7}"], ["'{to:7}'"], ["hello"], ["{to:", "7}"], ["a:1", "b:2"]):
         assert "if the shell removed the quotes" in command("enqueue", "q", *words)[2]
     assert "shell" not in command("enqueue", "q", "[1,]")[2]

@@ -20,7 +20,7 @@ from tests.harness.server import free_port
 from tests.python.helpers.commands import already_installed, failure, installed, run
 
 
-def test_version(capsys: pytest.CaptureFixture[str]) -> None:
+def test_version_prints_the_package_version(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(capsys, "--version") == (0, f"alkstore {alkstore.__version__}\n", "")
 
 
@@ -29,7 +29,7 @@ def test_sql_prints_the_installer(capsys: pytest.CaptureFixture[str], engine: st
     assert run(capsys, "sql", engine) == (0, installer(engine), "")
 
 
-def test_what_sql_prints_installs_without_the_package(
+def test_the_output_of_sql_installs_without_the_package(
     capsys: pytest.CaptureFixture[str], sqlite_path: Path, empty_pg_url: str
 ) -> None:
     _, sql, _ = run(capsys, "sql", "sqlite")
@@ -102,30 +102,36 @@ def test_install_into_another_schema(
 # -- failures -------------------------------------------------------------------------------------
 
 
-def test_a_file_that_is_no_database(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
+def test_install_reports_a_file_that_cannot_be_opened_as_a_database(
+    capsys: pytest.CaptureFixture[str], tmp_path: Path
+) -> None:
     file = tmp_path / "notes.txt"
     file.write_text("no database\n" * 200)
     assert "file is not a database" in failure(capsys, "install", str(file))
     assert str(tmp_path) in failure(capsys, "install", str(tmp_path / "missing" / "app.db"))
 
 
-def test_a_server_that_is_down(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_refused_connection_is_reported_without_the_password(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
     url = f"postgresql://postgres:secret@127.0.0.1:{free_port()}/postgres"
     error = failure(capsys, "install", url)
     assert "Connection refused" in error
     assert "secret" not in error
 
 
-def test_a_target_of_neither_engine(capsys: pytest.CaptureFixture[str]) -> None:
+def test_an_unsupported_url_scheme_is_refused(capsys: pytest.CaptureFixture[str]) -> None:
     assert "sqlite:///PATH" in failure(capsys, "install", "mysql://localhost/app")
 
 
 @pytest.mark.parametrize("target", [":memory:", "sqlite://", "sqlite:///"])
-def test_installing_into_memory(capsys: pytest.CaptureFixture[str], target: str) -> None:
+def test_installing_into_memory_is_refused(capsys: pytest.CaptureFixture[str], target: str) -> None:
     assert "pass a file path" in failure(capsys, "install", target)
 
 
-def test_a_schema_that_cannot_be(capsys: pytest.CaptureFixture[str], empty_pg_url: str) -> None:
+def test_an_invalid_schema_name_is_refused(
+    capsys: pytest.CaptureFixture[str], empty_pg_url: str
+) -> None:
     install = ("install", empty_pg_url, "--schema")
     assert failure(capsys, *install, "") == "alkstore: invalid_name: schema must not be empty\n"
     assert failure(capsys, *install, "pg_x") == (
@@ -137,15 +143,17 @@ def test_a_schema_that_cannot_be(capsys: pytest.CaptureFixture[str], empty_pg_ur
     assert "CONTEXT" not in error
 
 
-def test_a_user_who_may_not_create_a_schema(
+def test_install_reports_a_role_that_cannot_create_a_schema(
     capsys: pytest.CaptureFixture[str], empty_pg_url: str
 ) -> None:
-    role = "pg_monitor"  # may connect to nothing by itself, so as the session's role
+    role = "pg_monitor"  # cannot log in, so it is set as the session's role
     url = f"{empty_pg_url}?options=-c%20role%3D{role}"
     assert "permission denied for database" in failure(capsys, "install", url)
 
 
-def test_a_later_version(capsys: pytest.CaptureFixture[str], sqlite_path: Path) -> None:
+def test_install_reports_that_a_later_version_is_already_installed(
+    capsys: pytest.CaptureFixture[str], sqlite_path: Path
+) -> None:
     with closing(sqlite3.connect(sqlite_path)) as connection:
         connection.execute("CREATE VIEW alkstore_version(version) AS SELECT '9.9.9'")
     already = f"alkstore 9.9.9 is already installed in {sqlite_path}\n"
@@ -153,13 +161,15 @@ def test_a_later_version(capsys: pytest.CaptureFixture[str], sqlite_path: Path) 
 
 
 @pytest.mark.parametrize("arguments", [(), ("sql",), ("sql", "oracle"), ("run",)])
-def test_wrong_usage(capsys: pytest.CaptureFixture[str], arguments: tuple[str, ...]) -> None:
+def test_invalid_arguments_are_a_usage_error(
+    capsys: pytest.CaptureFixture[str], arguments: tuple[str, ...]
+) -> None:
     status, output, error = run(capsys, *arguments)
     assert (status, output) == (2, "")
     assert error.startswith("usage: alkstore")
 
 
-def test_output_that_cannot_be_written() -> None:
+def test_a_failure_to_write_the_output_is_reported() -> None:
     command = [sys.executable, "-m", "alkstore", "sql", "postgres"]
     with open("/dev/full", "wb") as full:
         done = subprocess.run(command, stdout=full, stderr=subprocess.PIPE, text=True)
@@ -177,7 +187,9 @@ def test_another_system_error_is_not_an_output_error(
     assert run(capsys, "sql", "sqlite") == (1, "", "alkstore: [Errno 2] No such file: 'a.sql'\n")
 
 
-def test_ctrl_c(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ctrl_c_exits_silently_with_status_130(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
     def interrupted(engine: str) -> str:
         raise KeyboardInterrupt
 
@@ -185,7 +197,7 @@ def test_ctrl_c(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPa
     assert run(capsys, "sql", "sqlite") == (130, "", "")
 
 
-def test_a_reader_that_has_seen_enough() -> None:
+def test_a_broken_pipe_exits_without_a_message() -> None:
     command = [sys.executable, "-m", "alkstore", "sql", "postgres"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
         assert process.stdout is not None
@@ -213,7 +225,7 @@ def test_a_reader_that_has_seen_enough() -> None:
         ("<&- >&- 2>&-", ("1",), (0, "", "")),
     ],
 )
-def test_a_stream_that_is_closed_is_as_the_null_device(
+def test_a_closed_standard_stream_acts_like_the_null_device(
     sqlite_path: Path, closed: str, arguments: tuple[str, ...], ends: tuple[int, str, str]
 ) -> None:
     alkstore.install(sqlite_path)
@@ -225,7 +237,7 @@ def test_a_stream_that_is_closed_is_as_the_null_device(
         assert (store.queue("q").get_job(1) is not None) == (ends[0] == 0)
 
 
-def test_a_folder_that_is_gone(tmp_path: Path) -> None:
+def test_a_deleted_working_directory_is_reported(tmp_path: Path) -> None:
     gone = tmp_path / "gone"
     gone.mkdir()
     command = [sys.executable, "-m", "alkstore", "stats", "--url", "app.db"]
@@ -249,7 +261,7 @@ def test_the_target_may_come_from_the_environment(
     assert run(capsys, "install") == (0, installed(sqlite_path), "")
 
 
-def test_running_schedules_of_a_file_that_is_not_there(
+def test_run_schedules_does_not_create_a_missing_file(
     capsys: pytest.CaptureFixture[str], sqlite_path: Path
 ) -> None:
     error = failure(capsys, "run-schedules", str(sqlite_path))

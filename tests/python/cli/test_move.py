@@ -32,7 +32,7 @@ TEXTS = ('{ "a":1.50,"a" : "\\u0000\\ud800é\\\\N\\t" }', f'["{"ü" * 1500}" ]',
 
 @pytest.fixture
 def here(sqlite_path: Path) -> Clock:
-    """Of the file, in which there is something of everything, and no claim is held. 300 s."""
+    """Fill the file with every kind of data but no jobs in flight; return its clock, at 300 s."""
     with alkstore.open(sqlite_path) as store:
         clock = Clock(str(sqlite_path))
         trouble(store, clock)
@@ -66,7 +66,7 @@ def here(sqlite_path: Path) -> Clock:
 
 
 def seen(target: Path | str) -> dict[str, Any]:
-    """What the views say."""
+    """Return the contents of the views."""
     with connect_views(target, "alkstore") as view:
         live = {queue: list(view.live(queue, None, whole=True)) for queue in QUEUES}
         dead = {queue: list(view.dead(queue, None, whole=True)) for queue in QUEUES}
@@ -75,11 +75,11 @@ def seen(target: Path | str) -> dict[str, Any]:
 
 
 def goes_on(store: alkstore.Store, clock: Clock) -> list[Any]:
-    """What a day of work comes to."""
+    """Run a day of work and return the results of its calls."""
     keys = store.queue("keys")
     found: list[Any] = [keys.enqueue(0, unique_key=key) for key in ("old", "u0")]
     found += [store.fire_schedules()]
-    # Last, as they take an id on PostgreSQL, though nothing is added.
+    # These come last, because on PostgreSQL they consume an ID even though they add no job.
     found += [keys.enqueue(0, unique_key=key) for key in ("one", "u8")]
     found += [keys.revive([job.id for job in keys.dead_jobs()])]
     events = store.stream("events")
@@ -103,7 +103,7 @@ def goes_on(store: alkstore.Store, clock: Clock) -> list[Any]:
     return found
 
 
-def test_all_is_there_and_goes_on(
+def test_moved_data_is_complete_and_behaves_the_same(
     capsys: pytest.CaptureFixture[str], here: Clock, sqlite_path: Path, pg_url: str
 ) -> None:
     there = Clock(pg_url)
@@ -199,7 +199,7 @@ def test_the_package_of_0_9_0_refuses_a_later_file(sqlite_path: Path, pg_url: st
     assert f"has alkstore {alkstore.__version__}, but this package is version 0.9.0" in moved.stderr
 
 
-def test_every_table_is_thought_of(pg_url: str) -> None:
+def test_every_table_is_either_copied_or_deliberately_skipped(pg_url: str) -> None:
     sql = "SELECT tablename FROM pg_tables WHERE schemaname = 'alkstore'"
     with psycopg.connect(pg_url) as connection:
         assert {name for (name,) in connection.execute(sql)} == {
@@ -217,7 +217,7 @@ def test_the_higher_payload_limit_is_kept(capsys, sqlite_path, pg_url, in_file, 
         assert server.payload_limit() == 100 << 20
 
 
-def test_the_file_is_closed(
+def test_the_file_refuses_calls_after_the_move(
     capsys: pytest.CaptureFixture[str], sqlite_path: Path, empty_pg_url: str
 ) -> None:
     alkstore.install(empty_pg_url, schema='Jo"b %s')
@@ -242,7 +242,7 @@ def test_the_file_is_closed(
     assert "moved" in failure(capsys, *moving)
     with alkstore.open(empty_pg_url, schema='Jo"b %s') as store:
         assert store.queue("q").enqueue(2) == 2
-    # The way back that the document shows.
+    # Reopen the file as the manual describes.
     page = (Path(__file__).parents[3] / "docs/operations/scaling.md").read_text()
     [reopens] = re.findall(r"^sqlite3 app.db '(.*)'$", page, re.MULTILINE)
     with closing(sqlite3.connect(sqlite_path)) as connection:
@@ -250,7 +250,7 @@ def test_the_file_is_closed(
     assert run(capsys, "enqueue", "q", "2", *url) == (0, "2\n", "")
 
 
-def test_nobody_else_writes_meanwhile(
+def test_both_databases_are_locked_against_writes_during_the_move(
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
     sqlite_path: Path,
@@ -299,7 +299,7 @@ REFUSED = {
 
 
 @pytest.mark.parametrize(("at_source", "at_target", "says"), REFUSED.values(), ids=REFUSED)
-def test_refused_and_nothing_done(
+def test_a_refused_move_changes_nothing(
     capsys: pytest.CaptureFixture[str],
     sqlite_path: Path,
     pg_url: str,
@@ -319,7 +319,7 @@ def test_refused_and_nothing_done(
         assert new.queue("q").enqueue(1) == 1
 
 
-def test_only_from_a_file_to_postgresql(
+def test_move_works_only_from_a_file_to_postgresql(
     capsys: pytest.CaptureFixture[str], sqlite_path: Path, empty_pg_url: str
 ) -> None:
     file, url = str(sqlite_path), empty_pg_url
@@ -333,7 +333,7 @@ def test_only_from_a_file_to_postgresql(
     assert "alkstore is not installed in schema alkstore; " in failure(capsys, "move", file, url)
 
 
-def test_nobody_but_the_owner_may(
+def test_move_needs_the_privileges_of_the_owner(
     capsys: pytest.CaptureFixture[str], sqlite_path: Path, roles: Roles
 ) -> None:
     alkstore.install(sqlite_path)

@@ -16,12 +16,12 @@ MAIL = "__alkstore_outbox_mail"
 
 @pytest.fixture
 def mail(store: alkstore.Store) -> alkstore.Outbox:
-    """Beside a queue of its name, whose job has the id 1."""
+    """An outbox that has the same name as a queue. The queue's job has ID 1."""
     store.queue("mail").enqueue({"in": "the queue"})
     return store.outbox("mail")
 
 
-def test_enqueue(command: Command, mail: alkstore.Outbox) -> None:
+def test_enqueue_adds_a_job_to_the_outbox(command: Command, mail: alkstore.Outbox) -> None:
     assert command("enqueue", "mail", '{"to":  7}', "--outbox") == (0, "2\n", "")
     options = ("--priority", "-3", "--max-attempts", "7", "--json")
     says = f'{{"queue": "{MAIL}", "job_id": 3}}\n'
@@ -31,7 +31,7 @@ def test_enqueue(command: Command, mail: alkstore.Outbox) -> None:
     assert (job.payload_text, job.priority, job.max_attempts) == ("null", -3, 7)
 
 
-def test_enqueue_lines_all_or_none(
+def test_enqueue_lines_is_all_or_nothing(
     command: Command, mail: alkstore.Outbox, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     enqueue = ("enqueue", "mail", "-", "--lines", "--outbox")
@@ -51,7 +51,9 @@ def test_enqueue_lines_all_or_none(
     assert [record(mail, int(line)).payload_text for line in output.splitlines()] == ["1", " 2"]
 
 
-def test_look(command: Command, mail: alkstore.Outbox, clock: Clock) -> None:
+def test_jobs_get_and_dead_show_only_the_outbox(
+    command: Command, mail: alkstore.Outbox, clock: Clock
+) -> None:
     mail.enqueue([1])
     mail.enqueue([2], expires_s=1)
     assert command("jobs", "mail", "--outbox") == (
@@ -77,7 +79,7 @@ ID  STATE  WHEN  ATTEMPTS  PRIORITY  WORKER/ERROR  PAYLOAD
     assert command("get", "mail", "1", "--outbox") == (3, "", says)
 
 
-def test_cancel(command: Command, mail: alkstore.Outbox) -> None:
+def test_cancel_affects_only_the_outbox(command: Command, mail: alkstore.Outbox) -> None:
     mail.enqueue(1)
     mail.enqueue(2)
     says = "cancelled job 2 in outbox mail\n"
@@ -89,7 +91,7 @@ def test_cancel(command: Command, mail: alkstore.Outbox) -> None:
         assert command("cancel", "mail", f"{number}", "--outbox") == (3, "", says)
 
 
-def test_sweep(
+def test_sweep_affects_only_the_outbox(
     command: Command, mail: alkstore.Outbox, store: alkstore.Store, clock: Clock
 ) -> None:
     for jobs in (mail, store.queue("mail"), store.outbox("mails")):
@@ -128,7 +130,7 @@ def test_stats_name_an_outbox_as_the_commands_do(
     ],
     ids=" ".join,
 )
-def test_the_reserved_name_is_no_other_way(
+def test_the_internal_name_of_an_outbox_is_refused(
     command: Command, mail: alkstore.Outbox, arguments: tuple[str, ...]
 ) -> None:
     name, *more = arguments
@@ -139,7 +141,7 @@ def test_the_reserved_name_is_no_other_way(
     assert command(name, MAIL, *more) == (1, "", says)
 
 
-def test_a_name_that_cannot_be(command: Command, mail: alkstore.Outbox) -> None:
+def test_an_invalid_outbox_name_is_refused(command: Command, mail: alkstore.Outbox) -> None:
     for name, *more in (("jobs",), ("enqueue", "1")):
         error = command(name, "\udcff", *more, "--outbox")[2]
         assert error.startswith("alkstore: invalid_name: outbox must be text without NUL")

@@ -181,7 +181,9 @@ def test_memory_does_not_grow_with_the_input(target, monkeypatch, tmp_path):
 
 @pytest.mark.usefixtures("command")
 @pytest.mark.parametrize("engine", ["sqlite"])
-def test_a_temporary_file_that_cannot_be_written(capsys, store, engine, monkeypatch, tmp_path):
+def test_a_failure_to_write_the_temporary_file_is_reported(
+    capsys, store, engine, monkeypatch, tmp_path
+):
     monkeypatch.setattr(payloads_module, "_IN_MEMORY", 1)
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path / "missing"))
     feed(monkeypatch, b"1\n2\n")

@@ -19,7 +19,7 @@ from tests.python.helpers.commands import Command, feed, objects
 
 @pytest.fixture
 def offsets(store: alkstore.Store, clock: Clock) -> list[int]:
-    """Of four events in stream orders, of which billing has read two and mail all."""
+    """The offsets of four events in stream orders. Consumer billing has read two, and mail all."""
     orders = store.stream("orders")
     orders.subscribe("billing")
     store.stream("audit").subscribe("late")
@@ -33,7 +33,7 @@ def offsets(store: alkstore.Store, clock: Clock) -> list[int]:
     return offsets
 
 
-def test_streams(command: Command, offsets: list[int]) -> None:
+def test_streams_lists_each_consumer_and_its_lag(command: Command, offsets: list[int]) -> None:
     status, output, error = command("streams")
     assert (status, error) == (0, "")
     assert [line.split() for line in output.splitlines()] == [
@@ -44,7 +44,7 @@ def test_streams(command: Command, offsets: list[int]) -> None:
     ]
 
 
-def test_streams_for_machines(command: Command, offsets: list[int]) -> None:
+def test_streams_prints_json(command: Command, offsets: list[int]) -> None:
     status, output, error = command("streams", "--json")
     assert (status, error) == (0, "")
     audit, billing, mail = objects(output)
@@ -64,19 +64,23 @@ def test_streams_for_machines(command: Command, offsets: list[int]) -> None:
     assert (audit["last_offset"], mail["lag"], mail["oldest_unread_at"]) == (None, 0, None)
 
 
-def test_no_streams(command: Command, store: alkstore.Store) -> None:
+def test_streams_reports_that_there_are_no_streams(command: Command, store: alkstore.Store) -> None:
     assert command("streams") == (0, "no streams\n", "")
     assert command("streams", "--json") == (0, "", "")
 
 
-def test_a_stream_without_consumers(command: Command, store: alkstore.Store, clock: Clock) -> None:
+def test_streams_lists_a_stream_without_consumers(
+    command: Command, store: alkstore.Store, clock: Clock
+) -> None:
     store.stream("s").publish(1)
     last = store.stream("s").last_offset()
     _, output, _ = command("streams")
     assert output.splitlines()[1].split() == ["s", str(last), "now", "-", "-", "-", "-"]
 
 
-def test_publish(command: Command, store: alkstore.Store, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_publish_takes_json_from_an_argument_or_standard_input(
+    command: Command, store: alkstore.Store, monkeypatch: pytest.MonkeyPatch
+) -> None:
     assert command("publish", "orders", '{"id":  1}') == (0, "", "")
     feed(monkeypatch, b'{"id":\n2}\n')
     assert command("publish", "orders", "-") == (0, "", "")
@@ -87,7 +91,9 @@ def test_publish(command: Command, store: alkstore.Store, monkeypatch: pytest.Mo
     assert [event.payload_text for event in events] == ['{"id":  1}', '{"id":\n2}']
 
 
-def test_trim(command: Command, store: alkstore.Store, offsets: list[int]) -> None:
+def test_trim_deletes_events_and_prints_their_number(
+    command: Command, store: alkstore.Store, offsets: list[int]
+) -> None:
     assert command("trim", "orders", "--to", str(offsets[0])) == (0, "events deleted: 1\n", "")
     assert command("trim", "orders") == (0, "events deleted: 1\n", "")
     assert objects(command("trim", "orders", "--json")[1]) == [{"stream": "orders", "trimmed": 0}]
@@ -95,7 +101,7 @@ def test_trim(command: Command, store: alkstore.Store, offsets: list[int]) -> No
 
 @contextmanager
 def tail(target: str, *more: str) -> Iterator[IO[str]]:
-    """What the command prints, until ctrl-C."""
+    """Run `alkstore tail` and yield its output. On exit, interrupt it as Ctrl-C does."""
     command = [sys.executable, "-m", "alkstore", "tail", "orders", "--url", target, *more]
     with subprocess.Popen(command, text=True, stdout=subprocess.PIPE) as process:
         try:
@@ -107,7 +113,9 @@ def tail(target: str, *more: str) -> Iterator[IO[str]]:
             process.kill()
 
 
-def test_tail(target: str, store: alkstore.Store, offsets: list[int]) -> None:
+def test_tail_prints_events_after_an_offset_and_follows_the_stream(
+    target: str, store: alkstore.Store, offsets: list[int]
+) -> None:
     orders = store.stream("orders")
     with tail(target, "--from", str(offsets[1])) as output:
         assert output.readline() == f'{offsets[2]}  2001-09-09 01:47:40 UTC  {{"id": 3}}\n'
@@ -117,7 +125,7 @@ def test_tail(target: str, store: alkstore.Store, offsets: list[int]) -> None:
         assert output.readline() == f'{last}  2001-09-09 01:48:00 UTC  {{"id": 5}}\n'
 
 
-def test_tail_for_machines(target: str, store: alkstore.Store, offsets: list[int]) -> None:
+def test_tail_prints_json(target: str, store: alkstore.Store, offsets: list[int]) -> None:
     with tail(target, "--from", "start", "--json") as output:
         [event] = objects(output.readline())
     assert event == {
@@ -128,8 +136,10 @@ def test_tail_for_machines(target: str, store: alkstore.Store, offsets: list[int
     }
 
 
-def test_tail_from_the_end(target: str, store: alkstore.Store, offsets: list[int]) -> None:
-    """It has begun when it says something; so others are published until it does."""
+def test_tail_starts_at_the_end_by_default(
+    target: str, store: alkstore.Store, offsets: list[int]
+) -> None:
+    """Only its output shows that it has started, so publish events until it prints one."""
     orders = store.stream("orders")
     with tail(target) as output:
         os.set_blocking(output.fileno(), False)
@@ -141,7 +151,9 @@ def test_tail_from_the_end(target: str, store: alkstore.Store, offsets: list[int
 
 
 @pytest.mark.parametrize("place", ["-1", "x", ""])
-def test_a_place_that_is_none(command: Command, store: alkstore.Store, place: str) -> None:
+def test_tail_refuses_an_invalid_starting_offset(
+    command: Command, store: alkstore.Store, place: str
+) -> None:
     status, _, error = command("tail", "orders", f"--from={place}")
     assert status == 2
     assert "expected 'start', 'end' or an offset" in error

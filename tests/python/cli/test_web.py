@@ -26,7 +26,7 @@ from tests.python.helpers.commands import Command, failure
         (["--behind-login", "--host", "::1"], r"http://\[::1]:\d+/\n"),
     ],
 )
-def test_it_prints_a_link_and_ends_at_ctrl_c(
+def test_web_prints_a_link_and_exits_on_ctrl_c(
     sqlite_path: Path, options: list[str], page: str
 ) -> None:
     if "::1" in options:
@@ -41,21 +41,21 @@ def test_it_prints_a_link_and_ends_at_ctrl_c(
         link = process.stdout.readline()
         assert re.fullmatch(page, link)
         with closing(HTTPConnection(urlsplit(link).netloc)) as browser:
-            browser.request("HEAD", "/")  # until it answers it imports, which may swallow a ctrl-C
+            browser.request("HEAD", "/")  # wait for startup, since an import may swallow a Ctrl-C
             browser.getresponse().close()
         process.send_signal(signal.SIGINT)
         assert (process.wait(60), process.stdout.read()) == (0, "")
 
 
 @pytest.mark.parametrize("engine", ["sqlite"], indirect=True)
-def test_others_come_in_only_behind_a_login(command: Command, store: alkstore.Store) -> None:
+def test_a_public_address_requires_behind_login(command: Command, store: alkstore.Store) -> None:
     status, output, error = command("web", "--host", "0.0.0.0")
     assert (status, output) == (2, "")
     assert "proxy that authenticates users, and pass --behind-login" in error
 
 
 @pytest.mark.parametrize("port", ["65536", "-1", "http"])
-def test_what_is_no_port(command: Command, port: str) -> None:
+def test_an_invalid_port_is_a_usage_error(command: Command, port: str) -> None:
     status, _, error = command("web", f"--port={port}")
     assert (status, error.splitlines()[-1]) == (
         2,
@@ -64,7 +64,9 @@ def test_what_is_no_port(command: Command, port: str) -> None:
     )
 
 
-def test_a_port_that_is_taken(capsys: pytest.CaptureFixture[str], sqlite_path: Path) -> None:
+def test_a_port_that_is_in_use_is_reported(
+    capsys: pytest.CaptureFixture[str], sqlite_path: Path
+) -> None:
     alkstore.install(sqlite_path)
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = str(taken.getsockname()[1])
@@ -72,7 +74,7 @@ def test_a_port_that_is_taken(capsys: pytest.CaptureFixture[str], sqlite_path: P
     assert f"cannot listen on 127.0.0.1, port {port}: " in says
 
 
-def test_without_the_extra(
+def test_missing_packages_are_reported_with_the_pip_command(
     capsys: pytest.CaptureFixture[str], sqlite_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     alkstore.install(sqlite_path)
