@@ -123,7 +123,7 @@ def test_eight_claimers_get_exactly_the_rate(
     assert counts == [3, 2, 2] * (ROUNDS // 3)
 
 
-def test_the_slots_of_a_killed_worker_return(database: str, driver: Postgres | Sqlite) -> None:
+def test_the_slots_of_a_killed_worker_are_freed(database: str, driver: Postgres | Sqlite) -> None:
     """[limit-concurrency]"""
     clock = Clock(database)
     fill(driver)

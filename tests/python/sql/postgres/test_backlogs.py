@@ -13,7 +13,7 @@ MARK = "SELECT coalesce(current_setting('alkstore._claim_mark', true), '')"
 
 
 def rows_read(session: Session, sql: str) -> int:
-    """Rows of the job table that a statement has fetched. What it does is rolled back."""
+    """Count the rows of the job table that a statement fetches, and roll the statement back."""
     fetched = """
         SELECT sum(pg_stat_get_xact_tuples_fetched(indexrelid))::bigint FROM pg_index
         WHERE indrelid = 'alkstore._job'::regclass"""
@@ -37,7 +37,7 @@ def test_a_claim_costs_the_same_however_many_jobs_are_due(session: Session, kind
         costs.append((rows_read(session, CLAIM), session.pages(CLAIM)))
     (few_rows, few_pages), (many_rows, many_pages) = costs
     assert many_rows <= 1.1 * few_rows
-    assert many_pages <= 1.5 * few_pages  # the trees are a level higher
+    assert many_pages <= 1.5 * few_pages  # the indexes are a level deeper
 
 
 def test_consumers_are_woken_while_a_backlog_is_promoted(session: Session) -> None:
@@ -51,7 +51,7 @@ def test_consumers_are_woken_while_a_backlog_is_promoted(session: Session) -> No
     assert [job[0] for job in session.run(CLAIM)] == [10_001]
 
 
-def test_a_claim_goes_on_while_an_open_one_promotes(session: Session) -> None:
+def test_a_claim_gets_jobs_while_an_uncommitted_claim_promotes_a_backlog(session: Session) -> None:
     session.store(DUE, 10_010)
     with Session(session.url) as holder, holder.connection.transaction():
         holder.run(CLAIM)
@@ -86,7 +86,7 @@ def test_a_claim_looks_at_a_bounded_number_of_blocked_keys(session: Session) -> 
 @pytest.mark.parametrize("n", [1, 100])
 @pytest.mark.parametrize("due", [0, 1], ids=["main path", "slow path"])
 def test_rows_that_other_claims_have_locked_set_no_mark(session: Session, n, due) -> None:
-    """With a mark, the job of higher priority would be passed over for the rest of the second."""
+    """With a claim mark, the job of higher priority would be skipped for the rest of the second."""
     session.store(READY, 5_000)
     session.store(DUE, due, priority="-1")
     claim = f"SELECT priority FROM alkstore.claim('q', 'w', {n})"
@@ -98,7 +98,7 @@ def test_rows_that_other_claims_have_locked_set_no_mark(session: Session, n, due
         assert session.run(claim)[0] == (9,)
 
 
-def test_the_sequence_check_does_not_walk_over_deleted_jobs(session: Session) -> None:
+def test_the_sequence_check_does_not_scan_deleted_jobs(session: Session) -> None:
     keyed = "SELECT alkstore.enqueue('q', '1', serial_key => 'k')"
     session.store(READY, 50_000)
     session.run("DELETE FROM alkstore._job")

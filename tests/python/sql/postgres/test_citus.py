@@ -30,7 +30,7 @@ def example(language, containing):
     return block
 
 
-def test_the_tables_of_jobs_move_to_one_node_once(empty_pg_url: str) -> None:
+def test_the_job_tables_are_moved_to_one_node_only_once(empty_pg_url: str) -> None:
     alkstore.install(empty_pg_url, schema="mail")
     with psycopg.connect(empty_pg_url, autocommit=True) as connection:
         connection.execute(CITUS)
@@ -54,7 +54,7 @@ def test_the_tables_of_jobs_move_to_one_node_once(empty_pg_url: str) -> None:
         make_every_call(connection, "mail")
 
 
-def test_the_lock_timeouts_for_the_node_leave_the_callers_alone(pg_url):
+def test_internal_lock_timeouts_do_not_change_the_setting_of_the_caller(pg_url):
     with psycopg.connect(pg_url) as connection:
         connection.execute("SET LOCAL lock_timeout = '7s'")
         connection.execute(

@@ -17,7 +17,7 @@ ROOT = Path(__file__).parents[4]
 
 
 def connect(url: str) -> Connection[Any]:
-    """A session that fails rather than wait for another one."""
+    """Open a session that fails instead of waiting indefinitely for a lock."""
     return psycopg.connect(url, autocommit=True, options="-c lock_timeout=30s")
 
 
@@ -34,7 +34,7 @@ def other(pg_url: str) -> Iterator[Connection[Any]]:
 
 
 def enqueue(session: Connection[Any], count: int = 1, queue: str = "q", **options: int) -> None:
-    """Payload and, in a new database, job id: 1, 2, 3 …"""
+    """Enqueue jobs with payloads 1, 2, 3 and so on, which in a new database are also their IDs."""
     arguments = "".join(f", {name} => {value}" for name, value in options.items())
     session.execute(
         f"SELECT alkstore.enqueue(%s, to_json(g){arguments}) FROM generate_series(1, %s) g",
@@ -53,10 +53,10 @@ def value(session: Connection[Any], query: str) -> Any:
     return row[0]
 
 
-# As rows are whose run_at has come, or whose claim has lapsed, and that no claim has met since.
+# Makes jobs look as if their run_at had passed or their lease had expired since the last claim.
 MAKE_DUE = "UPDATE alkstore._job SET ready = false"
 
-# -- claims side by side --------------------------------------------------------------------------
+# -- concurrent claims -----------------------------------------------------------------------------
 
 PLANNERS = {
     "as it is": "",
@@ -66,7 +66,7 @@ PLANNERS = {
 
 
 @pytest.mark.parametrize("held", [False, True], ids=["", "held snapshot"])
-def test_a_claim_hands_out_n_whatever_the_plan(
+def test_a_claim_returns_n_jobs_under_any_query_plan(
     session: Connection[Any], other: Connection[Any], held: bool
 ) -> None:
     """[claim-once]"""
@@ -78,7 +78,7 @@ def test_a_claim_hands_out_n_whatever_the_plan(
             other.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
             assert value(other, "SELECT count(*) FROM alkstore.jobs") == 20
         session.execute("DELETE FROM alkstore._job WHERE payload::text <> '20'")
-        # To cut off empty pages it would wait five seconds for the other session.
+        # To truncate empty pages, VACUUM would wait five seconds for the other session.
         session.execute("VACUUM (ANALYZE, TRUNCATE off) alkstore._job")
         enqueue(session, 20)
         if due:
@@ -87,7 +87,7 @@ def test_a_claim_hands_out_n_whatever_the_plan(
         session.execute(PLANNERS[planner])
         expected = [20, *range(1, 21)]
         while expected:
-            # Prepared, so that from the sixth on it may be a generic plan.
+            # Prepared, so that a generic plan can be used from the sixth execution on.
             rows = session.execute(
                 "SELECT payload FROM alkstore.claim('q', 'w', %s)", (n,), prepare=True
             )
@@ -100,7 +100,7 @@ def test_a_claim_hands_out_n_whatever_the_plan(
 
 
 @pytest.mark.parametrize("due", [False, True], ids=["ready", "due"])
-def test_a_claim_passes_over_the_jobs_of_an_open_claim_and_of_no_other(
+def test_a_claim_skips_only_the_jobs_of_an_uncommitted_claim(
     session: Connection[Any], other: Connection[Any], due: bool
 ) -> None:
     """[claim-once]"""
@@ -114,7 +114,7 @@ def test_a_claim_passes_over_the_jobs_of_an_open_claim_and_of_no_other(
     assert claim(other, 9) == [1, 2, 5]
 
 
-def test_a_claim_passes_over_locked_jobs(session: Connection[Any], other: Connection[Any]) -> None:
+def test_a_claim_skips_locked_jobs(session: Connection[Any], other: Connection[Any]) -> None:
     """[claim-once]"""
     enqueue(session, 3)
     session.execute("BEGIN")
@@ -125,7 +125,7 @@ def test_a_claim_passes_over_locked_jobs(session: Connection[Any], other: Connec
     assert claim(other, 9) == [2]
 
 
-def test_hundreds_that_became_due_are_one_claim_s_until_it_commits(
+def test_a_large_set_of_due_jobs_is_locked_by_one_claim_until_it_commits(
     session: Connection[Any], other: Connection[Any]
 ) -> None:
     """[claim-once] [claim-n]"""
@@ -138,7 +138,7 @@ def test_hundreds_that_became_due_are_one_claim_s_until_it_commits(
     assert claim(other, 2) == [3, 4]
 
 
-def test_a_claim_leaves_a_locked_spent_job_to_the_next(
+def test_a_claim_leaves_a_locked_exhausted_job_to_a_later_claim(
     session: Connection[Any], other: Connection[Any]
 ) -> None:
     """[exhausted]"""
@@ -158,7 +158,7 @@ def test_a_claim_leaves_a_locked_spent_job_to_the_next(
     )
 
 
-def test_a_spent_job_that_is_let_go_while_others_are_buried_is_not_handed_out(
+def test_an_exhausted_job_that_is_unlocked_during_a_claim_is_not_claimed(
     session: Connection[Any], other: Connection[Any], pg_url: str
 ) -> None:
     """[exhausted]"""
@@ -166,7 +166,8 @@ def test_a_spent_job_that_is_let_go_while_others_are_buried_is_not_handed_out(
     assert claim(session, 2) == [1, 2]
     lapsed = "date_trunc('minute', now()) - interval '1 minute'"
     session.execute(f"UPDATE alkstore._job SET claim_expires_at = {lapsed}, due_at = {lapsed}")
-    # A claim that has buried what it could waits there, before it chooses.
+    # The trigger pauses a claim after it has moved exhausted jobs to the dead-letter queue, and
+    # before it selects its jobs.
     session.execute("""
         CREATE FUNCTION wait() RETURNS trigger LANGUAGE plpgsql AS
         $$ BEGIN PERFORM pg_advisory_xact_lock(1); RETURN NULL; END $$;
@@ -189,7 +190,7 @@ def test_a_spent_job_that_is_let_go_while_others_are_buried_is_not_handed_out(
     assert states == [("processing",), ("dead",)]
 
 
-def test_every_call_late_in_a_transaction_counts_from_the_call(pg_url: str) -> None:
+def test_calls_late_in_a_transaction_use_the_time_of_the_call(pg_url: str) -> None:
     """[clock]"""
     with psycopg.connect(pg_url) as session:
 
@@ -203,7 +204,7 @@ def test_every_call_late_in_a_transaction_counts_from_the_call(pg_url: str) -> N
         session.execute("SELECT alkstore.enqueue_batch('q', '[1, 2]', visibility_timeout_s => 30)")
         session.commit()
 
-        # Instants are whole seconds: in the next one now() is old. Nothing but time makes it so.
+        # Timestamps are whole seconds, so wait for the next second, when now() is out of date.
         session.execute("SELECT pg_sleep_until(date_trunc('second', now()) + interval '1 s')")
         ((called,),) = session.execute("SELECT date_trunc('second', clock_timestamp())")
         ((is_old,),) = session.execute("SELECT date_trunc('second', now()) < %s", [called])

@@ -42,7 +42,7 @@ def cancel(session: Session, jobs: list[int]) -> int:
 def heartbeat(session: Session, jobs: list[int]) -> int:
     for job in jobs[::5]:
         number(session, "heartbeat('q', %s, 1)", job)
-    return 0  # it takes no job away
+    return 0  # a heartbeat removes no job
 
 
 CROSSING = [ack_up, ack_down, sweep, cancel, heartbeat]
@@ -50,7 +50,7 @@ JOBS = 200
 ROUNDS = 20
 
 
-def test_calls_that_cross_on_the_same_jobs_never_deadlock(pg_url: str) -> None:
+def test_concurrent_calls_on_the_same_jobs_never_deadlock(pg_url: str) -> None:
     """[ack-batch] [sweep]"""
     clock = Clock(pg_url)
     together = Barrier(len(CROSSING), timeout=60)
@@ -74,9 +74,10 @@ def test_calls_that_cross_on_the_same_jobs_never_deadlock(pg_url: str) -> None:
             )
             claimed = setup.execute("SELECT job_id FROM alkstore.claim('q', 'w', %s)", [JOBS])
             jobs = [job_id for (job_id,) in claimed]
-            clock.advance(2)  # past the expiry: the sweep wants them too
+            clock.advance(2)  # past the expiry, so the sweep competes for the jobs too
             with holder.transaction():
-                # All want this job. Batches in two orders would each hold half of the rest by now.
+                # Both batches wait for this job. If they locked in opposite orders, each would then
+                # hold half of the other jobs.
                 assert number(holder, "heartbeat('q', %s, 1)", jobs[JOBS // 2])
                 answers = [pool.submit(run, *pair) for pair in zip(CROSSING, sessions, strict=True)]
                 while setup.execute(WAITING, [acks]).rowcount < len(acks):

@@ -21,7 +21,7 @@ from alkstore.engines.installers import installer
 from tests.harness.server import Server
 from tests.python.helpers.waiting import until
 
-# Stops a call in its middle: until somebody gives the advisory lock 1 back.
+# A trigger that pauses a call midway, until advisory lock 1 is released.
 STOP = """
     CREATE FUNCTION stop() RETURNS trigger LANGUAGE plpgsql AS $$
     BEGIN
@@ -62,14 +62,14 @@ def connection_if_up(url: str) -> psycopg.Connection | None:
 
 
 def jobs(connection: psycopg.Connection) -> list[tuple[object, ...]]:
-    """All that is stored."""
+    """Return every stored row of the live and dead jobs."""
     return connection.execute("""
         SELECT j::text FROM alkstore._job j UNION ALL SELECT d::text FROM alkstore._dead_job d
         ORDER BY 1""").fetchall()
 
 
 @pytest.mark.parametrize("call", CALLS)
-def test_a_backend_killed_inside_a_call_leaves_everything_as_it_was(url: str, call: str) -> None:
+def test_a_backend_killed_during_a_call_changes_nothing(url: str, call: str) -> None:
     sql, event = CALLS[call]
 
     def victim() -> None:
@@ -96,7 +96,7 @@ def test_a_backend_killed_inside_a_call_leaves_everything_as_it_was(url: str, ca
         os.kill(connection.info.backend_pid, signal.SIGKILL)
         thread.join()
         with suppress(psycopg.OperationalError):
-            while True:  # until the server has ended all others, too
+            while True:  # until the server has terminated the other backends too
                 keeper.execute("SELECT 1")
     with until(lambda: connection_if_up(url)) as after:
         assert jobs(after) == before
@@ -105,24 +105,24 @@ def test_a_backend_killed_inside_a_call_leaves_everything_as_it_was(url: str, ca
         assert jobs(after) != before
 
 
-# -- the server, in the middle of a drain ---------------------------------------------------------
+# -- a server crash while workers drain a queue ----------------------------------------------------
 
 SPAWN = multiprocessing.get_context("spawn")
 COUNT = 3000
 
 
 class Log:
-    """What a worker knows of the jobs it had."""
+    """A worker's record of the jobs that it claimed."""
 
     def __init__(self) -> None:
         self.claimed: list[tuple[int, int]] = []
         self.acked: set[int] = set()
         self.failed: set[int] = set()
-        self.unanswered: set[int] = set()  # the server went away during the call on it
+        self.unanswered: set[int] = set()  # the server stopped during the ack or fail
 
 
 def drain(url: str, worker_id: str) -> Log:
-    """Claim three at a time and ack, every tenth one fails, until the server goes away."""
+    """Claim three jobs at a time until the server stops. Fail every tenth job and ack the rest."""
     log = Log()
     connection = psycopg.connect(url, autocommit=True, application_name="drain")
     claim = "SELECT job_id, attempt FROM alkstore.claim('q', %s, 3)"
@@ -172,15 +172,16 @@ def test_a_server_stopped_in_the_middle_of_a_drain_loses_nothing(server: Server,
         dead = {job_id for job_id in states if states[job_id] == "dead"}
         held = {job_id for job_id in states if states[job_id] == "processing"}
         gone = set(range(1, COUNT + 1)) - set(states)
-        # What was answered is done; what was not may be, or not, but nothing in between.
+        # A call that returned has taken effect. A call that did not return took effect completely
+        # or not at all.
         assert acked <= gone <= acked | unanswered
         assert failed <= dead <= failed | unanswered
         known = {job_id for job_id, _ in claimed} - acked - failed - unanswered
-        # A claim without an answer may have been committed: three for each worker at most.
+        # A claim that did not return may have committed, with at most three jobs per worker.
         assert known <= held
         assert len(held - known - unanswered) <= 3 * 4
 
-        # Within the lease only what was pending is handed out; after it the rest, once more.
+        # Until the leases expire, only pending jobs can be claimed. Afterward, all live jobs can.
         claim = "SELECT job_id, attempt FROM alkstore.claim('q', 'later', 5000)"
         pending = set(states) - dead - held
         assert set(connection.execute(claim)) == {(job_id, 1) for job_id in pending}

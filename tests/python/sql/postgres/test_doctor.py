@@ -19,11 +19,11 @@ from tests.python.helpers.waiting import until
 
 
 def connect(doctor_db: DoctorDatabase, name: str = "") -> closing[psycopg.Connection]:
-    """Somebody else's session, which may be ended by others."""
+    """Open another session, which the test may terminate."""
     return closing(psycopg.connect(doctor_db.url, autocommit=True, application_name=name))
 
 
-def test_a_slow_look_is_no_wrong_clock(doctor_db: DoctorDatabase) -> None:
+def test_a_slow_doctor_query_does_not_report_a_wrong_clock(doctor_db: DoctorDatabase) -> None:
     """[doctor]"""
     doctor_db.run("""
         SELECT alkstore.schedule('s', '@every 1h', 'q', '1');
@@ -37,11 +37,11 @@ def test_a_slow_look_is_no_wrong_clock(doctor_db: DoctorDatabase) -> None:
     assert doctor_db.run("TABLE alkstore.doctor") == []
 
 
-# -- who holds the past ---------------------------------------------------------------------------
+# -- old snapshots ---------------------------------------------------------------------------------
 
 
-def test_an_old_snapshot_comes_first(doctor_db: DoctorDatabase) -> None:
-    """[doctor] And before a minute is over nothing is wrong, as during a short backup."""
+def test_an_old_snapshot_is_reported_before_other_findings(doctor_db: DoctorDatabase) -> None:
+    """[doctor] It is not reported in its first minute, so a short backup causes no finding."""
     doctor_db.run("SELECT alkstore.enqueue('q', '1', delay_s => 300)")
     with connect(doctor_db, "report") as report:
         report.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
@@ -72,8 +72,10 @@ def test_an_old_snapshot_comes_first(doctor_db: DoctorDatabase) -> None:
         until(lambda: row not in doctor_db.findings())
 
 
-def test_a_long_transaction_may_have_a_young_snapshot(doctor_db: DoctorDatabase) -> None:
-    """[doctor] In READ COMMITTED each query has its own."""
+def test_a_long_transaction_with_a_recent_snapshot_is_not_reported(
+    doctor_db: DoctorDatabase,
+) -> None:
+    """[doctor] In READ COMMITTED, each query takes a new snapshot."""
     with connect(doctor_db) as reader:
         reader.execute("BEGIN")
         doctor_db.run("SELECT pg_advisory_lock(1)")
@@ -90,7 +92,7 @@ def test_a_long_transaction_may_have_a_young_snapshot(doctor_db: DoctorDatabase)
         assert [finding for _, finding, *_ in doctor_db.findings()] == ["old snapshot"]
 
 
-def test_a_transaction_in_another_database_holds_the_past_once_it_has_written(
+def test_a_transaction_in_another_database_is_an_old_snapshot_once_it_has_written(
     doctor_db: DoctorDatabase,
 ) -> None:
     """[doctor]"""
@@ -105,7 +107,7 @@ def test_a_transaction_in_another_database_holds_the_past_once_it_has_written(
         assert (finding, subject) == ("old snapshot", str(other.info.backend_pid))
 
 
-def test_a_prepared_transaction_holds_the_past(doctor_db: DoctorDatabase) -> None:
+def test_a_prepared_transaction_is_reported_as_an_old_snapshot(doctor_db: DoctorDatabase) -> None:
     """[doctor]"""
     doctor_db.run("BEGIN; CREATE TABLE t (); PREPARE TRANSACTION 'forgotten'")
     doctor_db.wait(61, since="SELECT prepared FROM pg_prepared_xacts")
@@ -126,8 +128,10 @@ def test_a_prepared_transaction_holds_the_past(doctor_db: DoctorDatabase) -> Non
 
 
 @pytest.mark.parametrize("slot", ["", "SLOT standby_1"])
-def test_a_long_query_on_a_standby_holds_the_past(doctor_db: DoctorDatabase, slot: str) -> None:
-    """[doctor] It asks for its rows to be kept, by hot_standby_feedback."""
+def test_a_long_query_on_a_standby_is_reported_as_an_old_snapshot(
+    doctor_db: DoctorDatabase, slot: str
+) -> None:
+    """[doctor] With hot_standby_feedback, the primary keeps the rows that the query needs."""
     [(wal, xid)] = doctor_db.run("""
         SELECT pg_current_wal_flush_lsn()::text, pg_current_xact_id()::text
         FROM pg_create_physical_replication_slot('standby_1', true)""")
@@ -171,8 +175,10 @@ def test_a_long_query_on_a_standby_holds_the_past(doctor_db: DoctorDatabase, slo
     doctor_db.run("SELECT pg_drop_replication_slot('standby_1')")
 
 
-def test_a_standby_that_is_gone_holds_the_past(doctor_db: DoctorDatabase) -> None:
-    """[doctor] It has asked for its rows to be kept, by hot_standby_feedback."""
+def test_the_slot_of_a_disconnected_standby_is_reported_as_an_old_snapshot(
+    doctor_db: DoctorDatabase,
+) -> None:
+    """[doctor] The slot keeps the xmin that the standby sent with hot_standby_feedback."""
     [(wal, xid)] = doctor_db.run("""
         SELECT pg_current_wal_flush_lsn()::text, pg_current_xact_id()::text
         FROM pg_create_physical_replication_slot('standby_1', true)""")
@@ -210,7 +216,9 @@ def test_a_standby_that_is_gone_holds_the_past(doctor_db: DoctorDatabase) -> Non
 # -- tables, indexes, the server ------------------------------------------------------------------
 
 
-def test_dead_rows_are_told_when_nothing_holds_the_past(doctor_db: DoctorDatabase) -> None:
+def test_a_bloated_table_is_reported_only_without_an_old_snapshot(
+    doctor_db: DoctorDatabase,
+) -> None:
     """[doctor]"""
     with connect(doctor_db) as holder:
         holder.execute("BEGIN; CREATE TABLE t ()")
@@ -220,7 +228,7 @@ def test_dead_rows_are_told_when_nothing_holds_the_past(doctor_db: DoctorDatabas
             BEGIN;
             SELECT alkstore.enqueue_batch('q', ('[1' || repeat(',1', 200000) || ']')::json);
             ROLLBACK""")  # fmt: skip
-        doctor_db.run("ANALYZE alkstore._job")  # which counts them at once
+        doctor_db.run("ANALYZE alkstore._job")  # updates the count of dead rows
         doctor_db.wait(61, since=f"SELECT xact_start FROM pg_stat_activity WHERE pid = {pid}")
         assert [finding for _, finding, *_ in doctor_db.findings()] == [
             "old snapshot",
@@ -236,7 +244,7 @@ def test_dead_rows_are_told_when_nothing_holds_the_past(doctor_db: DoctorDatabas
         "VACUUM (ANALYZE) alkstore._job;",
     )
     doctor_db.paste(bloat[4])
-    until(lambda: doctor_db.findings() == [off])  # before PostgreSQL 15 such counts take a while
+    until(lambda: doctor_db.findings() == [off])  # the statistics lag before PostgreSQL 15
     assert off == (
         "critical",
         "no autovacuum",
@@ -248,8 +256,8 @@ def test_dead_rows_are_told_when_nothing_holds_the_past(doctor_db: DoctorDatabas
     assert doctor_db.findings() == []
 
 
-def test_a_bloated_index_is_made_anew(doctor_db: DoctorDatabase) -> None:
-    """[doctor] Of pages with little in them, as many deletions leave them."""
+def test_a_bloated_index_is_reported_and_the_remedy_rebuilds_it(doctor_db: DoctorDatabase) -> None:
+    """[doctor] A low fillfactor simulates the nearly empty pages that many deletions leave."""
     doctor_db.run("ALTER INDEX alkstore._job_ready SET (fillfactor = 10)")
     doctor_db.run("""
         SELECT alkstore.enqueue_batch(repeat('q', 255), ('[1' || repeat(',1', 39999) || ']')::json);
@@ -269,7 +277,9 @@ def test_a_bloated_index_is_made_anew(doctor_db: DoctorDatabase) -> None:
     assert doctor_db.findings() == []
 
 
-def test_what_an_interrupted_reindex_leaves(doctor_db: DoctorDatabase) -> None:
+def test_an_invalid_index_from_an_interrupted_reindex_is_reported(
+    doctor_db: DoctorDatabase,
+) -> None:
     """[doctor]"""
     interrupt = """
         SELECT pg_cancel_backend(pid) FROM pg_stat_activity
@@ -294,7 +304,7 @@ def test_what_an_interrupted_reindex_leaves(doctor_db: DoctorDatabase) -> None:
     assert doctor_db.findings() == [left]
     doctor_db.paste(left[4])
     assert doctor_db.findings() == []
-    # As a crash in the same command's last steps would leave it.
+    # Simulate a crash in the last steps of the same command.
     doctor_db.run(
         "UPDATE pg_index SET indisvalid = false WHERE indexrelid = 'alkstore._job_due'::regclass"
     )
@@ -310,7 +320,7 @@ def test_what_an_interrupted_reindex_leaves(doctor_db: DoctorDatabase) -> None:
     assert doctor_db.findings() == []
 
 
-def test_no_autovacuum_on_the_server(doctor_db: DoctorDatabase) -> None:
+def test_disabled_autovacuum_on_the_server_is_reported(doctor_db: DoctorDatabase) -> None:
     """[doctor]"""
     doctor_db.run("ALTER SYSTEM SET autovacuum = off")
     doctor_db.run("SELECT pg_reload_conf()")
@@ -329,8 +339,8 @@ def test_no_autovacuum_on_the_server(doctor_db: DoctorDatabase) -> None:
     until(lambda: not doctor_db.findings())
 
 
-def test_a_listener_that_fills_the_notify_queue() -> None:
-    """[doctor] Of 512 kB; before PostgreSQL 17 it has 8 GB, whatever one says."""
+def test_a_listener_that_fills_the_notify_queue_is_reported() -> None:
+    """[doctor] The queue has 512 kB here; before PostgreSQL 17 it always has 8 GB."""
     with Server(18, settings={"max_notify_queue_pages": "64"}) as server:
         doctor_db = DoctorDatabase(server)
         with connect(doctor_db) as listener:

@@ -16,7 +16,7 @@ from tests.python.helpers.doctor import DoctorDatabase
 
 @pytest.fixture
 def clerk(doctor_db: DoctorDatabase) -> Iterator[psycopg.Connection]:
-    """A role that may nothing, logged in."""
+    """A connection of a role without any privileges."""
     doctor_db.run("CREATE ROLE clerk LOGIN")
     with psycopg.connect(
         doctor_db.url.replace("postgres@", "clerk@"), autocommit=True
@@ -36,10 +36,10 @@ SHORT_SIGHT = (
 )
 
 
-def test_a_viewer_of_a_fresh_installation(
+def test_a_viewer_of_a_new_installation_sees_only_that_it_lacks_pg_monitor(
     doctor_db: DoctorDatabase, clerk: psycopg.Connection
 ) -> None:
-    """[doctor] Nothing is wrong, but that he cannot see all."""
+    """[doctor]"""
     assert doctor_db.run("TABLE alkstore.doctor") == []
     doctor_db.run("SELECT alkstore.grant_viewer('clerk')")
     assert clerk.execute("TABLE alkstore.doctor").fetchall() == [SHORT_SIGHT]
@@ -47,7 +47,7 @@ def test_a_viewer_of_a_fresh_installation(
     assert clerk.execute("TABLE alkstore.doctor").fetchall() == []
 
 
-def test_it_holds_up_nobody(doctor_db: DoctorDatabase) -> None:
+def test_the_doctor_takes_only_share_locks_and_no_transaction_id(doctor_db: DoctorDatabase) -> None:
     """[doctor]"""
     with doctor_db.db.transaction():
         doctor_db.run("TABLE alkstore.doctor")
@@ -60,7 +60,7 @@ def test_it_holds_up_nobody(doctor_db: DoctorDatabase) -> None:
 
 
 @pytest.mark.parametrize("schema", ["jobs", "Jobs-2 %s's $$"])
-def test_a_plain_owner_and_another_schema(
+def test_the_doctor_works_for_an_ordinary_owner_in_another_schema(
     doctor_db: DoctorDatabase, clerk: psycopg.Connection, schema: str
 ) -> None:
     """[doctor]"""
@@ -96,7 +96,7 @@ def test_a_plain_owner_and_another_schema(
         ("viewer", "alkstore.doctor", "warning"),
     ],
 )
-def test_a_role_that_lacks_a_right(
+def test_a_role_that_lacks_a_privilege_is_reported(
     doctor_db: DoctorDatabase, clerk: psycopg.Connection, kind: str, right: str, severity: str
 ) -> None:
     """[doctor]"""
@@ -117,10 +117,10 @@ def test_a_role_that_lacks_a_right(
     assert doctor_db.findings() == []
 
 
-def test_rights_that_were_granted_by_hand(
+def test_manual_grants_are_reported_only_if_they_are_unusable(
     doctor_db: DoctorDatabase, clerk: psycopg.Connection
 ) -> None:
-    """[doctor] Few rights may be meant; but a view alone cannot be read."""
+    """[doctor] A narrow grant may be deliberate, but SELECT alone is not enough to read a view."""
     doctor_db.run("GRANT USAGE ON SCHEMA alkstore TO clerk")
     doctor_db.run("GRANT EXECUTE ON FUNCTION alkstore.enqueue TO clerk")
     assert doctor_db.findings() == []
@@ -148,7 +148,7 @@ def test_rights_that_were_granted_by_hand(
     clerk.execute("SELECT * FROM alkstore.queue_stats")
 
 
-def test_what_everybody_may(doctor_db: DoctorDatabase) -> None:
+def test_privileges_granted_to_public_are_reported(doctor_db: DoctorDatabase) -> None:
     """[doctor]"""
     doctor_db.run("GRANT EXECUTE ON FUNCTION alkstore.cancel, alkstore.discard TO PUBLIC")
     doctor_db.run("GRANT SELECT ON alkstore._job TO PUBLIC")
@@ -168,8 +168,8 @@ def test_what_everybody_may(doctor_db: DoctorDatabase) -> None:
     assert doctor_db.findings() == []
 
 
-def test_a_clock_that_a_test_has_left(doctor_db: DoctorDatabase) -> None:
-    """[doctor] The remedy makes the very function that was installed."""
+def test_a_leftover_test_clock_is_reported(doctor_db: DoctorDatabase) -> None:
+    """[doctor] The remedy restores exactly the function that was installed."""
     before = snapshot(doctor_db.db)
     doctor_db.wait(0, since="SELECT '2001-09-09 01:46:40Z'::timestamptz")
     [(severity, finding, subject, detail, remedy)] = doctor_db.run("TABLE alkstore.doctor")
@@ -182,9 +182,9 @@ def test_a_clock_that_a_test_has_left(doctor_db: DoctorDatabase) -> None:
     assert snapshot(doctor_db.db) == before
 
 
-# -- names that a producer chose ------------------------------------------------------------------
+# -- untrusted names in remedies -------------------------------------------------------------------
 
-# Each would make a table, or a file, if psql took any of it for a statement or a command.
+# Each name would create a table or a file if psql ran any part of it as a statement or a command.
 EVIL = [
     "x\nCREATE TABLE evil ();",
     "x\r\n\\! touch evil\n",
@@ -206,11 +206,11 @@ TROUBLES = {
 }
 
 
-def test_no_name_gets_a_word_in(
+def test_names_cannot_inject_sql_or_commands_into_remedies(
     doctor_db: DoctorDatabase, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """[doctor]"""
-    monkeypatch.chdir(tmp_path)  # a name has no place for a long path
+    monkeypatch.chdir(tmp_path)  # a name is too short to hold an absolute path
     claim = "SELECT alkstore.claim(%s, 'w', 9)"
     doctor_db.wait(0)
     for name in EVIL:

@@ -42,7 +42,9 @@ def as_viewer(doctor_db: DoctorDatabase) -> list[Any]:
     ],
     ids=["new lock", "row", "key", "table"],
 )
-def test_blocked_calls(doctor_db: DoctorDatabase, held: str, waiting: str) -> None:
+def test_blocked_calls_are_reported_with_the_blocking_session(
+    doctor_db: DoctorDatabase, held: str, waiting: str
+) -> None:
     doctor_db.run("SELECT alkstore.enqueue('q', '1')")
     with connect(doctor_db, "shop") as shop, connect(doctor_db) as one, connect(doctor_db) as two:
         shop.execute(f"BEGIN; {held}".encode())
@@ -72,7 +74,7 @@ def test_blocked_calls(doctor_db: DoctorDatabase, held: str, waiting: str) -> No
         until(lambda: not doctor_db.run(BLOCKED))
 
 
-def test_the_end_of_a_chain_is_named_and_other_waits_are_not(doctor_db: DoctorDatabase) -> None:
+def test_only_the_root_of_a_chain_that_blocks_a_call_is_reported(doctor_db: DoctorDatabase) -> None:
     doctor_db.run("CREATE TABLE account (id int PRIMARY KEY); INSERT INTO account VALUES (1)")
     with connect(doctor_db) as report, connect(doctor_db) as shop, connect(doctor_db) as other:
         report.execute("BEGIN; SELECT FROM account FOR UPDATE")
@@ -87,7 +89,7 @@ def test_the_end_of_a_chain_is_named_and_other_waits_are_not(doctor_db: DoctorDa
         ]
 
 
-def test_a_blocked_stream(doctor_db: DoctorDatabase) -> None:
+def test_a_blocked_stream_is_reported_with_the_blocking_session(doctor_db: DoctorDatabase) -> None:
     doctor_db.run("SELECT alkstore.publish('s', '1')")
     with connect(doctor_db, "shop") as shop:
         shop.execute("BEGIN; SELECT alkstore.publish('s', '2'); SET CONSTRAINTS ALL IMMEDIATE")
@@ -115,7 +117,9 @@ def test_a_blocked_stream(doctor_db: DoctorDatabase) -> None:
         ]
 
 
-def test_a_prepared_transaction_that_blocks_both(doctor_db: DoctorDatabase) -> None:
+def test_a_prepared_transaction_that_blocks_calls_and_a_stream_is_reported(
+    doctor_db: DoctorDatabase,
+) -> None:
     doctor_db.run(f"BEGIN; {KEY}; SELECT alkstore.publish('s', '1'); PREPARE TRANSACTION 'left'")
     [(xid,)] = doctor_db.run("SELECT transaction::text FROM pg_prepared_xacts")
     doctor_db.run("SELECT alkstore.publish('s', '2')")

@@ -45,7 +45,7 @@ def until_blocked(session: Connection, observer: Connection) -> None:
 
 
 def during_an_order(worker: Connection, shop: Connection, query: str) -> list[Any]:
-    """The rows of a query. An order commits after its statement has begun, and before its call."""
+    """Return a query's rows. An order commits after the statement starts, but before its call."""
     shop.execute("SELECT pg_advisory_lock(1)")
     with ThreadPoolExecutor(1) as pool:
         rows = pool.submit(worker.execute, query.replace("'emails'", "gate('emails')").encode())
@@ -56,14 +56,18 @@ def during_an_order(worker: Connection, shop: Connection, query: str) -> list[An
 
 
 @pytest.mark.parametrize("source", SOURCES)
-def test_a_join_misses_the_row(sessions: tuple[Connection, Connection], source: str) -> None:
+def test_a_join_misses_a_row_that_commits_during_the_statement(
+    sessions: tuple[Connection, Connection], source: str
+) -> None:
     """[tx-enqueue]"""
     join = f"SELECT o.id FROM {source} LEFT JOIN account o ON o.id = (payload ->> 'to')::int"
     assert during_an_order(*sessions, join) == [(None,)]
 
 
 @pytest.mark.parametrize("source", SOURCES)
-def test_two_statements_find_it(sessions: tuple[Connection, Connection], source: str) -> None:
+def test_a_second_statement_finds_the_row_that_a_join_misses(
+    sessions: tuple[Connection, Connection], source: str
+) -> None:
     """[tx-enqueue]"""
     [block] = re.findall(r"```sql\n([^`]*FROM account[^`]*)```", PAGE)
     first, second = block.splitlines()

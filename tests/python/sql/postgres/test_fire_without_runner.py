@@ -31,10 +31,10 @@ def assert_each_second_once(store: alkstore.Store, at_least: int) -> None:
     assert fired == [fired[0] + timedelta(seconds=second) for second in range(len(fired))]
 
 
-def test_by_watch_of_psql(pg_url: str) -> None:
+def test_psql_watch_fires_each_run_once(pg_url: str) -> None:
     with alkstore.open(pg_url) as store:
         store.schedule("s", "@every 1s", "q", 1)
-        # Two at once, and no leader: the row locks decide.
+        # Two run concurrently without a leader; row locks prevent duplicate firings.
         watchers = [
             subprocess.Popen(["psql", "-X", pg_url], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
             for _ in range(2)
@@ -54,7 +54,7 @@ def pg_cron_version(server: Server) -> str:
     return server.psql("SELECT default_version FROM pg_available_extensions WHERE name = 'pg_cron'")
 
 
-def test_by_pg_cron() -> None:
+def test_pg_cron_fires_each_run_once() -> None:
     with Server() as server:
         version = pg_cron_version(server)
         library = subprocess.check_output([server.bin_dir / "pg_config", "--pkglibdir"], text=True)
@@ -67,7 +67,7 @@ def test_by_pg_cron() -> None:
     }
     with Server(settings=settings) as server:
         alkstore.install(server.url)
-        # Seconds came with 1.5; before, once a minute is the most.
+        # Before version 1.5, pg_cron runs a job at most once a minute.
         newer = tuple(map(int, version.split("-")[0].split("."))) >= (1, 5)
         spec = "1 seconds" if newer else "* * * * *"
         with alkstore.open(server.url) as store, psycopg.connect(server.url) as connection:

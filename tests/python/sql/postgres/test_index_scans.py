@@ -26,7 +26,7 @@ from tests.python.helpers.postgres_costs import (
 
 @contextmanager
 def old_snapshot(url: str) -> Iterator[None]:
-    """Somebody looks at the database as it is now, for long."""
+    """Hold a snapshot open in another session."""
     with psycopg.connect(url) as connection:
         connection.isolation_level = psycopg.IsolationLevel.REPEATABLE_READ
         connection.execute("SELECT 1")
@@ -35,7 +35,7 @@ def old_snapshot(url: str) -> Iterator[None]:
 
 # -- an old snapshot ------------------------------------------------------------------------------
 
-# One by one, each in its own transactions, 200 a second.
+# Enqueues, claims and acks jobs one at a time, in separate transactions, at 200 jobs per second.
 DO_JOBS = """
     DO $$
     DECLARE
@@ -73,12 +73,12 @@ def cost_after_5_000_jobs(url: str) -> float:
         return per_claim(session, 2)
 
 
-def test_an_old_snapshot_does_not_make_claims_dear(session: Session) -> None:
+def test_an_old_snapshot_does_not_make_claims_expensive(session: Session) -> None:
     free = cost_after_5_000_jobs(session.url)
     with old_snapshot(session.url):
         held = cost_after_5_000_jobs(session.url)
     assert held <= 2 * free
-    session.run("VACUUM alkstore._job")  # now that nobody looks back, all is as before
+    session.run("VACUUM alkstore._job")  # without the snapshot, the cost returns to normal
     session.now += 200
     per_claim(session, 1)
     session.advance(1)
@@ -86,12 +86,12 @@ def test_an_old_snapshot_does_not_make_claims_dear(session: Session) -> None:
 
 
 def clutter(session: Session, kind: dict[str, str]) -> None:
-    """20,000 jobs that are done; an old snapshot keeps them in the indexes."""
+    """Add and delete 20,000 jobs, whose index entries an old snapshot keeps."""
     session.store(kind, 20_000)
     session.run("DELETE FROM alkstore._job")
 
 
-def test_an_old_snapshot_does_not_make_claims_dear_when_its_jobs_would_lapse(
+def test_an_old_snapshot_of_expired_leases_does_not_make_claims_expensive(
     session: Session,
 ) -> None:
     session.store(READY, 1_000)
@@ -104,7 +104,7 @@ def test_an_old_snapshot_does_not_make_claims_dear_when_its_jobs_would_lapse(
         assert per_claim(session, 2) <= 2 * free
 
 
-def test_an_old_snapshot_does_not_make_claims_dear_where_jobs_are_due_each_second(
+def test_an_old_snapshot_does_not_make_claims_of_delayed_jobs_expensive(
     session: Session,
 ) -> None:
     def delayed_claims() -> float:
@@ -130,7 +130,7 @@ def test_an_old_snapshot_does_not_make_claims_dear_where_jobs_are_due_each_secon
         assert delayed_claims() <= 2 * free
 
 
-def test_a_due_job_that_somebody_holds_does_not_make_claims_dear(session: Session) -> None:
+def test_a_locked_due_job_does_not_make_claims_expensive(session: Session) -> None:
     session.store(DELAYED, 1, due_at="now", run_at="now")
     with old_snapshot(session.url), psycopg.connect(session.url) as holder:
         holder.execute("SELECT FROM alkstore._job FOR UPDATE")
@@ -141,11 +141,11 @@ def test_a_due_job_that_somebody_holds_does_not_make_claims_dear(session: Sessio
         assert per_claim(session, 2) <= 2 * free
 
 
-# -- a head full of jobs that nobody can claim ----------------------------------------------------
+# -- unclaimable jobs at the head of the queue -----------------------------------------------------
 
 
 @pytest.mark.parametrize("ready", [True, False], ids=["ready", "due"])
-def test_expired_jobs_make_claims_dear_for_a_moment_only(session: Session, ready: bool) -> None:
+def test_expired_jobs_make_only_the_first_claims_expensive(session: Session, ready: bool) -> None:
     expired = "SELECT * FROM alkstore.jobs WHERE condition = 'expired' ORDER BY job_id"
     session.store(READY, 1_000)
     free = per_claim(session, 2)
@@ -161,8 +161,8 @@ def test_expired_jobs_make_claims_dear_for_a_moment_only(session: Session, ready
     assert session.run("SELECT expired FROM alkstore.sweep_expired('q')") == [(100_000,)]
 
 
-def test_no_claim_writes_more_than_it_has_time_for(session: Session) -> None:
-    """Or one that is cancelled would leave all to the next, which would be cancelled too."""
+def test_a_claim_updates_a_bounded_number_of_expired_or_due_jobs(session: Session) -> None:
+    """Otherwise a claim that times out would leave all its work to the next, which would too."""
     session.store(EXPIRED, 15_000)
     session.run(CLAIM)
     assert session.run("SELECT count(*) FROM alkstore._job WHERE ready IS NULL") == [(10_000,)]
@@ -172,7 +172,9 @@ def test_no_claim_writes_more_than_it_has_time_for(session: Session) -> None:
     assert session.run("SELECT count(*) FROM alkstore._job WHERE ready") == [(9_999,)]
 
 
-def test_expired_jobs_stay_expired_once_a_claim_went_past_many(session: Session) -> None:
+def test_expired_jobs_that_a_claim_set_aside_stay_expired_if_the_clock_goes_back(
+    session: Session,
+) -> None:
     session.store(EXPIRED, 10_000)
     assert session.run(CLAIM) == []
     session.advance(-2)
@@ -181,24 +183,24 @@ def test_expired_jobs_stay_expired_once_a_claim_went_past_many(session: Session)
     assert session.run("SELECT ready, expired FROM alkstore.queue_stats") == [(0, 10_000)]
 
 
-def test_jobs_that_somebody_holds_make_one_claim_in_a_second_dear(session: Session) -> None:
+def test_locked_jobs_make_only_one_claim_per_second_expensive(session: Session) -> None:
     session.store(READY, 1_000)
     free = session.cost(CLAIM)
     session.store(READY, 100_000, priority="9")
     with psycopg.connect(session.url) as holder:
         holder.execute("SELECT FROM alkstore._job WHERE priority = 9 FOR UPDATE")
-        session.costs(CLAIM, 2)  # plans are made
+        session.costs(CLAIM, 2)  # warms up the plan cache
         session.advance(1)
         _, *others = session.costs(CLAIM, 11)
         assert max(others) <= 2 * free
 
 
-# -- the mark: what a session may and may not pass over -------------------------------------------
+# -- the claim mark: which jobs a session may skip -------------------------------------------------
 
 
 @pytest.fixture
 def marked(session: Session) -> Session:
-    """A session with costly claims, past 10,000 expired jobs. Of 1 to 5 it has claimed 1."""
+    """A session with a claim mark behind 10,000 expired jobs. It has claimed job 1 of 5."""
     session.store(EXPIRED, 10_000, priority="9")
     session.run("SELECT alkstore.enqueue_batch('q', '[1, 2, 3, 4, 5]')")
     assert claim(session) == [1]
@@ -217,41 +219,41 @@ def enqueue(session: Session, payload: int, options: str, queue: str = "q") -> N
     session.run(f"SELECT alkstore.enqueue('{queue}', '{payload}', {options})")
 
 
-def test_a_marked_claim_costs_as_usual(marked: Session) -> None:
+def test_a_claim_from_the_mark_is_cheap(marked: Session) -> None:
     marked.store(READY, 100)
     assert marked.cost(CLAIM) < 30
 
 
-def test_what_came_in_front_of_the_mark_is_seen_a_second_later(marked: Session) -> None:
+def test_a_job_enqueued_ahead_of_the_mark_is_claimed_a_second_later(marked: Session) -> None:
     enqueue(marked, 99, "priority => 1")
     assert claim(marked) == [2]
     marked.advance(1)
     assert claim(marked, 2) == [99, 3]
 
 
-def test_an_empty_answer_comes_from_a_full_scan(marked: Session) -> None:
+def test_a_claim_scans_from_the_start_before_it_returns_nothing(marked: Session) -> None:
     assert claim(marked, 9) == [2, 3, 4, 5]
     enqueue(marked, 99, "priority => 1")
     assert claim(marked, 9) == [99]
     assert claim(marked, 9) == []
 
 
-def test_behind_the_mark_the_order_holds(marked: Session) -> None:
+def test_jobs_behind_the_mark_are_claimed_in_order(marked: Session) -> None:
     enqueue(marked, 98, "run_at => to_timestamp(0), priority => -1")
     enqueue(marked, 99, "priority => -1")
     assert [claim(marked) for _ in range(6)] == [[2], [3], [4], [5], [98], [99]]
 
 
-def test_another_queue_does_not_know_the_mark(marked: Session) -> None:
+def test_the_mark_does_not_affect_another_queue(marked: Session) -> None:
     enqueue(marked, 98, "priority => -1", queue="other")
     enqueue(marked, 99, "priority => 1", queue="other")
     assert [claim(marked, queue="other") for _ in range(2)] == [[99], [98]]
-    # One mark in a session, so this one was lost at worst: order as ever.
+    # A session has only one mark. If the other queue replaced it, the normal order applies.
     enqueue(marked, 97, "priority => 1")
     assert claim(marked, 9) in ([2, 3, 4, 5], [97, 2, 3, 4, 5])
 
 
-def test_another_schema_does_not_know_the_mark(marked: Session) -> None:
+def test_the_mark_does_not_affect_another_schema(marked: Session) -> None:
     marked.run("SET alkstore.schema = 'twin'")
     marked.run(installer("postgres"))
     marked.run(
@@ -264,7 +266,7 @@ def test_another_schema_does_not_know_the_mark(marked: Session) -> None:
     assert marked.run("SELECT payload FROM twin.claim('q', 'w')") == [(99,)]
 
 
-def test_a_mark_is_undone_with_its_transaction(marked: Session) -> None:
+def test_the_mark_is_rolled_back_with_its_transaction(marked: Session) -> None:
     marked.advance(1)
     marked.run("BEGIN")
     assert claim(marked, 2) == [2, 3]
@@ -278,7 +280,7 @@ def test_a_mark_is_undone_with_its_transaction(marked: Session) -> None:
     assert claim(marked, 2) == [5]
 
 
-def test_a_job_given_back_in_front_of_the_mark_is_not_lost(marked: Session) -> None:
+def test_a_job_released_ahead_of_the_mark_is_not_lost(marked: Session) -> None:
     (((job_id,),),) = [
         marked.run("SELECT min(job_id) FROM alkstore.jobs WHERE state = 'processing'")
     ]
@@ -288,7 +290,7 @@ def test_a_job_given_back_in_front_of_the_mark_is_not_lost(marked: Session) -> N
     assert claim(marked, 9) == [1, 3, 4, 5]
 
 
-def test_jobs_that_are_due_keep_their_place_behind_a_mark(marked: Session) -> None:
+def test_due_jobs_keep_their_claim_order_despite_a_mark(marked: Session) -> None:
     for payload, priority in ((96, 3), (97, 2), (98, -1), (99, -2)):
         enqueue(marked, payload, f"delay_s => 1, priority => {priority}")
     marked.advance(1)

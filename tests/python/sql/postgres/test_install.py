@@ -32,7 +32,7 @@ Install = Callable[[str], list[str]]
 
 
 def by_psql(url: str) -> list[str]:
-    """Install by psql; the notices."""
+    """Install with psql, and return the notices."""
     psql = ["psql", "-Xq", "-d", url, "-f", SOURCES / "install.sql"]
     done = subprocess.run(psql, capture_output=True, text=True, env=os.environ | {"LC_ALL": "C"})
     assert done.returncode == 0, done.stderr
@@ -41,7 +41,7 @@ def by_psql(url: str) -> list[str]:
 
 
 def by_one_file(url: str, schema: str | None = None) -> list[str]:
-    """Install by the one-file installer; the notices."""
+    """Install with the single-file installer, and return the notices."""
     notices: list[str] = []
     with psycopg.connect(url, autocommit=True) as connection:
         connection.add_notice_handler(lambda n: notices.append(n.message_primary or ""))
@@ -62,14 +62,14 @@ def connection(empty_pg_url: str) -> Iterator[psycopg.Connection]:
 
 @pytest.fixture(scope="module")
 def reference(databases: Databases) -> list[str]:
-    """What an installation into the schema alkstore looks like."""
+    """A snapshot of an installation in the default schema."""
     with psycopg.connect(databases.url(databases.template), autocommit=True) as connection:
         return snapshot(connection)
 
 
 @pytest.fixture
 def stranger(connection: psycopg.Connection) -> Iterator[str]:
-    """A role that is nobody in particular."""
+    """A role without any privileges."""
     name = f"alkstore_stranger_{os.getpid()}_{next(_numbers)}"
     role = sql.Identifier(name)
     connection.execute(sql.SQL("CREATE ROLE {}").format(role))
@@ -81,7 +81,7 @@ def stranger(connection: psycopg.Connection) -> Iterator[str]:
 
 
 def works(connection: psycopg.Connection, schema: str = "alkstore") -> None:
-    """Every kind of call, through the schema's name."""
+    """Check that the main calls work in `schema`."""
     run = sql.SQL("""
         SELECT {0}.enqueue('q', '1', max_attempts => 1);
         SELECT {0}.enqueue_batch('q', '[2, 3]');
@@ -98,11 +98,13 @@ def works(connection: psycopg.Connection, schema: str = "alkstore") -> None:
     ]
 
 
-# -- the same everywhere --------------------------------------------------------------------------
+# -- identical installations -----------------------------------------------------------------------
 
 
-def test_both_ways_make_the_same(empty_pg_url: str, reference: list[str]) -> None:
-    """The reference was made by the one-file installer."""
+def test_psql_and_the_single_file_installer_create_the_same_objects(
+    empty_pg_url: str, reference: list[str]
+) -> None:
+    """The reference was created by the single-file installer."""
     by_psql(empty_pg_url)
     with psycopg.connect(empty_pg_url, autocommit=True) as connection:
         assert snapshot(connection) == reference
@@ -131,7 +133,9 @@ def test_both_ways_make_the_same(empty_pg_url: str, reference: list[str]) -> Non
         "x" * 63,
     ],
 )
-def test_any_schema_name_exactly(empty_pg_url: str, reference: list[str], schema: str) -> None:
+def test_any_schema_name_is_used_verbatim(
+    empty_pg_url: str, reference: list[str], schema: str
+) -> None:
     by_one_file(empty_pg_url, schema)
     with psycopg.connect(empty_pg_url, autocommit=True) as connection:
         assert snapshot(connection, schema) == reference
@@ -141,13 +145,17 @@ def test_any_schema_name_exactly(empty_pg_url: str, reference: list[str], schema
 
 
 @pytest.mark.parametrize("schema", ["j", "p", "claim", "queue", "moment", "alkstore_jobs"])
-def test_a_schema_may_be_called_as_things_inside_are(empty_pg_url: str, schema: str) -> None:
+def test_a_schema_can_have_the_name_of_an_internal_identifier(
+    empty_pg_url: str, schema: str
+) -> None:
     by_one_file(empty_pg_url, schema)
     with psycopg.connect(empty_pg_url, autocommit=True) as connection:
         works(connection, schema)
 
 
-def test_two_schemas_in_one_database(empty_pg_url: str, reference: list[str]) -> None:
+def test_two_schemas_in_one_database_are_independent(
+    empty_pg_url: str, reference: list[str]
+) -> None:
     by_psql(empty_pg_url)
     by_one_file(empty_pg_url, "Jobs-2")
     with psycopg.connect(empty_pg_url, autocommit=True) as connection:
@@ -157,11 +165,11 @@ def test_two_schemas_in_one_database(empty_pg_url: str, reference: list[str]) ->
         assert connection.execute("SELECT count(*) FROM alkstore.jobs").fetchall() == [(0,)]
 
 
-# -- again, and at once ---------------------------------------------------------------------------
+# -- repeated and concurrent installation ----------------------------------------------------------
 
 
 @ways
-def test_a_second_time_changes_nothing(empty_pg_url: str, install: Install) -> None:
+def test_a_second_installation_changes_nothing(empty_pg_url: str, install: Install) -> None:
     assert install(empty_pg_url) == []
     with psycopg.connect(empty_pg_url, autocommit=True) as connection:
         works(connection)
@@ -177,8 +185,10 @@ def test_a_second_time_changes_nothing(empty_pg_url: str, install: Install) -> N
 
 
 @pytest.mark.parametrize("ways", [[by_psql] * 20, [by_one_file] * 20, [by_psql, by_one_file] * 10])
-def test_twenty_at_once(empty_pg_url: str, reference: list[str], ways: list[Install]) -> None:
-    """One installs, the others find it installed."""
+def test_concurrent_installers_install_once(
+    empty_pg_url: str, reference: list[str], ways: list[Install]
+) -> None:
+    """One of the twenty installs, and the others find alkstore already installed."""
     with ThreadPoolExecutor(20) as pool:
         notices = list(pool.map(lambda install: install(empty_pg_url), ways))
     assert sorted(notices) == [[]] + [[ALREADY]] * 19
@@ -186,7 +196,7 @@ def test_twenty_at_once(empty_pg_url: str, reference: list[str], ways: list[Inst
         assert snapshot(connection) == reference
 
 
-def test_it_belongs_to_the_callers_transaction(empty_pg_url: str) -> None:
+def test_the_installer_runs_in_the_transaction_of_the_caller(empty_pg_url: str) -> None:
     with psycopg.connect(empty_pg_url) as connection:
         connection.execute("SET LOCAL search_path = pg_temp, public")
         connection.execute(installer("postgres").encode())
@@ -196,11 +206,11 @@ def test_it_belongs_to_the_callers_transaction(empty_pg_url: str) -> None:
         assert connection.execute("SELECT to_regnamespace('alkstore')").fetchall() == [(None,)]
 
 
-# -- who may, and where ---------------------------------------------------------------------------
+# -- privileges and existing schemas ---------------------------------------------------------------
 
 
 @ways
-def test_an_ordinary_owner_of_the_database(
+def test_an_ordinary_database_owner_can_install_and_uninstall(
     connection: psycopg.Connection, stranger: str, install: Install
 ) -> None:
     role = sql.Identifier(stranger)
@@ -224,16 +234,18 @@ def test_an_ordinary_owner_of_the_database(
         assert owner.execute("SELECT to_regnamespace('alkstore')").fetchall() == [(None,)]
 
 
-def test_who_may_not_create_a_schema(connection: psycopg.Connection, stranger: str) -> None:
+def test_a_role_that_cannot_create_a_schema_cannot_install(
+    connection: psycopg.Connection, stranger: str
+) -> None:
     connection.execute(sql.SQL("SET ROLE {}").format(sql.Identifier(stranger)))
     with pytest.raises(InsufficientPrivilege, match="permission denied for database"):
         connection.execute(installer("postgres").encode())
 
 
-def test_an_empty_schema_made_for_the_installer(
+def test_a_role_can_install_into_its_own_empty_schema(
     connection: psycopg.Connection, stranger: str, reference: list[str]
 ) -> None:
-    """By a DBA, for a role that may not create schemas. The comment on it stays."""
+    """A DBA creates it for a role that cannot create schemas. The schema's comment is kept."""
     role = sql.Identifier(stranger)
     connection.execute(sql.SQL("CREATE SCHEMA alkstore AUTHORIZATION {}").format(role))
     connection.execute("COMMENT ON SCHEMA alkstore IS 'the DBA''s'")
@@ -269,7 +281,7 @@ def test_an_empty_schema_made_for_the_installer(
     ],
 )  # fmt: skip
 @ways
-def test_a_schema_that_is_not_the_installers_alone(
+def test_a_schema_that_is_not_empty_or_not_private_is_refused(
     empty_pg_url: str,
     connection: psycopg.Connection,
     stranger: str,
@@ -292,13 +304,15 @@ def test_a_schema_that_is_not_the_installers_alone(
 
 
 @pytest.mark.parametrize("schema", ["public", "pg_catalog", "information_schema"])
-def test_a_schema_that_is_everybodys(connection: psycopg.Connection, schema: str) -> None:
+def test_public_and_system_schemas_are_refused(connection: psycopg.Connection, schema: str) -> None:
     connection.execute("SELECT set_config('alkstore.schema', %s, false)", (schema,))
     with pytest.raises(NotInPrerequisiteState, match=f"schema {schema} "):
         connection.execute(installer("postgres").encode())
 
 
-def test_a_schema_of_which_others_may_read(connection: psycopg.Connection, stranger: str) -> None:
+def test_a_schema_with_usage_granted_to_another_role_is_accepted(
+    connection: psycopg.Connection, stranger: str
+) -> None:
     role = sql.Identifier(stranger)
     connection.execute("CREATE SCHEMA alkstore")
     connection.execute(sql.SQL("GRANT USAGE ON SCHEMA alkstore TO {}").format(role))
@@ -309,8 +323,10 @@ def test_a_schema_of_which_others_may_read(connection: psycopg.Connection, stran
 # -- refusals -------------------------------------------------------------------------------------
 
 
-def test_an_old_server(connection: psycopg.Connection, tmp_path: Path) -> None:
-    """No server older than 14 is at hand, so the number that the check asks for is raised."""
+def test_an_unsupported_server_version_is_refused(
+    connection: psycopg.Connection, tmp_path: Path
+) -> None:
+    """No server older than 14 is available, so the test raises the required version instead."""
     script = installer("postgres")
     assert script.count("140000") == 1
     with pytest.raises(FeatureNotSupported) as error:
@@ -322,7 +338,7 @@ def test_an_old_server(connection: psycopg.Connection, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("encoding", ["LATIN1", "SQL_ASCII"])
-def test_a_database_that_is_not_in_utf_8(databases: Databases, encoding: str) -> None:
+def test_a_database_that_is_not_in_utf_8_is_refused(databases: Databases, encoding: str) -> None:
     options = f"ENCODING '{encoding}' LC_COLLATE 'C' LC_CTYPE 'C'"
     name = databases.create("template0", options)
     try:
@@ -338,10 +354,10 @@ def test_a_database_that_is_not_in_utf_8(databases: Databases, encoding: str) ->
 
 
 @ways
-def test_a_later_version_stays(
+def test_a_later_version_is_not_downgraded(
     empty_pg_url: str, connection: psycopg.Connection, install: Install
 ) -> None:
-    """Old programs that install when they start still start. 0.10.0 is later than 0.9.0."""
+    """Older programs that install at startup must still start. 0.10.0 is later than 0.9.0."""
     by_psql(empty_pg_url)
     major, minor, _ = SCHEMA_VERSION.split(".")
     later = f"{major}.{minor}0.0"
@@ -358,10 +374,10 @@ def test_a_later_version_stays(
 
 
 @ways
-def test_what_is_found_is_not_run(
+def test_the_installer_does_not_run_a_function_of_an_untrusted_role(
     empty_pg_url: str, connection: psycopg.Connection, stranger: str, install: Install
 ) -> None:
-    """A trap for an installer with more rights: another's function where ours is looked for."""
+    """Another role's alkstore.version() would run with the installer's privileges."""
     connection.execute(f"CREATE SCHEMA alkstore AUTHORIZATION {stranger}".encode())
     connection.execute(f"SET ROLE {stranger}".encode())
     connection.execute("""
@@ -377,7 +393,7 @@ def test_what_is_found_is_not_run(
         alkstore.open(empty_pg_url)
 
 
-def test_a_hostile_search_path_while_installing(
+def test_a_hostile_search_path_does_not_affect_the_installer(
     connection: psycopg.Connection, reference: list[str]
 ) -> None:
     connection.execute("CREATE SCHEMA trap")
@@ -415,11 +431,11 @@ def test_a_hostile_search_path_while_installing(
     assert snapshot(connection) == reference
 
 
-# -- out of it ------------------------------------------------------------------------------------
+# -- uninstalling ----------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("schema", ["alkstore", "q\"'%I$$;--"])
-def test_uninstall(connection: psycopg.Connection, schema: str) -> None:
+def test_uninstall_removes_every_object(connection: psycopg.Connection, schema: str) -> None:
     connection.execute("SELECT set_config('alkstore.schema', %s, false)", (schema,))
     count = "SELECT count(*), sum(oid::bigint) FROM pg_depend, pg_namespace"
     before = connection.execute(count).fetchall()
@@ -440,7 +456,9 @@ def test_uninstall(connection: psycopg.Connection, schema: str) -> None:
         "alkstore.fail('q', alkstore.enqueue('q', '1'), alkstore.claim('q', 'w') IS NULL)",
     ],
 )
-def test_uninstall_keeps_jobs_unless_told(connection: psycopg.Connection, call: str) -> None:
+def test_uninstall_refuses_to_delete_data_without_confirmation(
+    connection: psycopg.Connection, call: str
+) -> None:
     connection.execute(installer("postgres").encode())
     if "fail" in call:
         connection.execute("SELECT alkstore.enqueue('q', '1')")
@@ -462,7 +480,7 @@ def test_uninstall_keeps_jobs_unless_told(connection: psycopg.Connection, call: 
 def test_uninstall_waits_for_a_job_that_is_being_added(
     empty_pg_url: str, connection: psycopg.Connection
 ) -> None:
-    """And counts it: the tables are locked before it looks."""
+    """It locks the tables before it checks for jobs, so it sees the new job."""
     connection.execute(installer("postgres").encode())
     with psycopg.connect(empty_pg_url) as producer, ThreadPoolExecutor(1) as pool:
         producer.execute("SELECT alkstore.enqueue('q', '1')")
@@ -484,7 +502,9 @@ def test_uninstall_waits_for_a_job_that_is_being_added(
         "CREATE TABLE alkstore.mine (a int)",
     ],
 )
-def test_uninstall_takes_nothing_of_others(connection: psycopg.Connection, made: str) -> None:
+def test_uninstall_does_not_drop_objects_of_the_application(
+    connection: psycopg.Connection, made: str
+) -> None:
     connection.execute(installer("postgres").encode())
     connection.execute(made.encode())
     before = snapshot(connection)
@@ -493,8 +513,8 @@ def test_uninstall_takes_nothing_of_others(connection: psycopg.Connection, made:
     assert snapshot(connection) == before
 
 
-def test_uninstall_where_there_is_nothing(connection: psycopg.Connection) -> None:
-    """A view that looks like a table of ours is not looked at, for it could be a trap."""
+def test_uninstall_fails_if_alkstore_is_not_installed(connection: psycopg.Connection) -> None:
+    """A view with the name of an alkstore table is not queried, because it could be a trap."""
     connection.execute("CREATE SCHEMA alkstore")
     connection.execute("CREATE TABLE alkstore._job (a int)")
     connection.execute("CREATE TABLE alkstore._dead_job (a int)")
@@ -503,9 +523,7 @@ def test_uninstall_where_there_is_nothing(connection: psycopg.Connection) -> Non
         connection.execute(UNINSTALL.encode())
 
 
-def test_who_does_not_own_it_cannot_uninstall(
-    connection: psycopg.Connection, stranger: str
-) -> None:
+def test_only_the_owner_can_uninstall(connection: psycopg.Connection, stranger: str) -> None:
     connection.execute(installer("postgres").encode())
     connection.execute("SELECT alkstore.grant_operator(%s)", (stranger,))
     connection.execute(f"SET ROLE {stranger}".encode())

@@ -6,7 +6,7 @@ import pytest
 
 from tests.python.helpers.postgres_costs import CLAIM, READY, Session
 
-# Jobs with a serial_key straight into storage; n runs from 1.
+# Inserts jobs with a serial_key directly into the tables; n starts at 1.
 STORE = """
     WITH added AS (
         INSERT INTO alkstore._job (
@@ -44,7 +44,9 @@ def test_calls_on_jobs_without_keys_read_no_page_of_keys_or_pauses(session: Sess
 
 
 @pytest.mark.parametrize("analyse", [False, True])
-def test_jobs_that_wait_for_their_turn_cost_claims_nothing(session: Session, analyse: bool) -> None:
+def test_jobs_waiting_behind_a_serial_key_add_no_cost_to_claims(
+    session: Session, analyse: bool
+) -> None:
     session.run("ANALYZE alkstore._job, alkstore._keyed_job")
     session.store(READY, 1_000)
     alone = session.cost(CLAIM)
@@ -55,7 +57,7 @@ def test_jobs_that_wait_for_their_turn_cost_claims_nothing(session: Session, ana
 
 
 @pytest.mark.parametrize("key", ["'k'", "n"])
-def test_a_turn_costs_the_same_for_many_jobs_of_one_key_and_for_many_keys(
+def test_a_claim_and_ack_cost_about_the_same_for_one_long_key_and_for_many_keys(
     session: Session, key: str
 ) -> None:
     session.run("ANALYZE alkstore._job, alkstore._keyed_job")
@@ -64,10 +66,10 @@ def test_a_turn_costs_the_same_for_many_jobs_of_one_key_and_for_many_keys(
     session.run(STORE.format(key=key, ready="true", turn=1, count=200_000))
     many = session.cost(DONE)
     session.run("ANALYZE alkstore._job, alkstore._keyed_job")
-    assert max(many, session.cost(DONE)) <= 2 * few  # the trees are higher
+    assert max(many, session.cost(DONE)) <= 2 * few  # the indexes are deeper
 
 
-def test_a_claim_behind_many_jobs_of_one_key_moves_some_of_them_out_of_the_way(
+def test_a_claim_marks_a_bounded_number_of_blocked_jobs_as_waiting(
     session: Session,
 ) -> None:
     session.run(STORE.format(key="'k'", ready="true", turn=1, count=25_000))
@@ -82,8 +84,8 @@ def test_a_claim_behind_many_jobs_of_one_key_moves_some_of_them_out_of_the_way(
     assert counts == [(10_000,), (20_000,), (24_999,), (24_999,)]
 
 
-def test_a_claim_of_several_moves_no_more_of_them_than_a_claim_of_one(session: Session) -> None:
-    """Or one that is cancelled would leave all to the next, which would be cancelled too."""
+def test_a_batch_claim_marks_no_more_jobs_as_waiting_than_a_single_claim(session: Session) -> None:
+    """Otherwise a claim that times out would leave all its work to the next, which would too."""
     session.run(STORE.format(key="'k'", ready="true", turn=1, count=25_000))
     session.store(READY, 2, priority="-1")
     claim = "SELECT job_id FROM alkstore.claim('q', 'w', 10)"
@@ -92,7 +94,9 @@ def test_a_claim_of_several_moves_no_more_of_them_than_a_claim_of_one(session: S
     assert session.run(claim) == [(25_001,), (25_002,)]
 
 
-def test_calls_on_keys_cost_the_same_among_many_others(session: Session) -> None:
+def test_calls_on_jobs_with_keys_cost_about_the_same_among_many_other_keys(
+    session: Session,
+) -> None:
     def costs() -> list[int]:
         pages = [
             session.pages(f"SELECT alkstore.enqueue('q', '1', serial_key => 's', {unique})")
@@ -103,7 +107,7 @@ def test_calls_on_keys_cost_the_same_among_many_others(session: Session) -> None
         )
         for call in (
             "* FROM alkstore.claim('q', 'w')",
-            "* FROM alkstore.claim('q', 'w')",  # which has the second one wait
+            "* FROM alkstore.claim('q', 'w')",  # marks the second job as waiting
             f"alkstore.fail('q', {first}, 1)",
             "* FROM alkstore.claim('q', 'w')",
             f"alkstore.revive('q', {first})",
@@ -115,7 +119,7 @@ def test_calls_on_keys_cost_the_same_among_many_others(session: Session) -> None
         return pages
 
     session.run("ANALYZE alkstore._job, alkstore._keyed_job")
-    few = [costs() for _ in range(11)][-1]  # by plans that stay
+    few = [costs() for _ in range(11)][-1]  # after the plans are cached
     session.run(STORE.format(key="n", ready="true", turn=1, count=20_000).replace("'q'", "'p'"))
     costs()
     assert [many <= 2 * cost for many, cost in zip(costs(), few, strict=True)] == [True] * 10

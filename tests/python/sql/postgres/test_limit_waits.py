@@ -78,7 +78,7 @@ def test_a_claim_waits_for_a_table_lock_as_on_any_other_queue(
         assert claimed.result() == [1]
 
 
-def test_the_check_for_a_due_job_does_not_read_the_jobs_that_are_gone(session: Session) -> None:
+def test_the_check_for_a_due_job_does_not_read_deleted_jobs(session: Session) -> None:
     """An old snapshot keeps their entries at the front of the ready index."""
     session.run("SELECT alkstore.set_limit('q', rate => 1000)")
     session.store(READY, 10_100)

@@ -90,7 +90,7 @@ def test_without_the_step_no_event_is_lost(new: str) -> None:
         assert store.queue("q").enqueue({}, unique_key="b") == 1_000_003
 
 
-def test_the_documented_step(old: DoctorDatabase, new: str) -> None:
+def test_the_documented_step_advances_the_sequences(old: DoctorDatabase, new: str) -> None:
     page = (ROOT / "docs/operations/backups.md").read_text()
     [query] = re.findall(r"```sql\n([^`]*FROM pg_sequences[^`]*)```", page)
     with psycopg.connect(new, autocommit=True) as connection:

@@ -20,7 +20,7 @@ END = "end_of_wakes"
 
 
 class Listener:
-    """A session that asks for the wakes of some queues."""
+    """A session that listens for the wake-up notifications of some queues."""
 
     def __init__(self, url: str, *queues: str) -> None:
         self._connection = psycopg.connect(url, autocommit=True)
@@ -34,8 +34,8 @@ class Listener:
         return str(channel)
 
     def wakes(self) -> list[str]:
-        """The queues that were woken since the last look."""
-        # They arrive in the order of the commits: what was committed before this one is here.
+        """Return the queues that were woken since the last call."""
+        # Notifications arrive in commit order, so all earlier ones arrive before this marker.
         self._other.execute(SQL("NOTIFY {}").format(Identifier(END)))
         told = list(itertools.takewhile(lambda n: n.channel != END, self._connection.notifies()))
         assert {notify.payload for notify in told} <= {""}
@@ -174,7 +174,7 @@ def told_by_calls(
     return told
 
 
-def test_what_leaves_a_job_pending_wakes_its_queue_and_nothing_else_does(
+def test_only_calls_that_make_work_available_send_a_wake_up(
     listener: Listener, caller: psycopg.Connection
 ) -> None:
     assert told_by_calls(listener, caller) == CALLS
@@ -201,7 +201,7 @@ def test_a_firing_wakes_each_queue_once(
     assert listener.wakes() == []
 
 
-def test_a_schedule_that_cannot_fire_wakes_nobody(
+def test_a_schedule_that_cannot_fire_sends_no_wake_up(
     pg_url: str, listener: Listener, caller: psycopg.Connection
 ) -> None:
     clock = Clock(pg_url)
@@ -216,7 +216,7 @@ def test_a_schedule_that_cannot_fire_wakes_nobody(
         assert listener.wakes() == wakes
 
 
-def test_to_bury_jobs_wakes_nobody(
+def test_moving_jobs_to_the_dead_letter_queue_sends_no_wake_up(
     pg_url: str, listener: Listener, caller: psycopg.Connection
 ) -> None:
     clock = Clock(pg_url)
@@ -262,7 +262,7 @@ def test_every_call_that_frees_a_slot_wakes_its_queue(
     assert told_by_calls(listener, caller, calls) == calls
 
 
-def test_an_ack_wakes_nobody_if_the_queue_has_only_a_rate(
+def test_an_ack_sends_no_wake_up_if_the_queue_has_only_a_rate_limit(
     listener: Listener, caller: psycopg.Connection
 ) -> None:
     calls = [
@@ -275,7 +275,7 @@ def test_an_ack_wakes_nobody_if_the_queue_has_only_a_rate(
     assert count(caller, "pending") == count(caller, "processing") == 0
 
 
-def test_many_in_one_transaction_are_one_wake_a_queue(
+def test_a_transaction_sends_one_wake_up_per_queue(
     listener: Listener, caller: psycopg.Connection
 ) -> None:
     with caller.transaction():
@@ -291,7 +291,7 @@ def test_many_in_one_transaction_are_one_wake_a_queue(
     assert sorted(listener.wakes()) == ["p", "q"]
 
 
-def test_nothing_before_commit_or_after_rollback(
+def test_no_wake_up_is_sent_before_commit_or_after_rollback(
     listener: Listener, caller: psycopg.Connection
 ) -> None:
     with caller.transaction(force_rollback=True):
@@ -312,7 +312,7 @@ def test_nothing_before_commit_or_after_rollback(
     assert count(caller, "pending") == 1
 
 
-def test_a_refused_enqueue_wakes_nobody(listener: Listener, caller: psycopg.Connection) -> None:
+def test_a_refused_enqueue_sends_no_wake_up(listener: Listener, caller: psycopg.Connection) -> None:
     with pytest.raises(psycopg.Error) as refusal:
         caller.execute("SELECT alkstore.enqueue('q', '1', priority => 2147483648)")
     assert refusal.value.sqlstate == "AK003"
@@ -322,9 +322,7 @@ def test_a_refused_enqueue_wakes_nobody(listener: Listener, caller: psycopg.Conn
 # -- names -----------------------------------------------------------------------------------------
 
 
-def test_every_name_that_enqueue_takes_can_be_waited_for(
-    pg_url: str, caller: psycopg.Connection
-) -> None:
+def test_wake_ups_work_for_any_valid_queue_name(pg_url: str, caller: psycopg.Connection) -> None:
     names = ["A", " ", "\t\n", "a/b", "q\"'%I$$;--", "ÜX-日本-😀", "x" * 64, "é" * 32, "x" * 255]
     listener = Listener(pg_url, *names)
     for name in names:
@@ -333,7 +331,9 @@ def test_every_name_that_enqueue_takes_can_be_waited_for(
     listener.close()
 
 
-def test_an_outbox_of_every_name_can_be_waited_for(pg_url: str, caller: psycopg.Connection) -> None:
+def test_wake_ups_work_for_outbox_names_of_any_length(
+    pg_url: str, caller: psycopg.Connection
+) -> None:
     names = ["o", "x" * 45, "x" * 46, "x" * 237]  # with the prefix 19, 63, 64 and 255 bytes
     queues = ["__alkstore_outbox_" + name for name in names]
     listener = Listener(pg_url, *queues)
@@ -343,7 +343,7 @@ def test_an_outbox_of_every_name_can_be_waited_for(pg_url: str, caller: psycopg.
     listener.close()
 
 
-def test_names_that_share_63_bytes_or_differ_in_case_wake_nobody_else(
+def test_names_that_share_63_bytes_or_differ_in_case_have_separate_channels(
     pg_url: str, caller: psycopg.Connection
 ) -> None:
     names = ["x" * 63, "x" * 63 + "1", "x" * 63 + "2", "q", "Q"]
@@ -357,7 +357,7 @@ def test_names_that_share_63_bytes_or_differ_in_case_wake_nobody_else(
 # -- alkstore.notify -------------------------------------------------------------------------------
 
 
-def test_a_session_can_turn_wakes_off_and_on(
+def test_a_session_can_turn_wake_ups_off_and_on(
     listener: Listener, caller: psycopg.Connection
 ) -> None:
     caller.execute("SET alkstore.notify = off")
@@ -375,7 +375,9 @@ def test_a_session_can_turn_wakes_off_and_on(
     assert listener.wakes() == ["q"]
 
 
-def test_a_transaction_can_turn_wakes_off(listener: Listener, caller: psycopg.Connection) -> None:
+def test_a_transaction_can_turn_wake_ups_off(
+    listener: Listener, caller: psycopg.Connection
+) -> None:
     with caller.transaction():
         caller.execute("SET LOCAL alkstore.notify = off")
         enqueue(caller)
@@ -390,7 +392,7 @@ def test_a_transaction_can_turn_wakes_off(listener: Listener, caller: psycopg.Co
     assert listener.wakes() == ["p"]
 
 
-def test_a_connection_can_ask_for_no_wakes(pg_url: str, listener: Listener) -> None:
+def test_a_connection_option_can_turn_wake_ups_off(pg_url: str, listener: Listener) -> None:
     url = pg_url + "?options=-c%20alkstore.notify%3Doff"
     with psycopg.connect(url, autocommit=True) as connection:
         enqueue(connection)
@@ -398,7 +400,7 @@ def test_a_connection_can_ask_for_no_wakes(pg_url: str, listener: Listener) -> N
 
 
 @pytest.mark.parametrize("whose", ["DATABASE {database}", "ROLE {role} IN DATABASE {database}"])
-def test_a_database_and_a_role_can_turn_wakes_off(
+def test_a_database_and_a_role_can_turn_wake_ups_off(
     whose: str, pg_url: str, listener: Listener, caller: psycopg.Connection
 ) -> None:
     names = {"database": Identifier(caller.info.dbname), "role": Identifier(caller.info.user)}
@@ -406,11 +408,11 @@ def test_a_database_and_a_role_can_turn_wakes_off(
     with psycopg.connect(pg_url, autocommit=True) as new:
         enqueue(new)
     assert listener.wakes() == []
-    enqueue(caller)  # has the settings of the time when it connected
+    enqueue(caller)  # this session keeps the settings that it connected with
     assert listener.wakes() == ["q"]
 
 
-def test_a_producer_s_role_can_have_wakes_off(
+def test_wake_ups_can_be_turned_off_for_one_producer_role(
     pg_url: str, listener: Listener, caller: psycopg.Connection
 ) -> None:
     with closing(Roles(pg_url)) as roles:
@@ -424,7 +426,7 @@ def test_a_producer_s_role_can_have_wakes_off(
             assert listener.wakes() == wakes
 
 
-def test_two_phase_commit_takes_a_transaction_that_does_not_notify() -> None:
+def test_two_phase_commit_works_only_if_the_transaction_sends_no_wake_up() -> None:
     def enqueue_in_two_phases(caller: psycopg.Connection, *before: str) -> None:
         with caller.transaction():
             for statement in (*before, "SELECT alkstore.enqueue('q', '1')"):

@@ -92,7 +92,7 @@ def test_every_writing_call_is_listed(session: Session) -> None:
     assert listed == {name for (name,) in session.run(public)}
 
 
-def test_claims_and_enqueues_go_on(session: Session) -> None:
+def test_claims_and_enqueues_wait_for_no_open_transaction(session: Session) -> None:
     # The holder never ends by itself, so any wait for it runs into this timeout.
     session.run("SET lock_timeout = '5s'")
     with Session(session.url) as holder:
@@ -149,7 +149,7 @@ def test_find_claims_gives_up_on_an_uncommitted_claim(session: Session) -> None:
     assert session.run("SHOW lock_timeout") == [("0",)]
 
 
-def test_claims_on_a_limited_queue_go_on(session: Session) -> None:
+def test_claims_on_a_limited_queue_do_not_wait_for_other_calls(session: Session) -> None:
     """[limit-wait]"""
     session.run("SET lock_timeout = '5s'; SELECT alkstore.set_limit('q', 1000, 1000000)")
     with Session(session.url) as holder:
@@ -166,7 +166,7 @@ def test_claims_on_a_limited_queue_go_on(session: Session) -> None:
                 assert ("plain",) in claimed, call
 
 
-def test_a_worker_goes_on_while_one_ack_waits_for_an_open_cancel(pg_url: str) -> None:
+def test_a_worker_continues_while_one_ack_waits_for_an_uncommitted_cancel(pg_url: str) -> None:
     stop, done = alkstore.StopToken(), []
 
     with alkstore.open(pg_url) as store, psycopg.connect(pg_url) as canceller:

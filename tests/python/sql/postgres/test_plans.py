@@ -13,7 +13,7 @@ from tests.python.helpers.postgres_costs import (
     Session,
 )
 
-# -- statistics from both extremes ----------------------------------------------------------------
+# -- stale statistics, too low and too high --------------------------------------------------------
 
 
 def test_a_claim_costs_the_same_at_a_thousand_and_a_million_jobs(session: Session) -> None:
@@ -24,7 +24,7 @@ def test_a_claim_costs_the_same_at_a_thousand_and_a_million_jobs(session: Sessio
     believed_empty = session.cost(CLAIM)
     session.run("ANALYZE alkstore._job")
     known_full = session.cost(CLAIM)
-    session.empty()  # but for the statistics
+    session.empty()  # the statistics still describe the full table
     session.store(READY, 1_000)
     believed_full = session.cost(CLAIM)
     assert believed_empty <= 1.2 * thousand
@@ -58,7 +58,7 @@ def test_a_call_by_id_uses_the_primary_key_only(session: Session, call: str) -> 
     spent = call.endswith("dead")
 
     def check() -> int:
-        """The call's pages, after a look at what it scanned. The job is there again after each."""
+        """Check what the call scans and return its page count. The call is rolled back."""
         (((last_id,),),) = [session.run("SELECT max(id) FROM alkstore._job")]
         sql = BY_ID[call].format(id=last_id)
         with session.connection.transaction(force_rollback=True):
@@ -76,7 +76,7 @@ def test_a_call_by_id_uses_the_primary_key_only(session: Session, call: str) -> 
     session.store(claimed, 100)
     few = [check() for _ in range(7)][-1]
     session.store(claimed, 50_000)
-    assert check() <= 2 * few  # the trees are a level higher
+    assert check() <= 2 * few  # the indexes are a level deeper
     session.run("ANALYZE alkstore._job")
     assert check() <= 2 * few
     session.empty()
@@ -84,7 +84,7 @@ def test_a_call_by_id_uses_the_primary_key_only(session: Session, call: str) -> 
     assert check() <= 2 * few
 
 
-def test_a_batch_without_gaps_is_one_walk_of_the_primary_key(session: Session) -> None:
+def test_a_batch_of_consecutive_ids_scans_the_primary_key_once(session: Session) -> None:
     session.store(CLAIMED, 1_000)
     ids = "ARRAY(SELECT generate_series(501, 600))"
     with session.connection.transaction():
@@ -93,19 +93,19 @@ def test_a_batch_without_gaps_is_one_walk_of_the_primary_key(session: Session) -
         assert (acked, dict(session.run(SCANS))["alkstore._job_pkey"] - before) == ([(100,)], 1)
 
 
-def test_no_plan_for_any_arguments_is_compiled(session: Session) -> None:
-    """It is thought to cost by the size of the table, however few rows are asked for."""
+def test_functions_with_generic_plans_disable_jit(session: Session) -> None:
+    """A generic plan's estimated cost grows with the table, however few rows are requested."""
     compiled = """
         SELECT DISTINCT 'jit=off' <> ALL (proconfig) FROM pg_proc
         WHERE 'plan_cache_mode=force_generic_plan' = ANY (proconfig)"""
     assert session.run(compiled) == [(False,)]
 
 
-# -- what stands in the way -----------------------------------------------------------------------
+# -- unrelated jobs in the table -------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("analyse", [False, True])
-def test_delayed_jobs_of_higher_priority_do_not_stand_in_the_way(
+def test_delayed_jobs_of_higher_priority_do_not_slow_down_a_claim(
     session: Session, analyse: bool
 ) -> None:
     session.run("ANALYZE alkstore._job")
@@ -118,7 +118,7 @@ def test_delayed_jobs_of_higher_priority_do_not_stand_in_the_way(
 
 
 @pytest.mark.parametrize("analyse", [False, True])
-def test_nothing_to_claim_costs_little_beside_delayed_and_claimed_jobs(
+def test_an_empty_claim_is_cheap_among_delayed_and_claimed_jobs(
     session: Session, analyse: bool
 ) -> None:
     session.run("ANALYZE alkstore._job")
@@ -134,7 +134,7 @@ def test_nothing_to_claim_costs_little_beside_delayed_and_claimed_jobs(
     assert session.cost(NEXT_DUE) <= 2 * due
 
 
-def test_when_to_look_again_costs_little_before_anybody_has_counted_the_jobs(
+def test_next_due_is_cheap_before_the_table_is_analyzed(
     session: Session,
 ) -> None:
     session.store(DELAYED, 1)
@@ -144,7 +144,7 @@ def test_when_to_look_again_costs_little_before_anybody_has_counted_the_jobs(
 
 
 @pytest.mark.parametrize("analyse", [False, True])
-def test_what_has_become_due_costs_little_beside_delayed_and_claimed_jobs(
+def test_claiming_a_due_job_is_cheap_among_delayed_and_claimed_jobs(
     session: Session, analyse: bool
 ) -> None:
     session.run("ANALYZE alkstore._job")
@@ -183,7 +183,7 @@ def test_a_check_in_costs_the_same_after_a_day(session: Session) -> None:
 
 
 def test_a_check_in_costs_the_same_beside_thousands_of_workers(session: Session) -> None:
-    """Once somebody has summed up what is over, nobody looks at their rows for a minute."""
+    """After one check-in has aggregated past minutes, the others skip those rows for a minute."""
     check_in = "SELECT alkstore.check_in('w', 'q1', 8, done => 1, took => '{1}')"
     few = session.cost(check_in)
     session.run("""
@@ -198,7 +198,7 @@ def test_a_check_in_costs_the_same_beside_thousands_of_workers(session: Session)
 
 # -- streams --------------------------------------------------------------------------------------
 
-# Events straight into storage, with their places, and a consumer with the last 100 to read.
+# Inserts events and their offsets directly, and adds a consumer with 100 unread events.
 FILL = """
     TRUNCATE alkstore._event, alkstore._place, alkstore._consumer RESTART IDENTITY;
     INSERT INTO alkstore._event (batch_id, position, published_at, stream, payload)
@@ -221,7 +221,7 @@ STREAM_CALLS = {
 }
 
 
-def test_a_long_stream_costs_what_a_short_one_does(session: Session) -> None:
+def test_stream_calls_cost_about_the_same_on_short_and_long_streams(session: Session) -> None:
     """[stream-idle]"""
 
     def costs(count: int) -> dict[str, float]:
@@ -238,6 +238,6 @@ def test_a_long_stream_costs_what_a_short_one_does(session: Session) -> None:
     session.run(FILL.format(count=1_000))
     believed_full = costs(1_000)
     for name, few in thousand.items():
-        # The trees are a level higher, which each event read by itself has to go down.
+        # The indexes are a level deeper, and each event needs its own index lookup.
         for case in (believed_empty, known_full, believed_full):
             assert (name, case[name]) <= (name, 1.4 * few + 5)

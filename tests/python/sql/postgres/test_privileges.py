@@ -28,7 +28,7 @@ def functions(owner: psycopg.Connection) -> dict[str, str]:
 
 
 def refused(connection: psycopg.Connection, statement: str) -> bool:
-    """Whether a statement is refused for want of a right; our own refusals don't count."""
+    """Return whether a statement lacks a privilege. alkstore's own errors do not count."""
     try:
         connection.execute(statement.encode())
     except psycopg.errors.InsufficientPrivilege:
@@ -67,7 +67,7 @@ def test_each_role_can_call_its_own_functions_and_no_other(roles: Roles) -> None
     assert can["stranger"] == set()
 
 
-def test_producer_and_worker_and_scheduler_do_their_work(roles: Roles) -> None:
+def test_producer_worker_and_scheduler_roles_can_do_their_work(roles: Roles) -> None:
     """USAGE on the schema and EXECUTE on the calls is all that they need."""
     with alkstore.open(roles.create("producer")) as store:
         assert store.queue("q").enqueue_batch([1, 2, 3]) == [1, 2, 3]
@@ -98,7 +98,7 @@ def test_producer_and_worker_and_scheduler_do_their_work(roles: Roles) -> None:
 
 # -- hostile callers ------------------------------------------------------------------------------
 
-# All that a role may call, doing real work. (An operator, so that one role sees everything.)
+# Calls that do real work. They run as an operator, because that role can make all of them.
 WORK = """
     SELECT alkstore.enqueue('q', '{"a": 1}', delay_s => 0, priority => 5, expires_s => 100);
     SELECT alkstore.enqueue_batch('q', '[1, 2, 3, 4, 5, 6]', run_at => '2001-01-01');
@@ -140,8 +140,8 @@ WORK = """
     SELECT alkstore.version()
 """  # noqa: E501
 
-# A trap in place of every function and operator of PostgreSQL that the sources could mean by an
-# unqualified name, with the very same arguments, and tables and types of the usual names.
+# Shadows every built-in function and operator that the sources could reference by an unqualified
+# name with a trap of the same signature. Also adds tables and types with common names.
 TRAPS = """
     CREATE FUNCTION trap.sprung() RETURNS text LANGUAGE plpgsql
     AS $t$ BEGIN RAISE 'the trap was sprung as %', current_user; END $t$;
@@ -229,7 +229,7 @@ def test_the_traps_work(hostile: psycopg.Connection) -> None:
 
 
 def test_a_hostile_search_path_changes_nothing(hostile: psycopg.Connection) -> None:
-    """With the caller's own tables, functions, operators and types in front of ours."""
+    """The caller's tables, functions, operators and types come first in the search path."""
     for statement in WORK.split(";"):
         hostile.execute(statement.encode())
     assert hostile.execute("SELECT pg_catalog.count(*) FROM trap._job").fetchall() == [(0,)]
@@ -237,7 +237,7 @@ def test_a_hostile_search_path_changes_nothing(hostile: psycopg.Connection) -> N
 
 @pytest.mark.parametrize("target", ["text", "json", "jsonb", "varchar"])
 @pytest.mark.parametrize("how", ["", "AS ASSIGNMENT", "AS IMPLICIT"])
-def test_a_cast_of_the_callers_own_never_runs_as_the_owner(
+def test_a_cast_defined_by_the_caller_never_runs_as_the_owner(
     roles: Roles, target: str, how: str
 ) -> None:
     """A payload may have any type, and a cast from a caller's type is the caller's code."""
@@ -261,8 +261,8 @@ def test_a_cast_of_the_callers_own_never_runs_as_the_owner(
             assert error.value.sqlstate == "AK002"
 
 
-def test_nothing_of_another_schema_can_be_read(roles: Roles) -> None:
-    """Names are values: given a table's name, or SQL, a call looks for a queue of that name."""
+def test_calls_cannot_read_another_schema(roles: Roles) -> None:
+    """Names are values: a call treats a table name or SQL text as the name of a queue."""
     roles.owner.execute("CREATE SCHEMA private")
     roles.owner.execute("CREATE TABLE private.secret AS SELECT 'the secret'::text AS a")
     names = [

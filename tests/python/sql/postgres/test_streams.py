@@ -19,7 +19,7 @@ from tests.python.helpers.publishers import STREAMS, Traffic
 from tests.python.helpers.roles import Roles
 from tests.python.helpers.waiting import until
 
-# As if there were no marks.
+# Makes readers ignore the marks (advisory locks) of transactions that are still committing.
 IGNORE_MARKS = """
     CREATE OR REPLACE FUNCTION alkstore._settled_offset(stream text, after bigint) RETURNS bigint
     LANGUAGE sql AS 'SELECT 9223372036854775807'"""
@@ -31,7 +31,7 @@ DEFERRED = """
     INSERT INTO account VALUES (1);
     CREATE TABLE purchase (account int REFERENCES account DEFERRABLE INITIALLY DEFERRED)"""
 
-# A reader that looks at the marks stops there while another session holds the lock 1.
+# Pauses a reader when it checks the marks, while another session holds advisory lock 1.
 STOP_AT_MARKS = """
     CREATE OR REPLACE FUNCTION alkstore._mark_key(stream text) RETURNS int LANGUAGE plpgsql AS $$
     BEGIN
@@ -44,7 +44,7 @@ STOP_AT_MARKS = """
 
 @pytest.fixture(scope="module")
 def server() -> Iterator[Server]:
-    """One that takes prepared transactions, and keeps what is committed when it crashes."""
+    """A server that allows prepared transactions and keeps committed data after a crash."""
     settings = {"max_prepared_transactions": "20", "synchronous_commit": "on"}
     with Server(settings=settings) as server:
         yield server
@@ -70,10 +70,8 @@ def publish(connection: psycopg.Connection, payload: int, *after: str) -> None:
 
 
 @pytest.mark.parametrize("tables", ["", DEFERRED], ids=["plain", "deferred constraints"])
-def test_readers_get_every_event_once_whatever_becomes_of_the_transactions(
-    url: str, tables: str
-) -> None:
-    """[stream-complete] [stream-order] Slow, prepared, rolled back and killed ones among them."""
+def test_readers_get_every_committed_event_once_and_in_order(url: str, tables: str) -> None:
+    """[stream-complete] [stream-order] Some transactions are slow, prepared, aborted or killed."""
     with psycopg.connect(url) as connection:
         connection.execute(tables.encode())
     traffic = Traffic(url, transactions=40)
@@ -87,8 +85,8 @@ def test_readers_get_every_event_once_whatever_becomes_of_the_transactions(
             assert [event for event in events if event.startswith(f"{number}.")] == own
 
 
-def test_without_marks_they_would_not(url: str) -> None:
-    """So the test above can fail."""
+def test_readers_lose_events_if_marks_are_ignored(url: str) -> None:
+    """This shows that the previous test can fail."""
     with psycopg.connect(url) as connection:
         connection.execute(IGNORE_MARKS)
 
@@ -102,8 +100,8 @@ def test_without_marks_they_would_not(url: str) -> None:
     assert until(loses)
 
 
-def test_what_is_published_while_a_reader_looks_at_the_marks_is_left_for_later(pg_url: str) -> None:
-    """[stream-complete] It has read the last number before."""
+def test_events_published_while_a_reader_checks_the_marks_are_read_later(pg_url: str) -> None:
+    """[stream-complete] The reader has already read the last offset by then."""
     with (
         psycopg.connect(pg_url, autocommit=True) as slow,
         psycopg.connect(pg_url, autocommit=True) as other,
@@ -112,7 +110,7 @@ def test_what_is_published_while_a_reader_looks_at_the_marks_is_left_for_later(p
     ):
         other.execute(STOP_AT_MARKS)
         publish(other, 0)
-        # The second one looks like a mark, of another stream.
+        # The second lock looks like a mark of another stream.
         other.execute("SELECT pg_advisory_lock(1), pg_advisory_lock(1, 1)")
         reading = pool.submit(read, reader)
         waits = "SELECT count(*) FROM pg_locks WHERE pid = %s AND NOT granted"
@@ -126,7 +124,7 @@ def test_what_is_published_while_a_reader_looks_at_the_marks_is_left_for_later(p
 
 
 @pytest.mark.parametrize("end", ["COMMIT", "ROLLBACK"])
-def test_a_prepared_transaction_is_committing_until_it_ends_also_after_a_crash(
+def test_a_prepared_transaction_blocks_readers_until_it_ends_even_after_a_crash(
     server: Server, url: str, end: str
 ) -> None:
     with psycopg.connect(url, autocommit=True) as connection:
@@ -144,7 +142,9 @@ def test_a_prepared_transaction_is_committing_until_it_ends_also_after_a_crash(
 
 
 @pytest.mark.parametrize("end", [["COMMIT"], ["PREPARE TRANSACTION 'x'", "COMMIT PREPARED 'x'"]])
-def test_a_commit_that_waits_for_a_foreign_key_holds_nothing_back(url: str, end: list[str]) -> None:
+def test_a_commit_that_waits_for_a_foreign_key_does_not_block_readers(
+    url: str, end: list[str]
+) -> None:
     """[stream-complete] [stream-order]"""
     with (
         ThreadPoolExecutor(1) as pool,
@@ -169,7 +169,7 @@ def test_a_commit_that_waits_for_a_foreign_key_holds_nothing_back(url: str, end:
 
 
 @pytest.mark.parametrize("drawn", [2**31 - 2, 2**31 - 1, 2**32 - 2, 2**62])
-def test_marks_hold_where_their_numbers_begin_again(pg_url: str, drawn: int) -> None:
+def test_marks_work_when_their_numbers_wrap_around(pg_url: str, drawn: int) -> None:
     """[stream-complete] A mark keeps 31 bits of its number."""
     with (
         psycopg.connect(pg_url, autocommit=True) as slow,
@@ -185,8 +185,8 @@ def test_marks_hold_where_their_numbers_begin_again(pg_url: str, drawn: int) -> 
         assert read(other) == [0, 1, 2]
 
 
-def test_a_strangers_locks_keep_no_commit_waiting(pg_url: str) -> None:
-    """[publish] [stream-complete] They look like marks, so readers wait; nothing is missed."""
+def test_advisory_locks_of_another_session_do_not_block_a_commit(pg_url: str) -> None:
+    """[publish] [stream-complete] They look like marks, so they delay events, but none is lost."""
     with (
         psycopg.connect(pg_url, autocommit=True) as stranger,
         psycopg.connect(pg_url, autocommit=True) as other,
@@ -201,16 +201,16 @@ def test_a_strangers_locks_keep_no_commit_waiting(pg_url: str) -> None:
 
 
 @pytest.mark.parametrize("before", ["SELECT", "SET session_replication_role = replica"])
-def test_an_event_has_its_place_also_where_triggers_rest(pg_url: str, before: str) -> None:
-    """[publish] As in what logical replication applies."""
+def test_an_event_gets_an_offset_even_in_replica_mode(pg_url: str, before: str) -> None:
+    """[publish] Logical replication applies changes in this mode, which disables most triggers."""
     with psycopg.connect(pg_url, autocommit=True) as connection:
         connection.execute(before.encode())
         publish(connection, 1)
         assert read(connection) == [1]
 
 
-def test_a_commit_may_publish_itself(pg_url: str) -> None:
-    """[publish] By a deferred trigger of the application's."""
+def test_a_deferred_trigger_can_publish_during_the_commit(pg_url: str) -> None:
+    """[publish]"""
     with psycopg.connect(pg_url, autocommit=True) as connection:
         connection.execute("""
             CREATE TABLE account (id int);
@@ -222,8 +222,8 @@ def test_a_commit_may_publish_itself(pg_url: str) -> None:
         assert read(connection) == [1, 2]
 
 
-def test_a_producer_needs_no_more_than_the_grant(pg_url: str) -> None:
-    """[privileges] What happens at the commit runs with the owner's rights too."""
+def test_a_producer_can_publish_with_only_its_grant(pg_url: str) -> None:
+    """[privileges] The work at commit time also runs with the owner's privileges."""
     with closing(Roles(pg_url)) as roles:
         with psycopg.connect(roles.create("producer")) as producer:
             publish(producer, 1, "SET search_path = pg_temp")
@@ -231,7 +231,7 @@ def test_a_producer_needs_no_more_than_the_grant(pg_url: str) -> None:
             assert read(worker) == [1]
 
 
-def test_what_changes_nothing_takes_no_transaction_id(pg_url: str) -> None:
+def test_calls_that_change_nothing_consume_no_transaction_id(pg_url: str) -> None:
     """[stream-idle]"""
     with psycopg.connect(pg_url, autocommit=True) as connection:
         publish(connection, 1, "SELECT alkstore.subscribe('s', 'c')")
@@ -251,7 +251,7 @@ def test_what_changes_nothing_takes_no_transaction_id(pg_url: str) -> None:
                 assert (call, connection.execute(taken).fetchall()) == (call, [(None,)])
 
 
-def test_a_standby_cannot_be_read(server: Server, url: str) -> None:
+def test_streams_cannot_be_read_on_a_standby(server: Server, url: str) -> None:
     """[snapshot]"""
     with psycopg.connect(url) as connection:
         publish(connection, 1)

@@ -17,7 +17,7 @@ from tests.harness.server import URL_VARIABLE
 from tests.python.helpers.roles import Roles
 from tests.python.sql.postgres.test_install import ALREADY, by_one_file, by_psql, ways
 
-ERRORS = (AssertionError, psycopg.Error, alkstore.Unavailable)  # by psql, a driver, the package
+ERRORS = (AssertionError, psycopg.Error, alkstore.Unavailable)  # from psql, a driver, the package
 
 everybody = pytest.mark.parametrize("use", [by_psql, by_one_file, alkstore.install, alkstore.open])
 
@@ -26,7 +26,7 @@ Use = Callable[[str], object]
 
 @pytest.fixture
 def roles(empty_pg_url: str) -> Iterator[Roles]:
-    """Of a database where alkstore is not installed."""
+    """Roles for a database in which alkstore is not installed."""
     roles = Roles(empty_pg_url)
     yield roles
     database = sql.Identifier(roles.owner.info.dbname)
@@ -60,7 +60,7 @@ def belongs_to(url: str) -> str:
 
 
 @everybody
-def test_a_strangers_schema_is_not_taken_for_an_installed_one(
+def test_a_schema_of_an_untrusted_role_is_not_mistaken_for_an_installation(
     roles: Roles, mallory: str, use: Use
 ) -> None:
     with psycopg.connect(mallory, autocommit=True) as connection:
@@ -73,10 +73,10 @@ def test_a_strangers_schema_is_not_taken_for_an_installed_one(
 
 
 @everybody
-def test_nor_is_alkstore_itself_when_a_stranger_installed_it(
+def test_an_installation_by_an_untrusted_role_is_refused(
     roles: Roles, mallory: str, use: Use
 ) -> None:
-    """A superuser who looks at a view runs what its owner put there."""
+    """A superuser who queries a view runs the code that the view's owner put there."""
     by_one_file(mallory)
     with pytest.raises(ERRORS, match=belongs_to(mallory)):
         use(roles.pg_url)
@@ -85,7 +85,9 @@ def test_nor_is_alkstore_itself_when_a_stranger_installed_it(
 
 
 @everybody
-def test_a_function_of_a_stranger_in_a_schema_of_ours(roles: Roles, mallory: str, use: Use) -> None:
+def test_a_schema_that_contains_a_function_of_an_untrusted_role_is_refused(
+    roles: Roles, mallory: str, use: Use
+) -> None:
     by_psql(roles.pg_url)
     roles.owner.execute("CREATE FUNCTION alkstore.mine() RETURNS int LANGUAGE sql AS 'SELECT 1'")
     use(roles.pg_url)
@@ -95,7 +97,7 @@ def test_a_function_of_a_stranger_in_a_schema_of_ours(roles: Roles, mallory: str
 
 
 @everybody
-def test_a_role_that_a_stranger_granted_to_a_superuser_is_a_strangers(
+def test_a_role_that_an_untrusted_role_granted_to_a_superuser_stays_untrusted(
     roles: Roles, mallory: str, use: Use
 ) -> None:
     team = with_create(roles)
@@ -105,7 +107,7 @@ def test_a_role_that_a_stranger_granted_to_a_superuser_is_a_strangers(
     with psycopg.connect(mallory, autocommit=True) as connection:
         superuser = sql.Identifier(roles.owner.info.user)
         connection.execute(sql.SQL("GRANT {} TO {}").format(role(team), superuser))
-    if roles.owner.info.server_version < 150000:  # there each role can grant itself
+    if roles.owner.info.server_version < 150000:  # before 15, a role can grant itself
         with psycopg.connect(team, autocommit=True) as connection:
             connection.execute(sql.SQL("GRANT {} TO {}").format(role(team), superuser))
     by_one_file(team)
@@ -115,7 +117,9 @@ def test_a_role_that_a_stranger_granted_to_a_superuser_is_a_strangers(
 
 @everybody
 @pytest.mark.parametrize("trusted", ["granted", "owner of the database", "superuser"])
-def test_whom_an_ordinary_role_trusts(roles: Roles, mallory: str, trusted: str, use: Use) -> None:
+def test_an_ordinary_role_trusts_granted_roles_the_database_owner_and_superusers(
+    roles: Roles, mallory: str, trusted: str, use: Use
+) -> None:
     installing = with_create(roles)
     if trusted == "granted":
         roles.owner.execute(sql.SQL("GRANT {} TO {}").format(role(installing), role(mallory)))
@@ -131,7 +135,9 @@ def test_whom_an_ordinary_role_trusts(roles: Roles, mallory: str, trusted: str, 
     use(mallory)
 
 
-def test_who_was_granted_calls_uses_them_whosever_they_are(roles: Roles, mallory: str) -> None:
+def test_a_grantee_can_use_the_security_definer_calls_of_an_untrusted_owner(
+    roles: Roles, mallory: str
+) -> None:
     by_one_file(mallory)
     shop = roles.create()
     with psycopg.connect(mallory, autocommit=True) as connection:
@@ -146,7 +152,7 @@ def test_who_was_granted_calls_uses_them_whosever_they_are(roles: Roles, mallory
 
 
 @ways
-def test_default_rights_give_nobody_anything(roles: Roles, install: Use) -> None:
+def test_default_privileges_do_not_apply_to_installed_objects(roles: Roles, install: Use) -> None:
     friend = role(roles.create())
     for what in ("TABLES", "SEQUENCES", "FUNCTIONS", "TYPES", "SCHEMAS"):
         for whom in (friend, sql.SQL("PUBLIC")):
@@ -167,7 +173,7 @@ LOCK = "SELECT pg_advisory_lock(7021796452613521)"
 
 
 @ways
-def test_the_lock_of_the_installers_keeps_nobody_waiting_without_need(
+def test_an_installer_with_nothing_to_do_does_not_wait_for_the_installer_lock(
     roles: Roles, install: Use
 ) -> None:
     by_one_file(roles.pg_url)
@@ -176,13 +182,13 @@ def test_the_lock_of_the_installers_keeps_nobody_waiting_without_need(
         assert install(roles.pg_url) == [ALREADY]
 
 
-def test_who_holds_the_lock_of_the_installers_is_named(roles: Roles) -> None:
+def test_a_timeout_names_the_holder_of_the_installer_lock(roles: Roles) -> None:
     text = installer("postgres")
     assert text.count("interval '60 s'") == 1
     url = roles.create()
     server = os.environ[URL_VARIABLE]
     with psycopg.connect(server) as elsewhere, psycopg.connect(url) as stranger:
-        elsewhere.execute(LOCK)  # in another database it is another lock
+        elsewhere.execute(LOCK)  # advisory locks are per database
         stranger.execute(LOCK)
         with pytest.raises(psycopg.errors.LockNotAvailable) as refusal:
             roles.owner.execute(text.replace("interval '60 s'", "interval '0 s'").encode())

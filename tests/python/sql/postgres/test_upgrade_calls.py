@@ -18,7 +18,7 @@ from tests.python.helpers.clock import Clock
 from tests.python.helpers.waiting import until
 from tests.python.sql.postgres.test_upgrade import WAITING, install_release, set_clock
 
-# What there is before, by two clocks: the first calls a minute ago, the second now.
+# Setup: the first script runs with the clock a minute in the past, and the second at the present.
 BEFORE = (
     """
     SELECT alkstore.enqueue_batch('due', '["due"]', delay_s => 30);
@@ -37,7 +37,7 @@ BEFORE = (
     SELECT alkstore.outbox_enqueue('box', '"message"'), alkstore.enqueue('look', '1')
     """,
 )  # fmt: skip
-# The jobs of "held" are 8 to 16, that of "last" is 17.
+# Queue "held" has jobs 8 to 16, and queue "last" has job 17.
 CALLS = {
     "SELECT payload #>> '{}' FROM alkstore.claim('ready', 'w', 2)": ["first", "second"],
     "SELECT payload #>> '{}' FROM alkstore.claim('due', 'w')": ["due"],
@@ -63,12 +63,14 @@ CALLS = {
 
 @pytest.mark.parametrize("version", releases.releases())
 @pytest.mark.parametrize("used", [False, True], ids=["new session", "used session"])
-def test_they_are_answered_as_ever(empty_pg_url: str, version: str, used: bool) -> None:
+def test_calls_blocked_by_an_upgrade_return_their_normal_results(
+    empty_pg_url: str, version: str, used: bool
+) -> None:
     install_release(version, empty_pg_url)
     sessions = {call: psycopg.connect(empty_pg_url, autocommit=True) for call in CALLS}
     for call, session in sessions.items():
         if used or "retry" in call:  # the first retry of a session is the one call that can fail
-            for _ in range(7):  # after the fifth time the plan is kept
+            for _ in range(7):  # the plan is cached after five executions
                 session.execute(call.encode(), prepare=True)
     with psycopg.connect(empty_pg_url, autocommit=True) as owner:
         owner.execute("TRUNCATE alkstore._job, alkstore._dead_job RESTART IDENTITY")
@@ -90,7 +92,7 @@ def test_they_are_answered_as_ever(empty_pg_url: str, version: str, used: bool) 
             until(lambda: owner.execute(waiting).fetchall() == [(len(CALLS),)])
             upgrade.commit()
             told = {call: [row[0] for row in answer.result()] for call, answer in answers.items()}
-        # That of 0.1.0 leaves it to the next call.
+        # Version 0.1.0 leaves the firing to the next call.
         told[FIRE] += [row[0] for row in owner.execute(FIRE.encode())]
     assert told == CALLS
     for session in sessions.values():
@@ -272,10 +274,10 @@ def test_an_upgrade_waits_for_receipts_before_it_blocks_calls(pg_url: str) -> No
 
 
 @pytest.mark.parametrize("version", releases.releases())
-def test_a_statement_of_several_enqueues_is_whole_or_nothing(
+def test_a_statement_with_several_enqueues_is_atomic_across_an_upgrade(
     empty_pg_url: str, version: str
 ) -> None:
-    """It looks for its function at each call, and before 0.3.0 that was another one."""
+    """Each call looks up the function again, and an upgrade from before 0.3.0 replaces it."""
     install_release(version, empty_pg_url)
     several = "SELECT alkstore.enqueue('q', to_json(n)) FROM generate_series(1, 3) n"
     with (

@@ -100,7 +100,7 @@ def test_an_administrator_installs_from_another_session():
 
 
 @pytest.mark.parametrize("earlier", [None, "0.1.0"])
-def test_a_role_that_only_owns_the_schema(earlier):
+def test_a_role_that_only_owns_the_schema_can_install_and_upgrade(earlier):
     setup = """
         CREATE ROLE tenant LOGIN PASSWORD 'secret';
         CREATE ROLE shop LOGIN PASSWORD 'secret';

@@ -61,7 +61,7 @@ def test_calls_cost_about_the_same_behind_any_backlog(session: Session) -> None:
     session.empty()
     session.store(READY, 1_000)
     believed_full = costs()
-    for case in (believed_empty, known_full, believed_full):  # the trees are a level higher
+    for case in (believed_empty, known_full, believed_full):  # the indexes are a level deeper
         assert {name: pages for name, pages in case.items() if pages > 2 * thousand[name]} == {}
 
 
@@ -126,7 +126,7 @@ def test_receipts_add_no_growing_cost_under_an_old_snapshot(
         for request in range(100, 3_100):
             session.run(REQUEST.format(n=1, capacity=1, id=request))
         last_claim, last_find = pages(3_100)
-    assert last_claim <= first_claim + 6  # each index is a level higher
+    assert last_claim <= first_claim + 6  # each index is a level deeper
     assert last_find <= first_find + 6
     assert session.run("SELECT request FROM alkstore._receipt") == [(3_110,)]
 

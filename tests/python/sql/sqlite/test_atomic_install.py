@@ -23,7 +23,7 @@ FILL = """
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2');
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 1h', 'q', '{}');
 """
-# Densely at both ends, where the installer checks, moves rows and writes the version.
+# Failure points, dense at both ends, where the installer checks, moves rows and writes the version.
 POSITIONS = [*range(1, 20, 3), *range(20, len(STATEMENTS), 70), *range(-22, 0, 2), -1]
 
 
@@ -59,14 +59,14 @@ def assert_works(path, complete, jobs):
 
 @pytest.mark.parametrize("run", [one_by_one, as_script])
 @pytest.mark.parametrize("isolation_level", [None, ""])
-def test_outside_a_transaction_it_commits(sqlite_path, complete, run, isolation_level):
+def test_the_installer_commits_outside_a_transaction(sqlite_path, complete, run, isolation_level):
     with closing(sqlite3.connect(sqlite_path, isolation_level=isolation_level)) as connection:
         run(connection, STATEMENTS)
         assert not connection.in_transaction
     assert_works(sqlite_path, complete, 0)
 
 
-def test_inside_a_transaction_it_commits_nothing_and_leaves_no_savepoint(sqlite_path):
+def test_the_installer_does_not_commit_an_open_transaction_or_leave_a_savepoint(sqlite_path):
     with closing(connect(sqlite_path)) as connection:
         connection.execute("BEGIN")
         one_by_one(connection, STATEMENTS)
@@ -95,8 +95,10 @@ def test_a_failure_at_any_statement_leaves_nothing(sqlite_path, complete, run, r
 
 
 @pytest.mark.parametrize(("release", "end"), [("0.1.0", "COMMIT"), (None, "COMMIT"), (None, None)])
-def test_a_retry_on_the_same_connection_completes_it(tmp_path, complete, release, end):
-    """Even without a rollback: executescript, for one, commits what a failed script left open."""
+def test_a_retry_on_the_same_connection_completes_the_installation(
+    tmp_path, complete, release, end
+):
+    """No rollback is needed. For example, executescript commits what a failed script left open."""
     for position in POSITIONS[:: 1 if release else 3]:
         path = tmp_path / f"{position}.db"
         if release:
@@ -177,7 +179,9 @@ def by_open(path):
 @pytest.mark.parametrize("install", [by_sql, by_command, by_open])
 @pytest.mark.parametrize("release", [None, "0.1.0", "0.4.0"])
 @pytest.mark.parametrize("damage", [failed_migration, version_without_schema])
-def test_what_0_4_1_left_installs_cleanly(sqlite_path, complete, damage, release, install):
+def test_a_file_that_0_4_1_left_half_installed_is_repaired(
+    sqlite_path, complete, damage, release, install
+):
     if release:
         install_with_jobs(sqlite_path, release)
     damage(sqlite_path)

@@ -31,10 +31,10 @@ from alkstore import JobHandle, Queue
 
 KILLS = int(os.environ.get("KILLS", "40"))
 
-FORK = multiprocessing.get_context("fork")  # some milliseconds a process, and there are hundreds
+FORK = multiprocessing.get_context("fork")  # forking takes milliseconds; there can be hundreds
 
-# What belongs together is written in one transaction: a job and its business row, its end and the
-# record of it.
+# Related changes share a transaction: an enqueue and its business row, or an ack or cancel and its
+# row in `settled`.
 BUSINESS = """
 CREATE TABLE business (job_id INTEGER PRIMARY KEY, token TEXT NOT NULL UNIQUE);
 CREATE TABLE settled (job_id INTEGER PRIMARY KEY);
@@ -42,7 +42,7 @@ CREATE TABLE settled (job_id INTEGER PRIMARY KEY);
 
 
 def connect(path: Path) -> sqlite3.Connection:
-    """What a killed process wrote is in the system's hands: nothing here waits for the disk."""
+    """Connect without fsync: the operating system keeps what a killed process has written."""
     connection = sqlite3.connect(path, isolation_level=None, timeout=60)
     connection.execute("PRAGMA synchronous = OFF")
     return connection
@@ -59,20 +59,20 @@ def prepare(path: Path, journal_mode: str) -> None:
         connection.executescript(BUSINESS)
 
 
-OPTIONS = {"max_attempts": 2, "visibility_timeout_s": 1}  # some claims lapse, many jobs die
+OPTIONS = {"max_attempts": 2, "visibility_timeout_s": 1}  # some leases expire, many jobs die
 
 
-# -- what a process does --------------------------------------------------------------------------
+# -- the worker processes --------------------------------------------------------------------------
 
 
 def payload(token: str) -> str:
-    """One in ten is long, and lies in a table of its own."""
+    """About one payload in ten is long enough to be stored in the separate payload table."""
     return token * (1000 if token.endswith("0") else 1)
 
 
 @dataclass
 class Access:
-    """A queue; what its calls take as tx to be transactions of their own; and to begin one."""
+    """A queue, the `tx` argument for autocommit calls, and a function that begins a transaction."""
 
     queue: Queue
     alone: sqlite3.Connection | None
@@ -81,7 +81,7 @@ class Access:
 
 @contextmanager
 def access(path: Path, journal_mode: str) -> Iterator[Access]:
-    """A store's connection in WAL; one of our own otherwise, since a store turns WAL on."""
+    """Use a store's connection in WAL mode, otherwise a plain one, since a store enables WAL."""
     if journal_mode == "wal":
         with alkstore.open(path, busy_timeout_s=60, synchronous="normal") as store:
 
@@ -91,7 +91,7 @@ def access(path: Path, journal_mode: str) -> Iterator[Access]:
                     yield tx.connection
 
             with transaction() as connection:
-                connection.execute("PRAGMA wal_autocheckpoint = 30")  # pages: often
+                connection.execute("PRAGMA wal_autocheckpoint = 30")  # checkpoint often
             yield Access(store.queue("q", **OPTIONS), None, transaction)
     else:
         with alkstore.open(":memory:") as store, closing(connect(path)) as own:
@@ -106,7 +106,7 @@ def begun(connection: sqlite3.Connection) -> Iterator[sqlite3.Connection]:
 
 
 class Worker:
-    """Does random things, and tells of each one when it has returned."""
+    """Makes random calls, and reports each result after the call has returned."""
 
     def __init__(self, name: str, access: Access, tell: Callable[[str, Any], None]) -> None:
         self.name = name
@@ -170,7 +170,7 @@ class Worker:
 
 
 def work(path: Path, journal_mode: str, journal: Path) -> None:
-    """A process that works until it is killed. What it wrote to the journal stays."""
+    """Work until the process is killed, and log each result to the journal file."""
     file = os.open(journal, os.O_WRONLY | os.O_APPEND)
 
     def tell(what: str, of: Any) -> None:
@@ -187,7 +187,7 @@ def work(path: Path, journal_mode: str, journal: Path) -> None:
 
 @dataclass
 class Told:
-    """What calls have returned: it holds from then on, whatever happens to the machine."""
+    """The results that calls have returned, which must survive any crash."""
 
     business: dict[int, str] = field(default_factory=dict)
     claims: dict[int, int] = field(default_factory=dict)
@@ -207,7 +207,7 @@ class Told:
                 self.dead.update(of)
 
     def and_by(self, journals: list[Path]) -> Told:
-        """With all that stands in the journals by now."""
+        """Return a copy that includes everything written to the journals so far."""
         told = copy.deepcopy(self)
         for journal in journals:
             *lines, _unfinished = journal.read_text().split("\n")
@@ -230,14 +230,14 @@ def audit(path: Path, told: Told) -> None:
         [(last_id,)] = rows(
             connection, "SELECT coalesce(max(seq), 0) FROM sqlite_sequence WHERE name LIKE 'alk%'"
         )
-    # Every job is live, or dead, or settled: once.
+    # Every job is exactly one of live, dead or settled.
     assert Counter([job[0] for job in jobs] + list(settled)) == Counter(business.keys())
     texts = {job_id: json.dumps(payload(token)) for job_id, token in business.items()}
     assert {job[0]: job[2] for job in jobs} == {job[0]: texts[job[0]] for job in jobs}
     assert long == [(job[0],) for job in sorted(jobs) if len(texts[job[0]]) > 2000]
     assert all(within_attempts for *_, within_attempts in jobs)
     assert max(business, default=0) <= last_id
-    # What was told is so.
+    # Every result that a call returned is in the database.
     assert told.business.items() <= business.items()
     assert told.settled <= settled
     assert told.dead <= {job_id for job_id, state, *_ in jobs if state == "dead"}
@@ -246,10 +246,10 @@ def audit(path: Path, told: Told) -> None:
 
 
 def drain(path: Path, journal_mode: str) -> None:
-    """Whatever is left can be worked off."""
+    """Check that all remaining jobs can be processed."""
     with access(path, journal_mode) as mine, closing(connect(path)) as connection:
         while due := rows(connection, "SELECT next_due - unixepoch() FROM alkstore_next_due"):
-            time.sleep(max(0, due[0][0]))  # claims of the killed lapse within a second or two
+            time.sleep(max(0, due[0][0]))  # leases of killed workers expire within two seconds
             with mine.transaction() as tx:
                 handles = mine.queue.claim_batch("drain", 100, tx=tx)
                 acked = [(handle.id,) for handle in handles if handle.ack(tx=tx)]
@@ -273,17 +273,17 @@ def until_more_is_written(journals: list[Path], than: int = 0) -> None:
 
 
 def copy_as_a_power_cut_leaves_it(path: Path, to: Path) -> None:
-    """Copy a database that others write to, so that the copy is what a power cut could have left.
+    """Copy a database that is being written to, in a state that a power failure could leave.
 
-    Copying takes its time, and a power cut does not. What makes up for that is an open read
-    transaction. In WAL mode it keeps the WAL from being begun anew: while it is copied, after the
-    main file, it only grows, so it has whatever a checkpoint may have half written into the main
-    file meanwhile. With a rollback journal nobody can write to the main file; the journal is
-    copied at any moment of its making. -shm does not outlive a power cut.
+    A power failure is instant and a copy is not, so the caller holds a read transaction open. In
+    WAL mode, that keeps the WAL from being reset. The WAL is copied after the main file and only
+    grows, so it contains any page that a checkpoint has half written to the main file meanwhile.
+    With a rollback journal, the transaction blocks writes to the main file, and the journal is
+    copied in whatever state it is in. The -shm file does not survive a power failure.
     """
     for file in to.parent.glob(f"{to.name}*"):
         file.unlink()
-    # By another program: where a process closes a file, it loses its locks on it.
+    # Copy in another process, because closing a file releases all of a process's locks on it.
     wal = "-wal" if Path(f"{path}-wal").exists() else "-journal"
     script = 'cp "$1" "$2"; if [ -e "$1$3" ]; then cp "$1$3" "$2$3" || [ ! -e "$1$3" ]; fi'
     subprocess.run(["sh", "-c", script, "sh", path, to, wal], check=True, stderr=DEVNULL)
@@ -293,7 +293,7 @@ def copy_as_a_power_cut_leaves_it(path: Path, to: Path) -> None:
 def three_at_work(
     path: Path, journal_mode: str, name: Path
 ) -> Iterator[tuple[list[Path], list[BaseProcess]]]:
-    """Processes at work and their journals; none of them is left."""
+    """Start three workers, and yield their journals and processes. Kill them on exit."""
     journals = [name.with_suffix(f".{n}") for n in range(3)]
     for journal in journals:
         journal.touch()
@@ -312,7 +312,7 @@ def three_at_work(
 def kill(process: BaseProcess) -> None:
     process.kill()
     process.join()
-    assert process.exitcode == -signal.SIGKILL  # it was at work until then
+    assert process.exitcode == -signal.SIGKILL  # it was running until the kill
 
 
 @pytest.mark.parametrize("journal_mode", ["wal", "delete"])
@@ -330,9 +330,9 @@ def test_killed_processes_leave_every_job_in_one_place(tmp_path: Path, journal_m
                 told_before = told.and_by(journals)
                 copy_as_a_power_cut_leaves_it(path, copied)
             until_more_is_written(journals, than=size(*journals) + rng.randrange(2000))
-            time.sleep(rng.uniform(0, 0.01))  # a kill comes at any point, within a call too
+            time.sleep(rng.uniform(0, 0.01))  # kill at any point, including during a call
             kill(processes.pop(rng.randrange(3)))
-            until_more_is_written(journals, than=size(*journals))  # it is in nobody's way
+            until_more_is_written(journals, than=size(*journals))  # the others are not blocked
             for process in processes:
                 kill(process)
         told = told.and_by(journals)
@@ -347,7 +347,7 @@ def test_killed_processes_leave_every_job_in_one_place(tmp_path: Path, journal_m
 
 
 @pytest.mark.parametrize("journal_mode", ["wal", "delete"])
-def test_a_backup_beside_the_work_is_whole(tmp_path: Path, journal_mode: str) -> None:
+def test_a_backup_taken_under_load_is_consistent(tmp_path: Path, journal_mode: str) -> None:
     path, vacuumed, backed_up = (tmp_path / name for name in ("app.db", "vacuumed.db", "backup.db"))
     prepare(path, journal_mode)
     with three_at_work(path, journal_mode, tmp_path / "backup") as (journals, processes):

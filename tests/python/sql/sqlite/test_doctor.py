@@ -40,12 +40,12 @@ class DoctorDatabase:
         return self.run("SELECT type, name, sql FROM sqlite_schema ORDER BY type, name")
 
     def set_back(self, seconds: int) -> None:
-        """Put the product's clock back, so that what is done now was done long ago."""
+        """Set alkstore's clock back, so that the next calls appear to have happened long ago."""
         self.run("DROP VIEW __alkstore_clock")
         self.run(f"CREATE VIEW __alkstore_clock(now) AS SELECT unixepoch() - {seconds}")
 
     def neglect(self, name: str) -> None:
-        """Leave all undone that the doctor tells of a queue that nobody has paused."""
+        """Cause the findings in TROUBLES for a queue, schedules and a stream with this name."""
 
         def enqueue(**options: Any) -> None:
             columns = ", ".join(["queue", "payload", *options])
@@ -108,11 +108,11 @@ def piped(path: Path, lines: list[str]) -> str:
 
 
 def typed(path: Path, lines: list[str]) -> str:
-    """The same at a terminal, where some characters do something: each line at a prompt."""
+    """Type each line at the shell's prompt in a terminal, where control characters take effect."""
     ours, theirs = pty.openpty()
 
     def answer(line: str) -> str:
-        told = b""  # which may end in the midst of a character
+        told = b""  # may end in the middle of a character
         os.write(ours, line.encode())
         while not told.endswith(b"sqlite> "):
             assert not told.endswith(b"...> "), f"not a whole statement: {line}"
@@ -128,7 +128,7 @@ def typed(path: Path, lines: list[str]) -> str:
             answer("")
             answers = "".join(answer(f"{line}\n") for line in lines)
         finally:
-            os.close(ours)  # which ends it
+            os.close(ours)  # ends the shell
     assert "rror" not in answers
     return answers
 
@@ -165,12 +165,12 @@ TROUBLES = [
 
 
 def behind_them(remedies: list[str]) -> list[str]:
-    """The statements that stand behind remedies as a comment, for who has decided."""
+    """Return the optional statements that the remedies offer in their trailing comments."""
     return [sql for remedy in remedies if (sql := behind(remedy)).startswith("INSERT")]
 
 
-def test_the_remedies_mend(doctor_db: DoctorDatabase, shell: Shell) -> None:
-    """[doctor] First the statements, then what stands behind them, then a worker."""
+def test_the_remedies_resolve_the_findings(doctor_db: DoctorDatabase, shell: Shell) -> None:
+    """[doctor] Run the remedies, then the statements in their comments, and then a claim."""
     doctor_db.neglect("q")
     found = doctor_db.findings()
     assert [row[:4] for row in found] == [
@@ -187,7 +187,7 @@ def test_the_remedies_mend(doctor_db: DoctorDatabase, shell: Shell) -> None:
     assert doctor_db.findings() == []
 
 
-def test_a_paused_queue_is_resumed(doctor_db: DoctorDatabase, shell: Shell) -> None:
+def test_the_remedy_resumes_a_paused_queue(doctor_db: DoctorDatabase, shell: Shell) -> None:
     """[doctor]"""
     doctor_db.set_back(9000)
     doctor_db.run("INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1')")
@@ -204,8 +204,8 @@ def test_a_paused_queue_is_resumed(doctor_db: DoctorDatabase, shell: Shell) -> N
     assert [row[1] for row in doctor_db.findings()] == ["no worker"]
 
 
-def test_a_clock_that_a_test_has_left(doctor_db: DoctorDatabase, shell: Shell) -> None:
-    """[doctor] The remedy makes the very view that was installed."""
+def test_a_leftover_test_clock_is_reported(doctor_db: DoctorDatabase, shell: Shell) -> None:
+    """[doctor] The remedy restores exactly the view that was installed."""
     before = doctor_db.schema()
     doctor_db.run("DROP VIEW __alkstore_clock")
     doctor_db.run("CREATE VIEW __alkstore_clock(now) AS SELECT 1000000000")
@@ -219,7 +219,7 @@ def test_a_clock_that_a_test_has_left(doctor_db: DoctorDatabase, shell: Shell) -
     assert doctor_db.schema() == before
 
 
-# Each would make a table, or a file, or end the shell, if it took any of it for more than a name.
+# Each name would create a table or a file, or end the shell, if the shell interpreted part of it.
 EVIL = [
     "x\n.shell touch evil\n",
     "x\r\n.system touch evil\r",
@@ -238,11 +238,11 @@ EVIL = [
 ]
 
 
-def test_no_name_gets_a_word_in(
+def test_names_cannot_inject_sql_or_commands_into_remedies(
     doctor_db: DoctorDatabase, shell: Shell, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """[doctor]"""
-    monkeypatch.chdir(tmp_path)  # a name has no place for a long path
+    monkeypatch.chdir(tmp_path)  # a name is too short to hold an absolute path
     for name in EVIL:
         doctor_db.neglect(name)
     before = doctor_db.schema()
@@ -253,7 +253,7 @@ def test_no_name_gets_a_word_in(
     shell(doctor_db.path, [*remedies, *behind_them(remedies)])
     assert not Path("evil").exists()
     assert doctor_db.schema() == before
-    # What needs no name in a comment has found the right ones.
+    # The remedies that are not in a comment have acted on the right names.
     assert {"unswept", "unpruned", "failing schedule"}.isdisjoint(
         row[1] for row in doctor_db.findings()
     )

@@ -21,7 +21,7 @@ from alkstore.engines.installers import installer
 
 @pytest.fixture
 def installed() -> Iterator[sqlite3.Connection]:
-    """With three jobs, the first of them claimed, and what a sweep has left."""
+    """An installation with three jobs, of which the first is claimed, and the result of a sweep."""
     with closing(sqlite3.connect(":memory:", isolation_level=None)) as connection:
         connection.executescript(installer("sqlite"))
         connection.executescript("""
@@ -35,13 +35,13 @@ def everything(connection: sqlite3.Connection) -> list[str]:
     return sorted(connection.iterdump())
 
 
-def test_a_second_time_changes_nothing(installed: sqlite3.Connection) -> None:
+def test_a_second_installation_changes_nothing(installed: sqlite3.Connection) -> None:
     before = everything(installed)
     installed.executescript(installer("sqlite"))
     assert everything(installed) == before
 
 
-def test_its_clock_tells_the_time_of_day_in_whole_seconds(installed: sqlite3.Connection) -> None:
+def test_the_clock_returns_the_current_time_in_whole_seconds(installed: sqlite3.Connection) -> None:
     before = int(time.time())
     ((now,),) = installed.execute("SELECT now FROM __alkstore_clock")
     assert isinstance(now, int)
@@ -55,7 +55,7 @@ def connect(version: str) -> sqlite3.Connection:
 
 
 @pytest.mark.parametrize("version", ["3.8.11.1", "3.9.2", "3.35.5", "3.37.2"])
-def test_below_the_floor_both_versions_are_named_and_nothing_is_made(version: str) -> None:
+def test_an_unsupported_sqlite_version_is_refused_and_nothing_is_created(version: str) -> None:
     with closing(connect(version)) as connection:
         told = f"alkstore needs SQLite 3.38 or later; this is SQLite {version}"
         with pytest.raises(sqlite3.OperationalError, match=told):
@@ -65,13 +65,13 @@ def test_below_the_floor_both_versions_are_named_and_nothing_is_made(version: st
 
 
 @pytest.mark.parametrize("version", ["3.38.0", "3.38.5", "3.40.1", "3.54.1", "3.100.0"])
-def test_from_the_floor_on_it_installs(version: str) -> None:
+def test_every_supported_sqlite_version_is_accepted(version: str) -> None:
     with closing(connect(version)) as connection:
         connection.executescript(installer("sqlite"))
         assert connection.execute("SELECT count(*) FROM alkstore_jobs").fetchone() == (0,)
 
 
-def test_a_new_sqlite_runs_the_calls_of_a_schema_that_it_does_not_trust() -> None:
+def test_calls_work_with_trusted_schema_off_on_a_recent_sqlite() -> None:
     with closing(apsw.Connection("")) as connection:
         connection.execute("PRAGMA trusted_schema = OFF")
         connection.execute(installer("sqlite"))
@@ -84,7 +84,7 @@ def test_a_new_sqlite_runs_the_calls_of_a_schema_that_it_does_not_trust() -> Non
 
 @pytest.fixture
 def connections(monkeypatch: pytest.MonkeyPatch) -> list[sqlite3.Connection]:
-    """All that are made, remembered, or Python would close what is forgotten."""
+    """Keep a reference to every new connection, so that garbage collection cannot close it."""
     made = []
     connect = sqlite3.connect
 
@@ -105,7 +105,7 @@ def is_closed(connection: sqlite3.Connection) -> bool:
 
 
 @pytest.mark.parametrize("use", [alkstore.open, alkstore.install])
-def test_what_cannot_be_opened_is_closed(
+def test_the_connection_is_closed_if_the_file_is_not_a_database(
     sqlite_path: Path, connections: list[sqlite3.Connection], use: Callable[[Path], object]
 ) -> None:
     sqlite_path.write_text("no database, although it is long enough to be taken for one" * 20)
@@ -114,7 +114,7 @@ def test_what_cannot_be_opened_is_closed(
     assert [is_closed(connection) for connection in connections] == [True]
 
 
-def test_what_can_no_longer_be_used_is_closed(
+def test_an_unusable_connection_is_closed_and_replaced(
     sqlite_path: Path, connections: list[sqlite3.Connection]
 ) -> None:
     with alkstore.open(sqlite_path) as store:

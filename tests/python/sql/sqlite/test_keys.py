@@ -11,7 +11,7 @@ REVIVE = "INSERT INTO alkstore_revive(queue, job_id) VALUES ('q', 1) RETURNING j
 
 
 def life(count: int, serial_key: str, others: int) -> list[int]:
-    """The steps of each call that meets keys. `others` is how those behind the first job stand."""
+    """Return the steps of each call. `others` is the `ready` value of every job but the first."""
     database = Database()
     database.store(READY, 1)
     database.store(READY | {"ready": str(others)}, count - 1)
@@ -37,9 +37,9 @@ def life(count: int, serial_key: str, others: int) -> list[int]:
     return costs
 
 
-def test_a_million_serial_keys_cost_what_ten_do() -> None:
+def test_calls_cost_the_same_with_ten_and_with_a_million_serial_keys() -> None:
     assert life(1_000_000, "'s' || id", others=1) == life(10, "'s' || id", others=1)
 
 
-def test_a_hundred_thousand_jobs_of_one_serial_key_cost_what_ten_do() -> None:
+def test_calls_cost_the_same_with_ten_and_with_100_000_jobs_of_one_serial_key() -> None:
     assert life(100_000, "'s1'", others=2) == life(10, "'s1'", others=2)

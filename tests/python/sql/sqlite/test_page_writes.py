@@ -35,7 +35,7 @@ class Database:
         with self.connection:
             for _ in range(150):
                 self.enqueue()
-            # Claimed rows are longer: some leaves are divided. Acks make room in them.
+            # Claimed rows are longer, so some leaf pages split. The acks make room in them.
             for job_id in range(1, 20):
                 self.claim()
                 if job_id % 2:
@@ -45,7 +45,7 @@ class Database:
         return self.connection.execute(sql, values).fetchall()
 
     def written(self, sql: str, *values: Any) -> int:
-        """How many pages a call writes that is accepted, in a transaction of its own."""
+        """Return how many pages an accepted call writes in a transaction of its own."""
         self.connection.status(apsw.SQLITE_DBSTATUS_CACHE_WRITE, True)
         assert self.run(sql, *values)
         return self.connection.status(apsw.SQLITE_DBSTATUS_CACHE_WRITE)[0]
@@ -94,7 +94,7 @@ def journal_mode(request: pytest.FixtureRequest) -> str:
     return str(request.param)
 
 
-def test_pages_of_a_job(journal_mode: str, tmp_path: Path) -> None:
+def test_each_call_writes_the_expected_number_of_pages(journal_mode: str, tmp_path: Path) -> None:
     first = 1 if journal_mode == "DELETE" else 0
     assert Database(tmp_path / "app.db", journal_mode, SHORT).calls() == {
         # the row, the ready index, the call table, sqlite_sequence
@@ -119,11 +119,13 @@ def test_pages_of_a_job(journal_mode: str, tmp_path: Path) -> None:
     }
 
 
-def test_pages_of_a_job_with_a_long_payload(journal_mode: str, tmp_path: Path) -> None:
+def test_a_long_payload_is_not_rewritten_when_its_job_changes(
+    journal_mode: str, tmp_path: Path
+) -> None:
     first = 1 if journal_mode == "DELETE" else 0
     calls = Database(tmp_path / "app.db", journal_mode, LONG).calls()
     enqueues = [calls.pop(f"enqueue{how}") for how in ("", ", delayed", ", to expire")]
-    # The call table holds a row for a moment, so that the payload's pages may be written twice.
+    # The call table holds the row briefly, so the payload's pages may be written twice.
     assert max(enqueues) <= 5 + first + 2 * 10
     assert calls == {
         # Whatever happens to the job, its payload stays where it is.
@@ -165,8 +167,8 @@ def test_a_claim_without_allowance_writes_nothing(
     assert database.written(f"{set_limit}; SELECT 1") == 0
 
 
-def test_pages_read(tmp_path: Path) -> None:
-    """By a connection that has read nothing but the schema."""
+def test_the_main_calls_read_the_expected_number_of_pages(tmp_path: Path) -> None:
+    """Each call uses a new connection, which has cached only the schema."""
     path = tmp_path / "app.db"
     database = Database(path, "WAL", SHORT)
 
@@ -200,8 +202,8 @@ print(max(faults[1:]))
 """
 
 
-def test_a_claim_makes_no_page_faults() -> None:
-    """SQLite frees a temporary table's memory, and the C library gives that of several back."""
+def test_a_claim_causes_no_page_faults() -> None:
+    """With several temporary tables, the C library would return freed memory to the system."""
     told = subprocess.run([sys.executable, "-c", CLAIMS], capture_output=True, text=True)
     assert told.stderr == ""
     assert int(told.stdout) < 100

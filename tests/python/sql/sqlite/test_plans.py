@@ -17,7 +17,7 @@ import pytest
 from alkstore.engines.installers import installer
 from tests.python.helpers.sqlite_costs import STATISTICS, StepCounter
 
-# Jobs straight into storage: `n` runs from 1, and what a kind does not say is as for a ready job.
+# Inserts jobs directly into the table; `n` starts at 1. Each kind overrides some values of READY.
 STORE = """
     INSERT INTO __alkstore_job_2(
         queue, payload, priority, attempts, max_attempts, visibility_timeout_s, backoff_base_s,
@@ -125,8 +125,8 @@ def test_every_call_costs_the_same_with_a_hundred_and_with_a_million_jobs(
     assert million.life() == hundred
 
 
-def test_what_the_calls_cost(hundred: dict[str, int]) -> None:
-    # A bound for each, so that a second look at the same row is seen. One row is some 10 steps.
+def test_each_call_stays_within_its_step_budget(hundred: dict[str, int]) -> None:
+    # The bounds are tight enough to detect a second read of a row, which takes about 10 steps.
     bounds = {
         "claim": 480,
         "claim of nine": 1890,
@@ -148,7 +148,7 @@ def test_what_the_calls_cost(hundred: dict[str, int]) -> None:
 
 
 @pytest.mark.parametrize("statistics", STATISTICS)
-def test_no_statistics_mislead_a_call(
+def test_misleading_statistics_do_not_slow_down_any_call(
     statistics: str, hundred: dict[str, int], million: Database
 ) -> None:
     million.mislead(STATISTICS[statistics])
@@ -156,10 +156,10 @@ def test_no_statistics_mislead_a_call(
     assert {name: steps for name, steps in misled.items() if steps > hundred[name] + 50} == {}
 
 
-def test_no_statistics_of_a_few_jobs_mislead_a_call(
+def test_statistics_from_a_small_table_do_not_slow_down_any_call(
     hundred: dict[str, int], database: Database
 ) -> None:
-    """Each index of the jobs has only some of them: then SQLite notes how many jobs there were."""
+    """All indexes on the job table are partial, so ANALYZE also records the table's row count."""
     database.store(READY, 20)
     database.connection.execute("ANALYZE; DELETE FROM __alkstore_job_2")
     database.store(READY, 10_000)
@@ -168,7 +168,7 @@ def test_no_statistics_of_a_few_jobs_mislead_a_call(
 
 
 def test_the_doctor_reads_each_job_once(database: Database) -> None:
-    """And does little more with it than alkstore_queue_stats."""
+    """It does little more work per job than alkstore_queue_stats."""
     costs = []
     for _ in range(2):
         for kind in (READY, DELAYED, CLAIMED):
@@ -181,10 +181,10 @@ def test_the_doctor_reads_each_job_once(database: Database) -> None:
     assert 0 < doctor < 1.3 * stats
 
 
-# -- what must not stand in the way ---------------------------------------------------------------
+# -- unrelated jobs in the table -------------------------------------------------------------------
 
 
-def test_an_empty_claim_beside_delayed_jobs_and_claims_in_flight(database: Database) -> None:
+def test_an_empty_claim_is_cheap_among_delayed_and_claimed_jobs(database: Database) -> None:
     empty, _ = database.steps(CLAIM.format(n=1))
     database.store(DELAYED, 100_000)
     database.store(CLAIMED, 100_000)
@@ -193,7 +193,7 @@ def test_an_empty_claim_beside_delayed_jobs_and_claims_in_flight(database: Datab
     assert beside <= empty + 10
 
 
-def test_a_claim_behind_delayed_jobs_of_higher_priority(
+def test_delayed_jobs_of_higher_priority_do_not_slow_down_a_claim(
     database: Database, hundred: dict[str, int]
 ) -> None:
     database.store(DELAYED, 100_000, priority="9")
@@ -203,7 +203,7 @@ def test_a_claim_behind_delayed_jobs_of_higher_priority(
     assert behind <= hundred["claim"] + 10
 
 
-def test_a_claim_beside_a_million_jobs_of_other_queues(
+def test_a_million_jobs_in_other_queues_do_not_slow_down_a_claim(
     database: Database, hundred: dict[str, int]
 ) -> None:
     database.store(READY, 1_000_000, queue="'p' || n % 2", priority="9")
@@ -213,16 +213,16 @@ def test_a_claim_beside_a_million_jobs_of_other_queues(
     assert beside == hundred["claim"]
 
 
-def test_what_has_become_due_is_moved_once(database: Database, hundred: dict[str, int]) -> None:
+def test_due_jobs_are_promoted_only_once(database: Database, hundred: dict[str, int]) -> None:
     database.store(DELAYED, 1000)
     database.connection.execute("UPDATE test_clock SET now = now + 1000")
     database.steps(CLAIM.format(n=1))
     second, rows = database.steps(CLAIM.format(n=1))
     assert rows == [("2",)]
-    assert second <= hundred["claim"] + 15  # it also clears the list of the first
+    assert second <= hundred["claim"] + 15  # it also clears the result of the first claim
 
 
-def test_next_due_does_not_go_by_jobs(database: Database) -> None:
+def test_the_cost_of_next_due_does_not_depend_on_the_number_of_jobs(database: Database) -> None:
     database.store(DELAYED, 1)
     one, _ = database.steps(NEXT_DUE)
     database.store(DELAYED, 1_000_000, run_at="2000000000 - n", due_at="2000000000 - n")
@@ -232,15 +232,15 @@ def test_next_due_does_not_go_by_jobs(database: Database) -> None:
     assert million == one
 
 
-def test_next_due_makes_no_tables_of_its_own() -> None:
-    """They would cost more than all of its steps; the clock of the other tests needs none."""
+def test_next_due_materializes_no_tables() -> None:
+    """They would cost more than all its steps. The test clock needs none, so use the real one."""
     connection = apsw.Connection("")
     connection.execute(installer("sqlite"))
     plan = connection.execute(f"EXPLAIN QUERY PLAN {NEXT_DUE}").fetchall()
     assert [detail for *_, detail in plan if detail.startswith("MATERIALIZE")] == []
 
 
-def test_next_due_passes_over_other_queues_by_name(database: Database) -> None:
+def test_next_due_skips_other_queues_without_reading_their_jobs(database: Database) -> None:
     database.store(DELAYED, 1)
     one, _ = database.steps(NEXT_DUE)
     database.store(DELAYED, 100_000, queue="'p' || n % 100")
@@ -249,7 +249,7 @@ def test_next_due_passes_over_other_queues_by_name(database: Database) -> None:
     assert many <= one + 100 * 70
 
 
-def test_a_sweep_looks_only_at_what_it_moves(database: Database) -> None:
+def test_a_sweep_reads_only_the_jobs_that_it_moves(database: Database) -> None:
     nothing, _ = database.steps(SWEEP)
     later = "1000000000 + n"
     database.store(READY, 100_000, expires_at=later)
@@ -262,7 +262,7 @@ def test_a_sweep_looks_only_at_what_it_moves(database: Database) -> None:
     assert twenty <= nothing + 20 * 165
 
 
-def test_expired_jobs_that_nobody_sweeps_are_in_the_way_of_a_few_claims(
+def test_unswept_expired_jobs_slow_down_only_the_first_claims(
     database: Database, hundred: dict[str, int]
 ) -> None:
     expired = {"expires_at": "999999999", "priority": "9", "due_at": "999999999"}
@@ -273,7 +273,7 @@ def test_expired_jobs_that_nobody_sweeps_are_in_the_way_of_a_few_claims(
         assert database.steps(CLAIM.format(n=1))[1] == [(str(job_id),)]
     behind, rows = database.steps(CLAIM.format(n=1))
     assert rows == [("60005",)]
-    assert behind <= hundred["claim"] + 15  # it also clears the list of the claim before
+    assert behind <= hundred["claim"] + 15  # it also clears the result of the previous claim
 
 
 def test_a_claim_costs_the_same_however_many_jobs_are_due(database: Database) -> None:
@@ -320,7 +320,7 @@ PLANS = {
 
 
 @pytest.mark.parametrize("call", PLANS)
-def test_how_each_statement_of_a_call_finds_its_jobs(call: str, database: Database) -> None:
+def test_each_call_finds_its_jobs_with_the_expected_indexes(call: str, database: Database) -> None:
     database.connection.config(apsw.SQLITE_DBCONFIG_TRIGGER_EQP, 1)
     plan = database.connection.execute(
         f"EXPLAIN QUERY PLAN INSERT INTO alkstore_{call} DEFAULT VALUES"
@@ -338,7 +338,7 @@ def test_a_job_is_read_by_its_id(database: Database) -> None:
 
 
 @pytest.mark.parametrize("driver", [sqlite3, apsw])  # an older SQLite, and a new one
-def test_what_reads_no_payload_does_not_look_for_it(driver: Any) -> None:
+def test_a_query_without_the_payload_does_not_read_the_payload_table(driver: Any) -> None:
     with closing(driver.Connection(":memory:")) as connection:
         getattr(connection, "executescript", connection.execute)(installer("sqlite"))
         for view in ("alkstore_queue_stats", "(SELECT job_id, condition FROM alkstore_jobs)"):

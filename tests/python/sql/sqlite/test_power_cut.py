@@ -18,11 +18,11 @@ import pytest
 
 from tests.python.sql.sqlite.test_crash import Told, audit, begun, payload, prepare
 
-SECTOR = 512  # what a disk writes as a whole
+SECTOR = 512  # the unit that a disk writes atomically
 
 
 class Op(NamedTuple):
-    """What was done to a file; or, for no file, what a call that returned has told."""
+    """An operation on a file or, with an empty file name, the result that a call returned."""
 
     kind: str
     file: str
@@ -74,12 +74,12 @@ def apply(content: bytes | None, op: Op) -> bytes | None:
 
 
 def survivors(ops: list[Op], rng: random.Random) -> Iterator[Op]:
-    """What the disk has of operations that were not synced: any of them, any sectors of a write."""
+    """Yield the unsynced operations that reach the disk: any subset, with some torn writes."""
     share = rng.choice((0.0, 0.5, 1.0))
     for op in ops:
         kept = rng.random() < share
         if op.kind == "delete" and not kept:
-            return  # the folder names the old file: nothing of a new one is seen
+            return  # the directory still points to the old file, so later writes are lost
         if op.kind == "write" and kept and rng.random() < 0.2:
             offset, data = op.args
             op = op._replace(args=(offset, data[: rng.randrange(len(data) + 1) & -SECTOR]))
@@ -104,7 +104,7 @@ def disk_after(ops: list[Op], start: dict[str, bytes], rng: random.Random) -> di
 
 
 def lives_of_jobs(connection: apsw.Connection, tell: Callable[[str, Any], None]) -> None:
-    """Every way that a job can go, one transaction each, told of as soon as it has returned."""
+    """Enqueue, claim and settle jobs in separate transactions, reporting each result at once."""
 
     def call(sql: str, *values: object) -> list[tuple[Any, ...]]:
         return connection.execute(sql, values).fetchall()
@@ -151,7 +151,7 @@ def test_a_power_cut_at_any_point_leaves_every_job_in_one_place(
     start = {path.name: path.read_bytes()}
     disk = LoggedDisk([])
     with closing(apsw.Connection(str(path), vfs="logged")) as connection:
-        if journal_mode == "wal":  # needs shared memory, which apsw's files lack, or just one user
+        if journal_mode == "wal":  # apsw's VFS has no shared memory, so WAL needs an exclusive lock
             connection.execute("PRAGMA locking_mode = EXCLUSIVE").fetchall()
         connection.execute(f"PRAGMA synchronous = {synchronous}").fetchall()
         connection.execute("PRAGMA wal_autocheckpoint = 20").fetchall()
@@ -174,7 +174,7 @@ def test_a_power_cut_at_any_point_leaves_every_job_in_one_place(
         else:
             audit(copied, Told())
             lost = lost or not holds(copied, told)
-    assert lost is not keeps_what_was_told  # what docs/operations/sqlite.md says of these settings
+    assert lost is not keeps_what_was_told  # as documented in docs/operations/sqlite.md
 
 
 def holds(path: Path, told: Told) -> bool:

@@ -8,8 +8,8 @@ import pytest
 
 from tests.python.helpers.sqlite_costs import STATISTICS, StepCounter
 
-# The first ten events are those of stream t, of which consumer c has read five; all others are of
-# stream s, of which it has read all but ten.
+# Stream t has the first ten events, of which consumer c has read five. Stream s has all the others,
+# of which c has read all but ten.
 STORE = """
     WITH RECURSIVE number(n) AS (VALUES (1) UNION ALL SELECT n + 1 FROM number WHERE n < {count})
     INSERT INTO __alkstore_event(stream, payload, published_at)
@@ -90,7 +90,7 @@ def test_every_call_costs_the_same_with_a_thousand_and_with_a_million_events(
 
 
 @pytest.mark.parametrize("statistics", STATISTICS)
-def test_no_statistics_mislead_a_call(
+def test_misleading_statistics_do_not_slow_down_any_call(
     statistics: str, thousand: dict[str, int], million: Streams
 ) -> None:
     million.mislead(STATISTICS[statistics])
@@ -98,8 +98,8 @@ def test_no_statistics_mislead_a_call(
     assert {name: steps for name, steps in misled.items() if steps > thousand[name] + 50} == {}
 
 
-def test_what_the_calls_cost(thousand: dict[str, int]) -> None:
-    # A bound for each, so that a second look at the same row is seen. One row is some 10 steps.
+def test_each_call_stays_within_its_step_budget(thousand: dict[str, int]) -> None:
+    # The bounds are tight enough to detect a second read of a row, which takes about 10 steps.
     bounds = {
         "read": 360,
         "read nothing": 30,
