@@ -23,7 +23,7 @@ class TestDrizzleKit(MigrationToolTests):
         ("engine", "tables_filter"),
         [("postgres", None), ("sqlite", None), ("sqlite", ["account"])],
     )
-    def test_push_works_only_on_postgres_and_changes_nothing_of_alkstore(
+    def test_push_works_only_on_postgres_and_leaves_alkstore_unchanged(
         self, project, tables_filter
     ):
         if tables_filter:

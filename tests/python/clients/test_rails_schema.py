@@ -48,7 +48,7 @@ def by_open(path):
 
 
 def by_sql(path):
-    """Where Active Record has changed an index, the installer refuses and names the remedy."""
+    """If Active Record has changed an index, the installer fails and names the remedy."""
     with closing(sqlite3.connect(path)) as connection:
         try:
             connection.executescript(alkstore.installer("sqlite"))
@@ -58,13 +58,13 @@ def by_sql(path):
             connection.executescript(f"{remedy};\n{alkstore.installer('sqlite')}")
 
 
-def test_doctor_reports_what_is_missing(loaded, capsys):
+def test_doctor_reports_the_missing_objects(loaded, capsys):
     assert main(["doctor", "--url", str(loaded)]) == 1
     assert "CRITICAL  missing objects: view" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("install", [by_command, by_open, by_sql])
-def test_installing_makes_it_work(loaded, install):
+def test_installing_repairs_a_database_loaded_from_schema_rb(loaded, install):
     install(loaded)
     with closing(sqlite3.connect(loaded)) as connection:
         assert connection.execute("SELECT * FROM alkstore_doctor").fetchall() == []

@@ -25,7 +25,7 @@ async function until(condition) {
   }
 }
 """
-# Wake-ups arrive in commit order, so a marker on the same channel shows that none is still due.
+# Notifications arrive in commit order, so a marker shows that no wake-up is still pending.
 WAKES = """
 const sql = postgres(url, { max: 1, max_lifetime: 0.2 });
 const heard = [];
@@ -87,7 +87,7 @@ def test_postgres_js_encodes_json_twice_only_with_a_cast(node):
 
 
 @on_postgres
-def test_postgres_js_loses_wakes_that_a_pooled_connection_requested(node):
+def test_postgres_js_loses_wake_ups_that_a_pooled_connection_requested(node):
     assert node(f"""{WAKES}
         const [{{ channel }}] = await sql`SELECT alkstore.wake_channel('webhooks') AS channel`;
         await sql.listen(channel, wake);
@@ -100,7 +100,7 @@ def test_postgres_js_loses_wakes_that_a_pooled_connection_requested(node):
 
 
 @on_postgres
-def test_postgres_js_keeps_wakes_on_a_separate_client(node):
+def test_postgres_js_keeps_wake_ups_on_a_separate_client(node):
     code = snippet("Wake-ups in postgres.js").replace("(url,", '(url + "?application_name=wakes",')
     assert node(f"""{WAKES} {code}
         await until(() => heard.length);
@@ -125,7 +125,7 @@ def test_postgres_js_needs_only_listen_when_every_enqueue_notifies(node, store):
 
 
 @on_postgres
-def test_node_postgres_is_woken(node):
+def test_node_postgres_receives_wake_ups(node):
     assert node(f"{WAKES} {snippet('Wake-ups or polling')} print(await enqueueWakes());") is True
 
 

@@ -171,7 +171,9 @@ def wait_for_heartbeat(webhooks, job_id, clock):
 
 
 @every_driver
-def test_one_worker_from_start_to_shutdown(language, engine, store, clock, receiver, start):
+def test_a_worker_acks_retries_and_shuts_down_gracefully(
+    language, engine, store, clock, receiver, start
+):
     webhooks = store.queue("webhooks", max_attempts=2, backoff_base_s=0, visibility_timeout_s=1)
     webhooks.cancel(webhooks.enqueue(None))  # On SQLite this creates the id counter.
     execute(

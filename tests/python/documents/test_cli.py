@@ -31,7 +31,7 @@ def section(title: str) -> str:
 def test_the_commands_print_what_is_shown(
     sqlite_path: Path, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    """That they print the same on PostgreSQL is what tests/python/cli says."""
+    """This uses SQLite; tests/python/cli checks that the output is the same on PostgreSQL."""
     monkeypatch.setenv("ALKSTORE_URL", str(sqlite_path))
     monkeypatch.setenv("PATH", f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}")
     monkeypatch.setenv("COLUMNS", "80")

@@ -16,7 +16,7 @@ from tests.python.helpers.html import SAME_ORIGIN_HEADERS, Page, client
 PAGE = (ROOT / "docs/operations/dashboard.md").read_text(encoding="utf-8")
 STARLETTE, DJANGO, FLASK = (text for kind, text in BLOCK.findall(PAGE) if kind == "python")
 
-# Django can be set up once in a process, and other tests do.
+# Django can be set up only once per process, and other tests do that, so this runs in a subprocess.
 SETTINGS = """
 import sys
 
@@ -62,7 +62,7 @@ for answer in (
 """
 
 
-def test_starlette(sqlite_path: Path) -> None:
+def test_the_dashboard_mounts_in_starlette(sqlite_path: Path) -> None:
     alkstore.install(sqlite_path)
     site = Starlette()
     exec(STARLETTE.replace(URL, str(sqlite_path)), {"site": site})  # noqa: S102
@@ -74,7 +74,7 @@ def test_starlette(sqlite_path: Path) -> None:
     assert answer.headers["location"] == "queue?queue=q&did=pause&took=1"
 
 
-def test_flask(sqlite_path: Path) -> None:
+def test_the_dashboard_mounts_in_flask(sqlite_path: Path) -> None:
     alkstore.install(sqlite_path)
     site = Flask(__name__)
     exec(FLASK.replace(URL, str(sqlite_path)), {"site": site})  # noqa: S102
@@ -82,7 +82,7 @@ def test_flask(sqlite_path: Path) -> None:
         assert site.test_client().get(f"/jobs{path}", buffered=True).status_code == 200
 
 
-def test_django(sqlite_path: Path) -> None:
+def test_the_dashboard_mounts_in_django_behind_the_admin_login(sqlite_path: Path) -> None:
     with alkstore.open(sqlite_path) as store:
         script = [sys.executable, "-c", SETTINGS + DJANGO + VISIT, sqlite_path]
         run = subprocess.run(script, capture_output=True, text=True)

@@ -36,7 +36,7 @@ def test_an_idempotent_handler_takes_effect_once(page: ModuleType, target: str) 
     assert execute(page.store, "SELECT amount FROM booking ORDER BY 1") == [(100,), (200,)]
 
 
-def test_the_last_of_a_burst_replaces_the_others(page: ModuleType, target: str) -> None:
+def test_the_last_job_of_a_burst_replaces_the_others(page: ModuleType, target: str) -> None:
     clock = Clock(target)
     at_once(page.change, [(7, f"text {number}") for number in range(24)])
     [(body,)] = execute(page.store, "SELECT body FROM document")
@@ -46,7 +46,7 @@ def test_the_last_of_a_burst_replaces_the_others(page: ModuleType, target: str) 
     assert payloads(page, "index") == [{"body": body}]
 
 
-def test_a_job_that_has_begun_is_not_replaced(page: ModuleType, target: str) -> None:
+def test_a_running_job_is_not_replaced(page: ModuleType, target: str) -> None:
     clock = Clock(target)
     page.change(7, "before")
     clock.advance(30)
@@ -57,14 +57,14 @@ def test_a_job_that_has_begun_is_not_replaced(page: ModuleType, target: str) -> 
     assert payloads(page, "index") == [{"body": "after"}]
 
 
-def test_once_a_day(page: ModuleType) -> None:
+def test_a_digest_is_enqueued_once_a_day(page: ModuleType) -> None:
     assert payloads(page, "digests") == [{"user": 7}]
     days = ["2027-03-01"] * AT_ONCE + ["2027-03-02"] * AT_ONCE
     assert sum(at_once(page.send_digest, [(8, day) for day in days])) == 2
     assert payloads(page, "digests") == [{"user": 8}] * 2
 
 
-def test_several_unique_keys_in_one_transaction(page: Any) -> None:
+def test_concurrent_transactions_with_several_unique_keys_add_each_job_once(page: Any) -> None:
     keys = list("abcdefgh")
     at_once(page.reindex, [(keys[n:] + keys[:n],) for n in range(AT_ONCE)])
     assert [job.payload for job in page.store.queue("reindex").claim_batch("w", 99)] == keys

@@ -35,7 +35,7 @@ def demo() -> ModuleType:
 
 @pytest.fixture
 def tree(tmp_path: Path) -> Path:
-    """Sixty files, and what the demo has to pass over."""
+    """A directory with sixty files, plus a symlink and a __pycache__ that the demo must skip."""
     tree = tmp_path / "tree"
     (tree / "deeper" / "still").mkdir(parents=True)
     for number in range(56):
@@ -63,10 +63,10 @@ def run(tree: Path, scratch: Path, url: str | None) -> subprocess.CompletedProce
     return subprocess.run(COMMAND, env=env, text=True, capture_output=True, timeout=300)
 
 
-def test_each_file_is_done_once_though_a_worker_is_killed(
+def test_each_file_is_processed_once_although_a_worker_is_killed(
     engine: str, request: pytest.FixtureRequest, tree: Path, tmp_path: Path
 ) -> None:
-    # Without alkstore in it: the demo installs it.
+    # The database is empty, because the demo installs alkstore.
     url = request.getfixturevalue("empty_pg_url") if engine == "postgres" else None
     scratch = tmp_path / "scratch"
     done = run(tree, scratch, url)
@@ -76,7 +76,7 @@ def test_each_file_is_done_once_though_a_worker_is_killed(
     assert "Killed worker 1. The others will take over its jobs.\n" in done.stdout
     summary = done.stdout[done.stdout.index("Files processed") :]
     vanished = rf"{re.escape(str(scratch))}/\S+/deleted-file"
-    # On a slow machine the killed worker may have one of the two retries in hand.
+    # On a slow machine, one of the two retries may be in flight in the killed worker.
     expected = rf"""Files processed  60
 Retries          [12]
 Dead jobs        1
@@ -87,7 +87,7 @@ Problems         0
 """
     found = re.fullmatch(expected, summary)
     assert found, summary
-    assert int(found[1]) >= 1  # what was in the killed worker's hands
+    assert int(found[1]) >= 1  # the killed worker's jobs in flight
     assert_all_is_cleared_away(scratch, url)
 
 
@@ -100,7 +100,7 @@ def assert_all_is_cleared_away(scratch: Path, url: str | None) -> None:
             assert connection.execute(tables).fetchall() == []
 
 
-def test_ctrl_c_ends_it_in_one_line_and_clears_away(
+def test_ctrl_c_prints_one_line_and_cleans_up(
     engine: str, request: pytest.FixtureRequest, tree: Path, tmp_path: Path
 ) -> None:
     url = request.getfixturevalue("empty_pg_url") if engine == "postgres" else None
@@ -117,7 +117,7 @@ def test_ctrl_c_ends_it_in_one_line_and_clears_away(
         for line in process.stdout:
             if line.endswith(" of 60\n"):
                 break
-        os.killpg(process.pid, signal.SIGINT)  # to all of them, as the terminal does
+        os.killpg(process.pid, signal.SIGINT)  # to the whole process group, as a terminal does
         _, error = process.communicate(timeout=60)
     assert (process.returncode, error) == (130, "demo: interrupted\n")
     assert_all_is_cleared_away(scratch, url)
@@ -130,7 +130,7 @@ def test_ctrl_c_ends_it_in_one_line_and_clears_away(
         ("ftp://nothing", "demo: invalid_option: the database target has the unsupported scheme "),
     ],
 )
-def test_a_database_that_cannot_be_used_is_told_in_one_line(
+def test_an_unusable_database_is_reported_in_one_line(
     url: str, reason: str, tree: Path, tmp_path: Path
 ) -> None:
     done = run(tree, tmp_path / "scratch", url)
@@ -139,7 +139,7 @@ def test_a_database_that_cannot_be_used_is_told_in_one_line(
     assert done.stderr.count("\n") == 1
 
 
-def test_no_files_is_told_in_one_line(tmp_path: Path) -> None:
+def test_a_directory_without_files_is_reported_in_one_line(tmp_path: Path) -> None:
     done = run(tmp_path / "nothing", tmp_path / "scratch", None)
     assert (done.returncode, done.stdout) == (1, "")
     assert done.stderr == f"demo: no files found under {tmp_path}/nothing\n"
@@ -150,7 +150,7 @@ def finished(
     demo: ModuleType, store: alkstore.Store, tree: Path, monkeypatch: pytest.MonkeyPatch
 ) -> Iterator[Any]:
     """A run whose jobs, one per file, have all been done in this process."""
-    monkeypatch.setattr(demo, "VISIBILITY_TIMEOUT_S", 300)  # nothing prolongs the claims
+    monkeypatch.setattr(demo, "VISIBILITY_TIMEOUT_S", 300)  # there are no heartbeats here
     with closing(demo.Demo(store)) as run:
         run.enqueue(demo.files_under(tree))
         for job in run.queue.claim_batch("worker", 60):
@@ -183,7 +183,7 @@ def test_digests_and_line_counts_are_recorded(finished: Any) -> None:
     ],
     ids=["wrong digest", "no digest", "no record", "done twice"],
 )
-def test_a_false_record_is_a_problem(
+def test_a_wrong_checksum_record_is_reported(
     finished: Any, tampering: str, problem: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     job_id, path = list(finished.paths.items())[7]
@@ -193,7 +193,7 @@ def test_a_false_record_is_a_problem(
     assert capsys.readouterr().out.endswith(f"Problems         1\n{' ' * 17}{path}: {problem}\n")
 
 
-def test_a_changed_file_is_a_problem(finished: Any, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_changed_file_is_reported(finished: Any, capsys: pytest.CaptureFixture[str]) -> None:
     path = list(finished.paths.values())[7]
     path.write_text("changed")
     assert finished.report() == 1

@@ -9,7 +9,7 @@ from tests.python.documents.test_readme import BLOCK, ROOT
 PAGE = (ROOT / "docs/guides/django.md").read_text(encoding="utf-8")
 
 
-def test_its_code_is_run() -> None:
+def test_every_python_block_appears_in_tested_code() -> None:
     run = ("examples/django/**/*.py", "tests/python/django/*.py")
     files = [file.read_text(encoding="utf-8") for where in run for file in ROOT.glob(where)]
     blocks = [text for kind, text in BLOCK.findall(PAGE) if kind == "python"]

@@ -21,12 +21,12 @@ EXAMPLES = Path(__file__).parents[3] / "examples"
 
 @pytest.fixture
 def folder(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    monkeypatch.delenv("PGDATABASE", raising=False)  # Django's would migrate that database
+    monkeypatch.delenv("PGDATABASE", raising=False)  # the Django example would migrate it
     return shutil.copytree(EXAMPLES / name, tmp_path / name)
 
 
 @pytest.mark.parametrize("name", ["fastapi", "flask", "photos"])
-def test_its_own_tests_pass(name: str, folder: Path) -> None:
+def test_an_example_passes_its_own_tests(name: str, folder: Path) -> None:
     server = {"ALKSTORE_TEST_URL": os.environ[URL_VARIABLE]} if name == "fastapi" else {}
     pytest_ = [sys.executable, "-m", "pytest"]
     subprocess.run(pytest_, cwd=folder, env=os.environ | server, check=True)
@@ -40,7 +40,9 @@ def test_its_own_tests_pass(name: str, folder: Path) -> None:
         ("flask", "/", "email=ada@example.com", "Sending welcome email to ada@example.com"),
     ],
 )
-def test_site_and_worker(path: str, form: str, line: str, folder: Path, empty_pg_url: str) -> None:
+def test_an_example_site_enqueues_a_job_that_its_worker_runs(
+    path: str, form: str, line: str, folder: Path, empty_pg_url: str
+) -> None:
     port = free_port()
     programs = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
     database = dict.fromkeys(("DATABASE_URL", "ALKSTORE_URL"), empty_pg_url)

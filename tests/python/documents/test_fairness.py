@@ -31,7 +31,7 @@ def enqueue(page: ModuleType, tenant: str, count: int = 1, recipe: str = "enqueu
 @pytest.mark.parametrize(
     ("recipe", "expected"), [("keys_only", 40), ("enqueue_fairly", 2), ("enqueue_capped", 2)]
 )
-def test_how_many_jobs_a_small_tenant_waits_for(
+def test_the_recipes_reduce_the_jobs_that_a_small_tenant_waits_for(
     page: ModuleType, recipe: str, expected: int
 ) -> None:
     queue = page.exports

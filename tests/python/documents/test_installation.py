@@ -41,7 +41,9 @@ def test_pip_requirements_are_valid(line: str) -> None:
 
 
 @pytest.mark.usefixtures("checkout")
-def test_the_install_command(empty_pg_url: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_install_command_installs_into_each_schema(
+    empty_pg_url: str, capsys: pytest.CaptureFixture[str]
+) -> None:
     for line in (INSTALL + OTHER_SCHEMA).replace(URL, empty_pg_url).splitlines():
         status, output, _ = commands.run(capsys, *shlex.split(line)[1:])
         assert (status, output.split()[0]) == (0, "installed")
@@ -51,14 +53,14 @@ def test_the_install_command(empty_pg_url: str, capsys: pytest.CaptureFixture[st
 
 
 @pytest.mark.usefixtures("checkout")
-def test_plain_sql() -> None:
+def test_the_plain_sql_installers_work_on_both_engines() -> None:
     run(f"set -e\n{PLAIN_SQL}")
     assert run("psql -At", "SELECT alkstore.version()") == f"{SCHEMA_VERSION}\n"
     assert run("sqlite3 app.db", "SELECT version FROM alkstore_version") == f"{SCHEMA_VERSION}\n"
 
 
 @pytest.mark.usefixtures("checkout")
-def test_the_piped_installer_and_uninstall() -> None:
+def test_the_piped_installer_and_the_uninstaller_work() -> None:
     run(PIPE)
     assert run("psql -At", "SELECT alkstore.version()") == f"{SCHEMA_VERSION}\n"
     run("psql -At", "SELECT alkstore.enqueue('emails', '{}')")

@@ -21,12 +21,12 @@ PAGE = read("guides/locks", "console", "python")
 
 
 @pytest.mark.usefixtures("checkout")
-def test_the_shells_answer_as_shown(empty_pg_url: str) -> None:
+def test_the_console_examples_print_what_is_shown(empty_pg_url: str) -> None:
     alkstore.install(empty_pg_url)
     alkstore.install("app.db")
     assert_transcripts(PAGE)
 
 
-def test_python_prints_what_its_comments_say(target: str) -> None:
+def test_the_python_example_prints_what_is_shown(target: str) -> None:
     [example] = blocks(PAGE, "python")
     run_python(example, target)

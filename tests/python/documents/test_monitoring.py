@@ -22,7 +22,7 @@ from tests.python.helpers.workers import execute
 PAGE = (ROOT / "docs/operations/monitoring.md").read_text()
 
 
-def test_every_block_is_of_a_kind_that_is_tried() -> None:
+def test_every_block_is_in_a_tested_language() -> None:
     kinds = [kind for kind, _ in BLOCK.findall(PAGE)]
     assert set(kinds) == {"console", "sql", "yaml"}
     assert PAGE.count("```") == 2 * len(kinds)
@@ -67,7 +67,7 @@ def test_the_listed_views_exist(store: alkstore.Store, engine: str) -> None:
 
 @pytest.fixture
 def monitoring(pg_url: str) -> Iterator[str]:
-    """The role that the page makes, under a name of its own: roles belong to the whole server."""
+    """The role that the page creates, with a unique name because roles are server-wide."""
     name = f"monitoring_{os.getpid()}"
     with psycopg.connect(pg_url, autocommit=True) as owner:
         owner.execute(f"CREATE ROLE {name} LOGIN")
@@ -101,7 +101,7 @@ def test_sql_exporter_gives_the_same_metrics(
 
 
 def test_every_metric_is_documented(command: Command, store: alkstore.Store) -> None:
-    """And nothing else is taken for one, as in the alert."""
+    """The page, including its alert rules, also names no metric that does not exist."""
     check_in(store, "a", "q", 1)
     families = re.findall(r"^# TYPE (\w+)", command("metrics")[1], re.MULTILINE)
     assert set(re.findall(r"\balkstore_\w+(?=\{)", PAGE)) == set(families)

@@ -25,7 +25,7 @@ PAGE = read("guides/outbox", "console", "python")
 RECEIVER = "http://localhost:8000"
 
 
-def test_the_shells_answer_as_shown(checkout: Path, empty_pg_url: str) -> None:
+def test_the_console_examples_print_what_is_shown(checkout: Path, empty_pg_url: str) -> None:
     alkstore.install(empty_pg_url)
     alkstore.install("app.db")
     assert_transcripts(PAGE)
@@ -33,7 +33,7 @@ def test_the_shells_answer_as_shown(checkout: Path, empty_pg_url: str) -> None:
 
 @pytest.fixture
 def receiver() -> Iterator[HTTPServer]:
-    """Refuses each first request, and notes keys and bodies."""
+    """An HTTP server that rejects the first request and records all keys and bodies."""
 
     class Request(BaseHTTPRequestHandler):
         def do_POST(self) -> None:
@@ -55,7 +55,7 @@ def receiver() -> Iterator[HTTPServer]:
         thread.join()
 
 
-def test_python_prints_what_its_comments_say(
+def test_the_python_examples_print_what_is_shown(
     engine: str,
     checkout: Path,
     empty_pg_url: str,
@@ -74,7 +74,7 @@ def test_python_prints_what_its_comments_say(
 
 
 def stop_when_delivered(target: str, receiver: Any) -> alkstore.StopToken:
-    """When the message of the page is gone."""
+    """Return a stop token that is set once the page's message has been delivered."""
     return stop_when(
         target, lambda store: bool(receiver.arrived) and store.outbox("mail").get_job(1) is None
     )

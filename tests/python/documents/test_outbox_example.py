@@ -22,7 +22,7 @@ SCRIPT = Path(__file__).parents[3] / "examples" / "outbox.py"
 
 
 class Witness(Receiver):
-    """A receiver that writes down what reaches it, before it looks whether it knows it."""
+    """A receiver that records every delivery before it checks for duplicates."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -44,7 +44,7 @@ def shop(target: str, witness: Witness) -> Iterator[Shop]:
         yield shop
 
 
-def test_all_that_was_committed_arrives_and_nothing_else(
+def test_exactly_the_committed_messages_are_delivered(
     shop: Shop, witness: Witness, capsys: pytest.CaptureFixture[str]
 ) -> None:
     shop.run(kills=2)
@@ -55,7 +55,7 @@ def test_all_that_was_committed_arrives_and_nothing_else(
     assert shop.rolled_back == list(range(4, every + 1, 4))
     assert sorted(committed + shop.rolled_back) == list(range(1, every + 1))
 
-    # By the ids alone the receiver knows each order once, though many came more often.
+    # The receiver deduplicates by message ID, although many orders arrived more than once.
     order_by_key = {
         f'"{shop.name}-{message}"': n
         for message, n in zip(shop.messages, sorted(committed), strict=True)
@@ -83,7 +83,7 @@ def test_all_that_was_committed_arrives_and_nothing_else(
     )
 
 
-# -- what the report would notice -----------------------------------------------------------------
+# -- problems that the report detects --------------------------------------------------------------
 
 
 class EnoughAfter(alkstore.StopToken):
@@ -98,7 +98,7 @@ class EnoughAfter(alkstore.StopToken):
 
 @pytest.fixture
 def finished(shop: Shop) -> Shop:
-    """Orders 1 to 7, of which 4 is rolled back, delivered by hand."""
+    """Orders 1 to 7, of which 4 is rolled back. The others are delivered without a worker."""
     shop.write_orders(EnoughAfter(7))
     for message, order in zip(shop.messages, (1, 2, 3, 5, 6, 7), strict=True):
         shop.receiver.accept(str(message), order)
@@ -132,7 +132,7 @@ def leave(shop: Shop) -> None:
         (leave, r"message \d+ is still pending"),
     ],
 )
-def test_what_is_wrong_is_told(
+def test_the_report_names_each_problem(
     finished: Shop, tamper: Any, problem: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     tamper(finished)
@@ -147,7 +147,7 @@ def test_what_is_wrong_is_told(
 def program(
     engine: str, kills: str, request: pytest.FixtureRequest, tmp_path: Path
 ) -> Iterator[subprocess.Popen[str]]:
-    # Without alkstore in it: the example installs it.
+    # The database is empty, because the example installs alkstore.
     url = request.getfixturevalue("empty_pg_url") if engine == "postgres" else ""
     (tmp_path / "scratch").mkdir()
     with subprocess.Popen(
@@ -168,16 +168,16 @@ def program(
 
 
 @pytest.mark.parametrize("kills", ["2"])
-def test_it_runs_by_itself_and_clears_away(program: subprocess.Popen[str]) -> None:
+def test_the_script_succeeds_and_cleans_up(program: subprocess.Popen[str]) -> None:
     output, error = program.communicate(timeout=300)
     assert (program.returncode, error) == (0, "")
     assert output.endswith("Workers killed          2\nProblems                0\n")
 
 
-@pytest.mark.parametrize("kills", ["100"])  # it is not done before the signal comes
-def test_ctrl_c_ends_it_in_one_line_and_clears_away(program: subprocess.Popen[str]) -> None:
+@pytest.mark.parametrize("kills", ["100"])  # enough to be still running when the signal arrives
+def test_ctrl_c_prints_one_line_and_cleans_up(program: subprocess.Popen[str]) -> None:
     assert program.stdout
     assert program.stdout.readline() == "Killed worker 1 of 100\n"
-    os.killpg(program.pid, signal.SIGINT)  # to all of them, as the terminal does
+    os.killpg(program.pid, signal.SIGINT)  # to the whole process group, as a terminal does
     _, error = program.communicate(timeout=60)
     assert (program.returncode, error) == (130, "outbox: interrupted\n")

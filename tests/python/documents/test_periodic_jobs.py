@@ -47,7 +47,7 @@ def page(target: str) -> Iterator[ModuleType]:
 
 
 @pytest.mark.usefixtures("checkout")
-def test_the_shells_answer_as_shown(empty_pg_url: str) -> None:
+def test_the_console_examples_print_what_is_shown(empty_pg_url: str) -> None:
     alkstore.install(empty_pg_url)
     alkstore.install("app.db")
     assert_transcripts(PAGE)
@@ -94,7 +94,7 @@ def test_both_commands_fire_schedules() -> None:
             finally:
                 process.terminate()
         assert process.returncode == 0
-        assert execute(store, "SELECT name FROM alkstore_locks") == []  # it has resigned
+        assert execute(store, "SELECT name FROM alkstore_locks") == []  # it released its lock
         clock.advance(3600)
         assert run(cron) == ""
         assert enqueued(store, "emails") == [1, 1]
@@ -114,7 +114,7 @@ def test_the_command_sets_a_nightly_schedule(sqlite_path: Path) -> None:
 def test_the_periodic_sweep_removes_expired_jobs(page: ModuleType, target: str) -> None:
     clock, emails = Clock(target), page.store.queue("emails")
     job_id = emails.enqueue(None, expires_s=1)
-    clock.advance(10**10)  # long after the page has made its schedule
+    clock.advance(10**10)  # long after the page created its schedule
     page.store.fire_schedules()
     page.sweep(page.store.queue("maintenance").claim_one("a test"))
     assert emails.get_job(job_id).last_error == "expired"

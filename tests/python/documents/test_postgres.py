@@ -29,7 +29,7 @@ def test_every_statement_runs(empty_pg_url: str) -> None:
     examples.remove("CREATE EXTENSION alkstore;\n")  # tested in postgres/test_extension.py
     examples = [block for block in examples if "sqlite_sequence" not in block]
     assert sum(block.count(INSTALL) for block in examples) == 1
-    # Roles belong to the whole server: each run takes its own.
+    # Roles are server-wide, so each run uses unique names.
     number = f"{os.getpid()}_{next(_numbers)}"
     with psycopg.connect(empty_pg_url, autocommit=True) as connection:
         database = sql.Identifier(connection.info.dbname).as_string()
@@ -60,6 +60,6 @@ def test_every_statement_runs(empty_pg_url: str) -> None:
 
 
 @pytest.mark.parametrize("page", [*PAGES, "operations/failover.md", "operations/sqlite.md"])
-def test_the_files_are_there(page: str) -> None:
+def test_the_files_that_a_page_names_exist(page: str) -> None:
     for name in re.findall(r"`((?:sql|tests|bench)/[\w/.]+)", read(page)):
         assert (ROOT / name).exists(), name

@@ -24,7 +24,7 @@ __all__ = ["checkout"]  # the fixture
 PAGE = read("guides/rate-limits", "python", "sh", "console")
 
 
-def test_the_shells_answer_as_shown(checkout: Path, empty_pg_url: str) -> None:
+def test_the_console_examples_print_what_is_shown(checkout: Path, empty_pg_url: str) -> None:
     alkstore.install(empty_pg_url)
     alkstore.install("app.db")
     assert_transcripts(PAGE)

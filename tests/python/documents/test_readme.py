@@ -37,7 +37,7 @@ QUICKSTART = (ROOT / "docs/quickstart.md").read_text()
 DOCUMENTS = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
 BLOCK = re.compile(r"^```(\S*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
-# The page's database, and how its prompts tell which shell is meant.
+# The database URL that the pages use, and the prompts that identify each shell.
 URL = "postgresql://localhost/app"
 PROMPT = re.compile(r"(?:(?P<psql>app[=(-]\*?>)|sqlite>|   \.\.\.>) (?P<text>.*)")
 
@@ -51,7 +51,7 @@ def blocks(page: str, kind: str) -> list[str]:
     return [text for found, text in BLOCK.findall(page) if found == kind]
 
 
-def test_every_block_is_of_a_kind_that_is_run(page: str) -> None:
+def test_every_block_is_in_a_tested_language(page: str) -> None:
     kinds = [kind for kind, _ in BLOCK.findall(page)]
     assert set(kinds) == {"sql" if page == README else "console", "python", "sh"}
     assert page.count("```") == 2 * len(kinds)
@@ -59,7 +59,7 @@ def test_every_block_is_of_a_kind_that_is_run(page: str) -> None:
 
 @pytest.fixture
 def checkout(tmp_path: Path, empty_pg_url: str, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A directory like a checkout's root, where psql finds the server and the package is in use."""
+    """A directory like a checkout's root, with psql and the alkstore command ready to use."""
     (tmp_path / "sql").symlink_to(ROOT / "sql")
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("HOME", str(tmp_path))  # no .psqlrc, no .sqliterc
@@ -111,12 +111,12 @@ def sessions(block: str) -> Iterator[Session]:
 
 
 def lines(text: str) -> list[str]:
-    """Without what an editor strips: spaces at a line's end, and the blank line after a table."""
+    """Split text into lines, without the trailing spaces and blank lines that an editor strips."""
     return [line.rstrip() for line in text.splitlines() if line.strip()]
 
 
 @pytest.mark.usefixtures("checkout")
-def test_the_shells_answer_as_shown() -> None:
+def test_the_console_examples_print_what_is_shown() -> None:
     for block in blocks(QUICKSTART, "console"):
         for session in sessions(block):
             printed = run(session.command, "\n".join(session.typed) + "\n")
@@ -155,7 +155,7 @@ def test_the_readme_example_runs_a_task(engine: str, empty_pg_url: str) -> None:
 
 
 def run_python(block: str, target: str = "app.db", names: dict[str, Any] | None = None) -> None:
-    """Run a block on that database; it must print what its comments say. `names` gets its names."""
+    """Run a block on `target`, with `names` as its globals. It must print what its comments say."""
     expected = re.findall(r"print\(.*\)  # (.*)", block)
     assert len(expected) == block.count("print(")
     code = block.replace('"app.db"', repr(target))
@@ -166,7 +166,7 @@ def run_python(block: str, target: str = "app.db", names: dict[str, Any] | None 
 
 
 def stop_when(target: str, done: Callable[[alkstore.Store], bool]) -> alkstore.StopToken:
-    """A stop that comes, in place of a signal, when what a page shows is done."""
+    """Return a stop token that is set when `done` is true, instead of by a signal."""
     stop = alkstore.StopToken()
 
     def watch() -> None:
@@ -204,7 +204,7 @@ def test_the_readme_links_to_every_page() -> None:
 
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)
-def test_links_lead_somewhere(document: Path) -> None:
+def test_links_and_anchors_resolve(document: Path) -> None:
     text = BLOCK.sub("", document.read_text())
     for link in re.findall(r"\]\((?!https:)([^)]+)\)", text):
         path, _, anchor = link.partition("#")
@@ -216,7 +216,7 @@ def test_links_lead_somewhere(document: Path) -> None:
 
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)
-def test_targets_and_modules_are_there(document: Path) -> None:
+def test_the_documented_make_targets_and_modules_exist(document: Path) -> None:
     code = "\n".join(re.findall(r"```sh\n.*?```|`[^`\n]+`", document.read_text(), re.DOTALL))
     makefile = (ROOT / "Makefile").read_text().replace("\\\n", "")
     (targets,) = re.findall(r"^\.PHONY: (.*)", makefile, re.MULTILINE)
@@ -226,7 +226,7 @@ def test_targets_and_modules_are_there(document: Path) -> None:
         assert importlib.util.find_spec(module), module
 
 
-def test_make_tells_a_newcomer_what_there_is() -> None:
+def test_make_without_a_target_lists_the_main_targets() -> None:
     told = run(f"make --no-print-directory -C {ROOT}")
     assert re.findall(r"^make (\w+) ", told, re.MULTILINE) == [
         *("demo", "test", "lint", "build", "install", "clean")

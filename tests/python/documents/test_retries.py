@@ -44,7 +44,7 @@ def test_the_opening_example_succeeds_on_its_second_attempt(
     run_python(blocks(PAGE, "python")[0], target)
 
 
-def test_only_the_options_of_the_producer_count(store: alkstore.Store) -> None:
+def test_only_the_retry_options_of_the_producer_apply(store: alkstore.Store) -> None:
     def send(job: Any) -> None:
         raise Retry("no route")
 
@@ -60,7 +60,7 @@ def test_the_defaults_are_as_listed(store: alkstore.Store) -> None:
     assert len(listed) == 4
 
 
-def test_retry_and_fail(page: ModuleType, target: str) -> None:
+def test_the_handler_fails_or_retries_a_job_as_described(page: ModuleType, target: str) -> None:
     Clock(target)
     queue = page.store.queue("templates")
     ids = queue.enqueue_batch([{"template": name} for name in ("deleted", "draft", "published")])
@@ -88,7 +88,7 @@ def test_the_alert_names_dead_jobs(
     emails = page.store.queue("emails")
     job_id = emails.enqueue(None)
     emails.claim_one("a test").fail("no credit")
-    Clock(target).advance(10**10)  # long after the page has made its schedule
+    Clock(target).advance(10**10)  # long after the page created its schedule
     page.store.fire_schedules()
     [job] = page.store.queue("alerts").claim_batch("a test", 100)
     page.alert(job)

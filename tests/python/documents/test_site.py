@@ -23,7 +23,7 @@ def site() -> Path:
 
 def test_no_link_is_broken(site: Path) -> None:
     anchors = {page: set(ANCHOR.findall(page.read_text())) for page in site.rglob("*.html")}
-    for page in anchors.keys() - {site / "404.html"}:  # whose links are for a server
+    for page in anchors.keys() - {site / "404.html"}:  # its links work only on a web server
         for kind, link in LINK.findall(page.read_text()):
             path, _, anchor = unquote(link).partition("#")
             if path.startswith("https://"):
@@ -43,6 +43,6 @@ def test_no_link_is_broken(site: Path) -> None:
         ("python", "claim_one"),
     ],
 )
-def test_the_reference_is_there(site: Path, page: str, said: str) -> None:
+def test_the_site_includes_the_reference_pages(site: Path, page: str, said: str) -> None:
     text = re.sub(r"<[^>]+>", "", (site / "docs/reference" / f"{page}.html").read_text())
     assert said in text

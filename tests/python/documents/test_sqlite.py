@@ -31,7 +31,7 @@ BACKUPS = (ROOT / "docs/operations/backups.md").read_text()
 
 @pytest.fixture
 def checkout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Like a checkout's root, with a table of the application's and a database to attach."""
+    """A directory like a checkout's root, with an application table and a database to attach."""
     (tmp_path / "sql").symlink_to(ROOT / "sql")
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("HOME", str(tmp_path))  # no .sqliterc
@@ -65,7 +65,7 @@ def test_every_block_does_what_it_shows() -> None:
 
 
 @pytest.mark.usefixtures("checkout")
-def test_backup_and_restore() -> None:
+def test_the_backup_and_restore_examples_work() -> None:
     assert {kind for kind, _ in BLOCK.findall(BACKUPS)} == {"console", "sql"}
     alkstore.install("app.db")
     for block in blocks(BACKUPS, "console"):
@@ -76,7 +76,7 @@ def test_backup_and_restore() -> None:
         assert store.queue("emails").enqueue({}) == 1_000_002
 
 
-def test_the_versions_are_those_of_the_matrix() -> None:
+def test_the_documented_versions_match_the_test_matrix() -> None:
     versions = PAGE.partition("## Versions")[2].partition("\n#")[0]
     tested = {release.rpartition(".")[0].rpartition(".")[0] for release in sqlite_matrix.APSW}
     assert set(re.findall(r"\b3\.\d\d\b", versions)) == {"3.38", *tested}

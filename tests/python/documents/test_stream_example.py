@@ -27,7 +27,9 @@ def shop(target: str) -> Iterator[Shop]:
         yield shop
 
 
-def test_the_sums_agree(shop: Shop, capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_totals_match_the_committed_orders(
+    shop: Shop, capsys: pytest.CaptureFixture[str]
+) -> None:
     shop.run(kills=4)
     orders = execute(shop.store, f"SELECT customer, amount FROM {shop.name}")
     due = [0] * CUSTOMERS
@@ -49,7 +51,7 @@ def test_the_sums_agree(shop: Shop, capsys: pytest.CaptureFixture[str]) -> None:
 
 
 def order(shop: Shop, number: int) -> None:
-    """Written, and done by hand."""
+    """Insert an order and apply its effects directly, without a reader."""
     execute(shop.store, f"INSERT INTO {shop.name} VALUES ({number}, 1, 10)")
     execute(shop.store, f"UPDATE {shop.name}_total SET amount = amount + 10 WHERE customer = 1")
     shop.store.queue(shop.name).enqueue({"number": number})
@@ -80,7 +82,7 @@ def lose(shop: Shop) -> None:
         (lose, "order 7 has 0 email jobs"),
     ],
 )
-def test_what_is_wrong_is_told(
+def test_the_report_names_each_problem(
     shop: Shop, tamper: Callable[[Shop], None], problem: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     order(shop, 7)
@@ -93,7 +95,7 @@ def test_what_is_wrong_is_told(
 def program(
     engine: str, kills: str, request: pytest.FixtureRequest, tmp_path: Path
 ) -> Iterator[subprocess.Popen[str]]:
-    # Without alkstore in it: the example installs it.
+    # The database is empty, because the example installs alkstore.
     url = request.getfixturevalue("empty_pg_url") if engine == "postgres" else ""
     (tmp_path / "scratch").mkdir()
     with subprocess.Popen(
@@ -116,16 +118,16 @@ def program(
 
 
 @pytest.mark.parametrize("kills", ["2"])
-def test_it_runs_by_itself_and_clears_away(program: subprocess.Popen[str]) -> None:
+def test_the_script_succeeds_and_cleans_up(program: subprocess.Popen[str]) -> None:
     output, error = program.communicate(timeout=300)
     assert (program.returncode, error) == (0, "")
     assert output.endswith("Readers killed      2\nProblems            0\n")
 
 
-@pytest.mark.parametrize("kills", ["100"])  # it is not done before the signal comes
-def test_ctrl_c_ends_it_in_one_line_and_clears_away(program: subprocess.Popen[str]) -> None:
+@pytest.mark.parametrize("kills", ["100"])  # enough to be still running when the signal arrives
+def test_ctrl_c_prints_one_line_and_cleans_up(program: subprocess.Popen[str]) -> None:
     assert program.stdout
     assert program.stdout.readline() == "Killed reader 1 of 100\n"
-    os.killpg(program.pid, signal.SIGINT)  # to all of them, as the terminal does
+    os.killpg(program.pid, signal.SIGINT)  # to the whole process group, as a terminal does
     _, error = program.communicate(timeout=60)
     assert (program.returncode, error) == (130, "stream: interrupted\n")

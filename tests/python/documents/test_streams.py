@@ -22,7 +22,7 @@ __all__ = ["checkout"]  # the fixture
 PAGE = read("guides/streams", "console", "python")
 
 
-def test_the_shells_answer_as_shown(checkout: Path, empty_pg_url: str) -> None:
+def test_the_console_examples_print_what_is_shown(checkout: Path, empty_pg_url: str) -> None:
     alkstore.install(empty_pg_url)
     alkstore.install("app.db")
     Clock("app.db")
@@ -30,7 +30,7 @@ def test_the_shells_answer_as_shown(checkout: Path, empty_pg_url: str) -> None:
 
 
 @pytest.mark.usefixtures("checkout")
-def test_python_prints_what_its_comments_say(
+def test_the_python_examples_print_what_is_shown(
     engine: str, empty_pg_url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     target = "app.db" if engine == "sqlite" else empty_pg_url
@@ -41,7 +41,7 @@ def test_python_prints_what_its_comments_say(
 
 
 def stop_when_read(target: str) -> alkstore.StopToken:
-    """When one more consumer has read all there is."""
+    """Return a stop token that is set once one more consumer has read all events."""
     view = "alkstore.consumers" if target.startswith("postgresql:") else "alkstore_consumers"
 
     def finished(store: alkstore.Store) -> int:

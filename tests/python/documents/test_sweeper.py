@@ -16,12 +16,14 @@ SCRIPT = Path(__file__).parents[3] / "examples" / "sweeper.py"
 
 
 def states(store: Store, jobs: dict[str, int]) -> dict[str, str | None]:
-    """By the name of a job its state; None when it is gone."""
+    """Map each job's name to its state, or to None if it has been deleted."""
     found = {name: store.queue(name.split()[0]).get_job(id) for name, id in jobs.items()}
     return {name: job.state if job else None for name, job in found.items()}
 
 
-def test_the_sweeper(store: Store, target: str) -> None:
+def test_the_sweeper_expires_and_prunes_jobs_only_in_the_named_queues(
+    store: Store, target: str
+) -> None:
     jobs = {}
     for queue in ("emails", "reports", "others"):
         brief = store.queue(queue, dead_letter_retention_s=1)
@@ -54,5 +56,5 @@ def test_the_sweeper(store: Store, target: str) -> None:
         assert sum(int(expired) for name, expired, _ in told if name == queue) == 2
         assert sum(int(deleted) for name, _, deleted in told if name == queue) == 1
     assert {name for name, _, _ in told} == {"emails", "reports"}
-    with alkstore.open(target) as other:  # it has resigned
+    with alkstore.open(target) as other:  # the sweeper has given up its leadership
         assert other.lead_schedules("another", 1)

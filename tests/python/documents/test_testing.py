@@ -12,7 +12,7 @@ GUIDES = Path(__file__).parents[3] / "docs/guides"
 EXAMPLE, TEST, TASK_TEST = BLOCK.findall((GUIDES / "testing.md").read_text())
 
 
-def test_python_prints_what_its_comments_say(target: str) -> None:
+def test_the_python_example_prints_what_is_shown(target: str) -> None:
     run_python(EXAMPLE[1], target)
 
 

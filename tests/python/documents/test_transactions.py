@@ -37,7 +37,7 @@ def recipients(store: alkstore.Store) -> list[int]:
     return [job.payload["to"] for job in store.queue("emails").claim_batch("test", 10)]
 
 
-def test_sql(
+def test_the_sql_examples_commit_a_job_with_its_row(
     store: alkstore.Store, engine: str, target: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert {kind for kind, _ in BLOCK.findall(PAGE)} == {"console", "python", "sql"}
@@ -54,7 +54,9 @@ def test_sql(
         assert lines(run(f"psql -At '{target}'", *blocks(PAGE, "sql"))) == ["1|1|7", "7|Ada"]
 
 
-def test_python(store: alkstore.Store, engine: str, target: str) -> None:
+def test_the_python_examples_commit_jobs_with_their_rows(
+    store: alkstore.Store, engine: str, target: str
+) -> None:
     for example in blocks(PAGE, "python"):
         if engine == "sqlite":
             code = example.replace("sqlite:///app.db", f"sqlite:///{target}")

@@ -21,7 +21,7 @@ def section(page: str, heading: str) -> str:
     return page.partition(f"# {heading}\n")[2].partition("\n#")[0]
 
 
-def test_the_settings_are_those_of_the_class() -> None:
+def test_the_documented_settings_and_defaults_match_the_worker_class() -> None:
     named = dict(re.findall(r"^\| `(\w+)` \| ([^|]*) \|", section(PAGE, "Settings"), re.MULTILINE))
     parameters = inspect.signature(alkstore.Worker).parameters
     assert list(named) == [name for name, p in parameters.items() if p.kind == p.KEYWORD_ONLY]

@@ -33,12 +33,12 @@ def test_a_result_is_written_once(page: ModuleType, target: str) -> None:
     assert results == [(page.job_id, 3), (job_id, 7)]
 
 
-def test_the_next_job_of_a_chain_is_there_once(page: ModuleType, target: str) -> None:
+def test_the_next_job_of_a_chain_is_enqueued_once(page: ModuleType, target: str) -> None:
     job_id = run_twice(page, Clock(target), page.fetch, None)
     assert payloads(page, "resize") == [{"path": f"/tmp/{job_id}"}]
 
 
-def test_the_last_step_comes_once_when_all_are_done(page: ModuleType) -> None:
+def test_the_final_job_is_enqueued_once_after_all_parts_succeed(page: ModuleType) -> None:
     parts = page.store.queue("parts")
     page.start(1, list(range(25)))
     dead, *others = parts.claim_batch("a test", 25)

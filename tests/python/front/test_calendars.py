@@ -102,7 +102,7 @@ def test_a_calendar_moves_between_shards_whose_clocks_differ(
     assert jobs(pg_url) == list(zip(queues, (10, 20, 30), strict=True))
 
 
-def test_a_move_waits_for_a_firing(pg_url: str, clock: Clock) -> None:
+def test_moving_a_calendar_waits_for_a_firing_in_progress(pg_url: str, clock: Clock) -> None:
     rows(pg_url, calendar(OLD))
     clock.advance(20)
     shard = front.shards_of(pg_url)[0]

@@ -46,7 +46,7 @@ def shards(pg_url: str) -> list[str]:
     return front.shards_of(pg_url)
 
 
-def test_it_has_the_calls_and_views_of_a_shard(pg_url: str, shards: list[str]) -> None:
+def test_a_router_has_the_same_calls_and_views_as_a_shard(pg_url: str, shards: list[str]) -> None:
     assert rows(pg_url, FACE) == rows(shards[0], FACE)
     with psycopg.connect(pg_url, autocommit=True) as connection:
         make_every_call(connection)
@@ -76,7 +76,9 @@ def test_it_has_the_calls_and_views_of_a_shard(pg_url: str, shards: list[str]) -
         "trigger_schedule('')",
     ],
 )
-def test_a_refusal_is_that_of_a_shard(pg_url: str, shards: list[str], call: str) -> None:
+def test_a_router_raises_the_same_errors_as_a_shard(
+    pg_url: str, shards: list[str], call: str
+) -> None:
     def refusal(url: str) -> tuple[str | None, ...]:
         with pytest.raises(psycopg.Error, match=r"^invalid_") as raised:
             rows(url, f"SET bytea_output = escape; SELECT alkstore.{call}")
@@ -86,7 +88,7 @@ def test_a_refusal_is_that_of_a_shard(pg_url: str, shards: list[str], call: str)
     assert refusal(pg_url) == refusal(shards[0])
 
 
-def test_an_id_names_its_shard(pg_url: str, shards: list[str]) -> None:
+def test_each_shard_has_its_own_range_of_job_ids(pg_url: str, shards: list[str]) -> None:
     with alkstore.open(pg_url) as store:
         for n in (1, 2):
             front.make(pg_url, shards)
@@ -99,7 +101,9 @@ def test_an_id_names_its_shard(pg_url: str, shards: list[str]) -> None:
         front.make(pg_url, [shards[0]] * 2)
 
 
-def test_an_installation_is_not_made_a_front(shards: list[str], empty_pg_url: str) -> None:
+def test_a_database_with_alkstore_cannot_become_a_router(
+    shards: list[str], empty_pg_url: str
+) -> None:
     alkstore.install(empty_pg_url)
     with pytest.raises(
         RuntimeError, match="cannot be a router: it already has a schema named alkstore"
@@ -118,12 +122,14 @@ def test_an_installation_in_use_becomes_shard_0(shards: list[str], empty_pg_url:
     assert claims == [[(1,)], [(2,)]]
 
 
-def test_no_rollback_takes_a_call_back(pg_url: str) -> None:
+def test_a_rollback_does_not_undo_a_routed_call(pg_url: str) -> None:
     rows(pg_url, "SELECT alkstore.enqueue('q', '1'); ROLLBACK")
     assert rows(pg_url, "SELECT queue FROM alkstore.jobs") == [("q",)]
 
 
-def test_a_shard_that_is_away_fails_its_own_queues(pg_url: str, shards: list[str]) -> None:
+def test_a_shard_outage_fails_only_the_calls_that_need_that_shard(
+    pg_url: str, shards: list[str]
+) -> None:
     with alkstore.open(pg_url) as store:
         here, away = map(store.queue, QUEUES)
         with outage(shards[1]):
@@ -134,7 +140,9 @@ def test_a_shard_that_is_away_fails_its_own_queues(pg_url: str, shards: list[str
         assert away.enqueue(1) == 1
 
 
-def test_a_schedule_follows_its_queue_in_step(pg_url: str, shards: list[str]) -> None:
+def test_a_schedule_moves_to_the_shard_of_its_queue_and_keeps_its_next_run(
+    pg_url: str, shards: list[str]
+) -> None:
     clock = Clock(pg_url)
     with alkstore.open(pg_url) as store:
         store.schedule("s", "@every 1m", QUEUES[0], 1)
@@ -146,7 +154,7 @@ def test_a_schedule_follows_its_queue_in_step(pg_url: str, shards: list[str]) ->
     assert names == [[], [("s",)]]
 
 
-def test_an_instant_arrives_in_any_style_of_the_caller(pg_url: str) -> None:
+def test_a_timestamp_is_routed_unchanged_under_any_datestyle_and_time_zone(pg_url: str) -> None:
     style = "SET datestyle = 'SQL, DMY'; SET timezone = 'Asia/Kolkata'"
     rows(pg_url, f"{style}; SELECT alkstore.enqueue('q', '1', run_at => '2030-01-02 00:00Z')")
     off = rows(pg_url, "SELECT run_at - '2030-01-02 00:00Z' FROM alkstore.jobs")
@@ -154,7 +162,7 @@ def test_an_instant_arrives_in_any_style_of_the_caller(pg_url: str) -> None:
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_roles_may_what_they_were_granted(roles: Roles, kind: str) -> None:
+def test_each_role_can_use_only_what_it_was_granted(roles: Roles, kind: str) -> None:
     url = roles.create(kind)
     alkstore.open(url).close()
     for what, who in {
@@ -184,7 +192,9 @@ def test_roles_may_what_they_were_granted(roles: Roles, kind: str) -> None:
                 rows(url, f"SELECT * FROM {what}")
 
 
-def test_made_again_it_has_what_is_new(pg_url: str, shards: list[str], roles: Roles) -> None:
+def test_a_regenerated_router_gains_new_columns_and_arguments(
+    pg_url: str, shards: list[str], roles: Roles
+) -> None:
     upgrade = """
         CREATE OR REPLACE VIEW alkstore.locks AS
         SELECT name, owner, acquired_at, expires_at, 7 AS more FROM alkstore._lock;
@@ -204,7 +214,7 @@ def test_made_again_it_has_what_is_new(pg_url: str, shards: list[str], roles: Ro
     assert rows(pg_url, FACE) == rows(shards[0], FACE)
 
 
-def test_what_is_said_not_to_hold_is_a_test() -> None:
+def test_every_test_listed_in_cannot_hold_exists() -> None:
     for file, name in CANNOT_HOLD:
         assert f"def {name}(" in (DIRECTORY.parent / file).read_text()
 
@@ -234,7 +244,7 @@ BY_SUFFIX = """
         "enqueue('clicks/-1', '1')",
     ],
 )
-def test_a_name_of_a_missing_shard_is_refused(pg_url: str, call: str) -> None:
+def test_a_name_that_is_routed_to_a_missing_shard_is_refused(pg_url: str, call: str) -> None:
     rows(pg_url, BY_SUFFIX)
     refusal = r"^invalid_name: '\w*clicks/(2|-1)' is routed to shard \1, but .* has shards 0 to 1\n"
     with pytest.raises(psycopg.Error, match=refusal) as raised:
@@ -243,7 +253,9 @@ def test_a_name_of_a_missing_shard_is_refused(pg_url: str, call: str) -> None:
     assert rows(pg_url, "TABLE alkstore.jobs") == []
 
 
-def test_a_new_shard_takes_calls_once_it_has_its_ids(shards: list[str], empty_pg_url: str) -> None:
+def test_a_new_shard_accepts_calls_once_it_has_its_id_range(
+    shards: list[str], empty_pg_url: str
+) -> None:
     front.make(empty_pg_url, shards[:1])
     rows(empty_pg_url, BY_SUFFIX)
     front.configure_shards(empty_pg_url, shards)

@@ -19,7 +19,7 @@ PAGE = (ROOT / "docs/operations/scaling.md").read_text().partition("## PL/Proxy 
 RANGE = int(re.findall(r"`job_id / (\d+)`", PAGE)[0])
 
 
-def test_a_hot_queue_and_one_shard_more(
+def test_the_examples_spread_a_hot_queue_and_add_a_shard(
     pg_url: str, empty_pg_url: str, databases: Databases
 ) -> None:
     third = databases.create(databases.template)
