@@ -34,7 +34,7 @@ async def until(condition: Callable[[], Coroutine[Any, Any, object]]) -> None:
 
 
 def waits_for_the_lock(store: alkstore.AsyncStore, engine: str, target: str) -> bool:
-    """Whether a call is under way, which the database keeps waiting."""
+    """Whether a call is in progress and is waiting for a database lock."""
     if engine == "sqlite":
         session: Any = store._engine
         free: bool = session._lock.acquire(blocking=False)
@@ -48,7 +48,9 @@ def waits_for_the_lock(store: alkstore.AsyncStore, engine: str, target: str) -> 
 
 
 @pytest.mark.parametrize("claim", ["claim_one", "claim_batch", "consume"])
-def test_what_was_claimed_for_nobody_is_released(target: str, engine: str, claim: str) -> None:
+def test_a_job_claimed_by_a_cancelled_task_is_released(
+    target: str, engine: str, claim: str
+) -> None:
     async def main() -> None:
         async with alkstore.open_async(target, busy_timeout_s=60) as store:
             queue = store.queue("q")
@@ -66,7 +68,7 @@ def test_what_was_claimed_for_nobody_is_released(target: str, engine: str, claim
                 while not waits_for_the_lock(store, engine, target):
                     await asyncio.sleep(0.01)
                 task.cancel()
-                if claim != "consume":  # which ends its claim first
+                if claim != "consume":  # consume() waits for its claim to finish first
                     await cancelled(task)
             await cancelled(task)
 
@@ -80,7 +82,7 @@ def test_what_was_claimed_for_nobody_is_released(target: str, engine: str, claim
     asyncio.run(main())
 
 
-def test_a_transaction_is_rolled_back(target: str) -> None:
+def test_cancelling_a_task_rolls_back_its_transaction(target: str) -> None:
     async def main() -> None:
         async with alkstore.open_async(target, busy_timeout_s=1) as store:
             queue, begun = store.queue("q"), asyncio.Event()
@@ -103,8 +105,8 @@ def test_a_transaction_is_rolled_back(target: str) -> None:
     asyncio.run(main())
 
 
-def test_a_transaction_that_was_still_to_begin_ends_at_once(target: str, engine: str) -> None:
-    """On SQLite, where it waits for the others; on PostgreSQL it would wait for a connection."""
+def test_a_transaction_that_is_waiting_to_begin_can_be_cancelled(target: str, engine: str) -> None:
+    """It waits for the other transaction on SQLite, and for a connection on PostgreSQL."""
 
     async def main() -> None:
         async with alkstore.open_async(target, busy_timeout_s=60, pool_size=1) as store:
@@ -123,7 +125,9 @@ def test_a_transaction_that_was_still_to_begin_ends_at_once(target: str, engine:
     asyncio.run(main())
 
 
-def test_a_runner_resigns_and_a_lock_is_released(target: str, engine: str) -> None:
+def test_cancellation_releases_a_lock_and_the_scheduler_leadership(
+    target: str, engine: str
+) -> None:
     async def main() -> None:
         async with alkstore.open_async(target) as store:
             locks = {"sqlite": "alkstore_locks", "postgres": "alkstore.locks"}[engine]
@@ -250,7 +254,7 @@ def test_a_store_is_closed_if_the_call_was_still_queued(target: str) -> None:
         store._sync_store.queue("q").next_due()
 
 
-def test_a_closed_store_says_so(target: str) -> None:
+def test_a_closed_async_store_raises_store_closed(target: str) -> None:
     async def main() -> None:
         async with alkstore.open_async(target) as store:
             queue = store.queue("q")
@@ -265,7 +269,7 @@ def test_a_closed_store_says_so(target: str) -> None:
     asyncio.run(main())
 
 
-def test_a_claim_in_a_transaction_that_goes_on_is_released(target: str) -> None:
+def test_a_cancelled_claim_is_released_when_its_transaction_continues(target: str) -> None:
     async def main() -> None:
         async with alkstore.open_async(target) as store:
             queue = store.queue("q")
@@ -275,7 +279,7 @@ def test_a_claim_in_a_transaction_that_goes_on_is_released(target: str) -> None:
                     task = asyncio.create_task(queue.claim_one("w", tx=tx))
                     await asyncio.sleep(0)
                     await cancelled(task)
-            async with store.transaction() as tx:  # where those that had begun are undone
+            async with store.transaction() as tx:  # by now, the claims that had started are undone
                 assert len(await queue.claim_batch("w", 99, tx=tx)) == 20
 
     asyncio.run(main())
@@ -331,14 +335,14 @@ print("the end")
 
 
 @pytest.mark.parametrize("work", ["consume", "worker"])
-def test_a_loop_that_is_dropped_does_not_keep_the_program(target: str, work: str) -> None:
+def test_an_abandoned_event_loop_does_not_block_program_exit(target: str, work: str) -> None:
     done = subprocess.run(
         [sys.executable, "-c", DROPPED, target, work], capture_output=True, text=True, timeout=60
     )
     assert done.stdout == "the end\n"
 
 
-def test_a_store_is_good_after_a_fork(target: str) -> None:
+def test_an_async_store_works_after_a_fork(target: str) -> None:
     async def enqueue(store: alkstore.AsyncStore, payload: int) -> None:
         await store.queue("q").enqueue(payload)
 

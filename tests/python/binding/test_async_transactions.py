@@ -106,7 +106,7 @@ every_driver = pytest.mark.parametrize(("engine", "connect"), EVERY, ids=named)
 
 
 @every_driver
-def test_every_call_in_a_transaction_of_the_caller(target: str, connect: Connect) -> None:
+def test_every_call_works_in_the_callers_transaction(target: str, connect: Connect) -> None:
     async def main() -> None:
         async with alkstore.open_async(target) as store, connect(target) as tx:
             emails, mail = store.queue("emails"), store.outbox("mail")
@@ -148,10 +148,12 @@ def test_every_call_in_a_transaction_of_the_caller(target: str, connect: Connect
 
 
 @every_driver
-def test_what_was_enqueued_first_is_gone_after_a_rollback(target: str, connect: Connect) -> None:
+def test_a_rollback_undoes_an_enqueue_that_was_the_first_statement(
+    target: str, connect: Connect
+) -> None:
     async def main() -> None:
         async with alkstore.open_async(target) as store:
-            async with connect(target) as tx:  # which rolls back
+            async with connect(target) as tx:  # rolls back on exit
                 ghost = await store.queue("ghosts").enqueue(1, tx=tx)
                 assert await store.queue("ghosts").get_job(ghost, tx=tx) is not None
             assert await store.queue("ghosts").get_job(ghost) is None
@@ -160,7 +162,9 @@ def test_what_was_enqueued_first_is_gone_after_a_rollback(target: str, connect: 
 
 
 @every_driver
-def test_refusals_have_their_class(target: str, connect: Connect) -> None:
+def test_invalid_arguments_raise_alkstore_errors_with_every_driver(
+    target: str, connect: Connect
+) -> None:
     async def main() -> None:
         async with alkstore.open_async(target) as store:
             for error, wrong in (
@@ -175,7 +179,7 @@ def test_refusals_have_their_class(target: str, connect: Connect) -> None:
 
 
 @pytest.mark.parametrize("driver", ["asyncpg", "psycopg", "aiosqlite"])
-def test_a_job_commits_with_the_session_s_rows(driver: str, request: Any) -> None:
+def test_a_job_commits_with_the_rows_of_a_sqlalchemy_session(driver: str, request: Any) -> None:
     async def main(target: str, url: str) -> None:
         engine = create_async_engine(url)
         async with alkstore.open_async(target) as store, AsyncSession(engine) as session:
@@ -195,7 +199,7 @@ def test_a_job_commits_with_the_session_s_rows(driver: str, request: Any) -> Non
         asyncio.run(main(target, target.replace("://", f"+{driver}://")))
 
 
-def test_what_blocks_is_refused_by_whom_awaits(sqlite_path: Path) -> None:
+def test_an_async_store_rejects_a_sync_connection(sqlite_path: Path) -> None:
     async def main() -> None:
         async with alkstore.open_async(sqlite_path) as store:
             with (
@@ -211,7 +215,7 @@ def test_what_blocks_is_refused_by_whom_awaits(sqlite_path: Path) -> None:
     asyncio.run(main())
 
 
-def test_what_is_awaited_is_refused_by_whom_blocks(sqlite_path: Path) -> None:
+def test_a_sync_store_rejects_an_async_session(sqlite_path: Path) -> None:
     session = AsyncSession(create_async_engine(f"sqlite+aiosqlite:///{sqlite_path}"))
     with alkstore.open(sqlite_path) as store, pytest.raises(TypeError) as refused:
         store.queue("q").enqueue(1, tx=session)
@@ -221,7 +225,7 @@ def test_what_is_awaited_is_refused_by_whom_blocks(sqlite_path: Path) -> None:
     )
 
 
-def test_a_store_is_opened_without_a_block_too(sqlite_path: Path) -> None:
+def test_open_async_can_be_awaited_without_a_with_block(sqlite_path: Path) -> None:
     async def main() -> None:
         store = await alkstore.open_async(f"sqlite+aiosqlite:///{sqlite_path}")
         assert await store.queue("q").enqueue(1) == 1
@@ -232,7 +236,7 @@ def test_a_store_is_opened_without_a_block_too(sqlite_path: Path) -> None:
     asyncio.run(main())
 
 
-def test_a_pool_is_no_transaction(pg_url: str) -> None:
+def test_a_connection_pool_is_rejected_as_tx(pg_url: str) -> None:
     async def main() -> None:
         async with alkstore.open_async(pg_url) as store, asyncpg.create_pool(pg_url) as pool:
             with pytest.raises(TypeError, match=r"^tx must be a Transaction or a connection"):
@@ -241,7 +245,7 @@ def test_a_pool_is_no_transaction(pg_url: str) -> None:
     asyncio.run(main())
 
 
-def test_a_statement_of_ones_own(target: str, engine: str) -> None:
+def test_an_async_transaction_executes_the_callers_sql(target: str, engine: str) -> None:
     async def main() -> None:
         mark = {"sqlite": "?", "postgres": "%s"}[engine]
         async with alkstore.open_async(target) as store, store.transaction() as tx:

@@ -28,7 +28,7 @@ def committed(store):
 
 
 @on_postgres
-def test_a_caught_error_on_postgres(store):
+def test_a_caught_error_aborts_the_transaction_on_postgres(store):
     def body(tx):
         with suppress(InvalidOption):
             store.queue("q").enqueue("bad", delay_s=-1, tx=tx)
@@ -39,7 +39,7 @@ def test_a_caught_error_on_postgres(store):
     assert committed(store) == ["first"]
 
 
-def test_a_caught_error_in_an_async_transaction(engine, target):
+def test_a_caught_error_aborts_an_async_transaction(engine, target):
     async def main():
         async with alkstore.open_async(target) as store, store.transaction() as tx:
             await store.queue("q").enqueue("first", tx=tx)
@@ -54,7 +54,7 @@ def test_a_caught_error_in_an_async_transaction(engine, target):
         assert committed(store) == []
 
 
-def test_a_savepoint_recovers(store):
+def test_rolling_back_to_a_savepoint_recovers_from_an_error(store):
     def body(tx):
         tx.connection.execute("SAVEPOINT attempt")
         with pytest.raises(InvalidOption):
@@ -67,7 +67,7 @@ def test_a_savepoint_recovers(store):
 
 
 @on_postgres
-def test_psycopg_s_rollback_propagates_except_from_a_savepoint(store):
+def test_psycopg_rollback_propagates_except_from_a_savepoint(store):
     def roll_back(tx):
         raise psycopg.Rollback
 
@@ -95,7 +95,7 @@ def test_a_rollback_inside_a_savepoint_leaves_the_store_usable(store):
 
 
 @on_postgres
-def test_a_caught_loss_of_the_connection(store):
+def test_a_caught_connection_loss_raises_unavailable_at_commit(store):
     def body(tx):
         with suppress(psycopg.OperationalError):
             tx.connection.execute("SELECT pg_terminate_backend(pg_backend_pid())")

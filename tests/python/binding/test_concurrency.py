@@ -17,12 +17,12 @@ import alkstore
 from alkstore import Store
 
 PROCESSES = multiprocessing.get_context("forkserver")
-PROCESSES.set_forkserver_preload([__name__])  # each begins with all that it needs
-PATIENCE_S = 600  # on a busy machine processes begin late, and SQLite's turn comes late
+PROCESSES.set_forkserver_preload([__name__])  # children start with the imports loaded
+PATIENCE_S = 600  # on a busy machine, process starts and SQLite's write lock are slow
 
 
 class Meeting:
-    """What the processes of a crowd share."""
+    """Synchronization objects shared by the processes of a crowd() pool."""
 
     start: Barrier
     no_more: Event  # nothing more will be enqueued
@@ -34,7 +34,7 @@ def _join(start: Barrier, no_more: Event) -> None:
 
 @contextmanager
 def crowd(size: int) -> Iterator[tuple[ProcessPoolExecutor, Event]]:
-    """A pool of processes that begin together: each task meets the others at Meeting.start."""
+    """A process pool whose tasks start together by waiting at the Meeting.start barrier."""
     no_more = PROCESSES.Event()
     meeting = (PROCESSES.Barrier(size, timeout=PATIENCE_S), no_more)
     with ProcessPoolExecutor(size, PROCESSES, initializer=_join, initargs=meeting) as pool:
@@ -45,11 +45,11 @@ def results(futures: list[Future[list[Any]]]) -> Counter[Any]:
     return Counter(item for future in futures for item in future.result())
 
 
-# -- what the processes do ------------------------------------------------------------------------
+# -- tasks for the child processes -----------------------------------------------------------------
 
 
 def drain(target: str, worker_id: str, n: int) -> list[tuple[int, int]]:
-    """Claim n at a time and ack, until nothing more comes; (payload, attempt) of each job."""
+    """Claim and ack in batches of n until no jobs remain. Return each job's (payload, attempt)."""
     done = []
     with alkstore.open(target, busy_timeout_s=PATIENCE_S) as store:
         queue = store.queue("q")
@@ -75,7 +75,7 @@ def fill(target: str, numbers: range) -> None:
 
 
 def drain_one_by_one(target: str, worker_id: str, rounds: int) -> list[tuple[int, int]]:
-    """Drain a queue a round, all beginning together; (round, payload) of each job."""
+    """Drain one queue per round, starting with the others. Return each job's (round, payload)."""
     done = []
     with alkstore.open(target, busy_timeout_s=PATIENCE_S) as store:
         for number in range(rounds):
@@ -128,7 +128,9 @@ def test_workers_drain_while_others_enqueue(target: str) -> None:
 
 
 @pytest.mark.parametrize("engine", ["sqlite", "postgres"])
-def test_many_may_install_and_open_at_once(engine: str, request: pytest.FixtureRequest) -> None:
+def test_many_processes_can_install_and_open_concurrently(
+    engine: str, request: pytest.FixtureRequest
+) -> None:
     empty = "sqlite_path" if engine == "sqlite" else "empty_pg_url"
     target = str(request.getfixturevalue(empty))
     with crowd(8) as (pool, _):

@@ -13,7 +13,7 @@ from tests.python.helpers.clock import Clock, after
 
 @pytest.fixture(params=["queue", "outbox"])
 def jobs(request: pytest.FixtureRequest, store: Store, clock: Clock) -> Queue | Outbox:
-    """Beside another of its name, in which the job 1 is dead."""
+    """A queue or an outbox. Job 1 is a dead job of the other kind, which has the same name."""
     names = {"queue": store.queue("mail"), "outbox": store.outbox("mail")}
     jobs = names.pop(request.param)
     [other] = names.values()
@@ -29,7 +29,7 @@ def bury(jobs: Queue | Outbox, job_id: int, clock: Clock) -> None:
     assert job.state == "dead"
 
 
-def test_dead_jobs_are_read_the_last_one_first(jobs: Queue | Outbox, clock: Clock) -> None:
+def test_dead_jobs_are_listed_newest_first(jobs: Queue | Outbox, clock: Clock) -> None:
     assert jobs.dead_jobs() == []
     ids = []
     for long in ({"to": 1}, {"to": "x" * 3000}, {"to": 3}):
@@ -46,7 +46,9 @@ def test_dead_jobs_are_read_the_last_one_first(jobs: Queue | Outbox, clock: Cloc
         jobs.dead_jobs(0)
 
 
-def test_of_those_that_died_at_once_the_last_id_is_first(store: Store, clock: Clock) -> None:
+def test_jobs_that_died_in_the_same_second_are_listed_by_descending_id(
+    store: Store, clock: Clock
+) -> None:
     queue = store.queue("q")
     ids = queue.enqueue_batch(range(150), expires_s=1)
     clock.advance(2)
@@ -54,11 +56,11 @@ def test_of_those_that_died_at_once_the_last_id_is_first(store: Store, clock: Cl
     assert [job.id for job in queue.dead_jobs()] == ids[:49:-1]
 
 
-def test_revive_gives_back_what_was_dead(jobs: Queue | Outbox, clock: Clock) -> None:
+def test_revive_makes_only_dead_jobs_ready(jobs: Queue | Outbox, clock: Clock) -> None:
     job_id = jobs.enqueue({"to": 7}, expires_s=1)
     bury(jobs, job_id, clock)
     live = jobs.enqueue(2)
-    assert jobs.revive([live, 987654321, job_id, 1, job_id]) == [job_id]  # 1 is another's
+    assert jobs.revive([live, 987654321, job_id, 1, job_id]) == [job_id]  # 1 is in the other queue
     job = jobs.get_job(job_id)
     assert job is not None
     assert (job.condition, job.run_at, job.expires_at) == ("ready", after(4), None)
@@ -67,7 +69,7 @@ def test_revive_gives_back_what_was_dead(jobs: Queue | Outbox, clock: Clock) -> 
     assert jobs.revive([]) == []
 
 
-def test_discard_deletes_what_was_dead(jobs: Queue | Outbox, clock: Clock) -> None:
+def test_discard_deletes_only_dead_jobs(jobs: Queue | Outbox, clock: Clock) -> None:
     ids = [jobs.enqueue(n, expires_s=1) for n in range(2)]
     clock.advance(2)
     jobs.sweep_expired()
@@ -79,13 +81,13 @@ def test_discard_deletes_what_was_dead(jobs: Queue | Outbox, clock: Clock) -> No
 
 
 @pytest.mark.parametrize("job_id", ["1", True, 2**63, None])
-def test_what_is_no_id_is_refused(store: Store, job_id: Any) -> None:
+def test_revive_and_discard_reject_invalid_job_ids(store: Store, job_id: Any) -> None:
     for call in (store.queue("q").revive, store.queue("q").discard):
         with pytest.raises(InvalidOption, match="job_id"):
             call([1, job_id])
 
 
-def test_a_paused_queue_hands_out_nothing(store: Store, clock: Clock) -> None:
+def test_jobs_of_a_paused_queue_cannot_be_claimed(store: Store, clock: Clock) -> None:
     queue, other = store.queue("q"), store.queue("other")
     assert queue.resume() is False
     assert queue.pause() is True
@@ -99,14 +101,18 @@ def test_a_paused_queue_hands_out_nothing(store: Store, clock: Clock) -> None:
     assert [job.id for job in queue.claim_batch("w", 9)] == [job_id]
 
 
-def test_an_outbox_is_paused_by_itself(jobs: Queue | Outbox, store: Store) -> None:
+def test_a_queue_and_an_outbox_of_the_same_name_are_paused_separately(
+    jobs: Queue | Outbox, store: Store
+) -> None:
     assert jobs.pause() is True
     others = [store.queue("mail"), store.outbox("mail")]
     assert [other.resume() for other in others if type(other) is not type(jobs)] == [False]
     assert jobs.resume() is True
 
 
-def test_each_is_part_of_a_transaction(store: Store, clock: Clock) -> None:
+def test_revive_discard_and_pause_roll_back_with_the_transaction(
+    store: Store, clock: Clock
+) -> None:
     queue = store.queue("q")
     ids = queue.enqueue_batch(range(3), expires_s=1)
     clock.advance(2)

@@ -51,7 +51,7 @@ def test_the_types_module_is_loaded_on_first_use():
     assert output == "set()\nTrue\n"
 
 
-def test_a_worker_has_its_store(store):
+def test_worker_store_can_be_read_and_assigned(store):
     worker = alkstore.Worker(store, {"q": print})
     assert worker.store is store
     with alkstore.open(":memory:") as other:

@@ -39,21 +39,21 @@ def queue(store: Store) -> Queue:
 # -- names ----------------------------------------------------------------------------------------
 
 
-def test_a_queue_refuses_a_bad_or_reserved_name_when_it_is_made(store: Store) -> None:
+def test_creating_a_queue_rejects_an_invalid_or_reserved_name(store: Store) -> None:
     for name in (*BAD_NAMES, *RESERVED_NAMES, *NOT_TEXT):
         with pytest.raises(InvalidName):
             store.queue(name)
 
 
-def test_the_name_rule_of_the_package_is_that_of_the_engines(store: Store, queue: Queue) -> None:
+def test_python_and_sql_validate_queue_names_identically(store: Store, queue: Queue) -> None:
     can_reach_sql = [name for name in BAD_NAMES if "\0" not in name and name.isascii()]
     for name in [*GOOD_NAMES, *can_reach_sql, *RESERVED_NAMES, "é" * 128]:
-        queue._queue = name  # past the package's own check
+        queue._queue = name  # bypass the validation in Python
         by_engine = refusal(lambda: queue.enqueue(1))
         assert refusal(lambda name=name: store.queue(name)) == by_engine, name
 
 
-def test_a_claim_takes_the_names_of_workers_that_the_engines_take(queue: Queue) -> None:
+def test_a_claim_validates_the_worker_id(queue: Queue) -> None:
     queue.enqueue(1)
     for name in (*BAD_NAMES, *NOT_TEXT):
         with pytest.raises(InvalidName):
@@ -87,7 +87,7 @@ def enqueue_with(store: Store, option: str, value: Any) -> None:
     store.queue("q", **of_the_queue).enqueue_batch([1], **of_the_call)
 
 
-def test_an_option_out_of_its_range_is_refused_by_name(store: Store, queue: Queue) -> None:
+def test_the_error_for_an_out_of_range_option_names_the_option(store: Store, queue: Queue) -> None:
     for option, (least, greatest) in RANGES.items():
         wrong_types = NOT_DURATIONS if option.endswith("_s") else NOT_INTEGERS
         for value in (least - 1, greatest + 1, 2**63 - 1, -(2**63), 2**63, 2**70, *wrong_types):
@@ -96,7 +96,7 @@ def test_an_option_out_of_its_range_is_refused_by_name(store: Store, queue: Queu
     assert queue.next_due() is None
 
 
-def test_run_at_is_refused_unless_an_instant_of_the_years_1_to_9999(queue: Queue) -> None:
+def test_run_at_must_be_an_aware_datetime_in_the_years_1_to_9999(queue: Queue) -> None:
     no_instants: list[Any] = [
         datetime(2030, 1, 1),
         datetime(2030, 1, 1, tzinfo=UTC).isoformat(),
@@ -113,7 +113,7 @@ def test_run_at_is_refused_unless_an_instant_of_the_years_1_to_9999(queue: Queue
     assert queue.next_due() is None
 
 
-def test_a_refused_option_leaves_the_claim_as_it_was(queue: Queue) -> None:
+def test_an_invalid_option_leaves_the_claim_unchanged(queue: Queue) -> None:
     queue.enqueue(1)
     handle = queue.claim_one("w")
     assert handle is not None
@@ -129,7 +129,7 @@ def test_a_refused_option_leaves_the_claim_as_it_was(queue: Queue) -> None:
     assert handle.ack()
 
 
-def test_an_id_or_a_count_that_is_no_number_is_refused(queue: Queue) -> None:
+def test_an_invalid_job_id_or_count_is_rejected(queue: Queue) -> None:
     for value in (2**63, *NOT_INTEGERS):
         with pytest.raises(InvalidOption, match="n "):
             queue.claim_batch("w", value)
@@ -141,7 +141,7 @@ def test_an_id_or_a_count_that_is_no_number_is_refused(queue: Queue) -> None:
             queue.ack_batch([value])
 
 
-# -- closed, busy, gone ---------------------------------------------------------------------------
+# -- closed stores, lock timeouts and lost connections ---------------------------------------------
 
 
 def test_a_closed_store_refuses_every_call(target: str) -> None:
@@ -173,7 +173,7 @@ def test_a_closed_store_refuses_every_call(target: str) -> None:
             call()
 
 
-def test_a_write_lock_kept_by_others_is_busy_after_the_timeout(sqlite_path: Path) -> None:
+def test_waiting_too_long_for_the_write_lock_raises_busy(sqlite_path: Path) -> None:
     with (
         alkstore.open(sqlite_path, busy_timeout_s=0.05) as store,
         closing(sqlite3.connect(sqlite_path, isolation_level=None)) as other,
@@ -184,12 +184,12 @@ def test_a_write_lock_kept_by_others_is_busy_after_the_timeout(sqlite_path: Path
             queue.enqueue(1)
         with pytest.raises(Busy), store.transaction():
             pass
-        assert queue.next_due() is None  # reading goes on
+        assert queue.next_due() is None  # reads still work
         other.execute("ROLLBACK")
         assert queue.enqueue(1) == 1
 
 
-def test_a_lock_timeout_is_busy(pg_url: str) -> None:
+def test_a_lock_timeout_raises_busy(pg_url: str) -> None:
     with alkstore.open(f"{pg_url}?options=-c%20lock_timeout%3D50ms") as store:
         queue = store.queue("q")
         job_id = queue.enqueue(1)
@@ -214,7 +214,7 @@ def test_a_pool_replaces_the_connections_that_the_server_ended(pg_url: str) -> N
         assert queue.enqueue(2) == 2
 
 
-def test_a_connection_that_breaks_within_a_call_is_unavailable(pg_url: str) -> None:
+def test_a_call_on_a_terminated_connection_raises_unavailable(pg_url: str) -> None:
     with (
         alkstore.open(pg_url) as store,
         psycopg.connect(pg_url) as own,

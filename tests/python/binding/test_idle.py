@@ -30,7 +30,7 @@ class Watched:
         self.wrote()
 
     def wrote(self) -> bool:
-        """Whether anything at all was written since the last look."""
+        """Whether anything was written since the previous check."""
         before = getattr(self, "_seen", None)
         (data_version,) = self._watcher.execute("PRAGMA data_version").fetchone()
         self._seen = (data_version, self._wal.stat().st_size if self._wal.exists() else 0)
@@ -48,7 +48,7 @@ class Watched:
 
 @pytest.fixture
 def db(sqlite_path: Path) -> Iterator[Watched]:
-    """With a job in each condition in which a claim must leave it, a schedule, a lock, a leader."""
+    """Has a job in each unclaimable condition, a schedule, a lock and a scheduler leader."""
     with closing(Watched(sqlite_path)) as db:
         db.call("enqueue", queue="q", payload='"held"')
         db.call("enqueue", queue="q", payload='"held, its last attempt"', max_attempts=1)
@@ -66,7 +66,9 @@ def db(sqlite_path: Path) -> Iterator[Watched]:
         yield db
 
 
-def test_sqlite_empty_claims_clear_the_one_before_and_move_expired_jobs_once(db: Watched) -> None:
+def test_sqlite_empty_claims_write_only_to_clear_old_results_and_move_expired_jobs(
+    db: Watched,
+) -> None:
     claims = []
     for queue, n in (("empty", 1), ("q", None), ("q", 1), ("q", 9), ("q", 0), ("q", -1)):
         db.call("claim", queue=queue, worker_id="w", n=n)
@@ -74,7 +76,7 @@ def test_sqlite_empty_claims_clear_the_one_before_and_move_expired_jobs_once(db:
     assert claims == [True, True, False, False, False, False]
 
 
-def test_sqlite_a_sweep_clears_the_sweep_before_once(db: Watched) -> None:
+def test_sqlite_an_empty_sweep_writes_only_to_clear_the_previous_result(db: Watched) -> None:
     sweeps = []
     for queue in ("empty", "q", "q", "q"):
         db.call("sweep_expired", queue=queue)
@@ -82,7 +84,7 @@ def test_sqlite_a_sweep_clears_the_sweep_before_once(db: Watched) -> None:
     assert sweeps == [False, True, True, False]
 
 
-def test_sqlite_a_firing_clears_the_firing_before_once(db: Watched) -> None:
+def test_sqlite_an_empty_firing_writes_only_to_clear_the_previous_result(db: Watched) -> None:
     db.clock.advance(10)
     assert db.wrote()
     firings = []

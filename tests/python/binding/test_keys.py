@@ -19,7 +19,7 @@ def jobs(request: pytest.FixtureRequest, store: Store) -> Queue | Outbox:
     return jobs
 
 
-def test_a_waiting_job_takes_in_requests_of_its_key(jobs: Queue | Outbox) -> None:
+def test_a_pending_job_deduplicates_enqueues_with_its_unique_key(jobs: Queue | Outbox) -> None:
     first = jobs.enqueue({"n": 1}, unique_key="report 7")
     assert jobs.enqueue({"n": 2}, unique_key="report 7", priority=9) is None
     assert jobs.enqueue({"n": 3}, unique_key="report 8") is not None
@@ -31,7 +31,7 @@ def test_a_waiting_job_takes_in_requests_of_its_key(jobs: Queue | Outbox) -> Non
     assert jobs.enqueue({"n": 5}, unique_key="report 7") is not None
 
 
-def test_a_job_that_has_begun_takes_in_none(store: Store) -> None:
+def test_a_started_job_does_not_deduplicate_enqueues(store: Store) -> None:
     queue = store.queue("q")
     queue.enqueue(1, unique_key="k")
     job = queue.claim_one("w")
@@ -42,7 +42,7 @@ def test_a_job_that_has_begun_takes_in_none(store: Store) -> None:
     assert queue.enqueue(3, unique_key="k") is None
 
 
-def test_a_request_that_is_rolled_back_was_none(store: Store) -> None:
+def test_a_rolled_back_enqueue_frees_its_unique_key(store: Store) -> None:
     queue = store.queue("q")
     with suppress(ZeroDivisionError), store.transaction() as tx:
         assert queue.enqueue(1, unique_key="k", tx=tx) is not None
@@ -51,7 +51,7 @@ def test_a_request_that_is_rolled_back_was_none(store: Store) -> None:
     assert queue.enqueue(1, unique_key="k") is not None
 
 
-def test_of_a_serial_key_one_goes_after_the_other(store: Store) -> None:
+def test_jobs_with_the_same_serial_key_run_one_at_a_time(store: Store) -> None:
     queue = store.queue("q")
     ids = [queue.enqueue(1, serial_key="account 7"), *queue.enqueue_batch([2], serial_key="b")]
     ids += queue.enqueue_batch([3, RawJson("4")], serial_key="account 7")
@@ -70,13 +70,13 @@ def test_of_a_serial_key_one_goes_after_the_other(store: Store) -> None:
         assert [job.id for job in jobs] == [job_id]
 
 
-def test_messages_have_a_serial_key_too(jobs: Queue | Outbox) -> None:
+def test_queues_and_outboxes_store_the_serial_key(jobs: Queue | Outbox) -> None:
     assert record(jobs, jobs.enqueue(1, serial_key="k")).serial_key == "k"
 
 
 @pytest.mark.parametrize("option", ["unique_key", "serial_key"])
 @pytest.mark.parametrize("key", ["", "k" * 256, "a\0b", "\ud800", 7, b"k"])
-def test_what_is_no_key_is_refused(store: Store, option: str, key: Any) -> None:
+def test_an_invalid_key_is_rejected(store: Store, option: str, key: Any) -> None:
     options: dict[str, Any] = {option: key}
     with pytest.raises(InvalidName, match=option):
         store.queue("q").enqueue(1, **options)
@@ -85,7 +85,7 @@ def test_what_is_no_key_is_refused(store: Store, option: str, key: Any) -> None:
     assert store.queue("q").next_due() is None
 
 
-def test_what_would_hold_up_others_is_refused(store: Store) -> None:
+def test_a_serial_key_cannot_be_combined_with_a_delay_or_expiry(store: Store) -> None:
     late: list[dict[str, Any]] = [{"delay_s": 1}, {"run_at": START}, {"expires_s": 5}]
     for options in late:
         with pytest.raises(InvalidOption, match="serial_key"):
@@ -94,7 +94,7 @@ def test_what_would_hold_up_others_is_refused(store: Store) -> None:
         store.schedule("s", "@every 1s", "q", 1, serial_key="k", expires_s=5)
 
 
-def test_start_at_gives_the_phase(store: Store, clock: Clock) -> None:
+def test_start_at_aligns_the_boundaries_of_a_schedule(store: Store, clock: Clock) -> None:
     def starts(start_at: datetime) -> datetime:
         store.unschedule("s")
         return store.schedule("s", "@every 1m", "q", 1, start_at=start_at)

@@ -28,10 +28,10 @@ def owners(store: Store, engine: str) -> list[str]:
     return [owner for (owner,) in execute(store, f"SELECT owner FROM {LOCKS[engine]}")]
 
 
-# -- the calls ------------------------------------------------------------------------------------
+# -- acquire, renew and release --------------------------------------------------------------------
 
 
-def test_the_owner_holds_renews_and_releases(store: Store, target: str) -> None:
+def test_only_the_owner_can_renew_or_release_a_lock(store: Store, target: str) -> None:
     clock = Clock(target)
     assert store.acquire_lock("l", "a", 60) is True
     assert store.acquire_lock("l", "b", 60) is False
@@ -47,7 +47,7 @@ def test_the_owner_holds_renews_and_releases(store: Store, target: str) -> None:
     assert store.acquire_lock("l", "b", 60) is True
 
 
-def test_names_are_refused(store: Store) -> None:
+def test_invalid_lock_names_are_rejected(store: Store) -> None:
     for name in cast("list[str]", ["", "__alkstore_scheduler", "x" * 256, "a\0b", 7]):
         with pytest.raises(InvalidName):
             store.acquire_lock(name, "a", 60)
@@ -69,7 +69,7 @@ def test_a_ttl_out_of_range_is_refused(store: Store) -> None:
             pass
 
 
-def test_of_ten_at_once_one_takes_the_lock(target: str) -> None:
+def test_exactly_one_of_ten_concurrent_callers_acquires_the_lock(target: str) -> None:
     start = threading.Barrier(10, timeout=60)
     taken: list[str] = []
 
@@ -88,7 +88,7 @@ def test_of_ten_at_once_one_takes_the_lock(target: str) -> None:
     assert sorted(taken) == sorted(f"lock {number}" for number in range(20))
 
 
-def test_who_asks_in_vain_does_not_hold_up_the_owner(pg_url: str) -> None:
+def test_a_failed_acquire_in_an_open_transaction_does_not_block_the_owner(pg_url: str) -> None:
     with alkstore.open(pg_url) as store, psycopg.connect(pg_url) as other:
         store.acquire_lock("l", "a", 60)
         ((taken,),) = other.execute("SELECT alkstore.acquire_lock('l', 'b', 60)").fetchall()
@@ -100,7 +100,7 @@ def test_who_asks_in_vain_does_not_hold_up_the_owner(pg_url: str) -> None:
         assert renewed is True
 
 
-# -- held for a block -----------------------------------------------------------------------------
+# -- the context manager ---------------------------------------------------------------------------
 
 
 def test_a_lock_is_held_for_the_block(store: Store, engine: str) -> None:
@@ -146,10 +146,10 @@ def test_a_lock_is_renewed_beyond_its_ttl(store: Store) -> None:
         assert store.acquire_lock("l", "other", 60) is False
 
 
-def test_the_time_of_a_lock_counts_from_before_each_call(
+def test_the_lock_deadline_is_measured_from_the_start_of_each_call(
     store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The database may have given it at once, and its answer have been long on the way."""
+    """The database may grant the lock immediately, and its reply may be delayed."""
     accepted = store._calls.boolean
 
     def late(call: str, **arguments: Any) -> Any:
@@ -163,7 +163,7 @@ def test_the_time_of_a_lock_counts_from_before_each_call(
         assert lock._deadline <= time.monotonic() - 0.5 + 3
 
 
-def test_a_lock_is_renewed_while_the_block_has_every_connection(pg_url: str) -> None:
+def test_a_lock_is_renewed_while_the_connection_pool_is_exhausted(pg_url: str) -> None:
     with (
         alkstore.open(pg_url, pool_size=1) as store,
         store.lock("l", 3) as lock,
@@ -173,7 +173,7 @@ def test_a_lock_is_renewed_while_the_block_has_every_connection(pg_url: str) -> 
 
 
 @pytest.mark.parametrize("loss", [TAKE_AWAY, REMOVE])
-def test_a_lost_lock_is_told_inside_and_at_the_end(
+def test_a_lost_lock_is_logged_in_the_block_and_raises_on_exit(
     store: Store, engine: str, loss: dict[str, str], caplog: pytest.LogCaptureFixture
 ) -> None:
     with pytest.raises(LockLost), store.lock("l", 1) as lock:  # noqa: PT012
@@ -183,13 +183,15 @@ def test_a_lost_lock_is_told_inside_and_at_the_end(
     assert owners(store, engine) == (["thief"] if loss is TAKE_AWAY else [])
 
 
-def test_a_loss_that_the_block_did_not_notice_is_told_at_the_end(store: Store, engine: str) -> None:
+def test_an_unnoticed_lock_loss_raises_on_exit(store: Store, engine: str) -> None:
     with pytest.raises(LockLost), store.lock("l", 60):
         execute(store, TAKE_AWAY[engine])
     assert owners(store, engine) == ["thief"]
 
 
-def test_an_error_in_the_block_goes_first_and_releases(store: Store, engine: str) -> None:
+def test_an_error_in_the_block_releases_the_lock_and_overrides_lock_lost(
+    store: Store, engine: str
+) -> None:
     with pytest.raises(ZeroDivisionError), store.lock("l", 60):
         raise ZeroDivisionError
     assert owners(store, engine) == []
@@ -199,28 +201,26 @@ def test_an_error_in_the_block_goes_first_and_releases(store: Store, engine: str
     assert owners(store, engine) == ["thief"]
 
 
-def test_a_store_closed_in_the_block(target: str, engine: str) -> None:
+def test_closing_the_store_in_the_block_raises_store_closed(target: str, engine: str) -> None:
     store = alkstore.open(target)
     with pytest.raises(StoreClosed), store.lock("l", 60):
         store.close()
 
 
-def test_a_renewal_that_fails_is_tried_again(
-    sqlite_path: Any, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_a_failed_renewal_is_retried(sqlite_path: Any, caplog: pytest.LogCaptureFixture) -> None:
     path = str(sqlite_path)
     with (
         alkstore.open(path, busy_timeout_s=0) as store,
         alkstore.open(path) as other,
         store.lock("l", 3) as lock,
     ):
-        with other.transaction():  # nobody else can write
+        with other.transaction():  # holds the write lock
             until(lambda: any("could not renew" in message for message in caplog.messages))
             assert lock.held
         assert is_held_for(lock, 4)
 
 
-def test_a_lock_that_cannot_be_renewed_is_lost_when_its_time_is_up(sqlite_path: Any) -> None:
+def test_a_lock_that_cannot_be_renewed_is_lost_after_its_ttl(sqlite_path: Any) -> None:
     path = str(sqlite_path)
     with (
         alkstore.open(path, busy_timeout_s=0) as store,
@@ -232,7 +232,7 @@ def test_a_lock_that_cannot_be_renewed_is_lost_when_its_time_is_up(sqlite_path: 
         until(lambda: not lock.held)
 
 
-def test_a_lock_that_cannot_be_released_lapses(
+def test_a_failed_release_is_logged_and_leaves_the_lock_to_expire(
     sqlite_path: Any, caplog: pytest.LogCaptureFixture
 ) -> None:
     path = str(sqlite_path)

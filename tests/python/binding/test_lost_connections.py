@@ -58,7 +58,7 @@ def alchemy_url(driver, url):
 @on_postgres
 @either_moment
 @pytest.mark.parametrize("driver", ["psycopg", "psycopg2"])
-def test_sqlalchemy(store, target, driver, during_the_call):
+def test_a_lost_sqlalchemy_connection_raises_unavailable(store, target, driver, during_the_call):
     with Session(create_engine(alchemy_url(driver, target), poolclass=NullPool)) as session:
         session.execute(text("SELECT 1"))
         with connections_lost(target, during_the_call), pytest.raises(Unavailable) as error:
@@ -76,7 +76,7 @@ def test_sqlalchemy(store, target, driver, during_the_call):
 
 @on_postgres
 @either_moment
-def test_psycopg(store, target, during_the_call):
+def test_a_lost_psycopg_connection_raises_unavailable(store, target, during_the_call):
     with closing(psycopg.connect(target)) as own:
         with connections_lost(target, during_the_call), pytest.raises(Unavailable) as error:
             store.queue("q").enqueue(1, tx=own)
@@ -89,7 +89,7 @@ def test_psycopg(store, target, during_the_call):
 
 
 @on_postgres
-def test_a_session_that_the_server_ends_for_being_idle(store, target):
+def test_an_idle_in_transaction_timeout_raises_unavailable(store, target):
     with closing(psycopg.connect(target)) as own, psycopg.connect(target, autocommit=True) as admin:
         alive = f"SELECT 1 FROM pg_stat_activity WHERE pid = {own.info.backend_pid}"
         own.execute("SET idle_in_transaction_session_timeout = 1")
@@ -119,7 +119,7 @@ async def connect(driver, url, stack):
 @pytest.mark.parametrize(
     "driver", ["asyncpg", "asyncpg pool", "psycopg", "SQLAlchemy asyncpg", "SQLAlchemy psycopg"]
 )
-def test_async_drivers(pg_url, driver, during_the_call):
+def test_a_lost_async_connection_raises_unavailable(pg_url, driver, during_the_call):
     async def main():
         async with alkstore.open_async(pg_url) as store, AsyncExitStack() as stack:
             own, errors = await connect(driver, pg_url, stack)
@@ -134,7 +134,7 @@ def test_async_drivers(pg_url, driver, during_the_call):
 
 
 @on_postgres
-def test_sessions_that_cannot_connect(store, target):
+def test_a_session_that_cannot_connect_raises_unavailable(store, target):
     url = f"postgresql://127.0.0.1:{free_port()}/app"
 
     async def main():
@@ -150,7 +150,7 @@ def test_sessions_that_cannot_connect(store, target):
     assert error.value.errno == error.value.__cause__.errno
 
 
-def test_closed_sqlite_connections(sqlite_path):
+def test_a_closed_sqlite_connection_raises_unavailable(sqlite_path):
     async def main():
         async with alkstore.open_async(sqlite_path) as store:
             async with aiosqlite.connect(sqlite_path) as own:

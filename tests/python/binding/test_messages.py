@@ -32,7 +32,7 @@ def take(messages: Iterator[Any], n: int) -> list[Any]:
     return [next(messages) for _ in range(n)]
 
 
-def test_who_listens_gets_what_is_sent_from_then_on(store: Store, target: str) -> None:
+def test_a_listener_receives_only_messages_sent_after_listen(store: Store, target: str) -> None:
     store.notify("prices", "before")
     messages = store.listen("prices")
     store.notify("other", "elsewhere")
@@ -46,7 +46,7 @@ def test_who_listens_gets_what_is_sent_from_then_on(store: Store, target: str) -
     assert next(messages) == next(late) == "é\ud800"
 
 
-def test_it_is_sent_when_the_transaction_commits(store: Store) -> None:
+def test_a_message_is_sent_when_its_transaction_commits(store: Store) -> None:
     messages = store.listen("prices")
     with suppress(ZeroDivisionError), store.transaction() as tx:
         store.notify("prices", "rolled back", tx=tx)
@@ -57,7 +57,7 @@ def test_it_is_sent_when_the_transaction_commits(store: Store) -> None:
     assert take(messages, 2) == [1, 2]
 
 
-def test_of_another_process(store: Store, target: str) -> None:
+def test_a_listener_receives_messages_from_another_process(store: Store, target: str) -> None:
     messages = store.listen("prices")
     program = "import sys, alkstore\nwith alkstore.open(sys.argv[1]) as store:"
     program += " store.notify('prices', 1)"
@@ -65,7 +65,7 @@ def test_of_another_process(store: Store, target: str) -> None:
     assert next(messages) == 1
 
 
-def test_all_who_listen_get_each_message(store: Store) -> None:
+def test_every_listener_receives_every_message(store: Store) -> None:
     names = ["prices", "x" * 255, "é\"'%I$$;--"]
     listeners = [(name, store.listen(name)) for name in names for _ in range(2)]
     for number in range(3):
@@ -75,7 +75,7 @@ def test_all_who_listen_get_each_message(store: Store) -> None:
         assert take(messages, 3) == [[name, number] for number in range(3)]
 
 
-def test_a_queue_of_the_same_name_is_not_in_the_way(
+def test_a_channel_and_a_queue_of_the_same_name_are_independent(
     store: Store, target: str, seen: ConsumerSpy
 ) -> None:
     messages = store.listen("prices")
@@ -88,7 +88,7 @@ def test_a_queue_of_the_same_name_is_not_in_the_way(
     assert take(messages, 3) == [0, 1, 2]
 
 
-def test_a_stop_ends_it(store: Store) -> None:
+def test_setting_the_stop_token_ends_listen(store: Store) -> None:
     stop = StopToken()
     messages = store.listen("prices", stop=stop)
     store.notify("prices", 1)
@@ -98,7 +98,7 @@ def test_a_stop_ends_it(store: Store) -> None:
     assert list(store.listen("prices", stop=stop)) == []
 
 
-def test_a_closed_store_ends_it(target: str) -> None:
+def test_listen_raises_when_the_store_is_closed(target: str) -> None:
     with alkstore.open(target) as store:
         messages = store.listen("prices")
         threading.Timer(0.1, store.close).start()
@@ -108,7 +108,7 @@ def test_a_closed_store_ends_it(target: str) -> None:
         store.listen("prices")
 
 
-def test_what_python_cannot_decode_is_told_and_passed_over(
+def test_an_undecodable_message_is_logged_and_skipped(
     store: Store, caplog: pytest.LogCaptureFixture
 ) -> None:
     messages = store.listen("prices")
@@ -119,7 +119,7 @@ def test_what_python_cannot_decode_is_told_and_passed_over(
     assert message.startswith("skipped a message on channel 'prices': cannot decode the payload")
 
 
-def test_arguments_are_refused(store: Store) -> None:
+def test_notify_and_listen_reject_invalid_arguments(store: Store) -> None:
     for name in cast("list[str]", ["", "__alkstore_x", "x" * 256, "a\0b", 7]):
         with pytest.raises(InvalidName):
             store.notify(name, 1)
@@ -133,7 +133,7 @@ def test_arguments_are_refused(store: Store) -> None:
 
 
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
-def test_an_iteration_is_not_inherited_by_a_fork(store: Store) -> None:
+def test_a_listener_cannot_be_used_in_a_forked_child(store: Store) -> None:
     messages = store.listen("prices")
     store.notify("prices", 1)
     assert next(messages) == 1
@@ -148,8 +148,8 @@ def test_an_iteration_is_not_inherited_by_a_fork(store: Store) -> None:
     assert next(messages) == 2
 
 
-def test_awaited(target: str) -> None:
-    """It begins with the first `anext`, so others are sent until that has one."""
+def test_an_async_listener_receives_messages(target: str) -> None:
+    """Listening starts at the first `anext`, so the test sends messages until one arrives."""
 
     async def listen() -> None:
         async with alkstore.open_async(target) as store:

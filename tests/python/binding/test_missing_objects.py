@@ -83,7 +83,7 @@ class Database:
                 self.drop(kind, name)
 
     def refusal(self):
-        """What the SQL installer says when it refuses."""
+        """Run the SQL installer, which must fail, and return its error message."""
         with pytest.raises((sqlite3.Error, psycopg.Error)) as refused:
             self.run(alkstore.installer(self.engine))
         self.connection.rollback()
@@ -92,7 +92,7 @@ class Database:
 
 @pytest.fixture
 def database(engine, target):
-    """With two jobs of one serial_key, one of them large, and a consumer that has read an event."""
+    """Has two jobs with the same serial_key, one of them large, and a consumer past one event."""
     with alkstore.open(target) as store:
         store.queue("q").enqueue("x" * 5000, serial_key="k")
         store.queue("q").enqueue(2, serial_key="k")
@@ -123,7 +123,7 @@ def findings(command):
     return {row["subject"]: row["detail"] for row in found}
 
 
-def test_the_list_on_postgres_is_that_of_a_new_installation(postgres):
+def test_the_expected_objects_on_postgres_match_a_new_installation(postgres):
     listed = postgres.rows("SELECT kind, name FROM alkstore._expected_objects")
     assert sorted(listed) == [row[:2] for row in postgres.catalog()]
 
@@ -134,7 +134,7 @@ def test_the_list_on_postgres_is_that_of_a_new_installation(postgres):
 def test_install_recreates_code_and_indexes(database, target, command, kinds):
     complete = database.catalog()
     spared = ["_doctor_objects", "_expected_objects"] if "function" in kinds else []
-    if "view" in kinds and "function" not in kinds:  # the version stays
+    if "view" in kinds and "function" not in kinds:  # keep the version view
         spared.append("alkstore_version")
     database.drop_all(*kinds, but=spared)
     damaged = database.catalog()
@@ -211,7 +211,9 @@ def test_a_lost_table_is_never_recreated_silently(database, engine, target, comm
         assert drain(store) == ["new"]
 
 
-def test_all_tables_dropped_as_by_alembic_autogenerate(database, engine, target):
+def test_dropping_all_tables_like_alembic_autogenerate_is_reported_as_data_loss(
+    database, engine, target
+):
     complete = database.catalog()
     database.drop_all("table")
     refusal = database.refusal()
@@ -222,7 +224,7 @@ def test_all_tables_dropped_as_by_alembic_autogenerate(database, engine, target)
     assert database.catalog() == complete
 
 
-def test_what_remains_works_after_a_loss(database, engine, target):
+def test_the_remaining_data_is_usable_after_accepting_data_loss(database, engine, target):
     lost = {
         "sqlite": ["__alkstore_key", "__alkstore_payload", "__alkstore_event", "alkstore_enqueue"],
         "postgres": ["_keyed_job", "_event"],
@@ -260,7 +262,7 @@ def test_lost_jobs_hold_no_slots(database, engine, target):
 
 
 @pytest.mark.parametrize("release", ["0.1.0", releases.releases()[-1]])
-def test_an_upgrade_says_so_and_does_not_hide_a_lost_table(
+def test_an_upgrade_is_reported_and_does_not_hide_a_lost_table(
     engine, release, sqlite_path, request, command
 ):
     target = str(sqlite_path) if engine == "sqlite" else request.getfixturevalue("empty_pg_url")
@@ -310,7 +312,7 @@ def test_open_takes_no_write_lock_on_a_complete_file(sqlite_path):
             assert store.queue("q").get_job(1) is None
 
 
-def test_a_refusal_that_is_committed_still_refuses(sqlite_path):
+def test_the_installer_refuses_again_after_a_failed_run_is_committed(sqlite_path):
     """executescript commits what a failed script has left open."""
     alkstore.install(sqlite_path)
     with closing(Database("sqlite", sqlite_path)) as database:
@@ -321,7 +323,7 @@ def test_a_refusal_that_is_committed_still_refuses(sqlite_path):
                 database.run(alkstore.installer("sqlite"))
 
 
-def test_a_read_only_file_says_what_is_missing(sqlite_path):
+def test_installing_into_a_read_only_file_names_the_missing_objects(sqlite_path):
     alkstore.install(sqlite_path)
     with closing(sqlite3.connect(f"file:{sqlite_path}?mode=ro", uri=True)) as read_only:
         assert not installation.install(read_only).needs_install
@@ -331,7 +333,7 @@ def test_a_read_only_file_says_what_is_missing(sqlite_path):
             installation.install(read_only)
 
 
-def test_of_several_installers_one_repairs(database, engine, target):
+def test_exactly_one_of_several_concurrent_installers_repairs(database, engine, target):
     database.drop("view", "alkstore_locks" if engine == "sqlite" else "locks")
     with ThreadPoolExecutor(4) as pool:
         assert sorted(pool.map(alkstore.install, [target] * 4)) == [False, False, False, True]

@@ -30,7 +30,7 @@ def one_line(error: pytest.ExceptionInfo[AlkstoreError]) -> str:
     return text
 
 
-def test_a_file_that_is_no_database(tmp_path: Path) -> None:
+def test_a_file_that_is_not_a_database_raises_unavailable(tmp_path: Path) -> None:
     file = tmp_path / "notes.txt"
     file.write_text("not a database, and long enough to be seen as none\n" * 100)
     for call in (alkstore.open, alkstore.install):
@@ -42,10 +42,10 @@ def test_a_file_that_is_no_database(tmp_path: Path) -> None:
     assert file.read_text().startswith("not a database")
 
 
-def test_what_could_not_be_opened_is_closed(
+def test_a_failed_open_closes_its_connection(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Also while somebody holds the error, and with it all that was there when it was raised."""
+    """The connection is closed even while the exception's traceback still references it."""
     opened: list[sqlite3.Connection] = []
     connect: Any = sqlite3.connect
 
@@ -70,7 +70,9 @@ def test_what_could_not_be_opened_is_closed(
         ("file/app.db", "unable to open database file"),
     ],
 )
-def test_a_path_that_cannot_be_opened(tmp_path: Path, path: str, reason: str) -> None:
+def test_the_error_for_an_unusable_path_gives_the_reason(
+    tmp_path: Path, path: str, reason: str
+) -> None:
     (tmp_path / "folder").mkdir()
     (tmp_path / "file").touch()
     for call in (alkstore.open, alkstore.install):
@@ -81,7 +83,7 @@ def test_a_path_that_cannot_be_opened(tmp_path: Path, path: str, reason: str) ->
         )
 
 
-def test_a_server_that_is_down() -> None:
+def test_an_unreachable_server_raises_unavailable_without_the_password() -> None:
     url = f"postgresql://postgres:secret@127.0.0.1:{free_port()}/postgres"
     for call in (alkstore.open, alkstore.install):
         with pytest.raises(Unavailable) as error:
@@ -101,7 +103,7 @@ def test_a_server_that_is_down() -> None:
         "postgresql://u:se/ret@127.0.0.1:1/db",
     ],
 )
-def test_a_url_that_is_broken_is_not_shown_as_it_may_hold_a_password(url: str) -> None:
+def test_a_malformed_url_is_not_shown_because_it_may_contain_a_password(url: str) -> None:
     for call in (alkstore.open, alkstore.install):
         with pytest.raises(Unavailable, match=r"^invalid PostgreSQL URL: ") as error:
             call(url)
@@ -111,7 +113,7 @@ def test_a_url_that_is_broken_is_not_shown_as_it_may_hold_a_password(url: str) -
 
 
 @pytest.mark.parametrize("url", ["postgresql://[::1", "postgresql://localhost/?nonsense=1"])
-def test_a_url_that_is_none(url: str) -> None:
+def test_an_invalid_url_raises_unavailable(url: str) -> None:
     with pytest.raises(Unavailable, match="invalid PostgreSQL URL"):
         alkstore.open(url)
 
@@ -131,7 +133,7 @@ def test_a_url_that_is_none(url: str) -> None:
         "Host=localhost;Password=secret",
     ],
 )
-def test_a_target_of_neither_engine(
+def test_an_unsupported_target_is_rejected_and_creates_no_file(
     target: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -143,7 +145,7 @@ def test_a_target_of_neither_engine(
     assert list(tmp_path.iterdir()) == []
 
 
-def test_a_file_may_have_any_name_after_a_folder(tmp_path: Path, monkeypatch: Any) -> None:
+def test_a_directory_prefix_allows_any_file_name(tmp_path: Path, monkeypatch: Any) -> None:
     monkeypatch.chdir(tmp_path)
     for name in ("host=localhost", "sqlite:app.db"):
         assert alkstore.install(f"./{name}")
@@ -151,40 +153,46 @@ def test_a_file_may_have_any_name_after_a_folder(tmp_path: Path, monkeypatch: An
 
 
 @pytest.mark.parametrize("schema", ["", "a\0b", None, 5])
-def test_a_schema_name_that_is_none(schema: Any) -> None:
+def test_an_invalid_schema_name_is_rejected(schema: Any) -> None:
     for call in (alkstore.open, alkstore.install):
         with pytest.raises(InvalidName, match="schema"):
             call("postgresql://localhost/app", schema=schema)
 
 
 @pytest.mark.parametrize("pool_size", [0, -1, "x", None, 1.5])
-def test_a_pool_size_that_is_none(pool_size: Any) -> None:
+def test_an_invalid_pool_size_is_rejected(pool_size: Any) -> None:
     with pytest.raises(InvalidOption, match="pool_size"):
         alkstore.open("postgresql://localhost/app", pool_size=pool_size)
 
 
 @pytest.mark.parametrize("timeout", [-1, float("nan"), float("inf")])
-def test_a_busy_timeout_that_is_none(sqlite_path: Path, timeout: float) -> None:
+def test_an_invalid_busy_timeout_is_rejected(sqlite_path: Path, timeout: float) -> None:
     with pytest.raises(InvalidOption, match="busy_timeout_s"):
         alkstore.open(sqlite_path, busy_timeout_s=timeout)
     assert not sqlite_path.exists()
 
 
-def test_a_postgresql_database_without_the_schema(empty_pg_url: str, pg_url: str) -> None:
+def test_a_postgresql_database_without_the_schema_raises_not_installed(
+    empty_pg_url: str, pg_url: str
+) -> None:
     with pytest.raises(NotInstalled, match="alkstore install URL"):
         alkstore.open(empty_pg_url)
     with pytest.raises(NotInstalled, match="in schema a b; run: alkstore install --schema 'a b' U"):
         alkstore.open(pg_url, schema="a b")
 
 
-def test_postgresql_without_its_driver(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_missing_postgresql_driver_is_reported_with_the_pip_command(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.delitem(sys.modules, "alkstore.engines.postgres.engine", raising=False)
     monkeypatch.setitem(sys.modules, "psycopg", None)
     with pytest.raises(Unavailable, match=r"pip install 'psycopg\[binary\]'"):
         alkstore.open("postgresql://localhost/app")
 
 
-def test_sqlite_older_than_the_floor(sqlite_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_unsupported_sqlite_version_is_rejected(
+    sqlite_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(sqlite3, "sqlite_version_info", (3, 37, 2))
     with pytest.raises(Unavailable, match=r"SQLite 3\.38 or later is required"):
         alkstore.open(sqlite_path)
@@ -195,7 +203,7 @@ def test_sqlite_older_than_the_floor(sqlite_path: Path, monkeypatch: pytest.Monk
 @pytest.mark.parametrize(
     ("engine", "version"), [("sqlite", "1.0.0"), ("postgres", "1.0.0"), ("postgres", "0.1.0")]
 )
-def test_a_schema_too_old_or_too_new_is_named_before_a_job_is_touched(
+def test_open_rejects_an_incompatible_schema_version_and_keeps_the_jobs(
     engine: str, target: str, version: str
 ) -> None:
     with alkstore.open(target) as store:
@@ -211,7 +219,7 @@ def test_a_schema_too_old_or_too_new_is_named_before_a_job_is_touched(
         assert store.queue("q").get_job(job_id) is not None
 
 
-def test_a_later_schema_is_used_and_left_alone(engine: str, target: str) -> None:
+def test_a_newer_compatible_schema_is_used_and_not_downgraded(engine: str, target: str) -> None:
     alkstore.install(target)
     pretend_version(engine, target, "0.10.0")  # later than 0.2.0
     assert alkstore.install(target) is False
@@ -234,7 +242,9 @@ def pretend_version(engine: str, target: str, version: str) -> None:
             )
 
 
-def test_the_forms_of_a_sqlite_target(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_every_form_of_a_sqlite_target_is_accepted(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.chdir(tmp_path)
     file = tmp_path / "app.db"
     for number, target in enumerate(
@@ -255,7 +265,7 @@ def test_a_database_in_utf_16_is_refused(sqlite_path: Path) -> None:
         alkstore.open(sqlite_path)
 
 
-def test_a_call_on_a_file_that_cannot_be_written(sqlite_path: Path) -> None:
+def test_writing_to_a_read_only_file_raises_unavailable(sqlite_path: Path) -> None:
     with alkstore.open(sqlite_path) as store, store.transaction() as tx:
         tx.connection.execute("CREATE TABLE mine (x)")
     reading = sqlite3.connect(f"file:{sqlite_path}?mode=ro", uri=True)

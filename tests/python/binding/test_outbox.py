@@ -47,7 +47,7 @@ def outbox(store: Store) -> Outbox:
 
 @contextmanager
 def running(loop: Callable[..., None], *arguments: Any) -> Iterator[None]:
-    """outbox.run(…) or the like in a thread of its own, stopped at the end."""
+    """Run a loop such as outbox.run() in a thread, and stop it at the end of the block."""
     stop = StopToken()
     thread = threading.Thread(target=loop, args=arguments, kwargs={"stop": stop}, daemon=True)
     thread.start()
@@ -61,7 +61,7 @@ def running(loop: Callable[..., None], *arguments: Any) -> Iterator[None]:
 
 @pytest.fixture
 def run() -> Iterator[Callable[..., None]]:
-    """Starts what runs until the end of the test."""
+    """A function that runs a loop in a thread until the end of the test."""
     with ExitStack() as stack:
         yield lambda *arguments: stack.enter_context(running(*arguments))
 
@@ -75,7 +75,7 @@ def read(outbox: Outbox | Queue, job_id: int) -> JobRecord:
 # -- the calls ------------------------------------------------------------------------------------
 
 
-def test_a_message_is_a_job_with_the_default_stamps(
+def test_a_message_is_a_job_with_the_default_options(
     store: Store, outbox: Outbox, clock: Clock
 ) -> None:
     queue = store.queue("mail")
@@ -112,7 +112,7 @@ def test_wrong_arguments_are_refused_and_add_nothing(store: Store, outbox: Outbo
     assert store._engine.execute(store._calls.next_due(outbox._queue)) is None
 
 
-def test_a_queue_and_an_outbox_of_one_name_have_nothing_in_common(
+def test_a_queue_and_an_outbox_of_the_same_name_are_independent(
     store: Store, outbox: Outbox
 ) -> None:
     queue, another = store.queue("mail"), store.outbox("post")
@@ -129,7 +129,7 @@ def test_a_queue_and_an_outbox_of_one_name_have_nothing_in_common(
     assert queue.cancel(job) is True
 
 
-def test_calls_of_a_closed_store_say_so(store: Store, outbox: Outbox) -> None:
+def test_outbox_calls_on_a_closed_store_raise_store_closed(store: Store, outbox: Outbox) -> None:
     store.close()
     for call in (
         lambda: outbox.enqueue(1),
@@ -145,18 +145,18 @@ def test_calls_of_a_closed_store_say_so(store: Store, outbox: Outbox) -> None:
 # -- names ----------------------------------------------------------------------------------------
 
 
-def test_a_bad_name_is_refused_when_the_outbox_is_made(store: Store) -> None:
+def test_creating_an_outbox_rejects_an_invalid_name(store: Store) -> None:
     for name in (*BAD_NAMES, *RESERVED_NAMES, *NOT_TEXT, "n" * 238, "é" * 119):
         with pytest.raises(InvalidName):
             store.outbox(name)
 
 
-def test_the_name_rule_of_the_package_is_that_of_the_engines(store: Store) -> None:
+def test_python_and_sql_validate_outbox_names_identically(store: Store) -> None:
     good = [name for name in GOOD_NAMES if len(name.encode()) <= 237]
     bad = ["", "n" * 238, "é" * 119, *RESERVED_NAMES, "__alkstore_outbox_mail"]
     for name in [*good, "n" * 237, "é" * 118, *bad]:
         outbox = store.outbox("mail")
-        outbox._queue = outbox_queue_name(name)  # past the package's own check
+        outbox._queue = outbox_queue_name(name)  # bypass the validation in Python
         by_engine = refusal(lambda outbox=outbox: outbox.enqueue(1))
         assert by_engine is (InvalidName if name in bad else None), name
         assert refusal(lambda name=name: store.outbox(name)) is by_engine, name
@@ -171,7 +171,7 @@ class Abandon(Exception):
 
 @pytest.fixture
 def orders(store: Store) -> Callable[[], list[int]]:
-    """The business table, and what is committed in it."""
+    """Creates an application table. Returns a function that lists its committed rows."""
     with store.transaction() as tx:
         tx.connection.execute("CREATE TABLE orders (id integer)")
 
@@ -189,7 +189,7 @@ def place(outbox: Outbox, order: int, tx: Any) -> int:
     return outbox.enqueue({"order": order}, tx=tx)
 
 
-def test_a_message_goes_out_if_and_only_if_its_transaction_commits(
+def test_a_message_is_delivered_if_and_only_if_its_transaction_commits(
     store: Store, outbox: Outbox, orders: Any, run: Any
 ) -> None:
     delivered: SimpleQueue[Any] = SimpleQueue()
@@ -210,8 +210,8 @@ def test_a_message_goes_out_if_and_only_if_its_transaction_commits(
     assert delivered.empty()
 
 
-@pytest.mark.parametrize("engine", ["sqlite", "postgres"])  # with connections that block
-def test_a_connection_of_ones_own_commits_and_rolls_back_too(
+@pytest.mark.parametrize("engine", ["sqlite", "postgres"])  # sync connections only
+def test_a_message_commits_and_rolls_back_with_the_callers_connection(
     engine: str, target: str, outbox: Outbox, orders: Any
 ) -> None:
     with closing(sqlite3.connect(target) if engine == "sqlite" else psycopg.connect(target)) as own:
@@ -231,7 +231,7 @@ def test_a_connection_of_ones_own_commits_and_rolls_back_too(
 # -- delivery -------------------------------------------------------------------------------------
 
 
-def test_what_is_delivered_is_acked(outbox: Outbox, run: Any) -> None:
+def test_a_delivered_message_is_acked(outbox: Outbox, run: Any) -> None:
     delivered: SimpleQueue[JobHandle] = SimpleQueue()
     run(outbox.run, delivered.put)
     for n in range(3):
@@ -243,12 +243,10 @@ def test_what_is_delivered_is_acked(outbox: Outbox, run: Any) -> None:
     assert delivered.empty()
 
 
-def test_no_wake_before_the_commit_and_one_at_the_commit(
-    store: Store, outbox: Outbox, run: Any
-) -> None:
+def test_a_message_wakes_the_worker_only_at_commit(store: Store, outbox: Outbox, run: Any) -> None:
     delivered: SimpleQueue[int] = SimpleQueue()
 
-    def serve(stop: StopToken) -> None:  # where nobody polls
+    def serve(stop: StopToken) -> None:  # the poll interval is too long to find a message
         Worker(store, {outbox: lambda job: delivered.put(job.id)}, stop=stop, poll_s=3600).run()
 
     run(serve)
@@ -285,10 +283,10 @@ def test_one_worker_serves_queues_and_outboxes(store: Store, outbox: Outbox, run
         Worker(store, {"__alkstore_outbox_mail": print})
 
 
-def test_after_a_stop_nothing_is_delivered(outbox: Outbox) -> None:
+def test_no_message_is_delivered_after_shutdown_starts(outbox: Outbox) -> None:
     stop = StopToken()
     first, second = outbox.enqueue(1), outbox.enqueue(2)
-    outbox.run(lambda job: stop.set(), stop=stop)  # it returns
+    outbox.run(lambda job: stop.set(), stop=stop)  # returns after the first message
     assert outbox.get_job(first) is None
     assert read(outbox, second).state == "pending"
 
@@ -296,7 +294,7 @@ def test_after_a_stop_nothing_is_delivered(outbox: Outbox) -> None:
 # -- roles ----------------------------------------------------------------------------------------
 
 
-def test_producer_worker_and_operator_do_their_parts(roles: Roles) -> None:
+def test_producer_worker_and_operator_roles_have_their_outbox_privileges(roles: Roles) -> None:
     with alkstore.open(roles.create("producer")) as store:
         outbox = store.outbox("mail")
         assert [outbox.enqueue(n) for n in range(2)] == [1, 2]

@@ -44,7 +44,7 @@ VALUES: dict[str, Any] = {
 }
 
 
-def test_values_come_back_equal(queue: Queue) -> None:
+def test_payload_values_round_trip(queue: Queue) -> None:
     singles = {name: queue.enqueue(value) for name, value in VALUES.items()}
     in_batch = dict(zip(VALUES, queue.enqueue_batch(VALUES.values()), strict=True))
     handles = {handle.id: handle for handle in queue.claim_batch("w", 99)}
@@ -78,7 +78,7 @@ NOT_JSON: dict[str, Any] = {
 }
 
 
-def test_what_is_not_json_is_refused_and_nothing_is_enqueued(queue: Queue) -> None:
+def test_an_invalid_payload_is_rejected_and_nothing_is_enqueued(queue: Queue) -> None:
     for value in NOT_JSON.values():
         with pytest.raises(InvalidPayload):
             queue.enqueue(value)
@@ -102,7 +102,7 @@ RAW = [
 ]
 
 
-def test_raw_json_comes_back_byte_for_byte(queue: Queue) -> None:
+def test_raw_json_round_trips_byte_for_byte(queue: Queue) -> None:
     for text in RAW:
         ids = [queue.enqueue(RawJson(text)), *queue.enqueue_batch([RawJson(text), [1]])]
         assert ids == sorted(ids)
@@ -146,7 +146,7 @@ ERRORS: dict[str | BaseException, str] = {
 }
 
 
-def test_an_error_text_never_stops_the_transition(queue: Queue) -> None:
+def test_fail_and_retry_accept_any_error_text(queue: Queue) -> None:
     for error, stored in ERRORS.items():
         failed, retried = queue.enqueue_batch([1, 2])
         assert claim(queue).fail(error) is True

@@ -65,7 +65,7 @@ def test_a_job_with_defaults_has_the_documented_columns(queue: Queue) -> None:
     )
 
 
-def test_the_queue_stamps_its_options_onto_each_job(store: Store, clock: Clock) -> None:
+def test_queue_options_are_stored_on_each_job(store: Store, clock: Clock) -> None:
     queue = store.queue(
         "emails",
         visibility_timeout_s=10,
@@ -82,7 +82,7 @@ def test_the_queue_stamps_its_options_onto_each_job(store: Store, clock: Clock) 
     assert read(queue, other).max_attempts == 1
 
 
-def test_options_of_enqueue(queue: Queue) -> None:
+def test_enqueue_options_are_stored_on_the_job(queue: Queue) -> None:
     job_id = queue.enqueue(1, delay_s=60, run_at=after(5), priority=-3, expires_s=90)
     job = read(queue, job_id)
     assert (job.run_at, job.priority, job.expires_at) == (after(60), -3, after(90))
@@ -95,7 +95,7 @@ def test_none_means_the_default(store: Store, clock: Clock) -> None:
     assert job.priority == 0
 
 
-def test_run_at_is_an_instant_cut_to_whole_seconds(queue: Queue) -> None:
+def test_run_at_is_converted_to_utc_and_truncated_to_seconds(queue: Queue) -> None:
     kathmandu = timezone(timedelta(hours=5, minutes=45))
     for run_at, stored in (
         (datetime(2030, 1, 2, 3, 4, 5, 999999, UTC), datetime(2030, 1, 2, 3, 4, 5)),
@@ -108,7 +108,7 @@ def test_run_at_is_an_instant_cut_to_whole_seconds(queue: Queue) -> None:
     assert queue.next_due() == datetime(1, 1, 1, tzinfo=UTC)
 
 
-def test_a_batch_gives_ids_in_the_order_of_its_payloads(queue: Queue) -> None:
+def test_enqueue_batch_returns_ids_in_payload_order(queue: Queue) -> None:
     ids = queue.enqueue_batch(f"job {n}" for n in range(1000))
     assert ids == sorted(ids)
     assert len(set(ids)) == 1000
@@ -137,7 +137,7 @@ def test_counted_attempt_leaves_out_released_claims(queue):
     assert JobHandle(**shared, _store=queue._store).counted_attempt == 3
 
 
-def test_a_claim_gives_a_handle_with_the_columns_of_the_job(queue: Queue, clock: Clock) -> None:
+def test_a_claim_returns_a_handle_with_the_columns_of_the_job(queue: Queue, clock: Clock) -> None:
     queue.enqueue({"to": 7}, priority=2, expires_s=1000)
     clock.advance(5)
     handle = queue.claim_one("worker-1")
@@ -167,12 +167,12 @@ def test_a_claim_gives_a_handle_with_the_columns_of_the_job(queue: Queue, clock:
     )
 
 
-def test_an_empty_queue_gives_none(queue: Queue) -> None:
+def test_claiming_from_an_empty_queue_returns_nothing(queue: Queue) -> None:
     assert queue.claim_one("w") is None
     assert queue.claim_batch("w", 10) == []
 
 
-def test_a_batch_takes_at_most_n(queue: Queue) -> None:
+def test_claim_batch_returns_at_most_n_jobs(queue: Queue) -> None:
     ids = queue.enqueue_batch(range(5))
     assert queue.claim_batch("w", 0) == []
     assert queue.claim_batch("w", -1) == []
@@ -181,10 +181,10 @@ def test_a_batch_takes_at_most_n(queue: Queue) -> None:
     assert [h.id for h in queue.claim_batch("w", 2**63 - 1)] == ids[3:]
 
 
-# -- what a handle does ---------------------------------------------------------------------------
+# -- JobHandle methods -----------------------------------------------------------------------------
 
 
-def test_what_each_call_of_a_handle_does_with_its_job(queue: Queue, clock: Clock) -> None:
+def test_ack_retry_fail_release_and_heartbeat_update_the_job(queue: Queue, clock: Clock) -> None:
     ids = queue.enqueue_batch(range(5))
     acked, retried, failed, released, kept = queue.claim_batch("w", 5)
     clock.advance(100)
@@ -205,7 +205,7 @@ def test_what_each_call_of_a_handle_does_with_its_job(queue: Queue, clock: Clock
     assert not any(handle.ack() for handle in (acked, retried, failed, released))
 
 
-def test_a_handle_s_calls_need_no_arguments(queue: Queue, clock: Clock) -> None:
+def test_retry_fail_and_heartbeat_have_default_arguments(queue: Queue, clock: Clock) -> None:
     queue.enqueue_batch(range(3))
     retried, failed, kept = queue.claim_batch("w", 3)
     clock.advance(100)
@@ -218,7 +218,7 @@ def test_a_handle_s_calls_need_no_arguments(queue: Queue, clock: Clock) -> None:
 
 
 def test_a_handle_is_refused_once_its_claim_was_taken_over(queue: Queue, clock: Clock) -> None:
-    # The same worker name in two lives.
+    # A restarted worker has the same worker ID.
     job_id = queue.enqueue(1)
     old = claim(queue, "pod-1")
     clock.advance(301)
@@ -235,7 +235,7 @@ def test_a_handle_is_refused_once_its_claim_was_taken_over(queue: Queue, clock: 
 # -- calls on the queue ---------------------------------------------------------------------------
 
 
-def test_ack_batch_counts_what_it_accepted(queue: Queue) -> None:
+def test_ack_batch_returns_the_number_of_accepted_acks(queue: Queue) -> None:
     queue.enqueue_batch(range(3))
     handles = queue.claim_batch("w", 3)
     assert queue.cancel(handles[1].id) is True
@@ -245,16 +245,16 @@ def test_ack_batch_counts_what_it_accepted(queue: Queue) -> None:
 
 
 @pytest.mark.parametrize("order", [1, -1])
-def test_ack_batch_takes_two_claims_of_one_job(queue: Queue, clock: Clock, order: int) -> None:
+def test_ack_batch_accepts_a_stale_and_a_current_handle_of_one_job(
+    queue: Queue, clock: Clock, order: int
+) -> None:
     queue.enqueue(1)
     old = claim(queue)
     clock.advance(301)
     assert queue.ack_batch([old, claim(queue)][::order]) == 1
 
 
-def test_ack_batch_takes_bare_ids_without_looking_at_the_attempt(
-    queue: Queue, clock: Clock
-) -> None:
+def test_ack_batch_accepts_job_ids_without_checking_the_attempt(queue: Queue, clock: Clock) -> None:
     ids = queue.enqueue_batch(range(3))
     queue.claim_batch("w", 2)
     assert queue.ack_batch(ids) == 2  # the third was not claimed
@@ -273,7 +273,9 @@ def test_every_call_is_scoped_to_its_queue(store: Store, queue: Queue) -> None:
     assert handle.ack() is True
 
 
-def test_sweep_buries_expired_jobs_and_prunes_dead_ones(store: Store, clock: Clock) -> None:
+def test_sweep_moves_expired_jobs_to_the_dead_letter_queue_and_prunes_old_ones(
+    store: Store, clock: Clock
+) -> None:
     queue = store.queue("q", dead_letter_retention_s=50)
     ids = queue.enqueue_batch(range(2), expires_s=10)
     claim(queue)
@@ -288,7 +290,7 @@ def test_sweep_buries_expired_jobs_and_prunes_dead_ones(store: Store, clock: Clo
     assert queue.get_job(ids[0]) is None
 
 
-def test_next_due_tells_when_to_claim_again(queue: Queue, clock: Clock) -> None:
+def test_next_due_returns_when_a_job_can_next_be_claimed(queue: Queue, clock: Clock) -> None:
     assert queue.next_due() is None
     queue.enqueue(1, delay_s=600)
     assert queue.next_due() == after(600)

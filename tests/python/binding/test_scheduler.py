@@ -32,7 +32,7 @@ pytestmark = pytest.mark.sync_only
 
 LOCKS = {"sqlite": "alkstore_locks", "postgres": "alkstore.locks"}
 LOCK = {"sqlite": "__alkstore_lock", "postgres": "alkstore._lock"}
-# As if the schedules had been there for an hour.
+# Makes the schedules look as if they were created an hour ago.
 LONG_AGO = {
     "sqlite": "UPDATE __alkstore_schedule_2 SET next_run_at = next_run_at - 3600",
     "postgres": "UPDATE alkstore._schedule SET next_run_at = next_run_at - interval '1 hour'",
@@ -67,7 +67,7 @@ class Runner:
 
 @contextmanager
 def running(store: Store, **options: Any) -> Iterator[Runner]:
-    """A runner that is stopped at the end of the block and must then have ended well."""
+    """Run a scheduler during the block, then stop it and check that it raised no error."""
     runner = Runner(store, **options)
     try:
         yield runner
@@ -92,12 +92,12 @@ def assert_each_second_once(fired: list[datetime], at_least: int) -> None:
     assert fired == [fired[0] + timedelta(seconds=second) for second in range(len(fired))]
 
 
-# -- one runner -----------------------------------------------------------------------------------
+# -- one scheduler ---------------------------------------------------------------------------------
 
 
-def test_it_fires_each_boundary_once_and_in_its_second(store: Store, engine: str) -> None:
+def test_the_scheduler_fires_each_boundary_once_and_on_time(store: Store, engine: str) -> None:
     store.schedule("s", "@every 1s", "q", 1)
-    with running(store, ttl_s=3600):  # a third of it is longer than the test waits
+    with running(store, ttl_s=3600):  # a third of the TTL is longer than the test waits
         until(lambda: count(store, engine) >= 3)
     jobs = store.queue("q").claim_batch("w", 100)
     assert_each_second_once([job.run_at for job in jobs], at_least=3)
@@ -105,16 +105,18 @@ def test_it_fires_each_boundary_once_and_in_its_second(store: Store, engine: str
     assert min(job.created_at - job.run_at for job in jobs) <= timedelta(seconds=1)
 
 
-def test_a_stop_ends_it_at_once_and_it_resigns(store: Store, engine: str) -> None:
+def test_the_scheduler_resigns_immediately_at_shutdown(store: Store, engine: str) -> None:
     runner = Runner(store, owner="me", ttl_s=3600)
     until(lambda: leader(store, engine) == "me")
     runner.stop.set()
-    runner.join()  # long before a third of its ttl
+    runner.join()  # long before a third of its TTL
     assert runner.error is None
     assert leader(store, engine) is None
 
 
-def test_a_stop_given_before_means_that_it_does_nothing(store: Store, engine: str) -> None:
+def test_the_scheduler_does_nothing_if_the_stop_token_is_already_set(
+    store: Store, engine: str
+) -> None:
     stop = StopToken()
     stop.set()
     store.schedule("s", "@every 1s", "q", 1)
@@ -133,7 +135,7 @@ def test_owner_and_ttl_are_checked(store: Store) -> None:
 
 
 class Backoff(StopToken):
-    """A token that does not let anybody sleep, and is set after some pauses, which it keeps."""
+    """A token that records each wait instead of sleeping, and sets itself after `number` waits."""
 
     def __init__(self, number: int) -> None:
         super().__init__()
@@ -153,11 +155,11 @@ def pauses(store: Store, ttl_s: int, number: int = 3) -> list[float | None]:
     return stop.lengths
 
 
-def test_without_schedules_it_sleeps_a_third_of_the_ttl(store: Store) -> None:
+def test_the_scheduler_sleeps_a_third_of_the_ttl_without_schedules(store: Store) -> None:
     assert pauses(store, 30) == [10, 10, 10]
 
 
-def test_it_sleeps_until_the_next_boundary(store: Store) -> None:
+def test_the_scheduler_sleeps_until_the_next_boundary(store: Store) -> None:
     store.schedule("later", "@every 1h", "q", 1)
     before = time.time()
     boundary = store.schedule("sooner", "@every 60s", "q", 1).timestamp()
@@ -166,12 +168,12 @@ def test_it_sleeps_until_the_next_boundary(store: Store) -> None:
         assert boundary - time.time() - 0.1 <= pause <= boundary - before + 0.1
 
 
-def test_it_sleeps_no_longer_than_a_third_of_the_ttl(store: Store) -> None:
+def test_the_scheduler_sleeps_at_most_a_third_of_the_ttl(store: Store) -> None:
     store.schedule("s", "@every 1h", "q", 1)
     assert pauses(store, 30) == [10, 10, 10]
 
 
-def test_what_cannot_fire_is_tried_again_each_second(store: Store, engine: str) -> None:
+def test_a_schedule_that_fails_to_fire_is_retried_every_second(store: Store, engine: str) -> None:
     store.schedule("bad", "@every 1h", "q", "bad")
     execute(store, FORBID[engine])
     execute(store, LONG_AGO[engine])
@@ -179,7 +181,7 @@ def test_what_cannot_fire_is_tried_again_each_second(store: Store, engine: str) 
     assert last_errors(store, engine) == {"bad": "no bad payloads"}
 
 
-def test_what_another_is_firing_makes_no_busy_loop(pg_url: str) -> None:
+def test_a_schedule_locked_by_another_transaction_causes_no_busy_loop(pg_url: str) -> None:
     with alkstore.open(pg_url) as store:
         store.schedule("s", "@every 1h", "q", 1)
         execute(store, LONG_AGO["postgres"])
@@ -188,17 +190,19 @@ def test_what_another_is_firing_makes_no_busy_loop(pg_url: str) -> None:
             assert pauses(store, 30) == [0.05, 0.05, 0.05]
 
 
-def test_it_uses_no_connection_of_the_pool(pg_url: str) -> None:
+def test_the_scheduler_uses_no_pooled_connection(pg_url: str) -> None:
     with alkstore.open(pg_url, pool_size=1) as store:
         store.schedule("s", "@every 1h", "q", 1)
         with store.transaction():
             assert len(pauses(store, 30)) == 3
 
 
-# -- many runners ---------------------------------------------------------------------------------
+# -- several schedulers ----------------------------------------------------------------------------
 
 
-def test_who_does_not_lead_waits_for_the_leaders_lapse(store: Store, engine: str) -> None:
+def test_a_standby_scheduler_sleeps_until_the_leaders_lease_expires(
+    store: Store, engine: str
+) -> None:
     store.schedule("s", "@every 1s", "q", 1)
     execute(store, LONG_AGO[engine])
     assert store.lead_schedules("other", 100)
@@ -209,17 +213,19 @@ def test_who_does_not_lead_waits_for_the_leaders_lapse(store: Store, engine: str
     assert count(store, engine) == 0
 
 
-def test_when_a_leader_has_crashed_another_takes_over(store: Store, engine: str) -> None:
+def test_a_standby_scheduler_takes_over_from_a_crashed_leader(store: Store, engine: str) -> None:
     store.schedule("s", "@every 1s", "q", 1)
     assert store.lead_schedules("crashed", 2)
-    # A third of its ttl would be 100 seconds: it must wait for the lapse of the leader's.
+    # A third of its TTL is 100 seconds, so it must wake when the leader's lease expires.
     with running(store, owner="me", ttl_s=300):
         until(lambda: leader(store, engine) == "me")
         until(lambda: count(store, engine) >= 3)
     assert_each_second_once(boundaries(store), at_least=3)
 
 
-def test_when_a_leader_stops_another_goes_on(store: Store, engine: str, target: str) -> None:
+def test_a_standby_scheduler_takes_over_when_the_leader_stops(
+    store: Store, engine: str, target: str
+) -> None:
     store.schedule("s", "@every 1s", "q", 1)
     with alkstore.open(target) as other, running(other, owner="first", ttl_s=3600) as first:
         until(lambda: leader(store, engine) == "first")
@@ -234,7 +240,7 @@ def test_when_a_leader_stops_another_goes_on(store: Store, engine: str, target: 
     assert_each_second_once(boundaries(store), at_least=3)
 
 
-def test_a_lost_leadership_is_told_before_anything_fires(store: Store, engine: str) -> None:
+def test_lost_leadership_raises_before_another_schedule_fires(store: Store, engine: str) -> None:
     store.schedule("s", "@every 1s", "q", 1)
     runner = Runner(store, owner="me", ttl_s=60)
     until(lambda: count(store, engine) >= 1)
@@ -248,7 +254,7 @@ def test_a_lost_leadership_is_told_before_anything_fires(store: Store, engine: s
     assert leader(store, engine) == "thief"
 
 
-# -- trouble --------------------------------------------------------------------------------------
+# -- failures --------------------------------------------------------------------------------------
 
 
 def test_a_bad_schedule_does_not_stop_the_others(store: Store, engine: str) -> None:
@@ -261,7 +267,9 @@ def test_a_bad_schedule_does_not_stop_the_others(store: Store, engine: str) -> N
     assert_each_second_once(boundaries(store), at_least=3)
 
 
-def test_it_survives_a_locked_file(sqlite_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+def test_the_scheduler_survives_a_locked_file(
+    sqlite_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
     with (
         alkstore.open(sqlite_path, busy_timeout_s=0) as store,
         closing(sqlite3.connect(sqlite_path, isolation_level=None)) as writer,
@@ -283,7 +291,7 @@ def _count_in(connection: sqlite3.Connection) -> int:
     return int(jobs)
 
 
-def test_it_survives_a_server_restart(caplog: pytest.LogCaptureFixture) -> None:
+def test_the_scheduler_survives_a_server_restart(caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.INFO)
     with Server() as server:
         alkstore.install(server.url)
@@ -301,10 +309,10 @@ def test_it_survives_a_server_restart(caplog: pytest.LogCaptureFixture) -> None:
                 rows = connection.execute("SELECT run_at FROM alkstore.jobs ORDER BY job_id")
                 fired = [run_at for (run_at,) in rows]
             assert_each_second_once(fired, at_least=10)
-            # It led all the time: nobody else was there.
+            # It remained the leader, because no other scheduler was running.
             assert caplog.messages.count("scheduler me is now the leader") == 1
 
-            # A stop while the server is away is as clean as any.
+            # Shutdown is also clean while the server is down.
             runner = Runner(store, owner="me", ttl_s=6)
             until(lambda: _leader_at(server) == "me")
             server.stop("fast")
@@ -327,7 +335,7 @@ def _leader_at(server: Server) -> str:
     return server.psql("SELECT owner FROM alkstore.locks")
 
 
-def test_it_runs_in_another_schema(empty_pg_url: str) -> None:
+def test_the_scheduler_runs_in_a_custom_schema(empty_pg_url: str) -> None:
     alkstore.install(empty_pg_url, schema="Jobs-2")
     with alkstore.open(empty_pg_url, schema="Jobs-2") as store:
         store.schedule("s", "@every 1h", "q", 1)
@@ -341,7 +349,7 @@ def test_it_runs_in_another_schema(empty_pg_url: str) -> None:
             assert lock.held
 
 
-def test_the_grants_of_a_scheduler_are_enough(pg_url: str) -> None:
+def test_the_scheduler_role_has_enough_privileges(pg_url: str) -> None:
     with alkstore.open(pg_url) as store, closing(Roles(pg_url)) as roles:
         store.schedule("s", "@every 1h", "q", 1)
         execute(store, LONG_AGO["postgres"])
@@ -390,7 +398,7 @@ def test_the_command_runs_until_a_signal(
     assert_each_second_once(boundaries(store), at_least=2)
 
 
-def test_the_command_waits_again_when_it_lost_the_leadership(
+def test_the_command_returns_to_standby_after_losing_leadership(
     store: Store, engine: str, target: str
 ) -> None:
     store.schedule("s", "@every 1s", "q", 1)
@@ -410,7 +418,7 @@ def test_the_command_waits_again_when_it_lost_the_leadership(
     ]
 
 
-def test_the_command_says_what_is_wrong(sqlite_path: Path) -> None:
+def test_the_command_reports_invalid_arguments(sqlite_path: Path) -> None:
     alkstore.install(sqlite_path)
     for arguments, status, said in (
         ([], 2, "alkstore: no database given: pass --url TARGET or set ALKSTORE_URL\n"),

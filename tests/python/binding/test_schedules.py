@@ -58,7 +58,7 @@ def test_options_and_raw_payloads_reach_the_job(store: Store, clock: Clock) -> N
     assert job.expires_at == after(61)
 
 
-def test_unschedule(store: Store, clock: Clock) -> None:
+def test_unschedule_deletes_the_schedule(store: Store, clock: Clock) -> None:
     store.schedule("s", "@every 1s", "q", 1)
     clock.advance(1)
     assert store.unschedule("s") is True
@@ -95,14 +95,14 @@ REFUSED: list[tuple[type[Exception], tuple[Any, ...], dict[str, Any]]] = [
 ]
 
 
-def test_refusals_have_the_same_class_on_both_engines(store: Store, engine: str) -> None:
+def test_invalid_arguments_raise_the_same_error_on_both_engines(store: Store, engine: str) -> None:
     for error, arguments, options in REFUSED:
         with pytest.raises(error):
             store.schedule(*arguments, **options)
     assert execute(store, f"SELECT * FROM {SCHEDULES[engine]}") == []
 
 
-def test_names_are_refused_where_they_cannot_be(store: Store) -> None:
+def test_unschedule_and_leadership_calls_reject_invalid_arguments(store: Store) -> None:
     for call in (store.unschedule, store.resign_schedules):
         with pytest.raises(InvalidName):
             call("")
@@ -112,11 +112,11 @@ def test_names_are_refused_where_they_cannot_be(store: Store) -> None:
         store.unschedule("__alkstore_x")
     with pytest.raises(InvalidOption):
         store.lead_schedules("a", 0)
-    # To fire by a name that cannot be fires nothing.
+    # fire_schedules() does not reject an invalid name. It fires nothing.
     assert store.fire_schedules("") == []
 
 
-def test_leadership(store: Store, clock: Clock) -> None:
+def test_one_owner_leads_until_it_resigns_or_its_lease_expires(store: Store, clock: Clock) -> None:
     assert store.lead_schedules("a", 30) is True
     assert store.lead_schedules("b", 30) is False
     assert store.lead_schedules("a", 10) is True
@@ -128,7 +128,7 @@ def test_leadership(store: Store, clock: Clock) -> None:
     assert store.lead_schedules("a", 30) is True
 
 
-def test_a_closed_store_refuses(target: str) -> None:
+def test_schedule_calls_on_a_closed_store_raise_store_closed(target: str) -> None:
     with alkstore.open(target) as store:
         pass
     calls: list[Callable[[], Any]] = [
@@ -154,7 +154,7 @@ def test_one_bad_schedule_does_not_stop_the_others(store: Store, clock: Clock, e
     clock.advance(10)
     assert [fired[::3] for fired in store.fire_schedules()] == [("a", after(10)), ("c", after(10))]
     assert last_errors(store, engine) == {"a": None, "b": "no bad payloads", "c": None}
-    # It is tried again, alone too, and keeps what it missed.
+    # The failing schedule is retried, also when fired by name, and keeps its missed runs.
     assert store.fire_schedules() == []
     assert store.fire_schedules("b") == []
     clock.advance(10)
@@ -164,7 +164,7 @@ def test_one_bad_schedule_does_not_stop_the_others(store: Store, clock: Clock, e
     assert last_errors(store, engine) == {"a": None, "b": None, "c": None}
 
 
-def test_the_batch_size_holds_beside_a_bad_schedule(
+def test_a_failing_schedule_does_not_count_toward_the_batch_size(
     store: Store, clock: Clock, engine: str
 ) -> None:
     for name, payload in (("a", "bad"), ("b", "good"), ("c", "good")):
@@ -175,10 +175,12 @@ def test_the_batch_size_holds_beside_a_bad_schedule(
     assert batches == [["b"], ["c"], []]
 
 
-# -- many at once ---------------------------------------------------------------------------------
+# -- concurrent calls ------------------------------------------------------------------------------
 
 
-def test_callers_at_once_fire_each_boundary_once(store: Store, clock: Clock, target: str) -> None:
+def test_concurrent_callers_fire_each_boundary_once(
+    store: Store, clock: Clock, target: str
+) -> None:
     callers, rounds, step = 6, 15, 3
     for name in "abc":
         store.schedule(name, "@every 1s", name, 1)
@@ -205,7 +207,7 @@ def test_callers_at_once_fire_each_boundary_once(store: Store, clock: Clock, tar
 
 @contextmanager
 def firing(store: Store, engine: str) -> Iterator[None]:
-    """A firing that is committed at the end of the block."""
+    """Fire the schedules in a transaction that commits at the end of the block."""
     with store.transaction() as tx:
         tx.connection.execute(FIRE[engine]).fetchall()
         yield
@@ -240,7 +242,7 @@ def test_a_leader_killed_between_firing_and_commit_has_fired_nothing(
     assert store.lead_schedules("next", 30) is False
     clock.advance(31)
     assert store.lead_schedules("next", 30) is True
-    # PostgreSQL takes a moment to see that the client is gone; its row is passed over till then.
+    # PostgreSQL takes a moment to notice the disconnect, and skips the locked row until then.
     fired = until(store.fire_schedules)
     assert [f.boundary for f in fired] == [after(10 * n) for n in range(1, 7)]
     assert boundaries(store) == [after(10 * n) for n in range(1, 7)]

@@ -31,7 +31,7 @@ def payloads(events: list[Event]) -> list[Any]:
     return [event.payload for event in events]
 
 
-def test_a_consumer_reads_on_from_where_it_has_saved(orders: Stream, clock: Clock) -> None:
+def test_a_consumer_resumes_from_its_saved_offset(orders: Stream, clock: Clock) -> None:
     assert orders.subscribe("billing") is True
     assert orders.subscribe("billing") is False
     assert orders.publish({"id": 7}) is None  # type: ignore[func-returns-value]
@@ -55,7 +55,7 @@ def test_a_consumer_reads_on_from_where_it_has_saved(orders: Stream, clock: Cloc
     assert orders.read("billing") == []
 
 
-def test_anybody_reads_on_from_an_offset_of_their_own(store: Store, orders: Stream) -> None:
+def test_reading_can_start_after_any_offset(store: Store, orders: Stream) -> None:
     assert orders.last_offset() == 0
     orders.publish(1)
     store.stream("other").publish("other")
@@ -69,7 +69,7 @@ def test_anybody_reads_on_from_an_offset_of_their_own(store: Store, orders: Stre
 
 
 @pytest.mark.parametrize("n", [0, -1, 2, 100, None])
-def test_how_many_are_read(orders: Stream, n: int | None) -> None:
+def test_read_returns_at_most_n_events(orders: Stream, n: int | None) -> None:
     orders.publish_batch(range(101))
     orders.subscribe("c")
     expected = list(range(100 if n is None else max(n, 0)))
@@ -77,7 +77,7 @@ def test_how_many_are_read(orders: Stream, n: int | None) -> None:
     assert payloads(orders.read_after(0, n)) == expected
 
 
-def test_it_belongs_to_the_transaction(store: Store, orders: Stream) -> None:
+def test_publish_and_save_offset_are_transactional(store: Store, orders: Stream) -> None:
     orders.subscribe("c")
     with store.transaction() as tx:
         orders.publish(1, tx=tx)
@@ -93,7 +93,7 @@ def test_it_belongs_to_the_transaction(store: Store, orders: Stream) -> None:
     assert orders.read("c") == events[2:]
 
 
-def test_a_batch_is_published_as_a_whole_or_not_at_all(orders: Stream) -> None:
+def test_publish_batch_is_atomic(orders: Stream) -> None:
     with pytest.raises(InvalidPayload):
         orders.publish_batch([1, RawJson("{")])
     with pytest.raises(InvalidPayload):
@@ -103,7 +103,7 @@ def test_a_batch_is_published_as_a_whole_or_not_at_all(orders: Stream) -> None:
     assert [event.payload_text for event in orders.read_after(0)] == [" 1 ", '{"b":1, "a":1.0}']
 
 
-def test_what_consumers_have_read_is_trimmed(orders: Stream) -> None:
+def test_trim_deletes_only_events_that_all_consumers_have_read(orders: Stream) -> None:
     orders.publish_batch(range(4))
     first, second, _, fourth = orders.read_after(0)
     assert orders.trim_to() == 0
@@ -114,7 +114,7 @@ def test_what_consumers_have_read_is_trimmed(orders: Stream) -> None:
     assert payloads(orders.read_after(0)) == [2, 3]
 
 
-def test_names_are_refused(store: Store, orders: Stream) -> None:
+def test_invalid_stream_and_consumer_names_are_rejected(store: Store, orders: Stream) -> None:
     for name in cast("list[str]", ["", "__alkstore_x", "x" * 256, "a\0b", "\ud800", 7, None]):
         with pytest.raises(InvalidName):
             store.stream(name)
@@ -129,7 +129,7 @@ def test_names_are_refused(store: Store, orders: Stream) -> None:
     assert repr(orders) == "<alkstore.Stream 'orders'>"
 
 
-def test_offsets_are_refused(orders: Stream) -> None:
+def test_invalid_offsets_are_rejected(orders: Stream) -> None:
     orders.publish(1)
     orders.subscribe("c")
     last = orders.last_offset()

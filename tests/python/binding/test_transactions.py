@@ -39,7 +39,7 @@ def queue(store: Store) -> Queue:
 
 @pytest.fixture
 def connect(engine: str, target: str) -> Callable[[], AbstractContextManager[Any]]:
-    """Opens a connection of the caller's own, as the driver makes it by default."""
+    """Opens a connection that the caller owns, with the driver's default settings."""
     if engine == "postgres":
         return lambda: psycopg.connect(target)
     return lambda: closing(sqlite3.connect(target))
@@ -49,7 +49,7 @@ def orders(connection: Any) -> list[int]:
     return [row[0] for row in connection.execute("SELECT id FROM orders ORDER BY id").fetchall()]
 
 
-def test_every_method_takes_tx_by_its_name_alone() -> None:
+def test_tx_is_keyword_only_in_every_method() -> None:
     classes = (Queue, Outbox, Stream, JobHandle, Store)
     methods = [getattr(c, name) for c in classes for name in dir(c)]
     kinds = [
@@ -72,7 +72,7 @@ def test_commit_shows_the_job_and_the_business_row_together(
         job_id = queue.enqueue({"order": 1}, tx=tx)
         ids = queue.enqueue_batch([1, 2], tx=tx)
         assert queue.get_job(job_id, tx=tx) is not None
-        # Before the commit nobody else sees anything.
+        # Other connections see nothing before the commit.
         elsewhere = second.queue("q")
         assert elsewhere.get_job(job_id) is None
         assert elsewhere.next_due() is None
@@ -96,7 +96,7 @@ def test_an_exception_drops_the_job_and_the_business_row_together(
         assert orders(tx.connection) == []
 
 
-def test_the_caller_s_own_errors_come_out_unchanged(store: Store, queue: Queue) -> None:
+def test_errors_from_the_callers_sql_propagate_unchanged(store: Store, queue: Queue) -> None:
     own_errors = (sqlite3.OperationalError, psycopg.errors.UndefinedTable)
     with pytest.raises(own_errors), store.transaction() as tx:
         tx.connection.execute("INSERT INTO missing VALUES (1)")
@@ -135,12 +135,14 @@ def test_a_transaction_that_has_ended_is_refused(store: Store, queue: Queue) -> 
 
 
 @pytest.mark.parametrize("tx", ["tx", 1, object()], ids=["text", "number", "object"])
-def test_what_is_no_transaction_is_refused(queue: Queue, tx: Any) -> None:
+def test_a_tx_of_the_wrong_type_is_rejected(queue: Queue, tx: Any) -> None:
     with pytest.raises(TypeError, match="tx must be a Transaction or"):
         queue.enqueue(1, tx=tx)
 
 
-def test_the_other_engine_s_connection_is_refused(queue: Queue, engine: str, pg_url: str) -> None:
+def test_a_connection_to_the_other_engine_is_rejected(
+    queue: Queue, engine: str, pg_url: str
+) -> None:
     other = sqlite3.connect(":memory:") if engine == "postgres" else psycopg.connect(pg_url)
     with closing(other), pytest.raises(TypeError, match="tx must be a Transaction or"):
         queue.enqueue(1, tx=other)
@@ -149,8 +151,8 @@ def test_the_other_engine_s_connection_is_refused(queue: Queue, engine: str, pg_
 # -- the caller's own connection ------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("engine", ["sqlite", "postgres"])  # with connections that block
-def test_on_the_caller_s_connection_nothing_is_committed_or_begun(
+@pytest.mark.parametrize("engine", ["sqlite", "postgres"])  # sync connections only
+def test_calls_on_the_callers_connection_neither_begin_nor_commit(
     queue: Queue, connect: Any
 ) -> None:
     with connect() as own:
@@ -171,7 +173,9 @@ def test_on_the_caller_s_connection_nothing_is_committed_or_begun(
 # -- threads and forks ----------------------------------------------------------------------------
 
 
-def test_another_thread_s_call_is_no_part_of_the_transaction(store: Store, queue: Queue) -> None:
+def test_a_call_from_another_thread_is_not_part_of_the_transaction(
+    store: Store, queue: Queue
+) -> None:
     other = threading.Thread(target=queue.enqueue, args=(2,))
     with suppress(Abandon), store.transaction() as tx:
         queue.enqueue(1, tx=tx)
@@ -203,7 +207,7 @@ store.close()
 """
 
 
-def test_a_store_is_good_on_both_sides_of_a_fork(target: str, tmp_path: Path) -> None:
+def test_a_store_works_in_parent_and_child_after_a_fork(target: str, tmp_path: Path) -> None:
     done = subprocess.run(
         [sys.executable, "-c", FORK, target], capture_output=True, text=True, check=True
     )
@@ -218,7 +222,7 @@ print(store.queue("q").enqueue(2))
 """
 
 
-def test_a_store_that_is_never_closed_does_not_hold_up_the_program(target: str) -> None:
+def test_an_unclosed_store_does_not_block_program_exit(target: str) -> None:
     program = [sys.executable, "-c", NEVER_CLOSED, target]
     done = subprocess.run(program, capture_output=True, text=True, check=True, timeout=60)
     assert (done.stdout, done.stderr) == ("1\n2\n", "")

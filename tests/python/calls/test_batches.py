@@ -67,7 +67,7 @@ def test_a_trim_is_batched_unless_n_or_tx_is_given(store, monkeypatch):
     assert [event.payload for event in stream.read_after(0)] == [15]
 
 
-def test_async_sweep_and_trim_on_postgres(pg_url, monkeypatch):
+def test_async_sweep_and_trim_are_batched_on_postgres(pg_url, monkeypatch):
     with psycopg.connect(pg_url) as connection:
         connection.execute("SELECT alkstore.enqueue_batch('q', '[1,2,3,4]', expires_s => 1)")
         connection.execute("UPDATE alkstore._job SET expires_at = '2000-01-01'")

@@ -38,7 +38,7 @@ def test_whole_seconds_round_up(value, expected):
 
 
 @pytest.mark.parametrize("convert", [whole_seconds, seconds])
-def test_a_refusal_names_the_parameter_and_the_value(convert):
+def test_the_error_names_the_parameter_and_the_value(convert):
     wrong = [True, False, math.nan, math.inf, -math.inf, "5", b"5", None, -0.5, 2**63, 1e300]
     for value in [*wrong, timedelta(milliseconds=-1)]:
         with pytest.raises(InvalidOption, match=r"^invalid_option: ttl_s must ") as raised:

@@ -64,7 +64,7 @@ def test_a_limit_raised_by_another_client_is_honoured_and_named(target):
         assert len(queue.claim_one("w").payload_text) == LIMIT + 10
 
 
-def test_large_payloads_on_an_async_connection_of_the_caller(engine, target):
+def test_the_size_limit_applies_on_the_callers_async_connection(engine, target):
     import aiosqlite
     import psycopg
 
@@ -132,19 +132,19 @@ def test_500_levels_work_however_deep_the_callers_stack_is(store):
     assert near_the_recursion_limit(lambda: job.payload) == value
 
 
-def test_too_deep_says_so(store):
+def test_a_payload_nested_too_deeply_is_rejected_with_the_depth_limit(store):
     for payload in (nested(200_000), RawJson("[" * 200_000 + "]" * 200_000)):
         for write in writers(store):
             with pytest.raises(InvalidPayload, match=r"too deeply[:.] [Uu]se at most 500 levels"):
                 write(payload)
 
 
-def test_invalid_json_with_many_brackets_is_not_called_too_deep(store):
+def test_invalid_json_with_many_brackets_is_not_reported_as_too_deep(store):
     with pytest.raises(InvalidPayload, match=r"^invalid_payload: the payload is not valid JSON"):
         store.queue("q").enqueue(RawJson("[" + "[]," * 2000 + "]"))
 
 
-def test_a_stored_payload_too_deep_for_python_says_so():
+def test_decoding_a_payload_too_deep_for_python_reports_the_depth_limit():
     with alkstore.open(":memory:") as store:
         store.queue("q").enqueue(1)
         job = store.queue("q").claim_one("w")
@@ -153,7 +153,7 @@ def test_a_stored_payload_too_deep_for_python_says_so():
         _ = job.payload
 
 
-def test_one_payload_is_not_a_batch(store):
+def test_batch_calls_reject_a_single_payload(store):
     queue = store.queue("q")
     for payload in ({"to": 7}, {}, "abc", b"abc", bytearray(b"abc"), RawJson("[1, 2]")):
         for write in (queue.enqueue_batch, store.stream("s").publish_batch):

@@ -34,14 +34,14 @@ PROBLEMS = {
 TRAILING_COMMA = "is not valid JSON: trailing comma at line 1, column 3$"
 
 
-def test_each_cause_on_both_engines(store):
+def test_each_syntax_error_is_reported_with_its_position(store):
     for text, problem in PROBLEMS.items():
         with pytest.raises(InvalidPayload) as raised:
             store.queue("q").enqueue(RawJson(text))
         assert str(raised.value) == f"invalid_payload: the payload is not valid JSON: {problem}"
 
 
-def test_every_call_that_takes_json_text(store, target):
+def test_every_call_that_takes_json_text_reports_the_syntax_error(store, target):
     bad, queue, stream = RawJson("[1,]"), store.queue("q"), store.stream("s")
 
     async def enqueue_async():
@@ -63,6 +63,6 @@ def test_every_call_that_takes_json_text(store, target):
     assert (queue.claim_one("w"), stream.read_after(0)) == (None, [])
 
 
-def test_valid_text_that_python_cannot_decode_is_no_syntax_error():
+def test_valid_json_that_python_cannot_decode_is_not_a_syntax_error():
     for text in ("1" * 5000, "1e400", '"\\ud800"', "[" * 100_000 + "]" * 100_000):
         assert syntax_problem(text) is None

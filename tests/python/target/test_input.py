@@ -68,7 +68,7 @@ def offline(monkeypatch):
 
 
 @pytest.mark.parametrize(("target", "reason"), MISTAKES.items())
-def test_a_mistake_is_named_and_creates_no_file(offline, capsys, target, reason):
+def test_a_mistyped_target_is_explained_and_creates_no_file(offline, capsys, target, reason):
     for call in (alkstore.open, alkstore.install):
         with pytest.raises(InvalidOption, match=re.escape(reason)) as error:
             call(target)

@@ -70,7 +70,7 @@ def test_a_path_is_literal():
         ("a%00b.db", "contains a NUL character"),
     ],
 )
-def test_what_cannot_be_honoured_is_refused(rest, problem):
+def test_an_unsupported_url_is_rejected_and_creates_no_file(rest, problem):
     with pytest.raises(InvalidOption, match=problem):
         alkstore.open(f"sqlite:///{rest}")
     assert os.listdir() == []
@@ -110,10 +110,10 @@ def test_a_file_with_the_literal_name_is_not_abandoned(name, capsys):
         ("postgres://?dbname=old&host=/run", "postgres:///new?host=/run"),
     ],
 )
-def test_another_database_on_the_same_server(url, expected):
+def test_with_database_replaces_only_the_database_name(url, expected):
     assert with_database(url, "new") == expected
 
 
-def test_a_url_from_parameters():
+def test_a_url_built_from_parameters_is_percent_encoded():
     url = postgres_url({"dbname": "a/b", "password": "p @?", "port": 1})
     assert url == "postgresql:///a%2Fb?password=p%20%40%3F&port=1"
