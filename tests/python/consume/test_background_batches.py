@@ -60,7 +60,7 @@ def test_one_sweep_of_a_worker_alternates_between_queues(mode, target, store, cl
     assert [len(dead_ids(store.queue(name))) for name in "ab"] == [8, 4]
 
 
-def test_the_runner_catches_up_without_sleeping(mode, engine, target, store, monkeypatch):
+def test_the_scheduler_catches_up_without_sleeping(mode, engine, target, store, monkeypatch):
     monkeypatch.setattr(scheduler, "BATCH_SIZE", 3)
     monkeypatch.setattr(scheduler, "_SHORTEST_SLEEP_S", LONG_S)
     for number in range(7):

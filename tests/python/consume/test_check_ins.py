@@ -33,7 +33,7 @@ Rows = Callable[[], list[tuple[Any, ...]]]
 
 @pytest.fixture
 def often(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Without a first pause, and not every ten seconds."""
+    """Check in immediately and then every 50 ms, instead of every ten seconds."""
     monkeypatch.setattr(maintenance, "_INITIAL_DELAY_S", 0.0)
     monkeypatch.setattr(maintenance, "_CHECK_IN_INTERVAL_S", 0.05)
 
@@ -47,7 +47,7 @@ def workers(store: Store, engine: str) -> Rows:
 
 @pytest.fixture
 def activity(store: Store, engine: str) -> Rows:
-    """By queue, in order: done, retried, failed; then of both histograms what they hold."""
+    """One row per queue: its name, done, retried, failed, and the totals of both histograms."""
     view = {"sqlite": "alkstore_activity", "postgres": "alkstore.activity"}[engine]
     sql = f"SELECT queue, done, retried, failed, waited, took FROM {view}"
 
@@ -64,11 +64,13 @@ def activity(store: Store, engine: str) -> Rows:
     return sums
 
 
-# -- what is told ---------------------------------------------------------------------------------
+# -- contents of a check-in ------------------------------------------------------------------------
 
 
 @pytest.mark.usefixtures("often")
-def test_a_worker_tells_who_is_busy_with_what(store: Store, workers: Rows, gate: Gate) -> None:
+def test_a_worker_reports_its_busy_handlers_for_each_queue(
+    store: Store, workers: Rows, gate: Gate
+) -> None:
     store.queue("q").enqueue_batch([1, 2])
     store.outbox("box").enqueue(1)
     handlers = {"q": gate, "p": gate, store.outbox("box"): gate}
@@ -81,7 +83,7 @@ def test_a_worker_tells_who_is_busy_with_what(store: Store, workers: Rows, gate:
 
 
 @pytest.mark.parametrize("when", ["again and again", "at the end"])
-def test_a_worker_tells_how_attempts_ended(
+def test_a_worker_reports_the_outcomes_of_attempts(
     store: Store, activity: Rows, when: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(
@@ -125,7 +127,7 @@ def test_the_last_check_in_includes_attempts_that_were_not_aggregated_yet(
     until(lambda: activity() == [("q", 2, 0, 0, 2, 2)])
 
 
-def test_a_handler_that_was_given_up_counts_once(store: Store, activity: Rows, gate: Gate) -> None:
+def test_a_timed_out_handler_is_counted_once(store: Store, activity: Rows, gate: Gate) -> None:
     queue = store.queue("q", max_attempts=1)
     job_id = queue.enqueue(1)
     with running(store, {"q": gate}, timeout_s=0.01):
@@ -135,7 +137,7 @@ def test_a_handler_that_was_given_up_counts_once(store: Store, activity: Rows, g
 
 
 @pytest.mark.usefixtures("often")
-def test_a_consumer_tells_while_its_loop_is_at_a_job(
+def test_a_consumer_checks_in_while_it_processes_a_job(
     store: Store, workers: Rows, activity: Rows
 ) -> None:
     begun, go_on = threading.Event(), threading.Event()
@@ -157,7 +159,9 @@ def test_a_consumer_tells_while_its_loop_is_at_a_job(
     assert activity() == [("q", 1, 0, 0, 1, 1)]
 
 
-def test_a_loop_that_goes_on_is_done_with_its_job(store: Store, activity: Rows) -> None:
+def test_consume_counts_an_unsettled_job_as_done_when_the_loop_continues(
+    store: Store, activity: Rows
+) -> None:
     queue = store.queue("q")
     queue.enqueue_batch(["later", "retry", "fail", "release", "ack", "never seen"])
     kept = []
@@ -172,7 +176,7 @@ def test_a_loop_that_goes_on_is_done_with_its_job(store: Store, activity: Rows) 
     until(lambda: activity() == [("q", 2, 1, 1, 4, 4)])
 
 
-def test_who_awaits_is_counted_likewise(
+def test_async_handlers_and_consumers_are_counted(
     store: Store, target: str, activity: Rows, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # The async store is closed right after its loop, which would cut off a slow last check-in.
@@ -197,7 +201,9 @@ def test_who_awaits_is_counted_likewise(
     until(lambda: activity() == [("p", 0, 0, 1, 1, 1), ("q", 1, 1, 0, 2, 2)])
 
 
-def test_a_loop_that_fails_is_not(store: Store, activity: Rows) -> None:
+def test_consume_does_not_count_a_job_as_done_when_the_loop_raises(
+    store: Store, activity: Rows
+) -> None:
     queue = store.queue("q")
     queue.enqueue_batch([1, 2])
     jobs: Any = queue.consume("w")
@@ -208,7 +214,7 @@ def test_a_loop_that_fails_is_not(store: Store, activity: Rows) -> None:
     until(lambda: activity() == [("q", 1, 0, 0, 1, 1)])
 
 
-def test_how_long_jobs_waited(store: Store, engine: str, clock: Clock) -> None:
+def test_wait_times_are_recorded_in_a_histogram(store: Store, engine: str, clock: Clock) -> None:
     queue = store.queue("q")
     queue.enqueue("5 s")
     clock.advance(5)
@@ -224,7 +230,7 @@ def test_how_long_jobs_waited(store: Store, engine: str, clock: Clock) -> None:
     Worker(store, {"q": handle}, stop=stop).run()
     view = {"sqlite": "alkstore_activity", "postgres": "alkstore.activity"}[engine]
     [(waited,)] = until(lambda: execute(store, f"SELECT waited FROM {view}"))
-    # The 14th counts what is less than 8192 ms, and no less than 4096.
+    # The 14th bucket counts waits of at least 4096 ms and less than 8192 ms.
     assert (json.loads(waited) if engine == "sqlite" else waited) == [2, *[0] * 12, 1]
 
 
@@ -232,7 +238,7 @@ def test_how_long_jobs_waited(store: Store, engine: str, clock: Clock) -> None:
     ("ms", "place"),
     [(-5000, 1), (0, 1), (1, 2), (2, 3), (3, 3), (4, 4), (3_600_000, 23)],
 )
-def test_the_places_of_a_histogram(ms: int, place: int) -> None:
+def test_a_duration_is_counted_in_the_right_histogram_bucket(ms: int, place: int) -> None:
     counters = QueueActivity()
     counters.enable()
     counters.finished.append(("ack", START, START, ms))
@@ -240,7 +246,7 @@ def test_the_places_of_a_histogram(ms: int, place: int) -> None:
     assert _histogram(counters.run_times) == [0] * (place - 1) + [1]
 
 
-def test_who_does_not_want_to_tell_need_not(store: Store, workers: Rows, activity: Rows) -> None:
+def test_check_ins_can_be_disabled(store: Store, workers: Rows, activity: Rows) -> None:
     queue = store.queue("q")
     job_id = queue.enqueue(1)
     with running(store, {"q": lambda job: None}, check_in=False):
@@ -248,11 +254,11 @@ def test_who_does_not_want_to_tell_need_not(store: Store, workers: Rows, activit
     assert (workers(), activity()) == ([], [])
 
 
-# -- trouble --------------------------------------------------------------------------------------
+# -- failures --------------------------------------------------------------------------------------
 
 
 @pytest.mark.usefixtures("often")
-def test_what_could_not_be_told_is_told_later(
+def test_counts_from_failed_check_ins_are_sent_later(
     store: Store,
     activity: Rows,
     workers: Rows,
@@ -272,7 +278,7 @@ def test_what_could_not_be_told_is_told_later(
     jobs = queue.enqueue_batch(range(5))
     with running(store, {"q": lambda job: None, "p": print}, worker_id="w"):
         until(lambda: is_gone(queue, *jobs))
-        before = len(failed)  # since when all five are counted, but perhaps not yet to be told
+        before = len(failed)  # all five jobs are counted, but may not be aggregated yet
         until(lambda: min(failed[before:].count(name) for name in "pq") > 3)
         assert workers() == []
         monkeypatch.setattr(calls, "check_in", check_in)

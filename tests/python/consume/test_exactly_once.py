@@ -94,7 +94,7 @@ def test_skipped_and_failed_events_do_not_affect_the_others(
     assert "save_offset" not in caplog.text
 
 
-def test_loop_on_a_sqlalchemy_session(store, engine, target, orders):
+def test_the_loop_works_on_a_sqlalchemy_session(store, engine, target, orders):
     url = f"sqlite:///{target}" if engine == "sqlite" else target.replace("://", "+psycopg2://")
     with Session(create_engine(url, poolclass=NullPool)) as session:
         for event in to_the_end(orders, batch=3):
@@ -109,7 +109,7 @@ def test_loop_on_a_sqlalchemy_session(store, engine, target, orders):
 
 
 @pytest.mark.parametrize("first_end", ["commit", "rollback"])
-def test_a_transaction_that_spans_several_iterations(pg_url, first_end):
+def test_a_transaction_can_span_several_iterations(pg_url, first_end):
     with alkstore.open(pg_url) as store, psycopg.connect(pg_url) as own:
         orders, ends = store.stream("orders"), [getattr(own, first_end)]
         orders.publish_batch(EVENTS)
@@ -124,7 +124,7 @@ def test_a_transaction_that_spans_several_iterations(pg_url, first_end):
         assert orders.read("c") == []
 
 
-def test_async_loop(store, target, orders):
+def test_the_async_loop_processes_each_event_once(store, target, orders):
     async def consume():
         async with alkstore.open_async(target) as opened:
             stream, stop = opened.stream("orders"), StopToken()
@@ -148,7 +148,7 @@ def test_async_loop(store, target, orders):
 
 @pytest.mark.parametrize("saver", [save, save_in_sql])
 @pytest.mark.parametrize("change", ["back", "forward", "unsubscribe"])
-def test_an_operator_changes_the_consumer(store, orders, saver, change):
+def test_the_loop_follows_an_operators_change_to_the_consumer(store, orders, saver, change):
     offsets = [event.offset for event in orders.read_after(0)]
     changes = {
         "back": (lambda: orders.save_offset("c", offsets[1]), [0, 1, 2, 3, 2, 3, *EVENTS[5:]]),
@@ -165,7 +165,9 @@ def test_an_operator_changes_the_consumer(store, orders, saver, change):
     assert effects(store) == expected
 
 
-def test_two_active_readers_that_restart(store, target, orders, monkeypatch):
+def test_two_active_readers_that_restart_process_each_event_once(
+    store, target, orders, monkeypatch
+):
     """Each reader has a lock of its own here, as when one has lost the lock without noticing."""
     names = itertools.count()
     monkeypatch.setattr(stream_consumer, "lock_name", lambda *_: f"lock {next(names)}")
@@ -204,7 +206,7 @@ def test_a_loop_that_keeps_the_previous_offset_itself_gets_the_event_again(store
     assert caplog.text.count("delivering the event again") == 1
 
 
-def test_a_save_that_is_always_false_raises_and_keeps_the_event(orders):
+def test_a_save_that_always_returns_false_raises_and_keeps_the_event(orders):
     def consume():
         for event in to_the_end(orders):
             if event.payload >= 3:
@@ -215,7 +217,7 @@ def test_a_save_that_is_always_false_raises_and_keeps_the_event(orders):
     assert orders.read("c")[0].payload == 3
 
 
-def test_a_false_save_after_the_loop_has_moved_on_is_logged(orders, caplog):
+def test_a_rejected_save_of_an_earlier_event_is_logged(orders, caplog):
     with closing(orders.consume("c")) as events:
         first, _ = next(events), next(events)
         assert not orders.save_offset("c", first.offset, after=first.after)

@@ -79,7 +79,7 @@ def test_a_refused_queue_blocks_no_other_and_keeps_its_counts(
     assert check_ins.done() == [("q5", 1), ("q7", 1), ("q9", 1)]
 
 
-def test_an_outage_is_not_tried_for_every_queue(check_ins: CheckIns) -> None:
+def test_a_check_in_is_not_retried_for_every_queue_during_an_outage(check_ins: CheckIns) -> None:
     check_ins.refused = set(NAMES)
     assert check_ins.send() > _CHECK_IN_INTERVAL_S
     assert check_ins.sizes == [100, 1, 1]

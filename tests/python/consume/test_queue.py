@@ -37,17 +37,17 @@ def queue(store: Store) -> Queue:
 
 
 def enqueue_elsewhere(target: str, *payloads: int, queue: str = "q") -> None:
-    """By another process."""
+    """Enqueue the payloads from another process."""
     program = "import sys, alkstore; store = alkstore.open(sys.argv[1])\nwith store:"
     program += " store.queue(sys.argv[2]).enqueue_batch(map(int, sys.argv[3:]))"
     command = [sys.executable, "-c", program, target, queue, *map(str, payloads)]
     subprocess.run(command, check=True)
 
 
-# -- what it gives --------------------------------------------------------------------------------
+# -- yielded jobs ----------------------------------------------------------------------------------
 
 
-def test_it_gives_what_is_there_in_order_and_claimed_by_the_worker(queue: Queue) -> None:
+def test_consume_yields_claimed_jobs_in_priority_order(queue: Queue) -> None:
     queue.enqueue("second")
     queue.enqueue("first", priority=1)
     given = []
@@ -63,7 +63,9 @@ def test_it_gives_what_is_there_in_order_and_claimed_by_the_worker(queue: Queue)
 
 
 @pytest.mark.parametrize("batch", [1, 3, 100])
-def test_batches_come_one_by_one(queue: Queue, seen: ConsumerSpy, batch: int) -> None:
+def test_consume_claims_in_batches_and_yields_single_jobs(
+    queue: Queue, seen: ConsumerSpy, batch: int
+) -> None:
     queue.enqueue_batch(range(7))
     with Consumer(queue, batch=batch) as consumer:
         until(lambda: seen.waiting(1))
@@ -73,7 +75,7 @@ def test_batches_come_one_by_one(queue: Queue, seen: ConsumerSpy, batch: int) ->
     assert seen.looks[: len(found)] == found
 
 
-def test_an_iterated_job_is_not_settled_by_that(queue: Queue, store: Store, engine: str) -> None:
+def test_iterating_does_not_ack_a_job(queue: Queue, store: Store, engine: str) -> None:
     queue.enqueue_batch([1, 2, 3])
     jobs: Any = queue.consume("w")
     assert next(jobs).payload == 1
@@ -82,7 +84,7 @@ def test_an_iterated_job_is_not_settled_by_that(queue: Queue, store: Store, engi
     assert states(store, engine) == [(1, "processing", 1), (2, "processing", 1), (3, "pending", 0)]
 
 
-def test_it_gives_no_expired_jobs(queue: Queue, target: str, seen: ConsumerSpy) -> None:
+def test_consume_skips_expired_jobs(queue: Queue, target: str, seen: ConsumerSpy) -> None:
     queue.enqueue("expired", expires_s=1)
     expires_at = record(queue, 1).expires_at
     assert expires_at is not None
@@ -95,10 +97,12 @@ def test_it_gives_no_expired_jobs(queue: Queue, target: str, seen: ConsumerSpy) 
         until_idle(seen, target)
 
 
-# -- what wakes it --------------------------------------------------------------------------------
+# -- wake-ups --------------------------------------------------------------------------------------
 
 
-def test_a_job_of_this_store_wakes_it(queue: Queue, target: str, seen: ConsumerSpy) -> None:
+def test_an_enqueue_on_the_same_store_wakes_the_consumer(
+    queue: Queue, target: str, seen: ConsumerSpy
+) -> None:
     with Consumer(queue) as consumer:
         for number in range(3):
             until_idle(seen, target)
@@ -106,14 +110,16 @@ def test_a_job_of_this_store_wakes_it(queue: Queue, target: str, seen: ConsumerS
             consumer.expect(*range(number + 1))
 
 
-def test_a_job_of_another_process_wakes_it(queue: Queue, target: str, seen: ConsumerSpy) -> None:
+def test_an_enqueue_in_another_process_wakes_the_consumer(
+    queue: Queue, target: str, seen: ConsumerSpy
+) -> None:
     with Consumer(queue) as consumer:
         until_idle(seen, target)
         enqueue_elsewhere(target, 1, 2)
         consumer.expect(1, 2)
 
 
-def test_a_job_wakes_it_when_it_is_committed(
+def test_an_enqueue_wakes_the_consumer_only_at_commit(
     queue: Queue, target: str, store: Store, seen: ConsumerSpy
 ) -> None:
     with Consumer(queue) as consumer:
@@ -129,7 +135,7 @@ def test_a_job_wakes_it_when_it_is_committed(
 
 
 @pytest.mark.parametrize("call", ["release", "retry"])
-def test_a_job_handed_back_wakes_it(
+def test_a_release_or_retry_wakes_the_consumer(
     queue: Queue, target: str, seen: ConsumerSpy, call: str
 ) -> None:
     queue.enqueue(1)
@@ -156,7 +162,7 @@ def test_a_delayed_job_is_claimed_when_it_is_due(
         assert job.run_at <= job.claimed_at <= job.run_at + SOON
 
 
-def test_a_retry_comes_when_its_backoff_is_over(
+def test_a_retried_job_is_claimed_after_its_delay(
     queue: Queue, target: str, seen: ConsumerSpy
 ) -> None:
     def work(job: JobHandle) -> None:
@@ -171,7 +177,9 @@ def test_a_retry_comes_when_its_backoff_is_over(
     assert timedelta(seconds=1) <= waited <= SOON
 
 
-def test_a_claim_that_lapses_is_taken_over(store: Store, target: str, seen: ConsumerSpy) -> None:
+def test_a_job_is_claimed_again_when_its_lease_expires(
+    store: Store, target: str, seen: ConsumerSpy
+) -> None:
     queue = store.queue("q", visibility_timeout_s=1)
     queue.enqueue(1)
     lost = queue.claim_one("crashed")
@@ -183,8 +191,10 @@ def test_a_claim_that_lapses_is_taken_over(store: Store, target: str, seen: Cons
     assert timedelta(seconds=1) <= late <= SOON
 
 
-@pytest.mark.usefixtures("silent")  # a commit before the claim is a second wake
-def test_one_queue_does_not_wake_the_other(store: Store, target: str, seen: ConsumerSpy) -> None:
+@pytest.mark.usefixtures("silent")  # a commit before the claim would cause a second wake-up
+def test_an_enqueue_does_not_wake_consumers_of_other_queues(
+    store: Store, target: str, seen: ConsumerSpy
+) -> None:
     with Consumer(store.queue("q"), "for q") as q, Consumer(store.queue("p"), "for p") as p:
         until_idle(seen, target, 2)
         seen.clear()
@@ -206,7 +216,9 @@ def test_one_queue_does_not_wake_the_other(store: Store, target: str, seen: Cons
 NAMES = ["Q", "é" * 100, "x" * 63, "x" * 63 + "1", "x" * 63 + "2", "x" * 255, "\"'%I$$;--"]
 
 
-def test_every_name_can_be_waited_for(store: Store, target: str, seen: ConsumerSpy) -> None:
+def test_wake_ups_work_for_long_and_unusual_queue_names(
+    store: Store, target: str, seen: ConsumerSpy
+) -> None:
     with ExitStack() as stack:
         consumers = [stack.enter_context(Consumer(store.queue(name))) for name in NAMES]
         until_idle(seen, target, len(NAMES))
@@ -215,7 +227,7 @@ def test_every_name_can_be_waited_for(store: Store, target: str, seen: ConsumerS
             consumer.expect(name)
 
 
-def test_what_is_enqueued_while_it_works_is_not_missed(
+def test_a_job_enqueued_while_the_consumer_is_busy_is_not_missed(
     queue: Queue, target: str, seen: ConsumerSpy
 ) -> None:
     def work(job: JobHandle) -> None:
@@ -229,7 +241,7 @@ def test_what_is_enqueued_while_it_works_is_not_missed(
         consumer.expect(1, 2, 3, 4, 5)
 
 
-def test_the_poll_finds_what_no_wake_told_of(
+def test_polling_finds_a_job_whose_notification_was_lost(
     queue: Queue, target: str, seen: ConsumerSpy, store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with Consumer(queue, poll_s=0.3) as consumer:
@@ -246,8 +258,10 @@ def test_the_poll_finds_what_no_wake_told_of(
 # -- several consumers ----------------------------------------------------------------------------
 
 
-def test_a_find_passes_the_wake_on(queue: Queue, target: str, seen: ConsumerSpy) -> None:
-    # One commit, one wake, and jobs for all: nobody ends his before everybody has one.
+def test_a_consumer_that_finds_a_job_wakes_the_next_consumer(
+    queue: Queue, target: str, seen: ConsumerSpy
+) -> None:
+    # One commit sends one notification. No job finishes until every consumer has one.
     everybody = threading.Barrier(4)
 
     def work(job: JobHandle) -> None:
@@ -264,7 +278,9 @@ def test_a_find_passes_the_wake_on(queue: Queue, target: str, seen: ConsumerSpy)
     assert sorted(consumer.payloads for consumer in consumers) == [[1], [2], [3], [4]]
 
 
-def test_each_job_is_given_to_one(queue: Queue, target: str, seen: ConsumerSpy) -> None:
+def test_each_job_goes_to_exactly_one_consumer(
+    queue: Queue, target: str, seen: ConsumerSpy
+) -> None:
     with ExitStack() as stack:
         consumers = [
             stack.enter_context(Consumer(queue, f"w{n}", batch=1 + n % 2)) for n in range(4)
@@ -278,8 +294,8 @@ def test_each_job_is_given_to_one(queue: Queue, target: str, seen: ConsumerSpy) 
     assert given == Counter(range(100))
 
 
-@pytest.mark.usefixtures("silent")  # a commit before the claim is a second wake
-def test_one_wake_rings_one_consumer(
+@pytest.mark.usefixtures("silent")  # a commit before the claim would cause a second wake-up
+def test_a_notification_wakes_only_one_consumer(
     queue: Queue, engine: str, target: str, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ignore_other_transactions(monkeypatch)
@@ -300,7 +316,7 @@ def test_one_wake_rings_one_consumer(
         seen.clear()
         queue.enqueue(1)
         assert at_work.wait(60)
-        # Who found it told one other, who found nothing; then nobody has a reason to look.
+        # The consumer that found the job woke one other, which found nothing and woke no more.
         until(lambda: len(seen.looks) == 2)
         until_idle(seen, target, 4)
         (finder, found), (other, none) = seen.looks
@@ -311,9 +327,9 @@ def test_one_wake_rings_one_consumer(
         assert seen.looks[2:] == [(finder, 0)]
 
 
-def test_who_leaves_hands_on_what_he_was_told(store: Store) -> None:
+def test_an_unsubscribing_consumer_passes_on_its_wake_up(store: Store) -> None:
     wakes, first, second = store._engine.notifier, Wakeup(), Wakeup()
-    wakes._thread = threading.current_thread()  # one of its own wakes all when it begins to listen
+    wakes._thread = threading.current_thread()  # a real thread would wake everyone when it starts
     with wakes.subscribe("q", second) as left_behind, wakes.subscribe("p", Wakeup()) as other:
         other.arm()
         with wakes.subscribe("q", first) as leaving:
@@ -326,7 +342,7 @@ def test_who_leaves_hands_on_what_he_was_told(store: Store) -> None:
         assert not other.woken
 
 
-def test_when_who_knew_of_a_delayed_job_leaves_another_claims_it_when_due(
+def test_a_delayed_job_is_claimed_on_time_after_the_notified_consumer_stops(
     queue: Queue, target: str, seen: ConsumerSpy
 ) -> None:
     with ExitStack() as stack:
@@ -335,7 +351,7 @@ def test_when_who_knew_of_a_delayed_job_leaves_another_claims_it_when_due(
         }
         until_idle(seen, target, 2)
         seen.clear()
-        queue.enqueue(1, delay_s=3)  # at least two, in which the one is to leave
+        queue.enqueue(1, delay_s=3)  # leaves at least two seconds for one consumer to stop
         if target.startswith("postgresql:"):
             until(lambda: seen.looks)
         until_idle(seen, target, 2)

@@ -43,12 +43,14 @@ def queue(store: Store) -> Queue:
     return store.queue("q")
 
 
-def test_a_stop_ends_it_at_once(queue: Queue, target: str, seen: ConsumerSpy) -> None:
+def test_an_idle_consumer_stops_immediately(queue: Queue, target: str, seen: ConsumerSpy) -> None:
     with Consumer(queue):
         until_idle(seen, target)
 
 
-def test_a_stop_given_before_means_that_it_claims_nothing(queue: Queue, seen: ConsumerSpy) -> None:
+def test_consume_claims_nothing_if_the_stop_token_is_already_set(
+    queue: Queue, seen: ConsumerSpy
+) -> None:
     queue.enqueue(1)
     stop = StopToken()
     stop.set()
@@ -56,9 +58,7 @@ def test_a_stop_given_before_means_that_it_claims_nothing(queue: Queue, seen: Co
     assert seen.looks == []
 
 
-def test_a_stop_ends_it_between_the_jobs_of_a_batch(
-    queue: Queue, store: Store, engine: str
-) -> None:
+def test_consume_stops_between_the_jobs_of_a_batch(queue: Queue, store: Store, engine: str) -> None:
     queue.enqueue_batch([1, 2, 3, 4])
     stop = StopToken()
     for job in queue.consume("w", batch=3, stop=stop):
@@ -67,7 +67,9 @@ def test_a_stop_ends_it_between_the_jobs_of_a_batch(
     assert states(store, engine) == [(2, "pending", 0), (3, "pending", 0), (4, "pending", 0)]
 
 
-def test_a_break_releases_what_was_not_reached(queue: Queue, store: Store, engine: str) -> None:
+def test_breaking_out_of_the_loop_releases_prefetched_jobs(
+    queue: Queue, store: Store, engine: str
+) -> None:
     queue.enqueue_batch([1, 2, 3, 4])
     for job in queue.consume("w", batch=3):
         assert job.payload == 1
@@ -80,7 +82,7 @@ def test_a_break_releases_what_was_not_reached(queue: Queue, store: Store, engin
     ]
 
 
-def test_an_exception_releases_what_was_not_reached(
+def test_an_exception_in_the_loop_releases_prefetched_jobs(
     queue: Queue, store: Store, engine: str
 ) -> None:
     def work(job: JobHandle) -> None:
@@ -92,7 +94,9 @@ def test_an_exception_releases_what_was_not_reached(
     assert states(store, engine) == [(1, "processing", 1), (2, "pending", 0), (3, "pending", 0)]
 
 
-def test_what_is_released_is_anothers_at_once(queue: Queue, target: str, seen: ConsumerSpy) -> None:
+def test_another_consumer_claims_released_jobs_immediately(
+    queue: Queue, target: str, seen: ConsumerSpy
+) -> None:
     queue.enqueue_batch([1, 2, 3])
     jobs: Any = queue.consume("w", batch=3)
     assert next(jobs).payload == 1
@@ -102,18 +106,20 @@ def test_what_is_released_is_anothers_at_once(queue: Queue, target: str, seen: C
         consumer.expect(2, 3)
 
 
-def test_jobs_whose_claim_lapsed_before_their_turn_are_left_out(store: Store) -> None:
+def test_a_prefetched_job_whose_lease_expired_is_skipped(store: Store) -> None:
     queue = store.queue("q", visibility_timeout_s=3)
     queue.enqueue_batch([1, 2])
     jobs: Any = queue.consume("w", batch=2, poll_s=NEVER_S)
     first = next(jobs)
     until(lambda: datetime.now(UTC) > first.claim_expires_at + timedelta(seconds=2))
-    # The second had lapsed like the first; both are claimed anew.
+    # The leases of both jobs have expired, so both are claimed again.
     assert [(job.payload, job.attempt) for job in (next(jobs), next(jobs))] == [(1, 2), (2, 2)]
     jobs.close()
 
 
-def test_what_has_lapsed_is_not_released(store: Store, engine: str) -> None:
+def test_a_prefetched_job_that_another_worker_took_over_is_not_released(
+    store: Store, engine: str
+) -> None:
     queue = store.queue("q", visibility_timeout_s=1)
     queue.enqueue_batch([1, 2])
     jobs: Any = queue.consume("w", batch=2)
@@ -124,7 +130,7 @@ def test_what_has_lapsed_is_not_released(store: Store, engine: str) -> None:
     assert states(store, engine) == [(1, "processing", 2), (2, "processing", 2)]
 
 
-def test_what_cannot_be_used_is_refused_at_once(queue: Queue) -> None:
+def test_consume_rejects_invalid_arguments_before_iteration(queue: Queue) -> None:
     bad: Any
     for bad in ("a\0b", "\ud800", 7, None, "", "x" * 256):
         with pytest.raises(InvalidName):
@@ -139,7 +145,7 @@ def test_what_cannot_be_used_is_refused_at_once(queue: Queue) -> None:
         queue.consume("w", stop=threading.Event())  # type: ignore[arg-type]
 
 
-def test_a_closed_store_ends_it_with_that_error(queue: Queue, store: Store, target: str) -> None:
+def test_consume_raises_when_the_store_is_closed(queue: Queue, store: Store, target: str) -> None:
     with alkstore.open(target) as other:
         jobs = other.queue("q").consume("w")
         queue.enqueue(1)
@@ -152,7 +158,7 @@ def test_a_closed_store_ends_it_with_that_error(queue: Queue, store: Store, targ
         next(other.queue("q").consume("w"))
 
 
-def test_to_close_the_store_ends_consumers_that_wait(target: str, seen: ConsumerSpy) -> None:
+def test_closing_the_store_ends_waiting_consumers(target: str, seen: ConsumerSpy) -> None:
     with alkstore.open(target) as store, ExitStack() as stack:
         for _ in range(2):
             stack.enter_context(Consumer(store.queue("q"), ends_with=StoreClosed))
@@ -161,7 +167,7 @@ def test_to_close_the_store_ends_consumers_that_wait(target: str, seen: Consumer
     until(lambda: notifier_threads() == [])
 
 
-def test_the_thread_ends_with_the_last_consumer_and_comes_again(
+def test_the_notifier_thread_stops_with_the_last_consumer_and_restarts(
     queue: Queue, store: Store, target: str, seen: ConsumerSpy
 ) -> None:
     until(lambda: notifier_threads() == [])
@@ -171,11 +177,11 @@ def test_the_thread_ends_with_the_last_consumer_and_comes_again(
             assert len(notifier_threads()) == 1
         until(lambda: notifier_threads() == [])
         if target.startswith("postgresql:"):
-            until(lambda: connections(target) <= 1)  # of the pool
+            until(lambda: connections(target) <= 1)  # the pool's connection
 
 
 def connections(url: str) -> int:
-    """Of others to the database."""
+    """The number of other connections to the database."""
     with observer(url) as connection:
         return connection.execute(f"SELECT FROM pg_stat_activity WHERE {OBSERVED}").rowcount
 
@@ -202,7 +208,7 @@ def test_a_signal_ends_a_consumer_that_waits(
     )
     with process:
         assert process.stdout is not None
-        for payload in (1, 2):  # the first may be found without a wake
+        for payload in (1, 2):  # the first may be found without a wake-up
             queue.enqueue(payload)
             assert process.stdout.readline() == f"{payload} True\n"
         process.send_signal(number)
@@ -219,7 +225,7 @@ def test_a_signal_ends_a_consumer_that_waits(
 
 
 def in_a_child(act: Any) -> int:
-    """The exit status of a forked process that does this, all of it: 0 if it went well."""
+    """Call `act` in a forked child. Return the exit status, which is 0 if it raised nothing."""
     pid = os.fork()
     if pid == 0:
         status = 1
@@ -232,14 +238,14 @@ def in_a_child(act: Any) -> int:
 
 
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
-def test_a_fork_while_a_consumer_waits(
+def test_consumers_work_in_parent_and_child_after_a_fork(
     queue: Queue, store: Store, target: str, seen: ConsumerSpy
 ) -> None:
     def consume_and_enqueue() -> None:
         with Consumer(store.queue("p"), "child") as consumer:
             store.queue("p").enqueue("first")
             until(lambda: consumer.jobs)
-            until_idle(seen, target, 2, listeners=2)  # as `seen` was copied with the parent's
+            until_idle(seen, target, 2, listeners=2)  # `seen` includes the parent's consumer
             store.queue("p").enqueue("second")
             consumer.expect("first", "second")
         queue.enqueue("from the child")
@@ -254,7 +260,7 @@ def test_a_fork_while_a_consumer_waits(
 
 
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
-def test_an_iteration_is_not_inherited_by_a_fork(
+def test_a_consume_iterator_cannot_be_used_in_a_forked_child(
     queue: Queue, store: Store, engine: str, target: str
 ) -> None:
     queue.enqueue_batch([1, 2, 3])
@@ -277,9 +283,7 @@ def test_an_iteration_is_not_inherited_by_a_fork(
     jobs.close()
 
 
-def test_what_cannot_be_released_is_told_and_lapses(
-    target: str, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_a_failed_release_is_logged(target: str, caplog: pytest.LogCaptureFixture) -> None:
     with alkstore.open(target) as store:
         store.queue("q").enqueue_batch([1, 2])
         jobs: Any = store.queue("q").consume("w", batch=2)

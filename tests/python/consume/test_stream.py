@@ -39,13 +39,13 @@ def orders(store: Store) -> Stream:
 
 @pytest.fixture(autouse=True)
 def wakes_alone(monkeypatch: pytest.MonkeyPatch) -> None:
-    """It does not look again after a wake that brought nothing."""
+    """Disable the repeated reads that follow a wake-up without new events."""
     monkeypatch.setattr(stream_consumer, "_RECHECK_DELAYS_S", ())
 
 
 @pytest.fixture
 def saves(monkeypatch: pytest.MonkeyPatch) -> list[int]:
-    """The offsets that are saved, from here on; not every second."""
+    """Records the offsets that consumers save, and disables the periodic save."""
     saved = []
     call = stream_consumer.StreamConsumer._call
 
@@ -59,10 +59,10 @@ def saves(monkeypatch: pytest.MonkeyPatch) -> list[int]:
     return saved
 
 
-# -- what it gives --------------------------------------------------------------------------------
+# -- yielded events --------------------------------------------------------------------------------
 
 
-def test_it_begins_at_the_first_event_and_goes_on_from_where_it_was(orders: Stream) -> None:
+def test_consume_starts_at_the_first_event_and_resumes_after_a_restart(orders: Stream) -> None:
     orders.publish_batch([1, 2, 3])
     with StreamConsumerThread(orders) as follower:
         follower.expect(1, 2, 3)
@@ -73,13 +73,13 @@ def test_it_begins_at_the_first_event_and_goes_on_from_where_it_was(orders: Stre
 
 
 @pytest.mark.parametrize("batch", [1, 3, 100])
-def test_batches_come_one_by_one(orders: Stream, batch: int) -> None:
+def test_consume_yields_every_event_with_any_batch_size(orders: Stream, batch: int) -> None:
     orders.publish_batch(range(7))
     with StreamConsumerThread(orders, batch=batch) as follower:
         follower.expect(*range(7))
 
 
-def test_the_event_in_hand_is_not_done(orders: Stream) -> None:
+def test_the_offset_of_an_unfinished_event_is_not_saved(orders: Stream) -> None:
     orders.publish_batch([1, 2, 3])
     events: Any = orders.consume("c")
     assert [next(events).payload for _ in range(2)] == [1, 2]
@@ -87,7 +87,7 @@ def test_the_event_in_hand_is_not_done(orders: Stream) -> None:
     assert [event.payload for event in orders.read("c")] == [2, 3]
 
 
-def test_it_saves_now_and_then_before_a_wait_and_at_the_end(
+def test_the_offset_is_saved_periodically_before_waiting_and_on_exit(
     orders: Stream, seen: ConsumerSpy, saves: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     orders.publish_batch(range(5))
@@ -106,10 +106,10 @@ def test_it_saves_now_and_then_before_a_wait_and_at_the_end(
     assert saves == offsets[:3]
 
 
-# -- what wakes it --------------------------------------------------------------------------------
+# -- wake-ups --------------------------------------------------------------------------------------
 
 
-def test_an_event_wakes_it_when_it_is_committed(
+def test_an_event_wakes_the_consumer_only_at_commit(
     orders: Stream, target: str, store: Store, seen: ConsumerSpy
 ) -> None:
     with StreamConsumerThread(orders) as follower:
@@ -127,7 +127,7 @@ def test_an_event_wakes_it_when_it_is_committed(
         follower.expect(0, 1, 2, 3)
 
 
-def test_an_event_of_another_process_wakes_it(
+def test_an_event_from_another_process_wakes_the_consumer(
     orders: Stream, target: str, seen: ConsumerSpy
 ) -> None:
     program = "import sys, alkstore\nwith alkstore.open(sys.argv[1]) as store:"
@@ -156,7 +156,7 @@ def test_every_consumer_gets_every_event(store: Store, target: str, seen: Consum
                 follower.expect(*([name, n] for n in range(number + 1)))
 
 
-def test_jobs_of_a_queue_of_the_same_name_do_not_wake_it(
+def test_jobs_in_a_queue_of_the_same_name_do_not_wake_the_consumer(
     store: Store, orders: Stream, target: str, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     reads = []
@@ -178,7 +178,7 @@ def test_jobs_of_a_queue_of_the_same_name_do_not_wake_it(
         assert len(reads) <= 2 + (target.startswith("postgresql:"))
 
 
-def test_the_poll_finds_what_no_wake_told_of(
+def test_polling_finds_an_event_whose_notification_was_lost(
     orders: Stream, target: str, seen: ConsumerSpy, store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with StreamConsumerThread(orders, poll_s=0.3) as follower:
@@ -188,10 +188,10 @@ def test_the_poll_finds_what_no_wake_told_of(
         follower.expect(1)
 
 
-# -- who reads ------------------------------------------------------------------------------------
+# -- standby readers and offset changes ------------------------------------------------------------
 
 
-def test_one_reads_and_another_stands_by(
+def test_a_standby_reader_takes_over_when_the_active_reader_stops(
     store: Store, orders: Stream, target: str, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(stream_consumer, "_LOCK_TTL_S", 3)
@@ -207,10 +207,10 @@ def test_one_reads_and_another_stands_by(
             second.expect(3)
 
 
-def test_it_renews_its_lock_on_its_own_connection(
+def test_a_reader_renews_its_lock_without_opening_a_connection(
     store: Store, orders: Stream, target: str, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """To make one for each time is what an idle reader would mostly do."""
+    """Connecting for each renewal would be most of an idle reader's work."""
     monkeypatch.setattr(stream_consumer, "_LOCK_TTL_S", 3)
     made, session = [], store._engine.session
     locks = "alkstore.locks" if target.startswith("postgresql:") else "alkstore_locks"
@@ -226,7 +226,9 @@ def test_it_renews_its_lock_on_its_own_connection(
         assert made == []
 
 
-def test_it_goes_where_somebody_moves_it(orders: Stream, target: str, seen: ConsumerSpy) -> None:
+def test_an_idle_consumer_follows_an_offset_reset(
+    orders: Stream, target: str, seen: ConsumerSpy
+) -> None:
     orders.publish_batch([1, 2])
     with StreamConsumerThread(orders) as follower:
         follower.expect(1, 2)
@@ -236,7 +238,7 @@ def test_it_goes_where_somebody_moves_it(orders: Stream, target: str, seen: Cons
         follower.expect(1, 2, 1, 2, 3)
 
 
-def test_moved_while_it_works_it_goes_there(orders: Stream, saves: list[int]) -> None:
+def test_a_busy_consumer_follows_an_offset_reset(orders: Stream, saves: list[int]) -> None:
     def work(event: Event) -> None:
         if len(follower.jobs) == 2:
             orders.save_offset("c", 0)
@@ -246,7 +248,7 @@ def test_moved_while_it_works_it_goes_there(orders: Stream, saves: list[int]) ->
         follower.expect(1, 2, 3, 1, 2, 3)
 
 
-def test_ended_while_it_works_it_goes_on(orders: Stream) -> None:
+def test_a_busy_consumer_continues_after_being_unsubscribed(orders: Stream) -> None:
     def work(event: Event) -> None:
         if event.payload == 2:
             assert orders.unsubscribe("c")
@@ -259,7 +261,9 @@ def test_ended_while_it_works_it_goes_on(orders: Stream) -> None:
         follower.expect(1, 2, 3, 4)
 
 
-def test_ended_while_it_waits_it_goes_on(orders: Stream, target: str, seen: ConsumerSpy) -> None:
+def test_an_idle_consumer_continues_after_being_unsubscribed(
+    orders: Stream, target: str, seen: ConsumerSpy
+) -> None:
     orders.publish(1)
     with StreamConsumerThread(orders) as follower:
         follower.expect(1)
@@ -274,10 +278,10 @@ class Unlucky(Exception):
 
 
 @pytest.mark.parametrize("save_s", [0.0, 600.0])
-def test_who_saves_in_their_own_transaction_gets_each_event_once(
+def test_saving_the_offset_in_a_transaction_processes_each_event_once(
     store: Store, orders: Stream, monkeypatch: pytest.MonkeyPatch, save_s: float
 ) -> None:
-    """However often consume() saves by itself."""
+    """This holds however often consume() saves the offset itself."""
     monkeypatch.setattr(stream_consumer, "_SAVE_INTERVAL_S", save_s)
     orders.publish_batch(range(20))
     letters, unlucky, stop = store.queue("letters"), {0, 7, 19}, StopToken()
@@ -301,10 +305,10 @@ def test_who_saves_in_their_own_transaction_gets_each_event_once(
     assert [job.payload for job in letters.claim_batch("w", 100)] == list(range(20))
 
 
-# -- how it ends ----------------------------------------------------------------------------------
+# -- shutdown --------------------------------------------------------------------------------------
 
 
-def test_a_closed_store_ends_it(
+def test_consume_raises_when_the_store_is_closed(
     store: Store, orders: Stream, target: str, seen: ConsumerSpy
 ) -> None:
     with StreamConsumerThread(orders, ends_with=StoreClosed):
@@ -313,10 +317,10 @@ def test_a_closed_store_ends_it(
 
 
 @pytest.mark.parametrize("interrupt", [KeyboardInterrupt, SystemExit])
-def test_interrupted_while_it_reads_it_saves_too(
+def test_the_offset_is_saved_when_a_read_is_interrupted(
     orders: Stream, saves: list[int], monkeypatch: pytest.MonkeyPatch, interrupt: type
 ) -> None:
-    """By a ctrl-C, or a signal handler that ends the program."""
+    """The interrupt is a Ctrl-C, or a signal handler that exits the program."""
 
     def interrupted(reader: stream_consumer.StreamConsumer) -> None:
         raise interrupt
@@ -330,7 +334,7 @@ def test_interrupted_while_it_reads_it_saves_too(
     assert [event.payload for event in orders.read("c")] == [3]
 
 
-def test_arguments_are_refused(orders: Stream) -> None:
+def test_consume_rejects_invalid_arguments(orders: Stream) -> None:
     for name in cast("list[str]", ["", "x" * 242, None]):
         with pytest.raises(InvalidName):
             orders.consume(name)
@@ -342,7 +346,7 @@ def test_arguments_are_refused(orders: Stream) -> None:
         orders.consume("c", stop=cast("Any", threading.Event()))
 
 
-def test_an_iteration_is_not_inherited_by_a_fork(orders: Stream) -> None:
+def test_a_consume_iterator_cannot_be_used_in_a_forked_child(orders: Stream) -> None:
     orders.publish_batch([1, 2, 3])
     events: Any = orders.consume("c")
     with closing(events):
@@ -358,7 +362,7 @@ def test_an_iteration_is_not_inherited_by_a_fork(orders: Stream) -> None:
     assert [event.payload for event in orders.read("c")] == [2, 3]
 
 
-def test_awaited(target: str) -> None:
+def test_async_consume_yields_events_and_saves_the_offset(target: str) -> None:
     async def follow() -> None:
         async with alkstore.open_async(target) as store:
             orders = store.stream("orders")
