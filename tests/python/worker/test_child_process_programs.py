@@ -85,7 +85,7 @@ def output():
     return Path("output").read_text()
 
 
-def test_nothing_runs_on_after_the_worker_is_killed(queue):
+def test_no_child_process_survives_when_the_worker_is_killed(queue):
     queue.enqueue({"do": "hang"})
     with program(WORKER.format(options="processes=1")) as worker:
         [tree] = until(lambda: notes("trees"))

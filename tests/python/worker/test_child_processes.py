@@ -258,7 +258,7 @@ def test_the_start_of_a_child_does_not_count_toward_the_time_limit(store, queue)
 
 
 @sqlite_only
-def test_a_crash_costs_only_its_own_job_an_attempt(store, queue, caplog):
+def test_a_crash_uses_an_attempt_of_only_the_crashed_job(store, queue, caplog):
     errors = {
         signal.SIGKILL: "was killed by SIGKILL, possibly because the system ran out of memory",
         signal.SIGUSR1: "was killed by SIGUSR1",
@@ -295,7 +295,7 @@ def test_a_child_that_dies_while_idle_costs_no_attempt(store, queue, caplog):
 
 
 @sqlite_only
-def test_a_child_is_killed_when_its_watchdog_is(store, queue):
+def test_killing_the_watchdog_kills_its_child(store, queue):
     job_id = add(queue, "wait")
     with running(store, HANDLERS, processes=1):
         [pid] = until(lambda: notes("pids"))
@@ -474,7 +474,7 @@ def test_the_first_child_is_started_again_after_a_transient_error(store, queue, 
 
 
 @sqlite_only
-def test_what_cannot_be_sent_to_a_child_is_refused(store):
+def test_unpicklable_callables_and_in_memory_stores_are_rejected(store):
     with pytest.raises(InvalidOption, match=r"the handler of queue 'q' cannot be sent .* pickled"):
         Worker(store, {"q": lambda job: None}, processes=1).run()
     with pytest.raises(InvalidOption, match="the initializer cannot be sent"):

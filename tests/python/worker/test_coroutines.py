@@ -35,14 +35,14 @@ Either = Store | AsyncStore
 
 @pytest.fixture(params=["blocks", "is awaited"])
 def either(request: pytest.FixtureRequest, store: Store) -> Iterator[Either]:
-    """The store, as those have it who block, and as those who await."""
+    """The store, first as a sync Store and then as an AsyncStore."""
     awaited = AsyncStore(store)
     yield store if request.param == "blocks" else awaited
     awaited._threads.shutdown()
 
 
 class AsyncGate:
-    """A coroutine function that lets a test see which jobs it has, and decide when it returns."""
+    """An async handler that records its jobs and waits until the test calls open()."""
 
     def __init__(self) -> None:
         self.begun: list[int] = []
@@ -62,10 +62,12 @@ class AsyncGate:
         self._open.set_result(None)
 
 
-# -- where they run -------------------------------------------------------------------------------
+# -- event loops and concurrency -------------------------------------------------------------------
 
 
-def test_a_thousand_run_at_once_in_one_thread(store: Store, either: Either) -> None:
+def test_a_thousand_async_handlers_run_concurrently_in_one_thread(
+    store: Store, either: Either
+) -> None:
     queue, gate = store.queue("q"), AsyncGate()
     threads: set[int] = set()
 
@@ -74,7 +76,7 @@ def test_a_thousand_run_at_once_in_one_thread(store: Store, either: Either) -> N
         await gate(job)
 
     jobs = queue.enqueue_batch(range(1100))
-    before = threading.active_count()  # with what other tests have left
+    before = threading.active_count()  # includes threads left by other tests
     with running(either, {"q": handle}, concurrency=1000):
         until(lambda: len(gate.begun) == 1000)
         assert threading.active_count() < before + 19
@@ -85,7 +87,7 @@ def test_a_thousand_run_at_once_in_one_thread(store: Store, either: Either) -> N
     until(lambda: not handlers_alive())
 
 
-def test_who_awaits_the_worker_gives_it_the_loop(store: Store) -> None:
+def test_an_async_worker_runs_handlers_on_the_callers_event_loop(store: Store) -> None:
     loops: list[asyncio.AbstractEventLoop] = []
     stop = StopToken()
 
@@ -105,7 +107,7 @@ def test_who_awaits_the_worker_gives_it_the_loop(store: Store) -> None:
     assert loops[0] is loops[1]
 
 
-def test_who_awaits_an_outbox_too(store: Store) -> None:
+def test_an_async_outbox_runs_its_handler_on_the_callers_event_loop(store: Store) -> None:
     delivered: list[tuple[Any, asyncio.AbstractEventLoop]] = []
     stop = StopToken()
 
@@ -124,7 +126,7 @@ def test_who_awaits_an_outbox_too(store: Store) -> None:
     awaited._threads.shutdown()
 
 
-def test_both_kinds_of_handlers_share_the_concurrency(
+def test_sync_and_async_handlers_share_the_concurrency_limit(
     store: Store, either: Either, engine: str, gate: Gate
 ) -> None:
     plain, awaited, async_gate = store.queue("plain"), store.queue("awaited"), AsyncGate()
@@ -133,12 +135,14 @@ def test_both_kinds_of_handlers_share_the_concurrency(
         until(lambda: (len(gate.begun), len(async_gate.begun)) == (3, 3))
         assert count(store, engine, "state = 'processing'") == 6
         async_gate.open()
-        until(lambda: len(gate.begun) == 6)  # in the places that the coroutines have left
+        until(lambda: len(gate.begun) == 6)  # using the slots that the coroutines freed
         gate.open()
         until(lambda: is_gone(plain, *jobs) and is_gone(awaited, *jobs))
 
 
-def test_a_flood_of_plain_jobs_keeps_no_coroutine_waiting(store: Store, either: Either) -> None:
+def test_a_backlog_of_sync_jobs_does_not_starve_async_handlers(
+    store: Store, either: Either
+) -> None:
     flooded, other = store.queue("flooded"), store.queue("other")
     flooded.enqueue_batch(range(400))
     other.enqueue_batch(range(10))
@@ -152,10 +156,10 @@ def test_a_flood_of_plain_jobs_keeps_no_coroutine_waiting(store: Store, either: 
     assert [n for n, queue in enumerate(done) if queue == "other"][-1] < 250
 
 
-# -- how they end ---------------------------------------------------------------------------------
+# -- outcomes --------------------------------------------------------------------------------------
 
 
-def test_no_ending_is_too_odd(
+def test_any_exception_from_an_async_handler_is_recorded(
     store: Store, either: Either, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.CRITICAL, "alkstore")
@@ -178,7 +182,7 @@ def test_no_ending_is_too_odd(
     assert told == [text for _, text in endings]
 
 
-def test_retry_says_when_and_fail_buries(
+def test_retry_sets_the_delay_and_fail_moves_the_job_to_the_dead_letter_queue(
     store: Store, either: Either, caplog: pytest.LogCaptureFixture
 ) -> None:
     queue = store.queue("q", max_attempts=2, backoff_base_s=1000)
@@ -210,7 +214,7 @@ class Sender:
         await self.send("by call", job)
 
 
-def test_whatever_is_awaited_when_called_is_a_coroutine_function(
+def test_async_partials_methods_and_callable_objects_are_awaited(
     store: Store, either: Either
 ) -> None:
     sender = Sender()
@@ -232,10 +236,10 @@ def test_whatever_is_awaited_when_called_is_a_coroutine_function(
     ]
 
 
-def test_each_handler_has_a_job_of_its_own_kind(
+def test_async_handlers_get_async_handles_and_sync_handlers_get_sync_handles(
     store: Store, either: Either, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """One to await for a coroutine, one that blocks for a function, whichever the store is."""
+    """The type of the handle depends on the handler, not on the store."""
     queue, plain = store.queue("awaited"), store.queue("plain")
     other = AsyncStore(store)
 
@@ -270,7 +274,7 @@ def test_each_handler_has_a_job_of_its_own_kind(
     assert warnings(caplog) == []
 
 
-def test_a_coroutine_keeps_its_claim(store: Store, either: Either) -> None:
+def test_heartbeats_extend_the_lease_of_an_async_handler(store: Store, either: Either) -> None:
     queue, gate = store.queue("q", visibility_timeout_s=2), AsyncGate()
     job_id = queue.enqueue(1)
     with running(either, {"q": gate}):
@@ -281,10 +285,10 @@ def test_a_coroutine_keeps_its_claim(store: Store, either: Either) -> None:
     assert gate.begun == [job_id]
 
 
-# -- those that take too long ---------------------------------------------------------------------
+# -- timeouts --------------------------------------------------------------------------------------
 
 
-def test_what_takes_too_long_is_cancelled_and_tried_again(
+def test_a_timed_out_async_handler_is_cancelled_and_its_job_retried(
     store: Store, either: Either, caplog: pytest.LogCaptureFixture
 ) -> None:
     queue, gate = store.queue("q", backoff_base_s=1000), AsyncGate()
@@ -307,10 +311,10 @@ def test_what_takes_too_long_is_cancelled_and_tried_again(
     assert "await asyncio.shield" in caplog.text  # where it hung
 
 
-def test_a_hanging_handler_does_not_keep_its_job(
+def test_the_job_of_an_uninterruptible_handler_is_retried_after_the_timeout(
     store: Store, either: Either, gate: Gate, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """What cannot be interrupted: a function, and a coroutine that blocks its loop."""
+    """Neither a sync handler nor a coroutine that blocks its loop can be interrupted."""
     plain, awaited = (
         store.queue("plain", backoff_base_s=1000),
         store.queue("awaited", backoff_base_s=1000),
@@ -334,10 +338,12 @@ def test_a_hanging_handler_does_not_keep_its_job(
     ]
 
 
-# -- the stop -------------------------------------------------------------------------------------
+# -- shutdown --------------------------------------------------------------------------------------
 
 
-def test_a_stop_lets_coroutines_end(store: Store, either: Either, engine: str) -> None:
+def test_graceful_shutdown_lets_async_handlers_finish(
+    store: Store, either: Either, engine: str
+) -> None:
     queue, gate = store.queue("q"), AsyncGate()
     jobs = queue.enqueue_batch(range(5))
     with running(either, {"q": gate}, concurrency=2) as worker:
@@ -349,7 +355,7 @@ def test_a_stop_lets_coroutines_end(store: Store, either: Either, engine: str) -
     assert count(store, engine, "state = 'pending' AND attempts = released") == 3
 
 
-def test_after_the_drain_coroutines_are_cancelled_and_then_their_jobs_handed_back(
+def test_the_drain_timeout_cancels_async_handlers_and_releases_their_jobs(
     store: Store, either: Either, caplog: pytest.LogCaptureFixture
 ) -> None:
     queue, gate = store.queue("q"), AsyncGate()
@@ -366,7 +372,7 @@ def test_after_the_drain_coroutines_are_cancelled_and_then_their_jobs_handed_bac
     ]
 
 
-def test_who_does_not_mind_being_cancelled_holds_up_nobody(
+def test_a_handler_that_ignores_cancellation_does_not_block_shutdown(
     store: Store, either: Either, caplog: pytest.LogCaptureFixture
 ) -> None:
     queue = store.queue("q")
@@ -385,7 +391,7 @@ def test_who_does_not_mind_being_cancelled_holds_up_nobody(
     assert begun.wait(60)
     worker.stop.set()
     until(lambda: record(queue, job_id).state == "pending")
-    if isinstance(either, Store):  # else the loop is not the worker's to end
+    if isinstance(either, Store):  # with an async store, the caller owns the loop
         worker.join()
     end.set()
     worker.join()
@@ -397,7 +403,7 @@ def test_who_does_not_mind_being_cancelled_holds_up_nobody(
     until(lambda: not handlers_alive())
 
 
-def test_to_cancel_the_worker_is_to_stop_it(store: Store) -> None:
+def test_cancelling_run_starts_a_graceful_shutdown(store: Store) -> None:
     queue, gate = store.queue("q"), AsyncGate()
     first, second = queue.enqueue_batch(range(2))
 
@@ -418,7 +424,7 @@ def test_to_cancel_the_worker_is_to_stop_it(store: Store) -> None:
     assert record(queue, second).attempts == record(queue, second).released
 
 
-def test_the_end_of_the_loop_spends_no_attempt(
+def test_event_loop_shutdown_releases_the_job_without_using_an_attempt(
     store: Store, caplog: pytest.LogCaptureFixture
 ) -> None:
     """asyncio.run cancels all tasks at once: the worker's, and those of its handlers."""
@@ -458,8 +464,8 @@ def test_ctrl_c_cancels_coroutines_and_releases_everything(store: Store, engine:
     assert count(store, engine, "attempts <> released") == 0
 
 
-def test_who_ends_the_loop_ends_the_worker_too(target: str) -> None:
-    """asyncio.run() cancels all that is left when its main task is done: handlers and worker."""
+def test_event_loop_shutdown_releases_jobs_before_the_store_closes(target: str) -> None:
+    """When its main task ends, asyncio.run() cancels the handlers and the worker."""
     begun: list[int] = []
 
     async def handle(job: AsyncJobHandle) -> None:

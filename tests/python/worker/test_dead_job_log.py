@@ -48,7 +48,7 @@ def test_a_failure_without_an_exception_logs_an_error(last_attempt, caplog):
     assert caplog.messages == [f"{DEAD} 1: it crashed"]
 
 
-def test_a_job_that_may_survive_its_last_attempt_is_not_called_dead(last_attempt, caplog):
+def test_a_job_that_may_survive_its_last_attempt_is_not_logged_as_dead(last_attempt, caplog):
     outcome_of(last_attempt, Snooze(1))
     outcome_of(last_attempt, ValueError(), settles=False)
     last_attempt.lost = True

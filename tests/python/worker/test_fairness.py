@@ -10,7 +10,7 @@ import pytest
 from alkstore import JobHandle, RawJson, StopToken, Store, Worker
 
 
-def test_where_there_is_room_for_one_job_queues_take_turns(store: Store) -> None:
+def test_queues_take_turns_when_there_is_capacity_for_one_job(store: Store) -> None:
     done: list[str] = []
     stop = StopToken()
 
@@ -26,10 +26,10 @@ def test_where_there_is_room_for_one_job_queues_take_turns(store: Store) -> None
     assert "".join(done) == "abc" * 10
 
 
-def test_what_is_too_much_for_one_claim_is_claimed_in_parts(
+def test_a_claim_that_is_too_large_is_retried_in_smaller_batches(
     store: Store, engine: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """As payloads of gigabytes are, which SQLite gives in one text."""
+    """Simulates gigabytes of payloads, which SQLite returns as a single string."""
     look = store._calls.run_round
     asked: list[int] = []
 

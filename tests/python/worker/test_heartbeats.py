@@ -26,7 +26,7 @@ def cpu_bound(job: JobHandle) -> None:
         sum(range(1000))
 
 
-def test_jobs_longer_than_their_visibility_are_kept(
+def test_heartbeats_extend_leases_beyond_the_visibility_timeout(
     store: Store, target: str, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     calls = Calls(store, monkeypatch)
@@ -48,10 +48,10 @@ def test_jobs_longer_than_their_visibility_are_kept(
             until(lambda: is_gone(queue, *jobs))
     assert begun == [1, 1]
     assert warnings(caplog) == []
-    assert calls.number["heartbeat"] <= 60  # some seven for each, and not one after the other
+    assert calls.number["heartbeat"] <= 60  # about seven per job, and no busy loop
 
 
-def test_without_heartbeats_long_jobs_lapse(
+def test_the_lease_of_a_long_job_expires_without_heartbeats(
     store: Store, gate: Gate, caplog: pytest.LogCaptureFixture
 ) -> None:
     queue = store.queue("q", visibility_timeout_s=1)
@@ -70,7 +70,7 @@ def test_without_heartbeats_long_jobs_lapse(
     ]
 
 
-def test_what_has_lapsed_before_its_turn_is_not_begun(
+def test_a_prefetched_job_whose_lease_expired_is_not_started(
     store: Store, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("alkstore.worker.in_flight._STALE_AFTER_S", 60)
@@ -89,7 +89,7 @@ def test_what_has_lapsed_before_its_turn_is_not_begun(
         first = queue.enqueue("short")
         until(lambda: is_gone(queue, first))
         long, *behind = queue.enqueue_batch(["long", *range(5)])
-        # It claims them again, with all the time there is.
+        # The leases of the prefetched jobs expire, and the worker claims them again.
         until(lambda: all(record(queue, job_id).attempts >= 2 for job_id in behind))
         go_on.set()
         until(lambda: is_gone(queue, long, *behind))
@@ -101,8 +101,8 @@ def test_what_has_lapsed_before_its_turn_is_not_begun(
     assert {begun[job_id] for job_id in behind} == {1}
 
 
-def test_heartbeats_begin_in_time_for_what_comes_later(store: Store) -> None:
-    """With the longest visibility first: the pause that it allows must not hold for the next."""
+def test_heartbeats_start_in_time_for_a_later_job_with_a_shorter_lease(store: Store) -> None:
+    """The long heartbeat interval of the first job must not delay the second job's heartbeats."""
     slow, fast = (
         store.queue("q", visibility_timeout_s=3600),
         store.queue("q", visibility_timeout_s=1),

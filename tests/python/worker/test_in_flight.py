@@ -45,7 +45,7 @@ def completer(store: Store) -> Completer:
     return Completer(store._engine)
 
 
-def test_what_is_lost_while_it_waits_for_a_thread_is_not_begun(
+def test_a_prefetched_job_whose_claim_is_lost_is_not_started(
     store: Store, claimed: ClaimedJob, completer: Completer
 ) -> None:
     in_flight = InFlight(1, 100, completer)
@@ -58,7 +58,7 @@ def test_what_is_lost_while_it_waits_for_a_thread_is_not_begun(
 
 
 @pytest.mark.parametrize(("waiting", "capacity", "needs_refill"), [(51, 0, False), (50, 50, True)])
-def test_more_is_claimed_when_half_of_what_was_ahead_is_left(
+def test_the_prefetch_buffer_is_refilled_when_half_empty(
     claimed: ClaimedJob,
     completer: Completer,
     monkeypatch: pytest.MonkeyPatch,
@@ -73,7 +73,7 @@ def test_more_is_claimed_when_half_of_what_was_ahead_is_left(
     assert (in_flight.capacity(), in_flight.needs_refill()) == (capacity, needs_refill)
 
 
-def test_a_row_that_cannot_be_read_is_a_claim_that_failed(
+def test_an_unreadable_row_is_logged_as_a_failed_claim(
     store: Store, engine: str, session: Session, caplog: pytest.LogCaptureFixture
 ) -> None:
     damage = {
@@ -91,10 +91,10 @@ def test_a_row_that_cannot_be_read_is_a_claim_that_failed(
     assert "queue 'q': claim failed: date value out of range; trying again" in caplog.text
 
 
-def test_a_claim_counts_from_before_the_call(
+def test_the_lease_deadline_is_measured_from_the_start_of_the_call(
     store: Store, session: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The database may have made it at once, and its answer have been long on the way."""
+    """The database may grant the claim immediately, and its reply may be delayed."""
     calls: Any = store._calls
 
     def late(call: Callable[..., Any]) -> Callable[..., Any]:
@@ -116,7 +116,7 @@ def test_a_claim_counts_from_before_the_call(
     assert first < claimed.deadline <= time.monotonic() - 0.5 + VISIBILITY_S
 
 
-def test_what_is_being_sent_is_held(
+def test_a_claim_is_tracked_while_its_outcome_is_being_sent(
     store: Store,
     session: Session,
     claimed: ClaimedJob,
@@ -138,7 +138,7 @@ def test_what_is_being_sent_is_held(
     assert completer.claims() == []
 
 
-def test_an_outcome_is_sent_as_long_as_its_claim_may_last(
+def test_sending_an_outcome_is_retried_until_the_lease_expires(
     store: Store,
     session: Session,
     claimed: ClaimedJob,
@@ -164,7 +164,9 @@ def test_an_outcome_is_sent_as_long_as_its_claim_may_last(
     )
 
 
-def test_what_no_time_will_cure_ends_it(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_permanent_error_stops_the_worker_consumer_and_scheduler(
+    store: Store, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def mismatch(*_: Any) -> Any:
         raise VersionMismatch("another schema")
 

@@ -16,7 +16,7 @@ from tests.python.helpers.workers import count
 
 
 @pytest.mark.parametrize("during", ["claim", "acks"])
-def test_a_ctrl_c_during_a_call_strands_nothing(
+def test_ctrl_c_during_a_database_call_leaves_no_job_claimed(
     store: Store, engine: str, monkeypatch: pytest.MonkeyPatch, during: str
 ) -> None:
     """The signal arrives before the worker has read a claim's result, or before it sends acks."""
@@ -50,7 +50,7 @@ def test_a_ctrl_c_during_a_call_strands_nothing(
     assert {job_id for job_id in job_ids if queue.get_job(job_id) is None} == finished
 
 
-# The fork ends the handler in one of the usual ways.
+# The forked child leaves the handler by returning, raising or calling sys.exit().
 FORKS = """
 import os, sys
 import alkstore
@@ -85,7 +85,7 @@ with alkstore.open(target) as store:
 
 @pytest.mark.parametrize("kind", ["def", "async def"])
 @pytest.mark.parametrize(("how", "status"), [("return", 0), ("raise", 1), ("0", 0), ("7", 7)])
-def test_a_fork_of_a_handler_ends_with_it_and_runs_no_other_job(
+def test_a_forked_child_exits_when_the_handler_ends_and_runs_no_other_job(
     store: Store, target: str, how: str, status: int, kind: str
 ) -> None:
     code = FORKS.replace("def handle", f"{kind} handle")

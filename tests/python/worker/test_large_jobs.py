@@ -37,7 +37,7 @@ def small_budget(monkeypatch):
 
 @pytest.fixture
 def held_bytes(monkeypatch):
-    """Makes workers prefetch all they may. Gives the size of the payloads that they still have."""
+    """Maximizes prefetching. Returns a function that sums the payload sizes still in memory."""
     monkeypatch.setattr(InFlight, "_prefetch_target", lambda in_flight: 100)
     monkeypatch.setattr(in_flight, "_STALE_AFTER_S", LONG_S)
     add, added = InFlight.add, []
@@ -52,7 +52,7 @@ def held_bytes(monkeypatch):
 
 @pytest.mark.usefixtures("small_budget")
 @pytest.mark.parametrize("acks", ["sent", "stuck"])
-def test_a_worker_holds_few_large_payloads_also_behind_small_jobs(
+def test_a_worker_limits_prefetched_payload_bytes_even_after_small_jobs(
     store, held_bytes, monkeypatch, acks
 ):
     if acks == "stuck":
@@ -81,7 +81,7 @@ def test_a_handler_may_keep_its_job(store):
 
 
 @pytest.mark.usefixtures("small_budget")
-def test_claims_shrink_until_the_payloads_come_with_them(store):
+def test_claims_shrink_until_payloads_need_no_separate_fetch(store):
     store.queue("q").enqueue_batch([LARGE] * 50)
     with (
         store._engine.claiming_session("w") as session,
@@ -177,7 +177,7 @@ with alkstore.open(sys.argv[1]) as store:
 """
 
 
-def test_a_worker_without_the_memory_for_a_job_goes_on_with_the_others(store, target):
+def test_a_job_too_large_for_memory_does_not_stop_the_worker(store, target):
     store.queue("q").enqueue("first")
     queue = store.queue("large", max_attempts=1)
     queue.pause()

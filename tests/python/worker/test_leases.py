@@ -63,7 +63,9 @@ def test_a_claim_that_lapsed_before_its_job_started_is_not_counted(
 
 
 @pytest.mark.parametrize("options", [{"serial_key": "k"}, {"max_attempts": 1}])
-def test_a_job_that_must_not_wait_does_not_pause_a_busy_worker(store, gate, monkeypatch, options):
+def test_a_job_that_cannot_be_prefetched_does_not_pause_a_busy_worker(
+    store, gate, monkeypatch, options
+):
     monkeypatch.setattr(InFlight, "_prefetch_target", lambda in_flight: 100)
     monkeypatch.setattr(dispatcher, "_ALONE_WAIT_S", LONG_S)
     queue, ran = store.queue("q"), []

@@ -59,7 +59,7 @@ def test_an_async_store_sets_limits(target, store):
     "values",
     [{"concurrency": 0}, {"concurrency": True}, {"rate": 0.5}, {"rate": "10"}, {"per_s": 60}],
 )
-def test_a_bad_limit_leaves_the_old_one(store, values):
+def test_an_invalid_limit_is_rejected_and_keeps_the_old_limit(store, values):
     queue = store.queue("q")
     queue.set_limit(rate=7)
     with pytest.raises(InvalidOption, match=next(iter(values))):
@@ -137,7 +137,7 @@ def test_a_worker_wakes_for_each_second_of_a_rate_without_spinning(store, monkey
     assert calls.number.total() <= 80
 
 
-def test_the_ack_that_frees_a_slot_goes_with_the_next_claim(store, monkeypatch):
+def test_the_ack_that_frees_a_slot_is_sent_with_the_next_claim(store, monkeypatch):
     monkeypatch.setattr(completer, "_BATCH_WINDOW_S", LONG_S)
     queue = store.queue("q")
     queue.set_limit(concurrency=1)
@@ -169,7 +169,7 @@ def test_a_worker_claims_again_after_timing_out_behind_an_open_claim(
             until(lambda: is_gone(queue, second))
 
 
-def test_a_burst_waits_for_held_jobs_but_not_for_delayed_ones(store):
+def test_a_burst_waits_for_rate_limited_jobs_but_not_for_delayed_ones(store):
     queue = store.queue("q")
     queue.set_limit(rate=2)
     jobs, delayed = queue.enqueue_batch(range(5)), queue.enqueue(0, delay_s=LONG_S)

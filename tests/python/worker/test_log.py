@@ -24,19 +24,19 @@ def told(caplog: pytest.LogCaptureFixture) -> list[tuple[str, str]]:
     return [(record.levelname, record.getMessage()) for record in caplog.records]
 
 
-def test_what_fails_again_and_again_is_told_a_line_a_second_and_each_in_turn(
+def test_repeated_errors_take_turns_at_one_log_line_per_second(
     store: Store, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     now = 1000.0
     monkeypatch.setattr(retries.time, "monotonic", lambda: now)
     log_throttled = store._engine.log_throttled
-    for _ in range(60):  # six seconds of two things that go wrong ten times a second
+    for _ in range(60):  # two errors, each ten times per second, for six seconds
         log_throttled("wakes: %s", "gone")
         log_throttled("acks: %s", "gone")
         now += 0.1
     lines = [message for _, message in told(caplog)]
     assert lines == ["wakes: gone", "acks: gone"] * 3
-    now += 10  # the one has come to an end: the other does not wait for it
+    now += 10  # the first error has stopped, so the second does not wait for its turn
     log_throttled("acks: %s", "gone")
     now += 1
     log_throttled("acks: %s", "still")
@@ -46,12 +46,14 @@ def test_what_fails_again_and_again_is_told_a_line_a_second_and_each_in_turn(
     assert lines[6:] == ["acks: gone", "acks: again"]
 
 
-def test_an_error_is_told_in_a_line(store: Store, caplog: pytest.LogCaptureFixture) -> None:
+def test_only_the_first_line_of_a_throttled_error_is_logged(
+    store: Store, caplog: pytest.LogCaptureFixture
+) -> None:
     store._engine.log_throttled("queue %r: %s", "q", ValueError("denied\nCONTEXT: a function\n"))
     assert told(caplog) == [("WARNING", "queue 'q': denied")]
 
 
-def test_what_a_handler_foresees_is_told_in_a_line(
+def test_fail_and_retry_are_each_logged_in_one_line(
     store: Store, caplog: pytest.LogCaptureFixture
 ) -> None:
     queue = store.queue("q")
@@ -71,7 +73,7 @@ def test_what_a_handler_foresees_is_told_in_a_line(
     ]
 
 
-def test_a_stop_tells_what_it_waits_for_and_what_it_leaves(
+def test_shutdown_logs_running_handlers_and_released_jobs(
     store: Store, caplog: pytest.LogCaptureFixture
 ) -> None:
     job_id = store.queue("q").enqueue(1)
@@ -94,7 +96,7 @@ def test_a_stop_tells_what_it_waits_for_and_what_it_leaves(
     ]
 
 
-def test_it_tells_when_trouble_is_over(
+def test_the_worker_logs_when_claims_succeed_again(
     store: Store, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     look, failures = store._calls.run_round, iter([Busy("locked"), Busy("locked")])

@@ -106,7 +106,7 @@ def test_fail_and_retry_store_only_the_traceback_of_their_cause(local, kind):
     assert (lines[0], lines[-1]) == ("gave up", "OSError: no route")
 
 
-def test_the_first_line_of_a_syntax_error_names_it(local):
+def test_a_stored_syntax_error_starts_with_its_type_and_message(local):
     text = stored_error(local, lambda job: compile("1 +", "rules.py", "eval"))
     assert text.startswith("SyntaxError: invalid syntax (rules.py, line 1)\n")
 
@@ -149,7 +149,7 @@ def test_stop_cancelled_needs_heartbeats(local):
         Worker(local, {"q": print}, stop_cancelled=True, heartbeat=False)
 
 
-def test_a_burst_runs_the_jobs_that_its_jobs_make_ready(store):
+def test_a_burst_also_runs_jobs_that_become_ready_during_it(store):
     first, second, done = store.queue("first"), store.queue("second", backoff_base_s=0), []
 
     def handle(job):

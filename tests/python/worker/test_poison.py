@@ -11,12 +11,12 @@ from tests.python.helpers.workers import LONG_S, Gate, count, is_gone, record, r
 from tests.torture.poison import survivors
 
 
-def test_a_job_that_kills_its_process_buries_no_other(target: str) -> None:
+def test_a_poison_job_moves_no_other_job_to_the_dead_letter_queue(target: str) -> None:
     told = survivors(target, jobs=80, poison=1, processes=1, visibility_timeout_s=1)
     assert told == "1 of 1 poison jobs dead, 0 others"
 
 
-def test_what_is_to_be_alone_waits_for_the_end_of_the_others(store: Store, gate: Gate) -> None:
+def test_a_job_that_must_run_alone_waits_for_running_jobs(store: Store, gate: Gate) -> None:
     queue, alone = store.queue("q"), Gate()
     lapsed = store.queue("q", visibility_timeout_s=1, max_attempts=2).enqueue(1)
     assert queue.claim_one("gone")
@@ -38,7 +38,7 @@ def test_what_is_to_be_alone_waits_for_the_end_of_the_others(store: Store, gate:
     assert sorted(gate.begun) == [first, *behind]
 
 
-def test_long_jobs_are_waited_for_once(
+def test_jobs_that_must_run_alone_wait_for_a_long_job_only_once(
     store: Store, gate: Gate, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(dispatcher, "_ALONE_WAIT_S", 0.1)
@@ -58,7 +58,7 @@ def test_long_jobs_are_waited_for_once(
         gate.open()
 
 
-def test_once_only_jobs_are_claimed_for_free_handlers(store: Store, engine: str) -> None:
+def test_single_attempt_jobs_are_not_prefetched(store: Store, engine: str) -> None:
     queue = store.queue("q", max_attempts=1)
     before = store.queue("q").enqueue_batch([1] * 30)
     most = 0
@@ -68,8 +68,8 @@ def test_once_only_jobs_are_claimed_for_free_handlers(store: Store, engine: str)
         most = max(most, count(store, engine, "max_attempts = 1 AND state = 'processing'"))
 
     with running(store, {"q": handle}):
-        until(lambda: is_gone(queue, *before))  # so that it knows how quick they are
+        until(lambda: is_gone(queue, *before))  # the worker learns that the jobs are fast
         once = queue.enqueue_batch([1] * 30)
         until(lambda: is_gone(queue, *once))
-    # One that is done waits for its ack, another has begun.
+    # One finished job can be waiting for its ack while the next one runs.
     assert most <= 2

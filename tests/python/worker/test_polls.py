@@ -39,9 +39,7 @@ def test_outcomes_are_sent_when_polls_follow_each_other_without_a_pause(store):
         until(lambda: is_gone(queue, job_id))
 
 
-def test_a_job_that_a_poll_found_is_left_to_another_consumer_without_capacity(
-    store, notifier, monkeypatch
-):
+def test_a_consumer_without_capacity_wakes_another_for_a_polled_job(store, notifier, monkeypatch):
     monkeypatch.setattr("alkstore.consume.claimers._MAX_UNPOLLED", 0)
     store.queue("q").enqueue(1)
     with subscribed(store) as (claimers, session), notifier.subscribe("q", Wakeup()) as other:

@@ -26,7 +26,7 @@ from tests.python.helpers.workers import (
 
 
 class Rounds:
-    """How often a worker has looked whether there is something to do."""
+    """Counts how often a worker has checked its capacity for more jobs."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.number = 0
@@ -43,7 +43,7 @@ class Rounds:
         until(lambda: self.number >= end)
 
 
-def test_what_waits_behind_a_long_job_is_given_back_once(
+def test_jobs_prefetched_behind_long_jobs_are_released_once(
     store: Store, target: str, gate: Gate, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # Prefetch all jobs, however long the short ones take on a busy machine.
@@ -62,7 +62,7 @@ def test_what_waits_behind_a_long_job_is_given_back_once(
         jobs = queue.enqueue_batch([*["long"] * 8, *range(20)])
         longs, behind = jobs[:8], jobs[8:]
         until(lambda: all(record(queue, job_id).released for job_id in behind))
-        rounds.pass_by(3)  # in which it could claim them again
+        rounds.pass_by(3)  # time enough to claim them again by mistake
         assert {(record(queue, id).state, record(queue, id).released) for id in behind} == {
             ("pending", 1)
         }
@@ -83,12 +83,12 @@ def test_without_prefetch_no_job_waits_in_a_worker(store: Store, engine: str) ->
 
     with running(store, {"q": handle}, concurrency=1, prefetch=0):
         until(lambda: is_gone(queue, *jobs))
-    # One that is done waits for its ack, another has begun.
+    # One finished job can be waiting for its ack while the next one runs.
     assert most <= 2
 
 
-def test_jobs_with_a_serial_key_are_not_claimed_ahead(store: Store, engine: str) -> None:
-    """Their keys would wait for a busy worker."""
+def test_jobs_with_a_serial_key_are_not_prefetched(store: Store, engine: str) -> None:
+    """A prefetched job would block its serial_key while the worker is busy."""
     queue = store.queue("q")
     jobs = [queue.enqueue(n, serial_key=f"{n}") for n in range(30)]
     most = 0
@@ -100,10 +100,10 @@ def test_jobs_with_a_serial_key_are_not_claimed_ahead(store: Store, engine: str)
 
     with running(store, {"q": handle}, concurrency=1):
         until(lambda: is_gone(queue, *jobs))
-    assert most <= 2  # one that is done waits for its ack
+    assert most <= 2  # one finished job can be waiting for its ack
 
 
-def test_long_jobs_are_not_claimed_ahead(store: Store, engine: str) -> None:
+def test_long_jobs_are_not_prefetched(store: Store, engine: str) -> None:
     queue = store.queue("q")
     jobs = queue.enqueue_batch(range(8))
     most = 0
@@ -118,7 +118,7 @@ def test_long_jobs_are_not_claimed_ahead(store: Store, engine: str) -> None:
     assert most <= 4
 
 
-def test_acks_and_claims_go_in_groups(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_acks_and_claims_are_batched(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
     calls = Calls(store, monkeypatch)
     queue = store.queue("q", visibility_timeout_s=3600)
     jobs = queue.enqueue_batch(range(1000))
@@ -134,10 +134,10 @@ def test_acks_and_claims_go_in_groups(store: Store, monkeypatch: pytest.MonkeyPa
     assert calls.number["round"] <= 300
 
 
-def test_an_ack_goes_with_the_next_claim(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_ack_is_sent_with_the_next_claim(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
         completer, "_BATCH_WINDOW_S", LONG_S
-    )  # else it goes alone when that comes late
+    )  # otherwise an ack is sent separately if the claim is late
     calls = Calls(store, monkeypatch)
     queue = store.queue("q")
     jobs = queue.enqueue_batch(range(20))
@@ -146,10 +146,10 @@ def test_an_ack_goes_with_the_next_claim(store: Store, monkeypatch: pytest.Monke
     assert (calls.number["acked with a claim"], calls.number["ack"]) == (20, 0)
 
 
-def test_an_ack_that_is_overdue_after_a_wait_goes_with_the_claim_too(
+def test_an_overdue_ack_is_also_sent_with_the_next_claim(
     store: Store, gate: Gate, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """As when many quick handlers in a row have not let it have the interpreter."""
+    """Simulates a series of fast handlers that keep the dispatcher from getting the GIL."""
     stale_in_s = InFlight.stale_in_s
 
     def before_a_wait(in_flight: InFlight) -> float:
@@ -169,14 +169,14 @@ def test_an_ack_that_is_overdue_after_a_wait_goes_with_the_claim_too(
 
 
 def test_an_idle_worker_makes_no_calls(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
-    """But to check in, every ten seconds."""
+    """The only exception is the check-in every ten seconds."""
     ignore_other_transactions(monkeypatch)
     calls, rounds = Calls(store, monkeypatch), Rounds(monkeypatch)
     queue = store.queue("q")
     with running(store, {"q": lambda job: None}, poll_s=600):
         job_id = queue.enqueue(1)
         until(lambda: is_gone(queue, job_id) and is_waiting_for_jobs(store, {"q"}))
-        rounds.pass_by(3)  # it may have been in the midst of one, after which it looks again
+        rounds.pass_by(3)  # a round may be in progress, and is followed by another
         before = calls.number.total()
         rounds.pass_by(3)
         assert calls.number.total() == before

@@ -17,8 +17,8 @@ from alkstore import Store
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import count, is_gone, record
 
-# Writes down each job that it begins and ends, outside the database. The payload tells for how
-# many seconds it works.
+# Logs the start and end of each job to a file. The payload is the job's run time
+# in seconds.
 PROGRAM = """
 import os, sys, time
 import alkstore
@@ -46,7 +46,7 @@ print("the end")
 
 
 class Processes:
-    """Worker processes, and what they wrote down."""
+    """Worker processes and their shared log."""
 
     def __init__(self, target: str, log: Path) -> None:
         self._target = target
@@ -54,7 +54,7 @@ class Processes:
         self.running: list[subprocess.Popen[str]] = []
 
     def start(self, **options: object) -> subprocess.Popen[str]:
-        """One that a signal lets end well from now on."""
+        """Start a worker, and wait until it has installed its signal handlers."""
         process = subprocess.Popen(
             [sys.executable, "-c", PROGRAM, self._target, self._log, repr(options)],
             stdout=subprocess.PIPE,
@@ -67,7 +67,7 @@ class Processes:
         return process
 
     def told(self) -> list[tuple[str, int, int, int]]:
-        """Event, job, attempt and process."""
+        """The log entries, as (event, job ID, attempt, process ID)."""
         lines = self._log.read_text().splitlines() if self._log.exists() else []
         return [
             (event, int(job), int(attempt), int(pid))
@@ -100,7 +100,7 @@ def ended(process: subprocess.Popen[str]) -> tuple[int, str, str]:
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
-def test_a_signal_lets_the_job_end_and_then_the_process(
+def test_a_signal_lets_the_running_job_finish_before_exit(
     store: Store, processes: Processes, number: int
 ) -> None:
     queue = store.queue("q")
@@ -117,7 +117,7 @@ def test_a_signal_lets_the_job_end_and_then_the_process(
     assert (record(queue, second).state, record(queue, second).attempts) == ("pending", 0)
 
 
-def test_a_job_is_kept_while_its_worker_drains(store: Store, processes: Processes) -> None:
+def test_a_job_keeps_its_lease_while_its_worker_drains(store: Store, processes: Processes) -> None:
     queue = store.queue("q", visibility_timeout_s=2)
     job_id = queue.enqueue(5)
     first = processes.start()
@@ -131,7 +131,7 @@ def test_a_job_is_kept_while_its_worker_drains(store: Store, processes: Processe
     assert processes.begun() == [job_id]
 
 
-def test_after_the_drain_limit_the_process_ends_and_another_has_the_job(
+def test_after_the_drain_timeout_the_process_exits_and_another_runs_the_job(
     store: Store, processes: Processes
 ) -> None:
     queue = store.queue("q", visibility_timeout_s=300)
@@ -149,7 +149,7 @@ def test_after_the_drain_limit_the_process_ends_and_another_has_the_job(
     assert (record(queue, job_id).released, record(queue, job_id).retry_error) == (1, None)
 
 
-def test_a_second_signal_ends_it_at_once(store: Store, processes: Processes) -> None:
+def test_a_second_signal_kills_the_worker_immediately(store: Store, processes: Processes) -> None:
     job_id = store.queue("q").enqueue(3600)
     process = processes.start()
     until(lambda: processes.begun() == [job_id])
@@ -158,7 +158,7 @@ def test_a_second_signal_ends_it_at_once(store: Store, processes: Processes) -> 
     assert process.returncode == -signal.SIGTERM
 
 
-def test_nothing_is_lost_or_run_twice_though_workers_are_killed(
+def test_killing_workers_loses_no_job_and_repeats_only_their_own_jobs(
     store: Store, engine: str, processes: Processes
 ) -> None:
     queue = store.queue("q", visibility_timeout_s=4, max_attempts=100)
@@ -183,12 +183,12 @@ def test_nothing_is_lost_or_run_twice_though_workers_are_killed(
     assert {job_id for event, job_id, _, _ in told if event == "end"} == jobs
     times = Counter(job_id for event, job_id, _, _ in told if event == "begin")
     lost = {job_id for event, job_id, _, pid in told if event == "begin" and pid in killed}
-    # Again only what was in the hands of one that was killed.
+    # Only jobs that a killed worker had started run more than once.
     assert {job_id for job_id, number in times.items() if number > 1} <= lost
     assert max(times.values()) <= 5
 
 
-def test_a_killed_workers_job_is_run_when_its_claim_has_lapsed(
+def test_a_killed_workers_job_runs_again_when_its_lease_expires(
     store: Store, processes: Processes
 ) -> None:
     queue = store.queue("q", visibility_timeout_s=2)

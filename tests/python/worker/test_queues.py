@@ -27,7 +27,7 @@ from tests.python.helpers.workers import (
     warnings,
 )
 
-# Which statements on a job whose payload is "bad" fail: {0} is UPDATE for claims, DELETE for acks.
+# Makes statements fail on a job whose payload is "bad". {0} is UPDATE for claims, DELETE for acks.
 FORBID = {
     "sqlite": """
         CREATE TRIGGER forbid BEFORE {0} ON __alkstore_job_2 WHEN OLD.payload = '"bad"'
@@ -60,22 +60,22 @@ def test_a_flooded_queue_does_not_starve_another(store: Store, prefetch: int) ->
     with running(store, {"flooded": handle, other: handle}, prefetch=prefetch, poll_s=600):
         until(lambda: is_gone(other, last))
         until(lambda: len(done) == 410)
-    # Of what it claims at once at most half is of either while both have something.
+    # While both queues have jobs, each gets at most half of a round.
     assert [n for n, queue in enumerate(done) if queue == "other"][-1] < 250
 
 
-def test_queues_share_what_is_claimed_at_once(store: Store) -> None:
+def test_queues_share_each_round_of_claims(store: Store) -> None:
     queues = [store.queue("a"), store.queue("b")]
     for queue in queues:
         queue.enqueue_batch(range(400))
     done: list[str] = []
     with running(store, {queue: lambda job: done.append(job.queue) for queue in queues}):
         until(lambda: len(done) == 800)
-    in_a_row = [len(list(jobs)) for _, jobs in groupby(done[:400])]  # while both have some
+    in_a_row = [len(list(jobs)) for _, jobs in groupby(done[:400])]  # while both have jobs
     assert max(in_a_row) <= 55  # about half of a round, which has up to 101 jobs
 
 
-def test_a_queue_whose_claims_fail_stops_no_other_and_comes_back(
+def test_a_queue_whose_claims_fail_recovers_and_blocks_no_other(
     store: Store, engine: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     good, bad = store.queue("good"), store.queue("bad")
@@ -89,10 +89,10 @@ def test_a_queue_whose_claims_fail_stops_no_other_and_comes_back(
         until(lambda: is_gone(bad, bad_job))
 
 
-def test_an_ack_that_fails_holds_up_no_other_and_is_sent_again(
+def test_a_failed_ack_is_retried_and_blocks_no_other(
     store: Store, engine: str, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(completer, "_BATCH_WINDOW_S", 0.5)  # the bad one goes with others
+    monkeypatch.setattr(completer, "_BATCH_WINDOW_S", 0.5)  # batch the failing ack with others
     queue = store.queue("q", visibility_timeout_s=60)
     execute(store, FORBID[engine].format("DELETE"))
     bad, *others = queue.enqueue_batch(["bad", *range(20)])
@@ -109,7 +109,7 @@ def test_an_ack_that_fails_holds_up_no_other_and_is_sent_again(
     assert set(begun.values()) == {1}
 
 
-def test_what_cannot_be_acked_is_let_lapse(
+def test_a_job_whose_ack_keeps_failing_runs_again_after_its_lease_expires(
     store: Store, engine: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     queue = store.queue("q", visibility_timeout_s=1)
@@ -139,7 +139,7 @@ def test_what_cannot_be_acked_is_let_lapse(
     } & set(warnings(caplog))
 
 
-def test_a_job_that_is_done_is_kept_until_its_ack_arrives(
+def test_a_finished_job_keeps_its_lease_until_its_ack_succeeds(
     store: Store, target: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     queue = store.queue("q", visibility_timeout_s=2)
@@ -164,7 +164,7 @@ def test_a_job_that_is_done_is_kept_until_its_ack_arrives(
     assert begun == [1]
 
 
-def test_a_worker_without_room_leaves_a_wake_to_another(store: Store, gate: Gate) -> None:
+def test_a_worker_without_capacity_passes_a_wake_up_to_another(store: Store, gate: Gate) -> None:
     long, short = store.queue("long"), store.queue("short")
     done: list[str] = []
     full = {"long": gate, "short": lambda job: done.append("full")}
@@ -178,13 +178,13 @@ def test_a_worker_without_room_leaves_a_wake_to_another(store: Store, gate: Gate
             first = short.enqueue(1)
             until(lambda: is_gone(short, first))
             assert done == ["free"]
-        # What it left to others it does itself when it can.
+        # With no other worker left, the busy worker runs the job once it has capacity.
         second = short.enqueue(2)
         gate.open()
         until(lambda: is_gone(short, second))
 
 
-def test_what_becomes_due_later_is_done_when_it_is(store: Store) -> None:
+def test_delayed_and_retried_jobs_run_when_due(store: Store) -> None:
     queue = store.queue("q", backoff_base_s=1)
     done: dict[str, datetime] = {}
 

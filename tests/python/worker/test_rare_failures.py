@@ -64,7 +64,7 @@ UNTELLABLE: list[tuple[BaseException, str]] = [
 ]
 
 
-def test_an_error_that_cannot_be_told_costs_no_thread(
+def test_an_unprintable_exception_does_not_kill_the_handler_thread(
     store: Store, caplog: pytest.LogCaptureFixture
 ) -> None:
     queue = store.queue("q", backoff_base_s=1000)
@@ -78,18 +78,18 @@ def test_an_error_that_cannot_be_told_costs_no_thread(
             until(lambda: all(settled(queue, job_id)() for job_id in jobs))
     told = [(job := record(queue, job_id)).last_error or job.retry_error for job_id in jobs]
     for text, (_, name) in zip(told, UNTELLABLE, strict=True):
-        assert name in (text or "")  # newer Pythons tell more than the name
+        assert name in (text or "")  # newer Python versions add details to the name
     states = [record(queue, job_id).state for job_id in jobs]
     assert states == ["pending", "pending", "dead", "pending"]
 
 
 class Unbound:
-    """As a proxy for something that is not there."""
+    """Behaves like a lazy proxy that is not bound to an object."""
 
     __class__ = property(lambda self: 1 / 0)
 
 
-def test_a_handler_may_return_what_cannot_be_asked_for_its_class(store: Store) -> None:
+def test_a_handler_may_return_an_object_whose_class_lookup_raises(store: Store) -> None:
     queue = store.queue("q")
     job_id = queue.enqueue(1)
     with running(store, {"q": lambda job: Unbound()}):
@@ -100,14 +100,14 @@ def test_a_handler_may_return_what_cannot_be_asked_for_its_class(store: Store) -
 # -- databases that cannot be written for a while -------------------------------------------------
 
 
-def test_a_connection_that_was_made_while_the_file_was_read_only_is_made_anew(
+def test_a_connection_opened_while_the_file_was_read_only_is_reopened(
     sqlite_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     read_only = True
 
     def switch(connection: sqlite3.Connection, busy_timeout_s: float) -> None:
         switch_to_wal(connection, busy_timeout_s)
-        if read_only:  # root may write to any file: so SQLite refuses, with the same code
+        if read_only:  # root ignores file modes; this gives the same error code
             connection.execute("PRAGMA query_only = ON")
 
     begun: Counter[int] = Counter()
@@ -135,7 +135,7 @@ NO_SPACE = """
     FOR EACH ROW EXECUTE FUNCTION public.no_space()"""
 
 
-def test_a_full_disk_costs_no_claim_that_heartbeats_can_hold(
+def test_heartbeats_keep_the_lease_while_a_full_disk_blocks_the_ack(
     pg_url: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     begun: Counter[int] = Counter()
@@ -161,7 +161,7 @@ def test_a_full_disk_costs_no_claim_that_heartbeats_can_hold(
     }
 
 
-def test_a_server_that_is_read_only_is_unavailable_and_runners_get_over_it(
+def test_a_read_only_server_raises_unavailable_and_the_scheduler_recovers(
     pg_url: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     with (
@@ -187,13 +187,13 @@ def test_a_server_that_is_read_only_is_unavailable_and_runners_get_over_it(
 
 @pytest.fixture
 def claims_ahead(monkeypatch: pytest.MonkeyPatch) -> None:
-    """As a worker does whose handlers have been quick so far, on a machine that never pauses."""
+    """Force full prefetching, as after a series of fast jobs on an unloaded machine."""
     monkeypatch.setattr(InFlight, "_prefetch_target", lambda in_flight: 100)
 
 
 @pytest.mark.usefixtures("claims_ahead")
 @pytest.mark.parametrize("stops", [False, True])
-def test_what_cannot_be_released_at_once_is_released_later(
+def test_a_failed_release_is_retried(
     target: str, engine: str, monkeypatch: pytest.MonkeyPatch, stops: bool
 ) -> None:
     tried: list[str] = []
@@ -223,11 +223,11 @@ def test_what_cannot_be_released_at_once_is_released_later(
             until(lambda: is_gone(queue, long))
 
 
-# -- what is claimed ahead of handlers that turn out to be slow -----------------------------------
+# -- prefetched jobs behind unexpectedly slow handlers ---------------------------------------------
 
 
 @pytest.mark.usefixtures("claims_ahead")
-def test_what_has_waited_for_a_second_is_given_back_also_behind_jobs_of_less(store: Store) -> None:
+def test_jobs_prefetched_for_a_second_are_released_even_behind_shorter_jobs(store: Store) -> None:
     queue = store.queue("q")
     slow = queue.enqueue_batch(range(12))
     with running(store, {"q": lambda job: time.sleep(0.4)}):
@@ -235,8 +235,8 @@ def test_what_has_waited_for_a_second_is_given_back_also_behind_jobs_of_less(sto
         until(lambda: is_gone(queue, *slow))
 
 
-def test_what_was_not_begun_does_not_pass_for_quick(store: Store) -> None:
-    """Else more is claimed ahead the more has lapsed, until it is dead without a single run."""
+def test_a_skipped_job_does_not_count_toward_the_average_run_time(store: Store) -> None:
+    """Otherwise each expired lease would increase prefetching, until jobs died without running."""
     queue = store.queue("q")
     queue.enqueue(1)
     job = queue.claim_one("w")
@@ -251,7 +251,7 @@ def test_what_was_not_begun_does_not_pass_for_quick(store: Store) -> None:
     assert in_flight._average_run_s is None
 
 
-def test_a_job_is_kept_until_it_is_known_that_its_handler_was_given_up(store: Store) -> None:
+def test_an_abandoned_handlers_late_ack_does_not_replace_its_retry(store: Store) -> None:
     store.queue("q").enqueue(1)
     job = store.queue("q").claim_one("w")
     assert job is not None
@@ -266,11 +266,11 @@ def test_a_job_is_kept_until_it_is_known_that_its_handler_was_given_up(store: St
     assert completer._pending == [Outcome(claimed, "retry")]
 
 
-# -- wakes and stops ------------------------------------------------------------------------------
+# -- wake-ups and signals --------------------------------------------------------------------------
 
 
-def test_rings_that_nobody_waits_for_do_not_pile_up() -> None:
-    """As those of wakes for a consumer who always finds a job."""
+def test_wake_ups_without_a_waiter_do_not_accumulate() -> None:
+    """A consumer that always finds a job never waits for its wake-ups."""
     wakeup = Wakeup()
     for _ in range(1000):
         wakeup.notify()
@@ -279,7 +279,7 @@ def test_rings_that_nobody_waits_for_do_not_pile_up() -> None:
     assert not wakeup.wait(0)
 
 
-def test_after_a_thread_that_could_not_be_started_there_are_wakes(
+def test_wake_ups_work_after_a_thread_failed_to_start(
     store: Store, target: str, monkeypatch: pytest.MonkeyPatch, seen: ConsumerSpy
 ) -> None:
     def start(thread: threading.Thread) -> None:
@@ -296,7 +296,7 @@ def test_after_a_thread_that_could_not_be_started_there_are_wakes(
         consumer.expect("told by a wake")
 
 
-def test_a_signal_may_come_before_its_handler_is_known_to_be_there(
+def test_a_signal_during_handler_installation_sets_the_stop_token(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     install = signal.signal

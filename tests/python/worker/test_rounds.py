@@ -85,7 +85,7 @@ def test_a_job_that_must_run_alone_shares_no_round(store, clock):
     assert sorted(seen, key=lambda each: not each[1]) == [(poison, True, 1), (other, False, 1)]
 
 
-def test_a_flush_is_one_commit_and_blames_only_the_rejected_job(store, monkeypatch, caplog):
+def test_a_flush_is_one_commit_and_logs_only_the_rejected_job(store, monkeypatch, caplog):
     calls, buffer = Calls(store, monkeypatch), Completer(store._engine)
 
     def flush(claims):
@@ -106,7 +106,7 @@ def test_a_flush_is_one_commit_and_blames_only_the_rejected_job(store, monkeypat
     assert record(store.queue("h"), failed.job.id).state == "dead"
 
 
-def test_every_kind_of_outcome_goes_with_the_claims(store, engine, monkeypatch):
+def test_every_kind_of_outcome_is_sent_with_the_claims(store, engine, monkeypatch):
     monkeypatch.setattr(completer, "_BATCH_WINDOW_S", LONG_S)
     errors = [None, Retry("later", LONG_S), Fail("never"), Snooze(LONG_S)]
     for name in "abc":
@@ -174,7 +174,7 @@ def test_idle_queues_are_polled_together_and_never_claimed(store, monkeypatch):
         (110, 0, "nn", [(55, 0), (55, 0)]),
     ],
 )
-def test_how_a_round_is_divided(wanted, free, backlogs, shares):
+def test_a_round_divides_its_capacity_among_the_due_queues(wanted, free, backlogs, shares):
     due = [Claimer(str(number)) for number in range(len(backlogs))]
     for claimer, backlog in zip(due, backlogs, strict=True):
         claimer.has_backlog = backlog == "y"
@@ -261,7 +261,7 @@ def test_an_executor_that_fails_during_chained_rounds_strands_no_job(
     assert count(store, engine, "attempts <> released") == 0
 
 
-def test_the_pace_is_that_of_the_jobs_that_waited(monkeypatch):
+def test_the_pace_is_measured_only_while_jobs_are_waiting(monkeypatch):
     now = 0.0
     monkeypatch.setattr(in_flight_module, "time", SimpleNamespace(monotonic=lambda: now))
     estimate = in_flight_module.Pace()

@@ -167,7 +167,7 @@ def test_too_many_hung_threads_stall_the_worker(local, gate, monkeypatch, in_thr
 
 
 @pytest.mark.parametrize("is_callers_loop", [False, True])
-def test_in_thread_has_the_context_and_the_whole_concurrency(local, is_callers_loop):
+def test_in_thread_copies_the_context_and_allows_full_concurrency(local, is_callers_loop):
     queue, barrier, variable, seen = local.queue("q"), threading.Barrier(50), ContextVar("v"), []
 
     def meet():

@@ -25,7 +25,7 @@ from tests.python.helpers.workers import (
 )
 
 
-def test_a_stop_lets_handlers_end_and_releases_the_rest(
+def test_graceful_shutdown_finishes_running_jobs_and_releases_the_rest(
     store: Store, engine: str, gate: Gate
 ) -> None:
     queue = store.queue("q", visibility_timeout_s=300)
@@ -49,12 +49,12 @@ def test_a_stop_lets_handlers_end_and_releases_the_rest(
     assert sorted(gate.begun) == jobs[:2]
     assert is_gone(queue, *jobs[:2])
     assert sorted(finished[20:]) == jobs[:2]
-    # What was claimed ahead has lost no attempt.
+    # The prefetched jobs have not used an attempt.
     assert count(store, engine, "attempts <> released") == 0
     assert count(store, engine, "retry_error IS NOT NULL") == 0
 
 
-def test_after_the_drain_limit_jobs_go_back_unmarked(
+def test_the_drain_timeout_releases_running_jobs_without_an_error(
     store: Store, gate: Gate, caplog: pytest.LogCaptureFixture
 ) -> None:
     queue = store.queue("q", visibility_timeout_s=2)
@@ -65,7 +65,7 @@ def test_after_the_drain_limit_jobs_go_back_unmarked(
     worker.stop.set()
     worker.join()
     assert time.monotonic() - began >= 3.5
-    # With heartbeats all the time: it did not lapse, or the release would have been refused.
+    # Heartbeats continued: had the lease expired, the release would have been rejected.
     assert worker.error is None
     job = record(queue, job_id)
     assert (job.state, job.attempts, job.released, job.retry_error) == ("pending", 1, 1, None)
@@ -73,14 +73,16 @@ def test_after_the_drain_limit_jobs_go_back_unmarked(
     assert again is not None
     gate.open()
     until(lambda: not handlers_alive())
-    # What the one left behind makes of it counts no more, and is not told either.
+    # The outcome of the abandoned handler is neither sent nor logged.
     assert warnings(caplog) == [
         f"job {job_id} in queue 'q': the handler is still running at shutdown; releasing the job"
     ]
     assert again.ack()
 
 
-def test_a_drain_of_nothing_waits_for_nobody(store: Store, gate: Gate) -> None:
+def test_a_drain_timeout_of_zero_releases_running_jobs_immediately(
+    store: Store, gate: Gate
+) -> None:
     queue = store.queue("q")
     job_id = queue.enqueue(1)
     worker = Running(store, {"q": gate}, drain_s=0)
@@ -90,7 +92,7 @@ def test_a_drain_of_nothing_waits_for_nobody(store: Store, gate: Gate) -> None:
     assert record(queue, job_id).state == "pending"
 
 
-def test_a_drain_without_limit_waits(store: Store, gate: Gate) -> None:
+def test_shutdown_without_a_drain_timeout_waits_for_the_handler(store: Store, gate: Gate) -> None:
     queue = store.queue("q", visibility_timeout_s=2)
     job_id = queue.enqueue(1)
     with running(store, {"q": gate}, drain_s=None) as worker:
@@ -101,7 +103,7 @@ def test_a_drain_without_limit_waits(store: Store, gate: Gate) -> None:
     assert is_gone(queue, job_id)
 
 
-def test_a_stop_given_before_means_that_it_does_nothing(store: Store) -> None:
+def test_a_worker_claims_nothing_if_the_stop_token_is_already_set(store: Store) -> None:
     queue = store.queue("q")
     job_id = queue.enqueue(1)
     stop = StopToken()
@@ -110,7 +112,7 @@ def test_a_stop_given_before_means_that_it_does_nothing(store: Store) -> None:
     assert record(queue, job_id).attempts == 0
 
 
-def test_a_handler_can_give_the_stop(store: Store, engine: str) -> None:
+def test_a_handler_can_start_a_graceful_shutdown(store: Store, engine: str) -> None:
     queue = store.queue("q")
     jobs = queue.enqueue_batch(range(3))
     stop = StopToken()
@@ -119,7 +121,7 @@ def test_a_handler_can_give_the_stop(store: Store, engine: str) -> None:
     assert count(store, engine, "state = 'pending'") == 2
 
 
-def test_jobs_claimed_during_a_stop_are_released_without_starting(
+def test_jobs_claimed_during_shutdown_are_released_without_starting(
     store: Store, engine: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     store.queue("q").enqueue_batch(range(3))
@@ -135,7 +137,7 @@ def test_jobs_claimed_during_a_stop_are_released_without_starting(
     assert count(store, engine, "state = 'pending' AND attempts = 1 AND released = 1") == 3
 
 
-def test_it_can_be_run_again_and_leaves_no_threads(store: Store) -> None:
+def test_a_worker_can_run_again_and_leaves_no_threads(store: Store) -> None:
     queue = store.queue("q")
     stop: StopToken
     worker = Worker(store, {"q": lambda job: worker.stop.set()}, concurrency=4)
@@ -173,7 +175,7 @@ def test_ctrl_c_releases_everything(store: Store, engine: str) -> None:
     until(lambda: not handlers_alive())
 
 
-def test_a_closed_store_ends_it(target: str, gate: Gate) -> None:
+def test_closing_the_store_ends_the_worker_with_store_closed(target: str, gate: Gate) -> None:
     store = alkstore.open(target)
     store.queue("q").enqueue(1)
     idle = Running(store, {"p": gate}, poll_s=600)

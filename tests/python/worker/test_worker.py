@@ -17,10 +17,10 @@ from alkstore import Fail, InvalidName, InvalidOption, JobHandle, Retry, Store, 
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import Calls, Gate, is_gone, record, running, settled, warnings
 
-# -- how a handler ends ---------------------------------------------------------------------------
+# -- handler outcomes ------------------------------------------------------------------------------
 
 
-def test_it_acks_what_a_handler_returns_from(
+def test_a_job_is_acked_when_its_handler_returns(
     store: Store, caplog: pytest.LogCaptureFixture
 ) -> None:
     queue = store.queue("q")
@@ -39,7 +39,9 @@ def test_it_acks_what_a_handler_returns_from(
     assert warnings(caplog) == []
 
 
-def test_an_exception_retries_with_its_text(store: Store, caplog: pytest.LogCaptureFixture) -> None:
+def test_an_exception_retries_the_job_and_stores_the_error(
+    store: Store, caplog: pytest.LogCaptureFixture
+) -> None:
     queue = store.queue("q", max_attempts=2, backoff_base_s=0)
     attempts = []
 
@@ -60,7 +62,7 @@ def test_an_exception_retries_with_its_text(store: Store, caplog: pytest.LogCapt
     assert "raise ValueError" in caplog.text
 
 
-def test_the_backoff_is_the_jobs(store: Store) -> None:
+def test_a_retry_uses_the_backoff_of_the_job(store: Store) -> None:
     queue = store.queue("q", backoff_base_s=1000)
     job_id = queue.enqueue(1)
     with running(store, {"q": lambda job: 1 / 0}):
@@ -71,7 +73,9 @@ def test_the_backoff_is_the_jobs(store: Store) -> None:
     assert timedelta(seconds=490) < job.run_at - datetime.now(UTC) <= timedelta(seconds=1000)
 
 
-def test_fail_buries_and_retry_says_when(store: Store, caplog: pytest.LogCaptureFixture) -> None:
+def test_fail_moves_the_job_to_the_dead_letter_queue_and_retry_sets_the_delay(
+    store: Store, caplog: pytest.LogCaptureFixture
+) -> None:
     queue = store.queue("q")
     ends = [Fail("no such address"), Fail(), Retry("busy", delay_s=600), Retry(delay_s=600)]
 
@@ -128,7 +132,9 @@ ENDINGS: list[tuple[BaseException, str]] = [
 ]
 
 
-def test_no_ending_of_a_handler_is_too_odd(store: Store, caplog: pytest.LogCaptureFixture) -> None:
+def test_any_exception_from_a_handler_is_recorded(
+    store: Store, caplog: pytest.LogCaptureFixture
+) -> None:
     caplog.set_level(logging.CRITICAL, "alkstore")  # pytest could not report some of the texts
     queue = store.queue("q", backoff_base_s=1000)
 
@@ -157,7 +163,9 @@ async def async_generator(job: JobHandle) -> Any:
 
 
 @pytest.mark.parametrize("function", [coroutine, generator, async_generator])
-def test_what_a_handler_leaves_undone_is_no_success(store: Store, function: Any) -> None:
+def test_returning_an_unstarted_coroutine_or_generator_fails_the_attempt(
+    store: Store, function: Any
+) -> None:
     queue = store.queue("q", backoff_base_s=1000)
     job_id = queue.enqueue(1)
     with running(store, {"q": lambda job: function(job)}):
@@ -171,7 +179,7 @@ def test_what_a_handler_leaves_undone_is_no_success(store: Store, function: Any)
 # -- a handler that settles its job itself --------------------------------------------------------
 
 
-def test_what_a_handler_has_settled_stays_so(
+def test_the_worker_keeps_an_outcome_that_the_handler_recorded(
     store: Store, caplog: pytest.LogCaptureFixture
 ) -> None:
     queue = store.queue("q")
@@ -208,7 +216,7 @@ def test_what_a_handler_has_settled_stays_so(
     assert warnings(caplog) == []
 
 
-def test_an_ack_that_was_rolled_back_counts_for_nothing(store: Store) -> None:
+def test_a_job_is_retried_if_its_handlers_ack_is_rolled_back(store: Store) -> None:
     queue = store.queue("q", backoff_base_s=1000)
 
     def handle(job: JobHandle) -> None:
@@ -223,7 +231,7 @@ def test_an_ack_that_was_rolled_back_counts_for_nothing(store: Store) -> None:
     assert (job.state, job.retry_error) == ("pending", "ValueError: the work could not be stored")
 
 
-def test_a_job_that_was_cancelled_is_told_once(
+def test_a_job_cancelled_while_running_logs_one_warning(
     store: Store, gate: Gate, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     calls = Calls(store, monkeypatch)
@@ -233,7 +241,7 @@ def test_a_job_that_was_cancelled_is_told_once(
         until(lambda: gate.begun)
         assert queue.cancel(job_id)
         beats = calls.number["heartbeat"]
-        until(lambda: calls.number["heartbeat"] > beats)  # which is refused
+        until(lambda: calls.number["heartbeat"] > beats)  # this heartbeat is rejected
         gate.open()
         other = queue.enqueue(2)
         until(lambda: is_gone(queue, other))
@@ -277,7 +285,7 @@ BAD: list[tuple[type[Exception], Any, dict[str, Any]]] = [
 ]
 
 
-def test_wrong_arguments_are_refused_at_once() -> None:
+def test_the_constructor_rejects_invalid_arguments() -> None:
     with alkstore.open(":memory:") as store:
         for error, handlers, options in BAD:
             try:
@@ -292,7 +300,7 @@ def test_two_handlers_for_a_queue_are_refused(store: Store) -> None:
         Worker(store, {"q": print, store.queue("q"): repr})
 
 
-def test_who_has_a_job_is_told(store: Store, gate: Gate) -> None:
+def test_a_claimed_job_records_the_worker_id(store: Store, gate: Gate) -> None:
     queue = store.queue("q")
     job_id = queue.enqueue(1)
     with running(store, {"q": gate}, worker_id="__alkstore_may_start_so"):
