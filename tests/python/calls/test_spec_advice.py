@@ -14,7 +14,7 @@ from alkstore.calls.specs import invalid_spec
 
 SUGGESTIONS = {
     "90m": "@every 90m",
-    "60m": "@every 60m",
+    "60m": "@every 1h",
     "@every 1h30m": "@every 90m",
     "1h 30m": "@every 90m",
     "@every 1.5h": "@every 90m",
@@ -31,9 +31,6 @@ SUGGESTIONS = {
     "@hourly": "@every 1h",
     "@daily": "@every 1d",
     "Weekly": "@every 7d",
-    "* * * * *": "@every 1m",
-    "*/15 * * * *": "@every 15m",
-    "0 3 * * *": "@every 1d",
     timedelta(minutes=90): "@every 90m",
 }
 
@@ -67,27 +64,11 @@ def test_the_advice_is_given_on_an_async_connection(pg_url):
 
 
 @pytest.mark.parametrize(
-    ("cron", "every", "a_run"),
-    [
-        ("0 3 * * *", "1d", datetime(2024, 1, 7, 3, 0, tzinfo=UTC)),
-        ("15,45 * * * *", "30m", datetime(2024, 1, 7, 0, 15, tzinfo=UTC)),
-        ("5 */6 * * *", "6h", datetime(2024, 1, 7, 0, 5, tzinfo=UTC)),
-        ("30 9 * * MON", "7d", datetime(2024, 1, 8, 9, 30, tzinfo=UTC)),
-        ("0 0 * * 7", "7d", datetime(2024, 1, 7, 0, 0, tzinfo=UTC)),
-    ],
-)
-def test_a_cron_expression_gets_its_interval_and_start(cron, every, a_run):
-    message = str(invalid_spec(cron))
-    assert f"Cron expressions are not supported. Use '@every {every}', and set start_at" in message
-    assert datetime.fromisoformat(re.search(r"such as (\S+)", message)[1]) == a_run
-
-
-@pytest.mark.parametrize(
     ("specs", "reason"),
     [
         (
-            ["*/7 * * * *", "0 9 * * 1-5", "0 0 1 * *", "0 0 3 * * *", "61 * * * *", "*/0 * * * *"],
-            "Cron expressions are not supported. See the periodic jobs guide",
+            ["0 3 * * *", "0 9 * * 1-5", "0 0 1 * *", "0 0 3 * * *", "61 * * * *", "*/0 * * * *"],
+            "Cron expressions are not supported. For calendar schedules, see",
         ),
         (["@monthly", "@every 1 month", "@every 2y"], "Months and years are not supported"),
         (["@every 0s", "@every 500ms", "@every 2147483648s"], "from 1 to 2147483647"),
