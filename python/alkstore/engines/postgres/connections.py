@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import select
 from collections.abc import Generator, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from itertools import count
+from math import inf
 from time import monotonic
 from typing import Any, Self, TypeVar
 
 import psycopg
-from psycopg import errors, generators, pq
+from psycopg import errors, pq
 from psycopg.adapt import PyFormat, Transformer
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from psycopg.rows import TupleRow
@@ -27,6 +28,12 @@ _RESPONSE_TIMEOUT_S = 30.0
 # How long the pool waits for the response to a ping. It can be short, because a false alarm only
 # costs a reconnect.
 PING_TIMEOUT_S = 1.0
+# How long Ctrl-C waits for the cancel request to be accepted, and then for the statement to end.
+_CANCEL_TIMEOUT_S = 5.0
+# A wait wakes up this often to run signal handlers. A signal does not interrupt it on Windows, or
+# if another thread receives the signal.
+_WAIT_INTERVAL_S = 0.1
+_READABLE, _WRITABLE = 1, 4  # POLLIN and POLLOUT, which Windows does not define
 _EMPTY_QUERY = pq.ExecStatus.EMPTY_QUERY
 
 # Used unless the URL, a service file or the environment sets them. An unreachable server is noticed
@@ -72,8 +79,9 @@ class Connection(psycopg.Connection[TupleRow]):
                 "COMMIT: raise an exception to roll back, and run the whole transaction again"
             )
 
-    # psycopg runs every operation through this undocumented method. It has no documented way to
-    # limit the wait for an answer, and tcp_user_timeout does not cover a proxy that stops relaying.
+    # psycopg runs every operation through this undocumented method. No documented hook sees the
+    # statements of a cursor that the application constructs, or limits the wait for a response.
+    # tcp_user_timeout does not cover a proxy that stops relaying.
     def wait(self, gen: Generator[Any, Any, T], *args: Any, **options: Any) -> T:
         if self.in_block:
             self.check_transaction()  # otherwise the statement would run in autocommit
@@ -145,7 +153,7 @@ def execute(connection: Connection, call: Call[Any]) -> Rows:
         return read_committed_rows(connection, call)
     try:
         return postgres_rows(connection, call)
-    except (psycopg.errors.SerializationFailure, psycopg.errors.FeatureNotSupported):
+    except (errors.SerializationFailure, errors.FeatureNotSupported):
         if connection.sets_isolation is None:
             raise
     connection.sets_isolation = True  # the pooler's newer sessions have a stricter default
@@ -158,35 +166,15 @@ def ping(connection: Connection, timeout_s: float) -> None:
     This uses libpq directly, because a cursor would cost more than the round trip on a local
     network. The connection must be closed if this raises.
     """
-    pgconn = connection.pgconn
-    deadline = monotonic() + timeout_s
-    pgconn.send_query(b"")
-    while True:
-        while pgconn.is_busy():
-            if not _is_readable(pgconn.socket, max(deadline - monotonic(), 0)):
-                raise psycopg.OperationalError(f"no response within {timeout_s:g} s")
-            pgconn.consume_input()
-        if (result := pgconn.get_result()) is None:
-            break
+    connection.pgconn.send_query(b"")
+    for result in _results(connection.pgconn, timeout_s):
         if result.status != _EMPTY_QUERY:
             raise psycopg.OperationalError(result.get_error_message())
-    while notification := pgconn.notifies():
-        if pgconn.notify_handler:
-            pgconn.notify_handler(notification)
 
 
 def has_pending_input(connection: Connection) -> bool:
     """True if the server has sent something unrequested, which usually means it disconnected."""
-    return _is_readable(connection.pgconn.socket, 0)
-
-
-def _is_readable(socket: int, timeout_s: float) -> bool:
-    """Wait until a socket has input or is closed. Return False on a timeout."""
-    if not hasattr(select, "poll"):  # Windows; elsewhere select() fails on descriptors above 1023
-        return bool(select.select([socket], [], [], timeout_s)[0])
-    poll = select.poll()
-    poll.register(socket, select.POLLIN)
-    return bool(poll.poll(timeout_s * 1000))
+    return bool(_poll(connection.pgconn.socket, _READABLE, 0))
 
 
 def parameters(url: str) -> dict[str, Any]:
@@ -319,9 +307,7 @@ def quoted(identifier: str) -> str:
 
 
 # Executes calls as prepared statements through libpq, which takes half the CPU time of a cursor.
-#
-# psycopg still converts the values and waits for the server, so Ctrl-C cancels a statement as
-# usual.
+# psycopg still converts the values.
 
 
 class PreparedStatements:
@@ -361,8 +347,69 @@ class PreparedStatements:
 
 def _result(connection: Connection) -> pq.abc.PGresult:
     """Wait for the result of the statement that was sent, and raise its error if it failed."""
-    results: list[pq.abc.PGresult] = connection.wait(generators.execute(connection.pgconn))
+    try:
+        results = _results(connection.pgconn, connection.response_timeout_s or inf)
+    except (KeyboardInterrupt, SystemExit):
+        if connection.pgconn.transaction_status == pq.TransactionStatus.ACTIVE:
+            with suppress(psycopg.Error):  # the pool discards a connection that is still busy
+                connection.cancel_safe(timeout=_CANCEL_TIMEOUT_S)
+                _results(connection.pgconn, _CANCEL_TIMEOUT_S)
+        raise
     for result in results:  # an error at commit follows the rows
         if result.status == _FATAL_ERROR:
-            raise errors.error_from_result(result)
+            raise _error(result)
     return results[0]
+
+
+def _error(result: pq.abc.PGresult) -> psycopg.Error:
+    """Return the exception that a cursor would raise for a failed statement."""
+    code = (result.error_field(pq.DiagnosticField.SQLSTATE) or b"").decode()
+    kind: type[psycopg.Error] = psycopg.DatabaseError
+    with suppress(KeyError):
+        # A code that psycopg does not know gets the DB-API exception of its SQLSTATE class.
+        kind = errors.lookup(f"{code[:2]}000").__bases__[0]
+        kind = errors.lookup(code)
+    return kind(result.get_error_message(), info=result)
+
+
+def _results(pgconn: pq.abc.PGconn, timeout_s: float) -> list[pq.abc.PGresult]:
+    """Finish sending a query, and return its results, or raise OperationalError on a timeout.
+
+    This follows "Asynchronous Command Processing" in the libpq manual.
+    """
+    deadline = monotonic() + timeout_s
+    results: list[pq.abc.PGresult] = []
+    try:
+        is_sending = pgconn.flush()
+        while True:
+            while is_sending or pgconn.is_busy():
+                events = _READABLE | _WRITABLE if is_sending else _READABLE
+                while not (ready := _poll(pgconn.socket, events, _WAIT_INTERVAL_S)):
+                    if monotonic() >= deadline:
+                        raise psycopg.OperationalError(f"no response within {timeout_s:g} s")
+                if ready != _WRITABLE:
+                    pgconn.consume_input()
+                is_sending = is_sending and pgconn.flush()
+            if (result := pgconn.get_result()) is None:
+                break
+            results.append(result)
+    except psycopg.OperationalError:
+        # A server that ends the session first sends the reason, which is the better error.
+        if not any(result.status == _FATAL_ERROR for result in results):
+            raise
+    while notification := pgconn.notifies():
+        if pgconn.notify_handler:
+            pgconn.notify_handler(notification)
+    return results
+
+
+def _poll(socket: int, events: int, timeout_s: float) -> int:
+    """Wait until a socket is ready for the events, or closed. Return its events, or 0 if not."""
+    if not hasattr(select, "poll"):  # Windows; elsewhere select() fails on descriptors above 1023
+        writers = [socket] if events & _WRITABLE else []
+        readable, writable, _ = select.select([socket], writers, [], timeout_s)
+        return _READABLE * len(readable) | _WRITABLE * len(writable)
+    poll = select.poll()
+    poll.register(socket, events)
+    ready = poll.poll(timeout_s * 1000)
+    return ready[0][1] if ready else 0
