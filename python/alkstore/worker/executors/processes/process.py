@@ -12,7 +12,7 @@ import sys
 import time
 from contextlib import ExitStack, suppress
 from functools import partial
-from multiprocessing import spawn, util
+from multiprocessing import spawn
 from tempfile import TemporaryFile
 from typing import IO, NamedTuple
 
@@ -31,6 +31,18 @@ _BOOTSTRAP = (
 _READ_BYTES = 65536
 _DUMP_TIMEOUT_S = 1.0
 _NO_SIGPIPE = getattr(socket, "MSG_NOSIGNAL", 0)
+# The attributes of sys.flags that a child inherits, and the command-line option for each.
+_FLAGS = {
+    "bytes_warning": "b",
+    "debug": "d",
+    "dont_write_bytecode": "B",
+    "ignore_environment": "E",
+    "isolated": "I",
+    "no_site": "S",
+    "no_user_site": "s",
+    "optimize": "O",
+    "verbose": "v",
+}
 
 
 class Exited(NamedTuple):
@@ -196,10 +208,20 @@ def _anonymous_file() -> IO[bytes]:
     return TemporaryFile()
 
 
+def _interpreter_options() -> list[str]:
+    """Return the options that start Python with the settings of this process, such as -O and -W."""
+    flags = [letter * getattr(sys.flags, name) for name, letter in _FLAGS.items()]
+    extras = sys._xoptions.items()  # documented, in spite of its name
+    return [
+        *(f"-{letters}" for letters in flags if letters),
+        *(f"-W{option}" for option in sys.warnoptions if option),
+        *(f"-X{name}" if value is True else f"-X{name}={value}" for name, value in extras),
+    ]
+
+
 def _start_watchdog(control: int, channel: int, receipt: int) -> subprocess.Popen[bytes]:
     python = os.fsdecode(spawn.get_executable())
-    options: list[str] = vars(util)["_args_from_interpreter_flags"]()  # such as -O and -W
-    child = [python, *options, "-P", "-c", _BOOTSTRAP, str(channel), str(receipt)]
+    child = [python, *_interpreter_options(), "-P", "-c", _BOOTSTRAP, str(channel), str(receipt)]
     arguments = [str(os.getpid()), str(control), *child]
     # New processes inherit the mask, so a shutdown signal cannot kill them while they start.
     mask = signal.pthread_sigmask(signal.SIG_BLOCK, SHUTDOWN_SIGNALS)

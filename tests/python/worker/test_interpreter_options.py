@@ -1,0 +1,45 @@
+"""Child processes start with the worker's interpreter and its options."""
+
+from __future__ import annotations
+
+import json
+import multiprocessing
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+import alkstore
+from alkstore.worker.executors.processes import process
+
+SETTINGS = "import sys; print(sys.flags, sys.warnoptions, sys._xoptions)"
+OPTIONS = f"""
+import json, sys
+sys.path.insert(0, {str(Path(alkstore.__file__).parent.parent)!r})
+from {process.__name__} import _interpreter_options
+print(json.dumps(_interpreter_options()))
+"""
+
+
+def python(*arguments: str) -> list[str]:
+    return subprocess.check_output([sys.executable, *arguments], text=True).splitlines()
+
+
+@pytest.mark.parametrize(
+    "options", ["", "-OO -B -bb -I", "-E -s -b -Wignore -Werror::UserWarning -Xdev -Xutf8=0"]
+)
+def test_a_child_has_the_interpreter_settings_of_the_worker(options: str) -> None:
+    settings, inherited = python(*options.split(), "-P", "-c", SETTINGS + OPTIONS)
+    assert python(*json.loads(inherited), "-P", "-c", SETTINGS) == [settings]
+
+
+def test_a_child_uses_the_executable_that_multiprocessing_was_given(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(subprocess, "Popen", lambda command, **_: command)
+    multiprocessing.set_executable("/opt/python")
+    try:
+        assert process._start_watchdog(3, 4, 5).count("/opt/python") == 2
+    finally:
+        multiprocessing.set_executable(sys.executable)
