@@ -10,6 +10,7 @@ from django.db import connections
 from django.db.models.signals import pre_migrate
 
 from . import store
+from .connections import overwrite
 from .database import alias, install
 
 
@@ -53,7 +54,7 @@ def _disconnect_before_drop(creation: Any) -> None:
         store._disconnect()
         destroy(*args, **options)
 
-    creation.destroy_test_db = disconnect_and_destroy
+    overwrite(creation, destroy_test_db=disconnect_and_destroy)
 
 
 def _location(using: str) -> list[object]:

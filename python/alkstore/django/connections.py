@@ -27,6 +27,20 @@ _log_throttled = LogThrottle()
 _CONNECT_TIMEOUT_S = 30.0
 
 
+def overwrite(target: object, **values: Any) -> None:
+    """Set attributes for which Django or its pool has no documented setter, even if frozen.
+
+    A plain assignment would silently do nothing after a new version has renamed the attribute.
+    """
+    for name, value in values.items():
+        if not hasattr(target, name):
+            raise ImproperlyConfigured(
+                f"alkstore needs {type(target).__name__}.{name}, which this version of "
+                f"{type(target).__module__.partition('.')[0]} does not have: upgrade alkstore"
+            )
+        object.__setattr__(target, name, value)
+
+
 class _GuardedTransaction(Transaction):
     """Refuses statements after the transaction has ended, because they would run outside it."""
 
@@ -59,7 +73,7 @@ class _GuardedTransaction(Transaction):
         status = driver_status(self._django)
         if status == "UNKNOWN":
             raise Unavailable("the connection to the database was lost before the commit")
-        if status == "INERROR" or self._django.needs_rollback:
+        if status == "INERROR" or transaction.get_rollback(using=self._django.alias):
             raise TransactionAborted(
                 "the transaction was rolled back because the block caught a database error or "
                 "called set_rollback(): let the error propagate, or run that statement in atomic()"
@@ -133,7 +147,9 @@ def for_task(own: Any) -> Iterator[None]:
     for connection in _connected():
         if connection not in callers:
             connection.close_if_unusable_or_obsolete()
-            connection.health_check_enabled, connection.health_check_done = True, False
+            # The call above has made a health check due. CONN_HEALTH_CHECKS would only enable it
+            # for connections that are opened later.
+            overwrite(connection, health_check_enabled=True)
     _enable_pool_checks()
     try:
         with _waiting_for_server(own):
@@ -158,7 +174,7 @@ def _clean_up(connection: Any) -> None:
                 connection.alias,
             )
         # Otherwise Django would not reconnect until the abandoned atomic() block ends.
-        connection.in_atomic_block = connection.closed_in_transaction = False
+        overwrite(connection, in_atomic_block=False, closed_in_transaction=False)
         connection.close()
     else:
         connection.close_if_unusable_or_obsolete()
@@ -168,10 +184,12 @@ def _enable_pool_checks() -> None:
     """Make Django's psycopg pools check each connection that they hand out."""
     for name, database in connections.settings.items():
         if database["OPTIONS"].get("pool") and connections[name].vendor == POSTGRES:
-            connection: Any = connections[name]
-            with suppress(Exception):  # a task that uses this database gets the error itself
-                # Django only accepts a check when it creates the pool, and only psycopg's own.
-                connection.pool._check = partial(_check_pooled, connection.pool)
+            try:
+                pool = connections[name].pool
+            except Exception:  # a task that uses this database gets the error itself
+                continue
+            # Django only accepts a check when it creates the pool, and only psycopg's own.
+            overwrite(pool, _check=partial(_check_pooled, pool))
 
 
 def _check_pooled(pool: Any, connection: Any) -> None:
@@ -192,11 +210,11 @@ def _waiting_for_server(connection: Any) -> Iterator[None]:
     """
     connect = connection.connect
     if connection.vendor == POSTGRES:
-        connection.connect = partial(_connect_with_retries, connection, connect)
+        overwrite(connection, connect=partial(_connect_with_retries, connection, connect))
     try:
         yield
     finally:
-        connection.connect = connect
+        overwrite(connection, connect=connect)
 
 
 def _connect_with_retries(connection: Any, connect: Callable[[], None]) -> None:

@@ -17,6 +17,7 @@ from ..job import JobHandle
 from ..runner.attempts import _current_job, attempt, log, task_name, unknown_task
 from ..worker.handlers import check_result
 from ..worker.outcomes import Snooze
+from .connections import overwrite
 from .framework import (
     Task,
     TaskContext,
@@ -50,7 +51,10 @@ def find_task(job: JobHandle[Any]) -> Any:
     # using() would validate the copy. A stored job must run even if its queue has left QUEUES, or
     # if it was enqueued from SQL with a priority outside Django's range.
     task = object.__new__(type(declared))
-    _update(task, **{f.name: enqueued.get(f.name, getattr(declared, f.name)) for f in fields(task)})
+    for field in fields(task):
+        object.__setattr__(
+            task, field.name, enqueued.get(field.name, getattr(declared, field.name))
+        )
     return task
 
 
@@ -59,7 +63,7 @@ def execute(task: Any, job: JobHandle[Any], call: Callable[..., Any]) -> None:
     args, kwargs = job.payload.get("args") or [], job.payload.get("kwargs") or {}
     result, now = new_result(task, task.backend, args, kwargs), timezone.now()
     created_at = job.created_at
-    _update(
+    overwrite(  # in place, as Django's own backends do
         result,
         id=str(job.id),
         status=TaskResultStatus.RUNNING,
@@ -93,7 +97,7 @@ def execute(task: Any, job: JobHandle[Any], call: Callable[..., Any]) -> None:
             raise
         with suppress(Exception):  # the value is not stored, so it need not be valid JSON
             value = normalize_json(value)
-        _update(result, _return_value=value)
+        overwrite(result, _return_value=value)
         _finish(sender, result, TaskResultStatus.SUCCESSFUL)
 
 
@@ -118,7 +122,7 @@ def new_result(
 
 def _finish(sender: type, result: TaskResult, status: TaskResultStatus) -> None:
     """Send task_finished. A receiver that raises does not change the outcome of the attempt."""
-    _update(result, status=status, finished_at=timezone.now())
+    overwrite(result, status=status, finished_at=timezone.now())
     try:
         responses = [each for _, each in task_finished.send_robust(sender, task_result=result)]
     except Exception as error:  # Django fails to log a receiver without a name, such as a partial
@@ -150,9 +154,3 @@ def _default_locale() -> Iterator[None]:
     with translation.override(None), timezone.override(None):
         translation.deactivate()  # override(None) turns translation off instead
         yield
-
-
-def _update(frozen: object, **values: Any) -> None:
-    """Change a frozen dataclass in place, as Django's own backends do with results."""
-    for name, value in values.items():
-        object.__setattr__(frozen, name, value)

@@ -12,6 +12,7 @@ from unittest.mock import patch
 
 import django
 import psycopg
+from django.core.exceptions import ImproperlyConfigured
 from django.db import OperationalError, connections, transaction
 from django.test import TransactionTestCase
 
@@ -39,6 +40,25 @@ def until(condition):
 def set_login(login):
     LOGIN.with_suffix(".new").write_text(login)
     LOGIN.with_suffix(".new").replace(LOGIN)
+
+
+class PrivateInterfaces(TransactionTestCase):
+    databases = frozenset({"jobs"})
+
+    def test_overwriting_a_missing_attribute_raises(self):
+        with self.assertRaisesRegex(ImproperlyConfigured, r"needs DatabaseWrapper\.renamed,"):
+            connections_module.overwrite(connection, renamed=True)
+
+    def test_a_connection_records_that_it_was_closed_in_atomic(self):
+        def flags():
+            return connection.in_atomic_block, connection.closed_in_transaction
+
+        with transaction.atomic(using="jobs"):
+            assert flags() == (True, False)
+            connection.close()
+            assert flags() == (True, True)
+        assert notes.count() == 0
+        assert flags() == (False, False)
 
 
 class AbandonedTransactions(TransactionTestCase):
@@ -126,12 +146,14 @@ class Server(TransactionTestCase):
         pooled = connections["same"]
         pooled.close()
         options = {"CONN_MAX_AGE": 0, "OPTIONS": {"pool": {"min_size": 8, "timeout": 20}}}
-        with patch.dict(pooled.settings_dict, options), ExitStack() as cleanup:
-            cleanup.callback(pooled.close_pool)
-            pooled.pool.open(wait=True)
-            self.disconnect_all()
-            with fresh_connections():
-                assert Note.objects.using("same").count() == 0
+        for has_checks in (False, True):  # the pool's own check would exceed the timeout
+            options["CONN_HEALTH_CHECKS"] = has_checks
+            with patch.dict(pooled.settings_dict, options), ExitStack() as cleanup:
+                cleanup.callback(pooled.close_pool)
+                pooled.pool.open(wait=True)
+                self.disconnect_all()
+                with fresh_connections():
+                    assert Note.objects.using("same").count() == 0
 
     def test_a_task_waits_until_it_can_connect(self):
         for login, reason in (("sealed", "RuntimeError at "), ("nobody", '"nobody"')):

@@ -16,6 +16,7 @@ from django.db import connections
 
 from ....engines.adapters import SQLITE
 from ...apps import AlkstoreConfig
+from ...connections import overwrite
 
 # Settings and ID sequences stay. With a reused ID, a running worker could ack the wrong job.
 _POSTGRES_TABLES = (
@@ -54,14 +55,14 @@ class Command(FlushCommand):
         execute = operations.execute_sql_flush
 
         def execute_once(statements: list[str]) -> None:
-            operations.execute_sql_flush = execute
+            overwrite(operations, execute_sql_flush=execute)
             execute([*statements, *(f"DELETE FROM {table}" for table in _tables(using))])
 
-        operations.execute_sql_flush = execute_once
+        overwrite(operations, execute_sql_flush=execute_once)
         try:
             return super().handle(*args, **options)
         finally:
-            operations.execute_sql_flush = execute
+            overwrite(operations, execute_sql_flush=execute)
 
 
 def _tables(using: str) -> list[str]:
