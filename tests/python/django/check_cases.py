@@ -27,11 +27,11 @@ class Checks(SimpleTestCase):
         }
         assert found(OPTIONS=options, QUEUES=[]) == []
 
-    def test_options(self):
+    def test_invalid_options_are_errors(self):
         assert found(OPTIONS={"max_retries": 3, "max_attempts": 0}) == ["E005", "E006"]
         assert found(OPTIONS={"backoff_base_s": "5s"}) == found(OPTIONS=None) == ["E006"]
 
-    def test_queues(self):
+    def test_invalid_queues_are_a_warning(self):
         assert found(QUEUES="emails") == found(QUEUES=["emails", ""]) == ["W007"]
 
     def test_valid_limits(self):
@@ -57,7 +57,7 @@ class Checks(SimpleTestCase):
                 assert found() == ["E008"]
                 assert problem in check_settings()[0].msg
 
-    def test_an_unknown_alias(self):
+    def test_an_unknown_alias_is_an_error(self):
         with override_settings(ALKSTORE_DATABASE="jobs"):
             assert found() == ["E001"]
 
@@ -68,6 +68,6 @@ class Checks(SimpleTestCase):
         with patch.object(connection, "vendor", "unknown"):
             assert found() == ["W002"]
 
-    def test_deferred_transactions(self):
+    def test_deferred_transactions_on_sqlite_are_a_warning(self):
         with patch.dict(connection.settings_dict, NAME="shop.db", OPTIONS={}):
             assert found() == (["W004"] if connection.vendor == "sqlite" else [])

@@ -142,7 +142,7 @@ def sent():
 
 
 class Tasks(TestCase):
-    def test_a_task_is_there_if_its_transaction_commits(self):
+    def test_a_task_is_enqueued_only_if_its_transaction_commits(self):
         try:
             with transaction.atomic():
                 send.enqueue("nobody")
@@ -157,7 +157,7 @@ class Tasks(TestCase):
         assert run_tasks() == 1
         assert sent() == ["ada"]
 
-    def test_by_priority_and_not_before_run_after(self):
+    def test_tasks_run_by_priority_and_not_before_run_after(self):
         send.enqueue("last")
         send.using(priority=100).enqueue("first")
         later = timezone.now() + timedelta(hours=1)
@@ -236,17 +236,17 @@ class Tasks(TestCase):
         assert run_tasks() == 3
         assert store.queue("emails").get_limit() == Limit(1, 1, 3600)
 
-    def test_what_a_task_enqueues_runs_too(self):
+    def test_run_tasks_also_runs_the_tasks_that_a_task_enqueues(self):
         send_twice.enqueue("eve")
         assert run_tasks() == 3
         assert sent() == ["eve 1", "eve 2"]
 
-    def test_a_coroutine_function_with_its_context(self):
+    def test_an_async_task_receives_its_context(self):
         result = tell.enqueue("job")
         assert run_tasks() == 1
         assert sent() == [f"job {result.id} emails"]
 
-    def test_what_a_task_raises_is_the_test_s(self):
+    def test_run_tasks_raises_the_exception_of_a_task(self):
         told = []
         with connected(task_finished, lambda task_result, **_: told.append(task_result)):
             result = refuse.enqueue()
@@ -259,7 +259,7 @@ class Tasks(TestCase):
         assert (job.attempts, job.state) == (1, "pending")
         assert "IntegrityError" in job.retry_error
 
-    def test_a_task_tells_of_its_beginning_and_its_end(self):
+    def test_a_task_sends_task_started_and_task_finished(self):
         told = []
 
         def listen(task_result, **_):
@@ -271,11 +271,11 @@ class Tasks(TestCase):
         run_tasks()
         assert told == [(result.id, "RUNNING", 1), (result.id, "SUCCESSFUL", 1)]
 
-    def test_payloads_of_one_s_own(self):
+    def test_the_store_enqueues_payloads_that_are_not_tasks(self):
         store.queue("thumbnails").enqueue({"image": 7})
         assert enqueued(store, "thumbnails") == [{"image": 7}]
 
-    def test_a_schedule_of_a_task(self):
+    def test_a_schedule_can_enqueue_a_task(self):
         store.schedule("reminders", "@every 24h", "emails", {"task": "shop.tasks.remind"})
         mail = {"task": f"{__name__}.send", "kwargs": {"to": "ada"}}
         store.schedule("mail", "@every 1s", "emails", mail)
@@ -296,7 +296,7 @@ class Tasks(TestCase):
         with self.assertRaises(NotImplementedError):
             send.get_result(send.enqueue("ada").id)
 
-    def test_keys(self):
+    def test_using_sets_the_unique_key_and_the_serial_key(self):
         sync = send.using(unique_key="user 7", serial_key="user")
         ids = [sync.enqueue("ada").id, sync.using(priority=1).enqueue("ada").id]
         job = store.queue("emails").get_job(int(ids[0]))
@@ -311,7 +311,7 @@ class Tasks(TestCase):
             found = theirs.execute("SELECT current_setting('work_mem'), current_user").fetchone()
         assert found == ("77MB", "pg_monitor")
 
-    def test_one_statement_that_django_counts(self):
+    def test_an_enqueue_is_one_query_in_the_query_log(self):
         with self.assertNumQueries(1):
             send.enqueue("100 %")
         assert "100 %" in connection.queries_log[-1]["sql"]
@@ -443,7 +443,7 @@ class DjangoApi(TestCase):
 
 
 class WithoutTransaction(TransactionTestCase):
-    def test_what_a_task_did_before_its_error_stays(self):
+    def test_the_writes_of_a_failed_task_are_not_rolled_back(self):
         send.enqueue("ada")
         result = refuse.enqueue()
         with self.assertRaises(IntegrityError):

@@ -9,7 +9,7 @@ from tests.python.django.test_django import database, manage, output, python
 __all__ = ["database", "manage", "python"]  # fixtures
 
 
-def test_the_store_on_django_s_connection(manage):
+def test_the_store_runs_on_the_django_connection(manage):
     program = "import connection_cases; connection_cases.run()"
     assert "all cases passed" in output(manage("shell", "--command", program))
 
@@ -29,7 +29,7 @@ def run_cases(python, manage, monkeypatch, tmp_path):
     return run
 
 
-def test_a_second_database(run_cases):
+def test_alkstore_works_in_a_second_database(run_cases):
     run_cases("store_cases", "connections_cases")
 
 
@@ -38,6 +38,6 @@ def test_a_second_database(run_cases):
     [("here", "sqlite", "mirror"), ("here", "postgres", "same")],
     indirect=["python"],
 )
-def test_a_test_database_that_two_aliases_share(run_cases, monkeypatch, alias):
+def test_two_aliases_can_share_a_test_database(run_cases, monkeypatch, alias):
     monkeypatch.setenv("ALKSTORE_ALIAS", alias)
     run_cases("shared_cases")

@@ -40,7 +40,7 @@ def run_cases(python, database, *arguments):
     [("here", "sqlite"), ("here", "postgres"), ("3.12", "sqlite")],
     indirect=True,
 )
-def test_permissions(python, database, engine):
+def test_the_dashboard_enforces_permissions(python, database, engine):
     # On SQLite, alkstore is in a second database, whose write lock ATOMIC_REQUESTS would hold.
     run_cases(python, database, "jobs" if engine == "sqlite" else "default", "with auth")
 

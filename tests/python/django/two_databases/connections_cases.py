@@ -142,7 +142,7 @@ class Server(TransactionTestCase):
                 assert check.call_count == checks
 
     @skipUnless(find_spec("psycopg_pool"), "psycopg_pool is not installed")
-    def test_a_pool_full_of_stale_connections(self):
+    def test_stale_pooled_connections_are_replaced(self):
         pooled = connections["same"]
         pooled.close()
         options = {"CONN_MAX_AGE": 0, "OPTIONS": {"pool": {"min_size": 8, "timeout": 20}}}

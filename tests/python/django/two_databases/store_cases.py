@@ -107,7 +107,7 @@ class InsideATransaction(TransactionCases, TestCase):
             queue.enqueue(1)
         assert contents() == ([], [1])
 
-    def test_an_unknown_alias(self):
+    def test_an_unknown_alias_raises_improperly_configured(self):
         with (
             self.settings(ALKSTORE_DATABASE="job"),
             self.assertRaisesRegex(ImproperlyConfigured, "'job', which is not in DATABASES"),
@@ -127,7 +127,7 @@ class OutsideATransaction(TransactionCases, TransactionTestCase):
                 statement(tx)
             assert contents() == ([], [])
 
-    def test_a_connection_that_is_lost_before_the_commit(self):
+    def test_a_connection_lost_before_the_commit_raises_unavailable(self):
         with self.assertRaises(Unavailable), store.transaction() as tx:
             queue.enqueue(1, tx=tx)
             tx.connection.close()
@@ -158,7 +158,7 @@ class Flush(TransactionTestCase):
         rows = connection.connection.execute
         return {name for name in names if rows(f"SELECT 1 FROM {name}").fetchall()}
 
-    def test_it_removes_all_data_and_keeps_ids_and_settings(self):
+    def test_flush_removes_all_data_and_keeps_ids_and_settings(self):
         queue.enqueue("dead")
         queue.claim_one("w").fail("no")
         job_id = queue.enqueue("x" * 5000, unique_key="u", serial_key="s")

@@ -33,7 +33,7 @@ def test_a_refused_call_names_the_grant_function(roles, kind, call, grant):
     assert refused.value.__notes__ == [f"grant the role access with alkstore.grant_{grant}"]
 
 
-def test_a_call_on_an_sqlalchemy_connection_names_it(roles):
+def test_a_refused_sqlalchemy_call_names_the_grant_function(roles):
     url = roles.create("worker")
     engine = sqlalchemy.create_engine("postgresql+psycopg://", creator=lambda: psycopg.connect(url))
     with (
@@ -46,7 +46,7 @@ def test_a_call_on_an_sqlalchemy_connection_names_it(roles):
     assert refused.value.__notes__ == PRODUCER
 
 
-def test_async_calls_name_it(roles):
+def test_refused_async_calls_name_the_grant_function(roles):
     async def enqueue(url):
         connection = await asyncpg.connect(url)
         async with alkstore.open_async(url) as store:
@@ -64,7 +64,7 @@ def test_a_role_without_any_grant_is_told_about_the_grant_functions(roles):
         alkstore.open(roles.create())
 
 
-def test_the_log_of_a_worker_names_it(roles, caplog):
+def test_the_worker_log_names_the_grant_function(roles, caplog):
     with alkstore.open(roles.create("producer")) as store, running(store, {"q": print}):
         until(lambda: "; grant the role access with alkstore.grant_worker; " in caplog.text)
 

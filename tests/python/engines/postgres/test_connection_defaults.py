@@ -27,7 +27,7 @@ def test_connect_timeout_from_the_environment(pg_url, monkeypatch):
 
 
 @pytest.mark.parametrize("named_in", ["url", "environment"])
-def test_a_service_file(pg_url, tmp_path, monkeypatch, named_in):
+def test_a_service_file_overrides_the_defaults(pg_url, tmp_path, monkeypatch, named_in):
     services = tmp_path / "services"
     services.write_text("[shop]\nconnect_timeout=55\nkeepalives_idle=66\n")
     monkeypatch.setenv("PGSERVICEFILE", str(services))

@@ -21,7 +21,7 @@ from tests.harness.server import Server
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import Gate, is_gone, running, until_heartbeat
 
-SOON_S = 10.0  # what took 30 and more takes 1 or 2, on a machine that has nothing else to do
+SOON_S = 10.0  # well below the 30 s timeouts; these calls take 1 or 2 s on an idle machine
 
 
 @pytest.fixture
@@ -42,7 +42,7 @@ def through(proxy: Proxy, pg_url: str, **options: object) -> str:
 
 
 def sessions(watcher: psycopg.Connection) -> list[str]:
-    """What the others of the database call themselves."""
+    """Return the application names of the database's other sessions."""
     sql = """
         SELECT application_name FROM pg_stat_activity
         WHERE datname = current_database() AND pid <> pg_backend_pid() ORDER BY 1"""
@@ -50,7 +50,7 @@ def sessions(watcher: psycopg.Connection) -> list[str]:
 
 
 def fill(store: Store, size: int) -> None:
-    """Have a pool make all its connections."""
+    """Make a pool open all its connections."""
     together = threading.Barrier(size)
 
     def use(_: int) -> None:
@@ -62,7 +62,7 @@ def fill(store: Store, size: int) -> None:
 
 
 def at_once(callers: int, call: Callable[[], object]) -> tuple[list[object], float]:
-    """What each caller gets, or the error, and how long the last of them waited."""
+    """Return each caller's result or error, and how long the slowest caller waited."""
 
     def caught(_: int) -> object:
         try:
@@ -82,7 +82,7 @@ def at_once(callers: int, call: Callable[[], object]) -> tuple[list[object], flo
 @pytest.mark.parametrize("size", [1, 10, 32])
 @pytest.mark.parametrize("callers", [1, 30])
 @pytest.mark.parametrize("how", ["cut", "silent"])
-def test_lost_connections_cost_a_reconnect(
+def test_lost_connections_are_replaced_without_failing_a_call(
     pg_url: str, proxy: Proxy, watcher: psycopg.Connection, size: int, callers: int, how: str
 ) -> None:
     with alkstore.open(through(proxy, pg_url), pool_size=size) as store:
@@ -102,7 +102,7 @@ def test_lost_connections_cost_a_reconnect(
             assert took_s < SOON_S
 
 
-def test_a_connection_that_its_user_has_closed_is_made_anew(pg_url: str) -> None:
+def test_a_connection_closed_by_the_application_is_replaced(pg_url: str) -> None:
     with alkstore.open(pg_url) as store:
         with store.transaction() as tx:
             connection = tx.connection
@@ -110,7 +110,7 @@ def test_a_connection_that_its_user_has_closed_is_made_anew(pg_url: str) -> None
         assert store.queue("q").enqueue(1) == 1
 
 
-def test_a_producer_that_pauses_for_longer_than_sessions_live(
+def test_a_producer_reconnects_after_idle_session_timeout(
     pg_url: str, watcher: psycopg.Connection
 ) -> None:
     with alkstore.open(f"{pg_url}?options=-c%20idle_session_timeout%3D300") as store:
@@ -119,7 +119,9 @@ def test_a_producer_that_pauses_for_longer_than_sessions_live(
             until(lambda: sessions(watcher) == [])
 
 
-def test_a_worker_does_not_mind_either(pg_url: str, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_worker_reconnects_after_idle_session_timeout(
+    pg_url: str, caplog: pytest.LogCaptureFixture
+) -> None:
     with (
         alkstore.open(f"{pg_url}?options=-c%20idle_session_timeout%3D300") as store,
         alkstore.open(pg_url) as other,
@@ -136,14 +138,16 @@ def test_a_worker_does_not_mind_either(pg_url: str, caplog: pytest.LogCaptureFix
     ] == []
 
 
-def test_a_silent_network_costs_no_claim(pg_url: str, proxy: Proxy, gate: Gate) -> None:
+def test_a_worker_keeps_its_claim_when_connections_go_half_open(
+    pg_url: str, proxy: Proxy, gate: Gate
+) -> None:
     with alkstore.open(through(proxy, pg_url)) as store, alkstore.open(pg_url) as other:
         queue = other.queue("q", visibility_timeout_s=9)
         job_id = queue.enqueue(1)
         with running(store, {"q": gate}):
             until(lambda: gate.begun)
             until_heartbeat(queue, job_id)
-            until(proxy.rests)  # an answer that is lost would be waited for
+            until(proxy.rests)  # a lost response would block its call until the timeout
             proxy.silence()
             with running(other, {"q": gate}):
                 until_heartbeat(queue, job_id)
@@ -153,10 +157,10 @@ def test_a_silent_network_costs_no_claim(pg_url: str, proxy: Proxy, gate: Gate) 
     assert gate.begun == [job_id]
 
 
-# -- servers that are not there -------------------------------------------------------------------
+# -- unreachable servers ---------------------------------------------------------------------------
 
 
-def test_a_server_that_is_down_is_told_at_once() -> None:
+def test_a_stopped_server_raises_unavailable_at_once() -> None:
     with Server() as server:
         alkstore.install(server.url)
         with alkstore.open(server.url, pool_size=2) as store:
@@ -171,9 +175,7 @@ def test_a_server_that_is_down_is_told_at_once() -> None:
             assert store.queue("q").next_due() is None
 
 
-def test_who_waits_for_a_turn_does_not_wait_for_a_silent_server_as_well(
-    pg_url: str, proxy: Proxy
-) -> None:
+def test_waiting_threads_share_one_connect_timeout(pg_url: str, proxy: Proxy) -> None:
     with alkstore.open(through(proxy, pg_url, connect_timeout=2), pool_size=1) as store:
         fill(store, 1)
         proxy.swallows = True
@@ -199,17 +201,17 @@ def tcp(store: Store) -> list[int]:
 
 
 @pytest.mark.skipif(not hasattr(socket, "TCP_USER_TIMEOUT"), reason="not on this system")
-def test_a_network_that_goes_away_is_noticed_in_the_middle_of_a_call(pg_url: str) -> None:
+def test_connections_set_keepalives_and_tcp_user_timeout(pg_url: str) -> None:
     with alkstore.open(pg_url) as store:
         assert tcp(store) == [5, 5, 3, 20_000]
     with alkstore.open(f"{pg_url}?keepalives_idle=60&tcp_user_timeout=90000") as store:
         assert tcp(store) == [60, 5, 3, 90_000]
 
 
-# -- connections that are all in use --------------------------------------------------------------
+# -- an exhausted pool -----------------------------------------------------------------------------
 
 
-def test_who_comes_first_is_served_first(pg_url: str) -> None:
+def test_the_pool_serves_waiting_threads_in_arrival_order(pg_url: str) -> None:
     served: list[int] = []
     with alkstore.open(pg_url, pool_size=1) as store, ThreadPoolExecutor(5) as threads:
 
@@ -228,7 +230,7 @@ def waiting(store: Store) -> Any:
     return store._engine._pool._waiting  # type: ignore[attr-defined]
 
 
-def test_who_waits_for_too_long_is_told(pg_url: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_pool_timeout_raises_busy(pg_url: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pool, "_ACQUIRE_TIMEOUT_S", 0.1)
     with alkstore.open(pg_url, pool_size=1) as store:
         with store.transaction(), ThreadPoolExecutor(1) as threads:
@@ -238,7 +240,7 @@ def test_who_waits_for_too_long_is_told(pg_url: str, monkeypatch: pytest.MonkeyP
         assert store.queue("q").next_due() is None
 
 
-def test_who_waits_when_the_store_is_closed_is_told(pg_url: str) -> None:
+def test_closing_the_store_raises_store_closed_in_waiting_threads(pg_url: str) -> None:
     store = alkstore.open(pg_url, pool_size=1)
     with ThreadPoolExecutor(1) as threads:
         with store.transaction() as tx:
@@ -252,7 +254,7 @@ def test_who_waits_when_the_store_is_closed_is_told(pg_url: str) -> None:
         assert engine._pool._idle == type(engine._pool._idle)()  # type: ignore[attr-defined]
 
 
-def test_what_is_not_used_any_more_is_closed(
+def test_the_pool_closes_idle_connections(
     pg_url: str, watcher: psycopg.Connection, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with alkstore.open(pg_url, pool_size=3) as store:
@@ -265,7 +267,7 @@ def test_what_is_not_used_any_more_is_closed(
         fill(store, 3)
 
 
-# -- what they say --------------------------------------------------------------------------------
+# -- session settings ------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
@@ -276,18 +278,18 @@ def test_what_is_not_used_any_more_is_closed(
     ],
 )
 @pytest.mark.usefixtures("silent")  # a check-in beside a claim takes another connection
-def test_sessions_say_whose_they_are(
+def test_the_application_name_includes_the_worker_id(
     pg_url: str, watcher: psycopg.Connection, gate: Gate, options: str, names: list[str]
 ) -> None:
     with alkstore.open(pg_url + options) as store:
         store.queue("q", visibility_timeout_s=1).enqueue(1)
         with running(store, {"q": gate}, worker_id="w1"):
-            # The pool's, the listener's, who claims, and the heart.
+            # The connections of the pool, the listener, the claims and the heartbeats.
             until(lambda: sessions(watcher) == names)
             gate.open()
 
 
-def test_every_character_arrives_whatever_encoding_others_have_chosen(
+def test_connections_use_utf8_whatever_client_encoding_is_configured(
     pg_url: str, watcher: psycopg.Connection, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     database = watcher.info.dbname

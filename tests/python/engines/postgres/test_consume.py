@@ -44,7 +44,7 @@ def store(pg_url: str) -> Iterator[Store]:
 
 @pytest.fixture
 def short_waits(monkeypatch: pytest.MonkeyPatch) -> None:
-    """For a second what is half a minute."""
+    """Shorten the ping and response timeouts to a second or less."""
     monkeypatch.setattr(_postgres_notifier, "_PING_AFTER_S", 0.5)
     monkeypatch.setattr(_postgres_notifier, "_PING_TIMEOUT_S", 0.5)
     monkeypatch.setattr(_postgres_connection, "_RESPONSE_TIMEOUT_S", 1.0)
@@ -66,7 +66,7 @@ def kill(url: str, *pids: int) -> None:
 
 
 def others(url: str) -> list[str]:
-    """What the other connections to the database were asked last."""
+    """Return the last statement of each other connection to the database."""
     rows = execute(url, f"SELECT query FROM pg_stat_activity WHERE {OBSERVED} ORDER BY query")
     return [query for (query,) in rows]
 
@@ -74,7 +74,7 @@ def others(url: str) -> list[str]:
 # -- connections that die -------------------------------------------------------------------------
 
 
-def test_a_killed_listener_listens_again(
+def test_the_listener_reconnects_after_its_backend_is_terminated(
     store: Store, pg_url: str, seen: ConsumerSpy, caplog: pytest.LogCaptureFixture
 ) -> None:
     with Consumer(store.queue("q")) as consumer:
@@ -94,8 +94,8 @@ def test_a_killed_listener_listens_again(
     assert_no_flood(caplog)
 
 
-@pytest.mark.usefixtures("silent")  # it is known by its last statement
-def test_a_killed_claimer_connects_again(
+@pytest.mark.usefixtures("silent")  # the test finds the session by its last statement
+def test_a_consumer_reconnects_after_its_backend_is_terminated(
     store: Store, pg_url: str, seen: ConsumerSpy, caplog: pytest.LogCaptureFixture
 ) -> None:
     with Consumer(store.queue("q")) as consumer:
@@ -111,7 +111,7 @@ def test_a_killed_claimer_connects_again(
     assert caplog.messages == []
 
 
-def test_a_restart_of_the_server_while_idle(
+def test_idle_consumers_survive_a_server_restart(
     seen: ConsumerSpy, caplog: pytest.LogCaptureFixture, short_waits: None
 ) -> None:
     caplog.set_level(logging.INFO)
@@ -127,10 +127,10 @@ def test_a_restart_of_the_server_while_idle(
             for number, mode in enumerate(("fast", "immediate")):
                 server.stop(mode)
                 began, cpu = time.monotonic(), time.process_time()
-                # Of all its waits the longest is connect_timeout, 2 s.
+                # A consumer's longest wait is connect_timeout, 2 s.
                 threading.Event().wait(5 if mode == "fast" else 3)
                 used = (time.process_time() - cpu) / (time.monotonic() - began)
-                assert used <= 0.15  # of a core; a loop without pauses takes what it gets
+                assert used <= 0.15  # of a core; a busy loop would use all that is available
                 server.start()
                 for queue, consumer in (("q", polls), ("p", sleeps)):
                     enqueue(url, 2 * number, queue)
@@ -144,7 +144,7 @@ def test_a_restart_of_the_server_while_idle(
     assert_no_flood(caplog)
 
 
-def test_a_stop_while_the_server_is_away(
+def test_a_consumer_stops_while_the_server_is_down(
     seen: ConsumerSpy, caplog: pytest.LogCaptureFixture
 ) -> None:
     with Server() as server:
@@ -155,7 +155,7 @@ def test_a_stop_while_the_server_is_away(
             until(lambda: caplog.messages)
 
 
-# -- connections that fall silent -----------------------------------------------------------------
+# -- half-open connections -------------------------------------------------------------------------
 
 
 @pytest.mark.usefixtures("short_waits")
@@ -175,7 +175,7 @@ def test_half_open_connections_are_noticed_and_replaced(
             proxy.swallows = True
             enqueue(pg_url, 0, "q")
             enqueue(pg_url, 0, "p")
-            # What listens and what polls are given up, and tried again, in vain.
+            # The listener and the polling consumer time out, and fail to reconnect.
             until(lambda: proxy.connections >= connections + 6)
             assert caplog.messages
             assert polls.jobs == sleeps.jobs == []
@@ -191,7 +191,7 @@ def test_half_open_connections_are_noticed_and_replaced(
 
 
 @pytest.mark.usefixtures("short_waits")
-def test_without_a_listener_it_polls(
+def test_a_consumer_polls_while_the_listener_is_disconnected(
     store: Store,
     pg_url: str,
     seen: ConsumerSpy,
@@ -221,10 +221,12 @@ def test_without_a_listener_it_polls(
         assert_no_flood(caplog)
 
 
-# -- wakes that do not come -----------------------------------------------------------------------
+# -- missing notifications -------------------------------------------------------------------------
 
 
-def test_with_wakes_off_it_polls(store: Store, pg_url: str, seen: ConsumerSpy) -> None:
+def test_polling_finds_a_job_enqueued_with_notifications_off(
+    store: Store, pg_url: str, seen: ConsumerSpy
+) -> None:
     with Consumer(store.queue("q"), poll_s=0.3) as consumer:
         until_idle(seen, pg_url)
         sql = "SET alkstore.notify = off; SELECT alkstore.enqueue('q', '1')"
@@ -232,7 +234,7 @@ def test_with_wakes_off_it_polls(store: Store, pg_url: str, seen: ConsumerSpy) -
         consumer.expect(1)
 
 
-def test_what_an_open_transaction_holds_makes_no_busy_loop(
+def test_a_locked_job_does_not_cause_a_busy_loop(
     store: Store, pg_url: str, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ignore_other_transactions(monkeypatch)
@@ -242,7 +244,7 @@ def test_what_an_open_transaction_holds_makes_no_busy_loop(
         holder.execute("DELETE FROM alkstore._job")
         began = time.monotonic()
         with Consumer(store.queue("q"), poll_s=0.3) as consumer:
-            until(lambda: len(seen.looks) >= 6)  # the first, one when it listens, and four polls
+            until(lambda: len(seen.looks) >= 6)  # at startup, after LISTEN, and four polls
             assert time.monotonic() - began >= 4 * 0.29
             assert consumer.jobs == []
             holder.rollback()
@@ -251,7 +253,7 @@ def test_what_an_open_transaction_holds_makes_no_busy_loop(
 
 @pytest.mark.skipif(pgbouncer.program() is None, reason="no pgbouncer")
 @pytest.mark.parametrize(("mode", "poll_s"), [("transaction", 0.3), ("session", 600)])
-def test_behind_pgbouncer(
+def test_consumers_work_behind_pgbouncer(
     pg_url: str, seen: ConsumerSpy, caplog: pytest.LogCaptureFixture, mode: str, poll_s: float
 ) -> None:
     server = urlsplit(pg_url)
@@ -272,7 +274,7 @@ def test_behind_pgbouncer(
 
 @pytest.mark.skipif(pgbouncer.program() is None, reason="no pgbouncer")
 @pytest.mark.parametrize("round_robin", [True, False])
-def test_what_others_get_from_a_pooler_does_not_listen(
+def test_no_listen_is_left_on_the_sessions_of_a_pooler(
     pg_url: str, seen: ConsumerSpy, round_robin: bool
 ) -> None:
     server = urlsplit(pg_url)
@@ -286,12 +288,12 @@ def test_what_others_get_from_a_pooler_does_not_listen(
         seen.clear()
         until(lambda: len(seen.looks) >= 5)
         with ExitStack() as stack:
-            for _ in range(4):  # all that there are, each held by a transaction
+            for _ in range(4):  # every server session, each held by a transaction
                 other = stack.enter_context(psycopg.connect(url, prepare_threshold=None))
                 assert other.execute("SELECT pg_listening_channels()").fetchall() == []
 
 
-# -- how many -------------------------------------------------------------------------------------
+# -- connection counts -----------------------------------------------------------------------------
 
 
 def test_consumers_wait_and_claim_without_the_pools_only_connection(
@@ -335,10 +337,10 @@ def test_a_closed_store_leaves_no_connection(pg_url: str, seen: ConsumerSpy) -> 
         until(lambda: others(pg_url) == [])
 
 
-def test_it_stops_listening_to_what_nobody_consumes(
+def test_the_listener_unlistens_from_a_queue_without_consumers(
     store: Store, pg_url: str, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    ignore_other_transactions(monkeypatch)  # or that is not the last statement for long
+    ignore_other_transactions(monkeypatch)  # otherwise a poll would follow the UNLISTEN
 
     def unlistened() -> bool:
         return any(query == 'UNLISTEN "p"' for query in others(pg_url))
@@ -358,10 +360,10 @@ def test_it_stops_listening_to_what_nobody_consumes(
             other.expect(3)
 
 
-# -- whose ----------------------------------------------------------------------------------------
+# -- schemas and roles -----------------------------------------------------------------------------
 
 
-def test_another_schema(empty_pg_url: str, seen: ConsumerSpy) -> None:
+def test_a_consumer_works_in_a_custom_schema(empty_pg_url: str, seen: ConsumerSpy) -> None:
     alkstore.install(empty_pg_url, schema="Jobs-2")
     with (
         alkstore.open(empty_pg_url, schema="Jobs-2") as store,
@@ -372,7 +374,7 @@ def test_another_schema(empty_pg_url: str, seen: ConsumerSpy) -> None:
         consumer.expect(1)
 
 
-def test_the_grants_of_a_worker_are_enough(store: Store, pg_url: str, seen: ConsumerSpy) -> None:
+def test_grant_worker_is_enough_to_consume(store: Store, pg_url: str, seen: ConsumerSpy) -> None:
     with (
         closing(Roles(pg_url)) as roles,
         alkstore.open(roles.create("worker")) as worker,

@@ -18,7 +18,7 @@ from tests.python.helpers.consumers import assert_no_flood
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import is_gone, running, until_heartbeat
 
-IN_VAIN = 3  # each call, before it succeeds
+FAILURES = 3  # how often each call fails before it succeeds
 
 CANCELLED, IO_ERROR, NO_MEMORY, INTERNAL, READ_ONLY = "57014", "58030", "53200", "XX000", "25006"
 
@@ -37,7 +37,7 @@ def failed(codes: tuple[str, ...], monkeypatch: pytest.MonkeyPatch) -> Counter[s
     def fail_at_first(connection: Any, call: Any) -> Any:
         name = call.sql.partition("alkstore.")[2].partition("(")[0]
         ours = threading.current_thread().name.startswith(("dispatcher", "heart", "lock", "runner"))
-        if ours and failed[name] < IN_VAIN:
+        if ours and failed[name] < FAILURES:
             code = codes[failed[name]]
             failed[name] += 1
             raise psycopg.errors.lookup(code)("not now")
@@ -53,28 +53,32 @@ def store(pg_url: str) -> Iterator[Store]:
         yield store
 
 
-def test_the_runner(store: Store, failed: Counter[str], caplog: pytest.LogCaptureFixture) -> None:
+def test_the_scheduler_recovers_from_transient_errors(
+    store: Store, failed: Counter[str], caplog: pytest.LogCaptureFixture
+) -> None:
     store.schedule("s", "@every 1s", "q", 1)
     stop = StopToken()
     runner = threading.Thread(target=store.run_schedules, args=(stop,), name="runner")
     runner.start()
     until(lambda: store.queue("q").next_due())
-    assert failed["lead_schedules"] == failed["fire_schedules"] == IN_VAIN
+    assert failed["lead_schedules"] == failed["fire_schedules"] == FAILURES
     stop.set()
     runner.join(60)
     assert not runner.is_alive()
     assert_no_flood(caplog)
 
 
-def test_a_lock(store: Store, failed: Counter[str], caplog: pytest.LogCaptureFixture) -> None:
+def test_lock_renewal_recovers_from_transient_errors(
+    store: Store, failed: Counter[str], caplog: pytest.LogCaptureFixture
+) -> None:
     with store.lock("l", 3) as lock:
         time.sleep(4)
         assert lock.held
-    assert failed["renew_lock"] == IN_VAIN
+    assert failed["renew_lock"] == FAILURES
     assert_no_flood(caplog)
 
 
-def test_a_worker_its_heart_and_an_outbox(
+def test_a_worker_with_heartbeats_and_an_outbox_recovers_from_transient_errors(
     store: Store, failed: Counter[str], caplog: pytest.LogCaptureFixture
 ) -> None:
     queue, outbox = store.queue("q", visibility_timeout_s=6), store.outbox("o")

@@ -33,7 +33,7 @@ def queue(pg_url: str) -> Iterator[Queue]:
 
 
 def stored(pg_url: str) -> tuple[list[int], list[str]]:
-    """The business rows and the payloads that others see."""
+    """The business rows and the payloads that other sessions see."""
     with psycopg.connect(pg_url) as connection:
         business = connection.execute("SELECT id FROM business ORDER BY id").fetchall()
         jobs = connection.execute("SELECT payload::text FROM alkstore.jobs ORDER BY job_id")
@@ -61,7 +61,7 @@ def django_connection(request: pytest.FixtureRequest, pg_url: str) -> Iterator[A
     del connections.settings["pg"]
 
 
-def test_django_s_atomic_holds_the_job_and_the_business_row(
+def test_django_atomic_commits_the_job_with_the_business_row(
     django_connection: Any, pg_url: str, queue: Queue
 ) -> None:
     def order(number: int) -> None:
@@ -82,7 +82,7 @@ def test_django_s_atomic_holds_the_job_and_the_business_row(
     assert stored(pg_url) == ([2], ["2", '{"of": 2}'])
 
 
-def test_a_migration_of_django_s_installs(django_connection: Any, pg_url: str) -> None:
+def test_a_django_migration_installs_the_schema(django_connection: Any, pg_url: str) -> None:
     migration = migrations.RunSQL(alkstore.installer("postgres", transaction=False))
     there = "SELECT to_regclass('migrated.jobs') IS NOT NULL"
 
@@ -97,7 +97,7 @@ def test_a_migration_of_django_s_installs(django_connection: Any, pg_url: str) -
         assert cursor.execute(there).fetchall() == [(True,)]
 
 
-def test_django_s_connection_claims_and_settles(
+def test_a_django_connection_claims_retries_and_acks(
     django_connection: Any, pg_url: str, queue: Queue
 ) -> None:
     queue.enqueue_batch([1, 2, 3])
@@ -114,7 +114,7 @@ def test_django_s_connection_claims_and_settles(
 
 
 @pytest.mark.parametrize("driver", ["psycopg", "psycopg2"])
-def test_sqlalchemy_s_session_holds_the_job_and_the_business_row(
+def test_an_sqlalchemy_session_commits_the_job_with_the_business_row(
     pg_url: str, queue: Queue, driver: str
 ) -> None:
     engine = sqlalchemy.create_engine(pg_url.replace("://", f"+{driver}://"))

@@ -37,7 +37,7 @@ def enqueue(url: str, payload: object, queue: str = "q") -> None:
         connection.execute("SELECT alkstore.enqueue(%s, %s)", [queue, str(payload)])
 
 
-def test_what_was_enqueued_before_it_asked_is_found_when_it_is_committed(
+def test_a_job_enqueued_before_listen_is_found_when_it_commits(
     store: Store, pg_url: str, seen: ConsumerSpy
 ) -> None:
     with psycopg.connect(pg_url) as first, psycopg.connect(pg_url) as second:
@@ -53,13 +53,12 @@ def test_what_was_enqueued_before_it_asked_is_found_when_it_is_committed(
             consumer.expect(1, 2)
 
 
-def test_while_commits_queue_up_to_notify_it_looks_instead(
+def test_the_listener_polls_while_the_notify_lock_is_contended(
     seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(
-        _postgres_notifier, "_POLL_INTERVAL_S", 2.0
-    )  # two wakes are many, also when slow
-    # Who waits for a standby, of which there is none, keeps its turn to notify.
+    # Two notifications must count as a busy queue even on a slow machine.
+    monkeypatch.setattr(_postgres_notifier, "_POLL_INTERVAL_S", 2.0)
+    # A commit that waits for a missing standby keeps the NOTIFY lock.
     with Server(settings={"synchronous_standby_names": "nobody"}) as server:
         alkstore.install(server.url)
         slow = f"{server.url}?options=-c%20synchronous_commit%3Don"
@@ -89,7 +88,7 @@ def test_while_commits_queue_up_to_notify_it_looks_instead(
             until(lambda: asked() == 0)
             for _ in range(4):
                 let_one_commit()
-            enqueue(server.url, 6)  # of which nobody is notified
+            enqueue(server.url, 6)  # sends no notification
             until(lambda: len(consumer.jobs) == 7)
             until(lambda: asked() == 1)
             until_idle(seen, server.url)
@@ -97,13 +96,13 @@ def test_while_commits_queue_up_to_notify_it_looks_instead(
             until(lambda: len(consumer.jobs) == 8)
 
 
-def test_a_stranger_with_a_queue_s_lock_silences_no_queue(
+def test_jobs_are_found_while_another_session_holds_the_advisory_lock_of_a_queue(
     store: Store, pg_url: str, seen: ConsumerSpy
 ) -> None:
     with observer(pg_url) as stranger:
         stranger.execute("SELECT pg_advisory_lock(alkstore._wake_key('q'))")
         with Consumer(store.queue("q")) as consumer, ExitStack() as others:
-            # In whichever order the listener asks, some would come after q.
+            # In any order of the listener's requests, some of these would follow q.
             queues = [f"q{number}" for number in range(9)]
             consumers = [others.enter_context(Consumer(store.queue(queue))) for queue in queues]
             for payload in (1, 2):
@@ -115,11 +114,10 @@ def test_a_stranger_with_a_queue_s_lock_silences_no_queue(
             until(lambda: stranger.execute(ASKED).fetchone() == (10,))
 
 
-def test_nothing_is_lost_among_many_transactions(
+def test_no_wake_up_is_lost_while_queues_are_muted_and_unmuted(
     store: Store, pg_url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A listener that mutes and asks all the time. Each round ends in silence: what nobody was
-    woken for would stay."""
+    """Each round ends without further traffic, so a job whose wake-up was lost would remain."""
     monkeypatch.setattr(_postgres_notifier, "_IS_NOTIFY_CONTENDED", b"SELECT true")
     monkeypatch.setattr(_postgres_notifier, "_UNMUTE_AFTER_S", 0.03)
     chance = random.Random(1)

@@ -16,7 +16,7 @@ from tests.harness.proxy import Proxy
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import Gate, Running, record, warnings
 
-LET_GO_S = 1.0
+SHUTDOWN_S = 1.0
 
 
 @pytest.fixture
@@ -28,13 +28,13 @@ def proxy(pg_url: str) -> Iterator[Proxy]:
 
 @pytest.fixture
 def through(pg_url: str, proxy: Proxy, monkeypatch: pytest.MonkeyPatch) -> Iterator[Store]:
-    monkeypatch.setattr(worker_module, "_SHUTDOWN_TIMEOUT_S", LET_GO_S)
+    monkeypatch.setattr(worker_module, "_SHUTDOWN_TIMEOUT_S", SHUTDOWN_S)
     url = urlsplit(pg_url)._replace(netloc=f"postgres@127.0.0.1:{proxy.port}").geturl()
     with alkstore.open(f"{url}?connect_timeout=2") as store:
         yield store
 
 
-def test_a_stop_ends_in_time(
+def test_shutdown_finishes_during_a_network_partition(
     through: Store, proxy: Proxy, gate: Gate, caplog: pytest.LogCaptureFixture
 ) -> None:
     through.queue("q").enqueue(1)
@@ -47,13 +47,13 @@ def test_a_stop_ends_in_time(
     worker.join()
     took_s = time.monotonic() - began
     assert worker.error is None
-    assert 1 + LET_GO_S <= took_s < 25  # a call waits 30 s for its answer
+    assert 1 + SHUTDOWN_S <= took_s < 25  # a call waits 30 s for its answer
     assert "the database is not responding; shutting down without waiting for it" in warnings(
         caplog
     )
 
 
-def test_a_drain_without_limit_waits_for_the_answer(
+def test_an_unlimited_drain_waits_until_the_ack_is_answered(
     through: Store, proxy: Proxy, gate: Gate, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("alkstore.engines.postgres.connections._RESPONSE_TIMEOUT_S", 3.0)
@@ -65,16 +65,14 @@ def test_a_drain_without_limit_waits_for_the_answer(
     gate.open()
     worker.stop.set()
     connections = proxy.connections
-    until(lambda: proxy.connections > connections)  # the first has been given up
+    until(lambda: proxy.connections > connections)  # the first connection has timed out
     proxy.swallows = False
     worker.join()
     assert worker.error is None
     assert queue.get_job(job_id) is None
 
 
-def test_the_drain_counts_from_the_stop_not_from_when_it_is_noticed(
-    store: Store, gate: Gate
-) -> None:
+def test_the_drain_timeout_starts_when_the_stop_token_is_set(store: Store, gate: Gate) -> None:
     queue = store.queue("q")
     job_id = queue.enqueue(1)
     worker = Running(store, {"q": gate}, drain_s=100)

@@ -26,7 +26,7 @@ pytestmark = pytest.mark.skipif(
 )
 prepared = pytest.mark.skipif(
     pgbouncer.program() is not None and not pgbouncer.supports_prepared_statements(),
-    reason="this PgBouncer is older than 1.21, which knows prepared statements",
+    reason="this PgBouncer is older than 1.21, which added prepared statements",
 )
 
 
@@ -46,7 +46,7 @@ def pooled(poolers: dict[str, PgBouncer], mode: str, pg_url: str) -> str:
 @pytest.mark.parametrize(
     "prepare_threshold", [None, pytest.param(0, marks=prepared)], ids=["unprepared", "prepared"]
 )
-def test_every_call(
+def test_every_sql_call_works_behind_pgbouncer(
     poolers: dict[str, PgBouncer], pg_url: str, mode: str, prepare_threshold: int | None
 ) -> None:
     url = pooled(poolers, mode, pg_url)
@@ -59,7 +59,9 @@ def test_every_call(
 
 
 @pytest.mark.parametrize("mode", ["transaction", "statement"])
-def test_a_store_and_its_threads(poolers: dict[str, PgBouncer], pg_url: str, mode: str) -> None:
+def test_threads_share_a_store_behind_pgbouncer(
+    poolers: dict[str, PgBouncer], pg_url: str, mode: str
+) -> None:
     with alkstore.open(pooled(poolers, mode, pg_url)) as store:
         queue = store.queue("q")
         queue.enqueue_batch(range(200))
@@ -125,10 +127,10 @@ def test_a_job_and_the_business_row_commit_together(
         assert [handle.payload for handle in queue.claim_batch("worker", 5)] == ["kept"]
 
 
-def test_a_mark_left_in_a_session_misleads_nobody(
+def test_the_claim_mark_of_another_client_does_not_hide_a_job(
     poolers: dict[str, PgBouncer], pg_url: str
 ) -> None:
-    # Who comes next into a claimer's session has its mark; an empty answer is true all the same.
+    # The next client of a server session inherits its claim mark, and must still find the job.
     mark = """
         SELECT set_config('alkstore._claim_mark', ARRAY[
             extract(epoch FROM alkstore._now()), alkstore._mark_scope('q'), 9, 0, 9

@@ -53,14 +53,14 @@ def store(pair: Pair) -> Iterator[Store]:
 
 
 def shown(kind: str, pair: Pair) -> str:
-    """The page's block of that kind, for these servers, however slow they are."""
+    """Return the manual's code block in a language, with these servers and a longer timeout."""
     [block] = blocks(PAGE, kind)
     block = block.replace("connect_timeout=2", "connect_timeout=60")
     return block.replace("postgresql://one,two/app", pair.url.partition("?")[0])
 
 
 def fill(store: Store, pair: Pair) -> None:
-    """Something for every view."""
+    """Create at least one row in every view."""
     clock = Clock(pair.url)
     clock.hide()
     trouble(store, clock)
@@ -80,7 +80,7 @@ def views(server: Copy) -> dict[str, list[str]]:
 
 
 @synchronous
-def test_all_that_was_committed_survives(store: Store, pair: Pair) -> None:
+def test_committed_data_survives_a_synchronous_failover(store: Store, pair: Pair) -> None:
     fill(store, pair)
     queue = store.queue("q")
     queue.enqueue_batch([1, 2])
@@ -104,13 +104,13 @@ def test_all_that_was_committed_survives(store: Store, pair: Pair) -> None:
     pair.promote()
     assert views(pair.standby) == before
     assert (done.ack(), held.ack()) == (False, True)
-    assert queue.enqueue(3) == 34  # PostgreSQL writes a sequence down 32 numbers ahead
+    assert queue.enqueue(3) == 34  # PostgreSQL logs a sequence 32 values ahead
     store.stream("s").publish(3)
     assert [(e.offset, e.payload) for e in store.stream("s").read("c")] == [(3, 2), (35, 3)]
 
 
 @synchronous
-def test_a_worker_goes_on(
+def test_a_worker_continues_after_a_failover(
     store: Store, pair: Pair, gate: Gate, caplog: pytest.LogCaptureFixture
 ) -> None:
     queue = store.queue("q")
@@ -122,12 +122,12 @@ def test_a_worker_goes_on(
         until(lambda: "PostgreSQL cannot be reached" in caplog.text)
         pair.promote()
         until(lambda: is_gone(queue, 1))
-        job_id = queue.enqueue(2)  # of which only a wake can tell
+        job_id = queue.enqueue(2)  # only a notification can reveal this job
         until(lambda: is_gone(queue, job_id))
     assert gate.begun == [1, 34]
 
 
-def test_the_last_commits_are_lost_and_their_numbers_come_again(store: Store, pair: Pair) -> None:
+def test_an_async_failover_loses_commits_and_reuses_their_ids(store: Store, pair: Pair) -> None:
     clock, queue = Clock(pair.url), store.queue("q")
     queue.enqueue_batch(["acked", "claimed"])
     [acked] = queue.claim_batch("old", 1)
@@ -144,12 +144,12 @@ def test_the_last_commits_are_lost_and_their_numbers_come_again(store: Store, pa
     again, new = queue.claim_batch("new", 99)
     assert (again.id, again.attempt) == (claimed.id, claimed.attempt) == (2, 1)
     assert (claimed.ack(), again.ack()) == (True, False)
-    assert (lost.ack(), new.ack()) == (True, False)  # the harm that a gap prevents
+    assert (lost.ack(), new.ack()) == (True, False)  # advancing the sequences prevents this
     clock.advance(301)
     assert [(job.payload, job.attempt) for job in queue.claim_batch("new", 99)] == [("acked", 2)]
 
 
-def test_after_a_gap_no_number_comes_again(store: Store, pair: Pair, gate: Gate) -> None:
+def test_advancing_the_sequences_prevents_reused_ids(store: Store, pair: Pair, gate: Gate) -> None:
     queue, stream = store.queue("q"), store.stream("s")
     promotion, then, rest = shown("sql", pair).partition("\nSET ")
     pair.fall_behind()
@@ -173,10 +173,10 @@ def test_after_a_gap_no_number_comes_again(store: Store, pair: Pair, gate: Gate)
 
 
 @pytest.mark.parametrize(("finds_it_away", "new"), [(True, 99), (False, 1)])
-def test_a_consumer_that_is_ahead_goes_back(
+def test_a_stream_consumer_rewinds_after_a_failover_loses_events(
     store: Store, pair: Pair, monkeypatch: pytest.MonkeyPatch, finds_it_away: bool, new: int
 ) -> None:
-    """It has read up to an offset that is now another event's, or nobody's."""
+    """The consumer's offset now belongs to another event, or to none."""
     monkeypatch.setattr(stream_consumer, "_SAVE_INTERVAL_S", LONG_S)
     monkeypatch.setattr(stream_consumer, "_LOCK_TTL_S", LONG_S)
     stream, published = store.stream("s"), threading.Event()
@@ -187,7 +187,7 @@ def test_a_consumer_that_is_ahead_goes_back(
 
     def work(event: Event) -> None:
         if event.payload == "last":
-            published.wait(LONG_S)  # or the crash might swallow the answer
+            published.wait(LONG_S)  # otherwise the crash could lose the response
             pair.crash()
             if not finds_it_away:
                 promote()
@@ -225,7 +225,7 @@ def test_a_stream_consumer_on_a_standby_warns_until_the_promotion(
         consumer.expect("kept")
 
 
-def test_who_looks_sees_the_same_on_a_standby(
+def test_the_cli_and_dashboard_show_the_same_on_a_standby(
     store: Store, pair: Pair, capsys: pytest.CaptureFixture[str]
 ) -> None:
     fill(store, pair)
@@ -247,8 +247,10 @@ def test_who_looks_sees_the_same_on_a_standby(
     assert (refused.status_code, "read-only" in refused.text) == (503, True)
 
 
-def test_the_urls_of_the_page(pair: Pair, capsys: pytest.CaptureFixture[str]) -> None:
-    """Each finds its server where that is named last."""
+def test_the_urls_in_the_manual_find_their_server(
+    pair: Pair, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """Each URL finds its server even if that host is listed last."""
     pair.fall_behind()
     run_python(shown("python", Pair(pair.standby, pair.primary)))
     assert run(capsys, *shlex.split(shown("sh", pair))[1:]) == (0, "no jobs in any queue\n", "")

@@ -36,7 +36,7 @@ def publish(url: str, payload: int) -> None:
 
 
 def assert_heard(url: str, prices: Iterator[int]) -> None:
-    """Whoever listens again after a loss hears one of the next messages."""
+    """Assert that a listener receives a new message after it has reconnected."""
     heard = threading.Event()
 
     def notify() -> None:
@@ -50,7 +50,7 @@ def assert_heard(url: str, prices: Iterator[int]) -> None:
         notifying.result()
 
 
-def test_killed_connections_are_made_anew(
+def test_consume_and_listen_reconnect_after_their_backends_are_terminated(
     store: Store, pg_url: str, seen: ConsumerSpy, caplog: pytest.LogCaptureFixture
 ) -> None:
     prices = store.listen("prices")
@@ -66,7 +66,9 @@ def test_killed_connections_are_made_anew(
     assert_no_flood(caplog)
 
 
-def test_over_a_restart_of_the_server(seen: ConsumerSpy, caplog: pytest.LogCaptureFixture) -> None:
+def test_consume_and_listen_survive_a_server_restart(
+    seen: ConsumerSpy, caplog: pytest.LogCaptureFixture
+) -> None:
     with Server(durable=True) as server:
         url = f"{server.url}?connect_timeout=2"
         alkstore.install(url)
@@ -84,8 +86,8 @@ def test_over_a_restart_of_the_server(seen: ConsumerSpy, caplog: pytest.LogCaptu
     assert_no_flood(caplog)
 
 
-def test_whatever_isolation_is_the_default(pg_url: str) -> None:
-    """[snapshot] Its own connection reads in READ COMMITTED."""
+def test_consume_works_when_the_default_isolation_is_serializable(pg_url: str) -> None:
+    """[snapshot] The consumer's connection reads in READ COMMITTED."""
     serializable = "-c%20default_transaction_isolation%3Dserializable"
     with (
         alkstore.open(f"{pg_url}?options={serializable}") as store,
@@ -97,7 +99,9 @@ def test_whatever_isolation_is_the_default(pg_url: str) -> None:
 
 @pytest.mark.skipif(pgbouncer.program() is None, reason="no pgbouncer")
 @pytest.mark.parametrize("mode", ["session", "transaction"])
-def test_behind_pgbouncer(pg_url: str, mode: str) -> None:
+def test_consume_works_behind_pgbouncer_and_listen_needs_session_mode(
+    pg_url: str, mode: str
+) -> None:
     server = urlsplit(pg_url)
     with (
         PgBouncer(server.port or 0, mode) as pooler,

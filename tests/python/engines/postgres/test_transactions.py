@@ -15,7 +15,7 @@ from alkstore import (
 )
 
 
-def test_a_refusal_is_undone_by_a_savepoint(pg_url: str) -> None:
+def test_a_rejected_call_aborts_the_transaction_unless_it_has_a_savepoint(pg_url: str) -> None:
     with alkstore.open(pg_url) as store:
         queue = store.queue("q")
         with psycopg.connect(pg_url) as own:
@@ -33,7 +33,7 @@ def test_a_refusal_is_undone_by_a_savepoint(pg_url: str) -> None:
 
 
 @pytest.mark.parametrize("cursor", [psycopg.Cursor, psycopg.ClientCursor, psycopg.RawCursor])
-def test_a_connection_may_shape_its_rows_and_cursors(pg_url: str, cursor: Any) -> None:
+def test_calls_ignore_custom_row_and_cursor_factories(pg_url: str, cursor: Any) -> None:
     connection = psycopg.connect(pg_url, row_factory=dict_row, cursor_factory=cursor)
     with alkstore.open(pg_url) as store, connection as own:
         queue = store.queue("q")
@@ -47,7 +47,7 @@ def test_a_connection_may_shape_its_rows_and_cursors(pg_url: str, cursor: Any) -
         assert handle.ack(tx=own)
 
 
-def test_a_commit_that_finds_the_server_gone(pg_url: str) -> None:
+def test_a_commit_on_a_lost_connection_raises_unavailable(pg_url: str) -> None:
     with (
         alkstore.open(pg_url) as store,
         psycopg.connect(pg_url) as other,

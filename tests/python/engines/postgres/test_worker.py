@@ -67,8 +67,8 @@ def test_handlers_may_use_up_the_pool(pg_url: str, pool_size: int) -> None:
             until(lambda: is_gone(queue, *jobs))
 
 
-@pytest.mark.usefixtures("silent")  # it may be claiming at that moment
-def test_it_needs_three_connections_beside_the_pool(
+@pytest.mark.usefixtures("silent")  # a check-in during a claim takes another connection
+def test_a_worker_uses_three_connections_outside_the_pool(
     pg_url: str, watcher: psycopg.Connection, gate: Gate
 ) -> None:
     url = pg_url + "?application_name=worker"
@@ -84,10 +84,10 @@ def test_it_needs_three_connections_beside_the_pool(
         until(lambda: backends(watcher, "worker") == {})
 
 
-def test_to_check_in_it_needs_no_other(
+def test_check_ins_need_no_extra_connection(
     pg_url: str, watcher: psycopg.Connection, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(maintenance, "_INITIAL_DELAY_S", 3.0)  # it has looked for jobs by then
+    monkeypatch.setattr(maintenance, "_INITIAL_DELAY_S", 3.0)  # after the worker's first claim
     monkeypatch.setattr(maintenance, "_CHECK_IN_INTERVAL_S", 0.01)
     with (
         alkstore.open(pg_url + "?application_name=worker") as store,
@@ -104,7 +104,7 @@ def backends(watcher: psycopg.Connection, application: str) -> dict[int, str]:
 
 
 @pytest.mark.parametrize("whose", ["LISTEN", "heartbeats", "claims"])
-def test_a_killed_connection_costs_nothing(
+def test_a_terminated_backend_neither_loses_nor_repeats_a_job(
     whose: str,
     pg_url: str,
     watcher: psycopg.Connection,
@@ -171,7 +171,7 @@ def test_a_restart_of_the_server_loses_nothing(
                     server.start()
                     until(partial(is_gone, queue, enqueue(server)))
 
-                longs = queue.enqueue_batch(["long"] * 3)  # with jobs that end meanwhile
+                longs = queue.enqueue_batch(["long"] * 3)  # these finish while the server is down
                 until(lambda: len(gate.begun) == 3)
                 server.stop("fast")
                 gate.open()
@@ -181,7 +181,7 @@ def test_a_restart_of_the_server_loses_nothing(
                 assert set(begun.values()) == {1}
                 assert set(longs) <= set(begun)
 
-                server.stop("fast")  # a stop meanwhile is as clean as any
+                server.stop("fast")  # the worker shuts down while the server is down
                 until(lambda: any("Connection refused" in text for text in warnings(caplog)))
     assert [text for text in warnings(caplog) if text.startswith("job ")] == []
 
@@ -191,7 +191,7 @@ def enqueue(server: Server) -> int:
 
 
 @pytest.mark.parametrize("payloads", [["ack"], ["retry", "ack"]])
-def test_an_outcome_that_arrived_unheard_is_sent_again_without_a_word(
+def test_an_outcome_whose_reply_was_lost_is_resent_without_a_job_warning(
     pg_store: Store,
     caplog: pytest.LogCaptureFixture,
     monkeypatch: pytest.MonkeyPatch,
@@ -284,7 +284,7 @@ def test_a_row_that_is_locked_holds_up_no_other_ack_or_release(
     }
 
 
-def test_a_locked_row_is_settled_when_it_is_free(
+def test_a_locked_job_is_acked_when_its_lock_is_released(
     pg_store: Store, watcher: psycopg.Connection, gate: Gate
 ) -> None:
     queue = pg_store.queue("q", visibility_timeout_s=60)
@@ -300,7 +300,7 @@ def test_a_locked_row_is_settled_when_it_is_free(
         until(lambda: is_gone(queue, job_id))
 
 
-def test_nothing_waits_for_a_check_in(
+def test_a_hanging_check_in_does_not_block_jobs(
     pg_store: Store, watcher: psycopg.Connection, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(maintenance, "_INITIAL_DELAY_S", 0.0)
@@ -318,10 +318,10 @@ def test_nothing_waits_for_a_check_in(
     assert watcher.execute(hangs).fetchall() == [(1,)]
 
 
-# -- rights ---------------------------------------------------------------------------------------
+# -- privileges ------------------------------------------------------------------------------------
 
 
-def test_the_grants_of_a_worker_are_enough(
+def test_grant_worker_is_enough_to_run_a_worker(
     pg_store: Store, pg_url: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     queue = pg_store.queue("q", visibility_timeout_s=2)
@@ -345,7 +345,7 @@ def test_the_grants_of_a_worker_are_enough(
         assert [" is dead " in text for text in warnings(caplog)] == [True]
 
 
-def test_what_a_role_may_not_do_is_tried_until_it_may(
+def test_a_worker_retries_until_its_role_is_granted_access(
     pg_store: Store, pg_url: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     queue = pg_store.queue("q")
@@ -360,7 +360,7 @@ def test_what_a_role_may_not_do_is_tried_until_it_may(
             until(lambda: is_gone(queue, job_id))
 
 
-def test_who_may_not_check_in_works_on_and_says_it_once(
+def test_a_denied_check_in_is_logged_once_and_jobs_still_run(
     pg_store: Store, pg_url: str, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As after an upgrade, which grants nothing new."""
@@ -385,10 +385,10 @@ def test_who_may_not_check_in_works_on_and_says_it_once(
     assert warnings(caplog) == [f"queue 'q': check-in failed: {denied}; jobs are not affected"]
 
 
-def test_a_server_that_is_read_only_is_left_for_another(
+def test_a_worker_reconnects_when_the_server_is_read_only(
     pg_url: str, watcher: psycopg.Connection, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """As after a failover, with several hosts in the URL; here a new connection finds it cured."""
+    """As after a failover, with several hosts in the URL; here a new connection is writable."""
     database = watcher.info.dbname
     with alkstore.open(pg_url) as store:
         job_id = store.queue("q").enqueue(1)
@@ -399,7 +399,7 @@ def test_a_server_that_is_read_only_is_left_for_another(
             until(lambda: is_gone(store.queue("q"), job_id))
 
 
-def test_it_works_in_another_schema(empty_pg_url: str) -> None:
+def test_a_worker_runs_in_a_custom_schema(empty_pg_url: str) -> None:
     alkstore.install(empty_pg_url, schema="Jobs-2")
     with alkstore.open(empty_pg_url, schema="Jobs-2") as store:
         queue = store.queue("q", visibility_timeout_s=2)
@@ -413,7 +413,7 @@ def test_it_works_in_another_schema(empty_pg_url: str) -> None:
             until(lambda: is_gone(queue, job_id))
 
 
-def test_a_stop_while_the_server_is_away_ends_in_time(
+def test_shutdown_finishes_while_the_server_is_down(
     caplog: pytest.LogCaptureFixture, gate: Gate
 ) -> None:
     with Server() as server:
@@ -436,7 +436,7 @@ def test_a_stop_while_the_server_is_away_ends_in_time(
     until(lambda: not handlers_alive())
 
 
-def test_claims_are_sent_in_the_order_of_their_ids() -> None:
+def test_acks_are_sent_in_job_id_order() -> None:
     acks = [(*claim, "ack", None, None) for claim in [(10, 1), (9, 2), (11, 3)]]
     [batch] = calls._settle_batches("q", acks)
     assert batch == {"queue": "q", "job_ids": "{9,10,11}", "attempts": "{2,1,3}"}

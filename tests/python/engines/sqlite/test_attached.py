@@ -47,12 +47,12 @@ def claimed(connection: sqlite3.Connection, schema: str) -> list[int]:
     return [job["job_id"] for job in json.loads(value(connection, CLAIM.format(schema)))]
 
 
-def test_names_find_the_only_database_that_has_them(connection: sqlite3.Connection) -> None:
+def test_unqualified_names_resolve_to_the_attached_database(connection: sqlite3.Connection) -> None:
     assert value(connection, ENQUEUE.format("")) == 1
     assert claimed(connection, "") == [1]
 
 
-def test_with_alkstore_in_both_the_schema_s_name_tells_them_apart(
+def test_the_schema_name_selects_one_of_two_installations(
     connection: sqlite3.Connection,
 ) -> None:
     connection.executescript(installer("sqlite"))  # goes into main
@@ -60,7 +60,7 @@ def test_with_alkstore_in_both_the_schema_s_name_tells_them_apart(
         assert value(connection, ENQUEUE.format("jobs.")) == job_id
     assert value(connection, "SELECT count(*) FROM main.alkstore_jobs") == 0
     assert claimed(connection, "jobs.") == [1]
-    assert claimed(connection, "") == []  # claimed there, asked here
+    assert claimed(connection, "") == []  # claimed in jobs, but read from main
     assert value(connection, "SELECT job_id FROM jobs.alkstore_claimed") == 2
 
 
@@ -80,7 +80,7 @@ def test_only_a_temporary_trigger_enqueues_into_another_file(
     assert value(connection, "SELECT count(*) FROM jobs.alkstore_jobs") == 1
 
 
-def test_one_transaction_holds_both_files(connection: sqlite3.Connection, tmp_path: Path) -> None:
+def test_one_transaction_covers_both_files(connection: sqlite3.Connection, tmp_path: Path) -> None:
     connection.execute("BEGIN IMMEDIATE")
     connection.execute("INSERT INTO business DEFAULT VALUES")
     value(connection, ENQUEUE.format("jobs."))

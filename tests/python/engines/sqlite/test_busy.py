@@ -81,7 +81,7 @@ ALL = {**CALLS, **WITHOUT_TX}
 READING = ("Queue.get_job", "Queue.dead_jobs", "Queue.next_due", "Queue.get_limit")
 
 
-def test_every_method_is_tried() -> None:
+def test_these_tests_cover_every_public_method() -> None:
     methods = {
         f"{cls.__name__}.{name}"
         for cls in (Queue, JobHandle, ScheduleCalls, LockCalls)
@@ -136,7 +136,7 @@ def everything(path: Path) -> list[list[tuple[Any, ...]]]:
 
 
 @pytest.mark.parametrize("name", [name for name in ALL if name not in READING])
-def test_a_call_waits_for_the_lock_and_then_is_busy_and_has_done_nothing(
+def test_a_write_that_times_out_raises_busy_and_changes_nothing(
     scene: Scene, path: Path, name: str
 ) -> None:
     before = everything(path)
@@ -148,17 +148,17 @@ def test_a_call_waits_for_the_lock_and_then_is_busy_and_has_done_nothing(
         assert time.monotonic() - began_at >= 0.1
         holder.execute("COMMIT")
     assert everything(path) == before
-    assert ALL[name](scene, None)  # trying again is all it takes
+    assert ALL[name](scene, None)  # a retry succeeds
 
 
 @pytest.mark.parametrize("name", READING)
-def test_reading_waits_for_nobody(scene: Scene, path: Path, name: str) -> None:
+def test_reads_do_not_wait_for_the_write_lock(scene: Scene, path: Path, name: str) -> None:
     with closing(connect(path)) as holder:
         holder.execute("BEGIN IMMEDIATE")
         assert CALLS[name](scene, None)
 
 
-# -- giving the lock back -------------------------------------------------------------------------
+# -- releasing the lock ----------------------------------------------------------------------------
 
 WRITE = """
 import sqlite3, sys
@@ -176,7 +176,7 @@ for path in map(str.strip, sys.stdin):
 
 @pytest.fixture(scope="module")
 def write() -> Iterator[Callable[[Path], str]]:
-    """Writes to a database from another process, without waiting for anybody."""
+    """Writes to a database from another process, without waiting for a lock."""
     with subprocess.Popen(
         [sys.executable, "-c", WRITE], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
     ) as process:
@@ -200,10 +200,10 @@ def test_no_call_leaves_a_lock_behind(
 
 
 @pytest.mark.parametrize("name", CALLS)
-def test_no_call_leaves_a_lock_behind_on_the_caller_s_connection(
+def test_no_call_leaves_a_lock_behind_on_the_callers_connection(
     template: Path, path: Path, name: str, write: Callable[[Path], str]
 ) -> None:
-    # With a rollback journal, where a half-read SELECT would be in the way as well.
+    # With a rollback journal, where a half-read SELECT would also block a writer.
     with closing(connect(path)) as own, alkstore.open(":memory:") as store:
         rows(own, "PRAGMA journal_mode = delete")
         queue = store.queue("q")
@@ -215,7 +215,7 @@ def test_no_call_leaves_a_lock_behind_on_the_caller_s_connection(
         assert write(path) == "written"
 
 
-def test_no_refusal_leaves_a_lock_behind(
+def test_a_rejected_call_releases_the_write_lock(
     scene: Scene, path: Path, write: Callable[[Path], str]
 ) -> None:
     refusals: list[tuple[type[Exception], Callable[[], object]]] = [
@@ -233,8 +233,10 @@ def test_no_refusal_leaves_a_lock_behind(
     assert write(path) == "written"
 
 
-def test_rows_that_nobody_reads_keep_the_lock(path: Path, write: Callable[[Path], str]) -> None:
-    """Why each call of the package reads to the end, and why docs/operations/sqlite.md says to."""
+def test_unfetched_returning_rows_keep_the_write_lock(
+    path: Path, write: Callable[[Path], str]
+) -> None:
+    """This is why every call fetches all its rows, as docs/operations/sqlite.md advises."""
     with closing(connect(path)) as own:
         unread = own.execute(
             "INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1') RETURNING job_id"

@@ -18,7 +18,7 @@ from alkstore import Queue, Store
 from alkstore.engines.installers import installer
 from tests.python.helpers.shared_sqlite import ENQUEUE, Abandon, connect, queued, rows, run
 
-# An application that had the good names first, and enqueues by a trigger of its own.
+# An application whose names resemble alkstore's, and which enqueues from its own trigger.
 APPLICATION = """
 CREATE TABLE job (id INTEGER PRIMARY KEY, title TEXT NOT NULL);
 CREATE TABLE queue_stats (id INTEGER PRIMARY KEY, job_id INTEGER REFERENCES job ON DELETE CASCADE);
@@ -58,14 +58,14 @@ def queue(business: Path) -> Iterator[Queue]:
 
 @pytest.fixture(params=["application first", "alkstore first"])
 def application(request: pytest.FixtureRequest, sqlite_path: Path) -> Iterator[sqlite3.Connection]:
-    """A connection with all the checks on that SQLite has."""
+    """A connection with SQLite's optional checks enabled."""
     scripts = [APPLICATION, installer("sqlite")]
     with closing(connect(sqlite_path)) as connection:
         for script in scripts if request.param == "application first" else reversed(scripts):
             connection.executescript(script)
         connection.execute("PRAGMA foreign_keys = ON")
         connection.execute("PRAGMA recursive_triggers = ON")
-        if sqlite3.sqlite_version_info >= (3, 41):  # before, it kept triggers from json_valid()
+        if sqlite3.sqlite_version_info >= (3, 41):  # earlier, this forbids json_valid()
             connection.execute("PRAGMA trusted_schema = OFF")
         yield connection
 
@@ -105,7 +105,7 @@ def test_a_trigger_of_the_application_enqueues_and_cancels(
     assert rows(application, "PRAGMA foreign_key_check") == []
 
 
-def test_a_foreign_key_that_fails_at_commit_takes_the_jobs_with_it(
+def test_a_deferred_foreign_key_violation_rolls_back_the_jobs(
     application: sqlite3.Connection, sqlite_path: Path
 ) -> None:
     application.execute("BEGIN")
@@ -118,7 +118,7 @@ def test_a_foreign_key_that_fails_at_commit_takes_the_jobs_with_it(
 
 
 @pytest.mark.parametrize("conflict", ["", "OR ABORT", "OR FAIL", "OR IGNORE", "OR REPLACE"])
-def test_a_refusal_undoes_the_statement_that_fired_the_trigger(
+def test_a_rejected_enqueue_undoes_the_statement_that_fired_the_trigger(
     application: sqlite3.Connection, conflict: str
 ) -> None:
     application.execute("BEGIN")
@@ -164,7 +164,7 @@ if sys.version_info >= (3, 12):
 def test_calls_follow_the_mode_of_the_connection(
     business: Path, queue: Queue, mode: dict[str, Any]
 ) -> None:
-    # Nothing is begun or committed but what the connection begins and commits by itself.
+    # alkstore never begins or commits a transaction on the caller's connection.
     commits_itself = mode in ({"isolation_level": None}, {"autocommit": True})
     queue.enqueue(0)
     with closing(sqlite3.connect(business, **mode)) as own:
@@ -188,7 +188,7 @@ def test_calls_follow_the_mode_of_the_connection(
 
 
 def test_two_threads_share_a_store(business: Path) -> None:
-    """Transactions and single calls of both, in one another's way all the time."""
+    """The transactions and single calls of both threads compete for the write lock."""
     together = threading.Barrier(2, timeout=60)
 
     def work(store: Store, worker: int) -> int:
@@ -238,7 +238,7 @@ with alkstore.open(sys.argv[1]) as store:
 """
 
 
-def test_a_fork_keeps_what_either_side_commits_whoever_closes_first(sqlite_path: Path) -> None:
+def test_a_forked_child_keeps_its_commits_after_the_parent_closes(sqlite_path: Path) -> None:
     # The last process to close a file removes its WAL. With an inherited connection the child
     # would not count, and go on writing into the removed one.
     assert run(FORK, sqlite_path) == "0 ['before', 'child', 'parent', 'child alone']\n"
@@ -272,7 +272,7 @@ print([job.payload for job in queue.claim_batch("w", 9)])
 """
 
 
-def test_a_child_forked_within_a_transaction_is_refused_the_file(sqlite_path: Path) -> None:
+def test_a_child_forked_inside_a_transaction_cannot_open_the_file(sqlite_path: Path) -> None:
     refusal = (
         " cannot be opened in this process, which was forked while its parent had a transaction "
         "open on the file: fork outside transactions, or use the 'spawn' start method\n"

@@ -44,7 +44,7 @@ def store(sqlite_path: Path) -> Iterator[Store]:
 
 
 class Application:
-    """Commits that have nothing to do with any queue, and who else commits."""
+    """Makes commits that are unrelated to any queue, and detects those of other connections."""
 
     def __init__(self, path: Path) -> None:
         self._connection = sqlite3.connect(path, isolation_level=None)
@@ -58,7 +58,7 @@ class Application:
         self._connection.execute("UPDATE counter SET n = n + 1")
 
     def pages(self) -> int:
-        """How many pages of the WAL anybody has written."""
+        """Return the number of pages in the WAL."""
         return (self._wal.stat().st_size - 32) // (4096 + 24)
 
     def data_version(self) -> int:
@@ -77,7 +77,7 @@ def application(sqlite_path: Path, store: Store) -> Iterator[Application]:
 
 
 class Looks:
-    """Counts what the watcher does."""
+    """Counts the notifier's queries."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.versions = self.questions = 0
@@ -95,15 +95,15 @@ class Looks:
         monkeypatch.setattr(_sqlite_notifier, "due_in_s", counted_question)
 
     def pass_by(self) -> None:
-        """Wait until the watcher has seen everything committed up to now."""
+        """Wait until the notifier has seen everything committed up to now."""
         versions = self.versions
         until(lambda: self.versions >= versions + 2)
 
 
-# -- no herd --------------------------------------------------------------------------------------
+# -- no thundering herd ----------------------------------------------------------------------------
 
 
-def test_unrelated_commits_make_no_consumer_look(
+def test_unrelated_commits_wake_no_consumer(
     store: Store, application: Application, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     looks = Looks(monkeypatch)
@@ -120,7 +120,7 @@ def test_unrelated_commits_make_no_consumer_look(
             application.commit()
             looks.pass_by()
         assert application.pages() == pages + 50
-        assert looks.questions - questions == 50  # read-only, whoever's 16 wait
+        assert looks.questions - questions == 50  # one query for each commit, for 16 consumers
         assert (seen.looks, seen.claims) == ([], [])
 
 
@@ -160,7 +160,7 @@ def test_idle_consumers_write_nothing(
         assert (application.data_version(), application.pages()) == (version, pages)
 
 
-def test_check_ins_make_nobody_claim(
+def test_check_ins_cause_no_claims(
     sqlite_path: Path, store: Store, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(maintenance, "_INITIAL_DELAY_S", 0.0)
@@ -200,7 +200,7 @@ with alkstore.open(sys.argv[1]) as store:
 """
 
 
-def test_unrelated_commits_wake_no_other_process_into_a_write(
+def test_unrelated_commits_cause_no_writes_in_other_processes(
     sqlite_path: Path, store: Store, application: Application
 ) -> None:
     processes = [
@@ -217,7 +217,7 @@ def test_unrelated_commits_wake_no_other_process_into_a_write(
     for _ in range(300):
         application.commit()
     assert application.pages() == pages + 300
-    # Nor had anybody a wake to look for: what comes next is the job.
+    # No consumer was woken either, so the next output is the job.
     for number in range(3):
         store.queue("q").enqueue(number)
     told = [process.communicate(timeout=60)[0].splitlines() for process in processes]
@@ -226,7 +226,7 @@ def test_unrelated_commits_wake_no_other_process_into_a_write(
     assert [process.returncode for process in processes] == [0, 0, 0]
 
 
-def test_a_job_is_asked_about_once_and_wakes_one_however_long_its_claim_takes(
+def test_a_job_costs_one_query_and_wakes_one_consumer_even_if_the_claim_is_slow(
     store: Store, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     looks = Looks(monkeypatch)
@@ -256,11 +256,11 @@ def test_a_job_is_asked_about_once_and_wakes_one_however_long_its_claim_takes(
         assert sum(found for _, found in seen.looks) == 1
 
 
-# -- the watcher ----------------------------------------------------------------------------------
+# -- the notifier ----------------------------------------------------------------------------------
 
 
 class Clock:
-    """In place of the watcher's time: its pauses take none, and are written down."""
+    """A fake clock for the notifier, which records each sleep and returns at once."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.now = 1000.0
@@ -278,7 +278,7 @@ class Clock:
 
 
 class Database:
-    """In place of a session."""
+    """A fake session."""
 
     def __init__(self) -> None:
         self.version = (1, 1)
@@ -294,7 +294,7 @@ class Database:
 
 
 class Watched:
-    """A watcher of a database that is none, run in this thread."""
+    """A notifier on a fake database, which runs in the test's thread."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.database, self.clock, self.wakeup = Database(), Clock(monkeypatch), Wakeup()
@@ -325,13 +325,15 @@ class Watched:
 
 @contextmanager
 def monkeypatched_thread(wakes: SqliteNotifier) -> Iterator[None]:
-    """Let it have no thread of its own."""
+    """Keep the notifier from starting its own thread."""
     wakes._thread = threading.current_thread()
     yield
     wakes._thread = None
 
 
-def test_the_watcher_slows_down_the_longer_nothing_comes(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_notifier_polls_less_often_the_longer_it_is_idle(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     watched = Watched(monkeypatch)
     watched.database.due_s = 0
     watched.run(7000)
@@ -347,7 +349,7 @@ def test_the_watcher_slows_down_the_longer_nothing_comes(monkeypatch: pytest.Mon
     assert watched.database.questions == 1
 
 
-def test_before_the_first_job_the_watcher_is_as_slow_as_ever(
+def test_the_notifier_uses_its_longest_interval_before_the_first_job(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     watched = Watched(monkeypatch)
@@ -356,7 +358,9 @@ def test_before_the_first_job_the_watcher_is_as_slow_as_ever(
     assert watched.database.questions == 1
 
 
-def test_unrelated_commits_do_not_make_the_watcher_faster(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unrelated_commits_do_not_shorten_the_polling_interval(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     watched = Watched(monkeypatch)
 
     def commit(number: int) -> None:
@@ -368,7 +372,7 @@ def test_unrelated_commits_do_not_make_the_watcher_faster(monkeypatch: pytest.Mo
     assert not watched.subscription.woken
 
 
-def test_a_job_makes_the_watcher_fast_again(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_job_resets_the_polling_interval(monkeypatch: pytest.MonkeyPatch) -> None:
     watched = Watched(monkeypatch)
 
     def commit(number: int) -> None:
@@ -380,7 +384,7 @@ def test_a_job_makes_the_watcher_fast_again(monkeypatch: pytest.MonkeyPatch) -> 
     assert watched.wakeup.wait(0)
 
 
-def test_the_watcher_rests_while_all_have_work(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_notifier_pauses_while_all_consumers_are_busy(monkeypatch: pytest.MonkeyPatch) -> None:
     watched = Watched(monkeypatch)
     rung: list[bool] = []
 
@@ -394,11 +398,11 @@ def test_the_watcher_rests_while_all_have_work(monkeypatch: pytest.MonkeyPatch) 
 
     monkeypatch.setattr(watched.wakes._became_idle, "wait", rest)
     watched.run(7, claim)
-    assert rung == [False, False, True]  # the claim that finds nothing ends the rest at once
+    assert rung == [False, False, True]  # an empty claim ends the pause at once
     assert watched.clock.pauses == [0.025] * 5 + [0.0005] * 2
 
 
-def test_a_consumer_needs_the_watcher_only_while_it_finds_nothing(store: Store) -> None:
+def test_a_consumer_counts_as_idle_only_while_it_finds_no_jobs(store: Store) -> None:
     queue, idle = store.queue("q"), store._engine.notifier._idle
     at_work: list[int] = []
     queue.enqueue(1)
@@ -408,7 +412,9 @@ def test_a_consumer_needs_the_watcher_only_while_it_finds_nothing(store: Store) 
     assert (at_work, idle) == ([0], set())
 
 
-def test_the_watcher_does_not_rest_while_another_waits(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_notifier_does_not_pause_while_any_consumer_is_idle(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     watched = Watched(monkeypatch)
     watched.database.due_s = 0
     monkeypatch.setattr(watched.wakes._became_idle, "wait", watched.clock.sleep)
@@ -417,7 +423,7 @@ def test_the_watcher_does_not_rest_while_another_waits(monkeypatch: pytest.Monke
     assert watched.clock.pauses == [0.0005] * 3
 
 
-def test_the_watcher_wakes_when_a_job_is_due(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_notifier_wakes_a_consumer_when_a_job_is_due(monkeypatch: pytest.MonkeyPatch) -> None:
     watched = Watched(monkeypatch)
     watched.database.due_s = 3.0
     due_at = watched.clock.now + 3
@@ -433,7 +439,7 @@ def test_the_watcher_wakes_when_a_job_is_due(monkeypatch: pytest.MonkeyPatch) ->
     assert watched.database.questions == 2
 
 
-def test_a_watcher_of_long_idleness_costs_little(store: Store, seen: ConsumerSpy) -> None:
+def test_an_idle_notifier_uses_little_cpu_time(store: Store, seen: ConsumerSpy) -> None:
     with Consumer(store.queue("q")), Consumer(store.queue("p")):
         until_idle(seen, "", 2)
 
@@ -442,11 +448,11 @@ def test_a_watcher_of_long_idleness_costs_little(store: Store, seen: ConsumerSpy
             threading.Event().wait(1)
             return (time.process_time() - cpu) / (time.monotonic() - began)
 
-        # It may cost more where others crowd it out of the caches.
+        # A single sample can be higher when other processes evict the CPU caches.
         assert any(used() <= 0.02 for _ in range(20))
 
 
-def test_a_watcher_that_fails_says_so_and_comes_back(
+def test_the_notifier_logs_a_failure_and_recovers(
     store: Store,
     seen: ConsumerSpy,
     monkeypatch: pytest.MonkeyPatch,
@@ -473,10 +479,10 @@ def test_a_watcher_that_fails_says_so_and_comes_back(
         until(lambda: looks.versions)
 
 
-# -- what else SQLite has -------------------------------------------------------------------------
+# -- in-memory databases, locks and transactions ---------------------------------------------------
 
 
-def test_a_database_in_memory(seen: ConsumerSpy) -> None:
+def test_consumers_work_on_an_in_memory_database(seen: ConsumerSpy) -> None:
     with alkstore.open(":memory:") as store, ExitStack() as stack:
         queue = store.queue("q")
         consumers = [
@@ -495,7 +501,7 @@ def test_a_database_in_memory(seen: ConsumerSpy) -> None:
     until(lambda: notifier_threads() == [])
 
 
-def test_a_commit_of_any_client_wakes_it(
+def test_an_enqueue_from_plain_sql_wakes_a_consumer(
     store: Store, sqlite_path: Path, seen: ConsumerSpy
 ) -> None:
     with (
@@ -508,7 +514,7 @@ def test_a_commit_of_any_client_wakes_it(
         consumer.expect(1)
 
 
-def test_a_locked_file_is_waited_for(
+def test_a_consumer_retries_while_the_database_is_locked(
     sqlite_path: Path, seen: ConsumerSpy, caplog: pytest.LogCaptureFixture
 ) -> None:
     with (
@@ -528,12 +534,12 @@ def test_a_locked_file_is_waited_for(
             consumer.expect(1)
 
 
-def test_within_a_transaction_of_the_store_it_is_an_error(store: Store) -> None:
+def test_consume_inside_a_store_transaction_raises(store: Store) -> None:
     with store.transaction(), pytest.raises(AlkstoreError, match="pass tx="):
         next(store.queue("q").consume("w"))
 
 
-def test_an_ack_with_the_work_in_a_transaction(
+def test_a_consumer_can_ack_in_the_transaction_of_its_work(
     store: Store, application: Application, seen: ConsumerSpy
 ) -> None:
     def work(job: JobHandle) -> None:

@@ -17,7 +17,7 @@ def pragma(connection: Any, name: str) -> Any:
 
 
 @pytest.mark.parametrize(("options", "level"), [({}, 2), ({"synchronous": "normal"}, 1)])
-def test_an_own_connection_is_in_wal_and_as_synchronous_as_asked(
+def test_the_store_uses_wal_and_the_requested_synchronous_level(
     sqlite_path: Path, options: dict[str, str], level: int
 ) -> None:
     with alkstore.open(sqlite_path, **options) as store, store.transaction() as tx:
@@ -27,7 +27,7 @@ def test_an_own_connection_is_in_wal_and_as_synchronous_as_asked(
 
 
 @pytest.mark.parametrize("synchronous", ["off", "FULL", "", "full; DROP TABLE x"])
-def test_no_other_level_is_taken(sqlite_path: Path, synchronous: str) -> None:
+def test_an_invalid_synchronous_level_is_rejected(sqlite_path: Path, synchronous: str) -> None:
     with pytest.raises(alkstore.InvalidOption, match="synchronous must be 'full' or 'normal'"):
         alkstore.open(sqlite_path, synchronous=synchronous)
     assert not sqlite_path.exists()

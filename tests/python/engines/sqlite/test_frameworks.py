@@ -50,7 +50,7 @@ def django_connection(request: pytest.FixtureRequest, business: Path) -> Iterato
     connection.settings_dict = before
 
 
-def test_django_s_atomic_holds_the_job_and_the_business_row(
+def test_django_atomic_commits_the_job_with_the_business_row(
     django_connection: Any, business: Path, queue: Queue
 ) -> None:
     def order(number: int) -> None:
@@ -75,7 +75,7 @@ def test_django_s_atomic_holds_the_job_and_the_business_row(
         assert rows(other, "SELECT id FROM business") == [(3,)]
 
 
-def test_a_migration_of_django_s_installs(django_connection: Any, tmp_path: Path) -> None:
+def test_a_django_migration_installs_the_schema(django_connection: Any, tmp_path: Path) -> None:
     django_connection.close()
     django_connection.settings_dict["NAME"] = str(tmp_path / "new.db")
     migration = migrations.RunSQL(alkstore.installer("sqlite", transaction=False))
@@ -90,7 +90,7 @@ def test_a_migration_of_django_s_installs(django_connection: Any, tmp_path: Path
         assert cursor.execute(ENQUEUE.format("1")).fetchall() == [(1,)]
 
 
-def test_django_s_autocommit_makes_each_call_a_transaction(
+def test_django_autocommit_makes_each_call_a_transaction(
     django_connection: Any, business: Path, queue: Queue
 ) -> None:
     with django_connection.cursor() as cursor:
@@ -102,16 +102,18 @@ def test_django_s_autocommit_makes_each_call_a_transaction(
     assert handle.ack()
 
 
-def test_django_s_own_error_carries_the_code(django_connection: Any, business: Path) -> None:
+def test_a_django_integrity_error_contains_the_error_code(
+    django_connection: Any, business: Path
+) -> None:
     with django_connection.cursor() as cursor, pytest.raises(django.db.IntegrityError) as refusal:
         cursor.execute(ENQUEUE.format("'not JSON'"))
     assert str(refusal.value).startswith("AK002 ")
 
 
-def test_django_s_deferred_transactions_may_have_read_too_early(
+def test_a_deferred_django_transaction_is_busy_after_a_stale_read(
     django_connection: Any, business: Path, queue: Queue
 ) -> None:
-    # What "transaction_mode": "IMMEDIATE" is for.
+    # "transaction_mode": "IMMEDIATE" prevents this.
     immediate = django_connection.settings_dict["OPTIONS"]["transaction_mode"] == "IMMEDIATE"
     with alkstore.open(business, busy_timeout_s=0) as store:
         other = store.queue("q")
@@ -145,7 +147,7 @@ def sqlalchemy_engine(
     engine.dispose()
 
 
-def test_sqlalchemy_s_session_holds_the_job_and_the_business_row(
+def test_an_sqlalchemy_session_commits_the_job_with_the_business_row(
     sqlalchemy_engine: sqlalchemy.Engine, business: Path, queue: Queue
 ) -> None:
     autocommit = sqlalchemy_engine.dialect._on_connect_isolation_level == "AUTOCOMMIT"
@@ -169,7 +171,7 @@ def test_sqlalchemy_s_session_holds_the_job_and_the_business_row(
         assert len(rows(other, "SELECT id FROM business")) == 1 + autocommit
 
 
-def test_sqlalchemy_s_session_claims_and_acks(
+def test_an_sqlalchemy_session_claims_and_acks(
     sqlalchemy_engine: sqlalchemy.Engine, business: Path, queue: Queue
 ) -> None:
     queue.enqueue_batch([1, 2])
@@ -195,7 +197,7 @@ def test_sqlalchemy_s_session_claims_and_acks(
 # -- sqlite-utils ---------------------------------------------------------------------------------
 
 
-def test_sqlite_utils_on_its_own_connection(business: Path, queue: Queue) -> None:
+def test_sqlite_utils_commits_the_job_with_the_business_row(business: Path, queue: Queue) -> None:
     database = sqlite_utils.Database(business)
     with closing(database.conn):
         with suppress(Abandon), database.atomic():
@@ -220,7 +222,7 @@ print([row["queue"] for row in sqlite_utils.Database(sys.argv[1]).query(sys.argv
 """
 
 
-def test_sqlite_utils_alone_opens_a_database(business: Path, queue: Queue) -> None:
-    # It loads its plugins then, ours among them, which must not load them again.
+def test_sqlite_utils_loads_the_plugin_without_recursion(business: Path, queue: Queue) -> None:
+    # Opening a database loads the plugins, and alkstore's plugin must not load them again.
     queue.enqueue(1)
     assert run(LIBRARY, business, "SELECT queue FROM alkstore_queue_stats") == "['q']\n"

@@ -41,7 +41,7 @@ print(done)
 """
 
 
-def test_another_library_in_another_process_takes_turns(queue: Queue, business: Path) -> None:
+def test_apsw_in_another_process_can_share_the_file(queue: Queue, business: Path) -> None:
     command = [sys.executable, "-c", APSW_DRAIN, str(business)]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         numbers = [queue.enqueue(number) for number in range(1, 201)]
@@ -55,7 +55,7 @@ def enqueue(connection: Any, number: int) -> None:
 
 
 @pytest.mark.parametrize("journal_mode", ["wal", "delete"])
-def test_another_library_in_this_process_before_and_after(
+def test_two_libraries_in_one_process_can_open_the_file_in_turn(
     business: Path, journal_mode: str
 ) -> None:
     numbers = iter(range(1, 7))
@@ -78,7 +78,7 @@ bundled = pytest.mark.skipif(not apsw.using_amalgamation, reason="apsw uses the 
 
 
 @bundled
-def test_another_library_in_this_process_between_calls_without_wal(business: Path) -> None:
+def test_two_libraries_in_one_process_can_alternate_without_wal(business: Path) -> None:
     # Without WAL a connection has no lock between its transactions that the other could drop.
     with closing(connect(business)) as stdlib:
         rows(stdlib, "PRAGMA journal_mode = delete")
@@ -91,8 +91,8 @@ def test_another_library_in_this_process_between_calls_without_wal(business: Pat
 
 
 @bundled
-def test_two_libraries_in_one_process_endanger_each_other(business: Path) -> None:
-    """Why docs/operations/sqlite.md says no to it: nothing here could prevent it."""
+def test_two_libraries_in_one_process_lose_commits_with_wal(business: Path) -> None:
+    """This is why docs/operations/sqlite.md forbids it. alkstore cannot prevent it."""
     with closing(connect(business)) as stdlib:
         rows(stdlib, "PRAGMA journal_mode = wal")
         enqueue(stdlib, 1)

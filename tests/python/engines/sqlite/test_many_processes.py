@@ -16,11 +16,11 @@ from tests.python.helpers.shared_sqlite import connect, rows
 from tests.python.helpers.waiting import until
 
 FORK = multiprocessing.get_context("fork")
-PATIENCE_S = 600  # SQLite lets them take turns as it comes
+PATIENCE_S = 600  # SQLite does not grant the write lock in arrival order
 
 
 def enqueue_and_drain(path: Path, journal_mode: str, worker: int, together: Barrier) -> None:
-    """Add 150 jobs, and work off jobs of anybody's, until all 600 are done."""
+    """Enqueue 150 jobs, and process the jobs of any process until all 600 are done."""
     with alkstore.open(":memory:") as store, closing(connect(path, timeout=PATIENCE_S)) as own:
         assert rows(own, "PRAGMA journal_mode") == [(journal_mode,)]
         own.execute("PRAGMA synchronous = OFF")
@@ -45,7 +45,7 @@ def claim_all(path: Path, worker: int, together: Barrier) -> None:
             pass
 
 
-def test_of_eight_processes_that_claim_at_once_each_gets_a_fifth_of_its_share(
+def test_none_of_eight_claiming_processes_is_starved(
     tmp_path: Path,
 ) -> None:
     path = tmp_path / "app.db"
@@ -66,7 +66,7 @@ def test_of_eight_processes_that_claim_at_once_each_gets_a_fifth_of_its_share(
 
 
 @pytest.mark.parametrize("journal_mode", ["wal", "delete"])
-def test_four_processes_work_around_a_writer_and_a_reader_that_keep_the_file(
+def test_four_processes_finish_despite_a_long_write_and_a_long_read(
     tmp_path: Path, journal_mode: str
 ) -> None:
     path = tmp_path / "app.db"
@@ -92,11 +92,11 @@ def test_four_processes_work_around_a_writer_and_a_reader_that_keep_the_file(
         time.sleep(3)
         assert rows(writer, "SELECT count(*) FROM done") == [done]
         if journal_mode == "delete":
-            cursor.close()  # before which nobody could commit
+            cursor.close()  # an open read blocks every commit
         writer.execute("COMMIT")
         for process in processes:
             process.join(PATIENCE_S)
-        assert [process.exitcode for process in processes] == [0] * 4  # and nobody was Busy
+        assert [process.exitcode for process in processes] == [0] * 4  # no process raised Busy
         cursor.close()
         assert rows(reader, "SELECT * FROM done") == [(number, 1) for number in range(600)]
         assert rows(reader, "SELECT * FROM alkstore_jobs") == []

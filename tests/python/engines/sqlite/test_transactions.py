@@ -30,7 +30,7 @@ def orders(connection: Any) -> list[int]:
 
 
 def test_a_call_without_tx_inside_a_transaction_is_refused(sqlite_path: Path) -> None:
-    # It could neither commit by itself nor be meant to vanish with a rollback.
+    # The call could not commit by itself, and the caller would not expect a rollback to undo it.
     with alkstore.open(sqlite_path) as store:
         queue = store.queue("q")
         with store.transaction() as tx:
@@ -43,7 +43,7 @@ def test_a_call_without_tx_inside_a_transaction_is_refused(sqlite_path: Path) ->
         assert [handle.payload for handle in queue.claim_batch("w", 9)] == [1, 3]
 
 
-def test_a_refusal_undoes_its_own_statement_only(sqlite_path: Path) -> None:
+def test_a_rejected_call_undoes_only_its_own_statement(sqlite_path: Path) -> None:
     with alkstore.open(sqlite_path) as store:
         queue = store.queue("q")
         with closing(sqlite3.connect(sqlite_path)) as own:
@@ -62,7 +62,7 @@ def test_a_refusal_undoes_its_own_statement_only(sqlite_path: Path) -> None:
 
 
 @pytest.mark.parametrize("row_factory", [sqlite3.Row, lambda cursor, row: None])
-def test_a_connection_may_shape_its_rows_and_text(sqlite_path: Path, row_factory: Any) -> None:
+def test_calls_ignore_custom_row_and_text_factories(sqlite_path: Path, row_factory: Any) -> None:
     with alkstore.open(sqlite_path) as store, closing(sqlite3.connect(sqlite_path)) as own:
         own.row_factory = row_factory
         own.text_factory = bytes
@@ -80,7 +80,7 @@ def test_a_connection_may_shape_its_rows_and_text(sqlite_path: Path, row_factory
         assert queue.ack_batch([handle], tx=own) == 1
 
 
-def test_a_transaction_that_read_too_early_is_busy_at_once(sqlite_path: Path) -> None:
+def test_a_write_after_a_stale_read_raises_busy_at_once(sqlite_path: Path) -> None:
     with (
         alkstore.open(sqlite_path) as store,
         closing(sqlite3.connect(sqlite_path, isolation_level=None, timeout=3600)) as own,
@@ -101,7 +101,7 @@ def test_a_transaction_that_read_too_early_is_busy_at_once(sqlite_path: Path) ->
 
 @contextmanager
 def uncollected() -> Iterator[None]:
-    """A ctrl-C that is raised in the midst of a garbage collection is lost, as Python has it."""
+    """Disable garbage collection, during which Python would ignore a KeyboardInterrupt."""
     gc.disable()
     try:
         yield
@@ -140,14 +140,14 @@ def test_ctrl_c_while_waiting_for_the_lock_leaves_no_lock_behind(
         with pytest.raises(KeyboardInterrupt) as error:
             wait(store)
         timer.join()
-        # The traceback, whose frames may hold what was in use, is still there.
+        # The traceback is still alive, and its frames may refer to a cursor.
         assert error.tb
         other.execute("BEGIN IMMEDIATE")
         other.execute("COMMIT")
         assert store.queue("p").enqueue(1) > 0
 
 
-def test_a_thread_that_waited_too_long_is_busy(sqlite_path: Path) -> None:
+def test_a_thread_raises_busy_after_the_busy_timeout(sqlite_path: Path) -> None:
     with alkstore.open(sqlite_path, busy_timeout_s=0.05) as store:
         queue = store.queue("q")
         errors: list[Exception] = []

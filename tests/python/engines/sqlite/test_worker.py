@@ -29,7 +29,9 @@ from tests.python.helpers.workers import (
 )
 
 
-def test_a_locked_file_is_got_over(sqlite_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_worker_recovers_from_a_locked_database(
+    sqlite_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
     begun: Counter[int] = Counter()
     go_on = threading.Event()
 
@@ -39,7 +41,7 @@ def test_a_locked_file_is_got_over(sqlite_path: Path, caplog: pytest.LogCaptureF
             assert go_on.wait(LONG_S)
 
     with (
-        alkstore.open(sqlite_path) as observer,  # which has more patience
+        alkstore.open(sqlite_path) as observer,  # with the default busy timeout
         alkstore.open(sqlite_path, busy_timeout_s=0.1) as store,
         closing(sqlite3.connect(sqlite_path, isolation_level=None)) as other,
     ):
@@ -51,7 +53,7 @@ def test_a_locked_file_is_got_over(sqlite_path: Path, caplog: pytest.LogCaptureF
             late = other.execute(
                 "INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1') RETURNING job_id"
             ).fetchone()[0]
-            go_on.set()  # its ack meets the lock
+            go_on.set()  # the job's ack runs into the lock
             until(lambda: sum("queue 'q': ack failed" in text for text in warnings(caplog)) >= 2)
             other.execute("COMMIT")
             until(lambda: is_gone(queue, long, late))
@@ -59,12 +61,12 @@ def test_a_locked_file_is_got_over(sqlite_path: Path, caplog: pytest.LogCaptureF
     assert [text for text in warnings(caplog) if text.startswith("job ")] == []
 
 
-def test_a_stop_while_the_file_is_locked_ends_in_time(
+def test_shutdown_finishes_while_the_database_is_locked(
     sqlite_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     go_on = threading.Event()
     with (
-        alkstore.open(sqlite_path) as observer,  # which has more patience
+        alkstore.open(sqlite_path) as observer,  # with the default busy timeout
         alkstore.open(sqlite_path, busy_timeout_s=0.1) as store,
         closing(sqlite3.connect(sqlite_path, isolation_level=None)) as other,
     ):
@@ -84,7 +86,7 @@ def test_a_stop_while_the_file_is_locked_ends_in_time(
     assert told in warnings(caplog)
 
 
-def test_heartbeats_get_in_between_a_handlers_transactions(sqlite_path: Path) -> None:
+def test_heartbeats_run_between_the_transactions_of_a_handler(sqlite_path: Path) -> None:
     begun: list[int] = []
 
     def handle(job: JobHandle) -> None:
@@ -105,7 +107,7 @@ def test_heartbeats_get_in_between_a_handlers_transactions(sqlite_path: Path) ->
     assert begun == [job_id]
 
 
-def test_it_works_in_memory() -> None:
+def test_a_worker_runs_on_an_in_memory_database() -> None:
     with alkstore.open(":memory:") as store:
         queue = store.queue("q", visibility_timeout_s=2)
 
@@ -123,7 +125,7 @@ def test_it_works_in_memory() -> None:
 
 @pytest.fixture
 def busy_threads() -> Iterator[None]:
-    """Threads that change places all the time."""
+    """Make Python switch threads as often as possible."""
     before = sys.getswitchinterval()
     sys.setswitchinterval(1e-6)
     yield
@@ -131,8 +133,8 @@ def busy_threads() -> Iterator[None]:
 
 
 @pytest.mark.usefixtures("busy_threads")
-def test_no_stop_comes_at_a_bad_moment() -> None:
-    """Whatever its threads are at, nothing is left in hand, and no ack is lost."""
+def test_shutdown_at_any_moment_loses_no_ack_and_leaves_no_job_claimed() -> None:
+    """Each iteration starts the shutdown at a different job."""
     for n in range(120):
         with alkstore.open(":memory:") as store:
             queue = store.queue("q")
