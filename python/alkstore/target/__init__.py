@@ -1,11 +1,6 @@
 """Database targets: file paths, URLs and libpq connection strings.
 
 No other package parses a target. Parsing never creates a file or opens a connection.
-
-Modules:
-    postgres          PostgreSQL URLs and libpq connection strings
-    sqlite            SQLite paths and sqlite:// URLs
-    file_name_checks  refuses mistyped targets that SQLite would create as files
 """
 
 from __future__ import annotations
