@@ -387,7 +387,7 @@ class DjangoApi(TestCase):
         [result] = results_of_run()
         assert (result.attempts, result.task.priority, result.return_value) == (1, 7, [1, "bytes"])
 
-    def test_a_job_from_sql_may_exceed_django_s_limits(self):
+    def test_a_job_from_sql_may_exceed_the_limits_of_django(self):
         store.queue("unlisted").enqueue({"task": echo.module_path, "args": None}, priority=1000)
         assert run_tasks("unlisted") == 1
         assert enqueued(store, "unlisted") == []
