@@ -4,7 +4,7 @@ import asyncio
 import pickle
 import random
 import re
-from datetime import UTC, datetime, timedelta
+from datetime import timedelta
 
 import pytest
 
