@@ -1,8 +1,9 @@
-"""StopToken, which requests a graceful shutdown."""
+"""StopToken, which requests a graceful shutdown, and the signals that set it."""
 
 from __future__ import annotations
 
 import signal
+import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from time import monotonic
@@ -16,6 +17,8 @@ T_co = TypeVar("T_co", covariant=True)
 
 # A stop arrives twice if a supervisor signals every process and a wrapper also forwards the signal.
 _DUPLICATE_S = 1.0
+_SIGNALS = (signal.SIGTERM, signal.SIGINT)
+_HANGUP = (signal.SIGHUP,) if hasattr(signal, "SIGHUP") else ()  # Windows has none
 
 
 class StopToken:
@@ -39,21 +42,7 @@ class StopToken:
         program that handles these signals itself, because that program would miss the signal.
         """
         token = cls()
-        previous: dict[int, Any] = {}
-        received_at: dict[int, float] = {}
-
-        def handle(number: int, frame: FrameType | None) -> None:
-            if number not in received_at:
-                received_at[number] = monotonic()
-                token.set()
-            elif not is_duplicate(received_at[number]):
-                signal.signal(number, previous[number] or signal.SIG_DFL)
-                signal.raise_signal(number)
-
-        for number in signals or (signal.SIGTERM, signal.SIGINT):
-            # Save the previous handler first, because the signal can arrive immediately.
-            previous[number] = signal.getsignal(number)
-            signal.signal(number, handle)
+        stop_on_signals(token, *signals)
         return token
 
     def clone(self) -> StopToken:
@@ -127,9 +116,48 @@ class UntilStopped(NamedTuple, Generic[T_co]):
         return self.run(self.stop)
 
 
-def is_duplicate(first_at: float) -> bool:
-    """True if a signal that arrives now belongs to the stop at the monotonic time `first_at`."""
-    return monotonic() - first_at < _DUPLICATE_S
+def stop_on_signals(stop: StopToken, *signals: int, exits: bool = False) -> None:
+    """Set `stop` on these signals, by default SIGTERM and SIGINT. Call this in the main thread.
+
+    A later signal of the same kind goes to its previous handler. `exits` is for the commands that
+    run a worker: SIGHUP also sets `stop`, and during the shutdown, any of the other signals raises
+    SystemExit.
+    """
+    signals = signals or _SIGNALS
+    previous: dict[int, Any] = {}
+    received_at: dict[int, float] = {}
+
+    def handle(number: int, frame: FrameType | None) -> None:
+        first_at = stop._stopped_at if exits else received_at.get(number)
+        if first_at is None:
+            received_at[number] = monotonic()
+            stop.set()
+        elif number in signals and monotonic() - first_at >= _DUPLICATE_S:
+            if exits:
+                # Further signals must not interrupt the release of the jobs in flight.
+                for ignored in signals:
+                    signal.signal(ignored, signal.SIG_IGN)
+                sys.exit(128 + number)
+            signal.signal(number, previous[number] or signal.SIG_DFL)
+            signal.raise_signal(number)
+
+    # SIGHUP is left alone under nohup, and if the application handles it.
+    hangup = [each for each in _HANGUP if exits and signal.getsignal(each) == signal.SIG_DFL]
+    for number in (*signals, *hangup):
+        # Save the previous handler first, because the signal can arrive immediately.
+        previous[number] = signal.getsignal(number)
+        signal.signal(number, handle)
+
+
+@contextmanager
+def restoring_signals() -> Iterator[None]:
+    """Undo `stop_on_signals` at the end of the block."""
+    handlers = {number: signal.getsignal(number) for number in _SIGNALS + _HANGUP}
+    try:
+        yield
+    finally:
+        for number, handler in handlers.items():
+            signal.signal(number, signal.SIG_DFL if handler is None else handler)
 
 
 def token_or_default(stop: StopToken | None) -> StopToken:

@@ -33,7 +33,6 @@ from .consume.claimed_job import ClaimedJob, claim_jobs
 from .engines.interface import BaseStore
 from .job import Handler, JobHandle, Limit
 from .queue_base import QueueBase
-from .runner.periodic import with_timer_jobs
 from .store import Store
 from .target import Target
 from .worker.executors.coroutines import as_async_store
@@ -158,14 +157,15 @@ def drain(
     """
     lifespan = None
     if not isinstance(store, BaseStore) and handlers is None:
-        handlers, lifespan = with_timer_jobs(store._handlers(queues)), store._lifespan
+        handlers, lifespan = _handlers_of(store, queues), store._lifespan
         store, queues = store.store, None
     if not isinstance(store, BaseStore) or handlers is None or queues is not None:
         raise TypeError("call drain(store, handlers), drain(app) or drain(app, queues=[...])")
     by_queue = {queue_name(queue): handler for queue, handler in handlers.items()}
     routes = Routes(by_queue)
-    jobs = _Jobs(store._sync_store, list(by_queue), fast_forward)
-    if store is not store._sync_store:
+    sync_store = store._sync_store
+    jobs = _Jobs(sync_store, list(by_queue), fast_forward)
+    if store is not sync_store:
         return _drain_async(store, jobs, routes)
     count = 0
     # The loop runs only during async handlers, so that sync handlers can start their own.
@@ -187,12 +187,16 @@ async def adrain(
     """The version of `drain(app)` for async tests. Async tasks run in the test's event loop."""
     store = await app._database.async_store()
     async with AsyncExitStack() as stack:
-        lifespan = app._lifespan() if app._lifespan else nullcontext()
+        lifespan = (app._lifespan or nullcontext)()
         if isinstance(lifespan, AbstractAsyncContextManager):
             await stack.enter_async_context(lifespan)
         else:
             stack.enter_context(lifespan)
-        return await drain(store, with_timer_jobs(app._handlers(queues)), fast_forward=fast_forward)
+        return await drain(store, _handlers_of(app, queues), fast_forward=fast_forward)
+
+
+def _handlers_of(app: App, queues: Iterable[str] | None) -> dict[str, HandlerLookup]:
+    return dict.fromkeys(app._served(queues), HandlerLookup(app._router()))
 
 
 @contextmanager
@@ -237,6 +241,7 @@ class _Jobs:
 
     def __init__(self, store: BaseStore[Any], queues: list[str], fast_forward: bool) -> None:
         self._store = cast(Store, store)
+        self._calls, self._execute = self._store._calls, self._store._execute
         self._queues = queues
         self._fast_forward = fast_forward
         self._skipped_s = 0.0  # how far the simulated time is ahead of the database's clock
@@ -265,10 +270,10 @@ class _Jobs:
 
     def _skip_to_next_job(self) -> bool:
         """Make the next delayed job due. Return False if there is none."""
-        is_sqlite = self._store._calls.SINGLE_WRITER
+        is_sqlite = self._calls.SINGLE_WRITER
         select, update = _SQLITE_DELAYS if is_sqlite else _POSTGRES_DELAYS
         delayed = []
-        rows = self._store._execute(lambda: Call(f"{select} WHERE {_IS_DELAYED}", (), list))
+        rows = self._execute(lambda: Call(f"{select} WHERE {_IS_DELAYED}", (), list))
         for queue, job_id, attempts, priority, due_at, now in rows:
             if queue in self._queues:
                 # A delay starts at the simulated time at which it was set.
@@ -277,7 +282,7 @@ class _Jobs:
         if delayed:
             simulated, _, job_id, now = min(delayed)
             self._skipped_s = max(self._skipped_s, simulated - now)
-            self._store._execute(lambda: Call(update, (job_id,), nothing))
+            self._execute(lambda: Call(update, (job_id,), nothing))
         return bool(delayed)
 
     def _ready(self) -> Iterator[JobHandle[Any]]:
@@ -304,7 +309,7 @@ class _Jobs:
             outcome = outcome_of(ClaimedJob(job, 0.0), error)
             details = {"error": error_text(outcome.error), "delay_s": outcome.delay_s}
             given = {name: value for name, value in details.items() if value is not None}
-            self._store._execute(lambda: job._call(outcome.call, **given))
+            self._execute(lambda: job._call(outcome.call, **given))
             if isinstance(error, Snooze):
                 self._snoozed.add((job.queue, job.id))
             elif not isinstance(error, Retry | Fail):
@@ -312,23 +317,23 @@ class _Jobs:
                 if not (is_retried and isinstance(error, Exception)):
                     raise
         else:
-            self._store._execute(lambda: job._call("ack"))
+            self._execute(lambda: job._call("ack"))
 
     def close(self) -> None:
         while self._set_aside:
             self._set_aside.pop().release()
 
     def _claim(self, queue: str) -> list[JobHandle[Any]]:
-        store, calls = self._store, self._store._calls
+        store, calls = self._store, self._calls
         claim = partial(claim_jobs, store, queue, "drain", 1)
-        jobs: list[JobHandle[Any]] = store._execute(claim)
-        if jobs or queue not in store._execute(calls.limited_backlogs):
+        jobs: list[JobHandle[Any]] = self._execute(claim)
+        if jobs or queue not in self._execute(calls.limited_backlogs):
             return jobs
         # Lift the limit for one claim. The transaction hides that from handlers and other workers.
-        limit = Limit(*store._execute(lambda: calls.limits(queue))[0])
+        limit = Limit(*self._execute(lambda: calls.limits(queue))[0])
         set_limit = partial(calls.boolean, "set_limit", queue=queue)
         with store.transaction() as tx:
-            store._execute(lambda: set_limit().within(tx))
-            admitted: list[JobHandle[Any]] = store._execute(lambda: claim(tx))
-            store._execute(lambda: set_limit(**limit._asdict()).within(tx))
+            self._execute(lambda: set_limit().within(tx))
+            admitted: list[JobHandle[Any]] = self._execute(lambda: claim(tx))
+            self._execute(lambda: set_limit(**limit._asdict()).within(tx))
         return admitted

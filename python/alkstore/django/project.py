@@ -27,9 +27,10 @@ from django.utils.module_loading import module_has_submodule
 from ..job import JobHandle
 from ..runner.application import Application
 from ..runner.options import Options
+from ..runner.periodic import is_timer_job, run_timer_job
 from ..store import Store, open
 from ..target import display_name
-from ..worker import HandlerLookup, Route
+from ..worker import Route
 from . import store
 from .database import alias, fresh_connections, target
 from .execution import execute, find_task
@@ -74,7 +75,7 @@ def _describe(store: Store, selected: Sequence[str] | None) -> Application:
         if not names or not all(backend.queues for backend in backends()):
             names += selected  # a backend without QUEUES accepts any queue
     names += [task.queue for task in periodic]
-    return Application(_SCHEDULE_OWNER, store, dict.fromkeys(names, HandlerLookup(route)), periodic)
+    return Application(_SCHEDULE_OWNER, store, list(dict.fromkeys(names)), route, periodic)
 
 
 def _import_tasks_modules() -> None:
@@ -135,6 +136,8 @@ def _load_in_child(
 
 
 def route(job: JobHandle[Any]) -> Route:
+    if is_timer_job(job):
+        return Route(run_timer_job)
     task = find_task(job)
     timeout_s = getattr(task, "timeout_s", None)
     if inspect.iscoroutinefunction(task.func):

@@ -16,12 +16,12 @@ from ..runner.attempts import current_job
 from ..runner.calendars import Cron, Daily, Schedule, validate_schedule
 from ..runner.declarations import (
     QUEUE_ARGUMENTS,
+    PeriodicTask,
     check_expiry,
     check_periodic_call,
     exception_classes,
     job_options,
 )
-from ..runner.periodic import PeriodicTask, is_timer_job, run_timer_job
 from . import store
 from .execution import execute, find_task, new_result
 from .framework import BaseTaskBackend, Task, TaskResult, task_backends, task_enqueued
@@ -184,12 +184,11 @@ def queues() -> list[str]:
 def periodic_tasks() -> list[PeriodicTask]:
     """Return the imported tasks that have a schedule and an alkstore backend."""
     return [
-        PeriodicTask(
-            name=name,
-            schedule=schedule,
-            queue=task.queue_name,
-            payload={"task": name, "args": [], "kwargs": {}},
-            options={**backend.options, **_options_of(task), "priority": int(task.priority)},
+        PeriodicTask.calling(
+            name,
+            schedule,
+            task.queue_name,
+            {**backend.options, **_options_of(task), "priority": int(task.priority)},
         )
         for name, (task, schedule) in _schedules.items()
         if isinstance(backend := task.get_backend(), AlkstoreBackend)
@@ -201,6 +200,8 @@ def run(job: JobHandle[Any]) -> None:
 
     The worker's `timeout_s` applies instead of the task's, and async tasks are not interrupted.
     """
+    from ..runner.periodic import is_timer_job, run_timer_job  # producers do not need them
+
     if is_timer_job(job):
         run_timer_job(job)
     else:

@@ -7,10 +7,10 @@ import time
 from contextvars import ContextVar
 from typing import Any
 
+from .. import Fail, Retry, Snooze
 from ..calls.arguments import short_repr
 from ..errors import InvalidPayload
 from ..job import JobHandle
-from ..worker.outcomes import Fail, Retry, Snooze
 
 log = logging.getLogger("alkstore.tasks")
 
@@ -74,12 +74,19 @@ def unknown_task(job: JobHandle[Any], name: str, explanation: str) -> Retry:
 
 
 class attempt:
-    """Sets the current job in a block, and logs its start and end.
+    """Sets the current job in a block, applies the task's `retry_on`, and logs the start and end.
 
     A class costs much less per job than a generator.
     """
 
-    def __init__(self, name: str, job: JobHandle[Any]) -> None:
+    def __init__(
+        self,
+        name: str,
+        job: JobHandle[Any],
+        retry_on: tuple[type[BaseException], ...] | None = None,
+    ) -> None:
+        if retry_on is not None:
+            job._retry_only(retry_on)
         self._job = job
         self._attempt = (name, job.id, job.counted_attempt)
 

@@ -1,4 +1,4 @@
-"""The checks that make a mistake in the declaration of a task or a limit fail at import."""
+"""The declarations of tasks and limits, and the checks that make a mistake fail at import."""
 
 from __future__ import annotations
 
@@ -7,12 +7,14 @@ import inspect
 import sys
 import time
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
 from inspect import Parameter, Signature
 from typing import Any
 
 from ..calls.arguments import Duration, integer, unix_seconds, whole_seconds, whole_seconds_or_none
 from ..errors import InvalidOption
 from ..job import Limit
+from .calendars import Schedule
 
 # The arguments of Store.queue.
 QUEUE_ARGUMENTS = (
@@ -39,6 +41,26 @@ NO_LIMIT = Limit(None, None, None)
 
 _VARIADIC = (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
 _SUPPLIED = object()  # the default of a parameter that a decorator supplies by keyword
+
+
+@dataclass(frozen=True, kw_only=True)
+class PeriodicTask:
+    """The declaration of a task that runs on a schedule."""
+
+    name: str
+    schedule: Schedule
+    queue: str
+    payload: dict[str, Any]
+    # Keyword arguments of Queue.enqueue and Store.queue.
+    options: Mapping[str, Any] = field(default_factory=dict)
+
+    @classmethod
+    def calling(
+        cls, name: str, schedule: Schedule, queue: str, options: Mapping[str, Any]
+    ) -> PeriodicTask:
+        """Return the declaration that calls the task `name` without arguments."""
+        payload = {"task": name, "args": [], "kwargs": {}}
+        return cls(name=name, schedule=schedule, queue=queue, payload=payload, options=options)
 
 
 def job_options(options: Mapping[str, Any]) -> dict[str, int]:

@@ -8,20 +8,19 @@ from __future__ import annotations
 
 import json
 import logging
-from collections.abc import Container, Mapping, Sequence
-from contextlib import suppress
-from dataclasses import dataclass, field
+import threading
+from collections.abc import Container, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from datetime import datetime, timedelta
-from functools import partial
 from itertools import islice, takewhile
 from typing import Any, NamedTuple, cast
 
 from ..calls.arguments import whole_seconds
 from ..calls.rows import to_datetime
-from ..errors import InvalidName, InvalidOption, InvalidSpec, is_missing_privilege
-from ..job import Handler, JobHandle, scheduled_for_text
+from ..errors import InvalidName, InvalidOption, InvalidSpec, LeadershipLost, is_missing_privilege
+from ..job import JobHandle, scheduled_for_text
+from ..stop import StopToken
 from ..store import Store
-from ..worker import HandlerLookup, Route
 from .calendars import (
     SECOND,
     Calendar,
@@ -33,7 +32,7 @@ from .calendars import (
     validate_schedule,
     zone_of,
 )
-from .declarations import QUEUE_ARGUMENTS
+from .declarations import QUEUE_ARGUMENTS, PeriodicTask
 
 log = logging.getLogger("alkstore")
 
@@ -41,22 +40,12 @@ DECLARATION_START = '{"periodic":'
 _MOST_MISSED = 64  # fire_schedules makes up no more
 # A calendar is filled up to the first number of runs when it falls below the second.
 _RUNS_AHEAD, _FEWEST_RUNS_AHEAD = 256, 192
+_MAINTENANCE_TIMEOUT_S = 1.0
+_MAINTENANCE_S = 30.0  # a calendar with a run every second has more than 64 left after this time
 
 # A daily timer job belongs to the run that is nearest to this long before the job's time. That is a
 # run up to 3 hours later (the clocks went back) or up to 21 hours earlier (the job fired late).
 _LOOK_BACK = timedelta(hours=9)
-
-
-@dataclass(frozen=True, kw_only=True)
-class PeriodicTask:
-    """The declaration of a task that runs on a schedule."""
-
-    name: str
-    schedule: Schedule
-    queue: str
-    payload: dict[str, Any]
-    # Keyword arguments of Queue.enqueue and Store.queue.
-    options: Mapping[str, Any] = field(default_factory=dict)
 
 
 class Declaration(NamedTuple):
@@ -237,6 +226,38 @@ def _take_over(store: Store, task: Declaration, names: list[str]) -> None:
         log.info("replaced schedule %s with %s, because the app has moved", name, task.name)
 
 
+def run_scheduler(store: Store, stop: StopToken, **options: Any) -> None:
+    """Like `Store.run_schedules`, but stand by again after another scheduler has taken over."""
+    while not stop.is_set():
+        try:
+            store.run_schedules(stop, **options)
+        except LeadershipLost as error:
+            log.warning("%s", error)
+
+
+@contextmanager
+def maintaining(store: Store, owner: str | None) -> Iterator[None]:
+    """Keep the calendars of periodic tasks filled during the block."""
+    stop = StopToken()
+
+    def run() -> None:
+        while not stop.is_set():
+            try:
+                maintain(store, owner)
+            except Exception as error:  # the stored runs last until a later try
+                if not stop.is_set():
+                    log.warning("cannot plan further runs of periodic tasks: %s", error)
+            stop.wait(_MAINTENANCE_S)
+
+    thread = threading.Thread(target=run, name="calendars", daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        thread.join(_MAINTENANCE_TIMEOUT_S)
+
+
 def maintain(store: Store, owner: str | None) -> None:
     """Plan further runs for the periodic tasks of all applications.
 
@@ -310,19 +331,6 @@ def _plan(
 # The payload of a timer job is the declaration of a periodic task, and a worker replaces the job
 # with the task's job. Such jobs remain after an upgrade, and appear while an earlier release is
 # running.
-
-
-def with_timer_jobs(
-    handlers: Mapping[str, Handler | HandlerLookup],
-) -> dict[str, Handler | HandlerLookup]:
-    """Return handlers that also run timer jobs, even those of another version's tasks."""
-    return {queue: HandlerLookup(partial(_route, handler)) for queue, handler in handlers.items()}
-
-
-def _route(handler: Handler | HandlerLookup, job: JobHandle[Any]) -> Route:
-    if is_timer_job(job):
-        return Route(run_timer_job)
-    return handler._function(job) if isinstance(handler, HandlerLookup) else Route(handler)
 
 
 def is_timer_job(job: JobHandle[Any]) -> bool:

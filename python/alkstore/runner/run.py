@@ -1,39 +1,35 @@
-"""Loads an application and runs its worker until it shuts down."""
+"""The worker command: it loads an application, runs its worker and answers health checks."""
 
 from __future__ import annotations
 
 import logging
 import sys
+import threading
 import time
-from collections.abc import Callable
-from contextlib import nullcontext
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, nullcontext, suppress
 from functools import partial
+from math import inf
 from typing import Any
 
-from ..errors import AlkstoreError
-from ..job import Handler, JobHandle
-from ..stop import StopToken
-from ..worker import HandlerLookup, Route, Worker
-from ..worker.lifespan import Lifespan
+from ..errors import AlkstoreError, StoreClosed
+from ..ops.http import serving
+from ..stop import StopToken, restoring_signals, stop_on_signals
+from ..worker import Worker
 from . import reload
-from .application import Application
-from .health import serving_health
-from .limits import apply_limits
+from .application import Application, AppWorker, FindRoute
 from .options import Options, configure_logging, flush_each_line
-from .periodic import with_timer_jobs
-from .scheduling import scheduling
-from .termination import fork_if_process_1, limit_wait_at_exit, restoring_signals, stop_on_signals
+from .termination import fork_if_process_1, limit_wait_at_exit
 
 log = logging.getLogger("alkstore")
 
 Load = Callable[[], Application]
 
 _SHORTEST_EXIT_WAIT_S = 1.0  # idle thread pools need a moment to end
+_PROBE_INTERVAL_S = 2.0
+_SLOW_PROBE_S = 5.0  # a database that takes longer to answer counts as down
 
-# The handlers of this process, by queue. Each child process builds its own by loading the
-# application again, so an application's handlers need not be picklable.
-_handlers: dict[str, Handler | HandlerLookup] = {}
-_lifespans: list[Lifespan] = []  # the application's, if it has one
+_loaded: Any = None  # the Application of this process; each child process loads its own
 
 
 def run(
@@ -58,25 +54,20 @@ def _run(
     if exits:
         fork_if_process_1()
     stop = StopToken()
-    stop_on_signals(stop)
+    stop_on_signals(stop, exits=True)
     if options.reload and not reload.follow_supervisor(stop):
         reload.supervise(stop, options)
         return
     application = _prepare_process(load, options)
-    stop_on_signals(stop)  # again, in case the application installed its own handlers
+    stop_on_signals(stop, exits=True)  # again, in case the application installed its own handlers
     worker = _create_worker(application, load, options, stop)
     _log_start(application, worker, options)
     if on_start is not None:
         on_start(worker)
-    scheduler = scheduling(application, stop, once=options.burst)
-    status, exit_wait_s = 1, _SHORTEST_EXIT_WAIT_S
+    status = 1
     try:
-        with serving_health(options.health, worker) if options.health else nullcontext():
-            if apply_limits(application, worker.handlers, stop):
-                with scheduler if options.scheduler else nullcontext():
-                    exit_wait_s = 0  # if run() raises, it leaves its running handlers behind
-                    _run_worker(worker)
-                    exit_wait_s = _exit_wait_s(stop, options.drain_s)
+        with _serving_health(options.health, worker) if options.health else nullcontext():
+            _run_worker(worker)
         log.info("worker %s stopped", worker.worker_id)
         status = 0
     except SystemExit as second_signal:
@@ -84,7 +75,7 @@ def _run(
         raise
     finally:
         if exits:
-            limit_wait_at_exit(status, exit_wait_s)
+            limit_wait_at_exit(status, _exit_wait_s(worker, options.drain_s))
 
 
 def _run_worker(worker: Worker[Any]) -> None:
@@ -101,47 +92,43 @@ def _run_worker(worker: Worker[Any]) -> None:
 
 def _prepare_process(load: Load, options: Options) -> Application:
     """Load the application and set up logging, in the worker's process or in a child."""
+    global _loaded
     flush_each_line()
-    application = load()
+    _loaded = application = load()
     configure_logging(options.log_level)
-    declared = application.handlers
-    # A handler finds the task by its name, so any of them can serve a queue that is not declared.
-    fallback = next(iter(declared.values()))
-    selected = {queue: declared.get(queue, fallback) for queue in options.queues or declared}
-    _handlers.clear()
-    _handlers.update(with_timer_jobs(selected))
-    _lifespans[:] = [application.lifespan] if application.lifespan else []
     return application
 
 
-def _lifespan() -> Any:
-    return _lifespans[0]()
+def _loaded_route() -> FindRoute:
+    route: FindRoute = _loaded.route
+    return route
 
 
-def _route(job: JobHandle[Any]) -> Route:
-    handler = _handlers[job.queue]
-    return handler._function(job) if isinstance(handler, HandlerLookup) else Route(handler)
+def _open_loaded_lifespan() -> Any:
+    return _loaded.lifespan()
 
 
 def _create_worker(
     application: Application, load: Load, options: Options, stop: StopToken
-) -> Worker[Any]:
-    return Worker(
-        application.store,
-        dict.fromkeys(_handlers, HandlerLookup(_route)),
+) -> AppWorker:
+    return AppWorker(
+        application,
+        options.queues or application.queues,
+        _loaded_route,
+        scheduler=options.scheduler,
+        owns_stop=True,
         concurrency=options.concurrency or options.processes or 1,
         processes=options.processes,
         max_jobs_per_process=options.max_jobs_per_process,
         start_timeout_s=options.start_timeout_s,
         initializer=partial(_prepare_process, load, options) if options.processes else None,
-        lifespan=application.lifespan and _lifespan,
+        lifespan=application.lifespan and _open_loaded_lifespan,
         worker_id=options.worker_id,
         stop=stop,
         timeout_s=options.timeout_s,
         drain_s=options.drain_s,
         sweep_s=options.sweep_s,
         burst=options.burst,
-        tracebacks=True,
         stop_cancelled=options.stop_cancelled,
     )
 
@@ -161,20 +148,87 @@ def _log_start(application: Application, worker: Worker[Any], options: Options) 
         for task in application.periodic:
             log.info("schedule %s: %s", task.name, task.schedule)
     for queue in dict.fromkeys(options.queues or ()):
-        if queue not in application.handlers:
+        if queue not in application.queues:
             log.warning(
                 "no task declares queue %r, so it gets only the jobs that are sent to it "
                 "explicitly; the declared queues are: %s",
                 queue,
-                ", ".join(application.handlers),
+                ", ".join(application.queues),
             )
 
 
-def _exit_wait_s(stop: StopToken, drain_s: float) -> float:
+def _exit_wait_s(worker: AppWorker, drain_s: float) -> float:
     """Return how long the application's threads may delay the exit: the rest of the drain."""
+    if worker.has_drained is None:
+        return _SHORTEST_EXIT_WAIT_S
+    if not worker.has_drained:  # run() has raised, and has left its running handlers behind
+        return 0
     now = time.monotonic()
-    remaining_s = (stop._stopped_at or now) + drain_s - now
+    remaining_s = (worker.stop._stopped_at or now) + drain_s - now
     # A drain period that ran out means that the worker released running jobs, unless it was empty.
     if drain_s and remaining_s <= 0:
         return 0
     return max(remaining_s, _SHORTEST_EXIT_WAIT_S)
+
+
+@contextmanager
+def _serving_health(address: tuple[str, int], worker: Worker[Any]) -> Iterator[None]:
+    """Answer health checks during the block. A request never waits for the database."""
+    checks, done = _HealthChecks(worker), StopToken()
+    with serving(address, checks) as port:
+        log.info("health checks are served on port %d", port)
+        threading.Thread(target=checks.probe, args=[done], name="health", daemon=True).start()
+        try:
+            yield
+        finally:
+            done.set()
+
+
+class _HealthChecks:
+    """A WSGI application, and the probe of the database that it reports."""
+
+    def __init__(self, worker: Worker[Any]) -> None:
+        self._worker = worker
+        self._health = worker._health
+        self._answered_at = -inf  # the latest probe, unless it failed
+        self._back_at = -inf  # when the latest outage ended
+
+    def probe(self, done: StopToken) -> None:
+        store, queue = self._worker.store, next(iter(self._worker.handlers))
+        with suppress(StoreClosed), store._engine.session() as session:
+            while not done.is_set():
+                try:
+                    session.execute(session.calls.next_due(queue))
+                except Exception:  # the dispatcher logs the outage
+                    self._answered_at = -inf
+                else:
+                    if not self._is_database_up():
+                        self._back_at = time.monotonic()
+                    self._answered_at = time.monotonic()
+                done.wait(_PROBE_INTERVAL_S)
+
+    def _is_database_up(self) -> bool:
+        return time.monotonic() - self._answered_at < _PROBE_INTERVAL_S + _SLOW_PROBE_S
+
+    def _why_not_live(self) -> str | None:
+        return self._health.problem(self._back_at if self._is_database_up() else inf)
+
+    def _why_not_ready(self) -> str | None:
+        if self._worker.stop.is_set():
+            return "the worker is shutting down"
+        if not self._is_database_up():
+            return "the database is not answering"
+        if not self._health.is_claiming():
+            return "the worker is not claiming jobs"
+        return self._why_not_live()
+
+    def __call__(self, environ: dict[str, Any], start_response: Callable[..., Any]) -> list[bytes]:
+        checks = {"/healthz": self._why_not_live, "/readyz": self._why_not_ready}
+        if (check := checks.get(environ["PATH_INFO"].removesuffix("/"))) is None:
+            status, text = "404 Not Found", "use /healthz or /readyz"
+        elif problem := check():
+            status, text = "503 Service Unavailable", problem
+        else:
+            status, text = "200 OK", "ok"
+        start_response(status, [("Content-Type", "text/plain"), ("Cache-Control", "no-store")])
+        return [] if environ["REQUEST_METHOD"] == "HEAD" else [f"{text}\n".encode()]

@@ -1,4 +1,4 @@
-"""How the worker's process ends: signals, and exiting although a handler is still running."""
+"""How a worker's process ends: as process 1, and although a handler is still running."""
 
 from __future__ import annotations
 
@@ -8,36 +8,13 @@ import os
 import signal
 import sys
 import threading
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from types import FrameType
 from typing import NoReturn
 
 from ..engines.wakeup import Wakeup
-from ..stop import StopToken, is_duplicate
 
 log = logging.getLogger("alkstore")
-
-_SIGNALS = (signal.SIGTERM, signal.SIGINT)
-_HANGUP = (signal.SIGHUP,) if hasattr(signal, "SIGHUP") else ()  # Windows has none
-
-
-def stop_on_signals(stop: StopToken) -> None:
-    """Set `stop` on SIGTERM, SIGINT or SIGHUP. A later SIGTERM or SIGINT raises SystemExit."""
-
-    def handle(number: int, frame: FrameType | None) -> None:
-        if stop._stopped_at is None:
-            stop.set()
-        elif number in _SIGNALS and not is_duplicate(stop._stopped_at):
-            # Further signals must not interrupt the release of the jobs in flight.
-            for ignored in _SIGNALS:
-                signal.signal(ignored, signal.SIG_IGN)
-            sys.exit(128 + number)
-
-    for number in _SIGNALS + _HANGUP:
-        # SIGHUP is left alone under nohup, and if the application handles it.
-        if number in _SIGNALS or signal.getsignal(number) == signal.SIG_DFL:
-            signal.signal(number, handle)
 
 
 def fork_if_process_1() -> None:
@@ -59,17 +36,6 @@ def fork_if_process_1() -> None:
     signal.pthread_sigmask(signal.SIG_SETMASK, mask)
 
 
-@contextmanager
-def restoring_signals() -> Iterator[None]:
-    """Undo `stop_on_signals` at the end of the block."""
-    handlers = {number: signal.getsignal(number) for number in _SIGNALS + _HANGUP}
-    try:
-        yield
-    finally:
-        for number, handler in handlers.items():
-            signal.signal(number, signal.SIG_DFL if handler is None else handler)
-
-
 def limit_wait_at_exit(status: int, wait_s: float) -> None:
     """When Python exits, wait at most `wait_s` for other threads, then exit with `status`.
 
@@ -85,17 +51,20 @@ def limit_wait_at_exit(status: int, wait_s: float) -> None:
             log.warning("threads of the application are still running; exiting without them")
             _exit_now(status)
 
-    def before_joining_threads() -> None:
-        if wait_s == 0:
-            _exit_now(status)
-        exiting.notify()
+    def notice_exit(frame: FrameType, event: str, argument: object) -> None:
+        # The exit begins when the interpreter itself calls the threading module, to join threads.
+        if event == "call" and frame.f_back is None and frame.f_globals is vars(threading):
+            sys.setprofile(None)
+            if wait_s == 0:
+                _exit_now(status)
+            exiting.notify()
 
     # Since Python 3.12, a thread cannot be started during the exit.
     threading.Thread(target=watch, name="exit", daemon=True).start()
-    # This is the only hook that runs before the threads are joined; concurrent.futures uses it too.
-    # Both kinds of hooks run in reverse order of registration, so these two run first.
-    vars(threading)["_register_atexit"](before_joining_threads)
-    atexit.register(threads_ended.notify)
+    atexit.register(threads_ended.notify)  # the handler that is registered last runs first
+    # The caller has yet to report its error, so the wait cannot start now. atexit handlers and
+    # main_thread().join() come too late, after Python has waited for the thread and process pools.
+    sys.setprofile(notice_exit)
 
 
 def _exit_now(status: int) -> NoReturn:

@@ -2,37 +2,40 @@
 
 from __future__ import annotations
 
+import inspect
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
+from functools import partial
 from importlib import import_module
 from pathlib import Path
 from types import FrameType
-from typing import Any, ParamSpec, Protocol, TypedDict, TypeVar, Unpack, overload
+from typing import TYPE_CHECKING, Any, ParamSpec, Protocol, TypedDict, TypeVar, Unpack, overload
 
 from ..calls.arguments import Duration, at_least, public_name, seconds, sized_name
 from ..errors import InvalidName, InvalidOption
-from ..job import JobHandle, Limit
-from ..runner.application import Application
-from ..runner.calendars import Cron, Daily, Schedule, validate_schedule
+from ..job import Limit
+from ..runner.calendars import Cron, Daily, validate_schedule
 from ..runner.declarations import (
     QUEUE_ARGUMENTS,
+    PeriodicTask,
     check_periodic_call,
     exception_classes,
     job_options,
     queue_limit,
 )
-from ..runner.periodic import PeriodicTask
 from ..store import DEFAULT_BUSY_TIMEOUT_S, Store, validate_schema
 from ..target import Target, is_postgres
-from ..worker import HandlerLookup, Route, Worker
 from ..worker.handlers import validate_handler
 from .arguments import Parameters
 from .database import Database
-from .execution import route, route_of
 from .middleware import Middleware, lifespan_function, validate_middleware
 from .task import Definition, Task, queue_finder
-from .worker import AppWorker
+
+# A producer does not load the worker, so the methods that need it import it when they are called.
+if TYPE_CHECKING:
+    from ..runner.application import Application, FindRoute
+    from ..worker import Route, Worker
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -54,19 +57,6 @@ class TaskOptions(TypedDict, total=False):
     visibility_timeout_s: Duration | None
     backoff_base_s: Duration | None
     dead_letter_retention_s: Duration | None
-
-
-def periodic_task(
-    task: Task[..., Any], schedule: Schedule, options: Mapping[str, Any]
-) -> PeriodicTask:
-    check_periodic_call(task.name, task._definition.function)
-    return PeriodicTask(
-        name=task.name,
-        schedule=validate_schedule(schedule),
-        queue=task.queue,
-        payload={"task": task.name, "args": [], "kwargs": {}},
-        options=options,
-    )
 
 
 class TaskDecorator(Protocol):
@@ -96,7 +86,7 @@ class App:
         schema: str = "alkstore",
         pool_size: int = 10,
     ) -> None:
-        module = _module_of(sys._getframe(1))
+        module = _module_of(_caller())
         self.name = import_name(module) if name is None else sized_name("name", name)
         self._has_default_name = name is None
         self._database = Database(
@@ -107,7 +97,7 @@ class App:
             synchronous=synchronous,
         )
         self._definitions: dict[str, Definition] = {}
-        self._routes: dict[str, Route] = {}  # by task name
+        self._routes: dict[str, Route] = {}  # by task name; a cache that the worker fills
         self._queues: set[str] = set()
         self._periodic: list[PeriodicTask] = []
         self._limits: dict[str, Limit] = {}
@@ -157,8 +147,8 @@ class App:
         if unknown := options.keys() - TaskOptions.__optional_keys__:
             raise TypeError(f"task() got an unexpected keyword argument {min(unknown)!r}")
         if function is None:
-            return lambda function: self._declare(function, options, sys._getframe(1))
-        return self._declare(function, options, sys._getframe(1))
+            return lambda function: self._declare(function, options, _caller())
+        return self._declare(function, options, _caller())
 
     def limit(
         self,
@@ -207,8 +197,8 @@ class App:
         """
         validate_middleware(middleware)
         self._middleware.append(middleware)
-        self._routes = {name: route_of(each) for name, each in self._definitions.items()}
-        self._modules.append(_module_of(sys._getframe(1)))
+        self._routes.clear()  # async middleware changes how a sync task runs
+        self._modules.append(_module_of(_caller()))
         return middleware
 
     def lifespan(self, lifespan: L) -> L:
@@ -238,7 +228,7 @@ class App:
                 "invalid_option: the app already has a lifespan: enter both context managers in one"
             )
         self._lifespan = lifespan_function(lifespan, self)
-        self._modules.append(_module_of(sys._getframe(1)))
+        self._modules.append(_module_of(_caller()))
         return lifespan
 
     def _open_lifespan(self) -> Any:
@@ -263,10 +253,18 @@ class App:
         Raises:
             InvalidOption: The app has no tasks, or child processes cannot import it.
         """
+        from ..runner.application import AppWorker
+
         if options.get("processes") is not None:
             self._location()
-        options = {"tracebacks": True, "stop_cancelled": True, **options}
-        return AppWorker(self._application(queues), scheduler, **options)
+        return AppWorker(
+            self._application(),
+            self._served(queues),
+            self._router,
+            scheduler=scheduler,
+            owns_stop=False,
+            **options,
+        )
 
     def _declare(
         self, function: Callable[..., Any], options: Mapping[str, Any], caller: FrameType
@@ -292,8 +290,9 @@ class App:
         others = {key: value for key, value in declared.items() if key not in QUEUE_ARGUMENTS}
         task: Task[..., Any] = Task(definition, queue, others)
         if options.get("schedule") is not None:
-            self._periodic.append(periodic_task(task, options["schedule"], declared))
-        self._routes[name] = route_of(definition)
+            check_periodic_call(name, function)
+            schedule = validate_schedule(options["schedule"])
+            self._periodic.append(PeriodicTask.calling(name, schedule, task.queue, declared))
         self._definitions[name] = definition
         self._queues.add(task.queue)
         self._modules.append(_module_of(caller))
@@ -313,8 +312,10 @@ class App:
             )
         return name
 
-    def _application(self, queues: Iterable[str] | None = None) -> Application:
-        """Describe the app to a worker. `queues` may include queues that no task declares."""
+    def _application(self) -> Application:
+        """Describe the app to a worker."""
+        from ..runner.application import Application
+
         if not self._definitions:
             raise InvalidOption(
                 f"invalid_option: app {self.name!r} has no tasks: import the modules that declare "
@@ -322,27 +323,30 @@ class App:
             )
         for definition in self._definitions.values():
             definition.parameters.resolve()
-        handlers = self._handlers(queues)
         return Application(
             self.name,
             self.store,
-            handlers,
+            sorted(self._queues),
+            self._router(),
             self._periodic,
             list(self._definitions),
             limits=self._limits,
-            task_queues=sorted(self._queues),
+            lists_all_queues=True,
             has_default_name=self._has_default_name,
             lifespan=self._lifespan and self._open_lifespan,
         )
 
-    def _handlers(self, queues: Iterable[str] | None) -> dict[str, HandlerLookup]:
-        if isinstance(queues, str):
-            queues = [queues]
-        names = sorted(self._queues) if queues is None else queues
-        return {public_name("queue", name): HandlerLookup(self._route) for name in names}
+    def _served(self, queues: Iterable[str] | None) -> list[str]:
+        """Validate the queues that a worker is to serve. No task needs to declare them."""
+        if queues is None:
+            return sorted(self._queues)
+        names = [queues] if isinstance(queues, str) else queues
+        return [public_name("queue", name) for name in names]
 
-    def _route(self, job: JobHandle[Any]) -> Route:
-        return route(self._routes, job)
+    def _router(self) -> FindRoute:
+        from .execution import route
+
+        return partial(route, self._definitions, self._routes)
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Pickle the app as a reference, which a child process resolves by importing it."""
@@ -384,11 +388,21 @@ def _import_app(
             f"{', '.join(missing)}: create the app, its tasks and its middleware at import time, "
             "not in a function or under `if __name__ == '__main__'`"
         )
-    if (target, schema) != (app._database.target, app._database.options["schema"]):
-        app._database.switch(target, schema)  # the parent may be inside use_database()
+    database = app._database
+    if (target, schema) != (database.target, database.options["schema"]):
+        database.switch(target, schema)  # the parent may be inside use_database()
     if not is_postgres(target):
-        app._database.store()  # resolves a relative path before a task can change the directory
+        database.store()  # resolves a relative path before a task can change the directory
     return app
+
+
+def _caller() -> FrameType:
+    """Return the frame from which the calling function was called."""
+    frame = inspect.currentframe()
+    for _ in range(2):
+        frame = frame and frame.f_back
+    assert frame is not None
+    return frame
 
 
 def _module_of(frame: FrameType) -> str:

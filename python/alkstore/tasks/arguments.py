@@ -167,8 +167,7 @@ class _Codec:
         hint = get_type_hints(holder, global_names, dict(local_names), include_extras=True)["value"]
         # Values are wrapped in a tuple, because pydantic refuses a config for a bare dataclass.
         wrapped: Any = GenericAlias(tuple, (hint,))
-        self._adapter: TypeAdapter[Any] = TypeAdapter(wrapped, config=_CONFIG)
-        self._adapter.rebuild(_types_namespace={**global_names, **local_names})
+        self._adapter = _type_adapter(wrapped, {**global_names, **local_names})
         self.scalar_types = scalar_types(hint)
         self._to_json = json.JSONEncoder(check_circular=False, default=self._number).encode
 
@@ -218,7 +217,25 @@ class _Codec:
 
     @cached_property
     def has_decimal(self) -> bool:
-        return "'type': 'decimal'" in repr(self._adapter.core_schema)
+        return _has_decimal(self._adapter.core_schema, set())
+
+
+def _type_adapter(hint: Any, names: Mapping[str, Any]) -> TypeAdapter[Any]:
+    """Return an adapter that looks up the forward references inside models in `names`."""
+    adapter: TypeAdapter[Any] = TypeAdapter(hint, config=_CONFIG)
+    # Pydantic has no other way to pass names. A test in test_arguments.py fails if this changes.
+    adapter.rebuild(_types_namespace=names)
+    return adapter
+
+
+def _has_decimal(schema: object, seen: set[int]) -> bool:
+    """True if a core schema contains a decimal schema at any depth."""
+    if not isinstance(schema, dict | list | tuple) or id(schema) in seen:
+        return False
+    seen.add(id(schema))  # a field's default can be any value, even one that contains itself
+    if not isinstance(schema, dict):
+        return any(_has_decimal(each, seen) for each in schema)
+    return schema.get("type") == "decimal" or any(_has_decimal(v, seen) for v in schema.values())
 
 
 def _exact_number(text: str) -> float | Decimal:
@@ -335,8 +352,13 @@ def _parts(value: Any) -> dict[Any, Any] | None:
         return None
     fields = {name: getattr(value, name, None) for name in names}
     if isinstance(value, BaseModel):
-        fields |= (value.model_extra or {}) | (value.__pydantic_private__ or {})
+        fields |= (value.model_extra or {}) | _private_attributes(value)
     return fields
+
+
+def _private_attributes(model: BaseModel) -> dict[str, Any]:
+    # Pydantic has no method that lists them. A test in test_arguments.py fails if this changes.
+    return model.__pydantic_private__ or {}
 
 
 @lru_cache

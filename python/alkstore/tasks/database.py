@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable
 from contextvars import copy_context
-from typing import Any
+from typing import Any, NamedTuple
 
 from ..awaited import AsyncStore
 from ..calls import Call, Script
@@ -19,6 +19,11 @@ from ..target import Target, is_postgres
 _MAIN, _DETACHED = "main", "detached"
 
 
+class _Opened(NamedTuple):
+    store: Store
+    async_store: AsyncStore  # it wraps `store`, and works in any event loop
+
+
 class Database:
     """Opens a store at first use, for sync and async callers.
 
@@ -30,23 +35,23 @@ class Database:
     def __init__(self, target: Target | Callable[[], Target] | None, **options: Any) -> None:
         self.target = target
         self.options = options  # the other arguments of open()
-        self._stores: dict[str, AsyncStore] = {}  # each wraps a Store, and works in any event loop
+        self._stores: dict[str, _Opened] = {}
 
     def store(self, tx: object = None) -> Store:
         """Return the store for a call in `tx`."""
         opened = self._stores.get(_MAIN) or self._open(tx)
         if opened is self._stores.get(_DETACHED):
-            execute_in_tx(opened._sync_store, lambda: _INSTALL.within(tx))
-        return opened._sync_store
+            execute_in_tx(opened.store, lambda: _INSTALL.within(tx))
+        return opened.store
 
     async def async_store(self, tx: object = None) -> AsyncStore:
         """Like `store`, without blocking the event loop."""
         opened = self._stores.get(_MAIN) or await self._open_async(tx)
         if opened is self._stores.get(_DETACHED):
-            await execute_in_tx(opened, lambda: _INSTALL.within(tx))
-        return opened
+            await execute_in_tx(opened.async_store, lambda: _INSTALL.within(tx))
+        return opened.async_store
 
-    async def _open_async(self, tx: object) -> AsyncStore:
+    async def _open_async(self, tx: object) -> _Opened:
         context = copy_context()
         with DedicatedThread() as thread:  # the loop's default pool may be full of hung calls
             return await run_in_thread(thread, lambda: context.run(self._open, tx))
@@ -59,7 +64,7 @@ class Database:
     def close(self) -> None:
         for key in (_MAIN, _DETACHED):
             if opened := self._stores.pop(key, None):
-                opened._sync_store.close()
+                opened.store.close()
 
     def own_target(self) -> Target | None:
         """Return the database that the App names, if it names one."""
@@ -82,7 +87,7 @@ class Database:
             )
         return target
 
-    def _open(self, tx: object) -> AsyncStore:
+    def _open(self, tx: object) -> _Opened:
         target = self.resolved_target()
         if tx is not None and not is_postgres(target):
             # The first opening of a SQLite file needs the write lock, which `tx` may be holding.
@@ -94,9 +99,10 @@ class Database:
                 return self._stores.get(_DETACHED) or self._keep(_DETACHED, open(":memory:"))
         return self._keep(_MAIN, open(target, **self.options))
 
-    def _keep(self, key: str, store: Store) -> AsyncStore:
-        kept = self._stores.setdefault(key, AsyncStore(store, self.options["pool_size"]))
-        if kept._sync_store is not store:
+    def _keep(self, key: str, store: Store) -> _Opened:
+        opened = _Opened(store, AsyncStore(store, self.options["pool_size"]))
+        kept = self._stores.setdefault(key, opened)
+        if kept is not opened:
             store.close()
         return kept
 

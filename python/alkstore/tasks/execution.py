@@ -9,13 +9,14 @@ from contextlib import nullcontext
 from functools import partial
 from typing import Any, TypeAlias
 
+from .. import Fail
 from ..errors import InvalidPayload
 from ..job import JobHandle
 from ..runner.attempts import attempt, task_name, unknown_task
+from ..runner.periodic import is_timer_job, run_timer_job
 from ..worker import Route
 from ..worker.executors.coroutines import in_thread
 from ..worker.handlers import check_result, is_async
-from ..worker.outcomes import Fail
 from .middleware import TaskContext, applied, applied_async, is_async_middleware
 from .task import Definition
 
@@ -24,15 +25,19 @@ _AsyncCall: TypeAlias = Callable[[Callable[[], Any], JobHandle[Any]], Awaitable[
 _NO_MIDDLEWARE = nullcontext()
 
 
-def route(routes: Mapping[str, Route], job: JobHandle[Any]) -> Route:
+def route(tasks: Mapping[str, Definition], cache: dict[str, Route], job: JobHandle[Any]) -> Route:
     """Choose the handler for a job. Raises Fail if it is malformed, and Retry if it is unknown."""
+    if is_timer_job(job):
+        return Route(run_timer_job)
     name = task_name(job)
-    if (found := routes.get(name)) is None:
-        raise unknown_task(job, name, "the worker's app has no task with this name")
+    if (found := cache.get(name)) is None:
+        if name not in tasks:
+            raise unknown_task(job, name, "the worker's app has no task with this name")
+        found = cache[name] = _route_of(tasks[name])
     return found
 
 
-def route_of(task: Definition) -> Route:
+def _route_of(task: Definition) -> Route:
     """Return the handler and time limit for the jobs of a task."""
     call: _AsyncCall
     if is_async(task.function):
@@ -47,21 +52,17 @@ def route_of(task: Definition) -> Route:
 
 
 def _run(task: Definition, job: JobHandle[Any]) -> None:
-    if task.retry_on is not None:
-        job._retry_only(task.retry_on)
     with (
-        attempt(task.name, job),
+        attempt(task.name, job, task.retry_on),
         applied(task.middleware, _context(task, job)) if task.middleware else _NO_MIDDLEWARE,
     ):
         check_result(_bind(task, job)())
-        if job._timeout is not None:  # the job has failed, and the middleware must see that
-            raise job._timeout
+        if (timeout := job._timeout) is not None:
+            raise timeout  # the job has failed, and the middleware must see that
 
 
 async def _run_async(task: Definition, call: _AsyncCall, job: JobHandle[Any]) -> None:
-    if task.retry_on is not None:
-        job._retry_only(task.retry_on)
-    with attempt(task.name, job):
+    with attempt(task.name, job, task.retry_on):
         if not task.middleware:
             check_result(await call(_bind(task, job), job))
             return
@@ -69,10 +70,10 @@ async def _run_async(task: Definition, call: _AsyncCall, job: JobHandle[Any]) ->
             try:
                 check_result(await call(_bind(task, job), job))
             except asyncio.CancelledError as error:
-                if job._timeout is None:
+                if (timeout := job._timeout) is None:
                     raise
                 # Middleware would not take a cancellation for a failure.
-                raise job._timeout from error
+                raise timeout from error
 
 
 def _await(function: Callable[[], Any], job: JobHandle[Any]) -> Any:

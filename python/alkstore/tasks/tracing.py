@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 
+from .. import Snooze
 from ..job import JobHandle
-from ..worker.outcomes import Snooze
 from .middleware import TaskContext
 
 try:

@@ -8,7 +8,6 @@ from collections.abc import Iterable
 from datetime import UTC, datetime
 from itertools import groupby
 
-from ...errors import LeadershipLost
 from ...ops.durations import duration
 from ...ops.formatting import (
     Column,
@@ -21,8 +20,7 @@ from ...ops.formatting import (
 )
 from ...ops.schedules import describe_schedules
 from ...ops.views import Row
-from ...runner.periodic import stored_schedules
-from ...runner.scheduling import maintaining
+from ...runner.periodic import maintaining, run_scheduler, stored_schedules
 from ...stop import StopToken
 from ..arguments import (
     Subparsers,
@@ -199,9 +197,5 @@ def _run_schedules(options: argparse.Namespace) -> Iterable[str]:
         logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
         stop = StopToken.on_signals()
         with maintaining(store, None):
-            while not stop.is_set():
-                try:
-                    store.run_schedules(stop, ttl_s=options.ttl_s)
-                except LeadershipLost as error:
-                    logging.warning("%s", error)
+            run_scheduler(store, stop, ttl_s=options.ttl_s)
     return []

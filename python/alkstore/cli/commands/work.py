@@ -18,7 +18,8 @@ from typing import IO
 from ...calls.arguments import seconds
 from ...job import JobHandle
 from ...ops.durations import duration
-from ...runner.termination import fork_if_process_1, stop_on_signals
+from ...runner.termination import fork_if_process_1
+from ...stop import stop_on_signals
 from ...worker.outcomes import Retry
 from ...worker.worker import Worker
 from ..arguments import (
@@ -135,7 +136,7 @@ def _work(options: argparse.Namespace) -> Iterable[str]:
             worker_id=options.worker_id,
             sweep_s=options.sweep_s,
         )
-        stop_on_signals(worker.stop)
+        stop_on_signals(worker.stop, exits=True)
         if is_interactive():
             warn_if_unknown_queue(options)
         logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")

@@ -13,9 +13,7 @@ from typing import TYPE_CHECKING, TypeGuard
 
 from ...errors import AlkstoreError, InvalidOption
 from ...ops.formatting import Column, relative_time, truncate_middle
-from ...runner.application import Application
 from ...runner.options import add_options, read_options
-from ...runner.run import run
 from ...target import Target, display_name, is_postgres, path, url
 from ..arguments import (
     DEFAULT_SCHEMA,
@@ -30,6 +28,7 @@ from ..errors import WORKER_COMMANDS, UsageError
 from ..output import format_listing
 
 if TYPE_CHECKING:
+    from ...runner.application import Application
     from ...tasks import App
 
 _WORKER_COLUMNS = (
@@ -84,6 +83,8 @@ def _register_worker(commands: Subparsers) -> None:
 
 
 def _worker(options: argparse.Namespace) -> Iterable[str]:
+    from ...runner.run import run  # the `workers` command does not need the worker
+
     try:
         runner_options = read_options(vars(options))
     except InvalidOption as error:
@@ -154,7 +155,8 @@ class AppLoader:
 
     def _checked_target(self, app: App) -> Target:
         """Return the App's database, and report any option or variable that it overrides."""
-        own, given = app._database.own_target(), os.environ.get("ALKSTORE_URL")
+        database = app._database
+        own, given = database.own_target(), os.environ.get("ALKSTORE_URL")
         target = (given or None) if own is None else own
         if target is None:
             raise UsageError(
@@ -172,7 +174,7 @@ class AppLoader:
                 f"database ({_describe(target)})",
                 file=sys.stderr,
             )
-        schema = app._database.options.get("schema", DEFAULT_SCHEMA)
+        schema = database.options.get("schema", DEFAULT_SCHEMA)
         if self._schema not in (None, schema):
             raise UsageError(
                 f"--schema {self._schema!r} differs from the App's schema {schema!r}: "
