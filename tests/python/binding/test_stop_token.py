@@ -13,7 +13,7 @@ import pytest
 from alkstore import StopToken
 
 
-def test_set_is_seen_for_good() -> None:
+def test_a_token_stays_set() -> None:
     stop = StopToken()
     assert not stop.is_set()
     assert not stop.wait(0)
@@ -26,7 +26,7 @@ def test_set_is_seen_for_good() -> None:
         assert stop.wait(0)
 
 
-def test_wait_lasts_as_long_as_it_says() -> None:
+def test_wait_returns_false_after_its_timeout() -> None:
     began = time.monotonic()
     assert not StopToken().wait(0.2)
     assert time.monotonic() - began >= 0.2
@@ -43,7 +43,7 @@ def test_clones_are_set_together() -> None:
     assert not StopToken().is_set()
 
 
-def test_every_thread_that_waits_wakes() -> None:
+def test_set_wakes_every_waiting_thread() -> None:
     stop = StopToken()
     woken: list[bool] = []
     threads = [
@@ -84,7 +84,7 @@ def waiting(*signals: int) -> subprocess.Popen[str]:
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
-def test_a_signal_sets_it_and_a_second_one_acts_as_ever(number: int) -> None:
+def test_a_signal_sets_the_token_and_a_second_has_its_default_effect(number: int) -> None:
     process = waiting()
     assert process.stdout is not None
     process.send_signal(number)
@@ -111,7 +111,7 @@ def test_a_signal_that_is_delivered_twice_counts_once(monkeypatch: pytest.Monkey
         signal.signal(signal.SIGUSR1, old)
 
 
-def test_only_the_signals_that_are_named_set_it() -> None:
+def test_only_the_given_signals_set_the_token() -> None:
     process = waiting(signal.SIGHUP)
     assert process.stdout is not None
     process.send_signal(signal.SIGHUP)
@@ -121,8 +121,8 @@ def test_only_the_signals_that_are_named_set_it() -> None:
     assert process.returncode == -signal.SIGTERM
 
 
-def test_a_signal_may_come_at_any_moment_of_a_wait() -> None:
-    # With an Event this would hang before long.
+def test_a_signal_during_a_wait_does_not_deadlock() -> None:
+    # A threading.Event would soon deadlock here.
     old = signal.getsignal(signal.SIGALRM)
     try:
         for _ in range(300):
@@ -135,8 +135,8 @@ def test_a_signal_may_come_at_any_moment_of_a_wait() -> None:
         signal.signal(signal.SIGALRM, old)
 
 
-def test_a_signal_that_another_thread_has_taken_ends_a_wait() -> None:
-    """As the system may give it to any; only the main thread runs the handler."""
+def test_a_signal_that_is_delivered_to_another_thread_ends_a_wait() -> None:
+    """The system may deliver a signal to any thread, but only the main thread runs the handler."""
     stop = StopToken.on_signals(signal.SIGALRM)
     end = threading.Event()
     other = threading.Thread(target=end.wait, daemon=True)

@@ -21,7 +21,7 @@ from tests.harness.server import URL_VARIABLE
 pytestmark = pytest.mark.sync_only
 
 
-def test_enqueued_reads_what_waits(store: Store) -> None:
+def test_enqueued_returns_the_payloads_of_pending_jobs(store: Store) -> None:
     emails = store.queue("emails")
     emails.enqueue_batch([{"to": 7}, "é", None, [1.5]])
     emails.enqueue("later", delay_s=60, priority=9)
@@ -42,7 +42,7 @@ def test_an_outbox_is_read_and_drained(store: Store) -> None:
     assert enqueued(store, outbox) == []
 
 
-def test_drain_runs_what_handlers_enqueue_in_any_queue(store: Store) -> None:
+def test_drain_runs_the_jobs_that_handlers_enqueue_in_any_queue(store: Store) -> None:
     ran: list[tuple[str, int]] = []
 
     def handle(job: JobHandle) -> None:
@@ -55,36 +55,36 @@ def test_drain_runs_what_handlers_enqueue_in_any_queue(store: Store) -> None:
     assert ran == [("b", 3), ("a", 2), ("b", 1), ("a", 0)]
 
 
-def test_drain_waits_for_no_delay(store: Store) -> None:
+def test_drain_leaves_delayed_jobs_in_the_queue(store: Store) -> None:
     queue = store.queue("q")
 
-    def put_off(job: JobHandle) -> None:
+    def retry_later(job: JobHandle) -> None:
         raise Retry("not now", delay_s=60)
 
     queue.enqueue("delayed", delay_s=60)
-    queue.enqueue("put off")
-    assert drain(store, {"q": put_off}) == 1
-    assert enqueued(store, "q") == ["delayed", "put off"]
+    queue.enqueue("retried")
+    assert drain(store, {"q": retry_later}) == 1
+    assert enqueued(store, "q") == ["delayed", "retried"]
 
 
-def test_drain_raises_what_a_handler_raises(store: Store) -> None:
+def test_drain_propagates_a_handlers_exception(store: Store) -> None:
     queue = store.queue("q")
     first, second = queue.enqueue_batch([1, 2])
 
     def fail(job: JobHandle) -> None:
-        raise ZeroDivisionError("by nought")
+        raise ZeroDivisionError("by zero")
 
-    with pytest.raises(ZeroDivisionError, match="by nought"):
+    with pytest.raises(ZeroDivisionError, match="by zero"):
         drain(store, {"q": fail})
     job = queue.get_job(first)
     assert job is not None
-    assert (job.state, job.retry_error) == ("pending", "ZeroDivisionError: by nought")
+    assert (job.state, job.retry_error) == ("pending", "ZeroDivisionError: by zero")
     other = queue.get_job(second)
     assert other is not None
     assert other.attempts == 0
 
 
-def test_a_job_that_can_never_succeed_is_dead_and_nothing_is_raised(store: Store) -> None:
+def test_fail_moves_the_job_to_the_dead_letter_queue_without_propagating(store: Store) -> None:
     def give_up(job: JobHandle) -> None:
         raise Fail("no such address")
 
@@ -93,12 +93,12 @@ def test_a_job_that_can_never_succeed_is_dead_and_nothing_is_raised(store: Store
     assert [job.last_error for job in store.queue("q").dead_jobs()] == ["no such address"]
 
 
-def test_functions_may_run_an_event_loop_of_their_own(store: Store) -> None:
+def test_a_sync_handler_can_run_its_own_event_loop(store: Store) -> None:
     store.queue("q").enqueue(1)
     assert drain(store, {"q": lambda job: asyncio.run(asyncio.sleep(0))}) == 1
 
 
-def test_coroutine_functions_are_awaited_with_jobs_that_are(store: Store) -> None:
+def test_an_async_handler_gets_an_async_job_handle(store: Store) -> None:
     async def handle(job: JobHandle[AsyncTx]) -> None:
         assert await job.heartbeat()
         assert await job.ack()
@@ -108,7 +108,7 @@ def test_coroutine_functions_are_awaited_with_jobs_that_are(store: Store) -> Non
     assert enqueued(store, "q") == []
 
 
-def test_awaited_stores_have_the_same(target: str) -> None:
+def test_enqueued_and_drain_accept_an_async_store(target: str) -> None:
     ran: list[Any] = []
 
     async def handle(job: JobHandle[AsyncTx]) -> None:
@@ -151,7 +151,7 @@ def test_pytest_has_a_fixture_that_gives_a_new_database(
 ) -> None:
     server = os.environ[URL_VARIABLE]
     if engine == "postgres":
-        # Without a host in front, as for a socket; and dbname would win over a path.
+        # The URL has no host, as for a socket, and its dbname parameter would override a path.
         query = urlencode(conninfo_to_dict(server), quote_via=quote)
         monkeypatch.setenv("ALKSTORE_TEST_URL", f"postgresql://?{query}")
     pytester.makepyfile(TEST.format(start="postgresql://" if engine == "postgres" else "/"))

@@ -27,7 +27,7 @@ Samples = dict[tuple[str, ...], float]
 
 
 def samples(text: str) -> dict[str, Samples]:
-    """The values of each metric, by those of its labels, of which the wider comes first."""
+    """Return each metric's values by label values, in reverse order of the label names."""
     found: dict[str, Samples] = {}
     for family in text_string_to_metric_families(text):
         for sample in family.samples:
@@ -36,7 +36,9 @@ def samples(text: str) -> dict[str, Samples]:
     return found
 
 
-def test_metrics(command: Command, store: alkstore.Store, clock: Clock) -> None:
+def test_metrics_reports_jobs_workers_consumers_and_findings(
+    command: Command, store: alkstore.Store, clock: Clock
+) -> None:
     clock.hide()
     trouble(store, clock)
     check_in(store, "b", "emails", 8, busy=2)
@@ -68,11 +70,13 @@ def test_metrics(command: Command, store: alkstore.Store, clock: Clock) -> None:
     }
 
 
-def test_histograms(command: Command, store: alkstore.Store, clock: Clock) -> None:
+def test_histograms_have_cumulative_buckets_and_counts(
+    command: Command, store: alkstore.Store, clock: Clock
+) -> None:
     # Less than 1 ms, 1 to 2 ms, 2 to 4 ms; and 9 h, which is beyond the last bucket.
     took = [1, 0, 4]
     check_in(store, "a", "q", 1, done=5, waited=[5], took=took)
-    clock.advance(100_000)  # by which that minute is no longer kept by itself
+    clock.advance(100_000)  # the per-minute row of the first check-in is no longer kept
     check_in(store, "b", "q", 1, done=2, waited=[0] * 10 + [1], took=[0] * 25 + [1, 1])
     found = samples(command("metrics")[1])
     took_below = {("q", str(2**n / 1000)): 5.0 for n in range(2, 23)}
@@ -93,7 +97,7 @@ def test_histograms(command: Command, store: alkstore.Store, clock: Clock) -> No
     assert found["alkstore_attempts_total"][("q", "done")] == 7
 
 
-def test_a_queue_of_which_nothing_is_left_keeps_its_series(
+def test_an_empty_queue_without_workers_keeps_its_series(
     command: Command, store: alkstore.Store, clock: Clock
 ) -> None:
     check_in(store, "a", "q", 1, done=1)
@@ -104,14 +108,16 @@ def test_a_queue_of_which_nothing_is_left_keeps_its_series(
     assert found["alkstore_attempts_total"][("q", "done")] == 1
 
 
-def test_names_that_nobody_expects(command: Command, store: alkstore.Store) -> None:
+def test_special_characters_in_a_queue_name_are_escaped(
+    command: Command, store: alkstore.Store
+) -> None:
     name = 'a"b\\c\nd{e="f"} 1'
     store.queue(name).enqueue(1)
     assert samples(command("metrics")[1])["alkstore_jobs"][name, "ready"] == 1
 
 
 @pytest.mark.parametrize("engine", ["sqlite"])
-def test_a_name_that_is_not_utf8(command: Command, store: alkstore.Store) -> None:
+def test_a_queue_name_that_is_not_utf8_is_escaped(command: Command, store: alkstore.Store) -> None:
     with store.transaction() as tx:
         tx.connection.execute(
             "INSERT INTO alkstore_enqueue(queue, payload) VALUES (CAST(x'71ff' AS TEXT), '1')"
@@ -119,7 +125,7 @@ def test_a_name_that_is_not_utf8(command: Command, store: alkstore.Store) -> Non
     assert samples(command("metrics")[1])["alkstore_jobs"]["q\\udcff", "ready"] == 1
 
 
-def test_no_name_moves_the_cursor_of_a_terminal(
+def test_control_characters_are_escaped_on_a_terminal(
     command: Command, store: alkstore.Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     store.queue("\x1b[2J").enqueue(1)
@@ -128,7 +134,9 @@ def test_no_name_moves_the_cursor_of_a_terminal(
     assert r'alkstore_jobs{condition="ready",queue="\x1b[2J"} 1.0' in lines
 
 
-def test_without_its_extra(command: Command, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_missing_prometheus_client_is_reported(
+    command: Command, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setitem(sys.modules, "prometheus_client", None)
     status, output, error = command("metrics")
     assert (status, output) == (1, "")
@@ -138,11 +146,8 @@ def test_without_its_extra(command: Command, monkeypatch: pytest.MonkeyPatch) ->
     )
 
 
-# -- served ---------------------------------------------------------------------------------------
-
-
-# Else one slow reading would be served for twenty times as long.
-EAGER = """
+# Turns the cache off. It would keep the result of a slow query for 20 times the query's duration.
+WITHOUT_CACHE = """
 import runpy, alkstore.ops.cache
 alkstore.ops.cache._TTL_FACTOR = 0
 runpy.run_module("alkstore", run_name="__main__")
@@ -151,11 +156,11 @@ runpy.run_module("alkstore", run_name="__main__")
 
 @contextmanager
 def serving(target: str, host: str = "127.0.0.1") -> Iterator[tuple[subprocess.Popen[str], str]]:
-    """The process, and the URL of its metrics."""
+    """Start `metrics --listen`, and yield the process and its URL."""
     address = f"{host}:{free_port()}"
     command = ("metrics", "--listen", address, "--url", target)
     with subprocess.Popen(
-        [sys.executable, "-c", EAGER, *command], stderr=subprocess.PIPE, text=True
+        [sys.executable, "-c", WITHOUT_CACHE, *command], stderr=subprocess.PIPE, text=True
     ) as process:
         try:
             yield process, f"http://{address}/metrics"
@@ -164,7 +169,7 @@ def serving(target: str, host: str = "127.0.0.1") -> Iterator[tuple[subprocess.P
 
 
 def get(url: str, **headers: str) -> tuple[int, str]:
-    """The status and the text; 0 while nobody listens."""
+    """Return the HTTP status and the body. The status is 0 if the server is not listening."""
     try:
         with urlopen(Request(url, headers=headers), timeout=60) as answer:
             return answer.status, answer.read().decode()
@@ -174,7 +179,7 @@ def get(url: str, **headers: str) -> tuple[int, str]:
         return 0, ""
 
 
-def test_served(target: str, store: alkstore.Store) -> None:
+def test_listen_serves_current_metrics_until_sigterm(target: str, store: alkstore.Store) -> None:
     store.queue("q").enqueue(1)
     with serving(target) as (process, url):
         _, text = until(lambda: answer if (answer := get(url))[0] else None)
@@ -202,7 +207,7 @@ def test_served_histograms_have_a_count_where_the_format_allows_it(target, store
 
 
 @pytest.mark.parametrize("engine", ["sqlite"])
-def test_served_by_ipv6(target: str, store: alkstore.Store) -> None:
+def test_listen_accepts_an_ipv6_address(target: str, store: alkstore.Store) -> None:
     try:
         socket.create_server(("::1", 0), family=socket.AF_INET6).close()
     except OSError as error:
@@ -211,7 +216,7 @@ def test_served_by_ipv6(target: str, store: alkstore.Store) -> None:
         assert until(lambda: get(url)[0]) == 200
 
 
-def test_while_the_database_is_away_a_scrape_fails(target: str, store: alkstore.Store) -> None:
+def test_a_scrape_returns_503_during_a_database_outage(target: str, store: alkstore.Store) -> None:
     with ExitStack() as stack:
         with outage(target):
             process, url = stack.enter_context(serving(target))
@@ -226,7 +231,9 @@ def test_while_the_database_is_away_a_scrape_fails(target: str, store: alkstore.
 
 
 @pytest.mark.parametrize("engine", ["sqlite"])
-def test_an_address_that_is_taken(command: Command, target: str, store: alkstore.Store) -> None:
+def test_an_address_that_is_in_use_is_reported(
+    command: Command, target: str, store: alkstore.Store
+) -> None:
     with serving(target) as (_, url):
         until(lambda: get(url)[0])
         address = url.split("/")[2]

@@ -9,12 +9,14 @@ from tests.python.helpers.clock import Clock, after
 from tests.python.helpers.commands import Command, feed, objects
 
 
-def test_schedule(command: Command, store: alkstore.Store, clock: Clock) -> None:
-    says = "schedule digest runs next at 2001-09-09 02:46:40 UTC\n"
-    assert command("schedule", "digest", "@every 1h", "q", '{"a":  1}') == (0, says, "")
+def test_schedule_creates_and_replaces_a_schedule(
+    command: Command, store: alkstore.Store, clock: Clock
+) -> None:
+    expected = "schedule digest runs next at 2001-09-09 02:46:40 UTC\n"
+    assert command("schedule", "digest", "@every 1h", "q", '{"a":  1}') == (0, expected, "")
     options = ("--priority", "-3", "--expires-s", "90", "--max-attempts", "7", "--json")
-    says = '{"name": "digest", "next_run_at": "2001-09-09T01:46:50Z"}\n'
-    assert command("schedule", "digest", "@every 10s", "q", "null", *options) == (0, says, "")
+    expected = '{"name": "digest", "next_run_at": "2001-09-09T01:46:50Z"}\n'
+    assert command("schedule", "digest", "@every 10s", "q", "null", *options) == (0, expected, "")
     clock.advance(10)
     assert len(store.fire_schedules()) == 1
     job = store.queue("q").get_job(1)
@@ -23,17 +25,17 @@ def test_schedule(command: Command, store: alkstore.Store, clock: Clock) -> None
     assert job.expires_at == after(100)
 
 
-def test_schedule_with_a_phase_and_keys(
+def test_schedule_accepts_a_start_time_and_keys(
     command: Command, store: alkstore.Store, clock: Clock
 ) -> None:
     options = ("--start-at", "2001-09-01T03:00", "--unique-key", "u", "--serial-key", "s")
-    says = "schedule s runs next at 2001-09-09 03:00:00 UTC\n"
-    assert command("schedule", "s", "@every 1d", "q", "1", *options) == (0, says, "")
+    expected = "schedule s runs next at 2001-09-09 03:00:00 UTC\n"
+    assert command("schedule", "s", "@every 1d", "q", "1", *options) == (0, expected, "")
     [schedule] = objects(command("schedules", "--json")[1])
     assert (schedule["unique_key"], schedule["serial_key"]) == ("u", "s")
 
 
-def test_schedule_what_stdin_says(
+def test_schedule_reads_the_payload_from_standard_input(
     command: Command, store: alkstore.Store, clock: Clock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     feed(monkeypatch, b"[1,  2]\n")
@@ -46,7 +48,7 @@ def test_schedule_what_stdin_says(
 
 
 @pytest.mark.parametrize(
-    ("arguments", "says"),
+    ("arguments", "expected"),
     [
         (("", "@every 1s", "q", "1"), "invalid_name: "),
         (("s", "hourly", "q", "1"), "invalid_spec: "),
@@ -55,15 +57,17 @@ def test_schedule_what_stdin_says(
         (("s", "@every 1s", "q", "1", "--max-attempts", "0"), "invalid_option: "),
     ],
 )
-def test_schedule_refused(
-    command: Command, store: alkstore.Store, arguments: tuple[str, ...], says: str
+def test_schedule_rejects_invalid_arguments(
+    command: Command, store: alkstore.Store, arguments: tuple[str, ...], expected: str
 ) -> None:
     status, output, error = command("schedule", *arguments)
-    assert (status, output, error.startswith(f"alkstore: {says}")) == (1, "", True)
+    assert (status, output, error.startswith(f"alkstore: {expected}")) == (1, "", True)
     assert command("schedules") == (0, "no schedules\n", "")
 
 
-def test_unschedule(command: Command, store: alkstore.Store) -> None:
+def test_unschedule_removes_a_schedule_or_exits_with_status_3(
+    command: Command, store: alkstore.Store
+) -> None:
     store.schedule("s", "@every 1h", "q", 1)
     assert command("unschedule", "s") == (0, "removed schedule s\n", "")
     for more in ((), ("--json",)):
@@ -72,7 +76,9 @@ def test_unschedule(command: Command, store: alkstore.Store) -> None:
     assert command("unschedule", "s", "--json") == (0, '{"name": "s"}\n', "")
 
 
-def test_schedules(command: Command, store: alkstore.Store, clock: Clock) -> None:
+def test_schedules_lists_the_schedules_as_a_table_or_json(
+    command: Command, store: alkstore.Store, clock: Clock
+) -> None:
     assert command("schedules") == (0, "no schedules\n", "")
     assert command("schedules", "--json") == (0, "", "")
     store.schedule("hourly", "@every 1h", "reports", {"é": "x" * 100}, expires_s=60)
@@ -111,7 +117,9 @@ hourly  @every 1h   reports  in 59m     2001-09-09 02:…         {"é": "xxxxxx
     }
 
 
-def test_locks(command: Command, store: alkstore.Store, clock: Clock) -> None:
+def test_locks_lists_the_held_locks_as_a_table_or_json(
+    command: Command, store: alkstore.Store, clock: Clock
+) -> None:
     assert command("locks") == (0, "no locks are held\n", "")
     store.lead_schedules("host-1", 30)
     clock.advance(10)

@@ -26,8 +26,8 @@ def working(store: Store, command: ShellHandler, **options: Any) -> Iterator[Non
         command.kill()
 
 
-def buried(store: Store, command: str, *, payload: str = "null") -> JobRecord:
-    """The job, after the command has been its only attempt."""
+def dead_job(store: Store, command: str, *, payload: str = "null") -> JobRecord:
+    """Run a failing command as a job's only attempt, and return the dead job."""
     queue = store.queue("q", max_attempts=1)
     job_id = queue.enqueue(RawJson(payload))
     with working(store, ShellHandler(command)):
@@ -44,15 +44,15 @@ def test_the_payload_comes_on_standard_input_byte_for_byte(store: Store, tmp_pat
     assert (tmp_path / "payload").read_text() == payload
 
 
-def test_the_environment_tells_which_job_it_is(store: Store, tmp_path: Path) -> None:
+def test_environment_variables_identify_the_job(store: Store, tmp_path: Path) -> None:
     queue = store.queue("q")
     job_id = queue.enqueue(1)
     queue.claim_one("w").release()
     variables = "$ALKSTORE_QUEUE $ALKSTORE_JOB_ID $ALKSTORE_ATTEMPT $ALKSTORE_COUNTED_ATTEMPT"
-    command = f'echo "{variables}" > {tmp_path}/told'
+    command = f'echo "{variables}" > {tmp_path}/output'
     with working(store, ShellHandler(command)):
         until(lambda: is_gone(queue, job_id))
-    assert (tmp_path / "told").read_text() == f"q {job_id} 2 1\n"
+    assert (tmp_path / "output").read_text() == f"q {job_id} 2 1\n"
 
 
 @pytest.mark.parametrize(
@@ -67,8 +67,10 @@ def test_the_environment_tells_which_job_it_is(store: Store, tmp_path: Path) -> 
         (r"printf 'a\200b' >&2; false", "exit status 1: a\ufffdb"),
     ],
 )
-def test_any_other_status_than_0_is_an_error(store: Store, command: str, error: str) -> None:
-    job = buried(store, command)
+def test_a_nonzero_exit_status_is_stored_as_the_error(
+    store: Store, command: str, error: str
+) -> None:
+    job = dead_job(store, command)
     assert (job.retry_error, job.last_error, job.attempts) == (error, error, 1)
 
 
@@ -79,40 +81,42 @@ def test_any_other_status_than_0_is_an_error(store: Store, command: str, error: 
         ("kill -9 $$", "killed by SIGKILL"),
     ],
 )
-def test_the_log_tells_whose_command_failed_and_how(
+def test_the_log_shows_the_job_and_exit_status_of_a_failed_command(
     store: Store, caplog: pytest.LogCaptureFixture, command: str, ended: str
 ) -> None:
     with caplog.at_level("INFO", "alkstore"):
-        job = buried(store, command)
-    told = [record.message for record in caplog.records if "attempt" in record.message]
-    assert told == [
+        job = dead_job(store, command)
+    output = [record.message for record in caplog.records if "attempt" in record.message]
+    assert output == [
         f"job {job.id} in queue 'q' failed permanently and is dead after attempt 1: {ended}"
     ]
 
 
-def test_of_a_long_error_the_end_is_kept(store: Store) -> None:
-    job = buried(store, "head -c 200000 /dev/zero | tr '\\0' x >&2; echo the end >&2; exit 1")
+def test_a_long_error_is_truncated_at_the_start(store: Store) -> None:
+    job = dead_job(store, "head -c 200000 /dev/zero | tr '\\0' x >&2; echo the end >&2; exit 1")
     assert job.last_error is not None
     assert job.last_error == "exit status 1: " + "x" * (60_000 - len("the end\n")) + "the end"
 
 
-def test_standard_error_is_passed_on(store: Store, capfd: pytest.CaptureFixture[str]) -> None:
+def test_standard_error_is_copied_to_the_workers(
+    store: Store, capfd: pytest.CaptureFixture[str]
+) -> None:
     queue = store.queue("q")
     job_id = queue.enqueue(1)
-    with working(store, ShellHandler("echo told on the way >&2")):
+    with working(store, ShellHandler("echo a progress message >&2")):
         until(lambda: is_gone(queue, job_id))
-        until(lambda: "told on the way\n" in capfd.readouterr().err)
+        until(lambda: "a progress message\n" in capfd.readouterr().err)
 
 
 def test_a_process_left_behind_does_not_hold_up_the_job(store: Store, tmp_path: Path) -> None:
     command = f"sleep 600 & echo $! > {tmp_path}/pid; echo failed >&2; exit 1"
     try:
-        assert buried(store, command).last_error == "exit status 1: failed"
+        assert dead_job(store, command).last_error == "exit status 1: failed"
     finally:
         os.kill(int((tmp_path / "pid").read_text()), signal.SIGKILL)
 
 
-def test_a_kill_takes_what_the_command_has_started_along(store: Store, tmp_path: Path) -> None:
+def test_kill_also_ends_the_commands_child_processes(store: Store, tmp_path: Path) -> None:
     queue = store.queue("q")
     job_id = queue.enqueue(1)
     pid = tmp_path / "pid"
@@ -124,9 +128,7 @@ def test_a_kill_takes_what_the_command_has_started_along(store: Store, tmp_path:
     assert (job.state, job.attempts, job.released, job.retry_error) == ("pending", 1, 1, None)
 
 
-def test_what_takes_too_long_is_killed_with_all_that_it_started(
-    store: Store, tmp_path: Path
-) -> None:
+def test_a_timeout_kills_the_command_and_its_child_processes(store: Store, tmp_path: Path) -> None:
     queue = store.queue("q", max_attempts=1)
     late, in_time = queue.enqueue_batch(["late", "in time"])
     command = f"""
@@ -139,7 +141,7 @@ def test_what_takes_too_long_is_killed_with_all_that_it_started(
     until(lambda: not Path("/proc", (tmp_path / "pid").read_text().strip()).exists())
 
 
-def test_nothing_is_started_after_a_kill(store: Store, tmp_path: Path) -> None:
+def test_no_command_starts_after_kill(store: Store, tmp_path: Path) -> None:
     command = ShellHandler(f"touch {tmp_path}/started")
     command.kill()
     store.queue("q").enqueue(1)

@@ -22,7 +22,7 @@ Start = Callable[..., "subprocess.Popen[str]"]
 
 @pytest.fixture
 def start(target: str, store: Store) -> Iterator[Start]:
-    """Starts `alkstore work q --exec …`; what still runs is killed in the end."""
+    """Start `alkstore work q --exec …`. Processes that outlive the test are killed."""
     processes: list[subprocess.Popen[str]] = []
 
     def start(command: str, *options: str) -> subprocess.Popen[str]:
@@ -43,7 +43,7 @@ def start(target: str, store: Store) -> Iterator[Start]:
 
 
 def stopped(process: subprocess.Popen[str]) -> tuple[int, str, str]:
-    """Exit status and outputs after a SIGTERM."""
+    """Send SIGTERM, and return the exit status, standard output and standard error."""
     process.send_signal(signal.SIGTERM)
     output, error = process.communicate(timeout=60)
     return process.returncode, output, error
@@ -59,7 +59,7 @@ def test_each_job_is_given_to_the_command(store: Store, start: Start) -> None:
     assert " processing queue 'q'\n" in error
 
 
-def test_the_messages_of_an_outbox(store: Store, start: Start) -> None:
+def test_the_outbox_option_processes_only_the_outbox(store: Store, start: Start) -> None:
     outbox = store.outbox("q")
     message_id = outbox.enqueue([7])
     job_id = store.queue("q").enqueue([8])
@@ -71,7 +71,7 @@ def test_the_messages_of_an_outbox(store: Store, start: Start) -> None:
     assert record(store.queue("q"), job_id).state == "pending"
 
 
-def test_a_failing_command_is_tried_again_and_tells_why(store: Store, start: Start) -> None:
+def test_a_failing_command_is_retried_and_its_error_is_logged(store: Store, start: Start) -> None:
     queue = store.queue("q", max_attempts=2, backoff_base_s=1)
     job_id = queue.enqueue(1)
     process = start("echo attempt $ALKSTORE_COUNTED_ATTEMPT >&2; exit 1", "--worker-id", "host-1")
@@ -95,7 +95,7 @@ def test_a_failing_command_is_tried_again_and_tells_why(store: Store, start: Sta
     ]
 
 
-def test_a_command_that_takes_too_long_is_tried_again(store: Store, start: Start) -> None:
+def test_a_command_that_times_out_is_retried(store: Store, start: Start) -> None:
     queue = store.queue("q", max_attempts=2, backoff_base_s=0)
     job_id = queue.enqueue(1)
     process = start("sleep 600", "--timeout-s", "0.5")
@@ -108,7 +108,9 @@ def test_a_command_that_takes_too_long_is_tried_again(store: Store, start: Start
     )
 
 
-def test_it_checks_in_and_sweeps_if_told_to(store: Store, start: Start, engine: str) -> None:
+def test_the_worker_checks_in_and_sweeps_with_sweep_s(
+    store: Store, start: Start, engine: str
+) -> None:
     queue = store.queue("q")
     expired = queue.enqueue(1, delay_s=600, expires_s=1)
     job_id = queue.enqueue(2)
@@ -121,7 +123,9 @@ def test_it_checks_in_and_sweeps_if_told_to(store: Store, start: Start, engine: 
     assert execute(store, workers) == []
 
 
-def test_what_settles_its_job_itself_makes_the_log_doubt(store: Store, start: Start) -> None:
+def test_a_rejected_ack_is_logged_if_the_command_acked_its_own_job(
+    store: Store, start: Start
+) -> None:
     queue = store.queue("q")
     job_id = queue.enqueue(1)
     process = start(
@@ -134,13 +138,15 @@ def test_what_settles_its_job_itself_makes_the_log_doubt(store: Store, start: St
     until(lambda: is_gone(queue, job_id))
     status, output, error = stopped(process)
     assert (status, output) == (0, "")
-    says = f"job {job_id} in queue 'q': "
-    says += "the ack was rejected because the claim expired or the job was cancelled"
+    message = f"job {job_id} in queue 'q': "
+    message += "the ack was rejected because the claim expired or the job was cancelled"
     assert [line for line in error.splitlines() if " attempt" in line] == []
-    assert error.count(f" {says}\n") == 1
+    assert error.count(f" {message}\n") == 1
 
 
-def test_a_stop_lets_the_command_finish(store: Store, start: Start, tmp_path: Path) -> None:
+def test_a_graceful_shutdown_lets_the_command_finish(
+    store: Store, start: Start, tmp_path: Path
+) -> None:
     queue = store.queue("q", visibility_timeout_s=3)
     job_id = queue.enqueue(1)
     waiting = queue.enqueue(2)
@@ -149,7 +155,7 @@ def test_a_stop_lets_the_command_finish(store: Store, start: Start, tmp_path: Pa
     until(began.exists)
     process.send_signal(signal.SIGTERM)
     expiry = record(queue, job_id).claim_expires_at
-    # A heartbeat, though the stop was given.
+    # Heartbeats continue during the graceful shutdown.
     until(lambda: record(queue, job_id).claim_expires_at > expiry)
     go_on.touch()
     process.communicate(timeout=60)
@@ -160,7 +166,7 @@ def test_a_stop_lets_the_command_finish(store: Store, start: Start, tmp_path: Pa
 
 
 @pytest.mark.parametrize("way", ["at the end of the drain", "at a second signal"])
-def test_what_does_not_finish_is_killed_and_handed_back(
+def test_an_unfinished_command_is_killed_and_its_job_is_released(
     way: str, store: Store, start: Start, tmp_path: Path
 ) -> None:
     queue = store.queue("q")
@@ -188,7 +194,7 @@ def test_a_job_is_released_if_the_stop_also_ends_its_command(store: Store, start
     assert (process.returncode, job.attempts, job.released, job.retry_error) == (0, 1, 1, None)
 
 
-def test_ctrl_c_is_a_stop_too_and_does_not_reach_the_command(
+def test_ctrl_c_starts_a_graceful_shutdown_and_does_not_reach_the_command(
     store: Store, start: Start, tmp_path: Path
 ) -> None:
     queue = store.queue("q")
@@ -207,14 +213,16 @@ def test_ctrl_c_is_a_stop_too_and_does_not_reach_the_command(
     assert queue.get_job(job_id) is None
 
 
-def test_wrong_usage(capsys: pytest.CaptureFixture[str], store: Store, target: str) -> None:
+def test_invalid_arguments_are_reported(
+    capsys: pytest.CaptureFixture[str], store: Store, target: str
+) -> None:
     assert run(capsys, "work", "q", "--url", target)[0] == 2
     for command in ("", " \n", "…"):
         status, output, error = run(capsys, "work", "q", "--exec", command, "--url", target)
         assert (status, output) == (2, "")
         assert "alkstore work: error: argument --exec: invalid command " in error
         assert error.endswith(": pass the shell command that handles a job, such as ./send.sh\n")
-    for option, value, says in (
+    for option, value, message in (
         ("--concurrency", "0", "concurrency must be at least 1, not 0"),
         ("--poll-s", "0", "poll_s must be more than 0 and at most 2000000 seconds, not 0"),
         ("--drain-s", "-1", "drain_s must be from 0 to 2000000 seconds, not -1"),
@@ -222,7 +230,7 @@ def test_wrong_usage(capsys: pytest.CaptureFixture[str], store: Store, target: s
         ("--sweep-s", "0", "sweep_s must be more than 0 and at most 2000000 seconds, not 0"),
     ):
         error = failure(capsys, "work", "q", "--exec", "true", option, value, "--url", target)
-        assert error == f"alkstore: invalid_option: {says}\n"
+        assert error == f"alkstore: invalid_option: {message}\n"
     error = failure(capsys, "work", "__alkstore_x", "--exec", "true", "--url", target)
     assert error.startswith("alkstore: invalid_name: ")
 

@@ -91,6 +91,14 @@ class Hidden(BaseModel):
     note: str = Field("", exclude=True)
 
 
+class Cached(BaseModel):
+    _hits: int = 0
+
+    def used(self):
+        self._hits += 1
+        return self
+
+
 class Image(BaseModel):
     model_config = ConfigDict(ser_json_bytes="base64", val_json_bytes="base64")
     data: bytes
@@ -211,6 +219,7 @@ def test_a_partial_model_stays_partial(declare):
         (Line, Line("cheap"), r"value\.price"),
         (Loose, Loose(ID), r"value\.value is UUID"),
         (Hidden, Hidden(note="x"), r"value\.note is 'x'"),
+        (Cached, Cached().used(), r"value\._hits is 1"),
         (Measurement, Measurement(value=math.nan), r"value\.value is nan"),
         (SecretStr, SecretStr("hunter2"), "value is a secret"),
         (Login, Login(password="hunter2"), r"value\.password is a secret"),
@@ -229,6 +238,7 @@ def test_a_value_that_would_change_is_refused(declare, annotation, value, reason
     ("annotation", "text", "expected"),
     [
         (Decimal, "12345678901234567890.123", Decimal("12345678901234567890.123")),
+        (list[Line] | None, '[{"price": 0.10000000000000001}]', [Line(Decimal(f"0.1{1:016}"))]),
         (Any, "0.10000000000000001", 0.1),
         (bool, "1", True),
         (datetime, '"2030-01-02 03:04:05"', datetime(2030, 1, 2, 3, 4, 5)),
@@ -241,7 +251,7 @@ def test_values_are_restored_from_the_json_that_sql_writes(declare, annotation, 
     assert repr(received) == repr([expected])
 
 
-def test_every_kind_of_parameter(app):
+def test_every_kind_of_parameter_is_restored(app):
     received = []
 
     @app.task(name="all")
@@ -306,6 +316,25 @@ def test_a_model_may_refer_to_a_later_class(app, monkeypatch):
     monkeypatch.setitem(globals(), "Later", UUID)
     task.enqueue(Early(later=ID))
     assert enqueued(task) == [{"early": Early(later=ID)}]
+
+
+def test_pydantic_finds_a_models_forward_reference_in_the_scope_of_the_task(app):
+    """This fails if `TypeAdapter.rebuild` stops using `_types_namespace`."""
+
+    def define_model():
+        class Early(BaseModel):
+            value: OnlyInThisTest
+
+        return Early
+
+    Early = define_model()
+    OnlyInThisTest = UUID
+
+    @app.task
+    def task(early: Early): ...
+
+    app.store.queue("default").enqueue({"task": task.name, "args": [{"value": str(ID)}]})
+    assert [call["early"].value for call in enqueued(task)] == [ID]
 
 
 def test_an_unsupported_annotation_fails_at_declaration(app):

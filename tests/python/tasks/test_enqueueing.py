@@ -167,7 +167,7 @@ def test_cancel_deletes_the_job(app):
     assert numbers(task) == [3]
 
 
-def test_the_apps_own_transaction(engine_app):
+def test_a_task_is_enqueued_in_a_transaction_of_the_apps_store(engine_app):
     task = engine_app.task(send)
     first = task.enqueue(1)
     with engine_app.store.transaction() as tx:
@@ -185,7 +185,7 @@ def sqlalchemy_url(target, sqlite_driver):
 
 
 @pytest.mark.parametrize("kind", ["driver", "sqlalchemy"])
-def test_a_sync_transaction(engine_app, engine, target, kind):
+def test_a_task_is_enqueued_in_a_sync_transaction(engine_app, engine, target, kind):
     task = engine_app.task(send)
     with ExitStack() as stack:
         if kind == "sqlalchemy":
@@ -203,7 +203,7 @@ def test_a_sync_transaction(engine_app, engine, target, kind):
 
 
 @pytest.mark.parametrize("kind", ["driver", "sqlalchemy"])
-def test_an_async_transaction(engine_app, engine, target, kind):
+def test_a_task_is_enqueued_in_an_async_transaction(engine_app, engine, target, kind):
     task = engine_app.task(send)
 
     async def main():

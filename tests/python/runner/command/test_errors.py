@@ -62,7 +62,7 @@ def test_the_app_is_found(write, reference):
         ("shop:other", APP + "other = App('own.db')", 1, "no tasks"),
     ],
 )
-def test_an_app_that_cannot_be_used(capsys, write, reference, source, status, message):
+def test_an_unusable_app_is_reported(capsys, write, reference, source, status, message):
     write(source.format(target="'own.db'"))
     error = failure(capsys, "worker", reference, status=status)
     assert message in error
@@ -112,7 +112,7 @@ def test_an_unused_environment_variable_is_reported(capsys, write, monkeypatch):
     assert "secret" not in warning
 
 
-def test_no_database(capsys, write):
+def test_a_missing_database_is_reported(capsys, write):
     write(APP.format(target=""))
     assert "no database given" in failure(capsys, "worker", "shop", status=2)
 

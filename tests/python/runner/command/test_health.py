@@ -17,7 +17,7 @@ import alkstore.worker.executors.coroutines
 for name, module in list(sys.modules.items()):
     if name.startswith("alkstore.worker") and hasattr(module, "STUCK_S"):
         module.STUCK_S = 2.5
-sys.modules["alkstore.runner.health"]._PROBE_INTERVAL_S = 0.05
+sys.modules["alkstore.runner.run"]._PROBE_INTERVAL_S = 0.05
 sys.modules["alkstore.consume.maintenance"]._CHECK_IN_INTERVAL_S = 0.1
 
 @app.task(name="block_loop")

@@ -93,6 +93,25 @@ def test_the_process_exits_after_releasing_a_job(project, task, drain):
     assert project.store.queue("default").get_job(job_id).state == "pending"
 
 
+def test_a_process_pool_that_hangs_does_not_delay_the_exit(project):
+    project.write(
+        "from concurrent.futures import ProcessPoolExecutor\n"
+        "app.task(name='hang')(lambda: ProcessPoolExecutor(1).submit(block).result())\n"
+    )
+    project.enqueue("hang")
+    worker = project.start("--drain-s", "100ms")
+    worker.wait_for("blocked")
+    worker.process.terminate()
+    assert worker.status() == 0
+    assert "atexit ran" not in worker.output
+
+
+def test_an_idle_thread_pool_does_not_prevent_the_atexit_handlers(project):
+    project.write("idle = ThreadPoolExecutor(1); idle.submit(int)\n")
+    worker = project.start("--burst", "--drain-s", "1h")
+    assert (worker.status(), worker.output) == (0, "atexit ran\n")
+
+
 def test_a_second_signal_of_either_kind_releases_the_job_and_exits(project):
     job_id = project.enqueue("pool")
     worker = project.start("--drain-s", "1h")

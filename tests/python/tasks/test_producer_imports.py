@@ -1,0 +1,66 @@
+"""A program that only declares and enqueues tasks loads no worker code."""
+
+import subprocess
+import sys
+
+import pytest
+
+TASKS = """
+import asyncio, contextlib, sys
+from alkstore import Fail, Retry, Snooze
+from alkstore.tasks import App, Cron, Daily, current_job
+from alkstore.tasks.tracing import OpenTelemetry
+
+app = App(sys.argv[1])
+app.use(OpenTelemetry())
+app.lifespan(contextlib.nullcontext())
+app.limit("default", concurrency=2)
+
+@app.task(timeout_s=5, schedule=Cron("0 3 * * *"), retry_on=OSError)
+def report(number: int = 0): ...
+
+@app.task(schedule=Daily("03:00", "UTC"))
+async def notify(): ...
+
+report.enqueue(1)
+report.enqueue_batch([report.using(delay_s=1).prepare(2)])
+asyncio.run(notify.aenqueue())
+"""
+
+DJANGO = """
+import asyncio, sys
+import django
+from django.conf import settings
+
+has_tasks = django.VERSION >= (6, 0)
+settings.configure(
+    INSTALLED_APPS=["alkstore.django", *([] if has_tasks else ["django_tasks"])],
+    DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": sys.argv[1]}},
+    TASKS={"default": {"BACKEND": "alkstore.django.tasks.AlkstoreBackend"}},
+)
+django.setup()
+from django.core.management import call_command
+from alkstore.django.tasks import task_options
+
+call_command("migrate", verbosity=0)
+
+@task_options(timeout_s=5, schedule="@every 1h")
+@sys.modules["django.tasks" if has_tasks else "django_tasks"].task
+def report(): ...
+
+report.enqueue()
+asyncio.run(report.aenqueue())
+"""
+
+
+@pytest.mark.parametrize("program", [TASKS, DJANGO], ids=["tasks", "django"])
+def test_a_producer_loads_no_worker_module(program, tmp_path):
+    command = [sys.executable, "-c", f"{program}print(*sys.modules)", tmp_path / "app.db"]
+    done = subprocess.run(command, capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
+    prefixes = ("alkstore.worker", "alkstore.runner.", "alkstore.tasks.execution")
+    assert sorted(name for name in done.stdout.split() if name.startswith(prefixes)) == [
+        "alkstore.runner.attempts",
+        "alkstore.runner.calendars",
+        "alkstore.runner.declarations",
+    ]
