@@ -13,6 +13,7 @@ import pytest
 from pydantic import TypeAdapter, ValidationError
 
 from alkstore import RawJson, Retry
+from alkstore.runner.periodic import stored_schedules
 from alkstore.tasks import App, current_job
 from alkstore.testing import adrain, drain
 from tests.python.helpers.clock import Clock
@@ -210,6 +211,15 @@ def test_a_worker_runs_periodic_tasks_with_their_options(app):
     assert execute(app.store, "SELECT name FROM alkstore_schedules") == []
     with running(app.worker()):
         assert until(lambda: priorities)[0] == 7
+
+
+def test_a_worker_for_some_queues_removes_the_apps_obsolete_schedules_in_all_queues(target):
+    for schedule, expected in (("@every 1h", 1), (None, 0)):
+        with closing(App(target, name="shop")) as app:
+            app.task(lambda: None, name="report", queue="reports", schedule=schedule)
+            app.task(lambda: None, name="send", queue="emails")
+            app.worker(["emails"], burst=True).run()
+            assert len(stored_schedules(app.store)[1]) == expected
 
 
 def test_adrain_runs_async_tasks_in_the_callers_loop(app):
