@@ -9,7 +9,7 @@ from zoneinfo import ZoneInfo
 import pytest
 
 import alkstore
-from alkstore.runner import scheduling
+from alkstore.runner import periodic
 from alkstore.runner.calendars import Cron, Daily
 from alkstore.runner.periodic import PeriodicTask, maintain, register, stored_schedules
 from alkstore.tasks import App, current_job
@@ -183,7 +183,7 @@ def test_maintenance_keeps_a_calendar_ahead_without_repeating_a_run(shop):
 
 
 def test_a_running_worker_extends_its_calendars(target, store, clock, monkeypatch):
-    monkeypatch.setattr(scheduling, "_MAINTENANCE_S", 0.01)
+    monkeypatch.setattr(periodic, "_MAINTENANCE_S", 0.01)
     stop = alkstore.StopToken()
     with closing(App(target, name="shop")) as app, ThreadPoolExecutor(1) as pool:
         app.task(lambda: None, name="report", schedule=MINUTELY)

@@ -11,7 +11,7 @@ import pytest
 import alkstore
 from alkstore import Busy, StopToken, Unavailable
 from alkstore.engines.retries import Backoff
-from alkstore.runner import scheduling
+from alkstore.runner import application
 from alkstore.runner.periodic import stored_schedules
 from alkstore.tasks import App, Daily
 from tests.python.helpers.consumers import StreamConsumerThread
@@ -34,7 +34,7 @@ def declare(app, schedule="@every 5m", name="refresh"):
 @pytest.mark.parametrize("error", [Busy, Unavailable])
 def test_each_call_before_the_first_claim_is_retried(target, monkeypatch, error):
     monkeypatch.setattr(Backoff, "next_s", lambda _: 0)
-    monkeypatch.setattr("alkstore.worker.worker.run", lambda *_: started.append(failing))
+    monkeypatch.setattr("alkstore.worker.worker._supervise", lambda *_: started.append(failing))
     started = []
     with closing(App(target, name="shop")) as old, closing(App(target, name="shop")) as new:
         declare(old, name="retired")
@@ -97,7 +97,7 @@ def test_a_stop_request_ends_the_retries(sqlite_path, caplog, burst):
 
 
 def test_other_errors_are_not_retried(monkeypatch):
-    monkeypatch.setattr(scheduling, "register", lambda *_, **__: 1 / 0)
+    monkeypatch.setattr(application, "register", lambda *_, **__: 1 / 0)
     with closing(App(":memory:")) as app:
         declare(app)
         with pytest.raises(ZeroDivisionError):
