@@ -313,8 +313,8 @@ class _Jobs:
             if isinstance(error, Snooze):
                 self._snoozed.add((job.queue, job.id))
             elif not isinstance(error, Retry | Fail):
-                is_retried = self._fast_forward and job.counted_attempt < job.max_attempts
-                if not (is_retried and isinstance(error, Exception)):
+                is_retried = outcome.call == "retry" and job.counted_attempt < job.max_attempts
+                if not (self._fast_forward and is_retried and isinstance(error, Exception)):
                     raise
         else:
             self._execute(lambda: job._call("ack"))
