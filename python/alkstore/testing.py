@@ -31,12 +31,12 @@ from .calls.rows import decode_payload
 from .calls.transaction import AsyncTx, SyncTx
 from .consume.claimed_job import ClaimedJob, claim_jobs
 from .engines.interface import BaseStore
-from .job import Handler, JobHandle, Limit
+from .job import Handler, JobHandle, Limit, check_result
 from .queue_base import QueueBase
 from .store import Store
 from .target import Target
 from .worker.executors.coroutines import as_async_store
-from .worker.handlers import HandlerLookup, Route, Routes, check_result
+from .worker.handlers import HandlerLookup, Route, Routes
 from .worker.lifespan import entered
 from .worker.outcomes import Fail, Retry, Snooze, outcome_of
 from .worker.worker import queue_name

@@ -13,10 +13,8 @@ from django.conf import settings
 from django.utils import timezone, translation
 from django.utils.module_loading import import_string
 
-from ..job import JobHandle
+from ..job import JobHandle, Snooze, check_result
 from ..runner.attempts import _current_job, attempt, log, task_name, unknown_task
-from ..worker.handlers import check_result
-from ..worker.outcomes import Snooze
 from .connections import overwrite
 from .framework import (
     Task,

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from typing import Any
 
-from django.db import DatabaseError, connections
+from django.db import DatabaseError, connections, transaction
 from django.utils.module_loading import import_string
 
 from ..job import JobHandle
@@ -58,5 +58,5 @@ def _savepoint(connection: Any) -> Iterator[None]:
             connection.savepoint_commit(savepoint)
         except DatabaseError:
             # A statement of the task failed. Keep the test's transaction usable.
-            connection.needs_rollback = False
+            transaction.set_rollback(False, using=connection.alias)
             connection.savepoint_rollback(savepoint)

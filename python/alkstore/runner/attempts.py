@@ -7,10 +7,9 @@ import time
 from contextvars import ContextVar
 from typing import Any
 
-from .. import Fail, Retry, Snooze
 from ..calls.arguments import short_repr
 from ..errors import InvalidPayload
-from ..job import JobHandle
+from ..job import Fail, JobHandle, Retry, Snooze
 
 log = logging.getLogger("alkstore.tasks")
 

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, ParamSpec, Protocol, TypedDict, TypeVar, 
 
 from ..calls.arguments import Duration, at_least, public_name, seconds, sized_name
 from ..errors import InvalidName, InvalidOption
-from ..job import Limit
+from ..job import Limit, validate_handler
 from ..runner.calendars import Cron, Daily, validate_schedule
 from ..runner.declarations import (
     QUEUE_ARGUMENTS,
@@ -26,7 +26,6 @@ from ..runner.declarations import (
 )
 from ..store import DEFAULT_BUSY_TIMEOUT_S, Store, validate_schema
 from ..target import Target, is_postgres
-from ..worker.handlers import validate_handler
 from .arguments import Parameters
 from .database import Database
 from .middleware import Middleware, lifespan_function, validate_middleware

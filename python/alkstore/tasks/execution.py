@@ -9,14 +9,12 @@ from contextlib import nullcontext
 from functools import partial
 from typing import Any, TypeAlias
 
-from .. import Fail
 from ..errors import InvalidPayload
-from ..job import JobHandle
+from ..job import Fail, JobHandle, check_result, is_async
 from ..runner.attempts import attempt, task_name, unknown_task
 from ..runner.periodic import is_timer_job, run_timer_job
 from ..worker import Route
 from ..worker.executors.coroutines import in_thread
-from ..worker.handlers import check_result, is_async
 from .middleware import TaskContext, applied, applied_async, is_async_middleware
 from .task import Definition
 

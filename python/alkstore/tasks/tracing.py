@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 
-from .. import Snooze
-from ..job import JobHandle
+from ..job import JobHandle, Snooze
 from .middleware import TaskContext
 
 try:

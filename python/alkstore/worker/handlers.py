@@ -1,15 +1,13 @@
-"""Chooses the handler and time limit for each job, and checks that a handler does its work."""
+"""Chooses the handler and time limit for each job."""
 
 from __future__ import annotations
 
-import inspect
 from collections.abc import Callable
 from functools import partial
-from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import Any, NoReturn
 
 from ..calls.arguments import Duration, seconds
-from ..job import Handler, JobHandle
+from ..job import Handler, JobHandle, is_async, validate_handler
 
 
 class Route:
@@ -100,34 +98,3 @@ def validate_handler_or_lookup(handler: Handler | HandlerLookup) -> Handler | Ha
 
 def _raise(error: BaseException, job: JobHandle[Any]) -> NoReturn:
     raise error
-
-
-def validate_handler(handler: Handler) -> Handler:
-    """Return the handler. Raise TypeError if it is not callable, or is a generator function."""
-    generator_tests = (inspect.isgeneratorfunction, inspect.isasyncgenfunction)
-    if not callable(handler) or any(_matches(handler, test) for test in generator_tests):
-        raise TypeError(f"a handler must be a function or a coroutine function, not {handler!r}")
-    return handler
-
-
-def is_async(handler: Handler) -> bool:
-    return _matches(handler, inspect.iscoroutinefunction)
-
-
-def _matches(handler: Any, test: Callable[[object], bool]) -> bool:
-    """Apply an `inspect` test to a function, a partial or an object with `__call__`."""
-    while isinstance(handler, partial):
-        handler = handler.func
-    return test(handler) or test(type(handler).__call__)
-
-
-def check_result(result: object) -> None:
-    """Raise TypeError if a handler returned a coroutine or generator, whose code has not run."""
-    # Not isinstance(): it reads __class__, which can raise on a lazy proxy object.
-    if type(result) in (CoroutineType, GeneratorType, AsyncGeneratorType):
-        if isinstance(result, CoroutineType):
-            result.close()  # avoids the "never awaited" warning
-        raise TypeError(
-            f"the handler returned an unstarted {type(result).__name__}: handlers must not yield, "
-            "and a wrapper around an async handler must be `async def` and await it"
-        )

@@ -2,7 +2,6 @@
 
 import json
 import os
-import pickle
 import subprocess
 import sys
 from datetime import UTC, datetime, timedelta
@@ -16,9 +15,10 @@ from alkstore.runner.periodic import (
     maintain,
     run_timer_job,
     stored_schedules,
-    with_timer_jobs,
 )
+from alkstore.tasks import App, current_job
 from alkstore.testing import drain, enqueued
+from alkstore.worker import HandlerLookup
 from tests.harness.releases import unpacked
 from tests.python.helpers.clock import START, Clock
 from tests.python.helpers.waiting import until
@@ -99,6 +99,13 @@ def test_workers_of_two_releases_can_restart_in_turn(release, target, store, clo
     assert [f"{at:%d %H}" for at in times(lines, "interval")] == [f"{d} 16" for d in range(25, 29)]
 
 
+def handlers_for(report):
+    """Return the handlers of an app whose only task is `report`."""
+    app = App()
+    app.task(report, name="report")
+    return {"q": HandlerLookup(app._router())}
+
+
 def timer(schedule, **options):
     """Return the payload of a timer schedule and of its jobs."""
     return Declaration("shop", "report", schedule, "q", {"task": "report"}, options).stored_form()
@@ -126,7 +133,7 @@ def test_a_timer_job_that_is_released_retried_and_taken_over_gives_one_run(store
     clock.advance(22 * 3600)
     stalled = queue.claim_one("stalled")
     clock.advance(600)
-    drain(store, with_timer_jobs({"q": jobs.append}))
+    drain(store, handlers_for(lambda: jobs.append(current_job())))
     run_timer_job(stalled)
     assert enqueued(store, "q") == []
     assert [(str(job.scheduled_for), job.max_attempts) for job in jobs] == [
@@ -148,21 +155,17 @@ def test_the_run_of_a_timer_job_expires_after_its_scheduled_time(store, clock, l
     jobs = []
     store.queue("q").enqueue(timer("@every 1h", expires_s=30))
     clock.advance(late_s)
-    drain(store, with_timer_jobs({"q": jobs.append}))
+    drain(store, handlers_for(lambda: jobs.append(current_job())))
     assert [(job.expires_at - START).seconds for job in jobs] == expected
 
 
 def test_a_worker_runs_timer_jobs_beside_async_handlers(store):
     jobs = []
 
-    async def report(job):
-        jobs.append(job.payload)
+    async def report():
+        jobs.append(current_job().payload)
 
     store.queue("q").enqueue(timer("@every 1h"))
-    with running(store, with_timer_jobs({"q": report})):
+    with running(store, handlers_for(report)):
         until(lambda: jobs)
     assert (jobs, enqueued(store, "q")) == ([{"task": "report"}], [])
-
-
-def test_the_handlers_can_be_sent_to_a_child_process():
-    assert set(pickle.loads(pickle.dumps(with_timer_jobs({"q": print})))) == {"q"}

@@ -24,7 +24,8 @@ from ...calls import Call
 from ...consume.claimed_job import ClaimedJob
 from ...engines.interface import BaseStore, Engine
 from ...errors import WorkerStalled
-from ..handlers import Route, check_result
+from ...job import check_result
+from ..handlers import Route
 from ..outcomes import Outcome, timeout_error
 from ..state import Caller, Settings, Shutdown, spare_threads
 from .base import STUCK_S, InProcessExecutor

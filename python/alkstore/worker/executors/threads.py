@@ -10,7 +10,8 @@ from queue import SimpleQueue
 from types import FrameType
 
 from ...consume.claimed_job import ClaimedJob
-from ..handlers import Route, check_result
+from ...job import check_result
+from ..handlers import Route
 from ..outcomes import Outcome
 from ..state import Caller, Settings, Shutdown
 from .base import InProcessExecutor

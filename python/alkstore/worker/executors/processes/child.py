@@ -23,9 +23,9 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from ....calls import Call
 from ....consume.claimed_job import ClaimedJob
 from ....errors import AlkstoreError, Busy, Unavailable
-from ....job import JobHandle
+from ....job import JobHandle, check_result
 from ...forks import default_signals_in_children
-from ...handlers import Routes, check_result
+from ...handlers import Routes
 from ...lifespan import entered
 from ...outcomes import Fail, Retry, Snooze, outcome_of
 from ..base import exit_forked_child, is_from_signal
