@@ -85,7 +85,9 @@ def test_run_warns_inside_a_running_loop(app):
     async def main():
         with pytest.warns(RuntimeWarning, match=r"use `await worker.arun\(\)`") as caught:
             app.worker(burst=True).run()
-        assert caught[0].filename == __file__
+        with pytest.warns(RuntimeWarning) as plain:
+            alkstore.Worker(app.store, {"q": print}, burst=True).run()
+        assert caught[0].filename == plain[0].filename == __file__
 
     asyncio.run(main())
 

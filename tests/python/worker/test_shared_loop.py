@@ -147,7 +147,7 @@ def test_the_threads_of_one_job_do_not_starve_another(local, gate):
 
 @pytest.mark.parametrize("in_thread", [asyncio.to_thread, coroutines.in_thread])
 def test_too_many_hung_threads_stall_the_worker(local, gate, monkeypatch, in_thread):
-    monkeypatch.setattr(time_limits, "_MIN_SPARE_THREADS", 40)
+    monkeypatch.setattr("alkstore.worker.state._MIN_SPARE_THREADS", 40)
     monkeypatch.setattr(coroutines, "_TOO_MANY_HUNG_S", 0.1)
 
     async def gives_up(job):
