@@ -26,6 +26,16 @@ LAYERS = {
     "calls": "calls errors",
 }
 
+# What each package of the top layer may import from the others.
+INTEGRATIONS = {
+    "cli": "ops runner tasks web",
+    "django": "runner web",
+    "tasks": "runner",
+    "web": "ops",
+    "runner": "ops",
+    "ops": "runner",
+}
+
 # The only upward import. A test checks that using the binding does not execute it.
 DEFERRED = {(".outbox", "worker")}
 
@@ -115,6 +125,12 @@ def _check_layers(graph: Graph) -> Iterator[str]:
             other_layer = layers.get(member, layer)
             if order.index(other_layer) < order.index(layer) and (name, member) not in DEFERRED:
                 yield f"{name} ({layer}) imports .{member} ({other_layer}), which is above it"
+            own = name.split(".")[1]
+            if {own, member} <= INTEGRATIONS.keys() and member not in (
+                own,
+                *INTEGRATIONS[own].split(),
+            ):
+                yield f"{name} imports .{member}, which INTEGRATIONS does not allow"
 
 
 def _is_in(package: str, module: str) -> bool:
