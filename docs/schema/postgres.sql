@@ -1981,7 +1981,7 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
       set_schedule,extend_calendar,trigger_schedule,schedule_details,planned_runs}'),
     ('viewer', '{jobs,dead_jobs,queue_stats,schedules,locks,streams,consumers,workers,activity,doctor,_now,_rights,_doctor_jobs,
       _jobs_by_claim,_jobs_by_death,_jobs_by_due,_jobs_by_expiry,_jobs_by_id,_jobs_by_queue_death,_jobs_by_serial_key,
-      limits,limit_usage,schedule_details,planned_runs}'),
+      _jobs_by_error,_held_queues,limits,limit_usage,schedule_details,planned_runs}'),
     ('operator', '{cancel,outbox_cancel,revive,discard,pause,resume,set_limit,unsubscribe,set_payload_limit,
       notify_default,set_notify_default}'),
     (_rights.kind, '{version}')) r (kind, names), unnest(r.names) name
@@ -4554,7 +4554,7 @@ CREATE VIEW alkstore._doctor_claims AS
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_receipt","_schedule","_schedule_detail","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","settled_job","stream_event"], "view" : ["_doctor_claims","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","activity","consumers","dead_jobs","doctor","jobs","limit_usage","limits","locks","planned_runs","queue_stats","schedule_details","schedules","streams","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_calendar","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_enqueue","_enqueue_keyed","_fire","_fire_keyed","_grant","_in_step","_interval_s","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_to_end","_make_way","_mark_key","_mark_scope","_next_planned","_notify","_notify_if_always","_now","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_place_batch","_plan","_prepare_publishing","_promote","_prune_locks","_prune_receipts","_publish","_put_aside","_record_admitted","_refuse_name","_rejoin","_release","_release_lock","_request_lock_pruning","_retry","_revoke_defaults","_rights","_rows_read","_save_schedule","_set_mark","_settled_offset","_shorten_walk","_stop_row","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_wait_for_turn","_wake","_wake_key","_write_receipt","ack","ack_batch","acquire_lock","cancel","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","extend_calendar","fail","find_claims","fire_schedules","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_limit","set_notify_default","set_payload_limit","set_schedule","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_receipt","_schedule","_schedule_detail","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","settled_job","stream_event"], "view" : ["_doctor_claims","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","activity","consumers","dead_jobs","doctor","jobs","limit_usage","limits","locks","planned_runs","queue_stats","schedule_details","schedules","streams","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_calendar","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_enqueue","_enqueue_keyed","_fire","_fire_keyed","_grant","_in_step","_interval_s","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_to_end","_make_way","_mark_key","_mark_scope","_next_planned","_notify","_notify_if_always","_now","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_place_batch","_plan","_prepare_publishing","_promote","_prune_locks","_prune_receipts","_publish","_put_aside","_record_admitted","_refuse_name","_rejoin","_release","_release_lock","_request_lock_pruning","_retry","_revoke_defaults","_rights","_rows_read","_save_schedule","_set_mark","_settled_offset","_shorten_walk","_stop_row","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_wait_for_turn","_wake","_wake_key","_write_receipt","ack","ack_batch","acquire_lock","cancel","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","extend_calendar","fail","find_claims","fire_schedules","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_limit","set_notify_default","set_payload_limit","set_schedule","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -4871,6 +4871,44 @@ CREATE TABLE alkstore._paused_queue (
     queue text NOT NULL COLLATE pg_catalog."C"
 );
 
+CREATE VIEW alkstore.activity AS
+ SELECT minute,
+    queue,
+    (sum(workers))::bigint AS workers,
+    (sum(done))::bigint AS done,
+    (sum(retried))::bigint AS retried,
+    (sum(failed))::bigint AS failed,
+        CASE count(*)
+            WHEN 1 THEN min(waited)
+            ELSE ARRAY( SELECT (sum(n))::bigint AS sum
+               FROM unnest(array_agg(a.*)) t(worker_id, minute, queue, seen_at, handlers, busy, workers, done, retried, failed, waited, took),
+                LATERAL unnest(waited) WITH ORDINALITY h(n, i)
+              GROUP BY i
+              ORDER BY i)
+        END AS waited,
+        CASE count(*)
+            WHEN 1 THEN min(took)
+            ELSE ARRAY( SELECT (sum(n))::bigint AS sum
+               FROM unnest(array_agg(a.*)) t(worker_id, minute, queue, seen_at, handlers, busy, workers, done, retried, failed, waited, took),
+                LATERAL unnest(took) WITH ORDINALITY h(n, i)
+              GROUP BY i
+              ORDER BY i)
+        END AS took
+   FROM alkstore._activity a
+  GROUP BY minute, queue;
+
+COMMENT ON VIEW alkstore.activity IS 'Sums the workers'' check-ins for each minute and queue. Minutes older than a day are merged into one row per queue,
+whose `minute` is `1970-01-01 00:00:00+00`, so totals over all rows never decrease.
+
+- `minute`, `queue`: the start of the minute, and the queue name.
+- `workers`: the number of workers that checked in.
+- `done`, `retried`, `failed`: the number of attempts with each outcome.
+- `waited`, `took`: histograms of the wait time and run time. Element n, starting at 1, counts the attempts that took
+  less than 2^(n-1) ms and are not in an earlier element.
+
+Example:
+  SELECT minute, done, failed FROM alkstore.activity WHERE queue = ''emails'' ORDER BY minute DESC LIMIT 60;';
+
 CREATE VIEW alkstore.limit_usage AS
  SELECT queue,
     slots_in_use,
@@ -4940,6 +4978,70 @@ COMMENT ON VIEW alkstore.limits IS 'Lists the queues that have a limit; see `set
 Example:
   SELECT queue, concurrency, rate, per_s FROM alkstore.limits;';
 
+CREATE VIEW alkstore.queue_stats AS
+ SELECT queue,
+    count(*) FILTER (WHERE (condition = 'ready'::text)) AS ready,
+    count(*) FILTER (WHERE (condition = 'delayed'::text)) AS delayed,
+    count(*) FILTER (WHERE (condition = 'processing'::text)) AS processing,
+    count(*) FILTER (WHERE (condition = 'lapsed'::text)) AS lapsed,
+    count(*) FILTER (WHERE (condition = 'expired'::text)) AS expired,
+    count(*) FILTER (WHERE (condition = 'dead'::text)) AS dead,
+    min(run_at) FILTER (WHERE (condition = 'ready'::text)) AS oldest_ready_at,
+    count(*) FILTER (WHERE (condition = 'waiting'::text)) AS waiting,
+    bool_or((condition = 'paused'::text)) AS paused
+   FROM ( SELECT queue,
+            condition,
+            run_at
+           FROM alkstore.jobs l
+        UNION ALL
+         SELECT queue,
+            'paused'::text,
+            NULL::timestamp with time zone
+           FROM alkstore._paused_queue p) j
+  GROUP BY queue;
+
+COMMENT ON VIEW alkstore.queue_stats IS 'Counts the jobs of each queue that has jobs or is paused.
+
+- `queue`: the queue name.
+- `ready`, `delayed`, `waiting`, `processing`, `lapsed`, `expired`, `dead`: the number of jobs with that `condition`
+  in `jobs`. Each job is counted once.
+- `oldest_ready_at`: the earliest `run_at` of the ready jobs.
+- `paused`: true if the queue is paused, otherwise false.
+
+Example:
+  SELECT queue, ready, processing, dead FROM alkstore.queue_stats;';
+
+CREATE VIEW alkstore._held_queues AS
+ SELECT queue,
+    concurrency,
+    rate,
+    per_s
+   FROM ((alkstore.limits l
+     JOIN alkstore.limit_usage u ON ((queue = queue)))
+     LEFT JOIN ( SELECT w_1.queue,
+            sum(GREATEST(w_1.handlers, (0)::numeric)) AS handlers
+           FROM ( SELECT w_2.queue,
+                    (((w_2.handlers + w_2.busy))::numeric - sum(w_2.busy) OVER (PARTITION BY w_2.worker_id)) AS handlers
+                   FROM alkstore.workers w_2) w_1
+          GROUP BY w_1.queue) w ON ((queue = queue)))
+  WHERE (has_backlog AND ((held_by = 'concurrency'::text) OR (handlers >= (concurrency)::numeric) OR ((held_by = 'rate'::text) AND ((queue IS NOT NULL) OR (NOT (queue IN ( SELECT queue
+           FROM alkstore.activity a))) OR (queue IN ( SELECT queue
+           FROM alkstore.queue_stats s
+          WHERE (processing > 0)))))));
+
+CREATE VIEW alkstore._jobs_by_error AS
+ SELECT queue,
+    id AS job_id,
+    died_at,
+    regexp_replace("left"(
+        CASE
+            WHEN ((strpos(line, '@'::text) + strpos(line, '/'::text)) = 0) THEN line
+            ELSE regexp_replace(regexp_replace(replace(line, 'url: /'::text, 'url: x:///'::text), ((((('[A-Za-z0-9]+://[][().,:;!'::text || chr(63)) || letters) || '0-9/#$&*+=@_~%-]*['::text) || letters) || '0-9/#$&*+=@_~%-]'::text), '...'::text, 'g'::text), replace('[L0-9._+-][L0-9._+''-]*@[L0-9.-]*[.][L][L0-9-]([L0-9.-]*[L0-9-]){0,1}'::text, 'L'::text, letters), '...'::text, 'g'::text)
+        END, 200), replace('[0-9]+:[0-9:]*[0-9]|[0-9]H{3,}|H[0-9]H{2,}|HH[0-9]H+|H{3,}[0-9]H*'::text, 'H'::text, '[0-9a-fA-F-]'::text), '...'::text, 'g'::text) AS error_group
+   FROM alkstore._dead_job d,
+    LATERAL ( SELECT ("left"(split_part(last_error, chr(10), 1), 4000) COLLATE "C") AS line) e,
+    ( SELECT (((('A-Za-z'::text || chr(92)) || 'u00c0-'::text) || chr(92)) || 'u052f'::text) AS letters) c;
+
 CREATE VIEW alkstore._doctor_queues AS
  WITH clock AS (
          SELECT alkstore._now() AS now
@@ -4989,22 +5091,11 @@ CREATE VIEW alkstore._doctor_queues AS
                    FROM work w_1
                   GROUP BY w_1.queue) w
         ), held AS MATERIALIZED (
-         SELECT queue,
-            concurrency,
-            rate,
-            per_s
-           FROM ((alkstore.limits l
-             JOIN alkstore.limit_usage u ON ((queue = queue)))
-             LEFT JOIN ( SELECT w_1.queue,
-                    sum(GREATEST(w_1.handlers, (0)::numeric)) AS handlers
-                   FROM ( SELECT w_2.queue,
-                            (((w_2.handlers + w_2.busy))::numeric - sum(w_2.busy) OVER (PARTITION BY w_2.worker_id)) AS handlers
-                           FROM alkstore.workers w_2) w_1
-                  GROUP BY w_1.queue) w ON ((queue = queue)))
-          WHERE (has_backlog AND ((held_by = 'concurrency'::text) OR (handlers >= (concurrency)::numeric) OR ((held_by = 'rate'::text) AND ((queue IS NOT NULL) OR (NOT (queue IN ( SELECT queue
-                   FROM alkstore._activity a))) OR (queue IN ( SELECT queue
-                   FROM live v
-                  WHERE (processing > (0)::numeric)))))))
+         SELECT _held_queues.queue,
+            _held_queues.concurrency,
+            _held_queues.rate,
+            _held_queues.per_s
+           FROM alkstore._held_queues
         ), behind AS (
          SELECT queue,
             since,
@@ -5029,23 +5120,21 @@ CREATE VIEW alkstore._doctor_queues AS
         ), errors AS (
          SELECT queue,
             (prune_at < (now - '00:01:00'::interval)) AS is_over,
-            ("left"(split_part(last_error, chr(10), 1), 500) COLLATE "C") AS line,
-            count(*) AS jobs
+            ("left"(split_part(last_error, chr(10), 1), 4000) COLLATE "C") AS line,
+            count(*) AS jobs,
+            max(id) AS job_id
            FROM alkstore._dead_job d,
             clock c
-          GROUP BY queue, (prune_at < (now - '00:01:00'::interval)), ("left"(split_part(last_error, chr(10), 1), 500) COLLATE "C")
+          GROUP BY queue, (prune_at < (now - '00:01:00'::interval)), ("left"(split_part(last_error, chr(10), 1), 4000) COLLATE "C")
         ), dead AS MATERIALIZED (
          SELECT queue,
             is_over,
             min("left"(line, 100)) AS error,
             max("left"(line, 100)) AS other_error,
             sum(jobs) AS jobs
-           FROM errors e
-          GROUP BY queue, is_over, ("left"(
-                CASE
-                    WHEN ((strpos(line, '@'::text) + strpos(line, '/'::text)) = 0) THEN line
-                    ELSE regexp_replace(regexp_replace(replace(line, 'url: /'::text, 'url://'::text), replace('(Q<![A-Za-z0-9])[A-Za-z0-9]*://[][A-Za-z0-9/.Q=&%#:@_~+*$!,;()-]*'::text, 'Q'::text, chr(63)), '*'::text, 'g'::text), replace('(Q<![A-Za-z0-9._+''-])[A-Za-z0-9._+''-]+@(Q=[A-Za-z0-9-]*[.][.0-9]*[A-Za-z])[A-Za-z0-9._+''-]*'::text, 'Q'::text, chr(63)), '*'::text, 'g'::text)
-                END, 100))
+           FROM (errors e
+             JOIN alkstore._jobs_by_error g ON ((job_id = job_id)))
+          GROUP BY queue, is_over, error_group
         )
  SELECT
         CASE
@@ -5708,44 +5797,6 @@ CREATE TABLE alkstore._setting (
     value bigint NOT NULL
 );
 
-CREATE VIEW alkstore.activity AS
- SELECT minute,
-    queue,
-    (sum(workers))::bigint AS workers,
-    (sum(done))::bigint AS done,
-    (sum(retried))::bigint AS retried,
-    (sum(failed))::bigint AS failed,
-        CASE count(*)
-            WHEN 1 THEN min(waited)
-            ELSE ARRAY( SELECT (sum(n))::bigint AS sum
-               FROM unnest(array_agg(a.*)) t(worker_id, minute, queue, seen_at, handlers, busy, workers, done, retried, failed, waited, took),
-                LATERAL unnest(waited) WITH ORDINALITY h(n, i)
-              GROUP BY i
-              ORDER BY i)
-        END AS waited,
-        CASE count(*)
-            WHEN 1 THEN min(took)
-            ELSE ARRAY( SELECT (sum(n))::bigint AS sum
-               FROM unnest(array_agg(a.*)) t(worker_id, minute, queue, seen_at, handlers, busy, workers, done, retried, failed, waited, took),
-                LATERAL unnest(took) WITH ORDINALITY h(n, i)
-              GROUP BY i
-              ORDER BY i)
-        END AS took
-   FROM alkstore._activity a
-  GROUP BY minute, queue;
-
-COMMENT ON VIEW alkstore.activity IS 'Sums the workers'' check-ins for each minute and queue. Minutes older than a day are merged into one row per queue,
-whose `minute` is `1970-01-01 00:00:00+00`, so totals over all rows never decrease.
-
-- `minute`, `queue`: the start of the minute, and the queue name.
-- `workers`: the number of workers that checked in.
-- `done`, `retried`, `failed`: the number of attempts with each outcome.
-- `waited`, `took`: histograms of the wait time and run time. Element n, starting at 1, counts the attempts that took
-  less than 2^(n-1) ms and are not in an earlier element.
-
-Example:
-  SELECT minute, done, failed FROM alkstore.activity WHERE queue = ''emails'' ORDER BY minute DESC LIMIT 60;';
-
 CREATE VIEW alkstore.doctor AS
  SELECT severity,
     finding,
@@ -5886,39 +5937,6 @@ COMMENT ON VIEW alkstore.planned_runs IS 'Lists the runs of calendar schedules t
 
 Example:
   SELECT run_at FROM alkstore.planned_runs WHERE name = ''invoices'' ORDER BY run_at LIMIT 5;';
-
-CREATE VIEW alkstore.queue_stats AS
- SELECT queue,
-    count(*) FILTER (WHERE (condition = 'ready'::text)) AS ready,
-    count(*) FILTER (WHERE (condition = 'delayed'::text)) AS delayed,
-    count(*) FILTER (WHERE (condition = 'processing'::text)) AS processing,
-    count(*) FILTER (WHERE (condition = 'lapsed'::text)) AS lapsed,
-    count(*) FILTER (WHERE (condition = 'expired'::text)) AS expired,
-    count(*) FILTER (WHERE (condition = 'dead'::text)) AS dead,
-    min(run_at) FILTER (WHERE (condition = 'ready'::text)) AS oldest_ready_at,
-    count(*) FILTER (WHERE (condition = 'waiting'::text)) AS waiting,
-    bool_or((condition = 'paused'::text)) AS paused
-   FROM ( SELECT queue,
-            condition,
-            run_at
-           FROM alkstore.jobs l
-        UNION ALL
-         SELECT queue,
-            'paused'::text,
-            NULL::timestamp with time zone
-           FROM alkstore._paused_queue p) j
-  GROUP BY queue;
-
-COMMENT ON VIEW alkstore.queue_stats IS 'Counts the jobs of each queue that has jobs or is paused.
-
-- `queue`: the queue name.
-- `ready`, `delayed`, `waiting`, `processing`, `lapsed`, `expired`, `dead`: the number of jobs with that `condition`
-  in `jobs`. Each job is counted once.
-- `oldest_ready_at`: the earliest `run_at` of the ready jobs.
-- `paused`: true if the queue is paused, otherwise false.
-
-Example:
-  SELECT queue, ready, processing, dead FROM alkstore.queue_stats;';
 
 CREATE VIEW alkstore.schedules AS
  SELECT name,

@@ -2033,6 +2033,95 @@ SELECT id AS job_id, died_at FROM __alkstore_dead_job INDEXED BY __alkstore_dead
 CREATE VIEW __alkstore_jobs_by_queue_death AS
 SELECT queue, id AS job_id, died_at FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_queue_died WHERE max_attempts >= 0;
 
+CREATE VIEW __alkstore_jobs_by_error AS
+WITH RECURSIVE
+code(n) AS (SELECT 192 UNION ALL SELECT n + 1 FROM code WHERE n < 1327),
+other(letters) AS MATERIALIZED (SELECT group_concat(char(n), '') FROM code)
+SELECT queue, job_id, died_at, iif(line NOT GLOB '*[0-9@/]*', substr(line, 1, 200), (
+  WITH RECURSIVE step(state, done, head, tail, rest) AS (
+    SELECT 'find url', '', NULL, NULL, replace(line, 'url: /', 'url: x:///') WHERE line GLOB '*[@/]*'
+    UNION ALL
+    SELECT 'find number', '', NULL, NULL, substr(line, 1, 200) WHERE line NOT GLOB '*[@/]*'
+    UNION ALL
+    SELECT 'measure url', done, substr(rest, 1, instr(rest, '://') - 1), NULL, substr(rest, instr(rest, '://') + 3)
+    FROM step WHERE state = 'find url' AND instr(rest, '://')
+    UNION ALL
+    SELECT
+      'replace url', done || rtrim(head, alnum), substr(head, length(rtrim(head, alnum)) + 1),
+      rtrim(
+        substr(rest, 1, length(rest) - length(ltrim(rest, alnum || '/#$&*+=@_~%-[]().,:;!' || char(63) || (SELECT letters FROM other)))),
+        '[]().,:;!' || char(63)),
+      rest
+    FROM step WHERE state = 'measure url'
+    UNION ALL
+    SELECT
+      'find url', done || iif(head <> '' AND tail <> '', '...', head || '://'), NULL, NULL,
+      iif(head <> '', substr(rest, length(tail) + 1), rest)
+    FROM step WHERE state = 'replace url'
+    UNION ALL
+    SELECT 'find email', '', NULL, NULL, done || rest FROM step WHERE state = 'find url' AND NOT instr(rest, '://')
+    UNION ALL
+    SELECT 'measure email', done, substr(rest, 1, instr(rest, '@') - 1), NULL, substr(rest, instr(rest, '@') + 1)
+    FROM step WHERE state = 'find email' AND instr(rest, '@') AND length(done) < 200
+    UNION ALL
+    -- Here `done` keeps the mailbox, to avoid a second slow trim. `tail` is NULL unless it is a domain.
+    SELECT
+      'replace email', done || head,
+      ltrim(substr(head, length(rtrim(head, alnum || '._+''-' || (SELECT letters FROM other))) + 1), ''''),
+      (SELECT domain FROM (
+         SELECT rtrim(substr(rest, 1, length(rest) - length(ltrim(rest, alnum || '.-' || (SELECT letters FROM other)))), '.') AS domain)
+       WHERE domain GLOB '*.[^0-9.-][^.]*'),
+      rest
+    FROM step WHERE state = 'measure email'
+    UNION ALL
+    SELECT
+      'find email', iif(head <> '' AND tail <> '', substr(done, 1, length(done) - length(head)) || '...', done || '@'), NULL, NULL,
+      iif(head <> '' AND tail <> '', substr(rest, length(tail) + 1), rest)
+    FROM step WHERE state = 'replace email'
+    UNION ALL
+    SELECT 'find number', '', NULL, NULL, substr(done || rest, 1, 200)
+    FROM step WHERE state = 'find email' AND NOT (instr(rest, '@') AND length(done) < 200)
+    UNION ALL
+    -- Here `rest` still includes `head`.
+    SELECT
+      'measure number', done,
+      substr(rest, 1, instr(
+        replace(replace(replace(replace(replace(replace(replace(replace(replace(
+          rest, '1', '0'), '2', '0'), '3', '0'), '4', '0'), '5', '0'), '6', '0'), '7', '0'), '8', '0'), '9', '0'), '0') - 1),
+      NULL, rest
+    FROM step WHERE state = 'find number' AND rest GLOB '*[0-9]*'
+    UNION ALL
+    -- `tail` is a time if it has a colon, and otherwise only digits.
+    SELECT
+      'replace number', done || rtrim(head, 'abcdefABCDEF-'), substr(head, length(rtrim(head, 'abcdefABCDEF-')) + 1),
+      rtrim(substr(rest, length(head) + 1, length(rest) - length(head) - length(ltrim(substr(rest, length(head) + 1), '0123456789:'))), ':'),
+      substr(rest, length(head) + 1)
+    FROM step WHERE state = 'measure number'
+    UNION ALL
+    -- The match that starts first wins, and then the longer one.
+    SELECT
+      'find number',
+      done || CASE
+        WHEN head || rest GLOB four_hex AND (head <> '' OR NOT instr(tail, ':')) THEN '...'
+        WHEN instr(tail, ':') THEN head || '...'
+        ELSE head || tail
+      END,
+      NULL, NULL,
+      iif(
+        head || rest GLOB four_hex AND (head <> '' OR NOT instr(tail, ':')),
+        ltrim(substr(rest, 2), '0123456789abcdefABCDEF-'), substr(rest, max(1, length(tail)) + 1))
+    FROM step WHERE state = 'replace number')
+  SELECT done || rest FROM step WHERE state = 'find number' AND rest NOT GLOB '*[0-9]*')) AS error_group
+FROM (
+  SELECT
+    queue, id AS job_id, died_at,
+    -- The line break is found in bytes, because instr and substr count characters differently in invalid UTF-8.
+    substr(CAST(substr(CAST(last_error || char(10) AS blob), 1, instr(CAST(last_error || char(10) AS blob), x'0a') - 1) AS text), 1, 4000)
+      AS line,
+    'abcdefghijklmnopqrstuvwxyz0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ' AS alnum,
+    '[0-9a-fA-F-][0-9a-fA-F-][0-9a-fA-F-][0-9a-fA-F-]*' AS four_hex
+  FROM __alkstore_dead_job);
+
 CREATE VIEW alkstore_queue_stats AS
 SELECT
   queue,
@@ -2130,6 +2219,19 @@ WHERE w.seen_at BETWEEN c.now - 30 AND c.now AND w.handlers IS NOT NULL;
 CREATE VIEW alkstore_activity AS
 SELECT minute, queue, workers, done, retried, failed, waited, took FROM __alkstore_activity;
 
+CREATE VIEW __alkstore_held_queues AS
+SELECT l.queue, l.concurrency, l.rate, l.per_s
+FROM alkstore_limits l JOIN alkstore_limit_usage u ON u.queue = l.queue
+LEFT JOIN (
+  SELECT queue, sum(max(handlers, 0)) AS handlers
+  FROM (SELECT queue, handlers + busy - sum(busy) OVER (PARTITION BY worker_id) AS handlers FROM alkstore_workers)
+  GROUP BY queue) w ON w.queue = l.queue
+WHERE u.has_backlog AND (
+  u.held_by = 'concurrency' OR w.handlers >= l.concurrency
+  OR u.held_by = 'rate' AND (
+    w.queue IS NOT NULL OR l.queue NOT IN (SELECT queue FROM alkstore_activity)
+    OR l.queue IN (SELECT queue FROM alkstore_queue_stats WHERE processing > 0)));
+
 CREATE VIEW __alkstore_missing(kind, name) AS
 SELECT kind.key, name.value
 FROM json_each('{
@@ -2151,8 +2253,9 @@ FROM json_each('{
     "__alkstore_check_public_name", "__alkstore_check_request", "__alkstore_check_stream_name", "__alkstore_check_target",
     "__alkstore_claim", "__alkstore_claim_fitting", "__alkstore_claimable", "__alkstore_clock", "__alkstore_delete_receipt",
     "__alkstore_discard", "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule", "__alkstore_forget_event",
-    "__alkstore_held", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
-    "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_serial_key", "__alkstore_missing",
+    "__alkstore_held", "__alkstore_held_queues", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
+    "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_serial_key",
+    "__alkstore_missing",
     "__alkstore_move", "__alkstore_next_due_of", "__alkstore_offer", "__alkstore_offer_once", "__alkstore_past_activity",
     "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins", "__alkstore_prune_locks",
     "__alkstore_record_admitted", "__alkstore_refuse_payload", "__alkstore_release", "__alkstore_save_schedule",
@@ -2222,19 +2325,7 @@ work AS MATERIALIZED (
     LIMIT -1)  -- prevents flattening, which would compute the condition again for each use
   GROUP BY queue, condition, worker_id, silent
 ),
-held AS MATERIALIZED (
-  SELECT l.queue, l.concurrency, l.rate, l.per_s
-  FROM alkstore_limits l JOIN alkstore_limit_usage u ON u.queue = l.queue
-  LEFT JOIN (
-    SELECT queue, sum(max(handlers, 0)) AS handlers
-    FROM (SELECT queue, handlers + busy - sum(busy) OVER (PARTITION BY worker_id) AS handlers FROM alkstore_workers)
-    GROUP BY queue) w ON w.queue = l.queue
-  WHERE u.has_backlog AND (
-    u.held_by = 'concurrency' OR w.handlers >= l.concurrency
-    OR u.held_by = 'rate' AND (
-      w.queue IS NOT NULL OR l.queue NOT IN (SELECT queue FROM alkstore_activity)
-      OR l.queue IN (SELECT queue FROM work WHERE condition = 'processing')))
-),
+held AS MATERIALIZED (SELECT * FROM __alkstore_held_queues),
 command AS NOT MATERIALIZED (
   SELECT queue, iif(
     (SELECT substr(j.payload, 1, 1000) GLOB '{*"task":*' FROM alkstore_jobs j WHERE j.job_id = w.job_id),
@@ -2256,29 +2347,13 @@ behind AS MATERIALIZED (
 errors AS (
   SELECT
     d.queue, coalesce(d.prune_at < c.now - 60, false) AS is_over,
-    substr(d.last_error, 1, min(500, instr(d.last_error || char(10), char(10)) - 1)) AS line, count(*) AS jobs,
-    'abcdefghijklmnopqrstuvwxyz0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ' AS alnum
+    substr(d.last_error, 1, min(4000, instr(d.last_error || char(10), char(10)) - 1)) AS line, count(*) AS jobs, max(d.id) AS job_id
   FROM __alkstore_clock c CROSS JOIN __alkstore_dead_job d GROUP BY d.queue, is_over, line
 ),
 dead AS MATERIALIZED (
   SELECT queue, is_over, min(substr(line, 1, 100)) AS error, max(substr(line, 1, 100)) AS other_error, sum(jobs) AS jobs
   FROM errors
-  GROUP BY queue, is_over, substr(iif(instr(line, '@') + instr(line, '/') = 0, line, (
-    WITH RECURSIVE step(n, rest) AS (
-      SELECT 0, replace(line, 'url: /', 'url://')
-      UNION ALL
-      SELECT n + 1, CASE
-        WHEN instr(rest, '://') THEN
-          rtrim(substr(rest, 1, instr(rest, '://') - 1), alnum) || '*'
-          || ltrim(substr(rest, instr(rest, '://') + 3), alnum || char(63) || '/.=&%#:@_~+*$!,;()[]-')
-        WHEN substr(rest, instr(rest, '@') - 1, 1) GLOB '[A-Za-z0-9._+''-]'
-          AND ltrim(ltrim(substr(rest, instr(rest, '@') + 1), alnum || '-'), '.0123456789') GLOB '[A-Za-z]*' THEN
-          rtrim(substr(rest, 1, instr(rest, '@') - 1), alnum || '._+''-') || '*'
-          || ltrim(substr(rest, instr(rest, '@') + 1), alnum || '._+''-')
-        ELSE substr(rest, 1, instr(rest, '@') - 1) || char(10) || substr(rest, instr(rest, '@') + 1)
-      END
-      FROM step WHERE n < 500 AND instr(rest, '://') + instr(rest, '@') > 0)
-    SELECT rest FROM step WHERE n = 500 OR instr(rest, '://') + instr(rest, '@') = 0)), 1, 100)
+  GROUP BY queue, is_over, (SELECT g.error_group FROM __alkstore_jobs_by_error g WHERE g.job_id = errors.job_id)
 ),
 found(severity, finding, subject, since, detail, remedy) AS (
   SELECT

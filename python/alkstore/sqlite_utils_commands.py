@@ -15,9 +15,13 @@ from .cli.arguments import timestamp
 from .cli.payloads import enqueue_lines, read_payload
 from .engines.installers import SCHEMA_VERSION
 from .errors import AlkstoreError
+from .ops.connections import connect_views
 from .ops.durations import duration
+from .ops.job_search import JobFilter, find_pages
 from .store import open as open_store
 from .store import run_installer
+
+_PAGE_SIZE = 1000
 
 
 class _Group(click.Group):
@@ -114,14 +118,14 @@ def stats(path: str, **output: Any) -> None:
 @click.argument("queue", required=False)
 def jobs(path: str, queue: str | None, **output: Any) -> None:
     """List pending, running and dead jobs, optionally only those in QUEUE"""
-    _print_view(path, "alkstore_jobs", queue, output)
+    _print_jobs(path, "alkstore_jobs", JobFilter(queue), output)
 
 
 @_existing_database_path
 @click.argument("queue", required=False)
 def dead(path: str, queue: str | None, **output: Any) -> None:
     """List dead jobs with their last error, optionally only those in QUEUE"""
-    _print_view(path, "alkstore_dead_jobs", queue, output)
+    _print_jobs(path, "alkstore_dead_jobs", JobFilter(queue, "dead"), output)
 
 
 @_existing_database_path
@@ -132,15 +136,38 @@ def limits(path: str, queue: str | None, **output: Any) -> None:
 
 
 def _print_view(path: str, view: str, queue: str | None, output: dict[str, Any]) -> None:
-    from sqlite_utils.cli import query
+    _check_installed(path)
+    sql = f"SELECT * FROM {view} WHERE :value IS NULL OR queue = :value"
+    _print_query(path, sql, queue, output)
 
+
+def _print_jobs(path: str, view: str, filter: JobFilter, output: dict[str, Any]) -> None:
+    """Print the rows of a view for the matching jobs, in the order of `alkstore jobs`."""
+    _check_installed(path)
+    with connect_views(path, "alkstore") as views:
+        pages = find_pages(views, filter, page_size=_PAGE_SIZE)
+        job_ids = ",".join({str(job["job_id"]): None for page in pages for job in page.jobs})
+    # The literal list lets SQLite look up the jobs, and CROSS JOIN keeps the IDs in the outer loop.
+    sql = f"""
+        SELECT j.* FROM json_each(:value) i
+        CROSS JOIN (SELECT * FROM {view} WHERE job_id IN ({job_ids})) j ON j.job_id = i.value
+        ORDER BY i.key"""
+    _print_query(path, sql, f"[{job_ids}]", output)
+
+
+def _check_installed(path: str) -> None:
     with closing(sqlite_utils.Database(path)) as database:
         views = database.view_names()
     if "alkstore_version" not in views:
         raise click.ClickException(
             f"alkstore is not installed in {path}; run: sqlite-utils alkstore install {path}"
         )
-    sql = f"SELECT * FROM {view} WHERE :queue IS NULL OR queue = :queue"
+
+
+def _print_query(path: str, sql: str, value: str | None, output: dict[str, Any]) -> None:
+    """Let sqlite-utils run the query, because only its own commands apply its output options."""
+    from sqlite_utils.cli import query
+
     click.get_current_context().invoke(
-        query, path=path, sql=sql, param=[("queue", queue)], **output
+        query, path=path, sql=sql, param=[("value", value)], **output
     )

@@ -238,7 +238,7 @@ EXCEPTION WHEN OTHERS THEN
   RAISE;
 END $$;$outer$ AS outer \gset
 
--- Each public view, and each view of ops/job_order.sql, returns the rows of all shards. The doctor view also keeps its ORDER BY.
+-- Each public view, and each _jobs_by_* view, returns the rows of all shards. The doctor view also keeps its ORDER BY.
 SELECT format(
   $view$
 CREATE OR REPLACE FUNCTION alkstore_front.%1$I() RETURNS SETOF alkstore_front.%1$I LANGUAGE plproxy
@@ -253,6 +253,9 @@ COMMENT ON VIEW alkstore.%1$I IS %4$L;$view$,
   obj_description(v.oid, 'pg_class'), CASE v.relname WHEN 'doctor' THEN substring(pg_get_viewdef(v.oid), '( ORDER BY [^\n]*);$') END)
 FROM pg_catalog.pg_class v WHERE v.relnamespace = 'alkstore'::regnamespace AND v.relkind = 'v' AND v.relname !~ '^_(?!jobs_by_)'
 ORDER BY v.relname;
+
+-- The router evaluates this view itself, because a worker's queues can be on several shards.
+SELECT 'CREATE OR REPLACE VIEW alkstore._held_queues AS' || pg_get_viewdef('alkstore._held_queues'::regclass);
 
 -- The calls. Each wrapper has up to four steps: reject a write in a read-only transaction, call the inner function, send a
 -- wake-up notification, and return the result.
@@ -371,6 +374,10 @@ BEGIN
     -- Workers and the dashboard read the views on limits, and their role may have been granted its privileges by hand.
     SELECT format('GRANT SELECT ON alkstore.limits, alkstore.limit_usage TO %s', CASE had.grantee WHEN 0 THEN 'PUBLIC' ELSE had.grantee::regrole::text END)
     FROM had WHERE had.names && '{claim,outbox_claim,queue_stats}' AND 'limits' <> ALL (known)
+    UNION ALL
+    SELECT format('GRANT SELECT ON alkstore.%I TO %s', n.name, CASE had.grantee WHEN 0 THEN 'PUBLIC' ELSE had.grantee::regrole::text END)
+    FROM had JOIN (VALUES ('_held_queues', 'queue_stats'), ('_jobs_by_error', 'dead_jobs')) n (name, held) ON n.held = ANY (had.names)
+    WHERE n.name <> ALL (known)
     UNION ALL
     -- Schedulers and the dashboard also read the newer views on schedules.
     SELECT format(

@@ -131,6 +131,7 @@ SET LOCAL client_min_messages = warning;
 \ir ops/dead_jobs.sql
 \ir ops/jobs.sql
 \ir ops/job_order.sql
+\ir ops/error_groups.sql
 \ir ops/queue_stats.sql
 \ir ops/limits.sql
 \ir ops/schedules.sql
@@ -139,6 +140,7 @@ SET LOCAL client_min_messages = warning;
 \ir ops/consumers.sql
 \ir ops/workers.sql
 \ir ops/activity.sql
+\ir ops/held_queues.sql
 \ir ops/doctor/server.sql
 \ir ops/doctor/rights.sql
 \ir ops/doctor/sequences.sql

@@ -121,6 +121,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/ops/dead_jobs.sql
 .read sql/sqlite/ops/jobs.sql
 .read sql/sqlite/ops/job_order.sql
+.read sql/sqlite/ops/error_groups.sql
 .read sql/sqlite/ops/queue_stats.sql
 .read sql/sqlite/ops/limits.sql
 .read sql/sqlite/ops/schedules.sql
@@ -129,6 +130,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/ops/consumers.sql
 .read sql/sqlite/ops/workers.sql
 .read sql/sqlite/ops/activity.sql
+.read sql/sqlite/ops/held_queues.sql
 .read sql/sqlite/ops/doctor/objects.sql
 .read sql/sqlite/ops/doctor.sql
 

@@ -13,7 +13,6 @@ from functools import partial
 from itertools import accumulate, groupby, islice, pairwise
 from operator import itemgetter
 from tempfile import SpooledTemporaryFile
-from time import monotonic
 from typing import IO, TypeAlias, TypeVar
 
 from ..calls import batches
@@ -23,8 +22,8 @@ from ..errors import InvalidOption
 from ..outbox import Outbox
 from ..queue import Queue
 from ..store import Store
-from .dead_jobs import is_router, retrying
-from .job_search import JobFilter, find_jobs
+from .dead_jobs import retrying
+from .job_search import JobFilter, find_pages
 from .views import Views
 
 T = TypeVar("T")
@@ -90,6 +89,12 @@ def apply_to(store: Store, action: str, jobs: Iterable[Job]) -> Iterator[int]:
     return _in_batches(store, jobs, lambda batch, tx: _change(store, action, batch, tx))
 
 
+def apply_in(tx: Transaction, store: Store, action: str, jobs: Iterable[Job]) -> list[int]:
+    """Act on the given jobs in the caller's transaction. Returns the IDs that it changed."""
+    chunks = _chunks(sorted(jobs), batches.BATCH_SIZE)
+    return [job_id for chunk in chunks for job_id in _change(store, action, chunk, tx)]
+
+
 def matching_ids(
     views: Views, action: str, filter: JobFilter, time_limit_s: float | None = None
 ) -> Iterator[int]:
@@ -102,14 +107,10 @@ def matching_ids(
         filter = replace(filter, condition=_CONDITIONS[action])
     elif (filter.condition == "dead") != (_CONDITIONS[action] == "dead"):
         return
-    started_at, after, left_s = monotonic(), None, time_limit_s
-    while True:
-        page = find_jobs(views, filter, after=after, limit=batches.BATCH_SIZE, time_limit_s=left_s)
+    for page in find_pages(views, filter, page_size=batches.BATCH_SIZE, time_limit_s=time_limit_s):
         yield from (job["job_id"] for job in page.jobs)
-        if (after := page.next) is None:
-            return
-        if time_limit_s is not None and (left_s := started_at + time_limit_s - monotonic()) <= 0:
-            raise TimeoutError
+    if page.next is not None:
+        raise TimeoutError
 
 
 def dead_ids(
@@ -147,7 +148,7 @@ def apply_to_found(
     """Act on those jobs from a search that still match. Yields a count after each commit."""
     _check_action(action)
     matching = partial(_still_matching, views, action, filter, found_at)
-    if is_router(views.rows, views.connection):
+    if views.is_router:
         # A router reads all jobs for every query, and cannot roll a call back.
         chunks = _chunks(job_ids, _ROUTER_CHECK_JOBS)
         return apply_to(store, action, (job for chunk in chunks for job in matching(chunk)))
@@ -191,8 +192,8 @@ def _select(
     return sorted(retrying(views.rows)(sql, [*given.values()]))
 
 
-def _chunks(job_ids: Iterable[int], size: int) -> Iterator[list[int]]:
-    remaining = iter(job_ids)
+def _chunks(items: Iterable[T], size: int) -> Iterator[list[T]]:
+    remaining = iter(items)
     return iter(lambda: [*islice(remaining, size)], [])
 
 
@@ -250,12 +251,6 @@ def _decode(bound: str) -> tuple[int, list[int]]:
     raise InvalidOption(
         f"invalid_option: the confirmation {short_repr(bound)} is damaged; start the action again"
     )
-
-
-def revive_or_discard(store: Store, call: str, queue: str, job_ids: Iterable[int]) -> Iterator[int]:
-    """Revive or discard dead jobs. Yields how many jobs of each batch were still dead."""
-    queue_or_outbox(store, queue)
-    return batches.for_each_job(store._calls, store._engine.execute, call, queue, job_ids)
 
 
 def sweep(store: Store, queue: str) -> Iterator[tuple[int, int]]:

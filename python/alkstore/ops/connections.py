@@ -6,7 +6,7 @@ import os
 import re
 import sqlite3
 import time
-from collections.abc import Generator, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from typing import Any
 
@@ -19,8 +19,7 @@ from ..engines.sqlite.installation import inspect
 from ..errors import Busy, NotInstalled
 from ..store import Store, open, postgres_engine, validate_schema
 from ..target import Target, is_postgres, path, url
-from .dead_jobs import error_group, postgres_error_group
-from .views import PREVIEW_CHARS, Row, StepTimeout, Views
+from .views import StepTimeout, Views
 
 # How long a query waits for a locked PostgreSQL table. It matches the busy timeout on SQLite.
 _LOCK_TIMEOUT = "5s"
@@ -84,6 +83,11 @@ def _check_readable(inspection: Inspection, schema: str, unneeded: Sequence[str]
         raise inspection.error(schema)
 
 
+def _valid_text(text: bytes | None) -> str | None:
+    """Escape invalid bytes, so that the text survives a round trip through a URL."""
+    return None if text is None else text.decode("utf-8", "backslashreplace")
+
+
 def _has_match(text: bytes, pattern: str) -> bool:
     return re.search(pattern, text.decode("utf-8", "surrogateescape")) is not None
 
@@ -98,17 +102,15 @@ class _SqliteViews(Views):
     first_line_sql = """CAST(substr(
         CAST({0} || char(10) AS blob), 1, instr(CAST({0} || char(10) AS blob), x'0a') - 1
         ) AS text)"""
-    # The error is passed as a blob, because the driver rejects text that is not valid UTF-8.
-    error_group_sql = "error_group(CAST(last_error AS blob))"
-    payload_sql = "NULL"
-    omitted_column = "payload"
+    # The text is passed as a blob, because the driver rejects text that is not valid UTF-8.
+    error_group_sql = "valid_text(CAST(error_group AS blob))"
     regexp_sql = "has_match(CAST({0} AS blob), {1})"
     in_query_sql = "IN ({})"
     is_postgres = False
 
     def __init__(self, path: str) -> None:
         self.connection = _connect_sqlite(path)
-        self.connection.create_function("error_group", 1, error_group, deterministic=True)
+        self.connection.create_function("valid_text", 1, _valid_text, deterministic=True)
         self.connection.create_function("has_match", 2, _has_match, deterministic=True)
 
     def can_read(self, *names: str) -> bool:
@@ -159,18 +161,6 @@ class _SqliteViews(Views):
                 if self.connection.in_transaction:  # an error may have rolled it back
                     self.connection.execute("COMMIT")
 
-    def _jobs(
-        self, where: str, order: str, whole: bool, values: Sequence[str], limit: int | None
-    ) -> Generator[Row, None, None]:
-        # Payloads are fetched one job at a time. Otherwise the sort would first read every payload,
-        # including long ones that are stored elsewhere in the file. The lookups share the snapshot
-        # of the outer statement, which is still open.
-        text = "payload" if whole else f"substr(payload, 1, {PREVIEW_CHARS})"
-        sql = f"SELECT {text} FROM alkstore.jobs WHERE queue = %s AND job_id = %s"
-        for job in super()._jobs(where, order, whole, values, limit):
-            [(job["payload"],)] = self.rows(sql, (job["queue"], job["job_id"]))
-            yield job
-
 
 class _PostgresViews(Views):
     clock_sql = "SELECT alkstore._now() AS now"
@@ -179,8 +169,7 @@ class _PostgresViews(Views):
     from_unix_sql = "to_timestamp(%s)"
     find_function = "strpos"
     first_line_sql = "split_part({0}, chr(10), 1)"
-    error_group_sql = postgres_error_group("last_error")
-    payload_sql = "payload::text"
+    error_group_sql = "error_group"
     regexp_sql = "{0} ~ {1}"
     in_query_sql = "= ANY (ARRAY({}))"
     is_postgres = True

@@ -9,9 +9,10 @@ from __future__ import annotations
 import hashlib
 import json
 import math
+import sys
 import time
 from base64 import urlsafe_b64decode, urlsafe_b64encode
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, NamedTuple, TypeAlias
@@ -26,6 +27,8 @@ _MAX_CHARS = 1000
 _MAX_FOUND = 1000  # the most jobs that a step returns
 _MAX_EXAMINED = 10_000  # the most jobs that a step examines
 _ALL = 2**62
+# A router reads all jobs for every query, so it gets larger steps and pages.
+_MAX_FOUND_ON_ROUTER = 20_000
 _QUICK_STEP_S = 0.05  # the next step is larger if a step takes less than this
 _STEP_TIMEOUT_S = 0.5  # under a time limit, a slower step is repeated with fewer jobs
 _RETRIES = 3  # for a step that times out although it cannot be made smaller
@@ -151,7 +154,7 @@ def find_jobs(
 
     # One job more than the limit shows whether there is a next page.
     found: Matches = []
-    wanted = min(limit + 1, _MAX_FOUND)
+    wanted = min(limit + 1, _MAX_FOUND_ON_ROUTER if views.is_router else _MAX_FOUND)
     step = partial(_step, views, filter, order, wanted, whole)
     pace = _Pace(views, wanted, is_timed=time_limit_s is not None)
     while True:
@@ -164,6 +167,34 @@ def find_jobs(
     cursor = None if position is None else encode(position, search)
     jobs = [job for _, job in found[:limit]]
     return JobPage(views.now(), jobs, cursor, cursor is not None and len(jobs) < limit)
+
+
+def find_pages(
+    views: Views,
+    filter: JobFilter,
+    *,
+    page_size: int,
+    after: str | None = None,
+    limit: int = sys.maxsize,
+    whole: bool = False,
+    time_limit_s: float | None = None,
+) -> Iterator[JobPage]:
+    """Yield the pages of `find_jobs` until the list ends, or `limit` jobs or the time is reached.
+
+    The last page has a cursor if more jobs may match. A job that changes may be yielded twice.
+    """
+    if views.is_router:
+        page_size = _MAX_FOUND_ON_ROUTER
+    started_at, left_s = time.monotonic(), time_limit_s
+    while True:
+        size = min(limit, page_size)
+        page = find_jobs(views, filter, after=after, limit=size, whole=whole, time_limit_s=left_s)
+        yield page
+        after, limit = page.next, limit - len(page.jobs)
+        if time_limit_s is not None:
+            left_s = started_at + time_limit_s - time.monotonic()
+        if after is None or not limit or (left_s is not None and left_s <= 0):
+            return
 
 
 def _step(

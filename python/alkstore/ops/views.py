@@ -5,14 +5,14 @@ from __future__ import annotations
 import json
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Generator, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, suppress
 from functools import cached_property
 from typing import Any, TypeAlias
 
 from ..engines.installers import SCHEMA_VERSION, parse_version
 from ..errors import Busy
-from .dead_jobs import Query, id_ranges, is_router, largest_groups, retrying
+from .dead_jobs import Query, id_ranges, largest_groups, retrying
 
 Row: TypeAlias = dict[str, Any]
 
@@ -42,15 +42,15 @@ _SCHEDULE_COLUMNS = (
     *("name", "spec", "queue", "payload", "priority", "max_attempts", "expires_s", "next_run_at"),
     *("last_error", "created_at", "unique_key", "serial_key"),
 )
-_TEXT_COLUMNS = ("payload", "retry_error", "last_error")
 # Lists truncate payloads, and the first lines of errors, to this many characters. That is more
 # than a table shows.
 PREVIEW_CHARS = 1000
 NEXT_RUNS = 3  # that are listed for each schedule
 
-# The largest bigint, used as a LIMIT or an upper bound that excludes nothing.
+# The largest bigint, used as an upper bound that excludes nothing.
 _MAX_BIGINT = 2**63 - 1
 _IN_RANGE = "job_id > %s AND job_id <= %s"
+_IS_ROUTER = "SELECT to_regnamespace('alkstore_front') IS NOT NULL"
 
 _STREAM_COLUMNS = (
     *("stream", "first_offset", "last_offset", "first_published_at", "last_published_at"),
@@ -61,35 +61,7 @@ _STREAMS_SOURCE = """
 LEFT JOIN alkstore.streams USING (stream) LEFT JOIN alkstore.consumers USING (stream)
 ORDER BY stream, consumer"""
 
-_JOBS_QUERY = """
-SELECT {now}, {columns}
-FROM (
-  SELECT {stored}, ({clock}) AS now FROM alkstore.jobs WHERE queue = %s AND {where}
-  ORDER BY {order} LIMIT %s
-) page
-ORDER BY {order}"""
-
-# Claimable jobs come first, in claim order. They are followed by delayed and running jobs in the
-# order in which they become due, then jobs blocked by their serial key, and finally expired jobs.
-_CLAIM_ORDER = """
-  CASE condition
-    WHEN 'ready' THEN 1 WHEN 'lapsed' THEN 1 WHEN 'waiting' THEN 3 WHEN 'expired' THEN 4 ELSE 2 END,
-  CASE WHEN condition IN ('delayed', 'processing') THEN coalesce(claim_expires_at, run_at) END,
-  priority DESC, run_at, job_id"""
 _PERIODS = {1: "second", 60: "minute", 3600: "hour", 86400: "day"}
-
-# A worker's handlers that are busy with its other queues cannot fill this queue's slots.
-USAGE_COLUMNS = ("queue", *LIMIT_COLUMNS, "has_backlog", "held_by", "handlers", "has_check_ins")
-USAGE_SOURCE = """
-(SELECT l.*, u.has_backlog, u.held_by, w.handlers,
-   l.queue IN (SELECT queue FROM alkstore.activity) AS has_check_ins
- FROM alkstore.limits l JOIN alkstore.limit_usage u ON u.queue = l.queue
- LEFT JOIN (
-   SELECT queue, sum(CASE WHEN handlers > 0 THEN handlers ELSE 0 END) AS handlers
-   FROM (
-     SELECT queue, handlers + busy - sum(busy) OVER (PARTITION BY worker_id) AS handlers
-     FROM alkstore.workers) w
-   GROUP BY queue) w ON w.queue = l.queue) limited"""
 
 # A task's name is recognized within this many characters from the start of the payload.
 TASK_CHARS = 65536
@@ -123,9 +95,7 @@ class Views(ABC):
     from_unix_sql: str  # converts a parameter in Unix seconds to a timestamp
     find_function: str  # the function that finds a substring
     first_line_sql: str  # the first line of the column {0}
-    error_group_sql: str  # last_error without the parts that vary between jobs
-    payload_sql: str  # the expression that job lists select as the payload
-    omitted_column = ""  # a column that job lists do not read from the view
+    error_group_sql: str  # the column error_group, as valid Unicode
     install_command = "alkstore install"  # the command that upgrades the schema
     regexp_sql: str  # true if the text {0} contains a match of the regular expression {1}
     in_query_sql: str  # follows a column, and looks up each result of the query {} in its index
@@ -134,7 +104,7 @@ class Views(ABC):
     @cached_property
     def is_router(self) -> bool:
         """True for a PL/Proxy router, whose views fetch all rows of all shards for every query."""
-        return is_router(self.rows, self.connection)
+        return self.is_postgres and [*self.rows(_IS_ROUTER, ())] == [(True,)]
 
     @abstractmethod
     def can_read(self, *names: str) -> bool:
@@ -198,7 +168,7 @@ class Views(ABC):
         """Return one row per queue that has jobs, workers, limits or recent activity, by name.
 
         `done_per_minute` refers to the last full minute. `held` is true if the queue's limit holds
-        back its jobs. SQL: queue_stats, workers, activity, limits, limit_usage.
+        back its jobs. SQL: queue_stats, workers, activity, limits, _held_queues.
         """
         columns = ("queue", *COUNTS, "oldest_ready_at", "paused")
         with self.snapshot():
@@ -206,8 +176,12 @@ class Views(ABC):
             _, workers = self.workers()
             _, activity = self.activity(2)
             # A role that was granted the other views by hand gets its stats without limits.
-            sees_limits = self.can_read("limits", "limit_usage")
-            limits = self._select(USAGE_COLUMNS, USAGE_SOURCE)[1] if sees_limits else []
+            limits = self.limits()[1] if self.can_read("limits") else []
+            held = set()
+            if limits and self.can_read("_held_queues"):
+                held = {
+                    name for (name,) in self.rows("SELECT queue FROM alkstore._held_queues", ())
+                }
         queues = {
             row["queue"]: {**EMPTY_STATS, **row, "paused": bool(row["paused"])} for row in counts
         }
@@ -216,10 +190,9 @@ class Views(ABC):
         for row in activity:
             if row["minute"] == now // 60 * 60 - 60:
                 queues.setdefault(row["queue"], dict(EMPTY_STATS))["done_per_minute"] = row["done"]
-        for usage in limits:
-            row = queues.setdefault(usage["queue"], dict(EMPTY_STATS))
-            row |= {name: usage[name] for name in LIMIT_COLUMNS}
-            row["held"] = is_held(usage, row["processing"])
+        for limit in limits:
+            name = limit["queue"]
+            queues.setdefault(name, dict(EMPTY_STATS)).update(limit, held=name in held)
         return now, [{"queue": name, **queues[name]} for name in sorted(queues)]
 
     def limits(self) -> tuple[int, list[Row]]:
@@ -288,13 +261,14 @@ class Views(ABC):
         """Group the dead jobs of one queue, or of all queues, by similar error, largest first.
 
         `error` is the text that a group has in common. `last_error` and `payload` are shortened as
-        in job lists, and belong to `job_id`, the newest job of the group. SQL: dead_jobs.
+        in job lists, and belong to `job_id`, the newest job of the group.
+        SQL: _jobs_by_error, dead_jobs.
         """
         sql = f"""
             SELECT queue, {self.error_group_sql}, count(*),
               {self.to_unix_sql.format("min(died_at)")},
               {self.to_unix_sql.format("max(died_at)")}, max(job_id)
-            FROM alkstore.dead_jobs WHERE {_IN_RANGE} AND (queue = %s OR %s) GROUP BY 1, 2"""
+            FROM alkstore._jobs_by_error WHERE {_IN_RANGE} AND (queue = %s OR %s) GROUP BY 1, 2"""
         with self.snapshot():
             groups = largest_groups(self._scan_dead(self.rows, sql, queue, queue is None), limit)
             sql = f"""
@@ -308,55 +282,37 @@ class Views(ABC):
             }
             return self.now(), [g._asdict() | newest[g.queue, g.job_id] for g in groups]
 
-    def dead_ids(
-        self, queue: str, error: str, before: int | None, *, by_group: bool = False
-    ) -> Iterator[int]:
+    def dead_ids(self, queue: str, error: str, before: int | None) -> Iterator[int]:
         """Yield the IDs of jobs that died before `before` with `error` in their last_error.
 
-        With `by_group`, `error` is the text of a group from dead_errors. The IDs are unique and
-        ascending. SQL: dead_jobs.
+        The IDs are unique and ascending. SQL: dead_jobs.
         """
-        where = (
-            f"{self.error_group_sql} = %s"
-            if by_group
-            else f"{self.find_function}(last_error, %s) > 0"
-        )
         sql = f"""
             SELECT job_id FROM alkstore.dead_jobs
-            WHERE {_IN_RANGE} AND queue = %s AND {where}
+            WHERE {_IN_RANGE} AND queue = %s AND {self.find_function}(last_error, %s) > 0
               AND {self.to_unix_sql.format("died_at")} < %s
             ORDER BY job_id"""
         before = _MAX_BIGINT if before is None else before
         found = self._scan_dead(retrying(self.rows), sql, queue, error, before)
         return (job_id for (job_id,) in found)
 
+    def error_group(self, queue: str, error: str) -> Iterator[tuple[int, int]]:
+        """Yield died_at and the ID of each job in a group from dead_errors, in the order of IDs."""
+        sql = f"""
+            SELECT {self.to_unix_sql.format("died_at")}, job_id FROM alkstore._jobs_by_error
+            WHERE {_IN_RANGE} AND queue = %s AND {self.error_group_sql} = %s ORDER BY job_id"""
+        return self._scan_dead(retrying(self.rows), sql, queue, error)
+
     def _scan_dead(self, query: Query, sql: str, *values: Any) -> Iterator[tuple[Any, ...]]:
         """Run a query for each range of dead jobs. Its first two parameters are the range."""
-        for id_range in id_ranges(query, is_postgres=self.is_postgres):
+        for id_range in id_ranges(query, is_router=self.is_router):
             # Fetched whole, so that no statement stays open if the caller stops early.
             yield from [*query(sql, (*id_range, *values))]
 
-    def live(self, queue: str, limit: int | None, *, whole: bool) -> Generator[Row, None, None]:
-        """Yield live jobs in claim order. SQL: jobs.
-
-        Unless `whole`, errors are cut to their first line and long texts are truncated.
-        """
-        return self._jobs("state <> 'dead'", _CLAIM_ORDER, whole, [queue], limit)
-
-    def dead(
-        self, queue: str, limit: int | None, *, whole: bool, group: str | None = None
-    ) -> Generator[Row, None, None]:
-        """Yield dead jobs, newest first. `group` selects one from dead_errors. SQL: jobs."""
-        where, values = "state = 'dead'", [queue]
-        if group is not None:
-            where += f" AND {self.error_group_sql} = %s"
-            values.append(group)
-        return self._jobs(where, "died_at DESC, job_id DESC", whole, values, limit)
-
     def job(self, queue: str, job_id: int) -> Row | None:
         """Return a live or dead job, or None if the queue has no job with that ID. SQL: jobs."""
-        rows = list(self._jobs(f"job_id = {job_id:d}", "job_id", True, [queue], 1))
-        return rows[0] if rows else None
+        jobs = self.jobs([job_id], f"queue = {self.literal(queue)}", whole=True)
+        return jobs[0] if jobs else None
 
     def jobs(self, job_ids: Sequence[int], where: str, *, whole: bool) -> list[Row]:
         """Return the jobs with these IDs that meet an SQL condition, in any order. SQL: jobs.
@@ -364,6 +320,8 @@ class Views(ABC):
         Each row also has `now` and `task`. Unless `whole`, errors are cut to their first line and
         long texts are truncated.
         """
+        if not job_ids:
+            return []
         text = "CAST(payload AS text)"
         payload = text if whole else f"substr({text}, 1, {TASK_CHARS})"
         columns = (payload if c == "payload" else self._column_sql(c, whole) for c in _JOB_COLUMNS)
@@ -378,30 +336,12 @@ class Views(ABC):
                 job["payload"] = job["payload"][:PREVIEW_CHARS]
         return jobs
 
-    def _jobs(
-        self, where: str, order: str, whole: bool, values: Sequence[str], limit: int | None
-    ) -> Generator[Row, None, None]:
-        sql = _JOBS_QUERY.format(
-            now=self.to_unix_sql.format("now"),
-            columns=", ".join(self._column_sql(column, whole) for column in _JOB_COLUMNS),
-            stored=", ".join(column for column in _JOB_COLUMNS if column != self.omitted_column),
-            clock=self.clock_sql,
-            where=where,
-            order=order,
-        )
-        for row in self.rows(sql, (*values, _MAX_BIGINT if limit is None else limit)):
-            yield dict(zip(("now", *_JOB_COLUMNS), row, strict=True))
-
     def _column_sql(self, column: str, whole: bool) -> str:
         if column.endswith("_at"):
             return self.to_unix_sql.format(column)
-        if column not in _TEXT_COLUMNS:
+        if whole or column not in ("retry_error", "last_error"):
             return column
-        if column == "payload":
-            text = self.payload_sql
-        else:
-            text = column if whole else self.first_line_sql.format(column)
-        return text if whole else f"substr({text}, 1, {PREVIEW_CHARS})"
+        return f"substr({self.first_line_sql.format(column)}, 1, {PREVIEW_CHARS})"
 
 
 def _version_mismatch(schema: str, install: str) -> Iterator[Row]:
@@ -420,24 +360,6 @@ def _version_mismatch(schema: str, install: str) -> Iterator[Row]:
 def _parse_histogram(histogram: Any) -> list[int]:
     """Return a histogram as a list. SQLite stores it as JSON text."""
     return list(json.loads(histogram) if isinstance(histogram, str) else histogram)
-
-
-def is_held(usage: Mapping[str, Any], processing: int) -> bool:
-    """Return whether a queue's limit holds its backlog, so that more workers would not help.
-
-    `usage` is a row of USAGE_SOURCE, and `processing` is the number of running jobs. This is the
-    rule of doctor's finding "held by limit", without its wait of five minutes.
-    """
-    if not usage["has_backlog"]:
-        return False
-    concurrency, handlers = usage["concurrency"], usage["handlers"]
-    # A slot is free for a moment after each ack, so enough handlers count as full slots.
-    if usage["held_by"] == "concurrency" or (concurrency and (handlers or 0) >= concurrency):
-        return True
-    # A rate can stay used up long after the last worker has stopped. Only for workers that never
-    # check in is it the best sign that they are running.
-    has_worker = handlers is not None or processing > 0 or not usage["has_check_ins"]
-    return usage["held_by"] == "rate" and has_worker
 
 
 def describe_limit(limit: Mapping[str, Any]) -> str:

@@ -11,7 +11,7 @@ from starlette.datastructures import QueryParams
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
-from ..calls.arguments import at_least, integer, queue_argument, short_repr
+from ..calls.arguments import at_least, integer, short_repr
 from ..errors import AlkstoreError
 from ..ops import bulk
 from ..ops.connections import connect_views, open_existing_store
@@ -76,8 +76,7 @@ def _batches(
         yield store.trigger_schedule(params["schedule"]) is not None
         return
     queue = params["queue"]
-    [(kind, name)] = queue_argument(queue).items()
-    jobs = getattr(store, kind)(name)
+    jobs = bulk.queue_or_outbox(store, queue)
     if action == "sweep":
         yield from map(sum, bulk.sweep(store, queue))
     elif action in ("pause", "resume"):
@@ -85,14 +84,14 @@ def _batches(
     elif "error" in params and action != "cancel":
         # All jobs that died of the error, up to the last one that was shown. More may have died in
         # that same second, so `limit` caps a discard at the number that the user confirmed.
-        before = integer("until", int(params["until"]) + 1)
+        until = integer("until", int(params["until"]))
         limit = at_least(0, "limit", int(params["limit"])) if "limit" in params else None
         with connect_views(target, schema) as views:
-            job_ids = views.dead_ids(queue, params["error"], before, by_group=True)
-            yield from bulk.revive_or_discard(store, action, queue, islice(job_ids, limit))
+            group = views.error_group(queue, params["error"])
+            shown = ((queue, job_id) for died_at, job_id in group if died_at <= until)
+            yield from bulk.apply_to(store, action, islice(shown, limit))
     elif "id" in params:
-        job_id = int(params["id"])
-        yield jobs.cancel(job_id) if action == "cancel" else len(getattr(jobs, action)([job_id]))
+        yield from bulk.apply_to(store, action, [(queue, int(params["id"]))])
 
 
 # Confirms and performs an action on the selected jobs, or on all jobs that match a filter.

@@ -81,7 +81,8 @@ def app(
             raise HTTPException(
                 400, f"Cannot {action}: a parameter is invalid ({error})."
             ) from error
-        cache.clear()  # the next page must show the effect of the action
+        finally:
+            cache.clear()  # a failed action may also have changed some jobs
         # The next page reports the action (`did`) and how many items it affected (`took`).
         return RedirectResponse(
             page_url(ACTIONS[action], params.get("queue"), did=action, took=affected), 303

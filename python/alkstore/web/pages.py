@@ -8,7 +8,9 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, 
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import lru_cache, partial
+from heapq import nlargest
 from itertools import zip_longest
+from operator import itemgetter
 from threading import BoundedSemaphore
 from typing import Any, NamedTuple, TypeAlias, TypeVar, TypeVarTuple
 
@@ -173,14 +175,15 @@ def _group_findings(findings: Iterable[Row]) -> list[list[Row]]:
     return [*kinds.values()]
 
 
-def _read_live_jobs(views: Views, queue: str) -> tuple[int, list[Row]]:
-    return views.now(), [*views.live(queue, MAX_JOBS, whole=False)]
+def _read_live_jobs(views: Views, queue: str) -> JobPage:
+    return find_jobs(views, JobFilter(queue, "live"), limit=MAX_JOBS, time_limit_s=None)
 
 
 def _queue_page(cache: CachedViews, params: QueryParams) -> Context:
     name = params.get("queue", "")
     try:
-        overview, (now, jobs) = cache(_read_overview), cache(_read_live_jobs, name)
+        with bad_request():
+            page, overview = cache.job_list(_read_live_jobs, name), cache(_read_overview)
     except Busy as error:
         if not timed_out(error):
             raise
@@ -188,11 +191,11 @@ def _queue_page(cache: CachedViews, params: QueryParams) -> Context:
         return {"queue": {"queue": name, "paused": None}, "jobs": None}
     empty_queue = {"queue": name, **EMPTY_STATS, "hour": HourlyActivity()}
     return {
-        "now": now,
+        "now": page.now,
         "queue": overview.queues.get(name, empty_queue),
         "counts": COUNTS,
         "findings": _group_findings(row for row in overview.findings if row["subject"] == name),
-        "jobs": jobs,
+        "jobs": page.jobs,
     }
 
 
@@ -202,12 +205,14 @@ def _dead_page(cache: CachedViews, params: QueryParams) -> Context:
 
 
 def _read_error_group(views: Views, queue: str, error: str) -> tuple[int, list[Row]]:
-    return views.now(), [*views.dead(queue, MAX_JOBS, whole=False, group=error)]
+    newest = [job_id for _, job_id in nlargest(MAX_JOBS, views.error_group(queue, error))]
+    jobs = views.jobs(newest, "state = 'dead'", whole=False)
+    return views.now(), sorted(jobs, key=itemgetter("died_at", "job_id"), reverse=True)
 
 
 def _error_group_page(cache: CachedViews, params: QueryParams) -> Context:
     queue, error = params.get("queue", ""), params.get("error", "")
-    now, jobs = cache(_read_error_group, queue, error)
+    now, jobs = cache.job_list(_read_error_group, queue, error)
     # A group's text has "..." where its errors differ, so only a part of it can be searched for.
     common_text = max(re.split(r"\.{3,}", error), key=len).strip()
     return {"now": now, "queue": queue, "error": error, "jobs": jobs, "common_text": common_text}

@@ -120,6 +120,8 @@ BEGIN
       ('{0,10,0}', 'EXECUTE ON FUNCTION', '_now', '{schedules}'),
       ('{0,10,0}', 'SELECT ON', 'schedule_details', '{schedules}'),
       ('{0,10,0}', 'SELECT ON', 'planned_runs', '{schedules}'),
+      ('{0,10,0}', 'SELECT ON', '_held_queues', '{queue_stats}'),
+      ('{0,10,0}', 'SELECT ON', '_jobs_by_error', '{dead_jobs}'),
       ('{0,10,0}', 'SELECT ON', '_schedule_detail', '{_schedule}'),
       ('{0,10,0}', 'SELECT ON', '_planned_run', '{_schedule}')
     ) n (since, privilege, item, held) ON g.name = ANY (n.held)

@@ -17,19 +17,12 @@
 -- - `work` reads all live jobs once, and groups them by queue, condition and worker. `since` is when the group's oldest job
 --   entered that condition. `silent` is the number of claims of a suspected poison job: one that has no retry_error, and whose
 --   lease has expired at least twice. A single expired lease is not reported, because replacing the workers can cause it.
--- - `held` lists the queues whose backlog is held by their limit, so that more workers would not help. A slot is free for a
---   moment after each ack, so the concurrency also counts as reached if the workers have enough handlers to fill it, apart from
---   those that are busy with other queues. A rate can stay used up long after the last worker has stopped, so it counts only with
---   a worker or a running job, or if no worker has ever checked in. python/alkstore/ops/views.py applies the same rule.
 -- - `command` is the command that serves each queue, judging by one of its jobs. `alkstore work` would ack a task's job without
 --   running the task. Its text is split at the colon, which migration tools would read as a placeholder.
 -- - `behind` counts the claimable jobs of each queue, and names the finding that applies if they have waited too long.
 -- - `errors` groups the dead jobs by the first line of their error. `is_over` marks those that are more than a minute past
 --   their retention period.
--- - `dead` merges the errors whose first 100 characters are equal without URLs and email addresses. SQLite has no regular
---   expressions, so each `step` trims the characters around one :// or @. An @ that is not part of an address becomes a line
---   break. The number of steps is limited, because substr and instr count characters differently in invalid UTF-8.
---   char(63) is a question mark, which some migration tools would take for a placeholder.
+-- - `dead` merges the errors of each group. Finding a job's group is slow, so it is done for only one job of each row of `errors`.
 -- - `found` has one branch per check. Its thresholds are in seconds, and docs/contract.md lists them. If a finding has a
 --   `since`, the final SELECT puts the elapsed time ("2 minutes") in front of its detail.
 --
@@ -59,19 +52,7 @@ work AS MATERIALIZED (
     LIMIT -1)  -- prevents flattening, which would compute the condition again for each use
   GROUP BY queue, condition, worker_id, silent
 ),
-held AS MATERIALIZED (
-  SELECT l.queue, l.concurrency, l.rate, l.per_s
-  FROM alkstore_limits l JOIN alkstore_limit_usage u ON u.queue = l.queue
-  LEFT JOIN (
-    SELECT queue, sum(max(handlers, 0)) AS handlers
-    FROM (SELECT queue, handlers + busy - sum(busy) OVER (PARTITION BY worker_id) AS handlers FROM alkstore_workers)
-    GROUP BY queue) w ON w.queue = l.queue
-  WHERE u.has_backlog AND (
-    u.held_by = 'concurrency' OR w.handlers >= l.concurrency
-    OR u.held_by = 'rate' AND (
-      w.queue IS NOT NULL OR l.queue NOT IN (SELECT queue FROM alkstore_activity)
-      OR l.queue IN (SELECT queue FROM work WHERE condition = 'processing')))
-),
+held AS MATERIALIZED (SELECT * FROM __alkstore_held_queues),
 command AS NOT MATERIALIZED (
   SELECT queue, iif(
     (SELECT substr(j.payload, 1, 1000) GLOB '{*"task":*' FROM alkstore_jobs j WHERE j.job_id = w.job_id),
@@ -93,29 +74,13 @@ behind AS MATERIALIZED (
 errors AS (
   SELECT
     d.queue, coalesce(d.prune_at < c.now - 60, false) AS is_over,
-    substr(d.last_error, 1, min(500, instr(d.last_error || char(10), char(10)) - 1)) AS line, count(*) AS jobs,
-    'abcdefghijklmnopqrstuvwxyz0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ' AS alnum
+    substr(d.last_error, 1, min(4000, instr(d.last_error || char(10), char(10)) - 1)) AS line, count(*) AS jobs, max(d.id) AS job_id
   FROM __alkstore_clock c CROSS JOIN __alkstore_dead_job d GROUP BY d.queue, is_over, line
 ),
 dead AS MATERIALIZED (
   SELECT queue, is_over, min(substr(line, 1, 100)) AS error, max(substr(line, 1, 100)) AS other_error, sum(jobs) AS jobs
   FROM errors
-  GROUP BY queue, is_over, substr(iif(instr(line, '@') + instr(line, '/') = 0, line, (
-    WITH RECURSIVE step(n, rest) AS (
-      SELECT 0, replace(line, 'url: /', 'url://')
-      UNION ALL
-      SELECT n + 1, CASE
-        WHEN instr(rest, '://') THEN
-          rtrim(substr(rest, 1, instr(rest, '://') - 1), alnum) || '*'
-          || ltrim(substr(rest, instr(rest, '://') + 3), alnum || char(63) || '/.=&%#:@_~+*$!,;()[]-')
-        WHEN substr(rest, instr(rest, '@') - 1, 1) GLOB '[A-Za-z0-9._+''-]'
-          AND ltrim(ltrim(substr(rest, instr(rest, '@') + 1), alnum || '-'), '.0123456789') GLOB '[A-Za-z]*' THEN
-          rtrim(substr(rest, 1, instr(rest, '@') - 1), alnum || '._+''-') || '*'
-          || ltrim(substr(rest, instr(rest, '@') + 1), alnum || '._+''-')
-        ELSE substr(rest, 1, instr(rest, '@') - 1) || char(10) || substr(rest, instr(rest, '@') + 1)
-      END
-      FROM step WHERE n < 500 AND instr(rest, '://') + instr(rest, '@') > 0)
-    SELECT rest FROM step WHERE n = 500 OR instr(rest, '://') + instr(rest, '@') = 0)), 1, 100)
+  GROUP BY queue, is_over, (SELECT g.error_group FROM __alkstore_jobs_by_error g WHERE g.job_id = errors.job_id)
 ),
 found(severity, finding, subject, since, detail, remedy) AS (
   SELECT

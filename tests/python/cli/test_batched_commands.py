@@ -24,7 +24,7 @@ def small_batches(monkeypatch):
     set_batch_size(monkeypatch, 3)
 
 
-def test_matches_are_found_across_ranges_without_any(command, store, monkeypatch):
+def test_a_search_continues_past_ranges_without_matches(command, store, monkeypatch):
     queue, other = store.queue("q"), store.queue("other")
     rare = bury(queue, 2, "rare")
     others = bury(other, 7, "rare")

@@ -14,13 +14,13 @@ from tests.python.helpers.html import client
 from tests.python.helpers.workers import execute
 
 
-def test_all_is_well(command: Command, clock: Clock) -> None:
+def test_doctor_succeeds_without_findings(command: Command, clock: Clock) -> None:
     clock.hide()
     assert command("doctor") == (0, "all is well\n", "")
     assert command("doctor", "--json") == (0, "", "")
 
 
-def test_what_is_wrong_and_what_mends_it(
+def test_doctor_prints_findings_with_working_remedies(
     command: Command, store: alkstore.Store, engine: str, clock: Clock
 ) -> None:
     clock.hide()
@@ -63,7 +63,7 @@ WARNING  unswept: emails
     assert command("doctor")[1].startswith("WARNING  dead letters: emails\n")
 
 
-def test_what_would_repeat_work_stands_on_a_line_of_its_own(
+def test_the_comment_of_a_remedy_gets_its_own_line(
     command: Command, store: alkstore.Store, clock: Clock
 ) -> None:
     """Text in a name that looks like a comment does not split the statement."""
@@ -83,10 +83,10 @@ def test_what_would_repeat_work_stands_on_a_line_of_its_own(
     assert lines[8].startswith("  -- to retry them ")
 
 
-def test_a_remedy_can_be_pasted_whatever_python_thinks_of_a_character(
+def test_a_remedy_keeps_characters_that_python_considers_unprintable(
     command: Command, store: alkstore.Store, clock: Clock, target: str
 ) -> None:
-    """Such as one that is younger than this Python."""
+    """An example is a character that is newer than Python's Unicode tables."""
     clock.hide()
     store.queue("a\ue000\u3000b").enqueue(1, expires_s=1)
     store.queue("c\ue000").enqueue(1, expires_s=1)
@@ -98,7 +98,7 @@ def test_a_remedy_can_be_pasted_whatever_python_thinks_of_a_character(
     assert "unswept" not in command("doctor")[1]
 
 
-def test_nothing_printed_moves_the_cursor(
+def test_control_characters_are_escaped(
     command: Command, store: alkstore.Store, clock: Clock
 ) -> None:
     store.queue("a\x1b[2J\u202e\n").enqueue(1, expires_s=1)
@@ -115,7 +115,7 @@ def test_nothing_printed_moves_the_cursor(
         ("0.0.1", "old package", "-- Upgrade the alkstore Python package."),
     ],
 )
-def test_other_versions_that_work_together(
+def test_a_compatible_version_mismatch_is_a_notice(
     command: Command,
     clock: Clock,
     monkeypatch: pytest.MonkeyPatch,
@@ -138,10 +138,10 @@ NOTICE  {finding}: {min(schema, package)}
 
 
 @pytest.mark.parametrize("engine", ["postgres"])
-def test_the_upgrade_of_another_schema(
+def test_the_upgrade_remedy_names_a_custom_schema(
     command: Command, target: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Without its name it would be installed once more, beside the old one."""
+    """Without --schema, the command would create a second installation."""
     alkstore.install(target, schema="my jobs")
     monkeypatch.setattr(views, "SCHEMA_VERSION", "0.99.0")
     _, output, _ = command("doctor", "--schema", "my jobs")

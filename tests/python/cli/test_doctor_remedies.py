@@ -38,7 +38,7 @@ def findings(command: Command, finding: str) -> dict[str, str]:
 
 @contextmanager
 def typed(target: str, remedy: str) -> Iterator[None]:
-    """The command in the comment of a remedy, at work."""
+    """Run the command in the comment of a remedy until the block ends."""
     command = shell_command(remedy)
     path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
     environment = os.environ | {"ALKSTORE_URL": target, "PATH": path}
@@ -50,7 +50,7 @@ def typed(target: str, remedy: str) -> Iterator[None]:
     assert process.returncode == 0
 
 
-def test_a_command_mends_it(
+def test_the_shell_command_of_a_remedy_fixes_the_finding(
     command: Command, clock: Clock, store: Store, engine: str, target: str
 ) -> None:
     """[doctor]"""

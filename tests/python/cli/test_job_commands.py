@@ -44,7 +44,7 @@ payload
     )
 
 
-def test_get_tells_errors_whole(command: Command, store: alkstore.Store, clock: Clock) -> None:
+def test_get_prints_errors_in_full(command: Command, store: alkstore.Store, clock: Clock) -> None:
     queue = store.queue("q", max_attempts=2, dead_letter_retention_s=60)
     queue.enqueue(RawJson('{\n  "a": 1\n}'), expires_s=90)
     for error in ("first", "Traceback\n  line\x1b 2"):
@@ -139,17 +139,17 @@ def test_enqueue(command: Command, store: alkstore.Store, clock: Clock) -> None:
     assert (third.run_at, third.expires_at) == (after(60), after(90))
 
 
-def test_enqueue_what_stdin_says(
+def test_enqueue_reads_the_payload_from_stdin(
     command: Command, store: alkstore.Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     feed(monkeypatch, ' {"é":\n 1}\n'.encode())
     assert command("enqueue", "q", "-") == (0, "1\n", "")
     job = store.queue("q").get_job(1)
     assert job is not None
-    assert job.payload_text == ' {"é":\n 1}'  # but for the newline that ends a text file
+    assert job.payload_text == ' {"é":\n 1}'  # only the final newline is removed
 
 
-def test_enqueue_many(
+def test_enqueue_lines_adds_all_jobs_or_none(
     command: Command, store: alkstore.Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     queue = store.queue("q")
@@ -199,14 +199,16 @@ def test_enqueue_with_keys(command: Command, store: alkstore.Store) -> None:
         (("\udcff", "1"), "invalid_name: queue must be text"),
     ],
 )
-def test_enqueue_refused(
+def test_enqueue_refuses_invalid_arguments(
     capsys: pytest.CaptureFixture[str], command: Command, arguments: tuple[str, ...], says: str
 ) -> None:
     command("install")
     assert failure(capsys, "enqueue", *arguments).startswith(f"alkstore: {says}")
 
 
-def test_enqueue_what_is_no_text(command: Command, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_enqueue_refuses_input_that_is_not_utf_8(
+    command: Command, monkeypatch: pytest.MonkeyPatch
+) -> None:
     command("install")
     feed(monkeypatch, b'"\xff"')
     says = "alkstore: line 1: invalid_payload: the input is not UTF-8 text (byte 0xff); "

@@ -68,7 +68,7 @@ def test_search_results_show_queues_and_tasks(command, monkeypatch):
     )
     assert " 8  hooks --outbox  ready" in command("jobs", "--all-queues", "--id", "8")[1]
     assert re.search("dead +1m ago .* bounced ", command("jobs", "mail", "--condition", "dead")[1])
-    assert "TASK" not in command("jobs", "mail")[1]
+    assert command("jobs", "mail")[1].split()[:3] == ["ID", "TASK", "STATE"]
     assert command("dead", "mail", "--task", "x")[1] == "no matching dead jobs in queue mail\n"
 
 

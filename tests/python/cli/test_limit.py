@@ -136,17 +136,17 @@ def test_a_viewer_can_show_limits(capsys, roles, arguments):
     assert error.endswith("alkstore.grant_viewer\n")
 
 
-@pytest.mark.parametrize("views", ["alkstore.limits, alkstore.limit_usage", "alkstore.limit_usage"])
-def test_a_role_that_cannot_read_limits_keeps_its_stats(capsys, roles, views):
+@pytest.mark.parametrize(("views", "shown"), [("limits", None), ("_held_queues", 3)])
+def test_a_role_that_cannot_read_limits_keeps_its_stats(capsys, roles, views, shown):
     with alkstore.open(roles.pg_url) as store:
         store.queue("q").set_limit(concurrency=3)
         store.queue("q").enqueue(1)
     url = roles.create("viewer")
     assert "3 at once" in run(capsys, "stats", "--url", url)[1]
     role = sql.Identifier(conninfo_to_dict(url)["user"])
-    roles.owner.execute(sql.SQL(f"REVOKE ALL ON {views} FROM {{}}").format(role))
+    roles.owner.execute(sql.SQL(f"REVOKE ALL ON alkstore.{views} FROM {{}}").format(role))
     [stats] = objects(run(capsys, "stats", "--json", "--url", url)[1])
-    assert [(row["ready"], row["concurrency"]) for row in stats["queues"]] == [(1, None)]
+    assert [(row["ready"], row["concurrency"]) for row in stats["queues"]] == [(1, shown)]
     assert samples(run(capsys, "metrics", "--url", url)[1])["alkstore_jobs"]["q", "ready"] == 1
     for path in ("/", "/queue?queue=q"):
         assert client(web.app(url)).get(path).status_code == 200

@@ -26,10 +26,10 @@ reports      -       -        1           -        -         -       -        - 
     )
 
 
-def test_stats_of_workers_who_have_nothing_to_do(
+def test_stats_shows_idle_workers_and_the_last_full_minute(
     command: Command, store: alkstore.Store, clock: Clock
 ) -> None:
-    """What they did is counted a whole minute later, for a minute."""
+    """Finished jobs are shown during the minute after the one in which they finished."""
     check_in(store, "a", "q", 1, done=7)
     check_in(store, "b", "q", 1, done=5)
     clock.advance(20)  # a minute begins
@@ -44,7 +44,7 @@ def test_stats_of_workers_who_have_nothing_to_do(
     assert command("stats") == (0, "no jobs in any queue\n", "")
 
 
-def test_jobs_that_wait_for_their_turn(
+def test_waiting_jobs_are_counted_and_listed_in_serial_order(
     command: Command, store: alkstore.Store, clock: Clock
 ) -> None:
     queue = store.queue("q")
@@ -61,12 +61,12 @@ def test_jobs_that_wait_for_their_turn(
     listed = [line.split()[:3] for line in command("jobs", "q")[1].splitlines()[1:]]
     assert [(id, state) for id, state, _ in listed] == [
         *(("4", "delayed"), ("1", "processing")),
-        *(("3", "waiting"), ("2", "waiting"), ("5", "expired")),
+        *(("2", "waiting"), ("3", "waiting"), ("5", "expired")),
     ]
 
 
 def test_stats_of_paused_queues(command: Command, store: alkstore.Store, clock: Clock) -> None:
-    """One of them holds nothing."""
+    """A paused queue is listed even if it is empty."""
     store.queue("a").enqueue(1)
     for name in "ab":
         store.queue(name).pause()
@@ -82,7 +82,7 @@ b          -  paused        -           -        -         -
     )
 
 
-def test_stats_for_machines(command: Command, store: alkstore.Store, clock: Clock) -> None:
+def test_stats_as_json(command: Command, store: alkstore.Store, clock: Clock) -> None:
     trouble(store, clock)
     status, output, error = command("stats", "--json")
     assert (status, error) == (0, "")
@@ -116,12 +116,12 @@ def test_stats_for_machines(command: Command, store: alkstore.Store, clock: Cloc
     ]
 
 
-def test_stats_of_nothing(command: Command, clock: Clock) -> None:
+def test_stats_of_an_empty_database(command: Command, clock: Clock) -> None:
     assert command("stats") == (0, "no jobs in any queue\n", "")
     assert command("stats", "--json") == (0, '{"at": "2001-09-09T01:46:40Z", "queues": []}\n', "")
 
 
-def test_queues_in_the_order_of_their_bytes(command: Command, store: alkstore.Store) -> None:
+def test_stats_sorts_queues_by_code_point(command: Command, store: alkstore.Store) -> None:
     names = ["B", "_", "a", "a-b", "ab", "é", "中"]
     for name in reversed(names):
         store.queue(name).enqueue(1)
@@ -157,7 +157,9 @@ host-2:5   emails         now            8     3
 # -- jobs and dead --------------------------------------------------------------------------------
 
 
-def test_jobs_in_the_order_of_claims(command: Command, store: alkstore.Store, clock: Clock) -> None:
+def test_jobs_are_listed_in_claim_order(
+    command: Command, store: alkstore.Store, clock: Clock
+) -> None:
     trouble(store, clock)
     assert command("jobs", "emails") == (
         0,
@@ -182,7 +184,7 @@ ID  STATE       WHEN        ATTEMPTS  PRIORITY  WORKER/ERROR      PAYLOAD
     assert listed == [*one_by_one, 3]
 
 
-def test_jobs_for_machines(command: Command, store: alkstore.Store, clock: Clock) -> None:
+def test_jobs_as_json(command: Command, store: alkstore.Store, clock: Clock) -> None:
     trouble(store, clock)
     status, output, error = command("jobs", "emails", "--json")
     assert (status, error) == (0, "")
@@ -215,6 +217,7 @@ def test_jobs_for_machines(command: Command, store: alkstore.Store, clock: Clock
         "released": 0,
         "unique_key": None,
         "serial_key": None,
+        "task": None,
     }
 
 
@@ -247,7 +250,7 @@ ID  DIED       ATTEMPTS  ERROR            PAYLOAD
     ]
 
 
-def test_released_claims_are_no_attempts(command: Command, store: alkstore.Store) -> None:
+def test_released_claims_do_not_count_as_attempts(command: Command, store: alkstore.Store) -> None:
     queue = store.queue("q")
     queue.enqueue(1)
     for _ in range(2):
@@ -265,7 +268,7 @@ def test_no_jobs(command: Command, store: alkstore.Store) -> None:
     assert command("dead", "q", "--json") == (0, "", "")
 
 
-def test_twenty_jobs_unless_more_are_asked_for(command: Command, store: alkstore.Store) -> None:
+def test_lists_show_twenty_jobs_by_default(command: Command, store: alkstore.Store) -> None:
     queue = store.queue("q")
     queue.enqueue_batch(range(42))
     for job in queue.claim_batch("w", 21):
@@ -289,7 +292,9 @@ def test_twenty_jobs_unless_more_are_asked_for(command: Command, store: alkstore
             assert len(command(name, "q", *more)[1].splitlines()) == 22
 
 
-def test_a_long_list_is_a_table_for_each_thousand(command: Command, store: alkstore.Store) -> None:
+def test_a_long_list_is_split_into_tables_of_1000_rows(
+    command: Command, store: alkstore.Store
+) -> None:
     store.queue("q").enqueue_batch(range(2001))
     lines = command("jobs", "q", "--all")[1].splitlines()
     assert [number for number, line in enumerate(lines) if line.startswith(("ID", "  ID"))] == [
@@ -299,7 +304,9 @@ def test_a_long_list_is_a_table_for_each_thousand(command: Command, store: alkst
     assert len(lines) == 2006
 
 
-def test_long_texts_are_cut_in_tables_alone(command: Command, store: alkstore.Store) -> None:
+def test_long_texts_are_truncated_in_tables_but_not_in_json(
+    command: Command, store: alkstore.Store
+) -> None:
     queue = store.queue("q")
     payload = json.dumps("x" * 5000)
     queue.enqueue(RawJson(payload))
@@ -316,7 +323,7 @@ def test_long_texts_are_cut_in_tables_alone(command: Command, store: alkstore.St
     assert objects(command("dead", "q", "--json")[1])[0]["last_error"] == "e" * 65_536
 
 
-def test_nothing_printed_moves_the_cursor(command: Command, store: alkstore.Store) -> None:
+def test_control_characters_are_escaped(command: Command, store: alkstore.Store) -> None:
     name, shown = "a\x1b[2J\nb\u202e\x9b中", "a\\x1b[2J\\nb\\u202e\\x9b中"
     queue = store.queue(name)
     queue.enqueue(RawJson('\n["中", "\u2028\x7f"]\t'))
@@ -341,7 +348,7 @@ def test_nothing_printed_moves_the_cursor(command: Command, store: alkstore.Stor
 
 def test_tables_show_the_letters_that_json_escapes(command: Command, store: alkstore.Store) -> None:
     queue = store.queue("q")
-    # Left alone: a quote, a control, half of a pair, and what only looks like an escape.
+    # Quotes, control characters, lone surrogates and escaped backslashes stay escaped.
     texts = ["中文, Ä, 😀", '\x1b"', "\ud83d", "\\u00c4"]
     for text in texts:
         queue.enqueue([text])
@@ -360,7 +367,7 @@ def test_tables_show_the_letters_that_json_escapes(command: Command, store: alks
 def test_columns_line_up_under_wide_characters(command: Command, store: alkstore.Store) -> None:
     for name in ("中文", "e\u0301", "x" * 70, "中" * 35):
         store.queue(name).enqueue(1, delay_s=60)
-    # A terminal takes two cells for 中, and none for an accent of its own. No name is cut.
+    # A terminal takes two cells for 中, and none for a combining accent. No name is cut.
     assert command("stats")[1].splitlines() == [
         f"QUEUE{' ' * 65}  READY  OLDEST  DELAYED  PROCESSING  WORKERS  DONE/MIN",
         *(

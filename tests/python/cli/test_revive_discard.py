@@ -13,13 +13,13 @@ ASKED = "Permanently delete {} dead jobs from queue q? [y/N] "
 
 @pytest.fixture(params=["revive", "discard"])
 def call(request: pytest.FixtureRequest) -> tuple[str, ...]:
-    """Unasked."""
+    """Each command, in a form that does not ask for confirmation."""
     return {"revive": ("revive",), "discard": ("discard", "--yes")}[request.param]
 
 
 @pytest.fixture
 def queue(store: alkstore.Store, clock: Clock) -> alkstore.Queue:
-    """Jobs 1 to 4 died of these errors, 100 seconds apart; 5 is alive, and 6 another queue's."""
+    """Jobs 1 to 4 died of these errors, 100 seconds apart; 5 is pending, 6 in queue p."""
     queue = store.queue("q")
     for error in ("no route to host", "50% of it", "No route", "timeout: no route"):
         queue.enqueue(1)
@@ -55,7 +55,7 @@ def dead(queue: alkstore.Queue) -> list[int]:
     ],
     ids=str,
 )
-def test_which_jobs_are_meant(
+def test_ids_and_filters_select_the_jobs(
     command: Command,
     queue: alkstore.Queue,
     store: alkstore.Store,
@@ -69,7 +69,9 @@ def test_which_jobs_are_meant(
     assert dead(store.queue("p")) == [6]
 
 
-def test_what_becomes_of_them(command: Command, queue: alkstore.Queue) -> None:
+def test_a_revived_job_is_ready_and_a_discarded_job_is_deleted(
+    command: Command, queue: alkstore.Queue
+) -> None:
     says = '{"queue": "q", "revived": 1}\n'
     assert command("revive", "q", "2", "--json") == (0, says, "")
     says = '{"queue": "q", "discarded": 1}\n'
@@ -80,7 +82,7 @@ def test_what_becomes_of_them(command: Command, queue: alkstore.Queue) -> None:
     assert queue.get_job(3) is None
 
 
-def test_all_that_are_named_or_none(
+def test_one_unknown_id_leaves_all_jobs_unchanged(
     command: Command, queue: alkstore.Queue, call: tuple[str, ...]
 ) -> None:
     says = "alkstore: no dead job 5, 6 in queue q; no jobs were {}ed\n".format(
@@ -93,7 +95,7 @@ def test_all_that_are_named_or_none(
 @pytest.mark.parametrize(
     "choice", [(), ("1", "--all"), ("--all", "--error", "x"), ("1", "--before", "2030-01-01")]
 )
-def test_it_must_be_clear_which_are_meant(
+def test_jobs_must_be_selected_in_exactly_one_way(
     command: Command, queue: alkstore.Queue, call: tuple[str, ...], choice: tuple[str, ...]
 ) -> None:
     says = (
@@ -104,7 +106,7 @@ def test_it_must_be_clear_which_are_meant(
     assert dead(queue) == [1, 2, 3, 4]
 
 
-def test_discard_asks(
+def test_discard_asks_for_confirmation(
     command: Command, queue: alkstore.Queue, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for answer in (b"", b"\n", b"n\n", b"yesterday\n"):
@@ -122,7 +124,9 @@ def test_discard_asks(
     assert command("discard", "q", "--all") == (0, "dead jobs discarded: 0\n", "")
 
 
-def test_of_an_outbox(command: Command, store: alkstore.Store, clock: Clock) -> None:
+def test_the_jobs_of_an_outbox_are_revived_and_discarded(
+    command: Command, store: alkstore.Store, clock: Clock
+) -> None:
     mail = store.outbox("mail")
     ids = [mail.enqueue(n, expires_s=1) for n in range(3)]
     clock.advance(2)

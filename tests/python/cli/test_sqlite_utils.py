@@ -8,6 +8,7 @@ import subprocess
 import sys
 import tomllib
 from contextlib import closing, suppress
+from operator import itemgetter
 from pathlib import Path
 
 import pytest
@@ -53,7 +54,7 @@ def test_enqueue_reads_lines_durations_and_times(sqlite_path):
     lines = "1\r\n\r\n2\r\n".encode("utf-16")
     assert run(*enqueue, "-", "--lines", "--run-at", "2030-01-31", stdin=lines) == (0, "1\n2\n")
     assert run(*enqueue, "3", "--delay-s", "1h30m") == (0, "3\n")
-    *at_a_time, delayed = json.loads(run("jobs", sqlite_path)[1])
+    *at_a_time, delayed = sorted(json.loads(run("jobs", sqlite_path)[1]), key=itemgetter("job_id"))
     assert [(job["payload"], job["run_at"]) for job in at_a_time] == [(n, 1896048000) for n in "12"]
     assert delayed["run_at"] - delayed["created_at"] == 5400
     status, output = run(*enqueue, "4", "--expires-s", "1y")
@@ -73,6 +74,19 @@ def test_the_commands_install_enqueue_and_list(sqlite_path):
     assert column("last_error", "dead", sqlite_path, "it's") == ["broken"]
     assert column("last_error", "dead", sqlite_path, "q") == []
     assert run("stats", sqlite_path, "--csv")[1].splitlines()[2].startswith("q,1,0,")
+
+
+def test_jobs_are_listed_in_claim_order_and_dead_jobs_newest_first(sqlite_path):
+    with alkstore.open(sqlite_path) as store:
+        queue = store.queue("q")
+        queue.enqueue_batch([1, 2])
+        for job in queue.claim_batch("w", 2):
+            job.fail()
+        queue.enqueue(3, delay_s=3600)
+        queue.enqueue(4)
+        queue.enqueue(5, priority=1)
+    assert column("job_id", "jobs", sqlite_path, "q") == [5, 4, 3, 2, 1]
+    assert column("job_id", "dead", sqlite_path) == [2, 1]
 
 
 @pytest.mark.parametrize(

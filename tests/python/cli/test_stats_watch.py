@@ -43,7 +43,7 @@ def watching(target: str, *more: str) -> Iterator[subprocess.Popen[str]]:
             process.kill()
 
 
-def test_into_a_pipe(target: str, store: alkstore.Store) -> None:
+def test_a_pipe_gets_one_table_per_refresh(target: str, store: alkstore.Store) -> None:
     Clock(target)
     store.queue("q").enqueue(1)
     with watching(target) as process:
@@ -63,7 +63,7 @@ def test_into_a_pipe(target: str, store: alkstore.Store) -> None:
         assert process.stderr.read() == ""
 
 
-def test_a_line_for_each_round(target: str, store: alkstore.Store) -> None:
+def test_json_has_one_line_per_refresh(target: str, store: alkstore.Store) -> None:
     Clock(target)
     with watching(target, "--json") as process:
         assert process.stdout is not None
@@ -78,7 +78,7 @@ def test_a_line_for_each_round(target: str, store: alkstore.Store) -> None:
         assert queues[0]["ready"] == 1
 
 
-def test_a_reader_that_has_seen_enough(target: str, store: alkstore.Store) -> None:
+def test_a_closed_pipe_ends_the_command_quietly(target: str, store: alkstore.Store) -> None:
     with watching(target, "--json") as process:
         assert process.stdout is not None
         process.stdout.readline()
@@ -89,7 +89,7 @@ def test_a_reader_that_has_seen_enough(target: str, store: alkstore.Store) -> No
 
 
 class Screen:
-    """What a terminal of nine lines shows of a program that redraws."""
+    """Runs the command in a terminal of nine lines, and captures each redraw."""
 
     def __init__(self, target: str) -> None:
         self._ours, theirs = pty.openpty()
@@ -115,9 +115,9 @@ class Screen:
                 self._seen += os.read(self._ours, 65536).decode()
 
     def interrupted(self) -> int:
-        """The exit status after ctrl-C, to which a program that nobody reads would not come."""
+        """Send Ctrl-C and return the exit status. Reading keeps the process from blocking."""
         self.process.send_signal(signal.SIGINT)
-        with suppress(OSError):  # when it has let go of the terminal
+        with suppress(OSError):  # raised when the process closes the terminal
             while os.read(self._ours, 65536):
                 pass
         return self.process.wait(PATIENCE_S)
@@ -137,7 +137,7 @@ def screen(target: str, store: alkstore.Store) -> Iterator[Screen]:
     screen.close()
 
 
-def test_on_a_terminal(screen: Screen, store: alkstore.Store) -> None:
+def test_a_terminal_is_redrawn_within_its_height(screen: Screen, store: alkstore.Store) -> None:
     assert screen.until("QUEUE") == [
         "2001-09-09 01:46:40 UTC, every 0.05 s",
         "",
@@ -152,7 +152,7 @@ def test_on_a_terminal(screen: Screen, store: alkstore.Store) -> None:
     assert screen.interrupted() == 130
 
 
-def test_on_a_terminal_a_long_name_leaves_the_counts_their_place(
+def test_a_terminal_truncates_long_names_to_fit_the_counts(
     screen: Screen, store: alkstore.Store
 ) -> None:
     for name in ("notifications-for-mail-bulk", "notifications-for-mail-urgent", "通知" * 20):
@@ -195,7 +195,7 @@ def test_an_outage_with_output_into_a_pipe(target: str, store: alkstore.Store) -
 
 
 @pytest.mark.parametrize("engine", ["postgres"])
-def test_a_database_that_is_away_at_the_start(target: str, store: alkstore.Store) -> None:
+def test_an_outage_at_the_start_is_an_error(target: str, store: alkstore.Store) -> None:
     with outage(target), watching(target) as process:
         assert process.wait(PATIENCE_S) == 1
         assert process.stdout is not None
@@ -203,7 +203,7 @@ def test_a_database_that_is_away_at_the_start(target: str, store: alkstore.Store
 
 
 @pytest.mark.parametrize("engine", ["sqlite"])
-def test_a_file_that_is_busy(
+def test_a_busy_sqlite_file_is_retried(
     target: str,
     store: alkstore.Store,
     capsys: pytest.CaptureFixture[str],

@@ -9,8 +9,8 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from alkstore import Store
-from alkstore.ops.job_search import JobFilter, JobPage, find_jobs
-from alkstore.ops.views import Views
+from alkstore.ops.job_search import JobFilter, JobPage, find_jobs, find_pages
+from alkstore.ops.views import Row, Views
 
 PAGE = 50
 FEW = 120  # enough for a second page
@@ -118,6 +118,11 @@ def deep_page(views: Views, mix: str, skipped: int) -> Callable[[], JobPage]:
     filter = JobFilter(queue=queue, condition="delayed" if kind == "crowded" else kind)
     after = find_jobs(views, filter, limit=skipped, time_limit_s=None).next
     return lambda: find_jobs(views, filter, after=after, limit=PAGE, time_limit_s=None)
+
+
+def all_jobs(views: Views, queue: str, condition: str) -> list[Row]:
+    found = find_pages(views, JobFilter(queue, condition), page_size=PAGE, whole=True)
+    return [job for page in found for job in page.jobs]
 
 
 def cost(views: Views, read: Callable[[], object]) -> int:

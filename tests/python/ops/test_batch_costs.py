@@ -14,7 +14,7 @@ BATCH = 10
 BACKLOG = 20_000
 # The most that one statement may cost: about twice the measured value.
 LIMITS = {
-    "sqlite": {"search": 800, "revive": 5000, "discard": 2000, "sweep": 3600, "trim": 1200},
+    "sqlite": {"search": 1900, "revive": 5000, "discard": 2000, "sweep": 3600, "trim": 1200},
     "postgres": {"search": 8, "revive": 350, "discard": 160, "sweep": 230, "trim": 150},
 }
 
@@ -79,19 +79,20 @@ def test_the_cost_of_a_batch(store, engine, target, clock, monkeypatch):
         for search in (
             lambda: list(views.dead_ids("dead", "a rare error", None)),
             lambda: list(views.dead_ids("a small queue", "", None)),
+            lambda: list(views.error_group("dead", "a rare error")),
             lambda: views.dead_errors("dead", 50),
         ):
             costs.clear()
             with pytest.raises(Enough):
                 search()
             most["search"] = max(most.get("search", 0), *costs)
+
+        def dead_jobs():
+            return (("dead", job_id) for job_id in views.dead_ids("dead", "", None))
+
         for name, batches in {
-            "revive": bulk.revive_or_discard(
-                store, "revive", "dead", views.dead_ids("dead", "", None)
-            ),
-            "discard": bulk.revive_or_discard(
-                store, "discard", "dead", views.dead_ids("dead", "", None)
-            ),
+            "revive": bulk.apply_to(store, "revive", dead_jobs()),
+            "discard": bulk.apply_to(store, "discard", dead_jobs()),
             "sweep": map(sum, bulk.sweep(store, "q")),
             "trim": bulk.trim(store, "s", last_offset),
         }.items():

@@ -16,7 +16,7 @@ from alkstore.ops.connections import connect_views
 from tests.python.helpers.waiting import until
 
 
-def test_several_reads_of_one_instant(target: str, store: alkstore.Store) -> None:
+def test_reads_in_a_snapshot_do_not_see_later_changes(target: str, store: alkstore.Store) -> None:
     with connect_views(target, "alkstore") as views:
         with views.snapshot():
             assert views.stats()[1] == []
@@ -32,7 +32,7 @@ def test_several_reads_of_one_instant(target: str, store: alkstore.Store) -> Non
         ("postgres", "SELECT alkstore.enqueue('q', '1')"),
     ],
 )
-def test_nothing_can_be_written(target: str, store: alkstore.Store, sql: str) -> None:
+def test_the_connection_is_read_only(target: str, store: alkstore.Store, sql: str) -> None:
     with connect_views(target, "alkstore") as views:
         for _ in range(2):
             with pytest.raises(alkstore.Unavailable, match=r"read-?only"):
@@ -42,7 +42,9 @@ def test_nothing_can_be_written(target: str, store: alkstore.Store, sql: str) ->
         assert views.stats()[1] == []
 
 
-def test_between_two_reads_nothing_is_held(target: str, engine: str, store: alkstore.Store) -> None:
+def test_no_transaction_stays_open_between_reads(
+    target: str, engine: str, store: alkstore.Store
+) -> None:
     store.queue("q").enqueue(1)
     with connect_views(target, "alkstore") as views:
         views.stats()
@@ -51,12 +53,12 @@ def test_between_two_reads_nothing_is_held(target: str, engine: str, store: alks
         else:
             with closing(sqlite3.connect(target)) as connection:
                 checkpoint = connection.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
-            assert checkpoint == [(0, 0, 0)]  # nobody was in its way
+            assert checkpoint == [(0, 0, 0)]  # no reader blocked it
         store.queue("q").enqueue(2)
         assert [row["ready"] for row in views.stats()[1]] == [2]
 
 
-def test_a_reading_is_shared_for_twenty_times_as_long_as_it_took(
+def test_a_result_is_cached_for_twenty_times_the_query_duration(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     now, readings = [100.0], []
@@ -76,7 +78,7 @@ def test_a_reading_is_shared_for_twenty_times_as_long_as_it_took(
     assert readings == [102, 144]
 
 
-def test_a_reading_that_failed_is_tried_again(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_failed_query_is_not_cached(monkeypatch: pytest.MonkeyPatch) -> None:
     answers = iter([None, 7])
 
     def read() -> int:
@@ -90,7 +92,7 @@ def test_a_reading_that_failed_is_tried_again(monkeypatch: pytest.MonkeyPatch) -
     assert look() == 7
 
 
-def test_who_waits_for_a_reading_that_fails_is_told_as_well(
+def test_waiting_requests_share_the_error_of_a_failed_query(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     now = iter(range(9))
@@ -101,7 +103,7 @@ def test_who_waits_for_a_reading_that_fails_is_told_as_well(
         return looked[-1]
 
     def read() -> int:
-        until(lambda: len(looked) == 3)  # two have come, of whom one reads
+        until(lambda: len(looked) == 3)  # two requests have arrived, and one is querying
         raise alkstore.Unavailable("away")
 
     monkeypatch.setattr(cache, "monotonic", monotonic)
@@ -113,7 +115,7 @@ def test_who_waits_for_a_reading_that_fails_is_told_as_well(
 
 
 @pytest.mark.parametrize("engine", ["postgres"], indirect=True)
-def test_it_does_not_wait_for_ever_for_who_has_locked_a_table(
+def test_a_read_times_out_on_a_locked_table(
     target: str, store: alkstore.Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("alkstore.ops.connections._LOCK_TIMEOUT", "1ms")
@@ -125,7 +127,9 @@ def test_it_does_not_wait_for_ever_for_who_has_locked_a_table(
         assert views.stats()[1] == []
 
 
-def test_what_dead_letters_died_of(target: str, store: alkstore.Store) -> None:
+def test_dead_errors_groups_errors_that_differ_by_ids_or_times(
+    target: str, store: alkstore.Store
+) -> None:
     alike = {
         "no order 7030\nTraceback": "no order ...",
         "no order 12345": "no order ...",

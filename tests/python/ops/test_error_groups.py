@@ -1,12 +1,12 @@
-"""Errors that differ only by an email address or URL form one group, on both engines."""
+"""Doctor and the dashboard group errors that differ only by addresses, times or IDs."""
 
 import re
 import sqlite3
 from contextlib import closing
+from random import Random
 
 import pytest
 
-from alkstore.ops import dead_jobs
 from alkstore.ops.connections import connect_views
 
 # Each group's text in the dashboard, and its errors.
@@ -27,6 +27,8 @@ SIMILAR = {
         "Max retries exceeded with url: /hooks/ann (Caused by Timeout)",
         "Max retries exceeded with url: / (Caused by Timeout)",
     ],
+    "no order ... at ...": ["no order 1041 at 09:30:00", "no order 8f14e45f-ceea at 9:31"],
+    "... is unknown": ["jürgen@müller.example is unknown", "иван@пример.рф is unknown"],
 }
 DISTINCT = [
     ("GET https://example.com/a 404", "GET https://example.com/a 500"),
@@ -55,7 +57,7 @@ def read(target):
     return groups, {row["subject"]: row["detail"] for row in found}
 
 
-def test_errors_that_differ_by_an_address_form_one_group(target, store):
+def test_errors_that_differ_by_an_address_or_an_id_form_one_group(target, store):
     for text, errors in SIMILAR.items():
         fail_with(store.queue(text), [*errors, "other"])
     groups, details = read(target)
@@ -77,19 +79,49 @@ def test_other_differences_keep_errors_apart(target, store):
     }
 
 
+def expected_group(error):
+    """The rule of sql/*/ops/error_groups.sql, written independently of both engines."""
+    letter, hex_digit = r"A-Za-z\u00c0-\u052f", "[0-9a-fA-F-]"
+    url_end, mailbox, label = f"{letter}0-9/#$&*+=@_~%-", f"{letter}0-9._+-", f"{letter}0-9-"
+    text = error.partition("\n")[0][:4000].replace("url: /", "url: x:///")
+    text = re.sub(rf"[A-Za-z0-9]+://[][().,:;!?{url_end}]*[{url_end}]", "...", text)
+    domain = f"[.{label}]*[.][{letter}][{label}](?:[.{label}]*[{label}])?"
+    text = re.sub(f"[{mailbox}]['{mailbox}]*@{domain}", "...", text)
+    return re.sub(f"[0-9]+:[0-9:]*[0-9]|(?=[a-fA-F-]*[0-9]){hex_digit}{{4,}}", "...", text[:200])
+
+
+def random_errors(count):
+    rng = Random(44)
+    parts = [
+        *"@@..::''-/ ?%)_\n",
+        "://",
+        "url: /",
+        "a",
+        "ff",
+        "xy",
+        "é",
+        "я",
+        "東",
+        "1",
+        "23",
+        ".de",
+    ]
+    return ["".join(rng.choices(parts, k=rng.choice((9, 30, 150)))) + "!" for _ in range(count)]
+
+
 def test_both_engines_compute_the_same_text(target, store):
     errors = [
         "jürgen@müller.example, иван@пример.рф and 東京@example.com",
         "(see http://[::1]:80/a_(b)), 100% of 12:30:00-0500 a@b@c.de ://x a://",
         *(f"{part * 5000} a@example.com" for part in ("a", "@", "a@", "a.", "a'", "a://", "1:")),
+        *random_errors(500),
     ]
-    for number, error in enumerate(errors):
-        fail_with(store.queue(str(number)), [error])
-    groups, details = read(target)
-    texts = [dead_jobs.error_group(error.encode()) for error in errors]
-    assert sorted(groups) == [(str(number), text, 1) for number, text in enumerate(texts)]
+    fail_with(store.queue("q"), errors)
+    with connect_views(target, "alkstore") as views:
+        sql = "SELECT error_group FROM alkstore._jobs_by_error ORDER BY job_id"
+        texts = [text for (text,) in views.rows(sql, ())]
     assert texts[0] == "..., ... and 東京@example.com"
-    assert len(details) == len(errors)
+    assert texts == [expected_group(error) for error in errors]
 
 
 @pytest.mark.parametrize("engine", ["sqlite"])
@@ -101,12 +133,3 @@ def test_doctor_finishes_on_an_error_that_is_not_utf8(target, store):
             (b"\x80\x80\x80 a://b \x80\x80 a@b.cd @",),
         )
     assert read(target)[1]["q"].startswith("1 dead job, with the error: ")
-
-
-def test_the_patterns_take_linear_time():
-    """In quadratic time, each of these searches would outlast the test's timeout."""
-    patterns = [dead_jobs._NUMBERS, *(pattern for pattern, _ in dead_jobs._ADDRESSES)]
-    for start, part in [("", "a"), ("", "a'"), ("", "a@"), ("a@", "1."), ("a://", ".")]:
-        text = start + part * 300_000
-        for pattern in patterns:
-            assert re.search(pattern, text) is None

@@ -1,12 +1,15 @@
 """The cost of a page of jobs does not depend on the number of jobs."""
 
+from contextlib import nullcontext
 from functools import partial
 
 import pytest
 
+from alkstore.cli.commands import list_jobs
 from alkstore.ops import job_search
 from alkstore.ops.connections import connect_views
 from alkstore.ops.job_search import JobFilter, find_jobs
+from alkstore.web.pages import _read_live_jobs
 from tests.python.helpers.job_mixes import PAGE, cost, deep_page, fill, filters, pages
 
 BACKLOG = 20_000
@@ -35,3 +38,24 @@ def test_the_cost_of_a_page(store, engine, target, mix, monkeypatch):
         costs["step"] = cost(views, lambda: search(text, time_limit_s=0))
         costs["ID"] = cost(views, lambda: search(JobFilter(job_id=9), time_limit_s=None))
     assert {page: cost for page, cost in costs.items() if cost > LIMITS[engine]} == {}
+
+
+@pytest.mark.parametrize(("name", "mix"), [("jobs", "ready"), ("dead", "dead")])
+def test_a_plain_list_does_not_read_the_whole_queue(
+    command, store, engine, target, name, mix, monkeypatch
+):
+    with connect_views(target, "alkstore") as views:
+        fill(store, views, mix, BACKLOG)
+        monkeypatch.setattr(job_search, "_STEP_TIMEOUT_S", None)
+        monkeypatch.setattr(list_jobs, "open_views", lambda options: nullcontext(views))
+        outputs = []
+        spent = cost(views, lambda: outputs.append(command(name, "q", "--json")[1]))
+    assert len(outputs[0].splitlines()) == 20
+    assert 0 < spent <= LIMITS[engine]
+
+
+def test_the_jobs_on_a_queue_page_do_not_cost_a_read_of_the_whole_queue(store, engine, target):
+    with connect_views(target, "alkstore") as views:
+        fill(store, views, "ready", BACKLOG)
+        assert len(_read_live_jobs(views, "q").jobs) == 2 * PAGE
+        assert 0 < cost(views, lambda: _read_live_jobs(views, "q")) <= 2 * LIMITS[engine]

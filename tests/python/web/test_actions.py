@@ -17,7 +17,7 @@ Press = Callable[[str, str], str]
 
 @pytest.fixture
 def press(target: str) -> Press:
-    """Sends the form of a page that begins so, and gives what the next page says."""
+    """Submit the form whose action has this prefix, and return the next page's message."""
     app = client(web.app(target, write=True))
 
     def press(path: str, form: str) -> str:
@@ -36,7 +36,9 @@ def die(queue: alkstore.Queue, *errors: str) -> None:
         job.fail(job.payload)
 
 
-def test_one_dead_job(store: alkstore.Store, press: Press) -> None:
+def test_a_job_page_revives_discards_and_cancels_its_job(
+    store: alkstore.Store, press: Press
+) -> None:
     queue = store.queue("q")
     die(queue, "a", "b")
     assert press("/job?queue=q&id=1", "revive") == "Jobs queued for retry: 1"
@@ -46,7 +48,9 @@ def test_one_dead_job(store: alkstore.Store, press: Press) -> None:
     assert queue.get_job(1) is None
 
 
-def test_all_that_died_of_an_error(store: alkstore.Store, clock: Clock, target: str) -> None:
+def test_reviving_an_error_group_skips_jobs_that_died_later(
+    store: alkstore.Store, clock: Clock, target: str
+) -> None:
     queue = store.queue("q", max_attempts=1)
     die(queue, "no order 1000\nat line 1", "no order 2000\nat line 2", "no order")
     die(store.queue("p"), "no order 1000")
@@ -63,7 +67,9 @@ def test_all_that_died_of_an_error(store: alkstore.Store, clock: Clock, target: 
     assert [job.id for job in store.queue("p").dead_jobs()] == [4]
 
 
-def test_queues_and_outboxes(store: alkstore.Store, clock: Clock, press: Press) -> None:
+def test_sweep_pause_and_resume_work_on_queues_and_outboxes(
+    store: alkstore.Store, clock: Clock, press: Press
+) -> None:
     for jobs, name in ((store.queue("q"), "q"), (store.outbox("q"), "__alkstore_outbox_q")):
         jobs.enqueue(1, expires_s=1)
         clock.advance(2)
@@ -77,7 +83,7 @@ def test_queues_and_outboxes(store: alkstore.Store, clock: Clock, press: Press) 
         assert not jobs.resume()
 
 
-def test_overdue_schedules(store: alkstore.Store, clock: Clock, press: Press) -> None:
+def test_fire_enqueues_the_overdue_runs(store: alkstore.Store, clock: Clock, press: Press) -> None:
     store.schedule("s", "@every 1h", "q", 1)
     clock.advance(7200)
     assert press("/schedules", "fire") == "Periodic jobs enqueued: 2"
@@ -90,7 +96,7 @@ def test_a_schedule_can_be_run_now(store: alkstore.Store, press: Press) -> None:
     assert [job.payload for job in store.queue("q").claim_batch("w", 9)] == ["now"]
 
 
-def test_all_who_look_share_a_reading_until_one_acts(
+def test_clients_share_cached_pages_until_an_action(
     store: alkstore.Store, target: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(cache, "_TTL_FACTOR", 1e9)
@@ -102,7 +108,7 @@ def test_all_who_look_share_a_reading_until_one_acts(
     assert Page(client(app).get("/").text).rows[1][0] == "q paused"
 
 
-def test_what_is_no_longer_so_takes_nothing(store: alkstore.Store, target: str) -> None:
+def test_an_action_that_no_longer_applies_reports_zero(store: alkstore.Store, target: str) -> None:
     app = client(web.app(target, write=True))
     for form, says in {
         "revive?queue=q&id=1": "dead?queue=q&did=revive&took=0",
@@ -116,7 +122,7 @@ def test_what_is_no_longer_so_takes_nothing(store: alkstore.Store, target: str) 
         assert (answer.status_code, answer.headers["location"]) == (303, says)
 
 
-def test_a_page_for_reading_offers_nothing_and_takes_nothing(
+def test_a_read_only_dashboard_has_no_forms_and_refuses_actions(
     store: alkstore.Store, target: str
 ) -> None:
     die(store.queue("q"), "a")
@@ -139,7 +145,9 @@ def test_a_page_for_reading_offers_nothing_and_takes_nothing(
         ("drop", 404),
     ],
 )
-def test_nonsense(store: alkstore.Store, target: str, form: str, status: int) -> None:
+def test_an_invalid_action_request_is_refused(
+    store: alkstore.Store, target: str, form: str, status: int
+) -> None:
     answer = client(web.app(target, write=True)).post(f"/{form}", headers=SAME_ORIGIN_HEADERS)
     assert answer.status_code == status
 

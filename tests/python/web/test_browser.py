@@ -42,13 +42,13 @@ def page(browser: Browser, complaints: list[str]) -> Iterator[Page]:
     page.close()
 
 
-def test_a_group_of_dead_letters_is_run_again(
+def test_an_error_group_is_retried_and_another_discarded(
     page: Page, store: alkstore.Store, clock: Clock, target: str
 ) -> None:
     create_sample_data(store, clock)
     webhooks = store.queue("webhooks")
     with served(target, "--write") as link:
-        # From a chat in another tab: a cookie that came with a redirect would be kept back.
+        # Open the link from another site. A cookie set by a redirect would not be sent.
         page.route(
             "http://chat.example/",
             lambda route: route.fulfill(
@@ -68,14 +68,14 @@ def test_a_group_of_dead_letters_is_run_again(
         group.get_by_text("Discard").click()
         page.evaluate("document.querySelector('main').id = 'before'")
         page.clock.run_for(5000)
-        page.wait_for_selector("main:not(#before)")  # drawn anew, it still asks
+        page.wait_for_selector("main:not(#before)")  # the question survives a refresh
         group.get_by_role("button", name="Permanently delete 4 jobs").click()
         assert page.get_by_role("status").inner_text() == "Jobs discarded: 4"
         assert len(webhooks.dead_jobs()) == 31
 
 
 @pytest.mark.parametrize("engine", ["sqlite"], indirect=True)
-def test_every_page_fits_in_light_and_dark(
+def test_pages_have_a_dark_mode_and_fit_a_narrow_screen(
     page: Page, store: alkstore.Store, clock: Clock, target: str
 ) -> None:
     create_sample_data(store, clock)
@@ -106,7 +106,7 @@ def test_every_page_fits_in_light_and_dark(
             assert box["y"] + box["height"] < 800, path
 
 
-def test_it_says_when_the_database_is_away(
+def test_a_refresh_reports_a_database_outage(
     page: Page, complaints: list[str], store: alkstore.Store, target: str
 ) -> None:
     store.queue("emails").enqueue(1)
@@ -123,15 +123,15 @@ def test_it_says_when_the_database_is_away(
             says = until(trouble)
             cause = "(database file .* does not exist|cannot .* PostgreSQL)"
             assert re.match(f"Refresh failed, showing data from .*: {cause}", says)
-            assert "emails" in queues.inner_text()  # as it was
+            assert "emails" in queues.inner_text()  # the old data stays
         until(lambda: not trouble())
-    assert {text for text in complaints if "503" not in text} == set()  # it tells of each answer
+    assert {text for text in complaints if "503" not in text} == set()  # the browser logs each 503
     complaints.clear()
 
 
 @pytest.mark.parametrize("engine", ["sqlite"], indirect=True)
-def test_it_says_when_there_is_no_answer(page: Page, store: alkstore.Store, target: str) -> None:
-    """As behind a tunnel that has gone: the browser itself would wait for minutes."""
+def test_a_refresh_reports_a_timeout(page: Page, store: alkstore.Store, target: str) -> None:
+    """Behind a broken tunnel, the browser would otherwise wait for minutes."""
     page.add_init_script("AbortSignal.timeout = () => AbortSignal.abort('no answer')")
     with served(target) as link:
         page.goto(link)

@@ -68,11 +68,12 @@ def test_a_revive_ends_although_its_jobs_die_again(app, store, monkeypatch):
     queue = store.queue("q")
     bury(queue, 7)
 
-    def fail_again(results):
+    def fail_again(calls, elapsed_s):
         for job in queue.claim_batch("w", 9):
             job.fail("boom")
+        return 0
 
-    record_results(monkeypatch, "for_each_job", fail_again)
+    monkeypatch.setattr("alkstore.calls.batches.pause_after", fail_again)
     assert press(app, "revive?queue=q&error=boom&until=1000000000") == 7
 
 
@@ -85,6 +86,16 @@ def test_a_failed_action_reports_its_count(app, store, clock):
     assert answer.status_code == 503
     assert "stopped after at least 6 jobs: gone." in answer.text
     assert press(app, "sweep?queue=q") == 1
+
+
+def test_an_action_that_fails_partway_clears_the_cache(app, store, clock, monkeypatch):
+    monkeypatch.setattr("alkstore.ops.cache._TTL_FACTOR", 1e9)
+    store.queue("q").enqueue_batch(range(7), expires_s=1)
+    clock.advance(2)
+    assert "Expired 7" in Page(app.get("/queue?queue=q").text).text
+    record_results(monkeypatch, "sweep_expired", raise_after(2, alkstore.Unavailable("gone")))
+    assert app.post("/sweep?queue=q", headers=SAME_ORIGIN_HEADERS).status_code == 503
+    assert "Expired 1 Dead 6" in Page(app.get("/queue?queue=q").text).text
 
 
 @pytest.mark.parametrize("engine", ["postgres"])

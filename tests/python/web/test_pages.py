@@ -23,7 +23,7 @@ EVIL = "<img src=x onerror=alert(1)>'\"&\n\u202e{{ 'a' * 9 }}"
 
 
 def seen(target: str, path: str, **options: bool) -> Page:
-    """A page as it is now."""
+    """Fetch a page from a new application, which has an empty cache."""
     answer = client(web.app(target, **options)).get(path)
     assert answer.status_code == 200
     return Page(answer.text)
@@ -31,7 +31,7 @@ def seen(target: str, path: str, **options: bool) -> Page:
 
 @pytest.fixture
 def doctor(store: alkstore.Store, target: str) -> None:
-    """Finds the same on both engines."""
+    """Replace the doctor view with fixed findings."""
     found = """(severity, finding, subject, detail, remedy) AS VALUES
         ('critical', 'no worker', 'q', 'for 2m: 3', 'start one'),
         ('warning', 'unswept', 'q', '2 past', 'sweep q'),
@@ -58,7 +58,9 @@ def test_an_empty_database(target: str, store: alkstore.Store) -> None:
     assert seen(target, "/streams").text.endswith("There are no streams.")
 
 
-def test_an_hour_of_work(target: str, store: alkstore.Store, clock: Clock) -> None:
+def test_the_pages_show_an_hour_of_sample_activity(
+    target: str, store: alkstore.Store, clock: Clock
+) -> None:
     create_sample_data(store, clock)
     page = seen(target, "/")
     assert "Jobs/min 205 Busy handlers 5 /16 Longest wait 12m 30s Dead jobs 48 " in page.text
@@ -112,7 +114,7 @@ def test_an_hour_of_work(target: str, store: alkstore.Store, clock: Clock) -> No
 
 
 @pytest.mark.usefixtures("doctor")
-def test_what_is_wrong_stands_with_its_remedy(target: str) -> None:
+def test_findings_are_shown_with_their_remedies(target: str) -> None:
     page = seen(target, "/", write=True)
     assert page.text.startswith("2 problems · ")
     assert " no worker q for 2m: 3 start one unswept q o outbox q 2 past sweep q" in page.text
@@ -167,7 +169,7 @@ def test_the_jobs_of_a_queue(target: str, store: alkstore.Store, clock: Clock) -
         (6, "ready", "20s ago Enqueued 20s ago Ready to run Priority 5"),
     ],
 )
-def test_the_story_of_a_job(
+def test_a_job_page_shows_the_history(
     target: str, store: alkstore.Store, clock: Clock, job_id: int, state: str, story: str
 ) -> None:
     trouble(store, clock)
@@ -212,7 +214,9 @@ def test_the_task_in_a_payload(payload, call):
     assert task_call(payload) == call
 
 
-def test_keys_and_a_payload_as_it_was_written(target: str, store: alkstore.Store) -> None:
+def test_a_job_page_shows_keys_and_keeps_numbers_and_duplicate_keys(
+    target: str, store: alkstore.Store
+) -> None:
     queue = store.queue("q")
     queue.enqueue(1, serial_key="s")
     text = '{"a":[1.50,{},[]],"a":"\\u00fc,{\\""}'
@@ -227,7 +231,7 @@ def test_keys_and_a_payload_as_it_was_written(target: str, store: alkstore.Store
     assert shown in answer.replace("&#34;", '"')
 
 
-def test_a_payload_too_long_for_a_browser(target: str, store: alkstore.Store) -> None:
+def test_a_job_page_truncates_a_long_payload(target: str, store: alkstore.Store) -> None:
     text = '{"a": "b c'
     store.queue("q").enqueue(alkstore.RawJson(text + "d" * 99_990 + '"}'))
     store.queue("q").enqueue(alkstore.RawJson(text + "d" * 99_988 + '"}'))
@@ -238,7 +242,7 @@ def test_a_payload_too_long_for_a_browser(target: str, store: alkstore.Store) ->
     assert "The payload is truncated." not in fits
 
 
-def test_without_payloads(target: str, store: alkstore.Store) -> None:
+def test_payloads_can_be_hidden(target: str, store: alkstore.Store) -> None:
     queue = store.queue("q", max_attempts=1)
     queue.enqueue_batch(["secret"] * 2)
     job = queue.claim_one("w")
@@ -249,7 +253,7 @@ def test_without_payloads(target: str, store: alkstore.Store) -> None:
         assert "secret" not in seen(target, path, payloads=False).text
 
 
-def test_names_errors_and_payloads_come_out_as_text(target: str, store: alkstore.Store) -> None:
+def test_names_errors_and_payloads_are_escaped(target: str, store: alkstore.Store) -> None:
     queue = store.queue(EVIL)
     queue.enqueue_batch([EVIL, {EVIL: EVIL}], serial_key=EVIL)
     dead = queue.claim_one(EVIL)
@@ -278,7 +282,7 @@ def test_names_errors_and_payloads_come_out_as_text(target: str, store: alkstore
     }
 
 
-def test_a_payload_of_great_depth_makes_no_great_page(target: str, store: alkstore.Store) -> None:
+def test_a_deeply_nested_payload_keeps_the_page_small(target: str, store: alkstore.Store) -> None:
     depth = 900
     text = "[" * depth + ",".join(["[]"] * 10_000) + "]" * depth
     store.queue("q").enqueue(alkstore.RawJson(text))
@@ -288,8 +292,8 @@ def test_a_payload_of_great_depth_makes_no_great_page(target: str, store: alksto
 
 
 @pytest.mark.parametrize("engine", ["sqlite"], indirect=True)
-def test_text_that_is_not_utf_8_hides_nothing_else(target: str, store: alkstore.Store) -> None:
-    """SQLite stores what any client gives it."""
+def test_invalid_utf_8_does_not_break_a_page(target: str, store: alkstore.Store) -> None:
+    """SQLite does not validate the encoding of text."""
     with closing(sqlite3.connect(target)) as connection:
         connection.executescript("""
             INSERT INTO alkstore_enqueue(queue, payload)
@@ -307,7 +311,7 @@ def test_text_that_is_not_utf_8_hides_nothing_else(target: str, store: alkstore.
     "path",
     ["/job?queue=q&id=7", "/job?queue=q&id=x", f"/job?queue=q&id={'7' * 5000}", "/job", "/nothing"],
 )
-def test_what_is_not_there(target: str, store: alkstore.Store, path: str) -> None:
+def test_a_missing_job_or_page_returns_404(target: str, store: alkstore.Store, path: str) -> None:
     assert client(web.app(target)).get(path).status_code == 404
 
 
@@ -321,7 +325,7 @@ def test_a_quantile_is_the_range_of_its_bucket() -> None:
 
 
 @pytest.mark.parametrize("engine", ["postgres"], indirect=True)
-def test_who_may_look_needs_no_more(store: alkstore.Store, roles: Roles) -> None:
+def test_the_viewer_role_is_needed_and_sufficient(store: alkstore.Store, roles: Roles) -> None:
     store.queue("q").enqueue(1)
     viewer, stranger = roles.create("viewer"), roles.create()
     for path in ("/", "/queue?queue=q", "/dead", "/job?queue=q&id=1", "/workers", "/jobs"):
@@ -331,5 +335,5 @@ def test_who_may_look_needs_no_more(store: alkstore.Store, roles: Roles) -> None
         assert "permission denied" in answer.text
 
 
-def test_several_hosts_are_named_and_no_password() -> None:
+def test_the_display_name_has_all_hosts_and_no_password() -> None:
     assert display_name("postgresql://me:a#b@one,[::1]:2/app?password=c@d") == "one,[::1]:2/app"

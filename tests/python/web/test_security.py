@@ -30,7 +30,7 @@ def page(sqlite_path: Path) -> ASGIApp:
         ({"sec-fetch-site": "same-site"}, 403),
         ({"sec-fetch-site": "cross-site", "origin": "http://testserver"}, 403),
         ({"sec-fetch-site": "none"}, 403),
-        # From plain http elsewhere than on one's own machine browsers say no more than this.
+        # Over plain HTTP, browsers send Sec-Fetch-Site only to localhost.
         ({"origin": "http://testserver"}, 303),
         ({"origin": "http://evil.example"}, 403),
         ({"origin": "null"}, 403),
@@ -40,11 +40,13 @@ def page(sqlite_path: Path) -> ASGIApp:
     ],
     ids=str,
 )
-def test_only_the_page_itself_acts(page: ASGIApp, headers: dict[str, str], status: int) -> None:
+def test_only_same_origin_requests_can_act(
+    page: ASGIApp, headers: dict[str, str], status: int
+) -> None:
     assert client(page).post("/pause?queue=q", headers=headers).status_code == status
 
 
-def test_a_page_takes_nothing_from_elsewhere_and_stands_in_no_frame(page: ASGIApp) -> None:
+def test_headers_forbid_external_resources_and_framing(page: ASGIApp) -> None:
     for path, kept in (("/", "no-store"), ("/static/style.css", None)):
         headers = client(page).get(path).headers
         policy = dict(part.split(" ", 1) for part in headers["content-security-policy"].split("; "))
@@ -66,7 +68,7 @@ def test_a_page_takes_nothing_from_elsewhere_and_stands_in_no_frame(page: ASGIAp
 
 @pytest.fixture
 def links() -> list[str]:
-    """What the terminal shows."""
+    """The login links that have been printed."""
     return []
 
 
@@ -76,7 +78,7 @@ def door(links: list[str]) -> ASGIApp:
     return require_login_link(inside, "http://127.0.0.1:1", links.append)
 
 
-def test_the_link_is_good_for_one_browser(door: ASGIApp, links: list[str]) -> None:
+def test_a_login_link_works_for_only_one_browser(door: ASGIApp, links: list[str]) -> None:
     [link] = links
     browser = client(door, "http://127.0.0.1:1")
     assert browser.get("/").status_code == 401
@@ -85,11 +87,11 @@ def test_the_link_is_good_for_one_browser(door: ASGIApp, links: list[str]) -> No
     cookie = opened.headers["set-cookie"]
     assert re.fullmatch(r"alkstore-\w+=[\w-]{43}; HttpOnly; SameSite=strict", cookie)
     assert browser.get("/").text == "inside"
-    assert browser.get(link).headers["location"] == "./"  # and the token is gone from the address
+    assert browser.get(link).headers["location"] == "./"  # this removes the token from the URL
 
     another = client(door, "http://127.0.0.1:1")
     assert another.get(link).status_code == 401
-    assert len(links) == 2  # the terminal has the next one
+    assert len(links) == 2  # a new link was printed
     assert another.get(link).status_code == 401
     assert len(links) == 2
     assert another.get(links[1]).status_code == 200
@@ -115,6 +117,6 @@ def test_a_wrong_token_or_cookie(door: ASGIApp, links: list[str], given: str) ->
     ("name", "status"),
     [("127.0.0.1:1", 401), ("localhost:9", 401), ("evil.example:1", 400), ("evil.example", 400)],
 )
-def test_it_answers_to_no_name_of_others(door: ASGIApp, name: str, status: int) -> None:
-    """Else a site that gives its own name this machine's address could read and act here."""
+def test_an_unknown_host_header_is_refused(door: ASGIApp, name: str, status: int) -> None:
+    """This prevents DNS rebinding attacks."""
     assert client(door, f"http://{name}").get("/").status_code == status

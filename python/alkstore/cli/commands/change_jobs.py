@@ -6,7 +6,6 @@ import argparse
 import sys
 from collections.abc import Iterable
 
-from ...calls import batches
 from ...calls.arguments import name_text, unix_seconds
 from ...errors import AlkstoreError
 from ...ops import bulk
@@ -107,7 +106,8 @@ def _cancel(options: argparse.Namespace) -> Iterable[str]:
     with open_store(options) as store:
         if options.job_id is None:
             return _report(options, _apply_to_matches(store, options))
-        changed = queue_or_outbox(store, options).cancel(options.job_id)
+        queue_or_outbox(store, options)  # checks the name
+        changed = sum(bulk.apply_to(store, "cancel", [(queue_name(options), options.job_id)]))
     if not changed:
         raise NotFoundError(
             f"no pending or running job {options.job_id} in {describe_queue(options)}"
@@ -131,16 +131,12 @@ def _revive_or_discard(options: argparse.Namespace) -> Iterable[str]:
 
 def _apply_to_ids(store: Store, options: argparse.Namespace) -> int:
     """Revive or discard the jobs given by ID, all or none, in one transaction."""
-    apply = getattr(queue_or_outbox(store, options), options.operation)
+    queue_or_outbox(store, options)  # checks the name before the question
     _confirm(options, len(options.job_ids))
-    job_ids, size = sorted(options.job_ids), batches.BATCH_SIZE
+    jobs = [(queue_name(options), job_id) for job_id in options.job_ids]
     with store.transaction() as tx:
-        found = [
-            i
-            for start in range(0, len(job_ids), size)
-            for i in apply(job_ids[start : start + size], tx=tx)
-        ]
-        if missing := sorted(set(job_ids).difference(found)):
+        found = bulk.apply_in(tx, store, options.operation, jobs)
+        if missing := sorted(set(options.job_ids).difference(found)):
             missing_ids = ", ".join(map(str, missing))
             raise NotFoundError(
                 f"no dead job {missing_ids} in {describe_queue(options)}; "

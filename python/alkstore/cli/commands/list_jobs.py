@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import argparse
 import sys
-from collections.abc import Callable, Generator, Iterable, Iterator
-from contextlib import closing
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from itertools import islice
 from shutil import get_terminal_size
 from tempfile import SpooledTemporaryFile
-from time import monotonic
 from typing import TypeAlias
 
 from ...calls.arguments import integer
@@ -26,7 +24,7 @@ from ...ops.formatting import (
     truncate,
     truncate_middle,
 )
-from ...ops.job_search import CONDITIONS, find_jobs
+from ...ops.job_search import CONDITIONS, find_pages
 from ...ops.views import Row, Views
 from ..arguments import (
     Subparsers,
@@ -82,8 +80,9 @@ def _register_list_jobs(commands: Subparsers) -> None:
             "alkstore jobs emails --all --json | jq 'select(.attempts > 1)'",
         ],
         grant="viewer",
-        details="Without filters, jobs that can be claimed now come first, in claim order. The "
-        "others follow in the order in which they become due.",
+        details="Jobs that can be claimed now come first, in claim order. Delayed and running jobs "
+        "follow in the order in which they become due, then waiting jobs by serial key, and "
+        "expired jobs.",
     )
     command.set_defaults(listed="live")
     add_queue_and_filters(command, (*CONDITIONS, "any"))
@@ -143,12 +142,13 @@ def _list(options: argparse.Namespace) -> Iterator[str]:
         raise UsageError("--after continues a search: repeat the filters of that search")
     if options.time_limit_s is not None and options.time_limit_s <= 0:
         raise UsageError(f"--time-limit-s must be greater than 0, not {options.time_limit_s}")
-    read, end = _search if is_search else _read_queue, _End()
+    end = _End()
     layout = DEAD if options.listed == "dead" else LIVE
     with SpooledTemporaryFile(1 << 20, "w+", encoding="utf-8") as spool:
-        # Read all rows before printing any. A pager can stay open for hours, and a statement that
-        # stayed open with it would block vacuum on PostgreSQL and let the WAL grow on SQLite.
-        with open_views(options) as views, closing(read(views, options, end)) as rows:
+        # Read all rows before printing any. A pager can stay open for hours, which would use up
+        # the time limit, hold a connection and leave the last rows far newer than the first.
+        with open_views(options) as views:
+            rows = _read(views, options, is_search, end)
             for text in (
                 (json_line(without_now(row)) for row in rows)
                 if options.json
@@ -171,41 +171,35 @@ def _list(options: argparse.Namespace) -> Iterator[str]:
         yield f"no {kind} jobs in {printable(describe_scope(options))}"
 
 
-def _read_queue(views: Views, options: argparse.Namespace, end: _End) -> Generator[Row, None, None]:
-    read = views.dead if options.listed == "dead" else views.live
-    limit = None if options.all else options.limit
-    count = None if limit is None else limit + 1  # an extra row shows whether there are more
-    with closing(read(queue_name(options), count, whole=options.json)) as rows:
-        yield from islice(rows, limit)
-        if next(rows, None) is not None:
-            end.note = "more jobs are not shown; use --limit N or --all"
-
-
-def _search(views: Views, options: argparse.Namespace, end: _End) -> Generator[Row, None, None]:
+def _read(views: Views, options: argparse.Namespace, is_search: bool, end: _End) -> Iterator[Row]:
     condition = options.condition or options.listed
     filter = job_filter(options, None if condition == "any" else condition, options.error)
     time_limit_s = options.time_limit_s or (None if options.all else _DEFAULT_TIME_LIMIT_S)
     wanted = sys.maxsize if options.all else options.limit
-    started_at, after, left_s = monotonic(), options.after, time_limit_s
-    while True:
-        limit = min(wanted, _PAGE_SIZE)
-        page = find_jobs(
-            views, filter, after=after, limit=limit, whole=options.json, time_limit_s=left_s
-        )
+    for page in find_pages(
+        views,
+        filter,
+        page_size=_PAGE_SIZE,
+        after=options.after,
+        limit=wanted,
+        whole=options.json,
+        time_limit_s=time_limit_s if is_search else None,
+    ):
         yield from page.jobs
-        if (after := page.next) is None:
-            return
-        # With an equals sign, because a cursor may start with a dash.
-        if not (wanted := wanted - len(page.jobs)):
-            end.note = f"more jobs may match; use --after={after}, --limit N or --all"
-            return
-        if time_limit_s and (left_s := started_at + time_limit_s - monotonic()) <= 0:
-            end.timed_out = True
-            end.note = (
-                f"the search stopped early, after {time_limit_s:g}s, so more jobs "
-                f"may match; continue with --after={after}, or raise --time-limit-s"
-            )
-            return
+        wanted -= len(page.jobs)
+    if page.next is None:
+        return
+    # --after has an equals sign, because a cursor may start with a dash.
+    if wanted:
+        end.timed_out = True
+        end.note = (
+            f"the search stopped early, after {time_limit_s:g}s, so more jobs "
+            f"may match; continue with --after={page.next}, or raise --time-limit-s"
+        )
+    elif is_search:
+        end.note = f"more jobs may match; use --after={page.next}, --limit N or --all"
+    else:
+        end.note = "more jobs are not shown; use --limit N or --all"
 
 
 def _when(job: Row) -> str:
@@ -239,14 +233,14 @@ DEAD: Layout = {
 
 
 def tables(jobs: Iterator[Row], details: Layout, *, with_queue: bool) -> Iterator[str]:
-    """Format jobs as tables, which have a TASK column if a search has found tasks."""
+    """Format jobs as tables, which have a TASK column if any of their jobs is a task."""
     width = get_terminal_size().columns
     gap = ""
     while block := [*islice(jobs, _ROWS_PER_TABLE)]:
         layout: Layout = {Column("ID", right=True): lambda job: str(job["job_id"])}
         if with_queue:
             layout[Column("QUEUE")] = lambda job: queue_as_arguments(job["queue"])
-        if any(job.get("task") for job in block):
+        if any(job["task"] for job in block):
             layout[Column("TASK", truncate=truncate_middle)] = lambda job: job["task"] or ""
         layout |= details
         layout[Column("PAYLOAD", truncate=truncate)] = lambda job: decode_escapes(job["payload"])

@@ -92,7 +92,7 @@ SELECT is(
   ARRAY(SELECT r FROM pg_temp.rights() r WHERE r NOT LIKE '% EXECUTE function %'),
   ARRAY(
     SELECT r || ' SELECT relation ' || c.relname FROM unnest('{operator,viewer}'::text[]) r, pg_class c
-    WHERE c.relnamespace = 'alkstore'::regnamespace AND c.relkind = 'v' AND c.relname !~ '^_(?!jobs_by_)'
+    WHERE c.relnamespace = 'alkstore'::regnamespace AND c.relkind = 'v' AND c.relname !~ '^_(?!jobs_by_|held_queues)'
     UNION ALL
     SELECT 'scheduler SELECT relation ' || v FROM unnest('{locks,planned_runs,schedule_details,schedules}'::text[]) v
     UNION ALL
