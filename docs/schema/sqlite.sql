@@ -2037,7 +2037,10 @@ CREATE VIEW __alkstore_jobs_by_error AS
 WITH RECURSIVE
 code(n) AS (SELECT 192 UNION ALL SELECT n + 1 FROM code WHERE n < 1327),
 other(letters) AS MATERIALIZED (SELECT group_concat(char(n), '') FROM code)
-SELECT queue, job_id, died_at, iif(line NOT GLOB '*[0-9@/]*', substr(line, 1, 200), (
+SELECT queue, job_id, died_at, CASE
+-- The state machine is slow, so it is skipped for a line that has nothing to replace.
+WHEN NOT (line GLOB '*[@/]*' OR line GLOB '*[0-9]*' AND (line GLOB '*[0-9]:*' OR line GLOB '*' || four_hex)) THEN substr(line, 1, 200)
+ELSE (
   WITH RECURSIVE step(state, done, head, tail, rest) AS (
     SELECT 'find url', '', NULL, NULL, replace(line, 'url: /', 'url: x:///') WHERE line GLOB '*[@/]*'
     UNION ALL
@@ -2111,7 +2114,8 @@ SELECT queue, job_id, died_at, iif(line NOT GLOB '*[0-9@/]*', substr(line, 1, 20
         head || rest GLOB four_hex AND (head <> '' OR NOT instr(tail, ':')),
         ltrim(substr(rest, 2), '0123456789abcdefABCDEF-'), substr(rest, max(1, length(tail)) + 1))
     FROM step WHERE state = 'replace number')
-  SELECT done || rest FROM step WHERE state = 'find number' AND rest NOT GLOB '*[0-9]*')) AS error_group
+  SELECT done || rest FROM step WHERE state = 'find number' AND rest NOT GLOB '*[0-9]*')
+END AS error_group
 FROM (
   SELECT
     queue, id AS job_id, died_at,

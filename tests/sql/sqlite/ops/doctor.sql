@@ -160,6 +160,14 @@ INSERT INTO alkstore_revive(queue, job_id) SELECT queue, job_id FROM alkstore_de
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> (no rows)
 
+-- [doctor] dead letters: errors that differ only by an ID, a time or an address form one group
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2'), ('q', '3');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 3);
+INSERT INTO alkstore_fail(queue, job_id, attempt, error)
+VALUES ('q', 1, 1, '550 1041 9:30 a@b.de'), ('q', 2, 1, '550 8f14e 10:31 c@d.de'), ('q', 3, 1, '551 1041 9:30 a@b.de');
+SELECT detail FROM alkstore_doctor WHERE finding = 'dead letters';
+--> 3 dead jobs, 2 with an error like: 550 1041 9:30 a@b.de
+
 -- [doctor] overdue schedule: a boundary is past for over a minute
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 10s', 'q', '1'), ('t', '@every 11s', 'q', '1');
 UPDATE test_clock SET now = now + 71;
