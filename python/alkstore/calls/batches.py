@@ -64,15 +64,6 @@ def trim(calls: Calls, execute: Execute, stream: str, event_offset: int | None) 
     return in_batches(calls, lambda n: execute(calls.trim_stream(stream, event_offset, n)), int)
 
 
-def for_each_job(
-    calls: Calls, execute: Execute, name: str, queue: str, job_ids: Iterable[int]
-) -> Iterator[int]:
-    """Revive or discard dead jobs. Yields how many jobs of each batch were still dead."""
-    return change_in_batches(
-        calls, job_ids, lambda batch: execute(calls.for_each_job(name, queue, batch))
-    )
-
-
 def change_in_batches(
     calls: Calls, items: Iterable[T], change: Callable[[list[T]], Sized]
 ) -> Iterator[int]:

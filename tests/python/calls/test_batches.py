@@ -116,14 +116,13 @@ def test_a_batch_that_times_out_is_repeated_smaller_without_losing_ids(monkeypat
     set_batch_size(monkeypatch, 20)
     sent = []
 
-    def make(call):
-        job_ids = call.values[1]
+    def make(job_ids):
         if len(job_ids) > 2:
             raise busy(psycopg.errors.QueryCanceled())
         sent.extend(job_ids)
         return job_ids
 
-    assert list(batches.for_each_job(postgres, make, "revive", "q", range(25))) == [2] * 12 + [1]
+    assert list(batches.change_in_batches(postgres, range(25), make)) == [2] * 12 + [1]
     assert sent == list(range(25))
 
 

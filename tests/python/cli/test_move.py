@@ -22,6 +22,7 @@ from tests.harness import releases
 from tests.model import drivers
 from tests.python.helpers.clock import START, Clock
 from tests.python.helpers.commands import failure, run, trouble
+from tests.python.helpers.job_mixes import all_jobs
 from tests.python.helpers.roles import Roles
 from tests.python.helpers.workers import execute
 
@@ -68,8 +69,8 @@ def here(sqlite_path: Path) -> Clock:
 def seen(target: Path | str) -> dict[str, Any]:
     """Return the contents of the views."""
     with connect_views(target, "alkstore") as view:
-        live = {queue: list(view.live(queue, None, whole=True)) for queue in QUEUES}
-        dead = {queue: list(view.dead(queue, None, whole=True)) for queue in QUEUES}
+        live = {queue: all_jobs(view, queue, "live") for queue in QUEUES}
+        dead = {queue: all_jobs(view, queue, "dead") for queue in QUEUES}
         more = (view.stats(), view.schedules(), view.streams(), view.activity())
         return {"live": live, "dead": dead, "more": more}
 

@@ -207,7 +207,7 @@ def test_dead_jobs_are_read_only_to_index_them(old: Connection) -> None:
 # Every role that can read the jobs view gets these, so that it can still list jobs.
 ORDER_VIEWS = {
     f"_jobs_by_{name}"
-    for name in ("claim", "death", "due", "expiry", "id", "queue_death", "serial_key")
+    for name in ("claim", "death", "due", "error", "expiry", "id", "queue_death", "serial_key")
 }
 # Every role that can claim jobs or read queue_stats gets these.
 LIMIT_VIEWS = {"limits", "limit_usage"}
@@ -223,7 +223,7 @@ GAINED_BY_HAND = {
     "FUNCTION alkstore.enqueue": set(),
     "FUNCTION alkstore.schedule": {"set_schedule", "extend_calendar"},
     "FUNCTION alkstore.fire_schedules": set(),
-    "TABLE alkstore.queue_stats": set(),
+    "TABLE alkstore.queue_stats": {"_held_queues"},
 }
 CLAIM_CALLS = GAINED_BY_HAND["FUNCTION alkstore.claim"]
 
@@ -302,7 +302,7 @@ def test_who_makes_backups_can_go_on(roles: Roles, old: Connection, version: str
     assert before > {"_job", "_job_id_seq", "_dead_job", "jobs"}
     old.execute(installer("postgres").encode())
     tables = {"_queue_limit", "_receipt", "_schedule_detail", "_planned_run"}
-    views = ORDER_VIEWS | LIMIT_VIEWS | SCHEDULE_VIEWS
+    views = ORDER_VIEWS | LIMIT_VIEWS | SCHEDULE_VIEWS | {"_held_queues"}
     assert rights(old, backup) == before | tables | views | {"_now"}
 
 
@@ -337,8 +337,8 @@ def assert_roles_of_0_8_1_gain_the_new_calls(url: str, upgrade: Callable[[], obj
         "producer": set(),
         "worker": worker,
         "scheduler": scheduler,
-        "viewer": SCHEDULE_VIEWS,
-        "operator": worker | scheduler,
+        "viewer": SCHEDULE_VIEWS | {"_held_queues", "_jobs_by_error"},
+        "operator": worker | scheduler | {"_held_queues", "_jobs_by_error"},
     }
     with closing(Roles(url)) as roles:
         urls = {kind: roles.create(kind) for kind in KINDS}
