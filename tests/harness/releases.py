@@ -1,39 +1,100 @@
-"""Provides the earlier releases in tests/releases/*.whl to upgrade and compatibility tests."""
+"""Provides the earlier releases to upgrade and compatibility tests, from the Git history.
+
+    python3 -m tests.harness.releases
+
+The command unpacks every release into build/releases, and fails if one is not in the history.
+.ci/run starts with it, so that the tests of earlier releases are never skipped there.
+"""
 
 from __future__ import annotations
 
+import io
 import os
 import subprocess
 import sys
 import tempfile
 import zipfile
-from contextlib import suppress
 from functools import cache
 from pathlib import Path
+from unittest import SkipTest
 
-ROOT = Path(__file__).parents[2]
-_WHEELS = ROOT / "tests/releases"
+ROOT = Path(__file__).resolve().parents[2]
 _UNPACKED = ROOT / "build/releases"
+
+# The first release is kept as a wheel. Every later one is a commit on main, oldest first.
+_WHEEL_VERSION = "0.1.0"
+_COMMITS = {
+    "0.2.0": "5fd8e4a8fd7ea02d3ac2c53e923e7861001e23be",
+    "0.3.0": "c3beff4a9a24c2171c6010f8eace9f8aecf49ee6",
+    "0.4.0": "fdd84199eccccca5c86d2d498d089926be4da896",
+    "0.4.1": "2026faaec32146a7cf55a3ea180f2da64d08ba13",
+    "0.5.0": "6015db729e443ec031e008f42d663963d532e7cc",
+    "0.6.0": "a746b3f91389c714ba756ea6dcbad1a295f24258",
+    "0.7.0": "f7e6f72a9ec89092861fbfe1c6182031c6ff2ddc",
+    "0.8.0": "8f040f777579d37db81f00a664e662d2864162fc",
+    "0.8.1": "9f4212d52fd8d15abe09affa6f3d086a5c9e6a0d",
+    "0.9.0": "b8ec0186ce6c24645f0ace6649b7571e7818bfe4",
+}
+
+
+class MissingHistory(SkipTest):
+    """Git cannot provide a release, as in a shallow clone. pytest reports the test as skipped."""
 
 
 def releases() -> list[str]:
     """Return the version numbers, oldest first."""
-    versions = [wheel.name.split("-")[1] for wheel in _WHEELS.glob("*.whl")]
-    return sorted(versions, key=lambda version: [int(part) for part in version.split(".")])
+    return [_WHEEL_VERSION, *_COMMITS]
 
 
 def unpacked(version: str) -> Path:
-    """Return a directory that contains the release's package, for use in PYTHONPATH."""
-    folder = _UNPACKED / version
+    """Return a directory that contains the release's package, for use in PYTHONPATH.
+
+    Beside the package is the commit's pyproject.toml, or the wheel's .dist-info directory.
+    """
+    folder = _UNPACKED / (version if version == _WHEEL_VERSION else _COMMITS[version])
     if not folder.exists():
         _UNPACKED.mkdir(parents=True, exist_ok=True)
+        # The rename is atomic, so other processes never see an incomplete release.
         with tempfile.TemporaryDirectory(dir=_UNPACKED) as staging:
-            extracted = Path(staging) / version
-            with zipfile.ZipFile(_WHEELS / f"alkstore-{version}-py3-none-any.whl") as wheel:
-                wheel.extractall(extracted)
-            with suppress(OSError):  # another process unpacked it first
+            extracted = Path(staging, version)
+            _extract(version, extracted)
+            try:
                 extracted.rename(folder)
+            except OSError:
+                if not folder.exists():  # otherwise another process unpacked it first
+                    raise
     return folder
+
+
+def _extract(version: str, folder: Path) -> None:
+    if version == _WHEEL_VERSION:
+        with zipfile.ZipFile(ROOT / f"tests/releases/alkstore-{version}-py3-none-any.whl") as wheel:
+            wheel.extractall(folder)
+        return
+    with zipfile.ZipFile(io.BytesIO(_git_archive(version))) as archive:
+        archive.extractall(folder)
+    # Arrange the files as a wheel does.
+    (folder / "python/alkstore").rename(folder / "alkstore")
+    (folder / "python").rmdir()
+    (folder / "sql").rename(folder / "alkstore/sql")
+
+
+def _git_archive(version: str) -> bytes:
+    commit = _COMMITS[version]
+    # The tests often run as root in another user's checkout, whose code they already execute.
+    git = ["git", "-c", f"safe.directory={ROOT}"]
+    command = [*git, "archive", "--format=zip", commit, "python/alkstore", "sql", "pyproject.toml"]
+    try:
+        result = subprocess.run(command, cwd=ROOT, capture_output=True)
+    except FileNotFoundError:
+        reason = "git is not installed"
+    else:
+        if result.returncode == 0:
+            return result.stdout
+        reason = result.stderr.decode(errors="replace").strip()
+    raise MissingHistory(
+        f"release {version} needs commit {commit[:8]}: use a full Git clone ({reason})"
+    )
 
 
 @cache
@@ -46,3 +107,11 @@ def installer(version: str, engine: str) -> str:
         capture_output=True,
         text=True,
     ).stdout
+
+
+if __name__ == "__main__":
+    try:
+        for release in releases():
+            unpacked(release)
+    except MissingHistory as error:
+        sys.exit(str(error))

@@ -3,10 +3,10 @@
     python -m tests.harness.sqlite_matrix [--quick]
 
 Each library runs in every configuration: in memory, on a file and on an attached file, with pragmas
-that affect triggers or page writes. --quick uses only the oldest supported library (the "floor"),
-the newest and, in memory only, Python's own. It omits the configuration with large pages. Both
-modes check that a library older than 3.38 is rejected. Libraries are downloaded from PyPI and
-cached in build/sqlite.
+that affect triggers or page writes. --quick uses only the oldest supported library (the "floor")
+and the newest; `make test-sql-sqlite` covers Python's own. It omits the configuration with large
+pages. Both modes check that a library older than 3.38 is rejected. Libraries are downloaded from
+PyPI and cached in build/sqlite.
 """
 
 from __future__ import annotations
@@ -189,6 +189,8 @@ def run_suite(library: Library, configuration: str) -> tuple[bool, str]:
     if configuration != "memory":  # size limits depend only on the library, so test them once
         command.append("--skip-large")
     result = run(command, library.environment)
+    if result.stdout.startswith("1..0 # SKIP"):
+        return True, result.stdout.removeprefix("1..0 ").strip()
     version, *lines = result.stdout.splitlines() or [""]
     details = [line for line in lines if not line.startswith("ok ")]
     passed = len(lines) - len(details)
@@ -247,18 +249,14 @@ def main(arguments: list[str]) -> int:
     )
     quick = parser.parse_args(arguments).quick
 
-    libraries: list[Callable[[], Library]] = [stdlib, newest, below_floor, floor]
+    libraries: list[Callable[[], Library]] = [newest, below_floor, floor]
     if not quick:
-        libraries += [partial(apsw, release) for release in APSW]
-    configurations = dict.fromkeys(libraries, QUICK_CONFIGURATIONS if quick else CONFIGURATIONS)
-    if quick:
-        configurations[stdlib] = {"memory": ()}
+        libraries = [stdlib, *libraries, *(partial(apsw, release) for release in APSW)]
+    configurations = QUICK_CONFIGURATIONS if quick else CONFIGURATIONS
     failed = 0
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         # The first runs start while the oldest supported library is being compiled.
-        plan = [
-            pool.submit(run) for fetch in libraries for run in runs(fetch, configurations[fetch])
-        ]
+        plan = [pool.submit(run) for fetch in libraries for run in runs(fetch, configurations)]
         print(f"1..{len(plan)}", flush=True)
         for number, (passed, details) in enumerate((run.result() for run in plan), start=1):
             failed += not passed

@@ -40,7 +40,7 @@ from typing import Any
 
 from alkstore.engines.installers import compose
 from tests.harness.ram_disk import temporary_files_in_ram
-from tests.harness.releases import installer
+from tests.harness.releases import MissingHistory, installer
 
 ROOT = Path(__file__).resolve().parents[2]
 SUITE = ROOT / "tests/sql/sqlite"
@@ -299,7 +299,11 @@ def main(arguments: list[str]) -> int:
 
     driver = apsw_driver() if options.apsw else STDLIB
     pragmas = "\n".join(f"PRAGMA {pragma};" for pragma in options.pragma)
-    old_release = installer(options.old_release, "sqlite") if options.old_release else ""
+    try:
+        old_release = installer(options.old_release, "sqlite") if options.old_release else ""
+    except MissingHistory as reason:
+        print(f"1..0 # SKIP {reason}")
+        return 0
     setup = "\n".join([pragmas, old_release, compose("sqlite", ROOT / "sql"), CLOCK.read_text()])
     # Discard the output of pragmas such as journal_mode, which return a row.
     shell_setup = f"""\

@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 
 from alkstore.engines.installers import compose
-from tests.harness.releases import installer, releases
+from tests.harness.releases import MissingHistory, installer, releases
 from tests.lint import (
     citus,
     contract_coverage,
@@ -37,14 +37,17 @@ def main() -> int:
     problems = [
         *(postgres.check(files) or citus.check(files)),
         *pgspot.check(SQL),
-        *(f"sql/postgres: {text}" for text in missing_steps()),
         *(f"sql/sqlite: {text}" for text in sqlite.check(compose("sqlite", SQL))),
-        *(f"sql/sqlite: {text}" for text in sqlite_upgrade_problems()),
         *(f"sql/{text}" for text in engine_parity.check(SQL)),
         *(f"sql/{text}" for text in expected_objects.check(SQL)),
         *(f"tests/sql: {text}" for text in contract_coverage.problems()),
         *(f"python/alkstore: {text}" for text in layers.check(layers.imports(layers.PACKAGE))),
     ]
+    try:
+        problems += [f"sql/postgres: {text}" for text in missing_steps()]
+        problems += [f"sql/sqlite: {text}" for text in sqlite_upgrade_problems()]
+    except MissingHistory as reason:
+        print(f"Skipped the upgrade checks: {reason}")
     print("\n".join(problems) or "All lint checks passed")
     return 1 if problems else 0
 

@@ -4,22 +4,33 @@ from __future__ import annotations
 
 import inspect
 import os
+import re
 import subprocess
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 
+import psycopg
 import pytest
 
 import alkstore
-from tests.harness.releases import ROOT, releases, unpacked
+from tests.harness.releases import ROOT, installer, releases, unpacked
+from tests.python.conftest import Databases
 from tests.python.helpers.releases import SAMPLED_RELEASES
 from tests.torture.upgrade import Outcome, upgrade
 
 PUBLIC_CALLS = ROOT / "tests/releases/public_calls.py"
 OBEYS_LIMIT = ROOT / "tests/releases/obeys_limit.py"
-# 0.1.0 opens no schema but its own.
-COMPATIBLE = [version for version in releases() if version != "0.1.0"]
-
+VERSIONS = [*releases(), alkstore.__version__]
+OPEN_EACH = """
+import sys, alkstore
+for url in sys.argv[1:]:
+    try:
+        alkstore.open(url).close()
+        print("opened")
+    except alkstore.VersionMismatch:
+        print("refused")
+"""
 
 ENGINES = pytest.mark.parametrize("engine", ["sqlite", "postgres"])
 
@@ -28,6 +39,10 @@ ENGINES = pytest.mark.parametrize("engine", ["sqlite", "postgres"])
 def empty(engine: str, request: pytest.FixtureRequest) -> str:
     """A database without alkstore."""
     return str(request.getfixturevalue("sqlite_path" if engine == "sqlite" else "empty_pg_url"))
+
+
+def package_of(version: str) -> Path:
+    return ROOT / "python" if version == alkstore.__version__ else unpacked(version)
 
 
 def run(package: Path, *arguments: str | Path) -> subprocess.CompletedProcess[str]:
@@ -40,27 +55,55 @@ def run(package: Path, *arguments: str | Path) -> subprocess.CompletedProcess[st
 
 
 @ENGINES
-@pytest.mark.parametrize("version", [*COMPATIBLE, alkstore.__version__])
+@pytest.mark.parametrize("version", VERSIONS[1:])  # 0.1.0 opens only its own schema
 def test_it_makes_every_call(empty: str, version: str) -> None:
     alkstore.install(empty)
-    package = ROOT / "python" if version == alkstore.__version__ else unpacked(version)
+    package = package_of(version)
     installs = run(package, "-m", "alkstore", "install", empty)
     assert installs.stdout.startswith(f"alkstore {alkstore.__version__} is already installed")
-    told = run(package, PUBLIC_CALLS, empty)
-    assert (told.returncode, told.stderr, told.stdout) == (0, "", f"{version}\n")
+    calls = run(package, PUBLIC_CALLS, empty)
+    assert (calls.returncode, calls.stderr, calls.stdout) == (0, "", f"{version}\n")
 
 
-@pytest.mark.parametrize("release", releases())
-def test_this_package_makes_every_call_on_an_earlier_schema_or_none(
-    empty_pg_url: str, release: str
+def supported_schemas(package: str) -> list[str]:
+    """Return the versions that docs/operations/upgrades.md lists for a package."""
+    page = (ROOT / "docs/operations/upgrades.md").read_text(encoding="utf-8")
+    rows = re.findall(r"^\| ([\d., ]+) \| ([\d.]+) (only|and later 0\.x) \|$", page, re.MULTILINE)
+    [(oldest, extent)] = [row[1:] for row in rows if package in row[0].split(", ")]
+    return [oldest] if extent == "only" else VERSIONS[VERSIONS.index(oldest) :]
+
+
+@pytest.fixture(scope="module")
+def schemas(databases: Databases) -> Iterator[dict[str, str]]:
+    """The URL of a PostgreSQL database for each version. Opening a SQLite file would upgrade it."""
+    scripts = {release: installer(release, "postgres") for release in releases()}
+    scripts[alkstore.__version__] = alkstore.installer("postgres")
+    names = {version: databases.create() for version in scripts}
+    for version, name in names.items():
+        with psycopg.connect(databases.url(name), autocommit=True) as connection:
+            connection.execute(scripts[version].encode())
+    yield {version: databases.url(name) for version, name in names.items()}
+    for name in names.values():
+        databases.drop(name)
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+def test_a_package_opens_exactly_the_documented_schemas(
+    schemas: dict[str, str], version: str
 ) -> None:
-    installs = run(unpacked(release), "-m", "alkstore", "install", empty_pg_url)
-    assert installs.returncode == 0
-    try:
-        alkstore.open(empty_pg_url).close()
-    except alkstore.VersionMismatch:
-        return
-    assert run(ROOT / "python", PUBLIC_CALLS, empty_pg_url).stdout == f"{alkstore.__version__}\n"
+    result = run(package_of(version), "-c", OPEN_EACH, *schemas.values())
+    assert (result.returncode, result.stderr) == (0, "")
+    supported = supported_schemas(version)
+    assert dict(zip(schemas, result.stdout.split(), strict=True)) == {
+        schema: "opened" if schema in supported else "refused" for schema in VERSIONS
+    }
+
+
+@pytest.mark.parametrize("schema", supported_schemas(alkstore.__version__))
+def test_every_public_call_works_on_each_supported_schema(empty_pg_url: str, schema: str) -> None:
+    assert run(package_of(schema), "-m", "alkstore", "install", empty_pg_url).returncode == 0
+    calls = run(ROOT / "python", PUBLIC_CALLS, empty_pg_url)
+    assert (calls.returncode, calls.stderr, calls.stdout) == (0, "", f"{alkstore.__version__}\n")
 
 
 @ENGINES
@@ -93,7 +136,7 @@ def test_an_open_store_obeys_a_limit_after_the_upgrade(empty: str, release: str)
 
 
 def test_the_story_has_every_public_call() -> None:
-    story = PUBLIC_CALLS.read_text()
+    script = PUBLIC_CALLS.read_text()
     holders = (
         *(alkstore.Store, alkstore.Queue, alkstore.Outbox, alkstore.Stream),
         alkstore.JobHandle,
@@ -104,4 +147,4 @@ def test_the_story_has_every_public_call() -> None:
         for name, call in inspect.getmembers(holder, callable)
         if not name.startswith("_")
     }
-    assert {call for call in calls if f".{call}(" not in story} == {"close"}
+    assert {call for call in calls if f".{call}(" not in script} == {"close"}

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from tests.harness import pgbouncer
-from tests.harness.releases import ROOT
+from tests.harness.releases import ROOT, unpacked
 from tests.torture.audit_network import FAULTS, LEASE_S, Claim, audit
 from tests.torture.journal import Call
 
@@ -247,6 +247,7 @@ def test_fault_that_never_took_effect_is_reported(history: History, kind: str) -
 def test_workers_of_0_8_1_break_both_rules(route: str) -> None:
     if route == "pgbouncer" and pgbouncer.program() is None:
         pytest.skip("no pgbouncer")
+    unpacked("0.8.1")  # skips the test if the Git history is missing
     command = [sys.executable, "-m", "tests.torture.network", "--release=0.8.1"]
     command += ["--pgbouncer"] if route == "pgbouncer" else []
     output = ""

@@ -1,4 +1,4 @@
-"""The surface of a wheel or of a checkout, except its SQL."""
+"""The surface of an earlier release or of a checkout, except its SQL."""
 
 from __future__ import annotations
 
@@ -23,18 +23,25 @@ class Package(NamedTuple):
 
 
 def of_release(version: str) -> Package:
-    wheel = Distribution.at(unpacked(version) / f"alkstore-{version}.dist-info")
+    folder = unpacked(version)
+    if (folder / "pyproject.toml").exists():
+        return _inspect(folder, *_entry_points_and_extras(folder), [])
+    wheel = Distribution.at(folder / f"alkstore-{version}.dist-info")
     entry_points: dict[str, dict[str, str]] = {}
     for each in wheel.entry_points:
         entry_points.setdefault(each.group, {})[each.name] = each.value
-    return _inspect(unpacked(version), entry_points, wheel.metadata.get_all("Provides-Extra"), [])
+    return _inspect(folder, entry_points, wheel.metadata.get_all("Provides-Extra"), [])
 
 
 def of_checkout(root: Path, earlier_paths: Iterable[str]) -> Package:
     """Also looks up the paths of earlier releases, which need only still work."""
+    return _inspect(root / "python", *_entry_points_and_extras(root), earlier_paths)
+
+
+def _entry_points_and_extras(root: Path) -> tuple[dict[str, dict[str, str]], Iterable[str]]:
     project = tomllib.loads((root / "pyproject.toml").read_text(encoding="utf-8"))["project"]
-    entry_points = {"console_scripts": project["scripts"], **project["entry-points"]}
-    return _inspect(root / "python", entry_points, project["optional-dependencies"], earlier_paths)
+    entry_points = {"console_scripts": project["scripts"], **project.get("entry-points", {})}
+    return entry_points, project["optional-dependencies"]
 
 
 def _inspect(
