@@ -56,7 +56,9 @@ def run(package: Path, *arguments: str | Path) -> subprocess.CompletedProcess[st
 
 @ENGINES
 @pytest.mark.parametrize("version", VERSIONS[1:])  # 0.1.0 opens only its own schema
-def test_it_makes_every_call(empty: str, version: str) -> None:
+def test_every_package_makes_every_public_call_on_the_current_schema(
+    empty: str, version: str
+) -> None:
     alkstore.install(empty)
     package = package_of(version)
     installs = run(package, "-m", "alkstore", "install", empty)
@@ -108,7 +110,7 @@ def test_every_public_call_works_on_each_supported_schema(empty_pg_url: str, sch
 
 @ENGINES
 @pytest.mark.parametrize("release", SAMPLED_RELEASES)
-def test_its_processes_work_on_through_an_upgrade(empty: str, release: str) -> None:
+def test_older_workers_keep_running_during_an_upgrade(empty: str, release: str) -> None:
     outcome, _ = upgrade(empty, release, jobs=100, processes=3)
     kept = 100 + 20 + 4  # live jobs, dead ones, schedules and locks
     assert outcome == Outcome(kept, outcome.acked, changed=0, lost=0, twice=0, refused=0, errors=[])
@@ -135,7 +137,7 @@ def test_an_open_store_obeys_a_limit_after_the_upgrade(empty: str, release: str)
     assert old.returncode == 0
 
 
-def test_the_story_has_every_public_call() -> None:
+def test_the_smoke_test_makes_every_public_call() -> None:
     script = PUBLIC_CALLS.read_text()
     holders = (
         *(alkstore.Store, alkstore.Queue, alkstore.Outbox, alkstore.Stream),

@@ -43,13 +43,13 @@ def python(request: pytest.FixtureRequest) -> str:
 
 @pytest.fixture
 def database(engine: str, request: pytest.FixtureRequest) -> str:
-    """What alkstore.open takes; alkstore is not installed there."""
+    """The path or URL of a database without alkstore."""
     return str(request.getfixturevalue("sqlite_path" if engine == "sqlite" else "empty_pg_url"))
 
 
 @pytest.fixture
 def manage(python: str, database: str, monkeypatch: pytest.MonkeyPatch) -> Manage:
-    """The command line of one of manage.py's commands, on the test's database."""
+    """A function that builds a manage.py command line for the test's database."""
     monkeypatch.chdir(EXAMPLE)
     monkeypatch.setenv("PYTHONPATH", f"{ROOT / 'python'}:{Path(__file__).parent}")
     monkeypatch.delenv("PGDATABASE", raising=False)
@@ -69,11 +69,13 @@ def output(command: list[str]) -> str:
     return done.stdout + done.stderr
 
 
-def test_the_project_s_tests(manage: Manage) -> None:
+def test_the_example_projects_tests_pass(manage: Manage) -> None:
     assert "\nOK" in output(manage("test", "--noinput", "shop", "promises", "check_cases"))
 
 
-def test_migrate_upgrades(manage: Manage, engine: str, database: str) -> None:
+def test_migrate_upgrades_the_schema_of_the_previous_release(
+    manage: Manage, engine: str, database: str
+) -> None:
     *_, former = releases()
     if engine == "postgres":
         connection = psycopg.connect(database, autocommit=True)
@@ -100,7 +102,7 @@ def running(command: list[str]) -> Iterator[subprocess.Popen[str]]:
             process.kill()
 
 
-def test_a_shop_and_its_worker(manage: Manage, database: str) -> None:
+def test_the_worker_runs_tasks_and_schedules_and_reconnects(manage: Manage, database: str) -> None:
     port = free_port()
 
     def order(email: str) -> int | None:
@@ -119,7 +121,7 @@ def test_a_shop_and_its_worker(manage: Manage, database: str) -> None:
         assert until(lambda: order("ada@example.org")) == 1
         assert worker.stdout.readline() == "Sending confirmation to ada@example.org\n"
         if "://" in database:
-            with alkstore.open(database) as store:  # a task that is cut off would print again
+            with alkstore.open(database) as store:  # an interrupted task would print again
                 until(lambda: store.queue("emails").next_due() is None)
             restart(database)
         assert until(lambda: order("bob@example.org")) == 2
@@ -131,7 +133,7 @@ def test_a_shop_and_its_worker(manage: Manage, database: str) -> None:
 
 
 def restart(database: str) -> None:
-    """What a restart of the server is to those who are connected."""
+    """Terminate all other connections, as a server restart would."""
     with psycopg.connect(database, autocommit=True) as connection:
         connection.execute("""
             SELECT pg_terminate_backend(pid) FROM pg_stat_activity

@@ -20,7 +20,7 @@ def check(
     return set(contract_coverage.check(ids, postgres, sqlite, POSTGRES_ONLY, {}))
 
 
-def test_two_suites_that_agree_are_fine() -> None:
+def test_matching_suites_pass() -> None:
     assert check() == set()
 
 
@@ -38,7 +38,7 @@ def test_two_suites_that_agree_are_fine() -> None:
         ),
     ],
 )
-def test_what_is_wrong_is_told(suites: dict[str, list[str]], complaint: str) -> None:
+def test_each_kind_of_mismatch_is_reported(suites: dict[str, list[str]], complaint: str) -> None:
     assert complaint in check(**suites)
 
 
@@ -53,7 +53,7 @@ def test_titles_are_read_from_the_files(tmp_path: Path) -> None:
     assert contract_coverage.sqlite_titles(tmp_path) == ["[ack] it's gone"]
 
 
-def test_the_table_tells_where_a_title_is() -> None:
+def test_the_table_shows_which_suites_have_each_title() -> None:
     assert list(contract_coverage.table(IDS, POSTGRES, SQLITE)) == [
         "[ack]",
         "  both        it goes",

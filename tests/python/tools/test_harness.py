@@ -93,7 +93,7 @@ def test_a_good_test_passes(mode: str, tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("mode", ["stdlib", "apsw", "shell"])
 @pytest.mark.parametrize("fault", FAULTS)
-def test_a_fault_is_found_and_told(mode: str, fault: str, tmp_path: Path) -> None:
+def test_a_failure_is_reported_with_its_line(mode: str, fault: str, tmp_path: Path) -> None:
     text, expected_report = FAULTS[fault]
     assert verdict(mode, text, tmp_path) == ["line 2:", text.split("\n")[0], *expected_report]
 
@@ -118,7 +118,7 @@ def test_a_file_that_tests_nothing_is_refused(text: str, reason: str) -> None:
         sqlite_tap.parse(text)
 
 
-def test_the_shell_leg_does_not_overlook_a_failed_setup(tmp_path: Path) -> None:
+def test_shell_mode_reports_a_failed_setup(tmp_path: Path) -> None:
     (case,) = sqlite_tap.parse(TITLE + "SELECT 1;\n--> 1\n")
     for setup in ("SELECT x;", ".read no-such-file.sql"):
         outcomes = sqlite_tap.run_shell(case.steps, setup, tmp_path / "test.db")
@@ -130,7 +130,7 @@ def test_the_shell_leg_does_not_overlook_a_failed_setup(tmp_path: Path) -> None:
     [[], ["--file", "--pragma", "journal_mode=WAL"], ["--apsw"], ["--attached"], ["--shell"]],
     ids="".join,
 )
-def test_a_run_tells_each_test_and_fails_when_one_does(
+def test_the_runner_prints_each_result_and_fails_if_a_test_fails(
     mode: list[str], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     file = tmp_path / "demo.sql"
@@ -201,7 +201,9 @@ TWO = ("inner_call", "two")
         ("SELECT 1; INSERT INTO missing VALUES (1);", []),
     ],
 )
-def test_coverage_tells_what_ran(statements: str, ran: list[tuple[str, str]]) -> None:
+def test_coverage_reports_the_statements_that_ran(
+    statements: str, ran: list[tuple[str, str]]
+) -> None:
     script = "\n".join(statement + ";" for statement in statements.split(";")[:-1])
     tests = sqlite_tap.parse(f"{TITLE}{script}\nSELECT 1;\n--> 1\n")
     assert sqlite_coverage.measure(TRIGGERS, tests) == ([*INNER, *OUTER], [TWO], set(ran))
@@ -210,7 +212,7 @@ def test_coverage_tells_what_ran(statements: str, ran: list[tuple[str, str]]) ->
 # -- the private PostgreSQL -----------------------------------------------------------------------
 
 
-def test_a_server_stops_starts_and_leaves_nothing() -> None:
+def test_a_server_restarts_and_deletes_its_files_on_exit() -> None:
     with Server() as server:
         assert server.psql("CREATE TABLE t AS SELECT 1 AS a; TABLE t") == "1"
         server.stop()
@@ -235,7 +237,7 @@ def test_a_failed_test_leaves_no_server() -> None:
         socket.create_connection(("127.0.0.1", server.port))
 
 
-def test_a_free_port_stays_free_of_outgoing_connections_while_its_server_is_away() -> None:
+def test_free_ports_are_below_the_ephemeral_range() -> None:
     with ExitStack() as stack:
         ports = set()
         for _ in range(20):
@@ -252,7 +254,7 @@ def run_environment() -> dict[str, str]:
     return {name: value for name, value in os.environ.items() if name != URL_VARIABLE}
 
 
-def test_run_hands_on_the_command_s_output_and_status() -> None:
+def test_run_forwards_the_output_and_exit_status() -> None:
     script = f'psql -XAtc "SELECT 6 * 7" && psql -XAt "${URL_VARIABLE}" -c "SELECT 43"; exit 5'
     command = [*RUN, "sh", "-c", script]
     result = subprocess.run(
@@ -283,7 +285,7 @@ def test_a_signal_ends_command_and_server(number: signal.Signals) -> None:
         os.kill(int(pid), 0)
 
 
-def test_a_signal_that_comes_while_the_command_is_started_leaves_none(
+def test_a_signal_during_startup_terminates_the_command(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     started: list[subprocess.Popen[str]] = []

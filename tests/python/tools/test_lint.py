@@ -52,7 +52,7 @@ def sql(body: str) -> str:
     return FUNCTION.format(language="sql", body=body)
 
 
-def test_a_good_file_has_no_complaint() -> None:
+def test_a_correct_file_passes() -> None:
     assert postgres.check({"good.sql": GOOD}) == []
 
 
@@ -75,7 +75,7 @@ def test_a_good_file_has_no_complaint() -> None:
         ),
         (sql("SELECT 1").replace("alkstore.f(bigint) IS", "alkstore.f(int) IS"), "has no comment"),
         ("CREATE VIEW alkstore.v AS SELECT 1;", "view v has no comment"),
-        # names, wherever they can stand
+        # unqualified names in every position
         ("CREATE TABLE t (a int);", "t: a relation without its schema"),
         ("CREATE TABLE public.t (a int);", "public.t: a name in a foreign schema"),
         ("CREATE FUNCTION _f() RETURNS int LANGUAGE sql AS 'SELECT 1';", "_f: a name without"),
@@ -106,14 +106,14 @@ def test_a_good_file_has_no_complaint() -> None:
         (plpgsql("RETURN other.g();"), "other.g: a name in a foreign schema"),
     ],
 )
-def test_postgres_complains(text: str, complaint: str) -> None:
+def test_each_postgres_mistake_is_reported(text: str, complaint: str) -> None:
     complaints = postgres.check({"bad.sql": text})
     assert len(complaints) == 1
     assert complaints[0].startswith("bad.sql")
     assert complaint in complaints[0]
 
 
-def test_a_complaint_names_file_and_line() -> None:
+def test_a_finding_includes_the_file_and_line() -> None:
     text = "-- one\n\n-- two\nCREATE TABLE t (a int);\n"
     assert postgres.check({"bad.sql": text}) == ["bad.sql:4: t: a relation without its schema"]
 
@@ -121,18 +121,18 @@ def test_a_complaint_names_file_and_line() -> None:
 # -- pgspot ---------------------------------------------------------------------------------------
 
 
-def test_pgspot_complains() -> None:
+def test_pgspot_reports_a_missing_search_path() -> None:
     text = "CREATE FUNCTION alkstore.f() RETURNS int LANGUAGE sql SECURITY DEFINER AS 'SELECT 1';"
     (complaint,) = (line for line in pgspot.pgspot(text) if line.startswith("PS"))
     assert complaint.startswith("PS003: SECURITY DEFINER function without explicit search_path")
     assert pgspot.pgspot(text.replace(" AS", " SET search_path = pg_catalog, pg_temp AS")) == []
 
 
-def test_a_script_that_pgspot_cannot_read_is_a_complaint() -> None:
+def test_pgspot_reports_a_syntax_error() -> None:
     assert "syntax error" in pgspot.pgspot("SELEC 1;")[-1]
 
 
-def test_private_functions_are_shown_with_their_callers_path() -> None:
+def test_pgspot_checks_private_functions_with_the_callers_search_path() -> None:
     text = """\
 CREATE SCHEMA alkstore;
 CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz LANGUAGE sql
@@ -150,7 +150,7 @@ AS $$ SELECT a + 1 $$;
     assert "PS005: Function without explicit search_path: alkstore.f" in complaints
 
 
-def test_a_table_that_changes_without_its_step_is_told() -> None:
+def test_a_changed_table_without_an_upgrade_step_is_reported() -> None:
     former = {"0.9.0": "CREATE TABLE alkstore._t (a int); CREATE TYPE alkstore.same AS (a int);"}
     text = """
         CREATE TABLE IF NOT EXISTS alkstore._t (a int, b int);
@@ -199,7 +199,7 @@ def test_good_triggers_compile() -> None:
         ("CREATE VIEW bad AS SELECT missing FROM t;", "view bad: no such column: missing"),
     ],
 )
-def test_sqlite_complains(text: str, complaint: str) -> None:
+def test_each_sqlite_mistake_is_reported(text: str, complaint: str) -> None:
     setup = (
         "CREATE TABLE t (a INTEGER PRIMARY KEY, b TEXT); CREATE VIEW v (a) AS SELECT a FROM t;\n"
     )
@@ -208,7 +208,7 @@ def test_sqlite_complains(text: str, complaint: str) -> None:
     assert complaints[0].startswith(complaint)
 
 
-def test_an_upgrade_that_leaves_something_out_is_told() -> None:
+def test_an_incomplete_sqlite_upgrade_is_reported() -> None:
     former = "CREATE TABLE t (a); CREATE VIEW v AS SELECT 1; CREATE VIEW gone AS SELECT 1;"
     code = "DROP VIEW IF EXISTS v;"
     text = """
@@ -238,11 +238,11 @@ def trees(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def test_twins_and_listed_exceptions_pass(trees: Path) -> None:
+def test_matching_files_and_listed_exceptions_pass(trees: Path) -> None:
     assert engine_parity.check(trees, {"core/roles.sql": "a reason"}, {}) == []
 
 
-def test_a_file_without_its_twin_is_told(trees: Path) -> None:
+def test_a_file_missing_from_the_other_engine_is_reported(trees: Path) -> None:
     (trees / "sqlite/queue/ack.sql").touch()
     assert engine_parity.check(trees, {}, {}) == [
         "postgres/core/roles.sql has no counterpart",
@@ -250,7 +250,7 @@ def test_a_file_without_its_twin_is_told(trees: Path) -> None:
     ]
 
 
-def test_a_stale_exception_is_told(trees: Path) -> None:
+def test_a_stale_exception_is_reported(trees: Path) -> None:
     allowed = {"core/roles.sql": "a reason", "queue/claim.sql": "no reason", "gone.sql": "none"}
     expected = "is listed as an exception, but is missing or has a counterpart"
     assert engine_parity.check(trees, allowed, {}) == [
@@ -259,7 +259,7 @@ def test_a_stale_exception_is_told(trees: Path) -> None:
     ]
 
 
-def test_two_versions_are_told(trees: Path) -> None:
+def test_different_versions_of_the_engines_are_reported(trees: Path) -> None:
     allowed = {"core/roles.sql": "a reason"}
     for engine in ("postgres", "sqlite"):
         (trees / engine / "queue/claim.sql").write_text("SELECT '1.2.3'")
@@ -273,7 +273,7 @@ def test_two_versions_are_told(trees: Path) -> None:
 # -- the package ----------------------------------------------------------------------------------
 
 
-def test_imports_go_one_way(tmp_path: Path) -> None:
+def test_imports_that_break_the_layers_are_reported(tmp_path: Path) -> None:
     files = {
         "__init__.py": "from .queue import Queue",
         "queue.py": "from queue import Empty\nfrom .calls import sqlite\nfrom . import errors",

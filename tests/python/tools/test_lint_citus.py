@@ -68,11 +68,11 @@ AS $$ DECLARE ids bigint[]; moment timestamptz; BEGIN {body} END $$;"""
         ),
     ],
 )
-def test_what_citus_refuses(body: str, complaint: str) -> None:
+def test_statements_that_citus_rejects_are_reported(body: str, complaint: str) -> None:
     assert complaints(body) == [f"f.sql:1: {complaint}"]
 
 
-def test_a_view_that_citus_refuses() -> None:
+def test_a_view_that_citus_rejects_is_reported() -> None:
     view = "CREATE VIEW alkstore.v AS SELECT alkstore._bury(ARRAY[j.id]) FROM alkstore._job j;"
     assert citus.check({"schema.sql": SCHEMA, "v.sql": view}) == [f"v.sql:1: {CALL}"]
 
@@ -89,7 +89,7 @@ def test_a_view_that_citus_refuses() -> None:
         ),
     ],
 )
-def test_views_of_the_system_catalogs(rest, expected):
+def test_views_over_system_catalogs_are_checked(rest, expected):
     files = {
         "schema.sql": SCHEMA + "CREATE VIEW alkstore.jobs AS TABLE alkstore._job;",
         "v.sql": f"CREATE VIEW alkstore.v AS SELECT 1 FROM pg_catalog.pg_locks{rest};",
@@ -97,7 +97,7 @@ def test_views_of_the_system_catalogs(rest, expected):
     assert citus.check(files) == [f"v.sql:1: a view {text}" for text in expected]
 
 
-def test_what_citus_takes() -> None:
+def test_statements_that_citus_accepts_pass() -> None:
     body = """
     ids := ARRAY(SELECT j.id FROM alkstore._job j FOR UPDATE);
     n := alkstore._bury(ids);
@@ -109,7 +109,7 @@ def test_what_citus_takes() -> None:
     assert complaints(body) == []
 
 
-def test_it_finds_what_citus_13_refused_of_the_first_release() -> None:
+def test_the_findings_in_0_1_0_match_the_errors_of_citus_13() -> None:
     text = installer("0.1.0", "postgres").replace("@alkstore@", "alkstore")
     functions = re.finditer(r"^CREATE FUNCTION alkstore\.(\w+).*?\$\$;", text, re.M | re.S)
     said = citus.check({function[1]: function[0] for function in functions})

@@ -133,7 +133,7 @@ def sqlite(path: str | Path, sql: str) -> Sqlite:
         "calendars",
     ],
 )
-def test_both_engines_do_what_the_model_does_by_raw_sql(
+def test_both_engines_match_the_model_through_raw_sql(
     weights: dict[str, int], steps: int, empty_pg_url: str, auto_close: Any
 ) -> None:
     install(empty_pg_url, NEVER_COSTLY)
@@ -144,13 +144,13 @@ def test_both_engines_do_what_the_model_does_by_raw_sql(
     )
 
 
-def test_both_engines_keep_streams_as_the_model_does(empty_pg_url: str, auto_close: Any) -> None:
+def test_streams_match_the_model_on_both_engines(empty_pg_url: str, auto_close: Any) -> None:
     install(empty_pg_url)
     drivers = [postgres(empty_pg_url), sqlite(":memory:", installer("sqlite"))]
     run([auto_close(driver) for driver in drivers], STEPS // 3, STREAM_WEIGHTS)
 
 
-def test_both_engines_do_what_the_model_does_through_the_package(
+def test_both_engines_match_the_model_through_the_package(
     empty_pg_url: str, sqlite_path: Path, auto_close: Any
 ) -> None:
     install(empty_pg_url, NEVER_COSTLY)
@@ -169,7 +169,7 @@ with_and_without_batches = pytest.mark.parametrize(
 
 
 @with_and_without_batches
-def test_postgres_does_what_the_model_does_when_many_jobs_are_due(
+def test_postgres_matches_the_model_when_many_jobs_are_due(
     weights: dict[str, int], empty_pg_url: str, auto_close: Any
 ) -> None:
     """Promotion puts expired jobs aside, where they stay even if the clock goes back."""
@@ -180,7 +180,7 @@ def test_postgres_does_what_the_model_does_when_many_jobs_are_due(
 
 
 @with_and_without_batches
-def test_postgres_does_what_the_model_does_when_claims_are_costly(
+def test_postgres_matches_the_model_when_claims_are_costly(
     weights: dict[str, int], empty_pg_url: str, auto_close: Any
 ) -> None:
     """A costly claim records where it stopped, and later claims in that second resume there."""
@@ -188,14 +188,16 @@ def test_postgres_does_what_the_model_does_when_claims_are_costly(
     run([auto_close(postgres(empty_pg_url))], STEPS // 3, weights, may_skip_jobs=True)
 
 
-def test_both_engines_have_the_same_faults_to_be_found() -> None:
+def test_both_engines_have_the_same_list_of_mutations() -> None:
     assert list(faults.POSTGRES) == list(faults.SQLITE)
 
 
 @pytest.mark.parametrize(
     "fault", [*faults.POSTGRES, *faults.LIMITS, *faults.BATCHES, *faults.SCHEDULES]
 )
-def test_a_fault_is_found_in_both_engines(fault: str, empty_pg_url: str, auto_close: Any) -> None:
+def test_each_mutation_is_detected_on_both_engines(
+    fault: str, empty_pg_url: str, auto_close: Any
+) -> None:
     on_postgres, on_sqlite = (faults.LIMITS | faults.BATCHES | faults.SCHEDULES).get(fault) or (
         faults.POSTGRES[fault],
         faults.SQLITE[fault],

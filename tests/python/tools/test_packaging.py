@@ -36,7 +36,7 @@ def built(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder / f"alkstore-{alkstore.__version__}-py3-none-any.whl"
 
 
-def test_the_wheel_holds_the_sql_and_the_types(built: Path) -> None:
+def test_the_wheel_contains_the_sql_and_the_type_marker(built: Path) -> None:
     with zipfile.ZipFile(built) as wheel:
         names = wheel.namelist()
         assert "alkstore/py.typed" in names
@@ -87,8 +87,8 @@ def test_an_installed_package_finds_its_sql(version: str, built: Path, tmp_path:
     assert Path(file).is_relative_to(tmp_path)
 
 
-def test_make_build_on_a_python_that_starts_with_few_modules(tmp_path: Path) -> None:
-    # Without `site`, which may have loaded those that a file of the package has the name of.
+def test_make_build_works_without_the_site_module(tmp_path: Path) -> None:
+    # `site` may preload standard modules, which would hide a package file that shadows one.
     for part in ("Makefile", "python", "sql"):
         source = ROOT / part
         (shutil.copytree if source.is_dir() else shutil.copy)(source, tmp_path / part)

@@ -25,7 +25,7 @@ def test_the_dump_is_up_to_date(engine: str) -> None:
         pytest.fail(f"{difference}\n\n{hint}", pytrace=False)
 
 
-def test_a_dump_is_alike_whatever_wrote_it() -> None:
+def test_dumps_of_different_postgres_versions_normalize_to_the_same_text() -> None:
     old = """\
 -- Dumped from database version 14.9
 SET lock_timeout = 0;

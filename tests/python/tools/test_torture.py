@@ -17,7 +17,7 @@ def scenario(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Scenario:
     return Scenario(tmp_path, monkeypatch)
 
 
-def test_a_good_life_has_no_findings(scenario: Scenario) -> None:
+def test_a_correct_history_has_no_findings(scenario: Scenario) -> None:
     id = scenario.enqueue()
     scenario.claim(scenario.claimed(id))
     scenario.settle("heartbeat", id, 1, True, None)
@@ -31,12 +31,12 @@ def test_a_good_life_has_no_findings(scenario: Scenario) -> None:
     assert report.stats["operations that had to be accepted"] == 3
 
 
-def test_a_lost_job(scenario: Scenario) -> None:
+def test_a_lost_job_is_reported(scenario: Scenario) -> None:
     scenario.enqueue()
     assert scenario.findings() == ["job 1 (t1) is lost"]
 
 
-def test_a_lost_job_is_not_excused_by_its_retention_unless_it_can_have_died(
+def test_retention_excuses_a_missing_job_only_if_it_could_have_died(
     scenario: Scenario,
 ) -> None:
     """Both jobs allow two attempts. The first is claimed once and the second twice."""
@@ -66,7 +66,7 @@ def test_a_job_whose_ack_was_rolled_back_is_lost(scenario: Scenario) -> None:
     assert scenario.findings() == ["job 1 (t1) is lost"]
 
 
-def test_a_job_in_two_places(scenario: Scenario) -> None:
+def test_a_job_that_ends_in_two_places_is_reported(scenario: Scenario) -> None:
     id = scenario.enqueue()
     scenario.claim(scenario.claimed(id))
     scenario.settle("fail", id, 1, True, "boom")
@@ -75,30 +75,30 @@ def test_a_job_in_two_places(scenario: Scenario) -> None:
     assert scenario.findings() == ["job 1 (t1) is in two places at the end"]
 
 
-def test_a_job_seen_in_two_places(scenario: Scenario) -> None:
+def test_a_job_seen_in_two_places_is_reported(scenario: Scenario) -> None:
     scenario.call("janitor", "find_duplicates", [[7]])
     assert scenario.findings() == ["janitor saw jobs [[7]] in two places"]
 
 
-def test_an_id_of_two_jobs(scenario: Scenario) -> None:
+def test_two_jobs_with_the_same_id_are_reported(scenario: Scenario) -> None:
     scenario.enqueue([5])
     scenario.enqueue([5])
     assert "job 5 (t2) has the id of job 5 (t1)" in scenario.findings()
 
 
-def test_a_job_of_nobody(scenario: Scenario) -> None:
+def test_claiming_a_job_that_was_never_enqueued_is_reported(scenario: Scenario) -> None:
     id = scenario.enqueue(Aborted("55P03 lock timeout"))
     scenario.jobs[9] = scenario.jobs[id] | {"token": "t9"}
     scenario.claim(scenario.claimed(9))
     assert scenario.findings() == ["job 9, not enqueued in this round, was claimed"]
 
 
-def test_a_job_that_is_left(scenario: Scenario) -> None:
+def test_a_job_left_after_draining_is_reported(scenario: Scenario) -> None:
     scenario.dead(scenario.enqueue(), "", state="pending", attempts=0)
     assert scenario.findings() == ["job 1 (t1) is pending after the queues were drained"]
 
 
-def test_an_attempt_handed_out_twice(scenario: Scenario) -> None:
+def test_an_attempt_claimed_twice_is_reported(scenario: Scenario) -> None:
     id = scenario.enqueue()
     scenario.claim(scenario.claimed(id))
     scenario.claim(scenario.claimed(id))
@@ -106,7 +106,7 @@ def test_an_attempt_handed_out_twice(scenario: Scenario) -> None:
     assert "attempt 1 of job 1 (t1) was claimed 2 times" in scenario.findings()
 
 
-def test_an_attempt_handed_out_again_after_a_rollback_is_fine(scenario: Scenario) -> None:
+def test_an_attempt_may_be_claimed_again_after_a_rollback(scenario: Scenario) -> None:
     id = scenario.enqueue()
     scenario.journal("worker").begin()
     scenario.claim(scenario.claimed(id))
@@ -117,14 +117,14 @@ def test_an_attempt_handed_out_again_after_a_rollback_is_fine(scenario: Scenario
     assert scenario.findings() == []
 
 
-def test_an_attempt_that_nobody_got(scenario: Scenario) -> None:
+def test_an_attempt_without_a_recorded_claim_is_reported(scenario: Scenario) -> None:
     id = scenario.enqueue()
     scenario.claim(scenario.claimed(id, 2))
     scenario.settle("ack", id, 2)
     assert scenario.findings() == ["attempts [1] of job 1 (t1) have no recorded claim"]
 
 
-def test_an_attempt_that_somebody_who_was_killed_may_have_got(scenario: Scenario) -> None:
+def test_a_killed_worker_explains_an_unrecorded_attempt(scenario: Scenario) -> None:
     id = scenario.enqueue()
     scenario.call("other", "claim", ..., queue="q", worker="w", n=1)
     scenario.now += 20
@@ -133,7 +133,7 @@ def test_an_attempt_that_somebody_who_was_killed_may_have_got(scenario: Scenario
     assert scenario.findings() == []
 
 
-def test_a_run_too_many(scenario: Scenario) -> None:
+def test_exceeding_max_attempts_is_reported(scenario: Scenario) -> None:
     id = scenario.enqueue(max_attempts=1)
     scenario.claim(scenario.claimed(id))
     scenario.now += 20
@@ -142,7 +142,7 @@ def test_a_run_too_many(scenario: Scenario) -> None:
     assert scenario.findings() == ["job 1 (t1) ran 2 times, with max_attempts 1"]
 
 
-def test_a_run_after_a_release_is_not_too_many(scenario: Scenario) -> None:
+def test_a_release_does_not_count_toward_max_attempts(scenario: Scenario) -> None:
     id = scenario.enqueue(max_attempts=1)
     scenario.claim(scenario.claimed(id))
     scenario.settle("release", id, 1)
@@ -151,7 +151,7 @@ def test_a_run_after_a_release_is_not_too_many(scenario: Scenario) -> None:
     assert scenario.findings() == []
 
 
-def test_two_that_hold_a_job(scenario: Scenario) -> None:
+def test_overlapping_claims_of_a_job_are_reported(scenario: Scenario) -> None:
     id = scenario.enqueue()
     scenario.claim(scenario.claimed(id))
     scenario.claim(scenario.claimed(id, 2))
@@ -159,7 +159,7 @@ def test_two_that_hold_a_job(scenario: Scenario) -> None:
     assert scenario.findings() == ["attempt 2 of job 1 (t1) began while 1 was held"]
 
 
-def test_an_ack_after_its_deadline(scenario: Scenario) -> None:
+def test_an_ack_after_the_deadline_is_reported(scenario: Scenario) -> None:
     id = scenario.enqueue()
     scenario.claim(scenario.claimed(id))
     scenario.now += 20
@@ -169,7 +169,7 @@ def test_an_ack_after_its_deadline(scenario: Scenario) -> None:
     ]
 
 
-def test_an_ack_after_its_deadline_by_a_clock_that_was_moved(scenario: Scenario) -> None:
+def test_a_late_ack_is_reported_when_the_clock_was_moved(scenario: Scenario) -> None:
     id = scenario.enqueue()
     scenario.claim(scenario.claimed(id))
     scenario.call("injector", "move_clock", True, seconds=20)
@@ -179,7 +179,7 @@ def test_an_ack_after_its_deadline_by_a_clock_that_was_moved(scenario: Scenario)
     ]
 
 
-def test_an_ack_within_a_deadline_that_a_heartbeat_may_have_put_off(scenario: Scenario) -> None:
+def test_a_possible_heartbeat_explains_a_late_ack(scenario: Scenario) -> None:
     id = scenario.enqueue()
     scenario.claim(scenario.claimed(id))
     scenario.settle("heartbeat", id, 1, ..., 60)
@@ -188,7 +188,7 @@ def test_an_ack_within_a_deadline_that_a_heartbeat_may_have_put_off(scenario: Sc
     assert scenario.findings() == []
 
 
-def test_an_ack_of_a_claim_that_was_taken_over(scenario: Scenario) -> None:
+def test_an_ack_of_a_superseded_claim_is_reported(scenario: Scenario) -> None:
     id = scenario.enqueue()
     scenario.claim(scenario.claimed(id))
     scenario.now += 9
@@ -201,7 +201,7 @@ def test_an_ack_of_a_claim_that_was_taken_over(scenario: Scenario) -> None:
     )
 
 
-def test_a_second_end(scenario: Scenario) -> None:
+def test_a_job_that_ends_twice_is_reported(scenario: Scenario) -> None:
     id = scenario.enqueue()
     scenario.claim(scenario.claimed(id))
     scenario.settle("ack", id, 1)
@@ -211,7 +211,7 @@ def test_a_second_end(scenario: Scenario) -> None:
     ]
 
 
-def test_a_claim_after_the_end(scenario: Scenario) -> None:
+def test_a_claim_of_a_finished_job_is_reported(scenario: Scenario) -> None:
     id = scenario.enqueue()
     scenario.claim(scenario.claimed(id))
     scenario.settle("ack", id, 1)
@@ -222,7 +222,7 @@ def test_a_claim_after_the_end(scenario: Scenario) -> None:
     ]
 
 
-def test_a_job_that_is_there_after_its_end(scenario: Scenario) -> None:
+def test_a_finished_job_that_still_exists_is_reported(scenario: Scenario) -> None:
     id = scenario.enqueue()
     scenario.claim(scenario.claimed(id))
     scenario.settle("ack", id, 1)
@@ -232,7 +232,7 @@ def test_a_job_that_is_there_after_its_end(scenario: Scenario) -> None:
     ]
 
 
-def test_an_ack_refused_for_nothing(scenario: Scenario) -> None:
+def test_a_refused_valid_ack_is_reported(scenario: Scenario) -> None:
     id = scenario.enqueue()
     scenario.claim(scenario.claimed(id))
     scenario.settle("ack", id, 1, False)
@@ -253,14 +253,14 @@ def test_an_ack_refused_for_nothing(scenario: Scenario) -> None:
         {"max_attempts": 7},
     ],
 )
-def test_a_claim_with_a_wrong_row(scenario: Scenario, change: dict[str, Any]) -> None:
+def test_a_claim_with_wrong_values_is_reported(scenario: Scenario, change: dict[str, Any]) -> None:
     id = scenario.enqueue()
     scenario.claim(scenario.claimed(id, **change))
     scenario.settle("ack", id, 1)
     assert any("was claimed by worker as {" in finding for finding in scenario.findings())
 
 
-def test_a_payload_that_changed(scenario: Scenario) -> None:
+def test_a_changed_payload_is_reported(scenario: Scenario) -> None:
     id = scenario.enqueue()
     scenario.claim(scenario.claimed(id, payload='{"token": "t1"}'))
     scenario.settle("ack", id, 1)
@@ -268,7 +268,7 @@ def test_a_payload_that_changed(scenario: Scenario) -> None:
 
 
 @pytest.mark.parametrize("business", [True, False])
-def test_a_trace_of_what_was_rolled_back(scenario: Scenario, business: bool) -> None:
+def test_a_job_that_survives_a_rollback_is_reported(scenario: Scenario, business: bool) -> None:
     scenario.journal("producer").begin()
     id = scenario.enqueue(business=True)
     with scenario.journal("producer").end(keep=False):
@@ -282,7 +282,7 @@ def test_a_trace_of_what_was_rolled_back(scenario: Scenario, business: bool) -> 
     ]
 
 
-def test_a_trace_of_what_was_rolled_back_to_a_savepoint(scenario: Scenario) -> None:
+def test_a_job_that_survives_a_savepoint_rollback_is_reported(scenario: Scenario) -> None:
     journal = scenario.journal("producer")
     journal.begin()
     kept = scenario.enqueue(business=True)
@@ -296,7 +296,7 @@ def test_a_trace_of_what_was_rolled_back_to_a_savepoint(scenario: Scenario) -> N
     assert scenario.findings() == ["job 2 (t2) was rolled back but left a trace"]
 
 
-def test_a_job_without_its_business_row(scenario: Scenario) -> None:
+def test_a_job_without_its_business_row_is_reported(scenario: Scenario) -> None:
     id = scenario.enqueue(business=True)
     scenario.claim(scenario.claimed(id))
     scenario.settle("ack", id, 1)
@@ -304,7 +304,7 @@ def test_a_job_without_its_business_row(scenario: Scenario) -> None:
 
 
 @pytest.mark.parametrize("committed", [True, False])
-def test_a_commit_without_an_answer_is_told_by_the_business_row(
+def test_the_business_row_shows_whether_an_unanswered_commit_succeeded(
     scenario: Scenario, committed: bool
 ) -> None:
     journal = scenario.journal("producer")
@@ -316,7 +316,7 @@ def test_a_commit_without_an_answer_is_told_by_the_business_row(
     assert scenario.findings() == (["job 1 (t1) is lost"] if committed else [])
 
 
-def test_a_job_of_a_commit_without_an_answer_is_not_lost_when_it_was_cancelled(
+def test_a_cancelled_job_of_an_unanswered_commit_is_not_lost(
     scenario: Scenario,
 ) -> None:
     journal = scenario.journal("producer")
@@ -329,7 +329,7 @@ def test_a_job_of_a_commit_without_an_answer_is_not_lost_when_it_was_cancelled(
     assert scenario.findings() == []
 
 
-def test_more_jobs_gone_than_were_pruned(scenario: Scenario) -> None:
+def test_more_missing_jobs_than_were_pruned_are_reported(scenario: Scenario) -> None:
     for _ in range(2):
         id = scenario.enqueue(dead_letter_retention_s=0)
         scenario.claim(scenario.claimed(id))
@@ -350,7 +350,9 @@ def test_more_jobs_gone_than_were_pruned(scenario: Scenario) -> None:
         ({"attempts": 4, "released": 1}, "has used 3 attempts of 2"),
     ],
 )
-def test_a_dead_job_with_a_wrong_row(scenario: Scenario, row: dict[str, Any], finding: str) -> None:
+def test_a_dead_job_with_wrong_values_is_reported(
+    scenario: Scenario, row: dict[str, Any], finding: str
+) -> None:
     id = scenario.enqueue()
     scenario.claim(scenario.claimed(id))
     scenario.settle("fail", id, 1, True, "boom")
@@ -358,7 +360,7 @@ def test_a_dead_job_with_a_wrong_row(scenario: Scenario, row: dict[str, Any], fi
     assert any(finding in text for text in scenario.findings())
 
 
-def test_a_claim_out_of_order(scenario: Scenario) -> None:
+def test_a_claim_that_returns_jobs_out_of_order_is_reported(scenario: Scenario) -> None:
     first, second = scenario.enqueue(), scenario.enqueue()
     scenario.claim(scenario.claimed(second), scenario.claimed(first), n=2)
     scenario.settle("ack", first, 1)
@@ -368,7 +370,7 @@ def test_a_claim_out_of_order(scenario: Scenario) -> None:
 
 
 @pytest.mark.parametrize("empty", [True, False])
-def test_a_claim_that_passes_over_what_was_first(scenario: Scenario, empty: bool) -> None:
+def test_a_claim_that_skips_the_first_job_is_reported(scenario: Scenario, empty: bool) -> None:
     first, second = scenario.enqueue(), scenario.enqueue()
     if empty:
         scenario.claim()
@@ -402,7 +404,7 @@ def test_a_claim_is_judged_by_the_second_in_which_it_started(scenario, starts_at
 
 
 @pytest.mark.parametrize("alone", [True, False])
-def test_a_claim_may_go_on_from_one_of_its_second_that_was_not_alone(
+def test_a_claim_may_resume_after_a_concurrent_claim_of_the_same_second(
     scenario: Scenario, alone: bool
 ) -> None:
     first, second, third = (scenario.enqueue() for _ in range(3))
@@ -426,7 +428,7 @@ def test_a_claim_may_go_on_from_one_of_its_second_that_was_not_alone(
     assert all("skipped job" in finding for finding in findings)
 
 
-def test_a_claim_may_pass_over_what_another_claim_may_have_held(scenario: Scenario) -> None:
+def test_a_claim_may_skip_a_job_that_another_claim_may_have_locked(scenario: Scenario) -> None:
     first, second = scenario.enqueue(), scenario.enqueue()
     scenario.call("other", "claim", ..., queue="q", worker="w", n=1)
     scenario.claim(scenario.claimed(second))
@@ -436,7 +438,7 @@ def test_a_claim_may_pass_over_what_another_claim_may_have_held(scenario: Scenar
     assert scenario.findings() == []
 
 
-def test_a_call_that_fails(scenario: Scenario) -> None:
+def test_an_unexpected_error_is_reported(scenario: Scenario) -> None:
     scenario.call("worker", "claim", Aborted("XX000 tuple concurrently updated"), queue="q", n=1)
     scenario.journal("worker").write(crash="Traceback")
     assert scenario.findings() == [
@@ -446,7 +448,7 @@ def test_a_call_that_fails(scenario: Scenario) -> None:
 
 
 @pytest.mark.parametrize("transaction", [True, False])
-def test_a_deadlock_needs_a_transaction_of_many_calls(
+def test_a_deadlock_is_allowed_only_in_a_transaction_of_several_calls(
     scenario: Scenario, transaction: bool
 ) -> None:
     if transaction:
@@ -458,7 +460,7 @@ def test_a_deadlock_needs_a_transaction_of_many_calls(
     assert scenario.findings() == ([] if transaction else [found])
 
 
-def test_a_line_that_was_not_written_to_its_end_was_not_written(tmp_path: Path) -> None:
+def test_an_incomplete_journal_line_is_ignored(tmp_path: Path) -> None:
     call = {"call": 1, "name": "ack", "arguments": {}, "transaction": None, "t": 1.0}
     done = {"done": 1, "result": True, "t": 2.0}
     file = tmp_path / "worker.jsonl"

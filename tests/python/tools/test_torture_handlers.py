@@ -17,7 +17,7 @@ def scenario(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Scenario:
 
 
 @pytest.mark.parametrize("queue", ["served", OUTBOX_QUEUE])
-def test_a_good_life_has_no_findings(scenario: Scenario, queue: str) -> None:
+def test_a_correct_history_has_no_findings(scenario: Scenario, queue: str) -> None:
     id = scenario.enqueue(queue=queue)
     scenario.run(id, 1, "retry", "boom", 0)
     scenario.run(id, 2, "ack")
@@ -36,22 +36,22 @@ def test_a_job_dies_of_sigkill_only_if_a_child_was_killed(scenario: Scenario) ->
     assert scenario.findings() == []
 
 
-def test_a_message_that_nobody_delivered(scenario: Scenario) -> None:
+def test_an_undelivered_message_is_reported_as_lost(scenario: Scenario) -> None:
     scenario.enqueue(queue=OUTBOX_QUEUE)
     assert scenario.findings() == ["job 1 (t1) is lost"]
 
 
-def test_an_ack_before_the_end_of_the_run(scenario: Scenario) -> None:
+def test_a_job_acked_before_its_handler_returned_is_lost(scenario: Scenario) -> None:
     scenario.run(scenario.enqueue(queue="served"), 1)
     assert scenario.findings() == ["job 1 (t1) is lost"]
 
 
-def test_an_ack_of_a_run_that_failed(scenario: Scenario) -> None:
+def test_a_job_acked_after_its_handler_failed_is_lost(scenario: Scenario) -> None:
     scenario.run(scenario.enqueue(queue="served"), 1, "retry", "boom", 0)
     assert scenario.findings() == ["job 1 (t1) is lost"]
 
 
-def test_a_delivery_of_what_was_rolled_back(scenario: Scenario) -> None:
+def test_delivering_a_rolled_back_message_is_reported(scenario: Scenario) -> None:
     scenario.journal("producer").begin()
     id = scenario.enqueue(queue=OUTBOX_QUEUE)
     with scenario.journal("producer").end(keep=False):
@@ -60,7 +60,7 @@ def test_a_delivery_of_what_was_rolled_back(scenario: Scenario) -> None:
     assert scenario.findings() == ["job 1 (t1) was rolled back but left a trace"]
 
 
-def test_a_run_of_a_job_of_nobody(scenario: Scenario) -> None:
+def test_running_a_job_that_was_never_enqueued_is_reported(scenario: Scenario) -> None:
     id = scenario.enqueue(queue="served")
     scenario.run(id, 1, "ack")
     scenario.jobs[9] = scenario.jobs[id] | {"token": "t9"}
@@ -68,21 +68,21 @@ def test_a_run_of_a_job_of_nobody(scenario: Scenario) -> None:
     assert scenario.findings() == ["job 9, not enqueued in this round, was run"]
 
 
-def test_an_attempt_that_is_run_twice(scenario: Scenario) -> None:
+def test_an_attempt_that_runs_twice_is_reported(scenario: Scenario) -> None:
     id = scenario.enqueue(queue="served")
     scenario.run(id, 1, "ack")
     scenario.run(id, 1, "ack", actor="serve2")
     assert scenario.findings() == ["attempt 1 of job 1 (t1) was claimed 2 times"]
 
 
-def test_two_that_run_a_job_at_once(scenario: Scenario) -> None:
+def test_overlapping_runs_of_a_job_are_reported(scenario: Scenario) -> None:
     id = scenario.enqueue(queue="served")
     scenario.run(id, 1)
     scenario.run(id, 2, "ack", actor="serve2")
     assert scenario.findings() == ["attempt 2 of job 1 (t1) began while 1 was held"]
 
 
-def test_a_run_of_a_job_in_another_queue(scenario: Scenario) -> None:
+def test_running_a_job_from_the_wrong_queue_is_reported(scenario: Scenario) -> None:
     id = scenario.enqueue(queue="served")
     scenario.jobs[id]["queue"] = "busy"
     scenario.run(id, 1, "ack")
@@ -90,7 +90,7 @@ def test_a_run_of_a_job_in_another_queue(scenario: Scenario) -> None:
     assert finding.startswith("job 1 (t1) was claimed by serve1 as {")
 
 
-def test_a_run_too_many(scenario: Scenario) -> None:
+def test_exceeding_max_attempts_is_reported(scenario: Scenario) -> None:
     id = scenario.enqueue(queue="served", max_attempts=1)
     scenario.run(id, 1)
     scenario.now += 20
@@ -99,7 +99,7 @@ def test_a_run_too_many(scenario: Scenario) -> None:
 
 
 @pytest.mark.parametrize("status", [0, 77])
-def test_a_run_handed_back_at_a_stop_counts_for_nothing(scenario: Scenario, status: int) -> None:
+def test_a_run_released_at_shutdown_does_not_count(scenario: Scenario, status: int) -> None:
     id = scenario.enqueue(queue="served", max_attempts=1)
     scenario.run(id, 1)
     scenario.call("injector", "terminate", status, process="serve1")
@@ -107,7 +107,7 @@ def test_a_run_handed_back_at_a_stop_counts_for_nothing(scenario: Scenario, stat
     assert scenario.findings() == []
 
 
-def test_a_run_that_had_ended_before_the_stop_counts(scenario: Scenario) -> None:
+def test_a_run_that_ended_before_shutdown_counts(scenario: Scenario) -> None:
     id = scenario.enqueue(queue="served", max_attempts=1)
     scenario.run(id, 1, "retry", "boom", 0)
     scenario.call("injector", "terminate", 0, process="serve1")
@@ -115,7 +115,7 @@ def test_a_run_that_had_ended_before_the_stop_counts(scenario: Scenario) -> None
     assert scenario.findings() == ["job 1 (t1) ran 2 times, with max_attempts 1"]
 
 
-def test_a_job_that_is_dead_of_a_stop(scenario: Scenario) -> None:
+def test_a_job_that_dies_because_of_a_shutdown_is_reported(scenario: Scenario) -> None:
     id = scenario.enqueue(queue="served")
     scenario.run(id, 1)
     scenario.call("injector", "terminate", 0, process="serve1")
@@ -123,7 +123,7 @@ def test_a_job_that_is_dead_of_a_stop(scenario: Scenario) -> None:
     assert scenario.findings() == ["job 1 (t1) died with error 'interrupted' for no reason"]
 
 
-def test_a_job_with_the_error_of_a_stop(scenario: Scenario) -> None:
+def test_a_shutdown_recorded_as_a_job_error_is_reported(scenario: Scenario) -> None:
     id = scenario.enqueue(queue="served")
     scenario.run(id, 1)
     scenario.call("injector", "terminate", 0, process="serve1")
@@ -134,7 +134,7 @@ def test_a_job_with_the_error_of_a_stop(scenario: Scenario) -> None:
     ]
 
 
-def test_a_process_that_ends_badly_at_sigterm(scenario: Scenario) -> None:
+def test_an_unclean_exit_after_sigterm_is_reported(scenario: Scenario) -> None:
     scenario.call("injector", "terminate", 1, process="serve1")
     scenario.call("injector", "terminate", -15, process="send2")
     scenario.call("injector", "terminate", None, process="command3")
@@ -145,7 +145,7 @@ def test_a_process_that_ends_badly_at_sigterm(scenario: Scenario) -> None:
     ]
 
 
-def test_a_process_that_ends_by_itself(scenario: Scenario) -> None:
+def test_an_unexpected_process_exit_is_reported(scenario: Scenario) -> None:
     scenario.call("injector", "ended", 77, process="serve1", started=True)  # a deliberate crash
     scenario.call("injector", "ended", 1, process="command2", started=False)  # database down
     scenario.call("injector", "ended", 1, process="serve3", started=True)
@@ -156,12 +156,12 @@ def test_a_process_that_ends_by_itself(scenario: Scenario) -> None:
     ]
 
 
-def test_workers_that_do_not_work_any_more(scenario: Scenario) -> None:
+def test_workers_that_stop_claiming_are_reported(scenario: Scenario) -> None:
     scenario.call("injector", "wait_for_workers", {"served": 3})
     assert scenario.findings() == ["3 ready jobs of queue served were never claimed"]
 
 
-def test_a_job_that_is_booked_twice(scenario: Scenario) -> None:
+def test_a_result_committed_twice_is_reported(scenario: Scenario) -> None:
     id = scenario.enqueue(queue="served")
     scenario.run(id, 1, "ack")
     scenario.booked = [["t1", 1], ["t1", 1]]
@@ -169,7 +169,9 @@ def test_a_job_that_is_booked_twice(scenario: Scenario) -> None:
 
 
 @pytest.mark.parametrize("booked", [True, False])
-def test_a_job_that_is_there_though_it_was_booked(scenario: Scenario, booked: bool) -> None:
+def test_a_job_that_remains_after_its_result_was_committed_is_reported(
+    scenario: Scenario, booked: bool
+) -> None:
     id = scenario.enqueue(queue="served")
     scenario.run(id, 1, "retry", "boom", 0)
     scenario.call("serve1", "book", True, queue="served", claim=[id, 1], more=[])
@@ -180,6 +182,6 @@ def test_a_job_that_is_there_though_it_was_booked(scenario: Scenario, booked: bo
     assert scenario.findings() == ([found] if booked else [])
 
 
-def test_a_thread_that_died(scenario: Scenario) -> None:
+def test_an_uncaught_exception_in_a_thread_is_reported(scenario: Scenario) -> None:
     scenario.thread_errors = ["serve1: Exception in thread heartbeats:"]
     assert scenario.findings() == ["serve1: Exception in thread heartbeats:"]

@@ -22,7 +22,7 @@ def finish(scenario: Scenario, id: int, attempt: int = 1) -> None:
 # -- unique_key -----------------------------------------------------------------------------------
 
 
-def test_a_request_that_a_waiting_job_takes_in(scenario: Scenario) -> None:
+def test_an_enqueue_may_be_deduplicated_against_a_waiting_job(scenario: Scenario) -> None:
     id = scenario.enqueue(unique_key="k")
     scenario.enqueue([None], unique_key="k", business=True)
     scenario.business.append("t2")
@@ -33,7 +33,7 @@ def test_a_request_that_a_waiting_job_takes_in(scenario: Scenario) -> None:
     assert report.stats["enqueues deduplicated"] == 1
 
 
-def test_two_jobs_of_a_key_that_wait_at_once(scenario: Scenario) -> None:
+def test_two_waiting_jobs_with_one_unique_key_are_reported(scenario: Scenario) -> None:
     ids = [scenario.enqueue(unique_key="k"), scenario.enqueue(unique_key="k")]
     scenario.enqueue(unique_key="l")
     scenario.call("janitor", "cancel", True, queue="q", id=3)
@@ -44,7 +44,7 @@ def test_two_jobs_of_a_key_that_wait_at_once(scenario: Scenario) -> None:
     ]
 
 
-def test_a_second_job_of_a_key_when_the_first_may_have_begun(scenario: Scenario) -> None:
+def test_a_unique_key_may_be_reused_if_its_job_may_have_started(scenario: Scenario) -> None:
     scenario.enqueue(unique_key="k")
     scenario.call("other", "claim", ..., queue="q", worker="w", n=1)
     finish(scenario, scenario.enqueue(unique_key="k"))
@@ -53,7 +53,7 @@ def test_a_second_job_of_a_key_when_the_first_may_have_begun(scenario: Scenario)
     assert scenario.findings() == []
 
 
-def test_a_second_job_of_a_key_when_a_claim_may_have_met_an_open_request(
+def test_a_unique_key_may_be_reused_if_a_claim_overlapped_an_enqueue(
     scenario: Scenario,
 ) -> None:
     first = scenario.enqueue(unique_key="k")
@@ -64,7 +64,7 @@ def test_a_second_job_of_a_key_when_a_claim_may_have_met_an_open_request(
 
 
 @pytest.mark.parametrize("begun", [True, False])
-def test_a_request_swallowed_by_a_job_that_began_before_its_commit(
+def test_deduplicating_against_a_job_started_before_the_commit_is_reported(
     scenario: Scenario, begun: bool
 ) -> None:
     id = scenario.enqueue(unique_key="k")
@@ -80,7 +80,7 @@ def test_a_request_swallowed_by_a_job_that_began_before_its_commit(
     assert scenario.findings() == (found if begun else [])
 
 
-def test_a_request_swallowed_by_nothing(scenario: Scenario) -> None:
+def test_deduplicating_without_a_later_run_is_reported(scenario: Scenario) -> None:
     scenario.enqueue([None], unique_key="k")
     assert scenario.findings() == ["enqueue t1 was deduplicated, but no job ran after it"]
 
@@ -88,7 +88,7 @@ def test_a_request_swallowed_by_nothing(scenario: Scenario) -> None:
 # -- serial_key -----------------------------------------------------------------------------------
 
 
-def test_jobs_of_a_key_one_after_the_other(scenario: Scenario) -> None:
+def test_consecutive_jobs_of_a_serial_key_have_no_findings(scenario: Scenario) -> None:
     for id in [scenario.enqueue(serial_key="k", max_attempts=9) for _ in range(3)]:
         scenario.claim(scenario.claimed(id))
         scenario.settle("retry", id, 1, True, None, 0)
@@ -96,7 +96,7 @@ def test_jobs_of_a_key_one_after_the_other(scenario: Scenario) -> None:
     assert scenario.findings() == []
 
 
-def test_two_jobs_of_a_key_at_work_at_once(scenario: Scenario) -> None:
+def test_overlapping_claims_of_a_serial_key_are_reported(scenario: Scenario) -> None:
     ids = [scenario.enqueue(serial_key="k", max_attempts=9) for _ in range(2)]
     for id in ids:
         scenario.claim(scenario.claimed(id))
@@ -107,7 +107,7 @@ def test_two_jobs_of_a_key_at_work_at_once(scenario: Scenario) -> None:
     ]
 
 
-def test_a_job_at_work_while_the_one_before_it_waits_to_be_tried_again(scenario: Scenario) -> None:
+def test_overtaking_a_job_that_waits_for_a_retry_is_reported(scenario: Scenario) -> None:
     ids = [scenario.enqueue(serial_key="k", max_attempts=9) for _ in range(2)]
     scenario.claim(scenario.claimed(ids[0]))
     scenario.settle("retry", ids[0], 1, True, None, 0)
@@ -118,7 +118,7 @@ def test_a_job_at_work_while_the_one_before_it_waits_to_be_tried_again(scenario:
     ]
 
 
-def test_runs_of_a_key_at_once(scenario: Scenario) -> None:
+def test_overlapping_runs_of_a_serial_key_are_reported(scenario: Scenario) -> None:
     """A worker cannot ack before its handler returns, so overlapping runs are a violation."""
     ids = [scenario.enqueue(serial_key="k", max_attempts=9, queue="served") for _ in range(2)]
     with scenario.journal("serve1").call("run", worker="w", row=scenario.row(ids[0])) as outcome:
@@ -129,7 +129,7 @@ def test_runs_of_a_key_at_once(scenario: Scenario) -> None:
     ]
 
 
-def test_jobs_of_a_key_out_of_order(scenario: Scenario) -> None:
+def test_jobs_of_a_serial_key_out_of_order_are_reported(scenario: Scenario) -> None:
     ids = [scenario.enqueue(serial_key="k", max_attempts=9) for _ in range(2)]
     for id in reversed(ids):
         finish(scenario, id)
@@ -141,7 +141,7 @@ def test_jobs_of_a_key_out_of_order(scenario: Scenario) -> None:
 # -- pause ----------------------------------------------------------------------------------------
 
 
-def test_a_claim_that_finds_nothing_in_a_paused_queue(scenario: Scenario) -> None:
+def test_a_pause_explains_an_empty_claim(scenario: Scenario) -> None:
     id = scenario.enqueue()
     since = scenario.now
     scenario.journal("janitor").write(
@@ -155,7 +155,7 @@ def test_a_claim_that_finds_nothing_in_a_paused_queue(scenario: Scenario) -> Non
     assert scenario.findings() == []
 
 
-def test_a_claim_of_a_paused_queue(scenario: Scenario) -> None:
+def test_claiming_from_a_paused_queue_is_reported(scenario: Scenario) -> None:
     id = scenario.enqueue()
     since = scenario.now
     with scenario.journal("janitor").call("pause", queue="q") as outcome:
@@ -168,7 +168,7 @@ def test_a_claim_of_a_paused_queue(scenario: Scenario) -> None:
 # -- revive, discard ------------------------------------------------------------------------------
 
 
-def test_a_second_life(scenario: Scenario) -> None:
+def test_a_revived_job_may_run_again(scenario: Scenario) -> None:
     id = scenario.enqueue(max_attempts=1)
     scenario.claim(scenario.claimed(id))
     scenario.settle("fail", id, 1, True, "boom")
@@ -181,7 +181,7 @@ def test_a_second_life(scenario: Scenario) -> None:
     assert report.stats["jobs revived"] == 1
 
 
-def test_nobody_passed_over_a_job_between_its_lives(scenario: Scenario) -> None:
+def test_a_revived_job_is_not_reported_as_skipped_while_it_was_dead(scenario: Scenario) -> None:
     id = scenario.enqueue(max_attempts=1)
     scenario.claim(scenario.claimed(id))
     scenario.settle("retry", id, 1, True, "boom", 0)  # its last attempt
@@ -193,7 +193,7 @@ def test_nobody_passed_over_a_job_between_its_lives(scenario: Scenario) -> None:
     assert scenario.findings() == []
 
 
-def test_a_second_life_that_nobody_gave(scenario: Scenario) -> None:
+def test_claiming_a_dead_job_without_a_revive_is_reported(scenario: Scenario) -> None:
     id = scenario.enqueue(max_attempts=9)
     scenario.claim(scenario.claimed(id))
     scenario.settle("fail", id, 1, True, "boom")
@@ -206,7 +206,9 @@ def test_a_second_life_that_nobody_gave(scenario: Scenario) -> None:
 
 
 @pytest.mark.parametrize("discarded", [True, False])
-def test_a_dead_job_is_gone_when_it_was_discarded(scenario: Scenario, discarded: bool) -> None:
+def test_a_missing_dead_job_is_lost_unless_it_was_discarded(
+    scenario: Scenario, discarded: bool
+) -> None:
     id = scenario.enqueue()
     scenario.claim(scenario.claimed(id))
     scenario.settle("fail", id, 1, True, "boom")
@@ -214,7 +216,7 @@ def test_a_dead_job_is_gone_when_it_was_discarded(scenario: Scenario, discarded:
     assert scenario.findings() == ([] if discarded else ["job 1 (t1) is lost"])
 
 
-def test_a_discarded_job_that_is_there(scenario: Scenario) -> None:
+def test_a_discarded_job_that_still_exists_is_reported(scenario: Scenario) -> None:
     id = scenario.enqueue()
     scenario.claim(scenario.claimed(id))
     scenario.settle("fail", id, 1, True, "boom")

@@ -30,7 +30,7 @@ def consume(
         scenario.effects += [["s", consumer, offset, token] for offset, token in events]
 
 
-def test_events_that_all_took_once_and_in_order(scenario: Scenario) -> None:
+def test_events_consumed_once_and_in_order_have_no_findings(scenario: Scenario) -> None:
     publish(scenario, "a", "b")
     publish(scenario, "x", result=Aborted("55P03 lock timeout"))
     publish(scenario, "c")
@@ -40,53 +40,53 @@ def test_events_that_all_took_once_and_in_order(scenario: Scenario) -> None:
     assert (report.stats["events"], report.stats["events rolled back"]) == (3, 1)
 
 
-def test_an_event_missed_by_one(scenario: Scenario) -> None:
+def test_an_event_missed_by_one_consumer_is_reported(scenario: Scenario) -> None:
     publish(scenario, "a", "b")
     consume(scenario, (1, "a"), (2, "b"), consumers=("billing",))
     consume(scenario, (2, "b"), consumers=("search",))
     assert scenario.findings() == ["search missed event a"]
 
 
-def test_an_event_missed_by_all(scenario: Scenario) -> None:
+def test_an_event_missed_by_every_consumer_is_reported(scenario: Scenario) -> None:
     publish(scenario, "a")
     assert scenario.findings() == ["billing missed event a", "search missed event a"]
 
 
-def test_an_event_taken_twice(scenario: Scenario) -> None:
+def test_an_event_consumed_twice_is_reported(scenario: Scenario) -> None:
     publish(scenario, "a")
     consume(scenario, (1, "a"))
     consume(scenario, (1, "a"), consumers=("search",))
     assert scenario.findings() == ["search consumed event a 2 times"]
 
 
-def test_events_taken_out_of_order(scenario: Scenario) -> None:
+def test_events_consumed_out_of_order_are_reported(scenario: Scenario) -> None:
     publish(scenario, "a", "b")
     consume(scenario, (1, "a"), (2, "b"), consumers=("billing",))
     consume(scenario, (2, "b"), (1, "a"), consumers=("search",))
     assert scenario.findings() == ["search consumed events of stream s out of order"]
 
 
-def test_events_in_another_order_for_each(scenario: Scenario) -> None:
+def test_consumers_that_see_different_offsets_are_reported(scenario: Scenario) -> None:
     publish(scenario, "a", "b")
     consume(scenario, (1, "a"), (2, "b"), consumers=("billing",))
     consume(scenario, (1, "b"), (2, "a"), consumers=("search",))
     assert "events of stream s have changed their offsets" in scenario.findings()
 
 
-def test_an_event_after_one_that_was_committed_later(scenario: Scenario) -> None:
+def test_events_out_of_commit_order_are_reported(scenario: Scenario) -> None:
     publish(scenario, "a")
     publish(scenario, "b")
     consume(scenario, (1, "b"), (2, "a"))
     assert scenario.findings() == ["event a is out of publication order"]
 
 
-def test_events_of_a_batch_out_of_order(scenario: Scenario) -> None:
+def test_reordered_events_of_a_batch_are_reported(scenario: Scenario) -> None:
     publish(scenario, "a", "b")
     consume(scenario, (1, "b"), (2, "a"))
     assert scenario.findings() == ["event a is out of publication order"]
 
 
-def test_events_of_a_transaction_out_of_order(scenario: Scenario) -> None:
+def test_reordered_events_of_a_transaction_are_reported(scenario: Scenario) -> None:
     journal = scenario.journal("publisher")
     journal.begin()
     publish(scenario, "a")
@@ -97,7 +97,7 @@ def test_events_of_a_transaction_out_of_order(scenario: Scenario) -> None:
     assert scenario.findings() == ["event a is out of publication order"]
 
 
-def test_an_event_that_was_rolled_back(scenario: Scenario) -> None:
+def test_consuming_a_rolled_back_event_is_reported(scenario: Scenario) -> None:
     journal = scenario.journal("publisher")
     journal.begin()
     publish(scenario, "a")
@@ -107,19 +107,19 @@ def test_an_event_that_was_rolled_back(scenario: Scenario) -> None:
     assert scenario.findings() == ["event a was rolled back but consumed"]
 
 
-def test_an_event_of_nobody(scenario: Scenario) -> None:
+def test_an_event_that_was_never_published_is_reported(scenario: Scenario) -> None:
     consume(scenario, (1, "a"))
     assert scenario.findings() == ["no call published event a"]
 
 
-def test_a_commit_of_which_nobody_knows_is_one_for_all_or_for_none(scenario: Scenario) -> None:
+def test_an_unanswered_commit_must_reach_all_consumers_or_none(scenario: Scenario) -> None:
     publish(scenario, "a", result=...)
     assert scenario.findings() == []
     consume(scenario, (1, "a"), consumers=("billing",))
     assert scenario.findings() == ["search missed event a"]
 
 
-def test_a_commit_of_which_nobody_knows_is_told_by_its_business_row(scenario: Scenario) -> None:
+def test_the_business_row_shows_whether_an_unanswered_commit_succeeded(scenario: Scenario) -> None:
     publish(scenario, "a", result=..., business=True)
     assert scenario.findings() == []
     scenario.business.append("a")

@@ -108,7 +108,7 @@ CHECKERS = {
 
 
 @pytest.mark.parametrize("checker", CHECKERS)
-def test_it_is_typed(checker: str, tmp_path: Path) -> None:
+def test_type_checkers_reject_only_the_incorrect_uses(checker: str, tmp_path: Path) -> None:
     (tmp_path / "pyrightconfig.json").write_text('{"typeCheckingMode": "strict"}')
     (tmp_path / "program.py").write_text(PROGRAM + WRONG)
     command = [sys.executable, "-m", *CHECKERS[checker], "program.py"]

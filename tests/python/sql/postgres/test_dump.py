@@ -20,14 +20,14 @@ from tests.python.helpers.every_call import Calls, make_every_call
 
 @pytest.fixture(scope="module")
 def other() -> Iterator[Server]:
-    """Another server, of the newest version."""
+    """The server to restore into, of the newest version."""
     with Server(max(PYPI_RELEASES)) as server:
         yield server
 
 
 @pytest.fixture
 def restored_url(other: Server) -> Iterator[str]:
-    """An empty database of the other server."""
+    """An empty database on the second server."""
     other.psql("CREATE DATABASE restored")
     yield other.database_url("restored")
     other.psql("DROP DATABASE restored WITH (FORCE)")
@@ -40,7 +40,7 @@ def install(connection: psycopg.Connection, schema: str) -> None:
 
 @pytest.fixture
 def source(empty_pg_url: str, schema: str) -> Iterator[psycopg.Connection]:
-    """A database with alkstore and something of everything in it."""
+    """A database with alkstore and sample data of every kind."""
     with psycopg.connect(empty_pg_url, autocommit=True) as connection:
         install(connection, schema)
         call = Calls(connection, schema)
@@ -51,7 +51,7 @@ def source(empty_pg_url: str, schema: str) -> Iterator[psycopg.Connection]:
         call("enqueue", "q", "4", delay_s=3600, expires_s=7200, dead_letter_retention_s=60)
         call("enqueue", "__long " + "ü" * 100, '"5"')
         call("enqueue", "q", "6")
-        call("cancel", "q", 6)  # the last id is not to be had from the rows
+        call("cancel", "q", 6)  # so the last ID cannot be derived from the rows
         call("outbox_enqueue", "box", '"a message"')
         call("outbox_enqueue", "box", '"another"')
         call("outbox_cancel", "box", 8)
@@ -79,7 +79,7 @@ def move(url: str, target: Server, file: Path, kind: str, *options: str) -> None
 
 
 def contents(connection: psycopg.Connection, schema: str) -> dict[str, list[str]]:
-    """All that is to be seen in the views, exactly."""
+    """Return the exact contents of the public views."""
     return {
         view: [
             json.dumps(row)
@@ -105,9 +105,9 @@ def contents(connection: psycopg.Connection, schema: str) -> dict[str, list[str]
 
 
 def catalog(connection: psycopg.Connection, schema: str) -> list[str]:
-    """What the catalogs say, but for what a dump writes in another way that means the same.
+    """Return the catalog entries, without differences that only reflect a dump's notation.
 
-    It leaves out privileges that are the owner's alone, and words views anew.
+    A dump omits privileges that only the owner has, and reformats view definitions.
     """
     owners = re.compile(r'"(rel|nsp)acl":\["owner=\w+/owner"\]')
     texts = [owners.sub(r'"\1acl":null', text) for text in snapshot(connection, schema)]
@@ -124,7 +124,7 @@ def assert_streams_go_on(call: Calls) -> None:
 
 
 @pytest.mark.parametrize(("schema", "kind"), [("alkstore", "plain"), ("My Jobs", "custom")])
-def test_a_dump_of_the_data_alone_brings_everything(
+def test_a_data_only_dump_restores_every_row_and_sequence(
     empty_pg_url: str,
     source: psycopg.Connection,
     schema: str,
@@ -143,7 +143,7 @@ def test_a_dump_of_the_data_alone_brings_everything(
 
 
 @pytest.mark.parametrize(("schema", "kind"), [("alkstore", "plain"), ("My Jobs", "custom")])
-def test_a_dump_brings_everything(
+def test_a_full_dump_restores_the_data_and_the_schema(
     empty_pg_url: str,
     source: psycopg.Connection,
     schema: str,
@@ -160,7 +160,7 @@ def test_a_dump_brings_everything(
         call = Calls(restored, schema)
         assert call("version") == SCHEMA_VERSION
         assert call("enqueue", "r", "9") == 9  # 8 was the last
-        assert call("ack", "q", 3, 1) is True  # by its holder, who has moved too
+        assert call("ack", "q", 3, 1) is True  # the claim is still valid after the restore
         assert_streams_go_on(call)
         make_every_call(restored, schema)
         moved = catalog(restored, schema)
@@ -170,7 +170,7 @@ def test_a_dump_brings_everything(
 
 
 @pytest.mark.parametrize(("schema", "kind"), [("alkstore", "plain"), ("My Jobs", "custom")])
-def test_a_dump_of_the_schema_only_installs(
+def test_a_schema_only_dump_restores_an_empty_installation(
     empty_pg_url: str,
     source: psycopg.Connection,
     schema: str,
@@ -187,13 +187,13 @@ def test_a_dump_of_the_schema_only_installs(
         assert call("version") == SCHEMA_VERSION
         assert call("enqueue", "r", "1") == 1
         make_every_call(restored, schema)
-        # It is an installation like any other.
+        # The restored database behaves as a normal installation.
         install(restored, schema)
         assert call("get_job", "r", 1) != []
 
 
 @pytest.mark.parametrize("schema", ["My Jobs"])
-def test_a_dump_of_the_data_only_fills_an_installation(
+def test_a_data_only_dump_restores_into_a_new_installation(
     empty_pg_url: str,
     source: psycopg.Connection,
     schema: str,

@@ -69,7 +69,7 @@ def connection(url: str) -> Iterator[psycopg.Connection]:
 
 @pytest.fixture
 def plain(connection: psycopg.Connection) -> list[str]:
-    """What an installation without CREATE EXTENSION looks like."""
+    """A snapshot of an installation without CREATE EXTENSION."""
     connection.execute("SET alkstore.schema = 'plain'")
     connection.execute(installer("postgres").encode())
     return snapshot(connection, "plain")
@@ -78,14 +78,18 @@ def plain(connection: psycopg.Connection) -> list[str]:
 # -- CREATE EXTENSION -----------------------------------------------------------------------------
 
 
-def test_it_gets_a_schema_of_its_own(connection: psycopg.Connection, plain: list[str]) -> None:
+def test_create_extension_uses_the_alkstore_schema_by_default(
+    connection: psycopg.Connection, plain: list[str]
+) -> None:
     connection.execute("CREATE EXTENSION alkstore")
     assert snapshot(connection) == plain
     assert connection.execute("SELECT alkstore.enqueue('q', '1')").fetchall() == [(1,)]
 
 
 @pytest.mark.parametrize("schema", ["tasks", "Jobs-2", "a.b", "ÜX-日本-😀", "plain "])
-def test_any_schema(connection: psycopg.Connection, plain: list[str], schema: str) -> None:
+def test_create_extension_accepts_any_schema(
+    connection: psycopg.Connection, plain: list[str], schema: str
+) -> None:
     connection.execute(f'CREATE SCHEMA "{schema}"'.encode())
     connection.execute(f'CREATE EXTENSION alkstore SCHEMA "{schema}"'.encode())
     assert without_schema(snapshot(connection, schema)) == without_schema(plain)
@@ -94,7 +98,9 @@ def test_any_schema(connection: psycopg.Connection, plain: list[str], schema: st
     assert connection.execute("SELECT to_regnamespace('alkstore')").fetchall() == [(None,)]
 
 
-def test_public_is_left_alone(connection: psycopg.Connection, plain: list[str]) -> None:
+def test_create_extension_does_not_change_the_public_schema(
+    connection: psycopg.Connection, plain: list[str]
+) -> None:
     before = connection.execute(
         "SELECT nspacl FROM pg_namespace WHERE nspname = 'public'"
     ).fetchall()
@@ -106,7 +112,7 @@ def test_public_is_left_alone(connection: psycopg.Connection, plain: list[str]) 
     assert found == [(*before[0], 0)]
 
 
-def test_an_ordinary_owner_of_the_database(server: Server, url: str) -> None:
+def test_a_database_owner_can_create_the_extension(server: Server, url: str) -> None:
     role = f"owner_{next(_numbers)}"
     database = url.rpartition("/")[2]
     server.psql(f"CREATE ROLE {role} LOGIN; ALTER DATABASE {database} OWNER TO {role}")
@@ -120,7 +126,7 @@ def test_an_ordinary_owner_of_the_database(server: Server, url: str) -> None:
         connection.execute("DROP EXTENSION alkstore")
 
 
-def test_not_beside_what_is_there(connection: psycopg.Connection) -> None:
+def test_create_extension_refuses_a_schema_that_is_in_use(connection: psycopg.Connection) -> None:
     connection.execute(installer("postgres").encode())
     sentence = "alkstore is already installed in schema alkstore, but not as an extension"
     with pytest.raises(NotInPrerequisiteState, match=sentence) as error:
@@ -138,7 +144,7 @@ def test_not_beside_what_is_there(connection: psycopg.Connection) -> None:
     assert connection.execute("SELECT extname FROM pg_extension").fetchall() == [("plpgsql",)]
 
 
-def test_not_a_strangers(connection: psycopg.Connection) -> None:
+def test_create_extension_refuses_objects_of_another_role(connection: psycopg.Connection) -> None:
     connection.execute("CREATE ROLE stranger")
     connection.execute("CREATE SCHEMA alkstore AUTHORIZATION stranger")
     connection.execute("SET ROLE stranger")
@@ -150,7 +156,7 @@ def test_not_a_strangers(connection: psycopg.Connection) -> None:
         connection.execute("CREATE EXTENSION alkstore")
 
 
-def test_the_other_installers_find_it_installed(connection: psycopg.Connection) -> None:
+def test_the_other_installers_leave_the_extension_unchanged(connection: psycopg.Connection) -> None:
     connection.execute("CREATE EXTENSION alkstore")
     before = snapshot(connection)
     notices: list[str] = []
@@ -161,7 +167,9 @@ def test_the_other_installers_find_it_installed(connection: psycopg.Connection) 
 
 
 @pytest.mark.parametrize("schema", ["alkstore", "jobs"])
-def test_out_of_it(connection: psycopg.Connection, schema: str) -> None:
+def test_uninstall_drops_the_extension_but_jobs_only_on_request(
+    connection: psycopg.Connection, schema: str
+) -> None:
     count = "SELECT count(*) FROM pg_depend"
     before = connection.execute(count).fetchall()
     if schema == "jobs":
@@ -182,7 +190,7 @@ def test_out_of_it(connection: psycopg.Connection, schema: str) -> None:
 
 
 def create_earlier(server: Server, connection: psycopg.Connection, version: str, by: str) -> None:
-    """The extension as that release made it, by its installer in today's frame."""
+    """Create a release's extension, by wrapping its installer in the current extension script."""
     frame = (ROOT / "sql/postgres/extension.sql").read_text()
     old = releases.installer(version, "postgres")
     script = frame.replace("-- {installer}\n", old[old.index("DO ") :])
@@ -193,10 +201,10 @@ def create_earlier(server: Server, connection: psycopg.Connection, version: str,
 
 @pytest.mark.parametrize("version", SAMPLED_RELEASES)
 @pytest.mark.parametrize("schema", ["alkstore", "tasks"])
-def test_an_update_makes_the_same(
+def test_an_updated_extension_matches_a_new_one(
     server: Server, connection: psycopg.Connection, plain: list[str], version: str, schema: str
 ) -> None:
-    """And what a dump carries, also of the tables that it has made anew."""
+    """The tables registered for dumps match too, including those that the update recreates."""
     carried = """
         SELECT array_agg(c.relname::text ORDER BY c.relname), count(*) = count(c.oid)
         FROM pg_extension, unnest(extconfig) table_id LEFT JOIN pg_class c ON c.oid = table_id"""
@@ -245,10 +253,10 @@ TABLES += ("_schedule_detail", "_planned_run")
 
 @pytest.mark.parametrize("schema", ["alkstore", "Jobs-2"])
 @pytest.mark.parametrize("form", ["plain", "custom"])
-def test_a_dump_keeps_everything(
+def test_a_dump_keeps_rows_sequences_and_grants(
     server: Server, url: str, schema: str, form: str, tmp_path: Path
 ) -> None:
-    """Every row, the id sequence, and who was granted what."""
+    """Also compares the job ID sequence and each role's privileges."""
     server.psql("DO $$ BEGIN CREATE ROLE dumper; EXCEPTION WHEN duplicate_object THEN END $$")
     copy = f"extension_{next(_numbers)}"
     server.psql(f"CREATE DATABASE {copy}")
@@ -299,7 +307,7 @@ def test_a_dump_keeps_everything(
         connection.execute("DROP EXTENSION alkstore")
 
 
-def test_a_dump_without_privileges_opens_nothing(
+def test_a_dump_without_privileges_grants_no_extra_access(
     server: Server, url: str, connection: psycopg.Connection
 ) -> None:
     connection.execute("CREATE EXTENSION alkstore")
@@ -317,7 +325,7 @@ def test_a_dump_without_privileges_opens_nothing(
 def test_make_install_puts_the_files_under_destdir(
     server: Server, tmp_path: Path, pgxs: bool
 ) -> None:
-    """And without the server's development files too, into a folder whose name has a space."""
+    """It also works without the server's development files, and with a space in DESTDIR."""
     pg_config = server.bin_dir / "pg_config"
     destination = tmp_path / "dest"
     if not pgxs:

@@ -64,22 +64,21 @@ def roles(old_url: str) -> Iterator[Roles]:
 
 
 def dump(url: str) -> str:
-    """The schema, without the key that pg_dump draws for each dump."""
+    """Return the schema, without the random key that pg_dump adds to each dump."""
     pg_dump = ["pg_dump", "--schema-only", "-d", url]
     text = subprocess.check_output(pg_dump, text=True)
     return "".join(line for line in text.splitlines(True) if "restrict " not in line)
 
 
-# -- what it comes to -----------------------------------------------------------------------------
+# -- the resulting schema --------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("version", VERSIONS)
 @ways
-def test_the_schema_is_that_of_a_new_installation(
+def test_an_upgraded_schema_matches_a_new_installation(
     databases: Databases, empty_pg_url: str, install: Install, version: str
 ) -> None:
-    """Byte for byte. A change of a table, or of a function's arguments, without its step in
-    sql/postgres/upgrades fails here: this is the lint of the steps."""
+    """This fails if a changed table or function has no step in sql/postgres/upgrades."""
     install_release(version, empty_pg_url)
     assert install(empty_pg_url) == [upgraded(version)]
     assert dump(empty_pg_url) == dump(databases.url(databases.template))
@@ -87,7 +86,7 @@ def test_the_schema_is_that_of_a_new_installation(
 
 
 @pytest.mark.parametrize("schema", ["Jobs-2", "q\"'%I$$;--", "_old_"])
-def test_a_schema_of_another_name(empty_pg_url: str, schema: str) -> None:
+def test_a_schema_with_a_custom_name_is_upgraded(empty_pg_url: str, schema: str) -> None:
     by_one_file(empty_pg_url)
     install_release(OLDEST, empty_pg_url, schema)
     assert by_one_file(empty_pg_url, schema) == [upgraded()]
@@ -97,7 +96,7 @@ def test_a_schema_of_another_name(empty_pg_url: str, schema: str) -> None:
         connection.execute(UNINSTALL.encode())
 
 
-def test_the_package_says_what_it_has_done(old_url: str) -> None:
+def test_install_returns_whether_it_upgraded(old_url: str) -> None:
     with pytest.raises(alkstore.VersionMismatch):
         alkstore.open(old_url)
     assert alkstore.install(old_url) is True
@@ -105,8 +104,8 @@ def test_the_package_says_what_it_has_done(old_url: str) -> None:
     alkstore.open(old_url).close()
 
 
-def test_the_callers_settings_stay(old: Connection) -> None:
-    """It may be a part of a transaction of theirs, as a migration."""
+def test_an_upgrade_preserves_the_callers_settings(old: Connection) -> None:
+    """The upgrade may run inside the caller's transaction, as in a migration."""
     settings = ("search_path", "role", "lock_timeout", "client_min_messages")
     show = sql.SQL("SELECT {}").format(
         sql.SQL(", ").join(sql.SQL("current_setting({})").format(name) for name in settings)
@@ -118,7 +117,7 @@ def test_the_callers_settings_stay(old: Connection) -> None:
         assert old.execute(show).fetchall() == before
 
 
-# -- what is kept ---------------------------------------------------------------------------------
+# -- data and privileges ---------------------------------------------------------------------------
 
 
 def set_clock(connection: Connection, offset_s: int) -> None:
@@ -130,7 +129,7 @@ def set_clock(connection: Connection, offset_s: int) -> None:
     )
 
 
-def test_jobs_in_every_state(old: Connection, old_url: str) -> None:
+def test_an_upgrade_preserves_jobs_in_every_state(old: Connection, old_url: str) -> None:
     set_clock(old, -100)
     for call in (
         "enqueue_batch('lapses', '[1, 2]', visibility_timeout_s => 60, max_attempts => 2)",
@@ -181,9 +180,7 @@ def test_jobs_in_every_state(old: Connection, old_url: str) -> None:
             "later": [],
         }
         assert store.queue("q").enqueue(11) == 11
-        set_clock(
-            old, 60
-        )  # for a moment after the upgrade it stays, as a claim of before could not
+        set_clock(old, 60)  # a job out of attempts is kept briefly after the upgrade
         assert store.queue("spent").claim_one("w") is None
         record = store.queue("spent").get_job(3)
         assert record is not None
@@ -198,7 +195,7 @@ def test_dead_jobs_are_read_only_to_index_them(old: Connection) -> None:
         SELECT relfilenode, pg_stat_get_xact_numscans(oid) FROM pg_class
         WHERE oid IN ('alkstore._dead_job'::regclass, 'alkstore._dead_job_pkey'::regclass)
         ORDER BY oid"""
-    with old.transaction():  # between two, the counts may begin anew
+    with old.transaction():  # the counters may be reset between transactions
         [(file, scans), primary_key] = old.execute(look).fetchall()
         old.execute(installer("postgres").encode())
         assert old.execute(look).fetchall() == [(file, scans + 2), primary_key]
@@ -229,7 +226,7 @@ CLAIM_CALLS = GAINED_BY_HAND["FUNCTION alkstore.claim"]
 
 
 def rights(connection: Connection, url: str) -> set[str]:
-    """What the role of that URL was granted."""
+    """Return the objects that the URL's role has privileges on."""
     role = psycopg.conninfo.conninfo_to_dict(url)["user"]
     rows = connection.execute(
         """
@@ -244,7 +241,7 @@ def rights(connection: Connection, url: str) -> set[str]:
     return {str(name) for (name,) in rows}
 
 
-def test_rights_stay_and_grow_with_the_roles(roles: Roles, old: Connection) -> None:
+def test_roles_keep_their_privileges_and_gain_the_new_calls(roles: Roles, old: Connection) -> None:
     kinds = ("producer", "worker", "scheduler", "operator")
     of_kinds = {kind: roles.create(kind) for kind in kinds}
     single, passed_on = roles.create(), roles.create()
@@ -259,7 +256,7 @@ def test_rights_stay_and_grow_with_the_roles(roles: Roles, old: Connection) -> N
     with psycopg.connect(single, autocommit=True) as connection:
         call = "GRANT EXECUTE ON FUNCTION alkstore.claim TO {}"
         connection.execute(sql.SQL(call).format(names[1]))
-    # What new objects get by default is taken away again, and nothing with it.
+    # The default privileges of new objects are revoked, and no others.
     by_default = "ALTER DEFAULT PRIVILEGES GRANT ALL ON FUNCTIONS TO {}"
     old.execute(sql.SQL(by_default).format(names[0]))
     old.execute("GRANT EXECUTE ON FUNCTION alkstore.version TO PUBLIC")
@@ -285,8 +282,8 @@ def test_rights_stay_and_grow_with_the_roles(roles: Roles, old: Connection) -> N
 
 
 @pytest.mark.parametrize("version", SAMPLED_RELEASES)
-def test_who_makes_backups_can_go_on(roles: Roles, old: Connection, version: str) -> None:
-    """By the usual grants: on all that is there, and by default on what comes."""
+def test_a_backup_role_keeps_its_privileges(roles: Roles, old: Connection, version: str) -> None:
+    """The role has the usual grants: on all existing objects, and by default on new ones."""
     old.execute(UNINSTALL.encode())
     install_release(version, roles.pg_url)
     backup = roles.create()
@@ -380,8 +377,8 @@ def test_a_role_of_0_9_0_can_keep_calendars(empty_pg_url: str) -> None:
     assert_a_role_of_0_9_0_can_keep_calendars(empty_pg_url, lambda: by_one_file(empty_pg_url))
 
 
-def test_all_belongs_to_who_owned_it(roles: Roles) -> None:
-    """Also when a superuser upgrades it."""
+def test_an_upgrade_preserves_the_owner(roles: Roles) -> None:
+    """This holds even if a superuser runs the upgrade."""
     owner = roles.create()
     name = sql.Identifier(str(psycopg.conninfo.conninfo_to_dict(owner)["user"]))
     database = sql.Identifier(roles.owner.info.dbname)
@@ -397,8 +394,8 @@ def test_all_belongs_to_who_owned_it(roles: Roles) -> None:
     assert len(owners.fetchall()) == 1
 
 
-def test_what_others_have_built_on_it(old: Connection) -> None:
-    """On what is public it lives on; on what is private it stops the upgrade, which names it."""
+def test_only_dependencies_on_private_objects_stop_an_upgrade(old: Connection) -> None:
+    """An object that uses public ones survives. The error names one that uses a private one."""
     old.execute("""
         CREATE VIEW mine AS SELECT j.*, alkstore.version() FROM alkstore.jobs j;
         CREATE MATERIALIZED VIEW counts AS SELECT queue, ready FROM alkstore.queue_stats;
@@ -429,8 +426,8 @@ def test_what_others_have_built_on_it(old: Connection) -> None:
     assert found == [(1, "processing", SCHEMA_VERSION)]
 
 
-def test_what_would_go_with_a_table(old: Connection) -> None:
-    """PostgreSQL drops it without a word, and a policy would hide jobs from who copies them."""
+def test_an_upgrade_refuses_to_drop_user_objects_with_a_table(old: Connection) -> None:
+    """PostgreSQL would drop them silently, and a policy would hide jobs from the copy."""
     old.execute("""
         CREATE INDEX ON alkstore._job (priority);
         CREATE TRIGGER twice BEFORE UPDATE ON alkstore._job
@@ -452,18 +449,20 @@ def test_what_would_go_with_a_table(old: Connection) -> None:
     assert snapshot(old) == before
 
 
-# -- at once, in the middle, in the way -----------------------------------------------------------
+# -- concurrency and interruptions -----------------------------------------------------------------
 
 
-def test_twenty_at_once(databases: Databases, old_url: str) -> None:
-    """One upgrades, the others find it done."""
+def test_only_one_of_twenty_concurrent_installers_upgrades(
+    databases: Databases, old_url: str
+) -> None:
+    """The other installers report that the version is already installed."""
     with ThreadPoolExecutor(20) as pool:
         notices = list(pool.map(lambda way: way(old_url), [by_psql, by_one_file] * 10))
     assert sorted(notices) == [[ALREADY]] * 19 + [[upgraded()]]
     assert dump(old_url) == dump(databases.url(databases.template))
 
 
-def test_nothing_is_locked_where_there_is_nothing_to_do(pg_url: str) -> None:
+def test_installing_the_same_version_locks_no_table(pg_url: str) -> None:
     with psycopg.connect(pg_url) as connection:
         connection.execute(installer("postgres").encode())
         locks = connection.execute("""
@@ -476,8 +475,10 @@ def test_nothing_is_locked_where_there_is_nothing_to_do(pg_url: str) -> None:
 @pytest.mark.parametrize(
     "part", ["-- _now returns", "-- cancel deletes", "-- The last step of an upgrade"]
 )
-def test_killed_in_the_middle(old_url: str, old: Connection, part: str) -> None:
-    """The old version works on, and can be upgraded."""
+def test_a_killed_upgrade_leaves_the_old_version_working(
+    old_url: str, old: Connection, part: str
+) -> None:
+    """The database can still be upgraded afterward."""
     text = installer("postgres")
     assert text.count(part) == 1
     before = snapshot(old)
@@ -496,8 +497,10 @@ def test_killed_in_the_middle(old_url: str, old: Connection, part: str) -> None:
 
 
 @pytest.mark.parametrize("held", ["alkstore._job", "alkstore.locks"])
-def test_a_long_transaction_in_the_way(old_url: str, old: Connection, held: str) -> None:
-    """Calls do not queue up behind who waits for it."""
+def test_an_upgrade_that_waits_for_a_transaction_blocks_no_calls(
+    old_url: str, old: Connection, held: str
+) -> None:
+    """Calls must not queue behind the upgrade's lock request."""
     with psycopg.connect(old_url) as reader, ThreadPoolExecutor(1) as pool:
         reader.execute(f"SELECT * FROM {held}".encode())
         upgrade = pool.submit(by_psql, old_url)
@@ -533,8 +536,8 @@ def test_a_claim_that_waits_for_the_upgrade_returns_its_job(empty_pg_url, call):
         assert worker.execute(claim).fetchall() == [("3", 1)]
 
 
-def test_it_sees_all_jobs(old_url: str, old: Connection) -> None:
-    """Also those that are committed while it waits; where it could not, it refuses."""
+def test_an_upgrade_keeps_jobs_committed_while_it_waits(old_url: str, old: Connection) -> None:
+    """It refuses to run at an isolation level that would hide those jobs."""
     name = sql.Identifier(old.info.dbname)
     level = "ALTER DATABASE {} SET default_transaction_isolation = 'repeatable read'"
     old.execute(sql.SQL(level).format(name))
@@ -550,7 +553,7 @@ def test_it_sees_all_jobs(old_url: str, old: Connection) -> None:
     assert old.execute("SELECT job_id FROM alkstore.jobs").fetchall() == [(1,)]
 
 
-def test_it_gives_up_and_names_who_is_in_the_way(old_url: str, old: Connection) -> None:
+def test_an_upgrade_times_out_and_names_the_blocking_session(old_url: str, old: Connection) -> None:
     text = installer("postgres")
     assert text.count("interval '30 s'") == 1
     before = snapshot(old)
@@ -570,8 +573,10 @@ def test_it_gives_up_and_names_who_is_in_the_way(old_url: str, old: Connection) 
 
 
 @pytest.mark.parametrize("version", [*VERSIONS, SCHEMA_VERSION])
-def test_steps_chain(empty_pg_url: str, pg_url: str, version: str) -> None:
-    """To a later release, whose number has a greater part though not by its text."""
+def test_every_release_upgrades_directly_to_a_future_version(
+    empty_pg_url: str, pg_url: str, version: str
+) -> None:
+    """The future version is greater as a number, but smaller as text."""
     later = f"{SCHEMA_VERSION.split('.')[0]}.{SCHEMA_VERSION.split('.')[1]}0.0"
     if version == SCHEMA_VERSION:
         by_psql(empty_pg_url)
@@ -586,7 +591,7 @@ def test_steps_chain(empty_pg_url: str, pg_url: str, version: str) -> None:
     assert dump(empty_pg_url).replace(later, SCHEMA_VERSION) == dump(pg_url)
 
 
-def test_a_reader_of_doctor_who_was_granted_it_by_hand_keeps_it(empty_pg_url):
+def test_a_manual_grant_on_doctor_survives_an_upgrade(empty_pg_url):
     install_release("0.4.1", empty_pg_url)
     with closing(Roles(empty_pg_url)) as roles:
         reader = roles.create()

@@ -87,7 +87,9 @@ def statements_by_locks(connection: Connection) -> list[str]:
 
 
 @pytest.mark.parametrize("version", SAMPLED_RELEASES)
-def test_each_call_held_open(empty_pg_url: str, version: str) -> None:
+def test_an_upgrade_completes_or_times_out_behind_each_uncommitted_call(
+    empty_pg_url: str, version: str
+) -> None:
     """The upgrade either completes, or gives up in its retry loop and names the transaction."""
     install_release(version, empty_pg_url)
     one_attempt = changed(installer("postgres"), "interval '30 s'", "interval '0 s'")
@@ -128,7 +130,7 @@ def test_each_call_held_open(empty_pg_url: str, version: str) -> None:
         assert named in outcomes
 
 
-def test_it_goes_on_when_the_transaction_ends(empty_pg_url: str) -> None:
+def test_an_upgrade_continues_when_the_blocking_transaction_ends(empty_pg_url: str) -> None:
     """The transaction may use other tables meanwhile, without a deadlock."""
     install_release(releases.releases()[-1], empty_pg_url)
     with (

@@ -29,8 +29,8 @@ from tests.python.helpers.releases import SAMPLED_RELEASES
 from tests.python.helpers.shared_sqlite import connect, rows
 from tests.python.helpers.waiting import until
 
-# By the calls of 0.1.0: a job in each state, and all else that there is to keep. It begins an hour
-# ago, so that a claim has lapsed and a job has expired by now.
+# Creates a job in each state and all other kinds of data, with the calls of 0.1.0. It starts an
+# hour ago, so that a claim has lapsed and a job has expired by now.
 CLOCK = "DROP VIEW __alkstore_clock; CREATE VIEW __alkstore_clock(now) AS SELECT unixepoch() - {};"
 LONG = f"json_quote('{'long' * 1000}')"
 FILL = f"""
@@ -74,7 +74,7 @@ sampled = pytest.mark.parametrize("release", SAMPLED_RELEASES)
 
 @pytest.fixture
 def former(release: str, sqlite_path: Path) -> Path:
-    """A file of an earlier release, in WAL mode as the package's are."""
+    """A file of an earlier release, in WAL mode like the files that the package creates."""
     with closing(connect(sqlite_path)) as connection:
         connection.execute("PRAGMA journal_mode = WAL")
         connection.executescript(releases.installer(release, "sqlite"))
@@ -83,7 +83,7 @@ def former(release: str, sqlite_path: Path) -> Path:
 
 
 def contents(connection: sqlite3.Connection, like: dict[str, Any] | None = None) -> dict[str, Any]:
-    """What the public views show; of the columns only those that were there before."""
+    """Return the rows of the public views, with only the columns that existed before."""
     found = {}
     for view in ("jobs", "dead_jobs", "queue_stats", "schedules", "locks"):
         columns = like[view][0] if like else "*"
@@ -106,7 +106,7 @@ def statements(script: str) -> list[str]:
     return found[:-1]
 
 
-# -- every road -----------------------------------------------------------------------------------
+# -- installation methods --------------------------------------------------------------------------
 
 
 def by_shell(path: Path) -> None:
@@ -160,7 +160,9 @@ ROADS = [
 
 
 @pytest.mark.parametrize("install", ROADS)
-def test_every_road_keeps_all_that_is_there(former: Path, install: Callable[[Path], None]) -> None:
+def test_every_installation_method_preserves_the_data(
+    former: Path, install: Callable[[Path], None]
+) -> None:
     with closing(connect(former)) as connection:
         before = contents(connection)
         install(former)
@@ -174,7 +176,7 @@ def test_every_road_keeps_all_that_is_there(former: Path, install: Callable[[Pat
         assert rows(connection, "PRAGMA integrity_check") == [("ok",)]
 
 
-def test_claims_hold_and_ids_go_on(former: Path) -> None:
+def test_claims_stay_valid_and_job_ids_continue(former: Path) -> None:
     with alkstore.open(former) as store, closing(connect(former)) as connection:
         ack = "INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('{}', {}, 1) RETURNING 1"
         assert rows(connection, ack.format("held", 6)) == [(1,)]
@@ -186,7 +188,7 @@ def test_claims_hold_and_ids_go_on(former: Path) -> None:
         assert store.renew_lock("nightly", "host", 60)
 
 
-def test_the_calls_for_many_jobs_work_on_upgraded_jobs(former: Path) -> None:
+def test_batch_calls_work_on_upgraded_jobs(former: Path) -> None:
     by_driver(former)
     jobs = "RETURNING (SELECT json_extract(jobs, '$[0].job_id') FROM alkstore_claimed_json)"
     claim = f"""
@@ -204,7 +206,7 @@ def test_the_calls_for_many_jobs_work_on_upgraded_jobs(former: Path) -> None:
     assert results == [[(3,)], [(3,)], [(1,), (6,)]]
 
 
-def test_what_never_had_to_wait_is_ready_by_any_clock(former: Path) -> None:
+def test_undelayed_jobs_stay_ready_if_the_clock_goes_back(former: Path) -> None:
     alkstore.install(former)
     with closing(connect(former)) as connection:
         connection.executescript(CLOCK.format(7200))
@@ -215,11 +217,11 @@ def test_what_never_had_to_wait_is_ready_by_any_clock(former: Path) -> None:
             assert rows(connection, claimed) == found
 
 
-# -- at the same time -----------------------------------------------------------------------------
+# -- concurrency -----------------------------------------------------------------------------------
 
 
 @sampled
-def test_twenty_installers_at_once(former: Path) -> None:
+def test_only_one_of_twenty_concurrent_installers_upgrades(former: Path) -> None:
     with closing(connect(former)) as connection, ThreadPoolExecutor(20) as pool:
         before = contents(connection)
         together = threading.Barrier(20)
@@ -243,7 +245,7 @@ with alkstore.open(sys.argv[1]) as store:
 """
 
 
-def test_processes_that_have_the_file_open_go_on(former: Path) -> None:
+def test_open_connections_keep_working_after_an_upgrade(former: Path) -> None:
     insert = "INSERT INTO alkstore_{} RETURNING job_id"
     enqueue = insert.format("enqueue(queue, payload) VALUES ('open', '1')")
     claim = "INSERT INTO alkstore_claim(queue, worker_id) VALUES ('open', '{}')"
@@ -277,7 +279,7 @@ def test_processes_that_have_the_file_open_go_on(former: Path) -> None:
         assert rows(connection, "SELECT job_id FROM alkstore_jobs WHERE queue = 'open'") == []
 
 
-def test_who_meets_an_upgrade_waits_and_goes_on(sqlite_path: Path) -> None:
+def test_a_call_waits_for_a_running_upgrade(sqlite_path: Path) -> None:
     stop, handled = alkstore.StopToken(), []
     with alkstore.open(sqlite_path) as store, closing(connect(sqlite_path)) as upgrading:
         queue = store.queue("q")
@@ -299,14 +301,14 @@ def test_who_meets_an_upgrade_waits_and_goes_on(sqlite_path: Path) -> None:
 
 
 @sampled
-def test_killed_at_any_point_the_old_version_works_on(former: Path) -> None:
+def test_an_upgrade_killed_at_any_point_changes_nothing(former: Path) -> None:
     before = everything(former)
     upgrade = statements(installer("sqlite"))
     for last in [*range(1, len(upgrade) - 1, 20), len(upgrade) - 1]:
         process = os.fork()
         if process == 0:
             connection = connect(former)
-            connection.execute("PRAGMA cache_size = 1")  # so that much is in the WAL already
+            connection.execute("PRAGMA cache_size = 1")  # so that many pages are already in the WAL
             for statement in upgrade[:last]:
                 connection.execute(statement)
             os.kill(os.getpid(), signal.SIGKILL)
@@ -314,10 +316,10 @@ def test_killed_at_any_point_the_old_version_works_on(former: Path) -> None:
         assert everything(former) == before
 
 
-# -- other versions, and what is not ours ---------------------------------------------------------
+# -- other versions and user objects ---------------------------------------------------------------
 
 
-def test_a_later_version_is_left_alone_by_number(sqlite_path: Path) -> None:
+def test_a_numerically_later_version_is_not_downgraded(sqlite_path: Path) -> None:
     earlier, later = (installer("sqlite").replace(SCHEMA_VERSION, v) for v in ("0.9.0", "0.10.0"))
     with closing(connect(sqlite_path)) as connection:
         connection.executescript(earlier)
@@ -327,11 +329,11 @@ def test_a_later_version_is_left_alone_by_number(sqlite_path: Path) -> None:
             connection.executescript(earlier)
         connection.execute("ROLLBACK")
         connection.execute("BEGIN IMMEDIATE")
-        assert not alkstore.install(sqlite_path)  # and waits for nobody
+        assert not alkstore.install(sqlite_path)  # without waiting for the write lock
     assert everything(sqlite_path) == before
 
 
-def test_what_stands_on_alkstore_lives_on(former: Path) -> None:
+def test_user_objects_that_use_public_views_survive(former: Path) -> None:
     with closing(connect(former)) as connection:
         connection.executescript("""
             CREATE TABLE business (id INTEGER PRIMARY KEY);
@@ -352,7 +354,7 @@ def test_what_stands_on_alkstore_lives_on(former: Path) -> None:
         assert rows(connection, "SELECT * FROM business") == []
 
 
-def test_what_would_be_lost_is_named_and_nothing_changes(sqlite_path: Path) -> None:
+def test_an_upgrade_refuses_to_drop_user_objects_and_names_them(sqlite_path: Path) -> None:
     with closing(connect(sqlite_path)) as connection:
         connection.executescript(releases.installer("0.1.0", "sqlite"))
         connection.executescript("""
@@ -372,10 +374,10 @@ def test_what_would_be_lost_is_named_and_nothing_changes(sqlite_path: Path) -> N
 
 
 @pytest.mark.parametrize("obstacle", ["0.99.0", "trigger"])
-def test_a_shell_that_goes_on_after_the_refusal_changes_nothing(
+def test_a_shell_that_continues_after_a_refusal_changes_nothing(
     sqlite_path: Path, obstacle: str
 ) -> None:
-    """As it does, without `.bail on`, with the text in one file."""
+    """The shell continues after an error in the single-file installer, unless `.bail` is on."""
     with closing(connect(sqlite_path)) as connection:
         if obstacle == "trigger":
             connection.executescript(releases.installer("0.1.0", "sqlite"))
@@ -392,10 +394,8 @@ def test_a_shell_that_goes_on_after_the_refusal_changes_nothing(
     assert everything(sqlite_path) == before
 
 
-@pytest.mark.parametrize("room", [0, 20, 50, 120])  # pages: it takes about 150
-def test_a_shell_that_goes_on_when_the_disk_is_full_loses_nothing(
-    sqlite_path: Path, room: int
-) -> None:
+@pytest.mark.parametrize("room", [0, 20, 50, 120])  # in pages; the upgrade needs about 150
+def test_a_shell_that_continues_on_a_full_disk_loses_nothing(sqlite_path: Path, room: int) -> None:
     with closing(connect(sqlite_path)) as connection:
         connection.executescript(releases.installer("0.1.0", "sqlite"))
         jobs = [(f'"{number:0200}"',) for number in range(2000)]
@@ -415,11 +415,11 @@ def test_a_shell_that_goes_on_when_the_disk_is_full_loses_nothing(
     assert alkstore.install(sqlite_path)
 
 
-# -- what it costs --------------------------------------------------------------------------------
+# -- cost ------------------------------------------------------------------------------------------
 
 
 def pages(path: Path, former: str, fill: str) -> int:
-    """How many pages it writes to install over a filled file of that installer."""
+    """Return how many pages the current installer writes to a filled file of the given one."""
     with closing(apsw.Connection(str(path))) as connection:
         connection.execute(former)
         connection.execute(fill)
@@ -442,7 +442,7 @@ def test_an_upgrade_indexes_dead_jobs_but_does_not_copy_them(tmp_path: Path) -> 
     assert many - few <= 70  # the two indexes by died_at
 
 
-def test_again_it_costs_the_same_with_any_number_of_jobs(tmp_path: Path) -> None:
+def test_reinstalling_costs_the_same_with_any_number_of_jobs(tmp_path: Path) -> None:
     few, many = (
         pages(tmp_path / str(n), installer("sqlite"), JOBS.format(n)) for n in (100, 10_000)
     )
