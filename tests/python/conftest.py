@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import itertools
 import os
+import shutil
 import signal
 from collections.abc import Generator, Iterator
 from contextlib import closing, nullcontext, suppress
@@ -168,6 +169,14 @@ def sqlite_path(tmp_path: Path) -> Path:
     return tmp_path / "app.db"
 
 
+@pytest.fixture(scope="session")
+def sqlite_template(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A SQLite file with alkstore. Opening a copy takes a quarter of the time of installing."""
+    path = tmp_path_factory.mktemp("template") / "template.db"
+    alkstore.open(path).close()
+    return path
+
+
 @pytest.fixture
 def business(sqlite_path: Path) -> Path:
     """A SQLite database with alkstore and an empty application table named `business`."""
@@ -189,9 +198,17 @@ def target(engine: str, request: pytest.FixtureRequest) -> str:
 
 
 @pytest.fixture
-def store(target: str) -> Iterator[alkstore.Store]:
+def installed_target(target: str, sqlite_template: Path) -> str:
+    """Like `target`, but a SQLite file already has alkstore, as a PostgreSQL database does."""
+    if os.path.isabs(target) and not os.path.exists(target):
+        shutil.copyfile(sqlite_template, target)
+    return target
+
+
+@pytest.fixture
+def store(installed_target: str) -> Iterator[alkstore.Store]:
     """An open store. The test runs once for each engine."""
-    with alkstore.open(target) as store:
+    with alkstore.open(installed_target) as store:
         yield store
 
 

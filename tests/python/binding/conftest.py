@@ -25,8 +25,8 @@ def engine(request: pytest.FixtureRequest) -> str:
 
 
 @pytest.fixture
-def store(target: str, request: pytest.FixtureRequest) -> Iterator[Any]:
-    """An open store, for both engines in turn; or one that is awaited, and looks the same."""
+def store(installed_target: str, request: pytest.FixtureRequest) -> Iterator[Any]:
+    """An open store for each engine, or an AsyncStore behind a sync interface."""
     awaited = request.node.callspec.params.get("engine") == "sqlite-awaited"
-    with AsyncStoreAdapter(target) if awaited else alkstore.open(target) as store:
+    with (AsyncStoreAdapter if awaited else alkstore.open)(installed_target) as store:
         yield store

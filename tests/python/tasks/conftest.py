@@ -13,7 +13,7 @@ def app():
 
 
 @pytest.fixture
-def engine_app(target):
+def engine_app(installed_target):
     """An app on each engine."""
-    with closing(App(target)) as app:
+    with closing(App(installed_target)) as app:
         yield app
