@@ -31,6 +31,12 @@ from tests.python.helpers.workers import LONG_S, Gate
 # Only `make test-clients` installs these tests' dependencies. It names the directory explicitly.
 collect_ignore = ["clients"]
 
+# The tests in these directories and files get the `slow` marker, so `make test` leaves them to
+# `make test-all`. Every feature needs some tests that are not slow.
+SLOW = (
+    "documents/",
+)
+
 _numbers = itertools.count(1)
 
 
@@ -105,6 +111,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         action="store_true",
         help="run tests/python/front and the engine-independent tests through a PL/Proxy router",
     )
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    if item.nodeid.removeprefix("tests/python/").startswith(SLOW):
+        item.add_marker(pytest.mark.slow)
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:

@@ -33,7 +33,7 @@ EXAMPLE = ROOT / "examples" / "django"
 Manage = Callable[..., list[str]]
 
 
-@pytest.fixture(scope="module", params=["here", "3.12"])
+@pytest.fixture(scope="module", params=["here", pytest.param("3.12", marks=pytest.mark.slow)])
 def python(request: pytest.FixtureRequest) -> str:
     if request.param == "here":
         return sys.executable
@@ -73,6 +73,7 @@ def test_the_example_projects_tests_pass(manage: Manage) -> None:
     assert "\nOK" in output(manage("test", "--noinput", "shop", "promises", "check_cases"))
 
 
+@pytest.mark.slow
 def test_migrate_upgrades_the_schema_of_the_previous_release(
     manage: Manage, engine: str, database: str
 ) -> None:
