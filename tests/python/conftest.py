@@ -35,6 +35,31 @@ collect_ignore = ["clients"]
 # `make test-all`. Every feature needs some tests that are not slow.
 SLOW = (
     "documents/",
+    "sql/",
+    "tools/",
+    # Upgrades, crashes and network faults
+    "binding/test_concurrency.py",
+    "binding/test_releases.py",
+    "engines/postgres/test_connections.py",
+    "engines/postgres/test_error_recovery.py",
+    "engines/postgres/test_network_partition.py",
+    "engines/postgres/test_standby.py",
+    "engines/postgres/test_worker.py",
+    "engines/sqlite/test_many_processes.py",
+    "worker/test_process.py",
+    # Costs
+    "ops/test_batch_costs.py",
+    "ops/test_job_search_costs.py",
+    # Other programs
+    "ops/test_alert_rules.py",
+    "tasks/test_typing.py",
+    "web/test_browser.py",
+    "web/test_reverse_proxy.py",
+    # Many processes or combinations
+    "cli/test_database_selection.py",
+    "django/test_worker.py",
+    "worker/test_child_process_programs.py",
+    "worker/test_isolation.py",
 )
 
 _numbers = itertools.count(1)

@@ -63,6 +63,7 @@ def times(lines, task):
 
 
 @pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.slow
 def test_stored_schedules_and_timer_jobs_run_once_after_an_upgrade(
     release, engine, tmp_path, request
 ):
@@ -83,6 +84,7 @@ def test_stored_schedules_and_timer_jobs_run_once_after_an_upgrade(
 
 
 @pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.slow
 def test_workers_of_two_releases_can_restart_in_turn(release, target, store, clock, tmp_path):
     (tmp_path / "shop.py").write_text(SHOP + SWITCHING)
     start = datetime(2024, 10, 24, 16, tzinfo=UTC)  # the clocks go back on the 27th
