@@ -39,18 +39,24 @@ SLOW = (
     "tools/",
     # Upgrades, crashes and network faults
     "binding/test_concurrency.py",
+    "binding/test_missing_objects.py",
     "binding/test_releases.py",
     "engines/postgres/test_connections.py",
     "engines/postgres/test_error_recovery.py",
+    "engines/postgres/test_network_faults.py",
     "engines/postgres/test_network_partition.py",
     "engines/postgres/test_standby.py",
     "engines/postgres/test_worker.py",
     "engines/sqlite/test_many_processes.py",
     "worker/test_process.py",
+    "worker/test_rare_failures.py",
     # Costs
+    "binding/test_idle.py",
+    "consume/test_large_events.py",
     "ops/test_batch_costs.py",
     "ops/test_job_search_costs.py",
     # Other programs
+    "engines/sqlite/test_libraries.py",
     "ops/test_alert_rules.py",
     "tasks/test_typing.py",
     "web/test_browser.py",
@@ -58,7 +64,9 @@ SLOW = (
     # Many processes or combinations
     "cli/test_database_selection.py",
     "django/test_worker.py",
+    "runner/command/test_shutdown.py",
     "worker/test_child_process_programs.py",
+    "worker/test_child_processes.py",
     "worker/test_isolation.py",
 )
 
