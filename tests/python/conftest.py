@@ -63,6 +63,7 @@ SLOW = (
     "web/test_reverse_proxy.py",
     # Many processes or combinations
     "cli/test_database_selection.py",
+    "cli/test_doctor_remedies.py",
     "django/test_worker.py",
     "runner/command/test_shutdown.py",
     "worker/test_child_process_programs.py",
