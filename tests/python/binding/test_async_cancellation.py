@@ -334,6 +334,7 @@ print("the end")
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("work", ["consume", "worker"])
 def test_an_abandoned_event_loop_does_not_block_program_exit(target: str, work: str) -> None:
     done = subprocess.run(

@@ -99,6 +99,7 @@ def parameters():
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("engine", ["sqlite", "sqlite-awaited"], indirect=True)
 def test_every_duration_parameter_takes_all_three_types(store, parameters):
     known = calls(store)

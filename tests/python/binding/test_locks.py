@@ -146,6 +146,7 @@ def test_a_lock_is_renewed_beyond_its_ttl(store: Store) -> None:
         assert store.acquire_lock("l", "other", 60) is False
 
 
+@pytest.mark.slow
 def test_the_lock_deadline_is_measured_from_the_start_of_each_call(
     store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -207,6 +208,7 @@ def test_closing_the_store_in_the_block_raises_store_closed(target: str, engine:
         store.close()
 
 
+@pytest.mark.slow
 def test_a_failed_renewal_is_retried(sqlite_path: Any, caplog: pytest.LogCaptureFixture) -> None:
     path = str(sqlite_path)
     with (

@@ -115,6 +115,7 @@ async def connect(driver, url, stack):
     return session, (exc.SQLAlchemyError, *errors)
 
 
+@pytest.mark.slow
 @either_moment
 @pytest.mark.parametrize(
     "driver", ["asyncpg", "asyncpg pool", "psycopg", "SQLAlchemy asyncpg", "SQLAlchemy psycopg"]

@@ -223,6 +223,7 @@ def test_a_standby_scheduler_takes_over_from_a_crashed_leader(store: Store, engi
     assert_each_second_once(boundaries(store), at_least=3)
 
 
+@pytest.mark.slow
 def test_a_standby_scheduler_takes_over_when_the_leader_stops(
     store: Store, engine: str, target: str
 ) -> None:
@@ -257,6 +258,7 @@ def test_lost_leadership_raises_before_another_schedule_fires(store: Store, engi
 # -- failures --------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_a_bad_schedule_does_not_stop_the_others(store: Store, engine: str) -> None:
     store.schedule("a bad one", "@every 1s", "q", "bad")
     store.schedule("good", "@every 1s", "q", "good")
@@ -267,6 +269,7 @@ def test_a_bad_schedule_does_not_stop_the_others(store: Store, engine: str) -> N
     assert_each_second_once(boundaries(store), at_least=3)
 
 
+@pytest.mark.slow
 def test_the_scheduler_survives_a_locked_file(
     sqlite_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -291,6 +294,7 @@ def _count_in(connection: sqlite3.Connection) -> int:
     return int(jobs)
 
 
+@pytest.mark.slow
 def test_the_scheduler_survives_a_server_restart(caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.INFO)
     with Server() as server:
@@ -398,6 +402,7 @@ def test_the_command_runs_until_a_signal(
     assert_each_second_once(boundaries(store), at_least=2)
 
 
+@pytest.mark.slow
 def test_the_command_returns_to_standby_after_losing_leadership(
     store: Store, engine: str, target: str
 ) -> None:

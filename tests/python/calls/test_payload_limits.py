@@ -34,6 +34,7 @@ def too_large(size, limit):
     return pytest.raises(InvalidPayload, match=f"has {size} bytes, and the limit is {limit} bytes")
 
 
+@pytest.mark.slow
 def test_an_oversized_payload_is_refused_without_being_sent(store):
     payload = json_of_size(LIMIT + 1)
     for write in writers(store):
@@ -53,6 +54,7 @@ def test_the_size_is_counted_in_bytes(sqlite_path):
         store.queue("q").enqueue(RawJson(f'"{"é" * (LIMIT // 2)}"'))
 
 
+@pytest.mark.slow
 def test_a_limit_raised_by_another_client_is_honoured_and_named(target):
     with alkstore.open(target) as store:
         queue = store.queue("q")

@@ -98,6 +98,7 @@ COMMANDS = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("backlog")
 @pytest.mark.parametrize(
     ("error", "status", "reason"),

@@ -83,6 +83,7 @@ def test_the_comment_of_a_remedy_gets_its_own_line(
     assert lines[8].startswith("  -- to retry them ")
 
 
+@pytest.mark.slow
 def test_a_remedy_keeps_characters_that_python_considers_unprintable(
     command: Command, store: alkstore.Store, clock: Clock, target: str
 ) -> None:

@@ -30,6 +30,7 @@ def test_byte_order_marks_crlf_and_blank_lines_are_accepted(command, store, monk
         assert payloads(store) == [first, first, second], name
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.usefixtures("command")
 def test_refused_input_says_why_and_adds_nothing(capsys, store, monkeypatch):
@@ -115,6 +116,7 @@ def test_every_option_for_seconds_or_a_time_uses_the_parsers():
     assert "UTC" in commands["discard"].format_help()
 
 
+@pytest.mark.slow
 def test_a_misspelled_queue_gets_a_warning(command, store):
     store.queue("emails").enqueue(1)
     warning = "alkstore: warning: queue emials has no jobs or workers; did you mean emails?\n"

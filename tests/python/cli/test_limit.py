@@ -44,6 +44,7 @@ def test_json_is_the_same_for_setting_showing_and_listing(command, store):
     assert command("limit", "--json") == (0, "", "")
 
 
+@pytest.mark.slow
 def test_the_list_names_outboxes_as_the_commands_do(command, store):
     assert command("limit") == (0, "no queue has a limit\n", "")
     output = command("limit", "mail", "--outbox", "--concurrency", "2")[1]
@@ -66,6 +67,7 @@ def test_a_misspelled_queue_gets_a_warning(command, store):
         assert (status, error[-21:]) == (0, "did you mean emails?\n")
 
 
+@pytest.mark.slow
 def test_bad_arguments_change_nothing(command, store):
     store.queue("q").set_limit(concurrency=3)
     for arguments, expected_status, message in (
@@ -91,6 +93,7 @@ def test_bad_arguments_change_nothing(command, store):
     assert store.queue("q").get_limit() == (3, None, None)
 
 
+@pytest.mark.slow
 def test_stats_doctor_and_metrics_agree_on_the_held_queues(command, store, clock, engine, target):
     clock.hide()
     create_limited_queues(store, clock, waited_s=301)
@@ -136,6 +139,7 @@ def test_a_viewer_can_show_limits(capsys, roles, arguments):
     assert error.endswith("alkstore.grant_viewer\n")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("views", "shown"), [("limits", None), ("_held_queues", 3)])
 def test_a_role_that_cannot_read_limits_keeps_its_stats(capsys, roles, views, shown):
     with alkstore.open(roles.pg_url) as store:

@@ -216,6 +216,7 @@ def test_listen_accepts_an_ipv6_address(target: str, store: alkstore.Store) -> N
         assert until(lambda: get(url)[0]) == 200
 
 
+@pytest.mark.slow
 def test_a_scrape_returns_503_during_a_database_outage(target: str, store: alkstore.Store) -> None:
     with ExitStack() as stack:
         with outage(target):

@@ -186,6 +186,7 @@ def test_calendars_and_catch_up_rules_behave_the_same_afterwards(capsys, sqlite_
         assert continue_on(server, there) == continue_on(file, here)
 
 
+@pytest.mark.slow
 def test_the_package_of_0_9_0_refuses_a_later_file(sqlite_path: Path, pg_url: str) -> None:
     """It would leave the planned runs behind."""
     alkstore.install(sqlite_path)
@@ -299,6 +300,7 @@ REFUSED = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("at_source", "at_target", "says"), REFUSED.values(), ids=REFUSED)
 def test_a_refused_move_changes_nothing(
     capsys: pytest.CaptureFixture[str],

@@ -121,6 +121,7 @@ def test_stats_name_an_outbox_as_the_commands_do(
     assert [row["queue"] for row in queues] == [f"__alkstore_outbox_{long}", MAIL]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "arguments",
     [

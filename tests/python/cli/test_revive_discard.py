@@ -39,6 +39,7 @@ def dead(queue: alkstore.Queue) -> list[int]:
     return sorted(job.id for job in queue.dead_jobs())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("choice", "left"),
     [

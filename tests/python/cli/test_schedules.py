@@ -47,6 +47,7 @@ def test_schedule_reads_the_payload_from_standard_input(
     assert job.payload_text == "[1,  2]"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "expected"),
     [

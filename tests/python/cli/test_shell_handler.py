@@ -55,6 +55,7 @@ def test_environment_variables_identify_the_job(store: Store, tmp_path: Path) ->
     assert (tmp_path / "output").read_text() == f"q {job_id} 2 1\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "error"),
     [
@@ -116,6 +117,7 @@ def test_a_process_left_behind_does_not_hold_up_the_job(store: Store, tmp_path: 
         os.kill(int((tmp_path / "pid").read_text()), signal.SIGKILL)
 
 
+@pytest.mark.slow
 def test_kill_also_ends_the_commands_child_processes(store: Store, tmp_path: Path) -> None:
     queue = store.queue("q")
     job_id = queue.enqueue(1)
@@ -128,6 +130,7 @@ def test_kill_also_ends_the_commands_child_processes(store: Store, tmp_path: Pat
     assert (job.state, job.attempts, job.released, job.retry_error) == ("pending", 1, 1, None)
 
 
+@pytest.mark.slow
 def test_a_timeout_kills_the_command_and_its_child_processes(store: Store, tmp_path: Path) -> None:
     queue = store.queue("q", max_attempts=1)
     late, in_time = queue.enqueue_batch(["late", "in time"])

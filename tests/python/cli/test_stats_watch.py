@@ -43,6 +43,7 @@ def watching(target: str, *more: str) -> Iterator[subprocess.Popen[str]]:
             process.kill()
 
 
+@pytest.mark.slow
 def test_a_pipe_gets_one_table_per_refresh(target: str, store: alkstore.Store) -> None:
     Clock(target)
     store.queue("q").enqueue(1)
@@ -152,6 +153,7 @@ def test_a_terminal_is_redrawn_within_its_height(screen: Screen, store: alkstore
     assert screen.interrupted() == 130
 
 
+@pytest.mark.slow
 def test_a_terminal_truncates_long_names_to_fit_the_counts(
     screen: Screen, store: alkstore.Store
 ) -> None:
@@ -166,6 +168,7 @@ def test_a_terminal_truncates_long_names_to_fit_the_counts(
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("engine", ["postgres"])
 def test_an_outage_on_a_terminal(screen: Screen, target: str) -> None:
     whole = screen.until("QUEUE")

@@ -48,6 +48,7 @@ def payloads(store, engine):
     return [text for (text,) in execute(store, sql)]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("command")
 def test_endless_input_is_refused_at_the_payload_limit(capsys, store, engine, monkeypatch):
     feed_endless(monkeypatch, b"1")
@@ -89,6 +90,7 @@ def test_endless_lines_are_refused(capsys, store, engine, monkeypatch, limit, li
     assert payloads(store, engine) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("flags", [(), ("--outbox",), ("--outbox", "--serial-key", "k")], ids=str)
 def test_lines_are_all_or_nothing_across_batches(command, store, engine, monkeypatch, flags):
     set_batch_size(monkeypatch, 3)

@@ -125,6 +125,7 @@ def test_tail_prints_events_after_an_offset_and_follows_the_stream(
         assert output.readline() == f'{last}  2001-09-09 01:48:00 UTC  {{"id": 5}}\n'
 
 
+@pytest.mark.slow
 def test_tail_prints_json(target: str, store: alkstore.Store, offsets: list[int]) -> None:
     with tail(target, "--from", "start", "--json") as output:
         [event] = objects(output.readline())
@@ -136,6 +137,7 @@ def test_tail_prints_json(target: str, store: alkstore.Store, offsets: list[int]
     }
 
 
+@pytest.mark.slow
 def test_tail_starts_at_the_end_by_default(
     target: str, store: alkstore.Store, offsets: list[int]
 ) -> None:

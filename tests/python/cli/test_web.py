@@ -18,6 +18,7 @@ import alkstore
 from tests.python.helpers.commands import Command, failure
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "page"),
     [

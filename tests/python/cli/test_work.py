@@ -71,6 +71,7 @@ def test_the_outbox_option_processes_only_the_outbox(store: Store, start: Start)
     assert record(store.queue("q"), job_id).state == "pending"
 
 
+@pytest.mark.slow
 def test_a_failing_command_is_retried_and_its_error_is_logged(store: Store, start: Start) -> None:
     queue = store.queue("q", max_attempts=2, backoff_base_s=1)
     job_id = queue.enqueue(1)
@@ -95,6 +96,7 @@ def test_a_failing_command_is_retried_and_its_error_is_logged(store: Store, star
     ]
 
 
+@pytest.mark.slow
 def test_a_command_that_times_out_is_retried(store: Store, start: Start) -> None:
     queue = store.queue("q", max_attempts=2, backoff_base_s=0)
     job_id = queue.enqueue(1)
@@ -108,6 +110,7 @@ def test_a_command_that_times_out_is_retried(store: Store, start: Start) -> None
     )
 
 
+@pytest.mark.slow
 def test_the_worker_checks_in_and_sweeps_with_sweep_s(
     store: Store, start: Start, engine: str
 ) -> None:
@@ -123,6 +126,7 @@ def test_the_worker_checks_in_and_sweeps_with_sweep_s(
     assert execute(store, workers) == []
 
 
+@pytest.mark.slow
 def test_a_rejected_ack_is_logged_if_the_command_acked_its_own_job(
     store: Store, start: Start
 ) -> None:
@@ -144,6 +148,7 @@ def test_a_rejected_ack_is_logged_if_the_command_acked_its_own_job(
     assert error.count(f" {message}\n") == 1
 
 
+@pytest.mark.slow
 def test_a_graceful_shutdown_lets_the_command_finish(
     store: Store, start: Start, tmp_path: Path
 ) -> None:
@@ -165,6 +170,7 @@ def test_a_graceful_shutdown_lets_the_command_finish(
     assert (job.state, job.attempts - job.released) == ("pending", 0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["at the end of the drain", "at a second signal"])
 def test_an_unfinished_command_is_killed_and_its_job_is_released(
     way: str, store: Store, start: Start, tmp_path: Path
@@ -185,6 +191,7 @@ def test_an_unfinished_command_is_killed_and_its_job_is_released(
     assert (job.state, job.attempts, job.released, job.retry_error) == ("pending", 1, 1, None)
 
 
+@pytest.mark.slow
 def test_a_job_is_released_if_the_stop_also_ends_its_command(store: Store, start: Start) -> None:
     queue = store.queue("q")
     job_id = queue.enqueue(1)
@@ -194,6 +201,7 @@ def test_a_job_is_released_if_the_stop_also_ends_its_command(store: Store, start
     assert (process.returncode, job.attempts, job.released, job.retry_error) == (0, 1, 1, None)
 
 
+@pytest.mark.slow
 def test_ctrl_c_starts_a_graceful_shutdown_and_does_not_reach_the_command(
     store: Store, start: Start, tmp_path: Path
 ) -> None:
@@ -235,6 +243,7 @@ def test_invalid_arguments_are_reported(
     assert error.startswith("alkstore: invalid_name: ")
 
 
+@pytest.mark.slow
 def test_the_limit_of_the_queue_caps_the_commands(
     store: Store, start: Start, tmp_path: Path
 ) -> None:

@@ -127,6 +127,7 @@ def test_the_last_check_in_includes_attempts_that_were_not_aggregated_yet(
     until(lambda: activity() == [("q", 2, 0, 0, 2, 2)])
 
 
+@pytest.mark.slow
 def test_a_timed_out_handler_is_counted_once(store: Store, activity: Rows, gate: Gate) -> None:
     queue = store.queue("q", max_attempts=1)
     job_id = queue.enqueue(1)

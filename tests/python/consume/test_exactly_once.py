@@ -71,6 +71,7 @@ def handle(store, event, saver=save):
             store.queue("letters").enqueue(event.payload, tx=tx)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("saver", [save, save_in_sql])
 @pytest.mark.parametrize(("batch", "save_s"), [(3, 600.0), (100, 600.0), (3, 0.0)])
 def test_skipped_and_failed_events_do_not_affect_the_others(

@@ -84,6 +84,7 @@ def test_iterating_does_not_ack_a_job(queue: Queue, store: Store, engine: str) -
     assert states(store, engine) == [(1, "processing", 1), (2, "processing", 1), (3, "pending", 0)]
 
 
+@pytest.mark.slow
 def test_consume_skips_expired_jobs(queue: Queue, target: str, seen: ConsumerSpy) -> None:
     queue.enqueue("expired", expires_s=1)
     expires_at = record(queue, 1).expires_at
@@ -342,6 +343,7 @@ def test_an_unsubscribing_consumer_passes_on_its_wake_up(store: Store) -> None:
         assert not other.woken
 
 
+@pytest.mark.slow
 def test_a_delayed_job_is_claimed_on_time_after_the_notified_consumer_stops(
     queue: Queue, target: str, seen: ConsumerSpy
 ) -> None:

@@ -106,6 +106,7 @@ def test_another_consumer_claims_released_jobs_immediately(
         consumer.expect(2, 3)
 
 
+@pytest.mark.slow
 def test_a_prefetched_job_whose_lease_expired_is_skipped(store: Store) -> None:
     queue = store.queue("q", visibility_timeout_s=3)
     queue.enqueue_batch([1, 2])
@@ -196,6 +197,7 @@ print("ended", flush=True)
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("how", "number"), [("stop", signal.SIGTERM), ("ctrl-C", signal.SIGINT)])
 def test_a_signal_ends_a_consumer_that_waits(
     queue: Queue, target: str, how: str, number: int

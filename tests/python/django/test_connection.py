@@ -29,10 +29,12 @@ def run_cases(python, manage, monkeypatch, tmp_path):
     return run
 
 
+@pytest.mark.slow
 def test_alkstore_works_in_a_second_database(run_cases):
     run_cases("store_cases", "connections_cases")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("python", "engine", "alias"),
     [("here", "sqlite", "mirror"), ("here", "postgres", "same")],

@@ -73,6 +73,7 @@ def selected(jobs, condition):
     return [job_id for name, job_id in jobs if condition in (None, name)]
 
 
+@pytest.mark.slow
 def test_every_condition_is_listed_in_order_whatever_the_page_size(store, clock, views):
     second = add_every_condition(store, "q'2", clock)
     first = add_every_condition(store, "q'1", clock)
@@ -86,6 +87,7 @@ def test_every_condition_is_listed_in_order_whatever_the_page_size(store, clock,
     assert not page.stopped_early
 
 
+@pytest.mark.slow
 def test_many_overdue_jobs_and_crowded_seconds_are_listed_once(store, clock, views, monkeypatch):
     monkeypatch.setattr(job_search, "_MAX_MERGED", 1)
     monkeypatch.setattr(job_search, "_MAX_TIED", 2)

@@ -99,6 +99,7 @@ def test_a_daily_task_runs_once_a_day_at_the_time_shown_when_the_clocks_change(s
         assert shop.runs(zone=zone) == expected.split(", "), case
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("start", "expected"),
     [

@@ -134,6 +134,7 @@ def test_a_read_only_dashboard_has_no_forms_and_refuses_actions(
     assert [job.id for job in store.queue("q").dead_jobs()] == [1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("form", "status"),
     [

@@ -43,6 +43,7 @@ def confirm(app, page):
     return answer.headers["location"]
 
 
+@pytest.mark.slow
 def test_every_count_links_to_its_jobs(app, store, clock):
     trouble(store, clock)
     expected = dict(zip(COUNTS, ([6, 7], [3, 8], [], [5], [1], [4], [2]), strict=True))

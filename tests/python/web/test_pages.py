@@ -58,6 +58,7 @@ def test_an_empty_database(target: str, store: alkstore.Store) -> None:
     assert seen(target, "/streams").text.endswith("There are no streams.")
 
 
+@pytest.mark.slow
 def test_the_pages_show_an_hour_of_sample_activity(
     target: str, store: alkstore.Store, clock: Clock
 ) -> None:
@@ -242,6 +243,7 @@ def test_a_job_page_truncates_a_long_payload(target: str, store: alkstore.Store)
     assert "The payload is truncated." not in fits
 
 
+@pytest.mark.slow
 def test_payloads_can_be_hidden(target: str, store: alkstore.Store) -> None:
     queue = store.queue("q", max_attempts=1)
     queue.enqueue_batch(["secret"] * 2)

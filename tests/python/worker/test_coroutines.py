@@ -65,6 +65,7 @@ class AsyncGate:
 # -- event loops and concurrency -------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_a_thousand_async_handlers_run_concurrently_in_one_thread(
     store: Store, either: Either
 ) -> None:
@@ -311,6 +312,7 @@ def test_a_timed_out_async_handler_is_cancelled_and_its_job_retried(
     assert "await asyncio.shield" in caplog.text  # where it hung
 
 
+@pytest.mark.slow
 def test_the_job_of_an_uninterruptible_handler_is_retried_after_the_timeout(
     store: Store, either: Either, gate: Gate, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -372,6 +374,7 @@ def test_the_drain_timeout_cancels_async_handlers_and_releases_their_jobs(
     ]
 
 
+@pytest.mark.slow
 def test_a_handler_that_ignores_cancellation_does_not_block_shutdown(
     store: Store, either: Either, caplog: pytest.LogCaptureFixture
 ) -> None:

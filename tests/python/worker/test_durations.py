@@ -42,6 +42,7 @@ def test_retry_takes_any_duration(delay):
         assert 60 < delay_s <= 121
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("delay", [-1, -0.5, "120", float("nan"), 2**31])
 def test_an_invalid_delay_keeps_the_error_of_the_handler(delay, caplog):
     error, delay_s = retried(lambda: Retry("429", delay_s=delay))

@@ -26,6 +26,7 @@ def cpu_bound(job: JobHandle) -> None:
         sum(range(1000))
 
 
+@pytest.mark.slow
 def test_heartbeats_extend_leases_beyond_the_visibility_timeout(
     store: Store, target: str, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -70,6 +71,7 @@ def test_the_lease_of_a_long_job_expires_without_heartbeats(
     ]
 
 
+@pytest.mark.slow
 def test_a_prefetched_job_whose_lease_expired_is_not_started(
     store: Store, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -83,6 +83,7 @@ with alkstore.open(target) as store:
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["def", "async def"])
 @pytest.mark.parametrize(("how", "status"), [("return", 0), ("raise", 1), ("0", 0), ("7", 7)])
 def test_a_forked_child_exits_when_the_handler_ends_and_runs_no_other_job(

@@ -50,6 +50,7 @@ def held_bytes(monkeypatch):
     return lambda: sum(len(c.job.payload_text) for ref in list(added) if (c := ref()))
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("small_budget")
 @pytest.mark.parametrize("acks", ["sent", "stuck"])
 def test_a_worker_limits_prefetched_payload_bytes_even_after_small_jobs(
@@ -177,6 +178,7 @@ with alkstore.open(sys.argv[1]) as store:
 """
 
 
+@pytest.mark.slow
 def test_a_job_too_large_for_memory_does_not_stop_the_worker(store, target):
     store.queue("q").enqueue("first")
     queue = store.queue("large", max_attempts=1)

@@ -11,6 +11,7 @@ from tests.python.helpers.workers import LONG_S, Gate, count, is_gone, record, r
 from tests.torture.poison import survivors
 
 
+@pytest.mark.slow
 def test_a_poison_job_moves_no_other_job_to_the_dead_letter_queue(target: str) -> None:
     told = survivors(target, jobs=80, poison=1, processes=1, visibility_timeout_s=1)
     assert told == "1 of 1 poison jobs dead, 0 others"

@@ -43,6 +43,7 @@ class Rounds:
         until(lambda: self.number >= end)
 
 
+@pytest.mark.slow
 def test_jobs_prefetched_behind_long_jobs_are_released_once(
     store: Store, target: str, gate: Gate, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -168,6 +169,7 @@ def test_an_overdue_ack_is_also_sent_with_the_next_claim(
     assert (calls.number["acked with a claim"], calls.number["ack"]) == (1, 0)
 
 
+@pytest.mark.slow
 def test_an_idle_worker_makes_no_calls(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
     """The only exception is the check-in every ten seconds."""
     ignore_other_transactions(monkeypatch)

@@ -47,6 +47,7 @@ PERMIT = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("prefetch", [0, 100])
 def test_a_flooded_queue_does_not_starve_another(store: Store, prefetch: int) -> None:
     flooded, other = store.queue("flooded"), store.queue("other")
@@ -109,6 +110,7 @@ def test_a_failed_ack_is_retried_and_blocks_no_other(
     assert set(begun.values()) == {1}
 
 
+@pytest.mark.slow
 def test_a_job_whose_ack_keeps_failing_runs_again_after_its_lease_expires(
     store: Store, engine: str, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -139,6 +141,7 @@ def test_a_job_whose_ack_keeps_failing_runs_again_after_its_lease_expires(
     } & set(warnings(caplog))
 
 
+@pytest.mark.slow
 def test_a_finished_job_keeps_its_lease_until_its_ack_succeeds(
     store: Store, target: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:

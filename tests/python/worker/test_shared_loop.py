@@ -99,6 +99,7 @@ def test_only_the_job_that_blocks_the_loop_times_out(local, gate, caplog, in_sub
     assert "in blocks\n    gate(job)" in failure.exc_text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("limit", ["_ALL_BLOCKED_S", "_ANY_BLOCKED_S"])
 def test_a_loop_that_stays_blocked_stalls_the_worker(local, gate, monkeypatch, limit):
     monkeypatch.setattr(time_limits, limit, 0.1)

@@ -54,6 +54,7 @@ def test_graceful_shutdown_finishes_running_jobs_and_releases_the_rest(
     assert count(store, engine, "retry_error IS NOT NULL") == 0
 
 
+@pytest.mark.slow
 def test_the_drain_timeout_releases_running_jobs_without_an_error(
     store: Store, gate: Gate, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -111,6 +111,7 @@ def test_a_consumer_reconnects_after_its_backend_is_terminated(
     assert caplog.messages == []
 
 
+@pytest.mark.slow
 def test_idle_consumers_survive_a_server_restart(
     seen: ConsumerSpy, caplog: pytest.LogCaptureFixture, short_waits: None
 ) -> None:
@@ -158,6 +159,7 @@ def test_a_consumer_stops_while_the_server_is_down(
 # -- half-open connections -------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("short_waits")
 def test_half_open_connections_are_noticed_and_replaced(
     pg_url: str, seen: ConsumerSpy, caplog: pytest.LogCaptureFixture
@@ -251,6 +253,7 @@ def test_a_locked_job_does_not_cause_a_busy_loop(
             consumer.expect(1)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(pgbouncer.program() is None, reason="no pgbouncer")
 @pytest.mark.parametrize(("mode", "poll_s"), [("transaction", 0.3), ("session", 600)])
 def test_consumers_work_behind_pgbouncer(

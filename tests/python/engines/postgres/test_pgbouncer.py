@@ -58,6 +58,7 @@ def test_every_sql_call_works_behind_pgbouncer(
             make_every_call(connection)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["transaction", "statement"])
 def test_threads_share_a_store_behind_pgbouncer(
     poolers: dict[str, PgBouncer], pg_url: str, mode: str
@@ -80,6 +81,7 @@ def test_threads_share_a_store_behind_pgbouncer(
         assert done == Counter(range(200))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["transaction", "statement"])
 def test_a_worker_polls_and_keeps_its_claims(
     poolers: dict[str, PgBouncer], pg_url: str, mode: str

@@ -157,6 +157,7 @@ def test_a_stream_consumer_raises_if_reading_is_refused_twice(pg_url: str, refus
                     next(events)
 
 
+@pytest.mark.slow
 def test_two_workers_cause_no_errors_in_the_server_log() -> None:
     runs: Counter[int] = Counter()
 

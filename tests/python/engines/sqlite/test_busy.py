@@ -135,6 +135,7 @@ def everything(path: Path) -> list[list[tuple[Any, ...]]]:
         return [rows(connection, f"SELECT * FROM {name}") for name in kept]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name in ALL if name not in READING])
 def test_a_write_that_times_out_raises_busy_and_changes_nothing(
     scene: Scene, path: Path, name: str
@@ -199,6 +200,7 @@ def test_no_call_leaves_a_lock_behind(
     assert write(path) == "written"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", CALLS)
 def test_no_call_leaves_a_lock_behind_on_the_callers_connection(
     template: Path, path: Path, name: str, write: Callable[[Path], str]

@@ -131,6 +131,7 @@ def test_a_rejected_enqueue_undoes_the_statement_that_fired_the_trigger(
     assert rows(application, "SELECT * FROM alkstore_jobs") == []
 
 
+@pytest.mark.slow
 def test_the_application_may_still_change_its_schema(application: sqlite3.Connection) -> None:
     # Each of these reads every trigger and view of the database again.
     for change in (

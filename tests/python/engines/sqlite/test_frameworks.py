@@ -75,6 +75,7 @@ def test_django_atomic_commits_the_job_with_the_business_row(
         assert rows(other, "SELECT id FROM business") == [(3,)]
 
 
+@pytest.mark.slow
 def test_a_django_migration_installs_the_schema(django_connection: Any, tmp_path: Path) -> None:
     django_connection.close()
     django_connection.settings_dict["NAME"] = str(tmp_path / "new.db")

@@ -51,6 +51,7 @@ def test_fullfsync_is_on(sqlite_path, synchronous):
         assert tx.connection.execute("PRAGMA fullfsync").fetchall() == [(1,)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("version", "affected"),
     [

@@ -40,6 +40,7 @@ def run(project, reference, *options):
         worker.kill()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [(), ("--processes", "1")])
 def test_the_lifespan_of_a_factorys_app_surrounds_its_jobs(project, options):
     project.enqueue("use")
@@ -49,6 +50,7 @@ def test_the_lifespan_of_a_factorys_app_surrounds_its_jobs(project, options):
     assert (int(pids[0]) == worker.process.pid) == (not options)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("reference", "status", "message"),
     [

@@ -60,6 +60,7 @@ def start(project, *options, **arguments):
     return worker, get
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("task", "reason"),
     [("block_loop", "the event loop is blocked"), ("block_dispatcher", "the dispatcher is stuck")],
@@ -89,6 +90,7 @@ def test_a_worker_that_is_shutting_down_is_healthy_but_not_ready(project):
     assert worker.status() == 0
 
 
+@pytest.mark.slow
 def test_a_database_outage_makes_a_worker_unready_but_not_unhealthy(pg_project, roles):
     url = roles.create("operator")
     [role] = roles._made

@@ -52,6 +52,7 @@ def test_child_processes_have_the_same_tasks_and_logging(project):
     assert "Traceback" not in worker.log
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "setup",
     [
@@ -70,6 +71,7 @@ def test_the_applications_logging_is_used_without_duplicates(project, setup):
     assert all(line.startswith("own: ") for line in worker.log.splitlines())
 
 
+@pytest.mark.slow
 def test_burst_fires_the_due_schedules_unless_the_scheduler_is_off(project):
     project.write(PERIODIC.replace("1s", "1h"))
     clock = Clock(project.target)
@@ -81,6 +83,7 @@ def test_burst_fires_the_due_schedules_unless_the_scheduler_is_off(project):
         assert worker.output.count("reporting") == runs
 
 
+@pytest.mark.slow
 def test_schedules_run_until_the_scheduler_loses_its_privilege(pg_project, roles):
     pg_project.write(PERIODIC)
     url = roles.create("worker")
@@ -113,6 +116,7 @@ if os.environ.setdefault("WORKER_PID", str(os.getpid())) != str(os.getpid()):
 """
 
 
+@pytest.mark.slow
 def test_a_replacement_child_waits_for_a_database_that_is_unavailable(project):
     volume = project.directory / "volume"
     volume.mkdir()
@@ -128,6 +132,7 @@ def test_a_replacement_child_waits_for_a_database_that_is_unavailable(project):
     worker.wait_for("hello bob")
 
 
+@pytest.mark.slow
 def test_the_traceback_of_a_child_that_cannot_start_is_readable(project):
     project.write(ONLY_IN_CHILDREN.format('App("absent/other.db").store.close()'))
     worker = project.start("--processes", "1")
@@ -136,6 +141,7 @@ def test_the_traceback_of_a_child_that_cannot_start_is_readable(project):
     assert "\\n" not in worker.log
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_stopped", [False, True])
 def test_a_transient_error_at_startup_is_retried_until_a_signal(
     pg_project, monkeypatch, is_stopped
