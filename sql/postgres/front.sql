@@ -1,5 +1,5 @@
 -- Prints the script that sets up a router: a database that stores no jobs, and uses PL/Proxy to forward alkstore's calls and
--- views to several servers, its shards. docs/operations/scaling.md describes the trade-offs.
+-- views to several servers, its shards. docs/operations/router.md describes the trade-offs.
 --
 --   psql -X -f sql/postgres/front.sql SHARD | psql -X ROUTER
 --

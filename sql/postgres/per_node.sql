@@ -1,6 +1,6 @@
 -- Scales throughput on a Citus cluster. Every worker node has an ordinary alkstore installation, and this script creates a
 -- function on the coordinator that enqueues on one of the nodes in the caller's transaction. Workers and operators connect to the
--- nodes. See docs/operations/scaling.md.
+-- nodes. See docs/operations/citus.md.
 --
 -- Install alkstore on each node first, and not on the coordinator. Then run this on the coordinator, as the same role. Running it
 -- again is harmless.

@@ -1,4 +1,4 @@
-"""Sets up a PL/Proxy router over several shards, as docs/operations/scaling.md describes."""
+"""Sets up a PL/Proxy router over several shards, as docs/operations/router.md describes."""
 
 from __future__ import annotations
 

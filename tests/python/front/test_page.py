@@ -1,4 +1,4 @@
-"""Run the router examples of docs/operations/scaling.md in the order of the page."""
+"""Run the router examples of docs/operations/router.md in the order of the page."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.python.documents.test_readme import ROOT, blocks, run
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import running
 
-PAGE = (ROOT / "docs/operations/scaling.md").read_text().partition("## PL/Proxy router")[2]
+PAGE = (ROOT / "docs/operations/router.md").read_text()
 RANGE = int(re.findall(r"`job_id / (\d+)`", PAGE)[0])
 
 

@@ -11,7 +11,7 @@ from tests.lint.citus import MOVED
 from tests.python.documents.test_readme import ROOT, blocks, run
 from tests.python.helpers.every_call import make_every_call
 
-PAGE = (ROOT / "docs/operations/scaling.md").read_text()
+PAGE = (ROOT / "docs/operations/citus.md").read_text()
 CITUS = """
     SET allow_system_table_mods = on;
     CREATE TABLE pg_catalog.pg_dist_partition (logicalrelid regclass, key text, beside text);
