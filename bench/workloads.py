@@ -4,9 +4,8 @@
     python -m bench workloads --engine sqlite --rounds 2 queues retries
     python -m bench workloads --against 0.8.1                        # ratios to that release
 
-Each rate is divided by the rate of plain jobs in the same round, both that of this checkout and
-that of release 0.4.1, which runs on its own schema. A run of all workloads on both engines rewrites
-the table in docs/performance.md.
+Each rate is divided by the rate of plain jobs in the same round. A run of all workloads on both
+engines rewrites the table in docs/performance.md.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ from bench.harness.databases import Database, temporary_databases
 from bench.harness.rounds import interleave, ratio
 from tests.harness import releases
 
-BASELINE, CHECKOUT = "0.4.1", "checkout"
+CHECKOUT = "checkout"
 WORKLOADS = {
     "plain": "Plain jobs",
     "queues": "20 queues",
@@ -91,19 +90,16 @@ def against(
 
 def throughput(databases: list[Database], workloads: list[str], rounds: int, scale: float) -> str:
     names = [name for name in WORKLOADS if name == "plain" or name in workloads]
-    kinds = [(BASELINE, "plain"), *((CHECKOUT, name) for name in names)]
-    rates = measure_rates(
-        [Case(each, *kind) for each in databases for kind in kinds], rounds, scale
-    )
+    cases = [Case(each, CHECKOUT, name) for each in databases for name in names]
+    rates = measure_rates(cases, rounds, scale)
     tables = []
     for database in databases:
-        old, plain = (rates[Case(database, version, "plain")] for version in (BASELINE, CHECKOUT))
-        rows = [[f"Plain jobs in {BASELINE}", report.short(median(old)), "", ""]]
+        plain, rows = rates[Case(database, CHECKOUT, "plain")], []
         for name in names:
             own = rates[Case(database, CHECKOUT, name)]
             share = "" if name == "plain" else ratio(own, plain)
-            rows.append([WORKLOADS[name], report.short(median(own)), share, ratio(own, old)])
-        header = [database.title, "jobs/s", "ratio to plain jobs", f"to plain jobs in {BASELINE}"]
+            rows.append([WORKLOADS[name], report.short(median(own)), share])
+        header = [database.title, "jobs/s", "ratio to plain jobs"]
         tables.append(report.table(header, rows))
     return "\n\n".join(tables)
 
@@ -115,15 +111,11 @@ def idle(databases: list[Database], scale: float) -> str:
         case.prepare(scale)
         return float(case.run("work", case.name, scale, seconds=IDLE_S * scale))
 
-    cases = [Case(each, version, "idle") for each in databases for version in (CHECKOUT, BASELINE)]
+    cases = [Case(each, CHECKOUT, "idle") for each in databases]
     with ThreadPoolExecutor(len(cases)) as pool:
         shares = list(pool.map(measure, cases))
-    rows = [
-        [database.title, f"{new:.1%}", f"{old:.1%}", f"{new / old:.2f}"]
-        for database, new, old in zip(databases, shares[::2], shares[1::2], strict=True)
-    ]
-    header = ["Idle worker on 2,000 queues", "share of a core", f"in {BASELINE}", "ratio"]
-    return report.table(header, rows)
+    rows = [[each.title, f"{share:.1%}"] for each, share in zip(databases, shares, strict=True)]
+    return report.table(["Idle worker on 2,000 queues", "share of a core"], rows)
 
 
 def main() -> None:
