@@ -68,7 +68,7 @@ def test_a_hung_serial_job_is_not_released_at_shutdown(local, gate, caplog):
 
 
 def test_a_worker_without_spare_threads_exits_with_the_reason(local, gate, monkeypatch):
-    monkeypatch.setattr(time_limits, "_MIN_SPARE_THREADS", 2)
+    monkeypatch.setattr("alkstore.worker.state._MIN_SPARE_THREADS", 2)
     monkeypatch.setattr(time_limits, "_ALL_BLOCKED_S", 0.1)
     queue = local.queue("q", backoff_base_s=1000)
     jobs = queue.enqueue_batch(["hang"] * 4)
