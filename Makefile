@@ -16,7 +16,7 @@ export PIP_DISABLE_PIP_VERSION_CHECK := 1
 # With this set, each of the hundreds of processes that the tests start would compile the package again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help demo test test-all lint build install uninstall clean venv test-sql-sqlite test-sql-postgres \
+.PHONY: help demo test test-quick test-all lint build install uninstall clean venv test-sql-sqlite test-sql-postgres \
 	test-python test-postgres test-front test-clients coverage matrix test-docker docs torture \
 	test-packages test-slow test-sqlite-configurations torture-sqlite torture-postgres torture-network \
 	torture-pgbouncer test-newest-python test-oldest-libraries compare sustained instructions
@@ -46,6 +46,9 @@ test: ## Test every feature on SQLite and a temporary PostgreSQL server (option:
 	$(PYTHON) $(INSTALL_PACKAGES) venv
 	$(MAKE) --no-print-directory --jobs=2 venv test-packages
 	$(MAKE) --no-print-directory --jobs=3 quietly-test-sql-postgres quietly-test-sql-sqlite test-python TIER='not slow'
+
+# Earlier releases had this name for the fast tests.
+test-quick: test
 
 test-packages:
 	$(PYTHON) $(INSTALL_PACKAGES) sqlite3 pgtap

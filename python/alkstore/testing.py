@@ -147,6 +147,7 @@ def drain(
         queues: With an app, the queues to run. The default is every queue that a task declares.
         fast_forward: Also run delayed, snoozed and retried jobs, without waiting, in the order in
             which they become due. An exception then propagates only from a job's last attempt.
+            This changes the job table, so it does not work through a PL/Proxy router.
 
     Returns:
         The number of handler calls.

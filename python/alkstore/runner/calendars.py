@@ -222,8 +222,8 @@ def validate_schedule(schedule: Schedule) -> Schedule:
         return schedule
     error = invalid_spec(schedule)
     calendars = "For a calendar, pass Cron('30 7 * * 1-5', ZONE) or Daily('03:00', ZONE)."
-    # The binding's advice for calendars is about start_at and run_times, which tasks do not have.
-    if re.search("Cron expressions|Months and years|start_at", str(error)):
+    # These are calendars, so the binding's advice about intervals does not help.
+    if re.search("Cron expressions|Months and years|'@(hourly|daily|weekly)'", str(error)):
         raise _invalid(schedule, f"is not an interval such as '@every 5m'. {calendars}")
     error.args = (f"{error} {calendars}",)
     raise error

@@ -30,7 +30,7 @@ def test_the_table_lists_the_commands_of_each_module(module):
     ("arguments", "expected"),
     [
         (["--version"], set()),
-        (["--url", "work", "--schema=web", "enqueue", "--help"], {"enqueue"}),
+        (["--url", "work", "--schema=web", "enqueue", "--help"], {"change_jobs"}),
         (["--help", "enqueue"], set(MODULES)),
     ],
 )
