@@ -281,7 +281,8 @@ DECLARE
 BEGIN
   -- Without the lower bound, the search would walk back over the index entries of all jobs deleted since the last vacuum.
   highest := greatest(
-    (SELECT max(j.id) FROM alkstore._job j WHERE j.id > drawn), (SELECT max(d.id) FROM alkstore._dead_job d WHERE d.id > drawn));
+    (SELECT max(j.id) FROM alkstore._job j WHERE j.id > drawn), (SELECT max(d.id) FROM alkstore._dead_job d WHERE d.id > drawn),
+    (SELECT max(a.job_id) FROM alkstore._attempt a WHERE a.job_id > drawn));
   PERFORM alkstore._advance_sequence('alkstore._job_id_seq'::regclass, highest);
 END $$;
 
@@ -385,7 +386,7 @@ EXCEPTION WHEN unique_violation OR lock_not_available THEN
   RETURN CASE WHEN half = 0 THEN job_ids ELSE alkstore._begin(job_ids[1:half]) || alkstore._begin(job_ids[half + 1:]) END;
 END $$;
 
-CREATE FUNCTION alkstore._bury(ids bigint[], last_error text, moment timestamp with time zone, error text DEFAULT NULL::text) RETURNS bigint
+CREATE FUNCTION alkstore._bury(ids bigint[], last_error text, moment timestamp with time zone, error text DEFAULT NULL::text, is_valid boolean DEFAULT false) RETURNS bigint
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -394,6 +395,9 @@ DECLARE
   freed_queue text;  -- set if one of the jobs had a slot (admit.sql)
   taken bigint[];
   replacements bigint[];
+  queue_name text;
+  keep_s bigint;
+  notice_queue text;
 BEGIN
   IF cardinality(ids) = 0 THEN
     RETURN 0::bigint;
@@ -404,6 +408,13 @@ BEGIN
   IF cardinality(taken) > 0 THEN
     PERFORM alkstore._advance_job_ids();
     replacements := ARRAY(SELECT nextval('alkstore._job_id_seq'::regclass) FROM unnest(taken));
+  END IF;
+  IF alkstore._has_settings() THEN
+    queue_name := (SELECT j.queue FROM alkstore._job j WHERE j.id = ids[1]);
+    SELECT s.history_s, s.notice_queue INTO keep_s, notice_queue FROM alkstore._queue_setting s WHERE s.queue = queue_name;
+    IF keep_s IS NOT NULL THEN
+      PERFORM alkstore._record_attempts(ids, 'dead', last_error, moment, CASE WHEN NOT is_valid THEN moment END, keep_s);
+    END IF;
   END IF;
   WITH gone AS (
     DELETE FROM alkstore._job j WHERE j.id = ANY (ids) RETURNING j.*
@@ -428,6 +439,10 @@ BEGIN
   END IF;
   IF keyed IS NOT NULL THEN
     PERFORM alkstore._leave(keyed);
+  END IF;
+  IF notice_queue IS NOT NULL THEN
+    PERFORM alkstore._send_notices(
+      ARRAY(SELECT coalesce(replacements[array_position(taken, i.id)], i.id) FROM unnest(ids) i (id)), notice_queue);
   END IF;
   RETURN buried;
 END $$;
@@ -462,7 +477,18 @@ END $$;
 CREATE FUNCTION alkstore._cancel(queue text, job_id bigint) RETURNS boolean
     LANGUAGE plpgsql
     AS $$
+DECLARE
+  keep_s bigint := CASE WHEN alkstore._has_settings() THEN alkstore._history_s(queue) END;
+  moment timestamptz;
 BEGIN
+  IF keep_s IS NOT NULL THEN
+    PERFORM FROM alkstore._job j WHERE j.id = _cancel.job_id AND j.queue = _cancel.queue FOR UPDATE;
+    IF NOT FOUND THEN
+      RETURN false;
+    END IF;
+    moment := alkstore._now();
+    PERFORM alkstore._record_attempts(ARRAY[job_id], 'cancelled', NULL, moment, moment, keep_s);
+  END IF;
   DELETE FROM alkstore._job j
   WHERE j.id = _cancel.job_id AND j.queue = _cancel.queue AND coalesce(j.unique_key, j.serial_key) IS NULL AND j.slot IS NULL;
   IF FOUND THEN
@@ -832,6 +858,7 @@ DECLARE
   limit_row tid;  -- NULL on a queue without limits
   held bigint[];  -- the jobs that count toward a concurrency limit, or NULL without one
   reason text;  -- why the claim returns fewer than n jobs
+  keep_s bigint;
 BEGIN
   worker_id := alkstore._check_name('worker_id', worker_id);
   IF instance IS NOT NULL OR request IS NOT NULL THEN
@@ -929,6 +956,15 @@ BEGIN
   IF limit_row IS NOT NULL THEN
     PERFORM alkstore._record_admitted(queue, moment, held, picked, limit_row);
   END IF;
+  IF 1 < ANY (new_attempts) AND alkstore._has_settings() THEN
+    keep_s := alkstore._history_s(queue);
+    IF keep_s IS NOT NULL THEN
+      -- A picked job that has a claim has lapsed, even if the clock has been set back since.
+      PERFORM alkstore._record_attempts(
+        ARRAY(SELECT j.id FROM alkstore._job j WHERE j.ctid = ANY (row_ids) AND (j.expires_at IS NULL OR j.expires_at >= moment)),
+        'lapsed', NULL, moment, 'infinity', keep_s);
+    END IF;
+  END IF;
   RETURN QUERY
   UPDATE alkstore._job j SET
     worker_id = _claim.worker_id,
@@ -965,10 +1001,12 @@ CREATE FUNCTION alkstore._doctor_jobs() RETURNS TABLE(severity text, finding tex
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
 DECLARE
-  highest_job_id bigint := greatest((SELECT max(j.id) FROM alkstore._job j), (SELECT max(d.id) FROM alkstore._dead_job d));
+  highest_job_id bigint := greatest(
+    (SELECT max(j.id) FROM alkstore._job j), (SELECT max(d.id) FROM alkstore._dead_job d), (SELECT max(a.job_id) FROM alkstore._attempt a));
 BEGIN
   RETURN QUERY TABLE alkstore._doctor_queues;
   RETURN QUERY TABLE alkstore._doctor_claims;
+  RETURN QUERY TABLE alkstore._doctor_history;
   RETURN QUERY SELECT * FROM alkstore._doctor_sequences(highest_job_id);
 END $$;
 
@@ -1149,6 +1187,17 @@ BEGIN
   LOOP
     EXECUTE format('GRANT SELECT ON %s TO %s', ops_view, grantee);
   END LOOP;
+END $$;
+
+CREATE FUNCTION alkstore._has_settings() RETURNS boolean
+    LANGUAGE sql
+    AS $$ SELECT pg_relation_size('alkstore._queue_setting'::regclass, 'main') > 0 $$;
+
+CREATE FUNCTION alkstore._history_s(queue text) RETURNS bigint
+    LANGUAGE plpgsql STABLE
+    AS $$
+BEGIN
+  RETURN (SELECT s.history_s FROM alkstore._queue_setting s WHERE s.queue = _history_s.queue);
 END $$;
 
 CREATE FUNCTION alkstore._in_step(boundary timestamp with time zone, start_at timestamp with time zone, interval_s bigint) RETURNS boolean
@@ -1348,6 +1397,26 @@ CREATE FUNCTION alkstore._mark_key(stream text) RETURNS integer
 CREATE FUNCTION alkstore._mark_scope(queue text) RETURNS bigint
     LANGUAGE sql STABLE
     AS $$ SELECT hashtextextended(queue, 'alkstore._job'::regclass::oid::bigint) $$;
+
+CREATE FUNCTION alkstore._move_to(job_id bigint, run_at timestamp with time zone, priority bigint, moment timestamp with time zone) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  due timestamptz := CASE WHEN run_at > moment THEN run_at WHEN run_at <= moment THEN '-infinity' END;
+BEGIN
+  IF run_at > moment THEN
+    IF (SELECT j.serial_key IS NOT NULL FROM alkstore._job j WHERE j.id = job_id) THEN
+      RAISE EXCEPTION 'invalid_option: a job with a serial_key cannot be delayed'
+        USING ERRCODE = 'AK003', HINT = 'It would block the later jobs with the same serial_key.';
+    END IF;
+  END IF;
+  UPDATE alkstore._job j SET
+    priority = coalesce(_move_to.priority, j.priority),
+    run_at = coalesce(_move_to.run_at, j.run_at),
+    ready = CASE WHEN j.ready IS NOT NULL THEN coalesce(due <= moment, j.ready) END,
+    due_at = CASE WHEN j.ready IS NULL THEN j.due_at ELSE coalesce(due, j.due_at) END
+  WHERE j.id = job_id;
+END $$;
 
 CREATE FUNCTION alkstore._next_planned(name text) RETURNS timestamp with time zone
     LANGUAGE sql
@@ -1781,6 +1850,27 @@ BEGIN
   WHERE l.ctid = coalesce(limit_row, (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _record_admitted.queue));
 END $$;
 
+CREATE FUNCTION alkstore._record_attempts(job_ids bigint[], outcome text, error text, moment timestamp with time zone, valid_at timestamp with time zone, keep_s bigint) RETURNS boolean
+    LANGUAGE plpgsql
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+  kept_until timestamptz := moment + make_interval(secs => keep_s);
+BEGIN
+  -- An ID can repeat if the sequence was behind (core/sequences.sql). That must not keep the job from ending.
+  INSERT INTO alkstore._attempt (job_id, attempt, run_at, claimed_at, ended_at, prune_at, queue, outcome, worker_id, error, payload)
+  SELECT
+    j.id, j.attempts, j.run_at, j.claimed_at, CASE WHEN j.claim_expires_at < valid_at THEN j.claim_expires_at ELSE moment END,
+    kept_until, j.queue, CASE WHEN j.claim_expires_at < valid_at THEN 'lapsed' ELSE _record_attempts.outcome END, j.worker_id,
+    _record_attempts.error, CASE WHEN _record_attempts.outcome IN ('done', 'cancelled') THEN j.payload END
+  FROM alkstore._job j WHERE j.id = ANY (job_ids) AND j.claim_expires_at IS NOT NULL
+  ON CONFLICT DO NOTHING;
+  RETURN true;
+END $$;
+
 CREATE FUNCTION alkstore._refuse_name(what text, name text) RETURNS text
     LANGUAGE plpgsql STABLE
     AS $$
@@ -1877,10 +1967,15 @@ DECLARE
   moment timestamptz := alkstore._now();  -- the lock may have involved a wait, and the delay starts after it
   cut_error text := alkstore._cut(error);
   due timestamptz;
+  keep_s bigint;
 BEGIN
   IF used >= max_attempts THEN
-    PERFORM alkstore._bury(ARRAY[job_id], coalesce(cut_error, 'max attempts exceeded'), moment, cut_error);
+    PERFORM alkstore._bury(ARRAY[job_id], coalesce(cut_error, 'max attempts exceeded'), moment, cut_error, true);
     RETURN true;
+  END IF;
+  keep_s := CASE WHEN alkstore._has_settings() THEN alkstore._history_s(queue) END;
+  IF keep_s IS NOT NULL THEN
+    PERFORM alkstore._record_attempts(ARRAY[job_id], 'retried', cut_error, moment, NULL, keep_s);
   END IF;
   due := moment + make_interval(secs => coalesce(delay_s, alkstore._backoff_s(backoff_base_s, used)));
   UPDATE alkstore._job j SET
@@ -1970,9 +2065,9 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
     AS $$
   SELECT array_agg(name)
   FROM (VALUES
-    ('producer', '{enqueue,enqueue_batch,outbox_enqueue,publish,publish_batch,notify,payload_limit}'::text[]),
+    ('producer', '{enqueue,enqueue_batch,replace_job,outbox_enqueue,publish,publish_batch,notify,payload_limit}'::text[]),
     ('worker', '{claim,ack,ack_batch,retry,release,fail,heartbeat,get_job,next_due,wake_channel,mute,sweep_expired,
-      claim_with_capacity,outbox_claim_with_capacity,settle_batch,find_claims,
+      claim_with_capacity,outbox_claim_with_capacity,settle_batch,find_claims,get_history,queue_settings,
       outbox_claim,outbox_get_job,outbox_sweep_expired,acquire_lock,renew_lock,release_lock,
       subscribe,read_stream,last_offset,save_offset,trim_stream,check_in,check_out,limits,limit_usage,_now}'),
     -- A scheduler reads schedules and locks to sleep until the next run is due or the leader's lock expires. Functions that a
@@ -1981,9 +2076,9 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
       set_schedule,extend_calendar,trigger_schedule,schedule_details,planned_runs}'),
     ('viewer', '{jobs,dead_jobs,queue_stats,schedules,locks,streams,consumers,workers,activity,doctor,_now,_rights,_doctor_jobs,
       _jobs_by_claim,_jobs_by_death,_jobs_by_due,_jobs_by_expiry,_jobs_by_id,_jobs_by_queue_death,_jobs_by_serial_key,
-      _jobs_by_error,_held_queues,limits,limit_usage,schedule_details,planned_runs}'),
+      _jobs_by_error,_held_queues,limits,limit_usage,schedule_details,planned_runs,job_history,queue_settings}'),
     ('operator', '{cancel,outbox_cancel,revive,discard,pause,resume,set_limit,unsubscribe,set_payload_limit,
-      notify_default,set_notify_default}'),
+      notify_default,set_notify_default,reschedule,set_history,set_dead_notice}'),
     (_rights.kind, '{version}')) r (kind, names), unnest(r.names) name
   WHERE _rights.kind IN (r.kind, 'operator')
 $$;
@@ -2062,6 +2157,24 @@ BEGIN
         _save_schedule.spec, _save_schedule.queue, _save_schedule.payload::text, _save_schedule.priority,
         _save_schedule.max_attempts, _save_schedule.expires_s, boundary, _save_schedule.unique_key, _save_schedule.serial_key);
   RETURN previous;
+END $$;
+
+CREATE FUNCTION alkstore._send_notices(dead_ids bigint[], notice_queue text) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  notice text;
+BEGIN
+  FOREACH notice IN ARRAY ARRAY(
+    SELECT format(
+      '{"queue":%s,"job_id":%s,"last_error":%s,"died_at":%s}',
+      to_json(d.queue), d.id, to_json(d.last_error), date_part('epoch', d.died_at)::bigint)
+    FROM alkstore._dead_job d
+    WHERE d.id = ANY ((SELECT dead_ids)::bigint[]) AND d.payload::text NOT LIKE '{"queue":"%","job_id":%,"last_error":"%","died_at":%}'
+    ORDER BY d.id)
+  LOOP
+    PERFORM alkstore._enqueue(notice_queue, notice::json, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL);
+  END LOOP;
 END $$;
 
 CREATE FUNCTION alkstore._set_mark(queue text, moment timestamp with time zone, last_picked bigint) RETURNS void
@@ -2224,6 +2337,17 @@ BEGIN
     LIMIT n
     FOR UPDATE SKIP LOCKED));
   GET DIAGNOSTICS pruned = ROW_COUNT;
+  WITH forgotten AS (
+    DELETE FROM alkstore._attempt a
+    WHERE a.ctid = ANY (ARRAY(
+      SELECT p.ctid FROM alkstore._attempt p
+      WHERE p.queue = _sweep_expired.queue AND p.prune_at < moment
+      ORDER BY p.prune_at
+      LIMIT n - pruned
+      FOR UPDATE SKIP LOCKED))
+    RETURNING 1
+  )
+  SELECT pruned + count(*) INTO pruned FROM forgotten;
 END $$;
 
 CREATE FUNCTION alkstore._wait_for_turn(queue text) RETURNS boolean
@@ -2277,8 +2401,20 @@ CREATE FUNCTION alkstore.ack(queue text, job_id bigint, attempt bigint) RETURNS 
     AS $$
 DECLARE
   moment timestamptz := alkstore._now();
+  keep_s bigint;
 BEGIN
   queue := alkstore._check_name('queue', queue);
+  IF alkstore._has_settings() THEN
+    keep_s := alkstore._history_s(queue);
+    IF keep_s IS NOT NULL THEN
+      PERFORM alkstore._record_attempts(
+        ARRAY(
+          SELECT j.id FROM alkstore._job j
+          WHERE j.id = ack.job_id AND j.queue = ack.queue AND j.attempts = ack.attempt AND j.claim_expires_at >= moment
+          FOR UPDATE),
+        'done', NULL, moment, NULL, keep_s);
+    END IF;
+  END IF;
   -- A unique_key needs no cleanup here, because the first claim removed it from _keyed_job.
   DELETE FROM alkstore._job j
   WHERE j.id = ack.job_id AND j.queue = ack.queue AND j.attempts = ack.attempt AND j.claim_expires_at >= moment
@@ -2318,6 +2454,7 @@ DECLARE
   accepted bigint;
   ended bigint[];
   had_slot boolean;
+  keep_s bigint;
 BEGIN
   queue := alkstore._check_name('queue', queue);
   IF ack_batch.job_ids IS NULL THEN
@@ -2329,7 +2466,22 @@ BEGIN
       USING ERRCODE = 'AK003',
             HINT = format('Their lengths are %s and %s.', cardinality(ack_batch.job_ids), cardinality(ack_batch.attempts));
   END IF;
-  -- All three statements scan the primary key in ID order, so two batches with the same jobs cannot deadlock.
+  IF alkstore._has_settings() THEN
+    keep_s := alkstore._history_s(queue);
+    IF keep_s IS NOT NULL THEN
+      PERFORM alkstore._record_attempts(
+        ARRAY(
+          SELECT j.id FROM alkstore._job j
+          WHERE j.id = ANY (ack_batch.job_ids) AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
+            AND (
+              j.attempts = common_attempt
+              OR (j.id, j.attempts) IN (SELECT unnest(ack_batch.job_ids), unnest(ack_batch.attempts))
+              OR j.id IN (SELECT g.id FROM unnest(ack_batch.job_ids, ack_batch.attempts) g (id, attempt) WHERE g.attempt IS NULL))
+          FOR UPDATE),
+        'done', NULL, moment, NULL, keep_s);
+    END IF;
+  END IF;
+  -- All statements scan the primary key in ID order, so two batches with the same jobs cannot deadlock.
   IF common_attempt IS NOT NULL AND last_id::numeric - first_id < least(cardinality(job_ids), 1000)  -- bigint could overflow
     AND first_id <= ALL (job_ids) AND last_id >= ALL (job_ids)
   THEN
@@ -2758,7 +2910,7 @@ BEGIN
     WHERE j.id = fail.job_id AND j.queue = fail.queue AND j.attempts = fail.attempt AND j.claim_expires_at >= moment
     FOR UPDATE);
   moment := alkstore._now();  -- the lock may have involved a wait, and the retention period starts after it
-  RETURN 1 = alkstore._bury(ids, coalesce(alkstore._cut(fail.error), 'failed'), moment);
+  RETURN 1 = alkstore._bury(ids, coalesce(alkstore._cut(fail.error), 'failed'), moment, NULL, true);
 END $$;
 
 COMMENT ON FUNCTION alkstore.fail(queue text, job_id bigint, attempt bigint, error text) IS 'Moves a claimed job to the dead-letter queue immediately, even if it has attempts left.
@@ -2935,6 +3087,61 @@ Errors: AK003 invalid_option.
 Example:
   SELECT * FROM alkstore.fire_schedules();';
 
+CREATE TABLE alkstore._attempt (
+    job_id bigint NOT NULL,
+    attempt bigint NOT NULL,
+    run_at timestamp with time zone NOT NULL,
+    claimed_at timestamp with time zone NOT NULL,
+    ended_at timestamp with time zone NOT NULL,
+    prune_at timestamp with time zone NOT NULL,
+    queue text NOT NULL COLLATE pg_catalog."C",
+    outcome text NOT NULL COLLATE pg_catalog."C",
+    worker_id text NOT NULL COLLATE pg_catalog."C",
+    error text COLLATE pg_catalog."C",
+    payload json
+);
+
+CREATE VIEW alkstore.job_history AS
+ SELECT job_id,
+    queue,
+    attempt,
+    outcome,
+    error,
+    worker_id,
+    run_at,
+    claimed_at,
+    ended_at,
+    payload
+   FROM alkstore._attempt a;
+
+COMMENT ON VIEW alkstore.job_history IS 'Lists the attempts that ended while their queue recorded history; see `set_history`. Released claims are not listed.
+
+- `job_id`, `queue`, `attempt`: identify the attempt.
+- `outcome`: `done`, `retried`, `dead`, `cancelled`, or `lapsed` if the lease expired.
+- `error`: the error of a `retried` or `dead` attempt. If a job moved to the dead-letter queue after a `lapsed` attempt,
+  it is the reason for that.
+- `worker_id`, `run_at`, `claimed_at`: the worker that claimed the job, when the job was due, and when it was claimed.
+- `ended_at`: when the attempt ended or its lease expired.
+- `payload`: the job''s JSON if this attempt was acked or cancelled, and otherwise NULL.
+
+Example:
+  SELECT attempt, outcome, error FROM alkstore.job_history WHERE job_id = 1 ORDER BY attempt;';
+
+CREATE FUNCTION alkstore.get_history(queue text, job_id bigint) RETURNS SETOF alkstore.job_history
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    AS $$
+  -- OFFSET keeps the planner from choosing an index that starts with the queue.
+  SELECT * FROM (SELECT * FROM alkstore.job_history h WHERE h.job_id = get_history.job_id OFFSET 0) h
+  WHERE h.queue = get_history.queue ORDER BY h.attempt
+$$;
+
+COMMENT ON FUNCTION alkstore.get_history(queue text, job_id bigint) IS 'Returns the recorded attempts of the job `job_id` of `queue`, in order, with the columns of `job_history`.
+
+Example:
+  SELECT attempt, outcome, error FROM alkstore.get_history(''emails'', 1);';
+
 CREATE TABLE alkstore._dead_job (
     id bigint NOT NULL,
     queue text NOT NULL COLLATE pg_catalog."C",
@@ -3093,8 +3300,8 @@ CREATE FUNCTION alkstore.grant_operator(role text) RETURNS void
     AS $$ SELECT alkstore._revoke_defaults(grant_operator.role); SELECT alkstore._grant(grant_operator.role, 'operator') $$;
 
 COMMENT ON FUNCTION alkstore.grant_operator(role text) IS 'Gives `role` the privileges of a producer, worker, scheduler and viewer. It also grants `cancel`, `outbox_cancel`,
-`revive`, `discard`, `pause`, `resume`, `set_limit`, `unsubscribe`, `set_payload_limit`, `notify_default` and
-`set_notify_default`. Only the owner of the schema can call this function.
+`reschedule`, `revive`, `discard`, `pause`, `resume`, `set_limit`, `set_history`, `set_dead_notice`, `unsubscribe`,
+`set_payload_limit`, `notify_default` and `set_notify_default`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_operator(''example_app'');';
@@ -3105,8 +3312,8 @@ CREATE FUNCTION alkstore.grant_producer(role text) RETURNS void
     AS $$ SELECT alkstore._revoke_defaults(grant_producer.role); SELECT alkstore._grant(grant_producer.role, 'producer') $$;
 
 COMMENT ON FUNCTION alkstore.grant_producer(role text) IS 'Allows `role` to enqueue jobs and to publish events and messages. It grants `enqueue`, `enqueue_batch`,
-`outbox_enqueue`, `publish`, `publish_batch`, `notify`, `payload_limit` and `version`. Only the owner of the schema
-can call this function.
+`replace_job`, `outbox_enqueue`, `publish`, `publish_batch`, `notify`, `payload_limit` and `version`. Only the owner
+of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_producer(''example_app'');';
@@ -3141,11 +3348,11 @@ CREATE FUNCTION alkstore.grant_worker(role text) RETURNS void
     AS $$ SELECT alkstore._revoke_defaults(grant_worker.role); SELECT alkstore._grant(grant_worker.role, 'worker') $$;
 
 COMMENT ON FUNCTION alkstore.grant_worker(role text) IS 'Allows `role` to process jobs, use locks and consume streams. It grants `claim`, `claim_with_capacity`,
-`find_claims`, `heartbeat`, `ack`, `ack_batch`, `retry`, `release`, `fail`, `settle_batch`, `get_job`, `next_due`,
-`wake_channel`, `mute`, `sweep_expired`, `outbox_claim`, `outbox_claim_with_capacity`, `outbox_get_job`,
+`find_claims`, `heartbeat`, `ack`, `ack_batch`, `retry`, `release`, `fail`, `settle_batch`, `get_job`, `get_history`,
+`next_due`, `wake_channel`, `mute`, `sweep_expired`, `outbox_claim`, `outbox_claim_with_capacity`, `outbox_get_job`,
 `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`, `last_offset`,
-`save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits` and `limit_usage`. Only the
-owner of the schema can call this function.
+`save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits`, `limit_usage` and
+`queue_settings`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_worker(''example_app'');';
@@ -3692,6 +3899,106 @@ Errors: AK001 invalid_name, AK003 invalid_option.
 Example:
   SELECT alkstore.renew_lock(''nightly'', ''host-1'', 60);';
 
+CREATE FUNCTION alkstore.replace_job(queue text, unique_key text, payload anycompatible, delay_s bigint DEFAULT NULL::bigint, max_delay_s bigint DEFAULT NULL::bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    AS $$
+DECLARE
+  checked json;
+  twin bigint;
+  job record;
+  moment timestamptz;
+  latest timestamptz;
+BEGIN
+  queue := alkstore._check_public_name('queue', queue);
+  unique_key := alkstore._check_name('unique_key', unique_key);
+  checked := alkstore._check_payload(payload);
+  delay_s := alkstore._check_option('delay_s', delay_s, 0);
+  IF alkstore._check_option('max_delay_s', max_delay_s, 0) IS NOT NULL AND delay_s IS NULL THEN
+    RAISE EXCEPTION 'invalid_option: max_delay_s requires delay_s'
+      USING ERRCODE = 'AK003', HINT = 'It limits how far delay_s can postpone the job.';
+  END IF;
+  twin := (
+    SELECT k.job_id FROM alkstore._keyed_job k WHERE k.queue = replace_job.queue AND k.unique_key = replace_job.unique_key LIMIT 1);
+  -- During the wait, the job may be claimed, or another call may find that it has reached its maximum delay.
+  SELECT j.created_at, j.expires_at, j.ready IS NULL AND j.expires_at IS NOT NULL AS is_set_aside INTO job
+  FROM alkstore._job j WHERE j.id = twin AND j.attempts = 0 AND j.unique_key IS NOT NULL
+  FOR NO KEY UPDATE;
+  moment := alkstore._now();
+  IF NOT FOUND OR job.expires_at < moment OR job.is_set_aside THEN
+    RETURN false;
+  END IF;
+  queue := alkstore._wake(queue);
+  latest := job.created_at + make_interval(secs => max_delay_s);
+  IF latest < moment THEN
+    -- The job must be allowed to run, so the caller's next enqueue adds another one.
+    UPDATE alkstore._job j SET unique_key = NULL WHERE j.id = twin;
+    DELETE FROM alkstore._keyed_job k WHERE k.job_id = twin AND k.serial_key IS NULL;
+    UPDATE alkstore._keyed_job k SET unique_key = NULL WHERE k.job_id = twin;
+    RETURN false;
+  END IF;
+  UPDATE alkstore._job j SET payload = checked WHERE j.id = twin;
+  IF delay_s IS NOT NULL THEN
+    PERFORM alkstore._move_to(twin, least(moment + make_interval(secs => delay_s), latest), NULL, moment);
+  END IF;
+  RETURN true;
+END $$;
+
+COMMENT ON FUNCTION alkstore.replace_job(queue text, unique_key text, payload anycompatible, delay_s bigint, max_delay_s bigint) IS 'Replaces the payload of the job of `queue` that has `unique_key` and is waiting for its first claim. To debounce,
+repeat until one step succeeds: call this function and, if it returns false, `enqueue` with the key.
+
+- `payload`: the new JSON.
+- `delay_s`: seconds from now until the job is due. Default: its `run_at` does not change.
+- `max_delay_s`: limits `delay_s`, so that the job is due at most this many seconds after it was enqueued. Once that
+  time has passed, the job keeps its payload and loses its `unique_key`, and the call returns false. Default: no limit.
+
+Returns true if the payload was replaced, and false if there is no such job.
+
+Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.replace_job(''emails'', ''digest-7'', ''{"to": 7}'', delay_s => 10, max_delay_s => 60);';
+
+CREATE FUNCTION alkstore.reschedule(queue text, job_id bigint, delay_s bigint DEFAULT NULL::bigint, run_at timestamp with time zone DEFAULT NULL::timestamp with time zone, priority bigint DEFAULT NULL::bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  expires_at timestamptz;
+BEGIN
+  queue := alkstore._check_name('queue', queue);
+  PERFORM alkstore._check_options(moment, delay_s, run_at, priority, NULL, NULL, NULL, NULL, NULL);
+  -- A job that a claim has set aside as expired (walk.sql) stays expired even if the clock is set back.
+  SELECT CASE WHEN j.ready IS NULL AND j.expires_at IS NOT NULL THEN '-infinity' ELSE j.expires_at END INTO expires_at
+  FROM alkstore._job j WHERE j.id = job_id AND j.queue = reschedule.queue AND j.claim_expires_at IS NULL
+  FOR NO KEY UPDATE;
+  moment := alkstore._now();  -- the lock may have involved a wait, and the delay starts after it
+  IF NOT FOUND OR expires_at < moment THEN
+    RETURN false;
+  END IF;
+  PERFORM alkstore._move_to(job_id, coalesce(moment + make_interval(secs => delay_s), date_trunc('second', run_at)), priority, moment);
+  queue := alkstore._wake(queue);
+  RETURN true;
+END $$;
+
+COMMENT ON FUNCTION alkstore.reschedule(queue text, job_id bigint, delay_s bigint, run_at timestamp with time zone, priority bigint) IS 'Changes when the pending job `job_id` of `queue` is due, or its priority. NULL (the default) keeps a value.
+
+- `delay_s`: seconds from now until the job is due. 0 means now, also during the backoff of a retry. Takes precedence
+  over `run_at`.
+- `run_at`: the timestamp at which the job is due. A job with a `serial_key` cannot be moved into the future.
+- `priority`: the new priority.
+
+Returns true if the job is pending, and false if it is missing, processing, expired or dead. In that case nothing
+changes.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.reschedule(''emails'', 1, delay_s => 0);';
+
 CREATE FUNCTION alkstore.resign_schedules(owner text) RETURNS boolean
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -3912,6 +4219,66 @@ Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option, AK004 i
 
 Example:
   SELECT alkstore.schedule(''digest'', ''@every 1d'', ''emails'', ''{}'', start_at => ''2030-01-01 03:00Z'');';
+
+CREATE FUNCTION alkstore.set_dead_notice(queue text, notice_queue text DEFAULT NULL::text) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+  queue := alkstore._check_name('queue', queue);
+  IF notice_queue IS NOT NULL THEN
+    notice_queue := alkstore._check_public_name('notice_queue', notice_queue);
+  END IF;
+  IF notice_queue IS NOT DISTINCT FROM (SELECT s.notice_queue FROM alkstore._queue_setting s WHERE s.queue = set_dead_notice.queue) THEN
+    RETURN false;
+  END IF;
+  INSERT INTO alkstore._queue_setting AS s (queue, notice_queue) VALUES (set_dead_notice.queue, set_dead_notice.notice_queue)
+  ON CONFLICT ON CONSTRAINT _queue_setting_pkey DO UPDATE SET notice_queue = excluded.notice_queue;
+  DELETE FROM alkstore._queue_setting s WHERE s.queue = set_dead_notice.queue AND s.history_s IS NULL AND s.notice_queue IS NULL;
+  RETURN true;
+END $$;
+
+COMMENT ON FUNCTION alkstore.set_dead_notice(queue text, notice_queue text) IS 'Enqueues a notice for every job of `queue` that moves to the dead-letter queue, in the same transaction. A notice is an
+ordinary job, whose payload has the keys `queue`, `job_id`, `last_error` and `died_at` (in Unix seconds). A notice that
+dies causes no further notice.
+
+- `notice_queue`: the queue that receives the notices, which can be `queue` itself. NULL (the default) stops them.
+
+Returns true if the call changed the setting, and false if the queue already had it.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.set_dead_notice(''emails'', ''alerts'');';
+
+CREATE FUNCTION alkstore.set_history(queue text, keep_s bigint DEFAULT NULL::bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+  queue := alkstore._check_name('queue', queue);
+  keep_s := alkstore._check_option('keep_s', keep_s, 1);
+  IF keep_s IS NOT DISTINCT FROM (SELECT s.history_s FROM alkstore._queue_setting s WHERE s.queue = set_history.queue) THEN
+    RETURN false;
+  END IF;
+  INSERT INTO alkstore._queue_setting AS s (queue, history_s) VALUES (set_history.queue, keep_s)
+  ON CONFLICT ON CONSTRAINT _queue_setting_pkey DO UPDATE SET history_s = excluded.history_s;
+  DELETE FROM alkstore._queue_setting s WHERE s.queue = set_history.queue AND s.history_s IS NULL AND s.notice_queue IS NULL;
+  RETURN true;
+END $$;
+
+COMMENT ON FUNCTION alkstore.set_history(queue text, keep_s bigint) IS 'Records every attempt of the jobs of `queue` in `job_history` when it ends. Acked jobs are still deleted, but their
+payloads stay in the history.
+
+- `keep_s`: seconds to keep each record, after which `sweep_expired` deletes it. NULL (the default) stops recording.
+  Existing records keep the period that they were written with.
+
+Returns true if the call changed the setting, and false if the queue already had it.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.set_history(''emails'', 86400);';
 
 CREATE FUNCTION alkstore.set_limit(queue text, concurrency bigint DEFAULT NULL::bigint, rate bigint DEFAULT NULL::bigint, per_s bigint DEFAULT NULL::bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -4154,6 +4521,7 @@ DECLARE
   item record;
   job record;
   valid_at timestamptz;
+  keep_s bigint;
 BEGIN
   queue := alkstore._check_name('queue', queue);
   IF job_ids IS NULL OR attempts IS NULL THEN
@@ -4185,6 +4553,12 @@ BEGIN
           FROM unnest(job_ids, attempts) WITH ORDINALITY u (job_id, attempt, position)) i
         WHERE i.listing > 1
           OR ((i.job_id, i.attempt) IN (SELECT j.id, j.attempts FROM alkstore._job j WHERE j.id = ANY (ending.locked))) IS NOT TRUE);
+    END IF;
+    IF alkstore._has_settings() THEN
+      keep_s := alkstore._history_s(queue);
+      IF keep_s IS NOT NULL THEN
+        PERFORM alkstore._record_attempts(ending.locked, 'done', NULL, moment, NULL, keep_s);
+      END IF;
     END IF;
     DELETE FROM alkstore._job j WHERE j.ctid = ANY (ending.row_ids);
     IF ending.has_successor THEN
@@ -4293,7 +4667,8 @@ CREATE FUNCTION alkstore.sweep_expired(queue text, OUT expired bigint, OUT prune
     AS $$ SELECT s.expired, s.pruned FROM alkstore.sweep_expired(queue, NULL) s $$;
 
 COMMENT ON FUNCTION alkstore.sweep_expired(queue text, OUT expired bigint, OUT pruned bigint) IS 'Moves the pending and processing jobs of `queue` that are past their `expires_at` to the dead-letter queue, with the
-`last_error` `expired`. Also deletes dead jobs that are older than their `dead_letter_retention_s`.
+`last_error` `expired`. Also deletes dead jobs that are older than their `dead_letter_retention_s`, and history
+records that are older than their `keep_s`.
 
 Returns the number of jobs moved as `expired` and the number deleted as `pruned`. Concurrent calls are safe. Jobs that
 another transaction has locked are left for the next call.
@@ -4314,8 +4689,8 @@ END $$;
 
 COMMENT ON FUNCTION alkstore.sweep_expired(queue text, n bigint, OUT expired bigint, OUT pruned bigint) IS 'Sweeps `queue` in batches, to keep each transaction short.
 
-- `n`: the batch size. The call moves at most `n` jobs and deletes at most `n` dead jobs, so repeat it until both
-  counts are below `n`. NULL means no limit.
+- `n`: the batch size. The call moves at most `n` jobs and deletes at most `n` dead jobs and history records, so
+  repeat it until both counts are below `n`. NULL means no limit.
 
 Returns the number of jobs moved as `expired` and the number deleted as `pruned`.
 
@@ -4448,7 +4823,7 @@ Example:
 CREATE FUNCTION alkstore.version() RETURNS text
     LANGUAGE sql IMMUTABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
-    AS $$ SELECT '0.10.0' $$;
+    AS $$ SELECT '0.11.0' $$;
 
 COMMENT ON FUNCTION alkstore.version() IS 'Returns the version of the installed alkstore schema, as text.
 
@@ -4551,10 +4926,42 @@ CREATE VIEW alkstore._doctor_claims AS
           WHERE ((condition = 'processing'::text) AND (claimed_at < (clock.now - '01:00:00'::interval)))
           ORDER BY queue, claimed_at, job_id)) w;
 
+CREATE VIEW alkstore._doctor_history AS
+ WITH RECURSIVE oldest(queue, prune_at) AS (
+        ( SELECT queue,
+            prune_at
+           FROM alkstore._attempt a
+          ORDER BY queue, prune_at
+         LIMIT 1)
+        UNION ALL
+         SELECT queue,
+            prune_at
+           FROM oldest o_1,
+            LATERAL ( SELECT queue,
+                    prune_at
+                   FROM alkstore._attempt a
+                  WHERE (queue > o_1.queue)
+                  ORDER BY queue, prune_at
+                 LIMIT 1) n
+        )
+ SELECT 'warning'::text AS severity,
+    'unpruned history'::text AS finding,
+    queue AS subject,
+    prune_at AS since,
+    'past its retention period: nothing is deleting the history of this queue'::text AS detail,
+    (
+        CASE
+            WHEN starts_with(queue, '__alkstore_outbox_'::text) THEN 'SELECT * FROM %1$outbox_sweep_expired(substr(%2$s, 19));'::text
+            ELSE 'SELECT * FROM %1$sweep_expired(%2$s);'::text
+        END || '  -- then sweep the queue regularly'::text) AS remedy
+   FROM oldest o,
+    ( SELECT alkstore._now() AS now) clock
+  WHERE (prune_at < (clock.now - '00:10:00'::interval));
+
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_receipt","_schedule","_schedule_detail","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","settled_job","stream_event"], "view" : ["_doctor_claims","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","activity","consumers","dead_jobs","doctor","jobs","limit_usage","limits","locks","planned_runs","queue_stats","schedule_details","schedules","streams","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_calendar","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_enqueue","_enqueue_keyed","_fire","_fire_keyed","_grant","_in_step","_interval_s","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_to_end","_make_way","_mark_key","_mark_scope","_next_planned","_notify","_notify_if_always","_now","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_place_batch","_plan","_prepare_publishing","_promote","_prune_locks","_prune_receipts","_publish","_put_aside","_record_admitted","_refuse_name","_rejoin","_release","_release_lock","_request_lock_pruning","_retry","_revoke_defaults","_rights","_rows_read","_save_schedule","_set_mark","_settled_offset","_shorten_walk","_stop_row","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_wait_for_turn","_wake","_wake_key","_write_receipt","ack","ack_batch","acquire_lock","cancel","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","extend_calendar","fail","find_claims","fire_schedules","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_limit","set_notify_default","set_payload_limit","set_schedule","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_attempt","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","settled_job","stream_event"], "view" : ["_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","activity","consumers","dead_jobs","doctor","job_history","jobs","limit_usage","limits","locks","planned_runs","queue_settings","queue_stats","schedule_details","schedules","streams","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_calendar","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_enqueue","_enqueue_keyed","_fire","_fire_keyed","_grant","_has_settings","_history_s","_in_step","_interval_s","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_to_end","_make_way","_mark_key","_mark_scope","_move_to","_next_planned","_notify","_notify_if_always","_now","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_place_batch","_plan","_prepare_publishing","_promote","_prune_locks","_prune_receipts","_publish","_put_aside","_record_admitted","_record_attempts","_refuse_name","_rejoin","_release","_release_lock","_request_lock_pruning","_retry","_revoke_defaults","_rights","_rows_read","_save_schedule","_send_notices","_set_mark","_settled_offset","_shorten_walk","_stop_row","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_wait_for_turn","_wake","_wake_key","_write_receipt","ack","ack_batch","acquire_lock","cancel","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","extend_calendar","fail","find_claims","fire_schedules","get_history","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_schedule","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -4604,7 +5011,7 @@ CREATE VIEW alkstore._doctor_objects AS
            FROM found) e
   GROUP BY kind;
 
-COMMENT ON VIEW alkstore._doctor_objects IS '0.10.0';
+COMMENT ON VIEW alkstore._doctor_objects IS '0.11.0';
 
 CREATE TABLE alkstore._event (
     batch_id bigint NOT NULL,
@@ -5782,6 +6189,12 @@ CREATE VIEW alkstore._jobs_by_serial_key AS
    FROM alkstore._keyed_job k
   WHERE (serial_key IS NOT NULL);
 
+CREATE TABLE alkstore._queue_setting (
+    queue text NOT NULL COLLATE pg_catalog."C",
+    history_s bigint,
+    notice_queue text COLLATE pg_catalog."C"
+);
+
 CREATE TABLE alkstore._receipt (
     request bigint NOT NULL,
     kept_until timestamp with time zone NOT NULL,
@@ -5938,6 +6351,21 @@ COMMENT ON VIEW alkstore.planned_runs IS 'Lists the runs of calendar schedules t
 Example:
   SELECT run_at FROM alkstore.planned_runs WHERE name = ''invoices'' ORDER BY run_at LIMIT 5;';
 
+CREATE VIEW alkstore.queue_settings AS
+ SELECT queue,
+    history_s,
+    notice_queue
+   FROM alkstore._queue_setting s;
+
+COMMENT ON VIEW alkstore.queue_settings IS 'Lists the queues that record history or send notices of dead jobs.
+
+- `queue`: the queue name.
+- `history_s`: the `keep_s` of `set_history`, or NULL.
+- `notice_queue`: the queue given to `set_dead_notice`, or NULL.
+
+Example:
+  SELECT queue, history_s, notice_queue FROM alkstore.queue_settings;';
+
 CREATE VIEW alkstore.schedules AS
  SELECT name,
     spec,
@@ -5966,6 +6394,9 @@ Example:
 
 ALTER TABLE ONLY alkstore._activity
     ADD CONSTRAINT _activity_pkey PRIMARY KEY (worker_id, minute, queue);
+
+ALTER TABLE ONLY alkstore._attempt
+    ADD CONSTRAINT _attempt_pkey PRIMARY KEY (job_id, attempt);
 
 ALTER TABLE ONLY alkstore._consumer
     ADD CONSTRAINT _consumer_pkey PRIMARY KEY (stream, name);
@@ -5997,6 +6428,9 @@ ALTER TABLE ONLY alkstore._planned_run
 ALTER TABLE ONLY alkstore._queue_limit
     ADD CONSTRAINT _queue_limit_pkey PRIMARY KEY (queue);
 
+ALTER TABLE ONLY alkstore._queue_setting
+    ADD CONSTRAINT _queue_setting_pkey PRIMARY KEY (queue);
+
 ALTER TABLE ONLY alkstore._receipt
     ADD CONSTRAINT _receipt_pkey PRIMARY KEY (instance, queue, request);
 
@@ -6008,6 +6442,10 @@ ALTER TABLE ONLY alkstore._schedule
 
 ALTER TABLE ONLY alkstore._setting
     ADD CONSTRAINT _setting_pkey PRIMARY KEY (name);
+
+CREATE INDEX _attempt_done ON alkstore._attempt USING btree (queue, ended_at, job_id) WHERE (outcome = 'done'::text);
+
+CREATE INDEX _attempt_prune ON alkstore._attempt USING btree (queue, prune_at);
 
 CREATE INDEX _dead_job_died ON alkstore._dead_job USING btree (died_at, id) WHERE (attempts >= 0);
 
@@ -6069,7 +6507,7 @@ REVOKE ALL ON FUNCTION alkstore._backoff_s(base bigint, attempt bigint) FROM PUB
 
 REVOKE ALL ON FUNCTION alkstore._begin(job_ids bigint[]) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION alkstore._bury(ids bigint[], last_error text, moment timestamp with time zone, error text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION alkstore._bury(ids bigint[], last_error text, moment timestamp with time zone, error text, is_valid boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._bury_exhausted(job_ids bigint[], moment timestamp with time zone) FROM PUBLIC;
 
@@ -6125,6 +6563,10 @@ REVOKE ALL ON FUNCTION alkstore._fire_keyed(due alkstore._schedule, boundary tim
 
 REVOKE ALL ON FUNCTION alkstore._grant(role text, kind text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._has_settings() FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._history_s(queue text) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._in_step(boundary timestamp with time zone, start_at timestamp with time zone, interval_s bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._interval_s(spec text) FROM PUBLIC;
@@ -6144,6 +6586,8 @@ REVOKE ALL ON FUNCTION alkstore._make_way(queue text, catch_up text, job_ids big
 REVOKE ALL ON FUNCTION alkstore._mark_key(stream text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._mark_scope(queue text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._move_to(job_id bigint, run_at timestamp with time zone, priority bigint, moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._next_planned(name text) FROM PUBLIC;
 
@@ -6187,6 +6631,8 @@ REVOKE ALL ON FUNCTION alkstore._put_aside(queue text, moment timestamp with tim
 
 REVOKE ALL ON FUNCTION alkstore._record_admitted(queue text, moment timestamp with time zone, held bigint[], picked bigint[], limit_row tid) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._record_attempts(job_ids bigint[], outcome text, error text, moment timestamp with time zone, valid_at timestamp with time zone, keep_s bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._refuse_name(what text, name text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._rejoin(queue text, serial_key text, job_id bigint) FROM PUBLIC;
@@ -6206,6 +6652,8 @@ REVOKE ALL ON FUNCTION alkstore._rights(kind text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore._rows_read() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._save_schedule(name text, spec text, seconds bigint, queue text, payload json, priority bigint, max_attempts bigint, expires_s bigint, start_at timestamp with time zone, unique_key text, serial_key text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._send_notices(dead_ids bigint[], notice_queue text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._set_mark(queue text, moment timestamp with time zone, last_picked bigint) FROM PUBLIC;
 
@@ -6260,6 +6708,8 @@ REVOKE ALL ON FUNCTION alkstore.fail(queue text, job_id bigint, attempt bigint, 
 REVOKE ALL ON FUNCTION alkstore.find_claims(queue text, instance text, request bigint, peek boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.fire_schedules(name text, n bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.get_history(queue text, job_id bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.get_job(queue text, job_id bigint) FROM PUBLIC;
 
@@ -6319,6 +6769,10 @@ REVOKE ALL ON FUNCTION alkstore.release_lock(name text, owner text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.renew_lock(name text, owner text, ttl_s bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore.replace_job(queue text, unique_key text, payload anycompatible, delay_s bigint, max_delay_s bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.reschedule(queue text, job_id bigint, delay_s bigint, run_at timestamp with time zone, priority bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore.resign_schedules(owner text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.resume(queue text) FROM PUBLIC;
@@ -6332,6 +6786,10 @@ REVOKE ALL ON FUNCTION alkstore.revoke_all(role text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore.save_offset(stream text, consumer text, event_offset bigint, after bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.schedule(name text, spec text, queue text, payload anycompatible, priority bigint, max_attempts bigint, expires_s bigint, start_at timestamp with time zone, unique_key text, serial_key text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.set_dead_notice(queue text, notice_queue text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.set_history(queue text, keep_s bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.set_limit(queue text, concurrency bigint, rate bigint, per_s bigint) FROM PUBLIC;
 

@@ -13,6 +13,7 @@ WHEN typeof(NEW.name) <> 'text' OR NEW.name = '' OR length(CAST(NEW.name AS BLOB
 BEGIN
   SELECT CASE NEW.what
     WHEN 'queue' THEN RAISE(ABORT, 'AK001 invalid_name: queue must be text of 1 to 255 bytes without NUL')
+    WHEN 'notice_queue' THEN RAISE(ABORT, 'AK001 invalid_name: notice_queue must be text of 1 to 255 bytes without NUL')
     WHEN 'worker_id' THEN RAISE(ABORT, 'AK001 invalid_name: worker_id must be text of 1 to 255 bytes without NUL')
     WHEN 'instance' THEN RAISE(ABORT, 'AK001 invalid_name: instance must be text of 1 to 255 bytes without NUL')
     WHEN 'name' THEN RAISE(ABORT, 'AK001 invalid_name: name must be text of 1 to 255 bytes without NUL')
@@ -30,6 +31,7 @@ BEGIN
   INSERT INTO __alkstore_check_name(what, name) VALUES (NEW.what, NEW.name);
   SELECT CASE NEW.what
     WHEN 'queue' THEN RAISE(ABORT, 'AK001 invalid_name: queue must not start with the reserved prefix __alkstore_')
+    WHEN 'notice_queue' THEN RAISE(ABORT, 'AK001 invalid_name: notice_queue must not start with the reserved prefix __alkstore_')
     WHEN 'name' THEN RAISE(ABORT, 'AK001 invalid_name: name must not start with the reserved prefix __alkstore_')
     WHEN 'outbox' THEN RAISE(ABORT, 'AK001 invalid_name: outbox must not start with the reserved prefix __alkstore_')
   END
@@ -53,6 +55,8 @@ BEGIN
     WHEN 'idle' THEN RAISE(ABORT, 'AK003 invalid_option: idle must be 0 or 1')
     WHEN 'peek' THEN RAISE(ABORT, 'AK003 invalid_option: peek must be 0 or 1')
     WHEN 'request' THEN RAISE(ABORT, 'AK003 invalid_option: request must be a whole number of at least 1')
+    WHEN 'keep_s' THEN RAISE(ABORT, 'AK003 invalid_option: keep_s must be a whole number from 1 to 2147483647')
+    WHEN 'max_delay_s' THEN RAISE(ABORT, 'AK003 invalid_option: max_delay_s must be a whole number from 0 to 2147483647')
     WHEN 'ttl_s' THEN RAISE(ABORT, 'AK003 invalid_option: ttl_s must be a whole number from 1 to 2147483647')
   END;
 END;
@@ -284,11 +288,88 @@ BEGIN
     'expired', (SELECT now FROM __alkstore_clock));
 END;
 
+CREATE TABLE __alkstore_queue_setting (
+  queue        TEXT PRIMARY KEY,
+  history_s    INTEGER,
+  notice_queue TEXT
+) WITHOUT ROWID;
+
+CREATE VIEW alkstore_set_history(queue, keep_s) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_set_history_call INSTEAD OF INSERT ON alkstore_set_history
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('keep_s', NEW.keep_s, 1, 2147483647);
+  SELECT RAISE(IGNORE) WHERE CAST(NEW.keep_s AS INTEGER) IS (SELECT history_s FROM __alkstore_queue_setting WHERE queue = NEW.queue);
+  INSERT INTO __alkstore_queue_setting(queue, history_s) VALUES (NEW.queue, CAST(NEW.keep_s AS INTEGER))
+  ON CONFLICT (queue) DO UPDATE SET history_s = excluded.history_s;
+  DELETE FROM __alkstore_queue_setting WHERE queue = NEW.queue AND history_s IS NULL AND notice_queue IS NULL;
+END;
+
+CREATE VIEW alkstore_set_dead_notice(queue, notice_queue) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_set_dead_notice_call INSTEAD OF INSERT ON alkstore_set_dead_notice
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('notice_queue', coalesce(NEW.notice_queue, 'none'));
+  SELECT RAISE(IGNORE) WHERE NEW.notice_queue IS (SELECT notice_queue FROM __alkstore_queue_setting WHERE queue = NEW.queue);
+  INSERT INTO __alkstore_queue_setting(queue, notice_queue) VALUES (NEW.queue, NEW.notice_queue)
+  ON CONFLICT (queue) DO UPDATE SET notice_queue = excluded.notice_queue;
+  DELETE FROM __alkstore_queue_setting WHERE queue = NEW.queue AND history_s IS NULL AND notice_queue IS NULL;
+END;
+
+CREATE VIEW alkstore_queue_settings AS SELECT queue, history_s, notice_queue FROM __alkstore_queue_setting;
+
+CREATE TABLE __alkstore_attempt (
+  job_id     INTEGER NOT NULL,
+  attempt    INTEGER NOT NULL,
+  queue      TEXT NOT NULL,
+  outcome    TEXT NOT NULL,
+  worker_id  TEXT NOT NULL,
+  run_at     INTEGER NOT NULL,
+  claimed_at INTEGER NOT NULL,
+  ended_at   INTEGER NOT NULL,
+  prune_at   INTEGER NOT NULL,
+  error      TEXT,
+  payload    TEXT
+);
+
+CREATE INDEX __alkstore_attempt_job ON __alkstore_attempt (job_id, attempt);
+
+CREATE INDEX __alkstore_attempt_prune ON __alkstore_attempt (queue, prune_at);
+
+CREATE INDEX __alkstore_attempt_done ON __alkstore_attempt (queue, ended_at, job_id) WHERE outcome = 'done';
+
+CREATE VIEW __alkstore_record_attempt(id, outcome, error) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_record_attempt_call INSTEAD OF INSERT ON __alkstore_record_attempt
+WHEN EXISTS (SELECT 1 FROM __alkstore_queue_setting)
+BEGIN
+  INSERT INTO __alkstore_attempt(job_id, attempt, queue, outcome, worker_id, run_at, claimed_at, ended_at, prune_at, error, payload)
+  SELECT
+    j.id, j.attempts, j.queue, iif(j.claim_expires_at < c.now, 'lapsed', NEW.outcome), j.worker_id, j.run_at, j.claimed_at,
+    min(j.claim_expires_at, c.now), c.now + s.history_s, NEW.error,
+    iif(NEW.outcome IN ('done', 'cancelled'), coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)), NULL)
+  FROM __alkstore_job_2 j CROSS JOIN __alkstore_queue_setting s ON s.queue = j.queue CROSS JOIN __alkstore_clock c
+  WHERE j.id = NEW.id AND j.claim_expires_at IS NOT NULL AND s.history_s IS NOT NULL;
+END;
+
+CREATE VIEW __alkstore_forget_attempt(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_forget_attempt_call INSTEAD OF INSERT ON __alkstore_forget_attempt
+BEGIN
+  DELETE FROM __alkstore_attempt WHERE rowid = NEW.id;
+END;
+
+CREATE VIEW alkstore_job_history AS
+SELECT job_id, queue, attempt, outcome, error, worker_id, run_at, claimed_at, ended_at, payload FROM __alkstore_attempt;
+
 CREATE VIEW __alkstore_bury(id, last_error, died_at, error) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_bury_call INSTEAD OF INSERT ON __alkstore_bury
 WHEN NEW.id IS NOT NULL
 BEGIN
+  INSERT INTO __alkstore_record_attempt(id, outcome, error) VALUES (NEW.id, 'dead', NEW.last_error);
   INSERT INTO __alkstore_dead_job (
     id, queue, payload, priority, attempts, released, max_attempts, visibility_timeout_s, backoff_base_s,
     dead_letter_retention_s, created_at, run_at, expires_at, worker_id, claimed_at, claim_expires_at,
@@ -302,6 +383,24 @@ BEGIN
   WHERE j.id = NEW.id;
   UPDATE __alkstore_key SET queue = NULL WHERE id = NEW.id;
   DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
+  INSERT INTO __alkstore_send_notice(id) VALUES (NEW.id);
+END;
+
+CREATE VIEW __alkstore_send_notice(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_send_notice_call INSTEAD OF INSERT ON __alkstore_send_notice
+WHEN EXISTS (SELECT 1 FROM __alkstore_queue_setting)
+BEGIN
+  INSERT INTO alkstore_enqueue(queue, payload)
+  SELECT s.notice_queue, json_object('queue', d.queue, 'job_id', d.id, 'last_error', d.last_error, 'died_at', d.died_at)
+  FROM __alkstore_dead_job d CROSS JOIN __alkstore_queue_setting s ON s.queue = d.queue
+  WHERE d.id = NEW.id AND s.notice_queue IS NOT NULL
+    AND coalesce(d.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = d.id))
+      NOT GLOB '{"queue":"*","job_id":*,"last_error":"*","died_at":*}';
+  INSERT INTO __alkstore_job_2 (
+    id, queue, payload, priority, max_attempts, visibility_timeout_s, backoff_base_s, created_at, run_at, ready, due_at)
+  SELECT e.job_id, e.queue, e.payload, 0, 3, 300, 5, c.now, c.now, 1, 0 FROM alkstore_enqueue e, __alkstore_clock c;
+  DELETE FROM alkstore_enqueue WHERE job_id > 0;
 END;
 
 CREATE TABLE __alkstore_paused_queue (queue TEXT PRIMARY KEY) WITHOUT ROWID;
@@ -561,8 +660,25 @@ BEGIN
     attempts = attempts + 1,
     claim_expires_at = NEW.now + visibility_timeout_s,
     ready = 0,
+    due_at = NEW.now + visibility_timeout_s + 1
+  WHERE id = NEW.id AND claim_expires_at IS NULL;
+  SELECT RAISE(IGNORE) WHERE changes() = 1;
+  INSERT INTO __alkstore_take_over(id, worker_id, now) VALUES (NEW.id, NEW.worker_id, NEW.now);
+END;
+
+CREATE VIEW __alkstore_take_over(id, worker_id, now) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_take_over_call INSTEAD OF INSERT ON __alkstore_take_over
+BEGIN
+  INSERT INTO __alkstore_record_attempt(id, outcome) VALUES (NEW.id, 'lapsed');
+  UPDATE __alkstore_job_2 SET
+    worker_id = NEW.worker_id,
+    claimed_at = NEW.now,
+    attempts = attempts + 1,
+    claim_expires_at = NEW.now + visibility_timeout_s,
+    ready = 0,
     due_at = NEW.now + visibility_timeout_s + 1,
-    lapsed = lapsed OR claim_expires_at IS NOT NULL
+    lapsed = 1
   WHERE id = NEW.id;
 END;
 
@@ -842,6 +958,7 @@ BEGIN
   INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
+  INSERT INTO __alkstore_record_attempt(id, outcome) VALUES (NEW.job_id, 'done');
   DELETE FROM __alkstore_key WHERE id = NEW.job_id;
   DELETE FROM __alkstore_job_2 WHERE id = NEW.job_id;
   DELETE FROM __alkstore_payload WHERE id = NEW.job_id;
@@ -855,6 +972,7 @@ BEGIN
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held
     WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = coalesce(NEW.attempt, attempt));
+  INSERT INTO __alkstore_record_attempt(id, outcome) VALUES (NEW.job_id, 'done');
   DELETE FROM __alkstore_key WHERE id = NEW.job_id;
   DELETE FROM __alkstore_job_2 WHERE id = NEW.job_id;
   DELETE FROM __alkstore_payload WHERE id = NEW.job_id;
@@ -896,6 +1014,7 @@ CREATE VIEW __alkstore_postpone(id, delay_s, error, now) AS SELECT NULL, NULL, N
 
 CREATE TRIGGER __alkstore_postpone_call INSTEAD OF INSERT ON __alkstore_postpone
 BEGIN
+  INSERT INTO __alkstore_record_attempt(id, outcome, error) VALUES (NEW.id, 'retried', NEW.error);
   UPDATE __alkstore_job_2 SET
     worker_id = NULL,
     claimed_at = NULL,
@@ -974,6 +1093,7 @@ BEGIN
   INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
+  INSERT INTO __alkstore_record_attempt(id, outcome) VALUES (NEW.job_id, 'done');
   DELETE FROM __alkstore_key WHERE id = NEW.job_id;
   DELETE FROM __alkstore_job_2 WHERE id = NEW.job_id;
   DELETE FROM __alkstore_payload WHERE id = NEW.job_id;
@@ -1039,9 +1159,87 @@ BEGIN
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_job_2
     WHERE id = NEW.job_id AND queue = coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue));
+  INSERT INTO __alkstore_record_attempt(id, outcome) VALUES (NEW.job_id, 'cancelled');
   DELETE FROM __alkstore_key WHERE id = NEW.job_id;
   DELETE FROM __alkstore_job_2 WHERE id = NEW.job_id;
   DELETE FROM __alkstore_payload WHERE id = NEW.job_id;
+END;
+
+CREATE VIEW alkstore_reschedule(queue, job_id, delay_s, run_at, priority) AS
+SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_reschedule_call INSTEAD OF INSERT ON alkstore_reschedule
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_options(delay_s, run_at, priority) VALUES (NEW.delay_s, NEW.run_at, NEW.priority);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_job_2
+    WHERE id = NEW.job_id AND queue = NEW.queue AND claim_expires_at IS NULL
+      AND (expires_at IS NULL OR expires_at >= (SELECT now FROM __alkstore_clock)));
+  INSERT INTO __alkstore_move_to(id, run_at, now)
+  SELECT NEW.job_id, coalesce(now + CAST(NEW.delay_s AS INTEGER), CAST(NEW.run_at AS INTEGER)), now FROM __alkstore_clock;
+  UPDATE __alkstore_job_2 SET priority = CAST(NEW.priority AS INTEGER) WHERE id = NEW.job_id AND NEW.priority IS NOT NULL;
+END;
+
+CREATE VIEW __alkstore_move_to(id, run_at, now) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_move_to_call INSTEAD OF INSERT ON __alkstore_move_to
+WHEN NEW.run_at IS NOT NULL
+BEGIN
+  SELECT RAISE(ABORT, 'AK003 invalid_option: a job with a serial_key cannot be delayed')
+  FROM __alkstore_key WHERE id = NEW.id AND serial_key IS NOT NULL AND NEW.run_at > NEW.now;
+  UPDATE __alkstore_job_2 SET
+    run_at = NEW.run_at,
+    ready = iif(ready = 2, 2, NEW.run_at <= NEW.now),
+    due_at = iif(NEW.run_at > NEW.now, NEW.run_at, 0)
+  WHERE id = NEW.id;
+END;
+
+CREATE VIEW alkstore_replace_job(queue, unique_key, payload, delay_s, max_delay_s) AS
+SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_replace_job_check INSTEAD OF INSERT ON alkstore_replace_job
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('unique_key', NEW.unique_key);
+  INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('delay_s', NEW.delay_s, 0, 2147483647);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('max_delay_s', NEW.max_delay_s, 0, 2147483647);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: max_delay_s requires delay_s') WHERE NEW.max_delay_s IS NOT NULL AND NEW.delay_s IS NULL;
+
+  -- A job that has reached its maximum delay must be allowed to run, so the caller's next enqueue adds another one.
+  UPDATE __alkstore_key SET unique_key = NULL
+  WHERE id = (
+    SELECT j.id FROM __alkstore_job_2 j, __alkstore_clock c
+    WHERE j.id = (SELECT max(id) FROM __alkstore_key WHERE queue = NEW.queue AND unique_key = NEW.unique_key)
+      AND j.attempts = 0 AND (j.expires_at IS NULL OR j.expires_at >= c.now) AND j.created_at + CAST(NEW.max_delay_s AS INTEGER) < c.now);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_job_2
+    WHERE id = (SELECT max(id) FROM __alkstore_key WHERE queue = NEW.queue AND unique_key = NEW.unique_key)
+      AND attempts = 0 AND (expires_at IS NULL OR expires_at >= (SELECT now FROM __alkstore_clock)));
+
+  INSERT INTO __alkstore_replace_job(id, payload, delay_s, max_delay_s)
+  VALUES (
+    (SELECT max(id) FROM __alkstore_key WHERE queue = NEW.queue AND unique_key = NEW.unique_key),
+    -- A REAL is printed exactly: see core/payload.sql.
+    iif(typeof(NEW.payload) = 'real', (
+      SELECT printf(
+        CASE NEW.payload WHEN round(NEW.payload) THEN '%d' WHEN round(NEW.payload * s) / s THEN '%.15g' ELSE '%!.17g' END,
+        NEW.payload)
+      FROM (SELECT CAST('1e' || max(0, 15 - length(CAST(abs(NEW.payload) AS INTEGER))) AS REAL) AS s)), NEW.payload),
+    CAST(NEW.delay_s AS INTEGER), CAST(NEW.max_delay_s AS INTEGER));
+END;
+
+CREATE VIEW __alkstore_replace_job(id, payload, delay_s, max_delay_s) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_replace_job_call INSTEAD OF INSERT ON __alkstore_replace_job
+BEGIN
+  INSERT INTO __alkstore_move_to(id, run_at, now)
+  SELECT j.id, min(c.now + NEW.delay_s, coalesce(j.created_at + NEW.max_delay_s, c.now + NEW.delay_s)), c.now
+  FROM __alkstore_job_2 j, __alkstore_clock c WHERE j.id = NEW.id;
+  DELETE FROM __alkstore_payload WHERE id = NEW.id;
+  INSERT INTO __alkstore_payload(id, payload) SELECT NEW.id, NEW.payload WHERE length(CAST(NEW.payload AS BLOB)) > 2000;
+  UPDATE __alkstore_job_2 SET payload = iif(length(CAST(NEW.payload AS BLOB)) <= 2000, NEW.payload, NULL) WHERE id = NEW.id;
 END;
 
 CREATE VIEW alkstore_revive(queue, job_id) AS SELECT NULL, NULL WHERE 0;
@@ -1121,10 +1319,23 @@ BEGIN
         WHERE queue = NEW.queue AND ready IN (-1, 0, 1) AND expires_at < NEW.now LIMIT NEW.n)) AS expired,
       (SELECT count(*) FROM (
         SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune
+        WHERE queue = NEW.queue AND prune_at < NEW.now
+        UNION ALL
+        SELECT 1 FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
         WHERE queue = NEW.queue AND prune_at < NEW.now LIMIT NEW.n)) AS pruned
     LIMIT 1) s  -- the LIMIT keeps SQLite from copying the counts into the WHERE
   WHERE (s.expired, s.pruned) <> (SELECT expired, pruned FROM alkstore_swept)
   ON CONFLICT (id) DO UPDATE SET expired = excluded.expired, pruned = excluded.pruned;
+
+  -- The history gets the part of n that the dead jobs leave.
+  INSERT INTO __alkstore_forget_attempt(id)
+  SELECT rowid
+  FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
+  WHERE queue = NEW.queue AND prune_at < NEW.now
+  ORDER BY prune_at
+  LIMIT (SELECT pruned FROM alkstore_swept) - (
+    SELECT count(*) FROM (
+      SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune WHERE queue = NEW.queue AND prune_at < NEW.now LIMIT NEW.n));
 
   INSERT INTO __alkstore_discard(id)
   SELECT id
@@ -2240,15 +2451,16 @@ CREATE VIEW __alkstore_missing(kind, name) AS
 SELECT kind.key, name.value
 FROM json_each('{
   "table": [
-    "__alkstore_activity", "__alkstore_claim_stop", "__alkstore_claimed", "__alkstore_consumer", "__alkstore_dead_job",
-    "__alkstore_event", "__alkstore_fired", "__alkstore_job_2", "__alkstore_key", "__alkstore_lock", "__alkstore_message",
-    "__alkstore_paused_queue", "__alkstore_payload", "__alkstore_planned_run", "__alkstore_queue_limit", "__alkstore_receipt",
-    "__alkstore_schedule_2", "__alkstore_schedule_detail", "__alkstore_setting", "__alkstore_swept", "__alkstore_trimmed",
-    "__alkstore_worker", "alkstore_enqueue"],
+    "__alkstore_activity", "__alkstore_attempt", "__alkstore_claim_stop", "__alkstore_claimed", "__alkstore_consumer",
+    "__alkstore_dead_job", "__alkstore_event", "__alkstore_fired", "__alkstore_job_2", "__alkstore_key", "__alkstore_lock",
+    "__alkstore_message", "__alkstore_paused_queue", "__alkstore_payload", "__alkstore_planned_run", "__alkstore_queue_limit",
+    "__alkstore_queue_setting", "__alkstore_receipt", "__alkstore_schedule_2", "__alkstore_schedule_detail", "__alkstore_setting",
+    "__alkstore_swept", "__alkstore_trimmed", "__alkstore_worker", "alkstore_enqueue"],
   "index": [
-    "__alkstore_dead_job_died", "__alkstore_dead_job_prune", "__alkstore_dead_job_queue_died", "__alkstore_event_stream",
-    "__alkstore_job_2_alone", "__alkstore_job_2_due", "__alkstore_job_2_expires", "__alkstore_job_2_ready", "__alkstore_key_serial",
-    "__alkstore_key_unique", "__alkstore_lock_expires", "__alkstore_receipt_kept", "__alkstore_receipt_request"],
+    "__alkstore_attempt_done", "__alkstore_attempt_job", "__alkstore_attempt_prune", "__alkstore_dead_job_died",
+    "__alkstore_dead_job_prune", "__alkstore_dead_job_queue_died", "__alkstore_event_stream", "__alkstore_job_2_alone",
+    "__alkstore_job_2_due", "__alkstore_job_2_expires", "__alkstore_job_2_ready", "__alkstore_key_serial", "__alkstore_key_unique",
+    "__alkstore_lock_expires", "__alkstore_receipt_kept", "__alkstore_receipt_request"],
   "view": [
     "__alkstore_acquire_lock", "__alkstore_add_activity", "__alkstore_add_keys", "__alkstore_add_receipt", "__alkstore_admit",
     "__alkstore_allowance", "__alkstore_bury", "__alkstore_check_calendar", "__alkstore_check_consumer", "__alkstore_check_count",
@@ -2256,27 +2468,29 @@ FROM json_each('{
     "__alkstore_check_option", "__alkstore_check_options", "__alkstore_check_outcome", "__alkstore_check_payload",
     "__alkstore_check_public_name", "__alkstore_check_request", "__alkstore_check_stream_name", "__alkstore_check_target",
     "__alkstore_claim", "__alkstore_claim_fitting", "__alkstore_claimable", "__alkstore_clock", "__alkstore_delete_receipt",
-    "__alkstore_discard", "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule", "__alkstore_forget_event",
-    "__alkstore_held", "__alkstore_held_queues", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
-    "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_serial_key",
-    "__alkstore_missing",
-    "__alkstore_move", "__alkstore_next_due_of", "__alkstore_offer", "__alkstore_offer_once", "__alkstore_past_activity",
-    "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins", "__alkstore_prune_locks",
-    "__alkstore_record_admitted", "__alkstore_refuse_payload", "__alkstore_release", "__alkstore_save_schedule",
-    "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_set_claim_stop", "__alkstore_settle",
-    "__alkstore_sweep_expired", "__alkstore_take", "__alkstore_trim_stream", "alkstore_ack", "alkstore_ack_batch",
-    "alkstore_acquire_lock", "alkstore_activity", "alkstore_cancel", "alkstore_check_in", "alkstore_check_out", "alkstore_claim",
-    "alkstore_claim_stop", "alkstore_claim_with_capacity", "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json",
-    "alkstore_consumers", "alkstore_dead_jobs", "alkstore_discard", "alkstore_doctor", "alkstore_events",
-    "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims", "alkstore_fire_schedules", "alkstore_fired",
-    "alkstore_heartbeat", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits", "alkstore_locks",
-    "alkstore_messages", "alkstore_next_due", "alkstore_notify", "alkstore_pause", "alkstore_payload_limit",
-    "alkstore_planned_runs", "alkstore_publish", "alkstore_queue_stats", "alkstore_release", "alkstore_release_lock",
-    "alkstore_renew_lock", "alkstore_resign_schedules", "alkstore_resume", "alkstore_retry", "alkstore_revive",
-    "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details", "alkstore_schedules", "alkstore_set_limit",
-    "alkstore_set_payload_limit", "alkstore_set_schedule", "alkstore_settle_batch", "alkstore_streams", "alkstore_subscribe",
-    "alkstore_sweep_expired", "alkstore_swept", "alkstore_trigger_schedule", "alkstore_trim_stream", "alkstore_trimmed",
-    "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
+    "__alkstore_discard", "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule", "__alkstore_forget_attempt",
+    "__alkstore_forget_event", "__alkstore_held", "__alkstore_held_queues", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death",
+    "__alkstore_jobs_by_due", "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death",
+    "__alkstore_jobs_by_serial_key", "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_next_due_of",
+    "__alkstore_offer", "__alkstore_offer_once", "__alkstore_past_activity", "__alkstore_plan", "__alkstore_postpone",
+    "__alkstore_promote", "__alkstore_prune_check_ins", "__alkstore_prune_locks", "__alkstore_record_admitted",
+    "__alkstore_record_attempt", "__alkstore_refuse_payload", "__alkstore_release", "__alkstore_replace_job",
+    "__alkstore_save_schedule", "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_send_notice",
+    "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_sweep_expired", "__alkstore_take", "__alkstore_take_over",
+    "__alkstore_trim_stream", "alkstore_ack", "alkstore_ack_batch", "alkstore_acquire_lock", "alkstore_activity", "alkstore_cancel",
+    "alkstore_check_in", "alkstore_check_out", "alkstore_claim", "alkstore_claim_stop", "alkstore_claim_with_capacity",
+    "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_jobs",
+    "alkstore_discard", "alkstore_doctor", "alkstore_events", "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims",
+    "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_job_history", "alkstore_jobs",
+    "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits", "alkstore_locks", "alkstore_messages",
+    "alkstore_next_due", "alkstore_notify", "alkstore_pause", "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish",
+    "alkstore_queue_settings", "alkstore_queue_stats", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock",
+    "alkstore_replace_job", "alkstore_reschedule", "alkstore_resign_schedules", "alkstore_resume", "alkstore_retry",
+    "alkstore_revive", "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details", "alkstore_schedules",
+    "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit", "alkstore_set_payload_limit", "alkstore_set_schedule",
+    "alkstore_settle_batch", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired", "alkstore_swept",
+    "alkstore_trigger_schedule", "alkstore_trim_stream", "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule",
+    "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
   "trigger": [
     "__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check",
     "__alkstore_add_activity_call", "__alkstore_add_keys_call", "__alkstore_add_receipt_call", "__alkstore_admit_call",
@@ -2289,20 +2503,23 @@ FROM json_each('{
     "__alkstore_claim_limited", "__alkstore_claim_with_capacity_check", "__alkstore_delete_receipt_call", "__alkstore_discard_call",
     "__alkstore_discard_check", "__alkstore_enqueue_call", "__alkstore_enqueue_check", "__alkstore_extend_calendar_call",
     "__alkstore_fail_call", "__alkstore_find_claims_call", "__alkstore_fire_call", "__alkstore_fire_latest_call",
-    "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call", "__alkstore_forget_event_call", "__alkstore_heartbeat_call",
-    "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new", "__alkstore_lead_schedules_call", "__alkstore_move_call",
-    "__alkstore_notify_call", "__alkstore_offer_call", "__alkstore_offer_named", "__alkstore_offer_once_call",
-    "__alkstore_pause_call", "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call",
-    "__alkstore_prune_check_ins_call", "__alkstore_prune_locks_call", "__alkstore_publish_call", "__alkstore_record_admitted_call",
+    "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call", "__alkstore_forget_attempt_call",
+    "__alkstore_forget_event_call", "__alkstore_heartbeat_call", "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new",
+    "__alkstore_lead_schedules_call", "__alkstore_move_call", "__alkstore_move_to_call", "__alkstore_notify_call",
+    "__alkstore_offer_call", "__alkstore_offer_named", "__alkstore_offer_once_call", "__alkstore_pause_call",
+    "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_check_ins_call",
+    "__alkstore_prune_locks_call", "__alkstore_publish_call", "__alkstore_record_admitted_call", "__alkstore_record_attempt_call",
     "__alkstore_refuse_payload_call", "__alkstore_release_call", "__alkstore_release_job", "__alkstore_release_lock_call",
-    "__alkstore_renew_lock_call", "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_retry_call",
-    "__alkstore_revive_call", "__alkstore_save_offset_call", "__alkstore_save_schedule_call", "__alkstore_schedule_check",
-    "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call", "__alkstore_set_claim_stop_call",
-    "__alkstore_set_limit_call", "__alkstore_set_payload_limit_call", "__alkstore_set_schedule_call", "__alkstore_settle_batch_ack",
+    "__alkstore_renew_lock_call", "__alkstore_replace_job_call", "__alkstore_replace_job_check", "__alkstore_reschedule_call",
+    "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_retry_call", "__alkstore_revive_call",
+    "__alkstore_save_offset_call", "__alkstore_save_schedule_call", "__alkstore_schedule_check", "__alkstore_schedule_failed_call",
+    "__alkstore_schedule_set_call", "__alkstore_send_notice_call", "__alkstore_set_claim_stop_call",
+    "__alkstore_set_dead_notice_call", "__alkstore_set_history_call", "__alkstore_set_limit_call",
+    "__alkstore_set_payload_limit_call", "__alkstore_set_schedule_call", "__alkstore_settle_batch_ack",
     "__alkstore_settle_batch_call", "__alkstore_settle_fail", "__alkstore_settle_heartbeat", "__alkstore_settle_release",
     "__alkstore_settle_retry", "__alkstore_subscribe_call", "__alkstore_sweep_expired_call", "__alkstore_sweep_expired_check",
-    "__alkstore_take_call", "__alkstore_trigger_schedule_call", "__alkstore_trim_stream_call", "__alkstore_trim_stream_check",
-    "__alkstore_unschedule_call", "__alkstore_unsubscribe_call"]
+    "__alkstore_take_call", "__alkstore_take_over_call", "__alkstore_trigger_schedule_call", "__alkstore_trim_stream_call",
+    "__alkstore_trim_stream_check", "__alkstore_unschedule_call", "__alkstore_unsubscribe_call"]
 }') kind, json_each(kind.value) name
 WHERE (kind.key, name.value) NOT IN (
   SELECT s.type, s.name FROM sqlite_schema s
@@ -2359,6 +2576,12 @@ dead AS MATERIALIZED (
   FROM errors
   GROUP BY queue, is_over, (SELECT g.error_group FROM __alkstore_jobs_by_error g WHERE g.job_id = errors.job_id)
 ),
+recorded(queue) AS (
+  SELECT min(queue) FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
+  UNION ALL
+  SELECT (SELECT min(a.queue) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue > r.queue)
+  FROM recorded r WHERE r.queue IS NOT NULL
+),
 found(severity, finding, subject, since, detail, remedy) AS (
   SELECT
     'critical', 'wrong clock', '__alkstore_clock', NULL,
@@ -2409,6 +2632,16 @@ found(severity, finding, subject, since, detail, remedy) AS (
     UNION ALL
     SELECT 'notice', 'unpruned', queue, sum(jobs) || iif(sum(jobs) = 1, ' dead job is', ' dead jobs are') || ' past the retention period'
     FROM dead WHERE is_over GROUP BY queue)
+  UNION ALL
+  SELECT
+    'warning', 'unpruned history', queue, since, 'past its retention period: nothing is deleting the history of this queue',
+    'INSERT INTO alkstore_sweep_expired'
+      || iif(queue GLOB '__alkstore_outbox_*', '(outbox) VALUES (substr(%quoted, 19));', '(queue) VALUES (%quoted);')
+      || '  -- then sweep the queue regularly'
+  FROM (
+    SELECT queue, (SELECT min(a.prune_at) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue = r.queue) AS since
+    FROM recorded r), __alkstore_clock
+  WHERE since < now - 600
   UNION ALL
   SELECT
     'warning', 'dead letters', queue, NULL,
@@ -2524,4 +2757,4 @@ FROM (
   FROM found f, __alkstore_clock c)
 ORDER BY finding NOT IN ('missing objects', 'wrong clock'), instr('critical warning notice', severity), finding, subject;
 
-CREATE VIEW alkstore_version(version) AS SELECT '0.10.0';
+CREATE VIEW alkstore_version(version) AS SELECT '0.11.0';

@@ -14,6 +14,7 @@ from .calls.arguments import (
     given_options,
     integer,
     integer_or_none,
+    name_text,
     payload_text,
     queue_argument,
     unix_seconds,
@@ -23,7 +24,7 @@ from .calls.arguments import (
 from .calls.methods import call_method, execute_in_tx
 from .calls.transaction import AsyncTx, SyncTx, Tx
 from .engines.interface import BaseStore
-from .job import JobRecord, Limit, Swept
+from .job import Attempt, JobRecord, Limit, Swept
 
 
 class Options(TypedDict, total=False):
@@ -161,6 +162,39 @@ class QueueBase(Generic[Tx]):
         return call.within(tx)
 
     @call_method
+    def reschedule(
+        self,
+        job_id: int,
+        *,
+        delay_s: Duration | None = None,
+        run_at: datetime | None = None,
+        priority: int | None = None,
+        tx: Tx | None = None,
+    ) -> Call[bool]:
+        """Change when a pending job is due, or its priority. None keeps a value.
+
+        Args:
+            delay_s: Seconds from now until the job is due. 0 means now, also during the backoff of
+                a retry. It takes precedence over `run_at`.
+            run_at: The time at which the job is due, as a timezone-aware datetime.
+            priority: The new priority.
+
+        Returns:
+            False if the job is missing, processing, expired or dead.
+
+        Raises:
+            InvalidOption: A value is out of range, or would delay a job with a `serial_key`.
+        """
+        return self._calls.boolean(
+            "reschedule",
+            queue=self._queue,
+            job_id=integer("job_id", job_id),
+            delay_s=whole_seconds_or_none("delay_s", delay_s),
+            run_at=unix_seconds("run_at", run_at),
+            priority=integer_or_none("priority", priority),
+        ).within(tx)
+
+    @call_method
     def get_job(self, job_id: int, *, tx: Tx | None = None) -> Call[JobRecord | None]:
         """Look up a live or dead job by its ID.
 
@@ -169,6 +203,16 @@ class QueueBase(Generic[Tx]):
         """
         call = self._calls.get_job(self._queue, integer("job_id", job_id))
         return call.then(lambda row: None if row is None else JobRecord(*row)).within(tx)
+
+    @call_method
+    def get_history(self, job_id: int, *, tx: Tx | None = None) -> Call[list[Attempt]]:
+        """Return a job's attempts that have ended, oldest first. See `set_history()`.
+
+        Returns:
+            The attempts, or an empty list if none was recorded or a sweep has deleted them.
+        """
+        call = self._calls.get_history(self._queue, integer("job_id", job_id))
+        return call.then(lambda rows: [Attempt(*row) for row in rows]).within(tx)
 
     @call_method
     def dead_jobs(self, n: int = 100, *, tx: Tx | None = None) -> Call[list[JobRecord]]:
@@ -266,13 +310,50 @@ class QueueBase(Generic[Tx]):
         return call.then(lambda rows: Limit(*rows[0]) if rows else None).within(tx)
 
     @call_method
+    def set_history(self, keep_s: Duration | None, *, tx: Tx | None = None) -> Call[bool]:
+        """Record every attempt of this queue's jobs when it ends, for `get_history()`.
+
+        The setting is stored in the database, and applies to all workers. Acked jobs are still
+        deleted, but their payloads stay in the history.
+
+        Args:
+            keep_s: Seconds to keep each record, after which `sweep_expired()` deletes it. None
+                stops recording.
+
+        Returns:
+            False if the queue already had this setting.
+
+        Raises:
+            InvalidOption: `keep_s` is not from 1 to 2147483647 seconds.
+        """
+        keep_s = whole_seconds_or_none("keep_s", keep_s)
+        return self._calls.boolean("set_history", queue=self._queue, keep_s=keep_s).within(tx)
+
+    @call_method
+    def set_dead_notice(self, notice_queue: str | None, *, tx: Tx | None = None) -> Call[bool]:
+        """Enqueue a notice for every job of this queue that moves to the dead-letter queue.
+
+        A notice is an ordinary job, whose payload has the keys `queue`, `job_id`, `last_error` and
+        `died_at` (in Unix seconds). A notice that dies causes no further notice.
+
+        Args:
+            notice_queue: The name of the queue that receives the notices. None stops them.
+
+        Returns:
+            False if the queue already had this setting.
+        """
+        name = None if notice_queue is None else name_text("notice_queue", notice_queue)
+        call = self._calls.boolean("set_dead_notice", queue=self._queue, notice_queue=name)
+        return call.within(tx)
+
+    @call_method
     def sweep_expired(self, *, n: int | None = None, tx: Tx | None = None) -> Operation[Swept]:
-        """Move expired jobs to the dead-letter queue, and delete dead jobs past their retention.
+        """Move expired jobs to the dead-letter queue, and delete old dead jobs and history.
 
         A large sweep commits in batches, unless you pass `tx`.
 
         Args:
-            n: Run a single batch that moves at most `n` jobs and deletes at most `n` jobs. None
+            n: Run a single batch that moves at most `n` jobs and deletes at most `n` rows. None
                 sweeps everything.
 
         Returns:

@@ -59,7 +59,7 @@ CREATE OR REPLACE FUNCTION alkstore_front.names(shard integer) RETURNS SETOF tex
 AS $$
   CLUSTER 'alkstore'; RUN ON $1;
   SELECT queue FROM alkstore.queue_stats UNION SELECT queue FROM alkstore.schedules UNION SELECT queue FROM alkstore.limits
-  UNION SELECT stream FROM alkstore.streams;
+  UNION SELECT queue FROM alkstore.queue_settings UNION SELECT stream FROM alkstore.streams;
 $$;
 
 -- Returns the last job ID that a shard has assigned. Shard n uses the IDs from n * range upwards; a shard whose sequence is still
@@ -285,7 +285,7 @@ WITH call AS (
     CASE
       WHEN p.proname IN (
         'enqueue', 'enqueue_batch', 'retry', 'release', 'revive', 'resume', 'set_limit', 'ack', 'ack_batch', 'fail', 'cancel',
-        'sweep_expired', 'settle_batch') THEN '$1'
+        'sweep_expired', 'settle_batch', 'reschedule', 'replace_job') THEN '$1'
       WHEN p.proname IN ('outbox_enqueue', 'outbox_cancel', 'outbox_sweep_expired') THEN '''__alkstore_outbox_'' || $1'
       WHEN p.proname IN ('publish', 'publish_batch') THEN '''__alkstore_stream_'' || $1'
     END AS wakes
@@ -304,7 +304,7 @@ SELECT
     concat_ws(
       E';\n  ',
       -- The router checks for a read-only transaction, because the shard runs the call in a transaction of its own.
-      CASE WHEN c.name !~ 'get_job|next_due|read_stream|last_offset|^payload_limit' THEN
+      CASE WHEN c.name !~ 'get_job|get_history|next_due|read_stream|last_offset|^payload_limit' THEN
         $$IF current_setting('transaction_read_only')::boolean THEN
     RAISE read_only_sql_transaction USING MESSAGE = 'cannot make this call in a read-only transaction';
   END IF$$ END,
@@ -333,6 +333,14 @@ SELECT
   PERFORM FROM alkstore_front.unschedule_elsewhere(name, queue)$$)
           WHEN c.name IN ('fire_schedules', 'trigger_schedule') THEN $$RETURN QUERY SELECT f.* FROM %s f WHERE alkstore._wake(f.queue) IS NOT NULL
   ORDER BY min(f.boundary) OVER (PARTITION BY f.name), f.name COLLATE "C", f.boundary$$
+          -- A notice is enqueued on the shard of its dead job, where no worker would look for a queue of another shard.
+          WHEN c.name = 'set_dead_notice' THEN $$IF notice_queue IS NOT NULL AND alkstore_front.shard(alkstore._check_public_name('notice_queue', notice_queue))
+    <> alkstore_front.shard(queue)
+  THEN
+    RAISE EXCEPTION 'invalid_option: notice_queue must be on the same shard as queue'
+      USING ERRCODE = 'AK003', HINT = 'Use the queue itself, or route both names to one shard in alkstore_front.shard.';
+  END IF;
+  answer := %s$$
           WHEN c.name = 'payload_limit' THEN 'answer := (SELECT min(a) FROM %s a)'
           WHEN c.route IS NULL AND c.shape = 'value' THEN 'answer := (SELECT bool_or(a) FROM %s a)'
           WHEN c.shape = 'value' THEN 'answer := %s'
@@ -376,7 +384,9 @@ BEGIN
     FROM had WHERE had.names && '{claim,outbox_claim,queue_stats}' AND 'limits' <> ALL (known)
     UNION ALL
     SELECT format('GRANT SELECT ON alkstore.%I TO %s', n.name, CASE had.grantee WHEN 0 THEN 'PUBLIC' ELSE had.grantee::regrole::text END)
-    FROM had JOIN (VALUES ('_held_queues', 'queue_stats'), ('_jobs_by_error', 'dead_jobs')) n (name, held) ON n.held = ANY (had.names)
+    FROM had JOIN (VALUES
+      ('_held_queues', 'queue_stats'), ('_jobs_by_error', 'dead_jobs'), ('job_history', 'jobs'), ('queue_settings', 'queue_stats'),
+      ('queue_settings', 'claim'), ('queue_settings', 'outbox_claim')) n (name, held) ON n.held = ANY (had.names)
     WHERE n.name <> ALL (known)
     UNION ALL
     -- Schedulers and the dashboard also read the newer views on schedules.

@@ -24,6 +24,8 @@
 --   alkstore.sweep_expired('emails')                   dead-letters expired jobs and deletes old dead jobs
 --   alkstore.revive / discard('emails', job_id)        retries or deletes a dead job
 --   alkstore.pause / resume('emails')                  stops or resumes claims on the queue
+--   alkstore.reschedule, replace_job(…)                changes when a pending job is due, or its payload
+--   alkstore.set_history, set_dead_notice(…)           records a queue's attempts, or reports its dead jobs
 --   alkstore.schedule('digest', '@every 1h', 'emails', '{}'), fire_schedules()     enqueues a job periodically
 --   alkstore.set_schedule, extend_calendar(…)          do the same at run times that the client computes
 --   alkstore.acquire_lock('nightly', 'host-1', 60)     returns true for one owner at a time
@@ -36,7 +38,7 @@
 -- change the job: its ack, heartbeat, retry, release and fail return false.
 --
 -- Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option, AK004 invalid_spec.
--- Views: jobs, dead_jobs, queue_stats, schedules, locks, streams, consumers, workers, activity, and doctor for health checks.
+-- Views: jobs, dead_jobs, job_history, queue_stats, schedules, locks, streams, consumers, workers, activity, and doctor for health checks.
 
 \set ON_ERROR_STOP on
 BEGIN ISOLATION LEVEL READ COMMITTED;
@@ -57,6 +59,7 @@ SET LOCAL client_min_messages = warning;
 \ir upgrades/0.8.0.sql
 \ir upgrades/0.9.0.sql
 \ir upgrades/0.10.0.sql
+\ir upgrades/0.11.0.sql
 
 -- Shared helpers: the clock, argument validation, wake-up notifications
 \ir core/clock.sql
@@ -73,6 +76,8 @@ SET LOCAL client_min_messages = warning;
 \ir queue/pause.sql
 \ir queue/set_limit.sql
 \ir queue/admit.sql
+\ir queue/settings.sql
+\ir queue/history.sql
 \ir queue/bury.sql
 \ir queue/keys.sql
 \ir queue/enqueue.sql
@@ -90,6 +95,8 @@ SET LOCAL client_min_messages = warning;
 \ir queue/heartbeat.sql
 \ir queue/settle_batch.sql
 \ir queue/cancel.sql
+\ir queue/reschedule.sql
+\ir queue/replace_job.sql
 \ir queue/revive.sql
 \ir queue/discard.sql
 \ir queue/sweep_expired.sql

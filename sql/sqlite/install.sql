@@ -67,6 +67,8 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/outbox/outbox.sql
 .read sql/sqlite/queue/tables.sql
 .read sql/sqlite/queue/keys.sql
+.read sql/sqlite/queue/settings.sql
+.read sql/sqlite/queue/history.sql
 .read sql/sqlite/queue/bury.sql
 .read sql/sqlite/queue/pause.sql
 .read sql/sqlite/queue/set_limit.sql
@@ -83,6 +85,8 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/queue/heartbeat.sql
 .read sql/sqlite/queue/settle_batch.sql
 .read sql/sqlite/queue/cancel.sql
+.read sql/sqlite/queue/reschedule.sql
+.read sql/sqlite/queue/replace_job.sql
 .read sql/sqlite/queue/revive.sql
 .read sql/sqlite/queue/discard.sql
 .read sql/sqlite/queue/sweep_expired.sql

@@ -134,8 +134,10 @@ class Calls(Protocol):
     def boolean(self, name: str, /, **arguments: str | int | None) -> Call[bool]:
         """Describe the SQL call `name`, which returns true or false, such as `ack` or `cancel`."""
 
-    def for_each_job(self, name: str, queue: str, job_ids: list[int]) -> Call[list[int]]:
-        """Run `revive` or `discard` on each job, and return the IDs for which it succeeded."""
+    def for_each_job(
+        self, name: str, queue: str, job_ids: list[int], **options: int | None
+    ) -> Call[list[int]]:
+        """Make a call such as `revive` for each job, and return the IDs for which it succeeded."""
 
     def enqueue(self, queue: str, payload: str, **options: int | str) -> Call[int | None]:
         """Return the new job ID, or None for a duplicate `unique_key`. `payload` is JSON text."""
@@ -169,6 +171,7 @@ class Calls(Protocol):
         self, queue: str, job_ids: list[int], attempts: list[int | None]
     ) -> Call[int]: ...
     def get_job(self, queue: str, job_id: int) -> Call[list[Any] | None]: ...
+    def get_history(self, queue: str, job_id: int) -> Call[list[list[Any]]]: ...
     def dead_jobs(self, queue: str, n: int) -> Call[list[list[Any]]]: ...
     def enqueued(self, queue: str) -> Call[Rows]:
         """List the pending jobs for `alkstore.testing`, as (payload text, "job ID") rows."""
@@ -181,6 +184,9 @@ class Calls(Protocol):
 
     def limits(self, queue: str) -> Call[Rows]:
         """Return a (concurrency, rate, per_s) row if the queue has a limit."""
+
+    def queue_settings(self) -> Call[Rows]:
+        """Return a (queue, history_s, notice_queue) row for each queue that has a setting."""
 
     def limited_backlogs(self) -> Call[set[str]]:
         """Return the limited queues in which a claim would find a job if they had no limit."""

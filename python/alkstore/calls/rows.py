@@ -52,6 +52,12 @@ JOB_COLUMNS = (
     "serial_key",
 )
 
+# In the order of the fields of Attempt.
+ATTEMPT_COLUMNS = (
+    *("job_id", "queue", "attempt", "outcome", "error", "worker_id"),
+    *("run_at", "claimed_at", "ended_at", "payload"),
+)
+
 # In the order of the fields of Event.
 EVENT_COLUMNS = ("stream", "event_offset", "payload", "published_at", "after")
 
@@ -64,7 +70,7 @@ def to_datetime(unix_seconds: int) -> datetime:
 
 _TIMESTAMP_INDEXES: dict[tuple[str, ...], list[int]] = {
     columns: [index for index, column in enumerate(columns) if column.endswith("_at")]
-    for columns in (JOB_COLUMNS, EVENT_COLUMNS)
+    for columns in (JOB_COLUMNS, ATTEMPT_COLUMNS, EVENT_COLUMNS)
 }
 
 

@@ -14,7 +14,7 @@
 --   every 100 ms, for up to 60 seconds.
 DO $$
 DECLARE
-  brought text := '0.10.0';
+  brought text := '0.11.0';
   version text;
   stranger regrole;
   alone boolean := false;
@@ -46,45 +46,48 @@ BEGIN
       ),
       -- Every object of this version; a function once for each overload. `make lint` and a test compare it with the sources.
       object (kind, names) AS (VALUES
-        ('table', '{_activity, _consumer, _dead_job, _event, _job, _keyed_job, _lock, _paused_queue, _place, _planned_run,
-          _queue_limit, _receipt, _schedule, _schedule_detail, _setting}'::pg_catalog.name[]),
+        ('table', '{_activity, _attempt, _consumer, _dead_job, _event, _job, _keyed_job, _lock, _paused_queue, _place,
+          _planned_run, _queue_limit, _queue_setting, _receipt, _schedule, _schedule_detail, _setting}'::pg_catalog.name[]),
         ('sequence', '{_event_batch_id_seq, _job_id_seq, _place_event_offset_seq}'),
-        ('index', '{_activity_pkey, _consumer_pkey, _dead_job_died, _dead_job_pkey, _dead_job_prune, _dead_job_queue_died,
-          _event_pkey, _job_due, _job_expires, _job_pkey, _job_ready, _keyed_job_begun, _keyed_job_line, _keyed_job_pkey,
-          _keyed_job_unique, _lock_expires, _lock_pkey, _paused_queue_pkey, _place_pkey, _planned_run_pkey, _queue_limit_pkey,
-          _receipt_kept, _receipt_pkey, _schedule_detail_pkey, _schedule_pkey, _setting_pkey}'),
+        ('index', '{_activity_pkey, _attempt_done, _attempt_pkey, _attempt_prune, _consumer_pkey, _dead_job_died, _dead_job_pkey,
+          _dead_job_prune, _dead_job_queue_died, _event_pkey, _job_due, _job_expires, _job_pkey, _job_ready, _keyed_job_begun,
+          _keyed_job_line, _keyed_job_pkey, _keyed_job_unique, _lock_expires, _lock_pkey, _paused_queue_pkey, _place_pkey,
+          _planned_run_pkey, _queue_limit_pkey, _queue_setting_pkey, _receipt_kept, _receipt_pkey, _schedule_detail_pkey,
+          _schedule_pkey, _setting_pkey}'),
         ('type', '{claim_result, claimed_job, fired_schedule, settled_job, stream_event}'),
-        ('view', '{_doctor_claims, _doctor_objects, _doctor_others, _doctor_past, _doctor_queues, _doctor_rights, _doctor_server,
-          _doctor_waits, _expected_objects, _held_queues, _jobs_by_claim, _jobs_by_death, _jobs_by_due, _jobs_by_error,
-          _jobs_by_expiry, _jobs_by_id, _jobs_by_queue_death, _jobs_by_serial_key, activity, consumers, dead_jobs, doctor, jobs,
-          limit_usage, limits, locks, planned_runs, queue_stats, schedule_details, schedules, streams, workers}'),
+        ('view', '{_doctor_claims, _doctor_history, _doctor_objects, _doctor_others, _doctor_past, _doctor_queues, _doctor_rights,
+          _doctor_server, _doctor_waits, _expected_objects, _held_queues, _jobs_by_claim, _jobs_by_death, _jobs_by_due,
+          _jobs_by_error, _jobs_by_expiry, _jobs_by_id, _jobs_by_queue_death, _jobs_by_serial_key, activity, consumers, dead_jobs,
+          doctor, job_history, jobs, limit_usage, limits, locks, planned_runs, queue_settings, queue_stats, schedule_details,
+          schedules, streams, workers}'),
         ('trigger', '{_place_batch, _prune_locks}'),
         ('function', '{_acquire_lock, _add_histograms, _add_keyed, _admit, _admit, _advance_job_ids, _advance_sequence,
           _advance_stream_sequences, _alone, _backoff_s, _begin, _bury, _bury_exhausted, _cancel, _channel, _check_batch,
           _check_calendar, _check_histogram, _check_name, _check_offset, _check_option, _check_options, _check_payload,
           _check_public_name, _check_request, _check_serial, _check_ttl, _choose, _claim, _claim, _cut, _doctor_jobs,
-          _doctor_sequences, _end_keyed, _enqueue, _enqueue_keyed, _fire, _fire_keyed, _grant, _in_step, _interval_s, _is_unchecked,
-          _latest_receipt, _leave, _limit_key, _lock_to_end, _make_way, _mark_key, _mark_scope, _next_planned, _notify,
-          _notify_if_always, _now, _opens_at, _outbox_queue, _pages_read, _pick, _pick_from_mark, _pick_from_mark, _pick_merged,
-          _pick_slowly, _place_batch, _plan, _prepare_publishing, _promote, _prune_locks, _prune_receipts, _publish, _put_aside,
-          _record_admitted, _refuse_name, _rejoin, _release, _release_lock, _request_lock_pruning, _retry, _revoke_defaults,
-          _rights, _rows_read, _save_schedule, _set_mark, _settled_offset, _shorten_walk, _stop_row, _successor, _sum_up_activity,
-          _sweep_expired, _sweep_expired, _wait_for_turn, _wake, _wake_key, _write_receipt, ack, ack_batch, acquire_lock, cancel,
-          check_in, check_out, claim, claim_with_capacity, discard, enqueue, enqueue_batch, extend_calendar, fail, find_claims,
-          fire_schedules, get_job, grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker, heartbeat,
-          last_offset, lead_schedules, mute, next_due, notify, notify_default, outbox_cancel, outbox_claim,
+          _doctor_sequences, _end_keyed, _enqueue, _enqueue_keyed, _fire, _fire_keyed, _grant, _has_settings, _history_s,
+          _in_step, _interval_s, _is_unchecked, _latest_receipt, _leave, _limit_key, _lock_to_end, _make_way, _mark_key,
+          _mark_scope, _move_to, _next_planned, _notify, _notify_if_always, _now, _opens_at, _outbox_queue, _pages_read, _pick,
+          _pick_from_mark, _pick_from_mark, _pick_merged, _pick_slowly, _place_batch, _plan, _prepare_publishing, _promote,
+          _prune_locks, _prune_receipts, _publish, _put_aside, _record_admitted, _record_attempts, _refuse_name, _rejoin,
+          _release, _release_lock, _request_lock_pruning, _retry, _revoke_defaults, _rights, _rows_read, _save_schedule,
+          _send_notices, _set_mark, _settled_offset, _shorten_walk, _stop_row, _successor, _sum_up_activity, _sweep_expired,
+          _sweep_expired, _wait_for_turn, _wake, _wake_key, _write_receipt, ack, ack_batch, acquire_lock, cancel, check_in,
+          check_out, claim, claim_with_capacity, discard, enqueue, enqueue_batch, extend_calendar, fail, find_claims,
+          fire_schedules, get_history, get_job, grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker,
+          heartbeat, last_offset, lead_schedules, mute, next_due, notify, notify_default, outbox_cancel, outbox_claim,
           outbox_claim_with_capacity, outbox_enqueue, outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause,
-          payload_limit, publish, publish_batch, read_stream, release, release, release_lock, renew_lock, resign_schedules, resume,
-          retry, revive, revoke_all, save_offset, schedule, set_limit, set_notify_default, set_payload_limit, set_schedule,
-          settle_batch, subscribe, sweep_expired, sweep_expired, trigger_schedule, trim_stream, unschedule, unsubscribe, version,
-          wake_channel}')),
+          payload_limit, publish, publish_batch, read_stream, release, release, release_lock, renew_lock, replace_job, reschedule,
+          resign_schedules, resume, retry, revive, revoke_all, save_offset, schedule, set_dead_notice, set_history, set_limit,
+          set_notify_default, set_payload_limit, set_schedule, settle_batch, subscribe, sweep_expired, sweep_expired,
+          trigger_schedule, trim_stream, unschedule, unsubscribe, version, wake_channel}')),
       -- The tables with user data, and the version that added each.
       data (name, holds, since) AS (VALUES
         ('_job', 'jobs', '{0,1}'::int[]), ('_dead_job', 'dead jobs', '{0,1}'), ('_schedule', 'schedules', '{0,1}'),
         ('_keyed_job', 'job keys', '{0,3}'), ('_paused_queue', 'paused queues', '{0,3}'), ('_event', 'events', '{0,3}'),
         ('_place', 'event offsets', '{0,3}'), ('_consumer', 'consumer offsets', '{0,3}'), ('_setting', 'settings', '{0,5}'),
         ('_queue_limit', 'queue limits', '{0,8}'), ('_schedule_detail', 'schedule options', '{0,10}'),
-        ('_planned_run', 'planned runs', '{0,10}'))
+        ('_planned_run', 'planned runs', '{0,10}'), ('_queue_setting', 'queue settings', '{0,11}'), ('_attempt', 'history', '{0,11}'))
       SELECT
         v.version, v.is_router,
         (SELECT pg_catalog.json_object_agg(o.kind, o.names) FROM object o) AS expected,

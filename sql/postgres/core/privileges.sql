@@ -111,8 +111,8 @@ LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT alkstore._revoke_defaults(grant_producer.role); SELECT alkstore._grant(grant_producer.role, 'producer') $$;
 COMMENT ON FUNCTION alkstore.grant_producer(text) IS
 'Allows `role` to enqueue jobs and to publish events and messages. It grants `enqueue`, `enqueue_batch`,
-`outbox_enqueue`, `publish`, `publish_batch`, `notify`, `payload_limit` and `version`. Only the owner of the schema
-can call this function.
+`replace_job`, `outbox_enqueue`, `publish`, `publish_batch`, `notify`, `payload_limit` and `version`. Only the owner
+of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_producer(''example_app'');';
@@ -122,11 +122,11 @@ LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT alkstore._revoke_defaults(grant_worker.role); SELECT alkstore._grant(grant_worker.role, 'worker') $$;
 COMMENT ON FUNCTION alkstore.grant_worker(text) IS
 'Allows `role` to process jobs, use locks and consume streams. It grants `claim`, `claim_with_capacity`,
-`find_claims`, `heartbeat`, `ack`, `ack_batch`, `retry`, `release`, `fail`, `settle_batch`, `get_job`, `next_due`,
-`wake_channel`, `mute`, `sweep_expired`, `outbox_claim`, `outbox_claim_with_capacity`, `outbox_get_job`,
+`find_claims`, `heartbeat`, `ack`, `ack_batch`, `retry`, `release`, `fail`, `settle_batch`, `get_job`, `get_history`,
+`next_due`, `wake_channel`, `mute`, `sweep_expired`, `outbox_claim`, `outbox_claim_with_capacity`, `outbox_get_job`,
 `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`, `last_offset`,
-`save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits` and `limit_usage`. Only the
-owner of the schema can call this function.
+`save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits`, `limit_usage` and
+`queue_settings`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_worker(''example_app'');';
@@ -158,8 +158,8 @@ LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT alkstore._revoke_defaults(grant_operator.role); SELECT alkstore._grant(grant_operator.role, 'operator') $$;
 COMMENT ON FUNCTION alkstore.grant_operator(text) IS
 'Gives `role` the privileges of a producer, worker, scheduler and viewer. It also grants `cancel`, `outbox_cancel`,
-`revive`, `discard`, `pause`, `resume`, `set_limit`, `unsubscribe`, `set_payload_limit`, `notify_default` and
-`set_notify_default`. Only the owner of the schema can call this function.
+`reschedule`, `revive`, `discard`, `pause`, `resume`, `set_limit`, `set_history`, `set_dead_notice`, `unsubscribe`,
+`set_payload_limit`, `notify_default` and `set_notify_default`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_operator(''example_app'');';

@@ -15,6 +15,7 @@ BEGIN
   FOR part IN
     SELECT p.relation, p.change FROM (VALUES
       ('_activity', '_pkey', 'ADD PRIMARY KEY (worker_id, minute, queue)'),
+      ('_attempt', '_pkey', 'ADD PRIMARY KEY (job_id, attempt)'),
       ('_consumer', '_pkey', 'ADD PRIMARY KEY (stream, name)'),
       ('_dead_job', '_pkey', 'ADD PRIMARY KEY (id)'),
       ('_event', '_pkey', 'ADD PRIMARY KEY (batch_id, position)'),
@@ -25,6 +26,7 @@ BEGIN
       ('_place', '_pkey', 'ADD PRIMARY KEY (stream, event_offset)'),
       ('_planned_run', '_pkey', 'ADD PRIMARY KEY (name, run_at)'),
       ('_queue_limit', '_pkey', 'ADD PRIMARY KEY (queue)'),
+      ('_queue_setting', '_pkey', 'ADD PRIMARY KEY (queue)'),
       ('_receipt', '_pkey', 'ADD PRIMARY KEY (instance, queue, request)'),
       ('_schedule', '_pkey', 'ADD PRIMARY KEY (name)'),
       ('_schedule_detail', '_pkey', 'ADD PRIMARY KEY (name)'),

@@ -123,7 +123,11 @@ BEGIN
       ('{0,10,0}', 'SELECT ON', '_held_queues', '{queue_stats}'),
       ('{0,10,0}', 'SELECT ON', '_jobs_by_error', '{dead_jobs}'),
       ('{0,10,0}', 'SELECT ON', '_schedule_detail', '{_schedule}'),
-      ('{0,10,0}', 'SELECT ON', '_planned_run', '{_schedule}')
+      ('{0,10,0}', 'SELECT ON', '_planned_run', '{_schedule}'),
+      ('{0,11,0}', 'SELECT ON', 'queue_settings', '{claim,outbox_claim,queue_stats}'),
+      ('{0,11,0}', 'SELECT ON', 'job_history', '{jobs}'),
+      ('{0,11,0}', 'SELECT ON', '_queue_setting', '{_job}'),
+      ('{0,11,0}', 'SELECT ON', '_attempt', '{_job}')
     ) n (since, privilege, item, held) ON g.name = ANY (n.held)
     WHERE g.privilege IN ('SELECT', 'EXECUTE') AND current_setting('alkstore.upgrade_from')::int[] < n.since
   LOOP

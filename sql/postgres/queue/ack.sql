@@ -1,9 +1,9 @@
 -- ack and ack_batch delete completed jobs, provided that their claims are still valid.
 --
--- Changes: _job. For a job with a serial_key, also _keyed_job and the next job of that key.
+-- Changes: _job. For a job with a serial_key, also _keyed_job and the next job of that key. With history, also _attempt.
 -- Locks: the job's row in _job, then for a serial_key its row in _keyed_job and the next job (keys.sql). Waits for each.
 --   ack_batch locks the jobs without a serial_key or a slot (admit.sql) in ID order, then the others in ID order, and then
---   their keys and next jobs.
+--   their keys and next jobs. With history, it first locks all of the jobs in ID order.
 
 CREATE OR REPLACE FUNCTION alkstore.ack(queue text, job_id bigint, attempt bigint) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -11,8 +11,20 @@ SET enable_seqscan = off
 AS $$
 DECLARE
   moment timestamptz := alkstore._now();
+  keep_s bigint;
 BEGIN
   queue := alkstore._check_name('queue', queue);
+  IF alkstore._has_settings() THEN
+    keep_s := alkstore._history_s(queue);
+    IF keep_s IS NOT NULL THEN
+      PERFORM alkstore._record_attempts(
+        ARRAY(
+          SELECT j.id FROM alkstore._job j
+          WHERE j.id = ack.job_id AND j.queue = ack.queue AND j.attempts = ack.attempt AND j.claim_expires_at >= moment
+          FOR UPDATE),
+        'done', NULL, moment, NULL, keep_s);
+    END IF;
+  END IF;
   -- A unique_key needs no cleanup here, because the first claim removed it from _keyed_job.
   DELETE FROM alkstore._job j
   WHERE j.id = ack.job_id AND j.queue = ack.queue AND j.attempts = ack.attempt AND j.claim_expires_at >= moment
@@ -51,6 +63,7 @@ DECLARE
   accepted bigint;
   ended bigint[];
   had_slot boolean;
+  keep_s bigint;
 BEGIN
   queue := alkstore._check_name('queue', queue);
   IF ack_batch.job_ids IS NULL THEN
@@ -62,7 +75,22 @@ BEGIN
       USING ERRCODE = 'AK003',
             HINT = format('Their lengths are %s and %s.', cardinality(ack_batch.job_ids), cardinality(ack_batch.attempts));
   END IF;
-  -- All three statements scan the primary key in ID order, so two batches with the same jobs cannot deadlock.
+  IF alkstore._has_settings() THEN
+    keep_s := alkstore._history_s(queue);
+    IF keep_s IS NOT NULL THEN
+      PERFORM alkstore._record_attempts(
+        ARRAY(
+          SELECT j.id FROM alkstore._job j
+          WHERE j.id = ANY (ack_batch.job_ids) AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
+            AND (
+              j.attempts = common_attempt
+              OR (j.id, j.attempts) IN (SELECT unnest(ack_batch.job_ids), unnest(ack_batch.attempts))
+              OR j.id IN (SELECT g.id FROM unnest(ack_batch.job_ids, ack_batch.attempts) g (id, attempt) WHERE g.attempt IS NULL))
+          FOR UPDATE),
+        'done', NULL, moment, NULL, keep_s);
+    END IF;
+  END IF;
+  -- All statements scan the primary key in ID order, so two batches with the same jobs cannot deadlock.
   IF common_attempt IS NOT NULL AND last_id::numeric - first_id < least(cardinality(job_ids), 1000)  -- bigint could overflow
     AND first_id <= ALL (job_ids) AND last_id >= ALL (job_ids)
   THEN

@@ -1,12 +1,36 @@
 -- _bury moves jobs to the dead-letter queue, for claim, retry, fail, sweep_expired and an enqueue with a unique_key.
 --
--- Changes: _job and _dead_job. For jobs with keys, also _keyed_job and the next job of each serial_key.
+-- Changes: _job and _dead_job. For jobs with keys, also _keyed_job and the next job of each serial_key. The queue's settings
+--   (settings.sql) can add records to _attempt and notices to _job.
 -- Locks: the caller has already locked the rows in _job. _leave (keys.sql) then locks their rows in _keyed_job and the next job of
 --   each serial_key, and waits for them.
 
+-- Enqueues a notice for each of these dead jobs. A notice is recognized by the form of its payload, which needs no column and
+-- survives a revive.
+CREATE OR REPLACE FUNCTION alkstore._send_notices(dead_ids bigint[], notice_queue text) RETURNS void
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  notice text;
+BEGIN
+  FOREACH notice IN ARRAY ARRAY(
+    SELECT format(
+      '{"queue":%s,"job_id":%s,"last_error":%s,"died_at":%s}',
+      to_json(d.queue), d.id, to_json(d.last_error), date_part('epoch', d.died_at)::bigint)
+    FROM alkstore._dead_job d
+    WHERE d.id = ANY ((SELECT dead_ids)::bigint[]) AND d.payload::text NOT LIKE '{"queue":"%","job_id":%,"last_error":"%","died_at":%}'
+    ORDER BY d.id)
+  LOOP
+    PERFORM alkstore._enqueue(notice_queue, notice::json, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL);
+  END LOOP;
+END $$;
+
 -- Returns the number of jobs moved. One statement deletes and inserts them, so a job is always in exactly one of the two tables.
 -- `last_error` is the reason that the job died. `error` is the message that was passed to retry, and is stored as retry_error.
-CREATE OR REPLACE FUNCTION alkstore._bury(ids bigint[], last_error text, moment timestamptz, error text DEFAULT NULL) RETURNS bigint
+-- The jobs belong to one queue. `is_valid` is true if the caller has accepted their claims, which then cannot count as lapsed.
+CREATE OR REPLACE FUNCTION alkstore._bury(
+  ids bigint[], last_error text, moment timestamptz, error text DEFAULT NULL, is_valid boolean DEFAULT false)
+RETURNS bigint
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
@@ -15,6 +39,9 @@ DECLARE
   freed_queue text;  -- set if one of the jobs had a slot (admit.sql)
   taken bigint[];
   replacements bigint[];
+  queue_name text;
+  keep_s bigint;
+  notice_queue text;
 BEGIN
   IF cardinality(ids) = 0 THEN
     RETURN 0::bigint;
@@ -25,6 +52,13 @@ BEGIN
   IF cardinality(taken) > 0 THEN
     PERFORM alkstore._advance_job_ids();
     replacements := ARRAY(SELECT nextval('alkstore._job_id_seq'::regclass) FROM unnest(taken));
+  END IF;
+  IF alkstore._has_settings() THEN
+    queue_name := (SELECT j.queue FROM alkstore._job j WHERE j.id = ids[1]);
+    SELECT s.history_s, s.notice_queue INTO keep_s, notice_queue FROM alkstore._queue_setting s WHERE s.queue = queue_name;
+    IF keep_s IS NOT NULL THEN
+      PERFORM alkstore._record_attempts(ids, 'dead', last_error, moment, CASE WHEN NOT is_valid THEN moment END, keep_s);
+    END IF;
   END IF;
   WITH gone AS (
     DELETE FROM alkstore._job j WHERE j.id = ANY (ids) RETURNING j.*
@@ -49,6 +83,10 @@ BEGIN
   END IF;
   IF keyed IS NOT NULL THEN
     PERFORM alkstore._leave(keyed);
+  END IF;
+  IF notice_queue IS NOT NULL THEN
+    PERFORM alkstore._send_notices(
+      ARRAY(SELECT coalesce(replacements[array_position(taken, i.id)], i.id) FROM unnest(ids) i (id)), notice_queue);
   END IF;
   RETURN buried;
 END $$;

@@ -1,13 +1,24 @@
 -- cancel deletes a pending or processing job. A worker that has claimed the job loses its claim.
 --
--- Changes: _job. For a job with keys, also _keyed_job and the next job of its serial_key.
+-- Changes: _job. For a job with keys, also _keyed_job and the next job of its serial_key. With history, also _attempt.
 -- Locks: the job's row in _job, then its row in _keyed_job and the next job of its serial_key (keys.sql). Waits for each.
 
 -- Implements cancel and outbox_cancel. The caller validates the queue name.
 CREATE OR REPLACE FUNCTION alkstore._cancel(queue text, job_id bigint) RETURNS boolean
 LANGUAGE plpgsql VOLATILE
 AS $$
+DECLARE
+  keep_s bigint := CASE WHEN alkstore._has_settings() THEN alkstore._history_s(queue) END;
+  moment timestamptz;
 BEGIN
+  IF keep_s IS NOT NULL THEN
+    PERFORM FROM alkstore._job j WHERE j.id = _cancel.job_id AND j.queue = _cancel.queue FOR UPDATE;
+    IF NOT FOUND THEN
+      RETURN false;
+    END IF;
+    moment := alkstore._now();
+    PERFORM alkstore._record_attempts(ARRAY[job_id], 'cancelled', NULL, moment, moment, keep_s);
+  END IF;
   DELETE FROM alkstore._job j
   WHERE j.id = _cancel.job_id AND j.queue = _cancel.queue AND coalesce(j.unique_key, j.serial_key) IS NULL AND j.slot IS NULL;
   IF FOUND THEN

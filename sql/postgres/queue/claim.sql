@@ -1,6 +1,7 @@
 -- claim leases up to n ready jobs to a worker, each for its own visibility timeout.
 --
--- Changes: _job. The slow paths can also change _keyed_job and _dead_job. On a limited queue, also _queue_limit.
+-- Changes: _job. The slow paths can also change _keyed_job and _dead_job. On a limited queue, also _queue_limit. With
+--   history, a lapsed claim is recorded in _attempt.
 -- Locks: rows of _job in claim order, then rows of _keyed_job. Locked rows are skipped, so claims do not wait for each other,
 --   except for 1 ms at a time when two of them start the same serial_key (choose.sql). On a limited queue, claims first take
 --   turns on an advisory lock (admit.sql).
@@ -135,6 +136,7 @@ DECLARE
   limit_row tid;  -- NULL on a queue without limits
   held bigint[];  -- the jobs that count toward a concurrency limit, or NULL without one
   reason text;  -- why the claim returns fewer than n jobs
+  keep_s bigint;
 BEGIN
   worker_id := alkstore._check_name('worker_id', worker_id);
   IF instance IS NOT NULL OR request IS NOT NULL THEN
@@ -231,6 +233,15 @@ BEGIN
   epoch_s := date_part('epoch', moment);  -- Citus rejects the sum of an interval and a column in an UPDATE
   IF limit_row IS NOT NULL THEN
     PERFORM alkstore._record_admitted(queue, moment, held, picked, limit_row);
+  END IF;
+  IF 1 < ANY (new_attempts) AND alkstore._has_settings() THEN
+    keep_s := alkstore._history_s(queue);
+    IF keep_s IS NOT NULL THEN
+      -- A picked job that has a claim has lapsed, even if the clock has been set back since.
+      PERFORM alkstore._record_attempts(
+        ARRAY(SELECT j.id FROM alkstore._job j WHERE j.ctid = ANY (row_ids) AND (j.expires_at IS NULL OR j.expires_at >= moment)),
+        'lapsed', NULL, moment, 'infinity', keep_s);
+    END IF;
   END IF;
   RETURN QUERY
   UPDATE alkstore._job j SET

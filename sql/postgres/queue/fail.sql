@@ -1,6 +1,6 @@
 -- fail moves a claimed job to the dead-letter queue, even if it has attempts left.
 --
--- Changes: _job and _dead_job. For a job with a serial_key, also _keyed_job and the next job of that key.
+-- Changes: the tables that _bury changes (bury.sql).
 -- Locks: the job's row in _job, then the locks of _bury (bury.sql). Waits for each.
 
 CREATE OR REPLACE FUNCTION alkstore.fail(queue text, job_id bigint, attempt bigint, error text DEFAULT NULL) RETURNS boolean
@@ -17,7 +17,7 @@ BEGIN
     WHERE j.id = fail.job_id AND j.queue = fail.queue AND j.attempts = fail.attempt AND j.claim_expires_at >= moment
     FOR UPDATE);
   moment := alkstore._now();  -- the lock may have involved a wait, and the retention period starts after it
-  RETURN 1 = alkstore._bury(ids, coalesce(alkstore._cut(fail.error), 'failed'), moment);
+  RETURN 1 = alkstore._bury(ids, coalesce(alkstore._cut(fail.error), 'failed'), moment, NULL, true);
 END $$;
 COMMENT ON FUNCTION alkstore.fail(text, bigint, bigint, text) IS
 'Moves a claimed job to the dead-letter queue immediately, even if it has attempts left.

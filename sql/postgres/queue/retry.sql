@@ -1,6 +1,6 @@
 -- retry records a failed attempt and makes the job pending again after a delay. A job with no attempts left is dead-lettered.
 --
--- Changes: _job. If the job is dead-lettered, also the tables that _bury changes (bury.sql).
+-- Changes: _job, and _attempt with history. If the job is dead-lettered, also the tables that _bury changes (bury.sql).
 -- Locks: the job's row in _job, then the locks of _bury if the job is dead-lettered. Waits for each.
 
 -- Returns the backoff in seconds after a failed attempt: a random value from half to all of min(3600, base * 2^(attempt - 1)).
@@ -25,10 +25,15 @@ DECLARE
   moment timestamptz := alkstore._now();  -- the lock may have involved a wait, and the delay starts after it
   cut_error text := alkstore._cut(error);
   due timestamptz;
+  keep_s bigint;
 BEGIN
   IF used >= max_attempts THEN
-    PERFORM alkstore._bury(ARRAY[job_id], coalesce(cut_error, 'max attempts exceeded'), moment, cut_error);
+    PERFORM alkstore._bury(ARRAY[job_id], coalesce(cut_error, 'max attempts exceeded'), moment, cut_error, true);
     RETURN true;
+  END IF;
+  keep_s := CASE WHEN alkstore._has_settings() THEN alkstore._history_s(queue) END;
+  IF keep_s IS NOT NULL THEN
+    PERFORM alkstore._record_attempts(ARRAY[job_id], 'retried', cut_error, moment, NULL, keep_s);
   END IF;
   due := moment + make_interval(secs => coalesce(delay_s, alkstore._backoff_s(backoff_base_s, used)));
   UPDATE alkstore._job j SET

@@ -90,6 +90,7 @@ DECLARE
   item record;
   job record;
   valid_at timestamptz;
+  keep_s bigint;
 BEGIN
   queue := alkstore._check_name('queue', queue);
   IF job_ids IS NULL OR attempts IS NULL THEN
@@ -121,6 +122,12 @@ BEGIN
           FROM unnest(job_ids, attempts) WITH ORDINALITY u (job_id, attempt, position)) i
         WHERE i.listing > 1
           OR ((i.job_id, i.attempt) IN (SELECT j.id, j.attempts FROM alkstore._job j WHERE j.id = ANY (ending.locked))) IS NOT TRUE);
+    END IF;
+    IF alkstore._has_settings() THEN
+      keep_s := alkstore._history_s(queue);
+      IF keep_s IS NOT NULL THEN
+        PERFORM alkstore._record_attempts(ending.locked, 'done', NULL, moment, NULL, keep_s);
+      END IF;
     END IF;
     DELETE FROM alkstore._job j WHERE j.ctid = ANY (ending.row_ids);
     IF ending.has_successor THEN

@@ -24,6 +24,8 @@ BEGIN
     WHEN 'idle' THEN RAISE(ABORT, 'AK003 invalid_option: idle must be 0 or 1')
     WHEN 'peek' THEN RAISE(ABORT, 'AK003 invalid_option: peek must be 0 or 1')
     WHEN 'request' THEN RAISE(ABORT, 'AK003 invalid_option: request must be a whole number of at least 1')
+    WHEN 'keep_s' THEN RAISE(ABORT, 'AK003 invalid_option: keep_s must be a whole number from 1 to 2147483647')
+    WHEN 'max_delay_s' THEN RAISE(ABORT, 'AK003 invalid_option: max_delay_s must be a whole number from 0 to 2147483647')
     WHEN 'ttl_s' THEN RAISE(ABORT, 'AK003 invalid_option: ttl_s must be a whole number from 1 to 2147483647')
   END;
 END;

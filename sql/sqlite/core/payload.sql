@@ -41,7 +41,7 @@ END;
 -- everything else to __alkstore_refuse_payload.
 --
 -- A REAL payload needs care. JavaScript drivers bind every number as REAL, and SQLite's own conversion to text appends '.0' and
--- may keep only 15 digits. SQLite has no SQL-defined functions, so enqueue, schedule, publish and notify each repeat one
+-- may keep only 15 digits. SQLite has no SQL-defined functions, so each call that takes a payload repeats one
 -- expression, which prints:
 -- - a whole number as an integer,
 -- - a short decimal with 15 digits. Scaling by a power of ten, rounding and dividing proves that 15 are enough, because IEEE

@@ -7,7 +7,9 @@
 -- the IDs of recent jobs that have already been acked. GROUP BY NULL yields no row if there is nothing to repair.
 INSERT INTO main.sqlite_sequence (name, seq)
 SELECT 'alkstore_enqueue', max(id) + 1000000
-FROM (SELECT max(id) AS id FROM main.__alkstore_job_2 UNION ALL SELECT max(id) FROM main.__alkstore_dead_job)
+FROM (
+  SELECT max(id) AS id FROM main.__alkstore_job_2 UNION ALL SELECT max(id) FROM main.__alkstore_dead_job
+  UNION ALL SELECT max(job_id) FROM main.__alkstore_attempt)
 WHERE id IS NOT NULL AND NOT EXISTS (SELECT 1 FROM main.sqlite_sequence WHERE name = 'alkstore_enqueue')
 GROUP BY NULL;
 

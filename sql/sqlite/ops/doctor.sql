@@ -23,6 +23,7 @@
 -- - `errors` groups the dead jobs by the first line of their error. `is_over` marks those that are more than a minute past
 --   their retention period.
 -- - `dead` merges the errors of each group. Finding a job's group is slow, so it is done for only one job of each row of `errors`.
+-- - `recorded` lists the queues that have history. The history can be large, so it reads only one index entry for each.
 -- - `found` has one branch per check. Its thresholds are in seconds, and docs/contract.md lists them. If a finding has a
 --   `since`, the final SELECT puts the elapsed time ("2 minutes") in front of its detail.
 --
@@ -82,6 +83,12 @@ dead AS MATERIALIZED (
   FROM errors
   GROUP BY queue, is_over, (SELECT g.error_group FROM __alkstore_jobs_by_error g WHERE g.job_id = errors.job_id)
 ),
+recorded(queue) AS (
+  SELECT min(queue) FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
+  UNION ALL
+  SELECT (SELECT min(a.queue) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue > r.queue)
+  FROM recorded r WHERE r.queue IS NOT NULL
+),
 found(severity, finding, subject, since, detail, remedy) AS (
   SELECT
     'critical', 'wrong clock', '__alkstore_clock', NULL,
@@ -132,6 +139,16 @@ found(severity, finding, subject, since, detail, remedy) AS (
     UNION ALL
     SELECT 'notice', 'unpruned', queue, sum(jobs) || iif(sum(jobs) = 1, ' dead job is', ' dead jobs are') || ' past the retention period'
     FROM dead WHERE is_over GROUP BY queue)
+  UNION ALL
+  SELECT
+    'warning', 'unpruned history', queue, since, 'past its retention period: nothing is deleting the history of this queue',
+    'INSERT INTO alkstore_sweep_expired'
+      || iif(queue GLOB '__alkstore_outbox_*', '(outbox) VALUES (substr(%quoted, 19));', '(queue) VALUES (%quoted);')
+      || '  -- then sweep the queue regularly'
+  FROM (
+    SELECT queue, (SELECT min(a.prune_at) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue = r.queue) AS since
+    FROM recorded r), __alkstore_clock
+  WHERE since < now - 600
   UNION ALL
   SELECT
     'warning', 'dead letters', queue, NULL,

@@ -5,12 +5,14 @@
 -- - `error`: the message given to alkstore_retry, stored as retry_error. NULL keeps the previous one.
 --
 -- Changes: moves a row from __alkstore_job_2 to __alkstore_dead_job, and clears the job's queue in __alkstore_key, which
--- unblocks the next job with the same serial_key (see keys.sql). A large payload stays in __alkstore_payload.
+-- unblocks the next job with the same serial_key (see keys.sql). A large payload stays in __alkstore_payload. The queue's settings
+-- (settings.sql) can add a record to __alkstore_attempt and a notice to __alkstore_job_2.
 CREATE VIEW IF NOT EXISTS __alkstore_bury(id, last_error, died_at, error) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_bury_call INSTEAD OF INSERT ON __alkstore_bury
 WHEN NEW.id IS NOT NULL
 BEGIN
+  INSERT INTO __alkstore_record_attempt(id, outcome, error) VALUES (NEW.id, 'dead', NEW.last_error);
   INSERT INTO __alkstore_dead_job (
     id, queue, payload, priority, attempts, released, max_attempts, visibility_timeout_s, backoff_base_s,
     dead_letter_retention_s, created_at, run_at, expires_at, worker_id, claimed_at, claim_expires_at,
@@ -24,4 +26,27 @@ BEGIN
   WHERE j.id = NEW.id;
   UPDATE __alkstore_key SET queue = NULL WHERE id = NEW.id;
   DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
+  INSERT INTO __alkstore_send_notice(id) VALUES (NEW.id);
+END;
+
+-- Enqueues a notice for the dead job `id`, if its queue sends notices. A notice is recognized by the form of its payload, which
+-- needs no column and survives a revive.
+--
+-- Only an insert into alkstore_enqueue can draw a job ID. If an enqueue has caused the death and recursive_triggers is off, that
+-- table's trigger does not fire again, and the row stays. The last two statements then do the trigger's work.
+CREATE VIEW IF NOT EXISTS __alkstore_send_notice(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_send_notice_call INSTEAD OF INSERT ON __alkstore_send_notice
+WHEN EXISTS (SELECT 1 FROM __alkstore_queue_setting)
+BEGIN
+  INSERT INTO alkstore_enqueue(queue, payload)
+  SELECT s.notice_queue, json_object('queue', d.queue, 'job_id', d.id, 'last_error', d.last_error, 'died_at', d.died_at)
+  FROM __alkstore_dead_job d CROSS JOIN __alkstore_queue_setting s ON s.queue = d.queue
+  WHERE d.id = NEW.id AND s.notice_queue IS NOT NULL
+    AND coalesce(d.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = d.id))
+      NOT GLOB '{"queue":"*","job_id":*,"last_error":"*","died_at":*}';
+  INSERT INTO __alkstore_job_2 (
+    id, queue, payload, priority, max_attempts, visibility_timeout_s, backoff_base_s, created_at, run_at, ready, due_at)
+  SELECT e.job_id, e.queue, e.payload, 0, 3, 300, 5, c.now, c.now, 1, 0 FROM alkstore_enqueue e, __alkstore_clock c;
+  DELETE FROM alkstore_enqueue WHERE job_id > 0;
 END;

@@ -17,7 +17,8 @@
 --   INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('emails', 'worker-1', 10)
 --   RETURNING (SELECT jobs FROM alkstore_claimed_json);
 
--- Changes: __alkstore_job_2 and __alkstore_claimed. Dead-lettering a job also changes __alkstore_dead_job and __alkstore_key.
+-- Changes: __alkstore_job_2 and __alkstore_claimed. Dead-lettering a job also changes the tables of bury.sql. With history, a
+-- lapsed claim is recorded in __alkstore_attempt.
 --
 -- alkstore_claim validates the arguments and calls __alkstore_claim, which reads the first n entries of the _ready index and
 -- calls __alkstore_take for each. The write lock keeps other claims out, so there are no locked rows to skip.
@@ -118,7 +119,8 @@ BEGIN
 END;
 
 -- Leases the job `id` to a worker and adds it to the result. The job moves to the _due index, where a later claim finds it if
--- the lease expires. A claim_expires_at that is already set belongs to an expired lease, which is recorded in `lapsed`.
+-- the lease expires. A claim_expires_at that is already set belongs to an expired lease. That case is rare, so it is left to
+-- __alkstore_take_over, and RAISE(IGNORE) ends the trigger before that call for all other jobs.
 CREATE VIEW IF NOT EXISTS __alkstore_take(id, worker_id, now) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_take_call INSTEAD OF INSERT ON __alkstore_take
@@ -130,8 +132,26 @@ BEGIN
     attempts = attempts + 1,
     claim_expires_at = NEW.now + visibility_timeout_s,
     ready = 0,
+    due_at = NEW.now + visibility_timeout_s + 1
+  WHERE id = NEW.id AND claim_expires_at IS NULL;
+  SELECT RAISE(IGNORE) WHERE changes() = 1;
+  INSERT INTO __alkstore_take_over(id, worker_id, now) VALUES (NEW.id, NEW.worker_id, NEW.now);
+END;
+
+-- Leases a job whose last lease has expired, and records that in the history and in `lapsed`.
+CREATE VIEW IF NOT EXISTS __alkstore_take_over(id, worker_id, now) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_take_over_call INSTEAD OF INSERT ON __alkstore_take_over
+BEGIN
+  INSERT INTO __alkstore_record_attempt(id, outcome) VALUES (NEW.id, 'lapsed');
+  UPDATE __alkstore_job_2 SET
+    worker_id = NEW.worker_id,
+    claimed_at = NEW.now,
+    attempts = attempts + 1,
+    claim_expires_at = NEW.now + visibility_timeout_s,
+    ready = 0,
     due_at = NEW.now + visibility_timeout_s + 1,
-    lapsed = lapsed OR claim_expires_at IS NOT NULL
+    lapsed = 1
   WHERE id = NEW.id;
 END;
 

@@ -27,6 +27,7 @@ BEGIN
   INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
+  INSERT INTO __alkstore_record_attempt(id, outcome) VALUES (NEW.job_id, 'done');
   DELETE FROM __alkstore_key WHERE id = NEW.job_id;
   DELETE FROM __alkstore_job_2 WHERE id = NEW.job_id;
   DELETE FROM __alkstore_payload WHERE id = NEW.job_id;
