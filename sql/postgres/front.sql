@@ -341,6 +341,8 @@ SELECT
       USING ERRCODE = 'AK003', HINT = 'Use the queue itself, or route both names to one shard in alkstore_front.shard.';
   END IF;
   answer := %s$$
+          WHEN c.name = 'add_children' THEN $$RAISE EXCEPTION 'invalid_option: a router does not support batches, because its calls share no transaction'
+    USING ERRCODE = 'AK003', HINT = 'Connect to the shard that has the queues of the parent and its children.'$$
           WHEN c.name = 'payload_limit' THEN 'answer := (SELECT min(a) FROM %s a)'
           WHEN c.route IS NULL AND c.shape = 'value' THEN 'answer := (SELECT bool_or(a) FROM %s a)'
           WHEN c.shape = 'value' THEN 'answer := %s'
@@ -385,7 +387,8 @@ BEGIN
     UNION ALL
     SELECT format('GRANT SELECT ON alkstore.%I TO %s', n.name, CASE had.grantee WHEN 0 THEN 'PUBLIC' ELSE had.grantee::regrole::text END)
     FROM had JOIN (VALUES
-      ('_held_queues', 'queue_stats'), ('_jobs_by_error', 'dead_jobs'), ('job_history', 'jobs'), ('queue_settings', 'queue_stats'),
+      ('_held_queues', 'queue_stats'), ('_jobs_by_error', 'dead_jobs'), ('job_history', 'jobs'), ('child_jobs', 'jobs'),
+      ('queue_settings', 'queue_stats'),
       ('queue_settings', 'claim'), ('queue_settings', 'outbox_claim')) n (name, held) ON n.held = ANY (had.names)
     WHERE n.name <> ALL (known)
     UNION ALL

@@ -24,6 +24,7 @@
 --   alkstore.sweep_expired('emails')                   dead-letters expired jobs and deletes old dead jobs
 --   alkstore.revive / discard('emails', job_id)        retries or deletes a dead job
 --   alkstore.pause / resume('emails')                  stops or resumes claims on the queue
+--   alkstore.add_children('reports', 7, 'parts', ids)  makes job 7 wait until those jobs have ended
 --   alkstore.reschedule, replace_job(…)                changes when a pending job is due, or its payload
 --   alkstore.set_history, set_dead_notice(…)           records a queue's attempts, or reports its dead jobs
 --   alkstore.schedule('digest', '@every 1h', 'emails', '{}'), fire_schedules()     enqueues a job periodically
@@ -78,6 +79,7 @@ SET LOCAL client_min_messages = warning;
 \ir queue/admit.sql
 \ir queue/settings.sql
 \ir queue/history.sql
+\ir queue/children.sql
 \ir queue/bury.sql
 \ir queue/keys.sql
 \ir queue/enqueue.sql

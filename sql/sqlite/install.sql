@@ -69,6 +69,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/queue/keys.sql
 .read sql/sqlite/queue/settings.sql
 .read sql/sqlite/queue/history.sql
+.read sql/sqlite/queue/children.sql
 .read sql/sqlite/queue/bury.sql
 .read sql/sqlite/queue/pause.sql
 .read sql/sqlite/queue/set_limit.sql

@@ -176,6 +176,15 @@ class Calls(Protocol):
     def enqueued(self, queue: str) -> Call[Rows]:
         """List the pending jobs for `alkstore.testing`, as (payload text, "job ID") rows."""
 
+    def add_children(
+        self, queue: str, job_id: int, child_queue: str, child_ids: list[int | None]
+    ) -> Call[bool]: ...
+    def children(self, parent_id: int) -> Call[Rows]:
+        """Return the parent's rows of child_jobs as (job_id, queue, outcome), in order of ID."""
+
+    def count_children(self, parent_id: int) -> Call[Sequence[int]]:
+        """Return the numbers of the parent's remaining, dead and cancelled children."""
+
     def sweep_expired(self, queue: str, n: int | None) -> Call[tuple[int, int]]:
         """Return the numbers of expired and pruned jobs."""
 

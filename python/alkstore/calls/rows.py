@@ -58,6 +58,11 @@ ATTEMPT_COLUMNS = (
     *("run_at", "claimed_at", "ended_at", "payload"),
 )
 
+# In the order of the fields of Progress.
+CHILD_COUNTS = """
+    count(*) FILTER (WHERE outcome IS NULL), count(*) FILTER (WHERE outcome = 'dead'),
+    count(*) FILTER (WHERE outcome = 'cancelled')"""
+
 # In the order of the fields of Event.
 EVENT_COLUMNS = ("stream", "event_offset", "payload", "published_at", "after")
 

@@ -111,8 +111,8 @@ LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT alkstore._revoke_defaults(grant_producer.role); SELECT alkstore._grant(grant_producer.role, 'producer') $$;
 COMMENT ON FUNCTION alkstore.grant_producer(text) IS
 'Allows `role` to enqueue jobs and to publish events and messages. It grants `enqueue`, `enqueue_batch`,
-`replace_job`, `outbox_enqueue`, `publish`, `publish_batch`, `notify`, `payload_limit` and `version`. Only the owner
-of the schema can call this function.
+`replace_job`, `add_children`, `outbox_enqueue`, `publish`, `publish_batch`, `notify`, `payload_limit`, `version` and
+the view `child_jobs`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_producer(''example_app'');';
@@ -125,8 +125,8 @@ COMMENT ON FUNCTION alkstore.grant_worker(text) IS
 `find_claims`, `heartbeat`, `ack`, `ack_batch`, `retry`, `release`, `fail`, `settle_batch`, `get_job`, `get_history`,
 `next_due`, `wake_channel`, `mute`, `sweep_expired`, `outbox_claim`, `outbox_claim_with_capacity`, `outbox_get_job`,
 `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`, `last_offset`,
-`save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits`, `limit_usage` and
-`queue_settings`. Only the owner of the schema can call this function.
+`save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits`, `limit_usage`,
+`queue_settings` and `child_jobs`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_worker(''example_app'');';

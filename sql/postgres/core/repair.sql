@@ -2,7 +2,8 @@
 -- cannot, and makes the remaining rows consistent with tables that were recreated empty (listed in alkstore.lost). It runs before
 -- the views are created, because they refer to the sequences.
 --
--- Changes: _keyed_job if it or _job was lost; _queue_limit and _schedule_detail if _job was lost; _place if _event was lost.
+-- Changes: _keyed_job if it or _job was lost; _queue_limit, _schedule_detail and _child if _job was lost; _job if _child was
+--   lost; _place if _event was lost.
 -- Locks: ACCESS EXCLUSIVE on each table that it alters, waiting up to the lock_timeout set by core/upgrade.sql.
 DO $$
 DECLARE
@@ -16,6 +17,7 @@ BEGIN
     SELECT p.relation, p.change FROM (VALUES
       ('_activity', '_pkey', 'ADD PRIMARY KEY (worker_id, minute, queue)'),
       ('_attempt', '_pkey', 'ADD PRIMARY KEY (job_id, attempt)'),
+      ('_child', '_pkey', 'ADD PRIMARY KEY (job_id)'),
       ('_consumer', '_pkey', 'ADD PRIMARY KEY (stream, name)'),
       ('_dead_job', '_pkey', 'ADD PRIMARY KEY (id)'),
       ('_event', '_pkey', 'ADD PRIMARY KEY (batch_id, position)'),
@@ -44,6 +46,10 @@ BEGIN
     DELETE FROM alkstore._keyed_job;  -- the key of a lost job would block its serial_key forever
     UPDATE alkstore._queue_limit SET held = '{}';  -- another queue's job could reuse a lost job's ID, and occupy its slot
     UPDATE alkstore._schedule_detail SET job_ids = '{}';  -- a schedule could cancel such a job
+    DELETE FROM alkstore._child c WHERE NOT EXISTS (SELECT FROM alkstore._dead_job d WHERE d.id = c.parent_id);
+  END IF;
+  IF strpos(current_setting('alkstore.lost'), '"_child"') > 0 THEN
+    UPDATE alkstore._job j SET ready = true, due_at = '-infinity' WHERE j.gated AND j.ready IS NULL;  -- no child would wake it
   END IF;
   IF strpos(current_setting('alkstore.lost'), '"_keyed_job"') > 0 THEN
     -- Rebuild the rows from the keys stored in _job. For each serial_key, at most one job that has been claimed gets turn 0

@@ -127,6 +127,8 @@ BEGIN
       ('{0,11,0}', 'SELECT ON', 'queue_settings', '{claim,outbox_claim,queue_stats}'),
       ('{0,11,0}', 'SELECT ON', 'job_history', '{jobs}'),
       ('{0,11,0}', 'SELECT ON', '_queue_setting', '{_job}'),
+      ('{0,11,0}', 'SELECT ON', 'child_jobs', '{jobs}'),
+      ('{0,11,0}', 'SELECT ON', '_child', '{_job}'),
       ('{0,11,0}', 'SELECT ON', '_attempt', '{_job}')
     ) n (since, privilege, item, held) ON g.name = ANY (n.held)
     WHERE g.privilege IN ('SELECT', 'EXECUTE') AND current_setting('alkstore.upgrade_from')::int[] < n.since

@@ -7,8 +7,16 @@ SELECT
   j.worker_id, j.created_at, j.run_at, j.expires_at, j.claimed_at, j.claim_expires_at, j.retry_error,
   NULL::text AS last_error, NULL::timestamptz AS died_at, j.released,
   CASE
-    -- ready is NULL for a job that claims must skip: it is either blocked behind another job of its serial_key, or expired.
-    WHEN j.ready IS NULL AND j.serial_key IS NOT NULL THEN 'waiting'
+    -- ready is NULL for a job that claims must skip: it is blocked by its serial_key or its children, or it is expired.
+    WHEN j.ready IS NULL AND (j.serial_key IS NOT NULL OR j.gated) THEN 'waiting'
+    -- A parent is not parked between the end of its watched child and the next claim (children.sql).
+    WHEN j.gated AND j.attempts = 0 AND j.run_at <= clock.now THEN CASE WHEN EXISTS (
+      -- The planner charges this subquery to every job, which would trigger JIT compilation for a few thousand jobs. The first
+      -- branch returns no row, but is expected to return one at almost no cost.
+      SELECT 1 FROM generate_series(1, j.attempts)
+      UNION ALL
+      (SELECT 1 FROM alkstore._child c WHERE c.parent_id = j.id AND c.outcome = 'live' ORDER BY -c.job_id LIMIT 1))
+      THEN 'waiting' ELSE 'ready' END
     WHEN j.expires_at < clock.now OR j.ready IS NULL THEN 'expired'
     WHEN j.claim_expires_at IS NULL AND j.due_at <= clock.now THEN 'ready'
     WHEN j.claim_expires_at IS NULL THEN 'delayed'
@@ -24,8 +32,8 @@ COMMENT ON VIEW alkstore.jobs IS
 
 - `job_id`, `queue`, `payload`: the job''s ID, queue name and JSON.
 - `state`: `pending`, `processing` or `dead`. A job whose lease has expired stays `processing` until the next claim.
-- `condition`: the state at the current time. One of `ready`, `delayed`, `waiting` (behind another job with its
-  `serial_key`), `processing`, `lapsed` (the lease expired, so the job can be claimed), `expired` (past `expires_at`
+- `condition`: the state at the current time. One of `ready`, `delayed`, `waiting` (for its children, or behind
+  another job with its `serial_key`), `processing`, `lapsed` (the lease expired, so the job can be claimed), `expired` (past `expires_at`
   and not yet swept) or `dead`.
 - `priority`, `max_attempts`, `visibility_timeout_s`, `backoff_base_s`, `dead_letter_retention_s`, `unique_key`,
   `serial_key`: the job''s options; see `enqueue`.

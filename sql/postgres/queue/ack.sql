@@ -1,6 +1,7 @@
 -- ack and ack_batch delete completed jobs, provided that their claims are still valid.
 --
 -- Changes: _job. For a job with a serial_key, also _keyed_job and the next job of that key. With history, also _attempt.
+--   For a job of a batch, also _child and the parent, whose locks children.sql describes.
 -- Locks: the job's row in _job, then for a serial_key its row in _keyed_job and the next job (keys.sql). Waits for each.
 --   ack_batch locks the jobs without a serial_key or a slot (admit.sql) in ID order, then the others in ID order, and then
 --   their keys and next jobs. With history, it first locks all of the jobs in ID order.
@@ -28,7 +29,7 @@ BEGIN
   -- A unique_key needs no cleanup here, because the first claim removed it from _keyed_job.
   DELETE FROM alkstore._job j
   WHERE j.id = ack.job_id AND j.queue = ack.queue AND j.attempts = ack.attempt AND j.claim_expires_at >= moment
-    AND j.serial_key IS NULL AND j.slot IS NULL;
+    AND j.serial_key IS NULL AND j.slot IS NULL AND j.tracked IS NULL;
   IF FOUND THEN
     RETURN FOUND;
   END IF;
@@ -63,6 +64,7 @@ DECLARE
   accepted bigint;
   ended bigint[];
   had_slot boolean;
+  related bigint[];
   keep_s bigint;
 BEGIN
   queue := alkstore._check_name('queue', queue);
@@ -99,12 +101,12 @@ BEGIN
     -- usually at its expected position. Otherwise the list is searched, and the limit of 1000 IDs bounds that quadratic cost.
     DELETE FROM alkstore._job j
     WHERE j.id BETWEEN first_id AND last_id AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
-      AND j.serial_key IS NULL AND j.slot IS NULL AND j.attempts = common_attempt
+      AND j.serial_key IS NULL AND j.slot IS NULL AND j.tracked IS NULL AND j.attempts = common_attempt
       AND (j.id = job_ids[j.id - first_id + 1] OR j.id = ANY (job_ids));
   ELSE
     DELETE FROM alkstore._job j
     WHERE j.id = ANY (ack_batch.job_ids) AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
-      AND j.serial_key IS NULL AND j.slot IS NULL
+      AND j.serial_key IS NULL AND j.slot IS NULL AND j.tracked IS NULL
       AND (
         j.attempts = common_attempt
         OR (j.id, j.attempts) IN (SELECT unnest(ack_batch.job_ids), unnest(ack_batch.attempts))
@@ -113,23 +115,26 @@ BEGIN
           WHERE g.attempt IS NULL));
   END IF;
   GET DIAGNOSTICS accepted = ROW_COUNT;
-  -- The remaining IDs are invalid claims, or jobs that have a serial_key or a slot.
+  -- The remaining IDs are invalid claims, or jobs that have a serial_key or a slot, or belong to a batch.
   IF accepted < cardinality(ack_batch.job_ids) THEN
     WITH deleted AS (
       DELETE FROM alkstore._job j
       WHERE j.id = ANY (ack_batch.job_ids) AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
-        AND (j.serial_key IS NOT NULL OR j.slot IS NOT NULL)
+        AND (j.serial_key IS NOT NULL OR j.slot IS NOT NULL OR j.tracked)
         AND (
           j.attempts = common_attempt
           OR (j.id, j.attempts) IN (SELECT unnest(ack_batch.job_ids), unnest(ack_batch.attempts))
           OR j.id IN (
             SELECT g.id FROM unnest(ack_batch.job_ids, ack_batch.attempts) g (id, attempt)
             WHERE g.attempt IS NULL))
-      RETURNING j.id, j.slot
+      RETURNING j.id, j.slot, j.tracked
     )
-    SELECT array_agg(d.id), bool_or(d.slot) INTO ended, had_slot FROM deleted d;
+    SELECT array_agg(d.id), bool_or(d.slot), array_agg(d.id) FILTER (WHERE d.tracked) INTO ended, had_slot, related FROM deleted d;
     IF had_slot THEN
       queue := alkstore._wake(queue);
+    END IF;
+    IF related IS NOT NULL THEN
+      PERFORM alkstore._end_tracked(related, 'done');
     END IF;
     IF ended IS NOT NULL THEN
       PERFORM alkstore._leave(ended);

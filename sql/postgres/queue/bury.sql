@@ -3,7 +3,7 @@
 -- Changes: _job and _dead_job. For jobs with keys, also _keyed_job and the next job of each serial_key. The queue's settings
 --   (settings.sql) can add records to _attempt and notices to _job.
 -- Locks: the caller has already locked the rows in _job. _leave (keys.sql) then locks their rows in _keyed_job and the next job of
---   each serial_key, and waits for them.
+--   each serial_key, and waits for them. So does _end_tracked (children.sql) for the row of a child in _child, and its parent.
 
 -- Enqueues a notice for each of these dead jobs. A notice is recognized by the form of its payload, which needs no column and
 -- survives a revive.
@@ -36,6 +36,7 @@ AS $$
 DECLARE
   buried bigint;
   keyed bigint[];
+  related bigint[];
   freed_queue text;  -- set if one of the jobs had a slot (admit.sql)
   taken bigint[];
   replacements bigint[];
@@ -75,11 +76,15 @@ BEGIN
       to_timestamp(date_part('epoch', moment) + g.dead_letter_retention_s), g.unique_key, g.serial_key
     FROM gone g
   )
-  SELECT count(*), array_agg(g.id) FILTER (WHERE coalesce(g.unique_key, g.serial_key) IS NOT NULL), min(g.queue) FILTER (WHERE g.slot)
-  INTO buried, keyed, freed_queue
+  SELECT count(*), array_agg(g.id) FILTER (WHERE coalesce(g.unique_key, g.serial_key) IS NOT NULL), min(g.queue) FILTER (WHERE g.slot),
+    array_agg(g.id) FILTER (WHERE g.tracked)
+  INTO buried, keyed, freed_queue, related
   FROM gone g;
   IF freed_queue IS NOT NULL THEN
     freed_queue := alkstore._wake(freed_queue);
+  END IF;
+  IF related IS NOT NULL THEN
+    PERFORM alkstore._end_tracked(related, 'dead');
   END IF;
   IF keyed IS NOT NULL THEN
     PERFORM alkstore._leave(keyed);

@@ -1,16 +1,16 @@
 -- Slow path of claim: decides which of the picked jobs may start. claim.sql has the overview, and keys.sql explains `turn`.
 --
--- Changes: _job (ready) and _keyed_job.
+-- Changes: _job (ready and due_at), _keyed_job and _child.
 -- Locks: the picked rows of _job FOR UPDATE. Then, for each serial_key, its head FOR KEY SHARE and the jobs to block, each in _job
 --   before _keyed_job. Locked rows are skipped. _begin waits for at most 1 ms at a time.
 --
 -- Problem: a job in the ready index cannot always start. Another job may be the head of its serial_key (the job that has started,
 --   or else the unblocked job with the lowest ID). An uncommitted enqueue may have been deduplicated against the job, and its
 --   writes must be visible to the handler. Or the job may be a poison job, which must run alone, or it may not fit the
---   worker's capacity (claim_with_capacity.sql).
+--   worker's capacity (claim_with_capacity.sql), or it may be a parent whose children have not ended (children.sql).
 -- Approach: such jobs are dropped from the picked set. Jobs behind the head of a serial_key are also blocked, which removes them
 --   from the ready index so that later claims do not meet them again.
--- Bound: a claim has a budget of 10,000. Blocking a job costs 1 and each key costs 20, so that is about 10,000 jobs or 500 keys.
+-- Bound: a claim has a budget of 10,000. Blocking a job costs 1 and each key or parent costs 20, so that is about 10,000 jobs or 500 keys.
 
 -- Marks jobs with keys as started, which also frees their unique_key. Returns the IDs of the jobs that could not start.
 --
@@ -54,6 +54,7 @@ DECLARE
   conflicting bigint[];
   moved bigint;
   can_all_start boolean;
+  parents bigint[];
 BEGIN
   picked := ARRAY(SELECT abs(p.id) FROM unnest(picked) p (id));
   -- An enqueue that was deduplicated holds FOR KEY SHARE on the existing job until it commits (_add_keyed). That lock does not
@@ -65,10 +66,11 @@ BEGIN
       SELECT f.job_id FROM alkstore._keyed_job f
       WHERE f.queue = _choose.queue AND f.serial_key = l.serial_key AND f.turn < 2
       ORDER BY f.turn, f.job_id
-      LIMIT 1)))
-  INTO free, keyed, can_all_start
+      LIMIT 1))),
+    array_agg(l.id) FILTER (WHERE l.gated)
+  INTO free, keyed, can_all_start, parents
   FROM (
-    SELECT j.id, j.serial_key, j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL AS has_key,
+    SELECT j.id, j.serial_key, j.gated, j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL AS has_key,
       (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1 AS alone
     FROM alkstore._job j WHERE j.id = ANY (picked)
     FOR UPDATE SKIP LOCKED) l;
@@ -82,6 +84,17 @@ BEGIN
     picked := NULL;
     passed := '{}';
     RETURN;
+  END IF;
+  IF parents IS NOT NULL THEN
+    parents := alkstore._hold_parents(parents, moment);
+    budget := budget - 20 * cardinality(parents);
+    picked := ARRAY(SELECT p.id FROM unnest(picked) p (id) WHERE p.id NOT IN (SELECT unnest(parents)));
+    keyed := nullif(ARRAY(SELECT k.id FROM unnest(keyed) k (id) WHERE k.id NOT IN (SELECT unnest(parents))), '{}');
+    IF parents <> '{}' AND (budget > 0 OR picked = '{}') THEN
+      picked := NULL;
+      passed := '{}';
+      RETURN;
+    END IF;
   END IF;
   IF NOT can_all_start THEN
     -- One iteration for each serial_key among the picked jobs. Nothing needs to be done if only its head was picked.

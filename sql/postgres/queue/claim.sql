@@ -19,13 +19,13 @@
 --
 -- The slow paths handle the cases in which the first n entries are the wrong answer, or are expensive to reach:
 --   promote.sql  Delayed jobs or lapsed claims are due. They are not in the ready index, but may come first in claim order.
---   choose.sql   A picked job has a key, must run alone or must not wait, so it may not be allowed to start.
+--   choose.sql   A picked job has a key or children, must run alone or must not wait, so it may not be allowed to start.
 --   walk.sql     The scan passed many dead index entries or expired jobs, which every later claim would have to pass too.
 --   pick.sql     Calls the other three, and picks again when jobs were rejected.
 -- Each slow path limits its work. Otherwise a claim could exceed statement_timeout, be rolled back, and leave the same work to
 -- the next claim forever.
 --
--- Negated IDs: in an array of picked jobs, a negative ID marks a job that _choose must examine. The job has a key, or it must
+-- Negated IDs: in an array of picked jobs, a negative ID marks a job that _choose must examine. The job has a key or children, or it must
 -- run alone because one of its claims lapsed and it has one attempt left, or it has only one attempt and the claim exceeds the
 -- worker's capacity (claim_with_capacity.sql). The sign lets the fast path detect such jobs without a second query. pick.sql and
 -- choose.sql repeat the condition. After _choose, only the last ID can be negative: it is the job that the batch stopped before.
@@ -186,7 +186,7 @@ BEGIN
       FROM (
         SELECT j.ctid, j.attempts, j.visibility_timeout_s, CASE
           WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
-            OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
+            OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR j.gated OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
           ELSE j.id
         END AS id
         FROM alkstore._job j

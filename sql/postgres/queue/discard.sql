@@ -1,6 +1,6 @@
 -- discard deletes a job from the dead-letter queue.
 --
--- Changes: _dead_job.
+-- Changes: _dead_job, and _child for a parent.
 -- Locks: the job's row in _dead_job. If the row is already locked, the call returns false without waiting.
 
 CREATE OR REPLACE FUNCTION alkstore.discard(queue text, job_id bigint) RETURNS boolean
@@ -12,7 +12,11 @@ BEGIN
   DELETE FROM alkstore._dead_job d
   WHERE d.id = (
     SELECT l.id FROM alkstore._dead_job l WHERE l.id = discard.job_id AND l.queue = discard.queue FOR UPDATE SKIP LOCKED);
-  RETURN FOUND;
+  IF NOT FOUND THEN
+    RETURN false;
+  END IF;
+  PERFORM alkstore._forget_children(ARRAY[job_id]);
+  RETURN true;
 END $$;
 COMMENT ON FUNCTION alkstore.discard(text, bigint) IS
 'Deletes the dead job `job_id` of `queue`.

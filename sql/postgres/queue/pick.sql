@@ -41,7 +41,7 @@ BEGIN
     CROSS JOIN LATERAL (
       SELECT CASE
         WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
-          OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
+          OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR j.gated OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
         ELSE j.id
       END AS id
       FROM alkstore._job j
@@ -134,7 +134,7 @@ BEGIN
   FROM (
     SELECT j.ctid, j.attempts, j.visibility_timeout_s, CASE
       WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
-        OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
+        OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR j.gated OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
       ELSE j.id
     END AS id
     FROM alkstore._job j

@@ -19,7 +19,7 @@ DECLARE
   locked bigint[] := '{}'::bigint[];
 BEGIN
   FOR job IN
-    SELECT j.id, j.queue, j.serial_key FROM alkstore._job j
+    SELECT j.id, j.queue, j.serial_key, j.tracked FROM alkstore._job j
     WHERE j.id = ANY (job_ids) AND j.claim_expires_at < moment AND j.attempts - j.released >= j.max_attempts
     ORDER BY j.id
     LIMIT 1000
@@ -32,6 +32,7 @@ BEGIN
       PERFORM FROM alkstore._job j WHERE j.id = successor FOR NO KEY UPDATE SKIP LOCKED;
       CONTINUE WHEN successor IS NOT NULL AND NOT FOUND;
     END IF;
+    CONTINUE WHEN job.tracked AND alkstore._lock_tracked(ARRAY[job.id], true) <> '{}';  -- likewise for the parent of a child
     locked := locked || job.id;
   END LOOP;
   PERFORM alkstore._bury(locked, 'max attempts exceeded', moment);

@@ -15,6 +15,11 @@ BEGIN
       RAISE EXCEPTION 'invalid_option: a job with a serial_key cannot be delayed'
         USING ERRCODE = 'AK003', HINT = 'It would block the later jobs with the same serial_key.';
     END IF;
+    PERFORM FROM alkstore._child c WHERE c.parent_id = _move_to.job_id AND c.outcome = 'live' ORDER BY -c.job_id LIMIT 1;
+    IF FOUND THEN
+      RAISE EXCEPTION 'invalid_option: a job that waits for children cannot be delayed'
+        USING ERRCODE = 'AK003', HINT = 'It becomes due when its last child ends.';
+    END IF;
   END IF;
   UPDATE alkstore._job j SET
     priority = coalesce(_move_to.priority, j.priority),
@@ -53,7 +58,8 @@ COMMENT ON FUNCTION alkstore.reschedule(text, bigint, bigint, timestamptz, bigin
 
 - `delay_s`: seconds from now until the job is due. 0 means now, also during the backoff of a retry. Takes precedence
   over `run_at`.
-- `run_at`: the timestamp at which the job is due. A job with a `serial_key` cannot be moved into the future.
+- `run_at`: the timestamp at which the job is due. It cannot be in the future if the job has a `serial_key` or waits
+  for children.
 - `priority`: the new priority.
 
 Returns true if the job is pending, and false if it is missing, processing, expired or dead. In that case nothing

@@ -2,7 +2,8 @@
 --
 -- Changes: the tables that ack, retry, fail, release and heartbeat change.
 -- Locks: the jobs' rows in _job. For each job that ends and has a serial_key, also its row in _keyed_job and the next job of that
---   key. All are taken with SKIP LOCKED before anything changes, so the calls that then do the work never wait.
+--   key, and for a child the locks of _lock_tracked (children.sql).
+--   All are taken with SKIP LOCKED before anything changes, so the calls that then do the work never wait.
 
 DO $$
 BEGIN
@@ -20,9 +21,10 @@ COMMENT ON TYPE alkstore.settled_job IS
 --   locked         The IDs of the jobs for which it got every lock, and in `row_ids` their ctids.
 --   keyed          Those that have a serial_key, or NULL. `has_successor` says whether any of their keys has a blocked job.
 --   has_slot       Whether any of the jobs has a slot (admit.sql).
+--   related        Those that belong to a batch (children.sql), or NULL. `fails` is true unless the jobs are being acked.
 CREATE OR REPLACE FUNCTION alkstore._lock_to_end(
-  queue text, job_ids bigint[], attempts bigint[], moment timestamptz,
-  OUT locked bigint[], OUT row_ids tid[], OUT keyed bigint[], OUT has_successor boolean, OUT has_slot boolean)
+  queue text, job_ids bigint[], attempts bigint[], moment timestamptz, fails boolean,
+  OUT locked bigint[], OUT row_ids tid[], OUT keyed bigint[], OUT has_successor boolean, OUT has_slot boolean, OUT related bigint[])
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
@@ -30,26 +32,38 @@ DECLARE
   first_id bigint := job_ids[1];
   last_id bigint := job_ids[cardinality(job_ids)];
   free bigint[];
+  blocked bigint[];
 BEGIN
   -- ack_batch explains the two scans. FOR UPDATE is the lock of a DELETE, which also conflicts with FOR KEY SHARE (choose.sql).
   IF common_attempt IS NOT NULL AND last_id::numeric - first_id < least(cardinality(job_ids), 1000)
     AND first_id <= ALL (job_ids) AND last_id >= ALL (job_ids)
   THEN
-    SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL), bool_or(l.slot)
-    INTO locked, row_ids, keyed, has_slot
+    SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL), bool_or(l.slot),
+      array_agg(l.id) FILTER (WHERE l.tracked)
+    INTO locked, row_ids, keyed, has_slot, related
     FROM (
-      SELECT j.id, j.ctid, j.serial_key, j.slot FROM alkstore._job j
+      SELECT j.id, j.ctid, j.serial_key, j.slot, j.tracked FROM alkstore._job j
       WHERE j.id BETWEEN first_id AND last_id AND j.queue = _lock_to_end.queue AND j.claim_expires_at >= moment
         AND j.attempts = common_attempt AND (j.id = job_ids[j.id - first_id + 1] OR j.id = ANY (job_ids))
       FOR UPDATE SKIP LOCKED) l;
   ELSE
-    SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL), bool_or(l.slot)
-    INTO locked, row_ids, keyed, has_slot
+    SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL), bool_or(l.slot),
+      array_agg(l.id) FILTER (WHERE l.tracked)
+    INTO locked, row_ids, keyed, has_slot, related
     FROM (
-      SELECT j.id, j.ctid, j.serial_key, j.slot FROM alkstore._job j
+      SELECT j.id, j.ctid, j.serial_key, j.slot, j.tracked FROM alkstore._job j
       WHERE j.id = ANY (job_ids) AND j.queue = _lock_to_end.queue AND j.claim_expires_at >= moment
         AND (j.attempts = common_attempt OR (j.id, j.attempts) IN (SELECT unnest(job_ids), unnest(_lock_to_end.attempts)))
       FOR UPDATE SKIP LOCKED) l;
+  END IF;
+  IF related IS NOT NULL THEN
+    blocked := alkstore._lock_tracked(related, fails);
+    IF blocked <> '{}' THEN
+      SELECT array_agg(l.id), array_agg(l.row_id) INTO locked, row_ids FROM unnest(locked, row_ids) l (id, row_id)
+      WHERE l.id NOT IN (SELECT unnest(blocked));
+      keyed := nullif(ARRAY(SELECT unnest(keyed) EXCEPT SELECT unnest(blocked)), '{}');
+      related := nullif(ARRAY(SELECT unnest(related) EXCEPT SELECT unnest(blocked)), '{}');
+    END IF;
   END IF;
   IF keyed IS NULL THEN
     RETURN;
@@ -69,6 +83,7 @@ BEGIN
     SELECT array_agg(l.id), array_agg(l.row_id) INTO locked, row_ids FROM unnest(locked, row_ids) l (id, row_id)
     WHERE l.id NOT IN (SELECT k.job_id FROM alkstore._keyed_job k WHERE k.job_id = ANY (keyed) EXCEPT SELECT unnest(free));
     keyed := nullif(free, '{}');
+    related := nullif(ARRAY(SELECT unnest(related) INTERSECT SELECT unnest(locked)), '{}');
   END IF;
 END $$;
 
@@ -113,7 +128,7 @@ BEGIN
       FROM unnest(job_ids, attempts, outcomes, errors, delays_s) WITH ORDINALITY u (job_id, attempt, outcome, error, delay_s, position)) i;
   END IF;
   IF cardinality(ack_ids) > 0 THEN
-    ending := alkstore._lock_to_end(queue, ack_ids, ack_attempts, moment);
+    ending := alkstore._lock_to_end(queue, ack_ids, ack_attempts, moment, false);
     IF coalesce(cardinality(ending.locked), 0) < cardinality(ack_ids) THEN
       -- The loop below finds out why an ack got no lock, and rejects one that is repeated.
       others := others || ARRAY(
@@ -130,6 +145,9 @@ BEGIN
       END IF;
     END IF;
     DELETE FROM alkstore._job j WHERE j.ctid = ANY (ending.row_ids);
+    IF ending.related IS NOT NULL THEN
+      PERFORM alkstore._end_tracked(ending.related, 'done');
+    END IF;
     IF ending.has_successor THEN
       PERFORM alkstore._leave(ending.keyed);
     ELSIF ending.keyed IS NOT NULL THEN  -- _leave would only look for the successors again
@@ -166,7 +184,7 @@ BEGIN
         WHERE j.id = item.job_id AND j.queue = settle_batch.queue AND j.attempts = item.attempt AND j.claim_expires_at >= valid_at;
         results[item.position] := CASE WHEN FOUND THEN 'locked' ELSE 'rejected' END;
       ELSIF (CASE WHEN item.outcome IN ('ack', 'fail') OR item.outcome = 'retry' AND job.used >= job.max_attempts
-        THEN (alkstore._lock_to_end(queue, ARRAY[item.job_id], ARRAY[item.attempt], moment)).locked IS NULL END)
+        THEN (alkstore._lock_to_end(queue, ARRAY[item.job_id], ARRAY[item.attempt], moment, item.outcome <> 'ack')).locked IS NULL END)
       THEN
         results[item.position] := 'locked';
       ELSIF NOT (CASE item.outcome

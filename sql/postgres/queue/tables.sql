@@ -16,6 +16,7 @@
 --   false  _job_due    delayed                                       run_at
 --   false  _job_due    claimed                                       claim_expires_at + 1 second, when the claim lapses
 --   NULL   neither     blocked by its serial_key (keys.sql)          unchanged
+--   NULL   neither     a parked parent (children.sql)                infinity
 --   NULL   neither     expired, and set aside by a claim (walk.sql)  unchanged
 --
 -- A claim takes only jobs whose due_at has been reached. A job without a delay has -infinity, so that it stays claimable if the
@@ -48,7 +49,9 @@ CREATE TABLE IF NOT EXISTS alkstore._job (
   retry_error             text COLLATE "C",
   unique_key              text COLLATE "C",
   serial_key              text COLLATE "C",
-  slot                    boolean  -- whether the latest claim counts toward a concurrency limit (admit.sql)
+  slot                    boolean,  -- whether the latest claim counts toward a concurrency limit (admit.sql)
+  tracked                 boolean,  -- true for the parents and children of batches (children.sql)
+  gated                   boolean  -- true for parents
 )
 -- Autovacuum starts at 1% dead rows instead of 20%, which halves the pages that a claim reads.
 -- The fillfactor keeps its default. Every update changes an index, so free space would not allow HOT updates.

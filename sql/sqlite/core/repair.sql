@@ -1,7 +1,7 @@
 -- Makes the remaining rows consistent with tables that the installer had to recreate.
 --
 -- Changes: sqlite_sequence and, after accepted data loss, __alkstore_key, __alkstore_job_2, __alkstore_queue_limit,
---   __alkstore_schedule_detail and __alkstore_payload.
+--   __alkstore_schedule_detail, __alkstore_child and __alkstore_payload.
 
 -- Dropping alkstore_enqueue also drops the job ID counter. Restart it 1,000,000 above the highest stored ID, to avoid reusing
 -- the IDs of recent jobs that have already been acked. GROUP BY NULL yields no row if there is nothing to repair.
@@ -9,7 +9,7 @@ INSERT INTO main.sqlite_sequence (name, seq)
 SELECT 'alkstore_enqueue', max(id) + 1000000
 FROM (
   SELECT max(id) AS id FROM main.__alkstore_job_2 UNION ALL SELECT max(id) FROM main.__alkstore_dead_job
-  UNION ALL SELECT max(job_id) FROM main.__alkstore_attempt)
+  UNION ALL SELECT max(job_id) FROM main.__alkstore_attempt UNION ALL SELECT max(id) FROM main.__alkstore_child)
 WHERE id IS NOT NULL AND NOT EXISTS (SELECT 1 FROM main.sqlite_sequence WHERE name = 'alkstore_enqueue')
 GROUP BY NULL;
 
@@ -27,10 +27,21 @@ DELETE FROM main.__alkstore_key
 WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
   AND id NOT IN (SELECT id FROM main.__alkstore_job_2) AND id NOT IN (SELECT id FROM main.__alkstore_dead_job);
 
--- A blocked job (ready = 2) whose key is lost would never be unblocked.
+-- Batches need their parents, and a row in __alkstore_key for each job.
+DELETE FROM main.__alkstore_child
+WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+  AND parent_id NOT IN (SELECT id FROM main.__alkstore_job_2) AND parent_id NOT IN (SELECT id FROM main.__alkstore_dead_job);
+
+INSERT OR IGNORE INTO main.__alkstore_key (id, queue)
+SELECT c.id, (SELECT j.queue FROM main.__alkstore_job_2 j WHERE j.id = c.id)
+FROM (SELECT id FROM main.__alkstore_child WHERE outcome IS NULL UNION SELECT parent_id FROM main.__alkstore_child) c
+WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss');
+
+-- A blocked job (ready = 2) whose key or children are lost would never be unblocked.
 UPDATE main.__alkstore_job_2 SET ready = 1
 WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
-  AND ready = 2 AND id NOT IN (SELECT id FROM main.__alkstore_key);
+  AND ready = 2 AND id NOT IN (SELECT id FROM main.__alkstore_key WHERE serial_key IS NOT NULL)
+  AND id NOT IN (SELECT parent_id FROM main.__alkstore_child WHERE outcome IS NULL);
 
 -- Another queue's job could reuse a lost job's ID, and occupy its slot.
 UPDATE main.__alkstore_queue_limit SET held = '[]'

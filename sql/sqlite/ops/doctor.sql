@@ -151,6 +151,19 @@ found(severity, finding, subject, since, detail, remedy) AS (
   WHERE since < now - 600
   UNION ALL
   SELECT
+    'notice', 'long batch', queue, created_at,
+    'waiting: job ' || id || ' waits for ' || iif(children = 1, '', children || ' children, including ') || 'job ' || child_id
+      || ', which is ' || (SELECT j.condition FROM alkstore_jobs j WHERE j.job_id = child_id),
+    'SELECT j.* FROM alkstore_child_jobs c JOIN alkstore_jobs j USING (job_id) WHERE c.parent_id = ' || id
+      || ' AND c.outcome IS NULL LIMIT 100;'
+  FROM (
+    SELECT p.queue, min(p.id) AS id, p.created_at, c.children, c.child_id
+    FROM (SELECT parent_id, count(*) AS children, min(id) AS child_id FROM __alkstore_child WHERE outcome IS NULL GROUP BY parent_id) c
+    CROSS JOIN __alkstore_job_2 p ON p.id = c.parent_id
+    WHERE p.created_at < (SELECT now FROM __alkstore_clock) - 3600
+    GROUP BY p.queue)
+  UNION ALL
+  SELECT
     'warning', 'dead letters', queue, NULL,
     sum(jobs) || iif(sum(jobs) = 1, ' dead job,', ' dead jobs, ' || max(jobs))
       || iif(error = other_error, ' with the error: ', ' with an error like: ') || error,

@@ -2,8 +2,8 @@
 --
 -- - `job_id`, `queue`, `payload`: the job's ID, queue name and JSON.
 -- - `state`: `pending`, `processing` or `dead`. A job whose lease has expired stays `processing` until the next claim.
--- - `condition`: the state at the current time. One of `ready`, `delayed`, `waiting` (behind another job with its
---   `serial_key`), `processing`, `lapsed` (the lease expired, so the job can be claimed), `expired` (past `expires_at`
+-- - `condition`: the state at the current time. One of `ready`, `delayed`, `waiting` (for its children, or behind
+--   another job with its `serial_key`), `processing`, `lapsed` (the lease expired, so the job can be claimed), `expired` (past `expires_at`
 --   and not yet swept) or `dead`.
 -- - `priority`, `max_attempts`, `visibility_timeout_s`, `backoff_base_s`, `dead_letter_retention_s`, `unique_key`,
 --   `serial_key`: the job's options; see `alkstore_enqueue`.

@@ -1,0 +1,99 @@
+-- alkstore_add_children: Makes the job `job_id` of `queue`, the parent, wait until each of its children has been acked,
+-- cancelled or moved to the dead-letter queue. The parent then runs even if children failed, and can read which did from
+-- `alkstore_child_jobs`. Enqueue the parent first, and create the batch in one transaction. A running child can add more
+-- children before its own ack.
+--
+-- - `child_queue`, `child_id`: a child; insert one row for each. It must be pending or processing, have a higher ID than
+--   the parent, and have no other parent.
+--
+-- With `RETURNING`, the statement returns a row for each child, and no row if the parent is missing or dead, or was ever
+-- claimed. In that case nothing changes. A parent cannot have a `serial_key`, an expiry or a future `run_at`.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id)
+--   VALUES ('emails', 1, 'parts', 2), ('emails', 1, 'parts', 3) RETURNING queue;
+
+-- Changes: __alkstore_child, __alkstore_key, and `ready` of the parent in __alkstore_job_2.
+--
+-- A waiting parent is blocked with ready = 2. Parents and children also get a row in __alkstore_key, even without a key. Every ack
+-- deletes that row anyway, so a trigger on it ends the child at no cost to other jobs.
+
+-- One row for each child that has not been acked. The rows are deleted with their parent.
+CREATE TABLE IF NOT EXISTS __alkstore_child (
+  id        INTEGER PRIMARY KEY,
+  parent_id INTEGER NOT NULL,
+  queue     TEXT NOT NULL,
+  outcome   TEXT -- NULL, dead or cancelled
+);
+
+CREATE INDEX IF NOT EXISTS __alkstore_child_parent ON __alkstore_child (parent_id, outcome);
+
+CREATE VIEW IF NOT EXISTS alkstore_add_children(queue, job_id, child_queue, child_id) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_add_children_call INSTEAD OF INSERT ON alkstore_add_children
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('queue', NEW.queue), ('child_queue', NEW.child_queue);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: a child ID is NULL') WHERE NEW.child_id IS NULL;
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.job_id AND queue = NEW.queue AND attempts = 0);
+  SELECT CASE
+    WHEN p.expires_at IS NOT NULL OR p.run_at > (SELECT now FROM __alkstore_clock)
+      OR (SELECT serial_key FROM __alkstore_key WHERE id = p.id) IS NOT NULL THEN
+      RAISE(ABORT, 'AK003 invalid_option: a parent cannot have a serial_key, an expiry or a delay')
+    WHEN p.id >= NEW.child_id THEN RAISE(ABORT, 'AK003 invalid_option: a child must have a higher ID than its parent')
+    WHEN NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.child_id AND queue = NEW.child_queue) THEN
+      RAISE(ABORT, 'AK003 invalid_option: a child must be a pending or processing job of child_queue')
+    WHEN (SELECT parent_id FROM __alkstore_child WHERE id = NEW.child_id) <> p.id THEN
+      RAISE(ABORT, 'AK003 invalid_option: a child already has another parent')
+  END
+  FROM __alkstore_job_2 p WHERE p.id = NEW.job_id;
+
+  INSERT INTO __alkstore_child(id, parent_id, queue) VALUES (NEW.child_id, NEW.job_id, NEW.child_queue)
+  ON CONFLICT (id) DO UPDATE SET outcome = NULL WHERE outcome IS NOT NULL;
+  INSERT INTO __alkstore_key(id, queue) VALUES (NEW.job_id, NEW.queue), (NEW.child_id, NEW.child_queue) ON CONFLICT (id) DO NOTHING;
+  UPDATE __alkstore_job_2 SET ready = 2, due_at = 0 WHERE id = NEW.job_id AND ready <> 2;
+END;
+
+-- Records that the job `id` has ended, if a parent is waiting for it. `outcome` is NULL for an ack.
+CREATE VIEW IF NOT EXISTS __alkstore_end_child(id, outcome) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_end_child_call INSTEAD OF INSERT ON __alkstore_end_child
+WHEN EXISTS (SELECT 1 FROM __alkstore_child WHERE id = NEW.id AND +outcome IS NULL)
+BEGIN
+  UPDATE __alkstore_job_2 SET ready = 1
+  WHERE id = (
+    SELECT c.parent_id FROM __alkstore_child c
+    WHERE c.id = NEW.id AND NOT EXISTS (
+      SELECT 1 FROM __alkstore_child o INDEXED BY __alkstore_child_parent
+      WHERE o.parent_id = c.parent_id AND o.outcome IS NULL AND o.id <> c.id));
+  DELETE FROM __alkstore_child WHERE id = NEW.id AND NEW.outcome IS NULL;
+  UPDATE __alkstore_child SET outcome = NEW.outcome WHERE id = NEW.id;
+END;
+
+-- A job has been acked, cancelled or discarded. Cancel and __alkstore_bury have already recorded their outcome.
+CREATE TRIGGER IF NOT EXISTS __alkstore_key_related AFTER DELETE ON __alkstore_key
+WHEN EXISTS (SELECT 1 FROM __alkstore_child)
+BEGIN
+  INSERT INTO __alkstore_end_child(id) VALUES (OLD.id);
+  INSERT INTO __alkstore_forget_child(id) SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = OLD.id;
+END;
+
+-- Deletes one row. A trigger's DELETE cannot name its index, and after ANALYZE has seen one large batch it would scan the table.
+CREATE VIEW IF NOT EXISTS __alkstore_forget_child(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_forget_child_call INSTEAD OF INSERT ON __alkstore_forget_child
+BEGIN
+  DELETE FROM __alkstore_child WHERE id = NEW.id;
+END;
+
+-- alkstore_child_jobs: Lists the children that have not been acked; see `alkstore_add_children`. If a running parent has
+-- no rows, all of its children succeeded. The rows are deleted with the parent.
+--
+-- - `parent_id`: the parent's job ID.
+-- - `job_id`, `queue`: the child.
+-- - `outcome`: NULL while the parent waits for the child, and then `dead` or `cancelled`.
+--
+-- Example:
+--   SELECT job_id, outcome FROM alkstore_child_jobs WHERE parent_id = 1;
+CREATE VIEW IF NOT EXISTS alkstore_child_jobs AS SELECT parent_id, id AS job_id, queue, outcome FROM __alkstore_child;
