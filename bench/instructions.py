@@ -12,11 +12,10 @@ import subprocess
 import sys
 import zipfile
 from collections.abc import Sequence
-from pathlib import Path
 
 from alkstore.engines.installers import installer
-from bench.harness import options, report
-from tests.harness.server import CACHE, Server, unprivileged_user
+from bench.harness import callgrind, options, report
+from tests.harness.server import CACHE, Server
 
 PGMQ = "1.1.4"  # the version of the Python package that contains pgmq's SQL
 WARM_UP = 6  # calls until PostgreSQL uses cached plans
@@ -98,8 +97,9 @@ def with_sums(each: dict[str, float]) -> dict[str, float]:
 
 def costs(server: Server, database: str) -> dict[str, float]:
     """Count each call, and the first call of a session. The server must be stopped."""
-    mark = "SELECT pg_backend_pid()"  # callgrind counts between these marks
-    script, times = [mark], {"enqueue, first of a session": 1}
+    mark = callgrind.MARK
+    script: list[str] = []
+    times = {"enqueue, first of a session": 1}
     for name, (values, *_) in CALLS.items():
         if name == "enqueue":
             script += [mark, statement(name, database).replace("$1", f"'{JOB}'"), mark]
@@ -107,25 +107,8 @@ def costs(server: Server, database: str) -> dict[str, float]:
         script += [*preparation(name, database), *run[:WARM_UP], mark, *run[WARM_UP:], mark]
         script += ["DEALLOCATE call"]
         times[name] = len(values) - WARM_UP
-    out = server.folder / database
-    valgrind = ["valgrind", "--tool=callgrind", "--dump-before=pg_backend_pid"]
-    backend = [server.bin_dir / "postgres", "--single", "-D", server.data, database]
-    done = subprocess.run(
-        [*valgrind, f"--callgrind-out-file={out}", *backend],
-        input="\n".join(script),
-        text=True,
-        capture_output=True,
-        cwd=server.folder,
-        **unprivileged_user(),
-    )
-    if "ERROR" in done.stderr:
-        raise SystemExit(done.stderr)
-
-    def thousands(count: int) -> float:
-        _, _, total = Path(f"{out}.{count}").read_text().partition("\ntotals: ")
-        return int(total.split()[0]) / 1000
-
-    return with_sums({name: thousands(3 + 2 * i) / times[name] for i, name in enumerate(times)})
+    counts = zip(times.items(), callgrind.postgres(server, database, script), strict=True)
+    return with_sums({name: count / calls for (name, calls), count in counts})
 
 
 def install(server: Server) -> None:
