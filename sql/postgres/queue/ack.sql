@@ -16,7 +16,8 @@ DECLARE
 BEGIN
   queue := alkstore._check_name('queue', queue);
   IF alkstore._has_settings() THEN
-    keep_s := alkstore._history_s(queue);
+    -- This repeats _history_s, because the call would make the acks of all other queues slower.
+    SELECT s.history_s INTO keep_s FROM alkstore._queue_setting s WHERE s.queue = ack.queue;
     IF keep_s IS NOT NULL THEN
       PERFORM alkstore._record_attempts(
         ARRAY(

@@ -36,6 +36,7 @@ DROP VIEW IF EXISTS main.__alkstore_add_keys;
 DROP VIEW IF EXISTS main.__alkstore_add_receipt;
 DROP VIEW IF EXISTS main.__alkstore_admit;
 DROP VIEW IF EXISTS main.__alkstore_allowance;
+DROP VIEW IF EXISTS main.__alkstore_before_ack;
 DROP VIEW IF EXISTS main.__alkstore_bury;
 DROP VIEW IF EXISTS main.__alkstore_check_calendar;
 DROP VIEW IF EXISTS main.__alkstore_check_consumer;

@@ -24,10 +24,9 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 CREATE TRIGGER IF NOT EXISTS __alkstore_settle_batch_ack INSTEAD OF INSERT ON alkstore_settle_batch
 WHEN coalesce(NEW.outcome, 'ack') = 'ack' AND NEW.error IS NULL AND NEW.delay_s IS NULL
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_before_ack(queue, job_id, attempt) VALUES (NEW.queue, NEW.job_id, NEW.attempt);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
-  INSERT INTO __alkstore_record_attempt(id, outcome) VALUES (NEW.job_id, 'done');
   DELETE FROM __alkstore_key WHERE id = NEW.job_id;
   DELETE FROM __alkstore_job_2 WHERE id = NEW.job_id;
   DELETE FROM __alkstore_payload WHERE id = NEW.job_id;
