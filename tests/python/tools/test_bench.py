@@ -60,7 +60,9 @@ def test_rounds_alternate_and_ratios_stay_within_a_round() -> None:
     assert ratio(results["a"], results["b"]) == "3.00 (2.00 to 4.00)"
 
 
-@pytest.mark.parametrize("name", ["compare", "sustained", "workloads", "limits"])
+@pytest.mark.parametrize(
+    "name", ["compare", "sustained", "workloads", "limits", "overhead", "batches"]
+)
 def test_a_result_replaces_only_its_own_part_of_the_page(
     name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
