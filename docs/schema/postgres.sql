@@ -859,6 +859,7 @@ DECLARE
   held bigint[];  -- the jobs that count toward a concurrency limit, or NULL without one
   reason text;  -- why the claim returns fewer than n jobs
   keep_s bigint;
+  recorded bigint[];
 BEGIN
   worker_id := alkstore._check_name('worker_id', worker_id);
   IF instance IS NOT NULL OR request IS NOT NULL THEN
@@ -960,9 +961,9 @@ BEGIN
     keep_s := alkstore._history_s(queue);
     IF keep_s IS NOT NULL THEN
       -- A picked job that has a claim has lapsed, even if the clock has been set back since.
-      PERFORM alkstore._record_attempts(
-        ARRAY(SELECT j.id FROM alkstore._job j WHERE j.ctid = ANY (row_ids) AND (j.expires_at IS NULL OR j.expires_at >= moment)),
-        'lapsed', NULL, moment, 'infinity', keep_s);
+      recorded := ARRAY(
+        SELECT j.id FROM alkstore._job j WHERE j.ctid = ANY (row_ids) AND (j.expires_at IS NULL OR j.expires_at >= moment));
+      PERFORM alkstore._record_attempts(recorded, 'lapsed', NULL, moment, 'infinity', keep_s);
     END IF;
   END IF;
   RETURN QUERY
@@ -2165,12 +2166,14 @@ CREATE FUNCTION alkstore._send_notices(dead_ids bigint[], notice_queue text) RET
 DECLARE
   notice text;
 BEGIN
+  PERFORM alkstore._advance_job_ids();  -- a sequence that is behind must not keep a job from dying (core/sequences.sql)
   FOREACH notice IN ARRAY ARRAY(
     SELECT format(
       '{"queue":%s,"job_id":%s,"last_error":%s,"died_at":%s}',
       to_json(d.queue), d.id, to_json(d.last_error), date_part('epoch', d.died_at)::bigint)
     FROM alkstore._dead_job d
-    WHERE d.id = ANY ((SELECT dead_ids)::bigint[]) AND d.payload::text NOT LIKE '{"queue":"%","job_id":%,"last_error":"%","died_at":%}'
+    WHERE d.id = ANY ((SELECT dead_ids)::bigint[])
+      AND d.payload::text NOT LIKE '{"queue":"%","job!_id":%,"last!_error":"%","died!_at":%}' ESCAPE '!'
     ORDER BY d.id)
   LOOP
     PERFORM alkstore._enqueue(notice_queue, notice::json, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL);
@@ -2402,17 +2405,17 @@ CREATE FUNCTION alkstore.ack(queue text, job_id bigint, attempt bigint) RETURNS 
 DECLARE
   moment timestamptz := alkstore._now();
   keep_s bigint;
+  recorded bigint[];
 BEGIN
   queue := alkstore._check_name('queue', queue);
   IF alkstore._has_settings() THEN
     keep_s := alkstore._history_s(queue);
     IF keep_s IS NOT NULL THEN
-      PERFORM alkstore._record_attempts(
-        ARRAY(
-          SELECT j.id FROM alkstore._job j
-          WHERE j.id = ack.job_id AND j.queue = ack.queue AND j.attempts = ack.attempt AND j.claim_expires_at >= moment
-          FOR UPDATE),
-        'done', NULL, moment, NULL, keep_s);
+      recorded := ARRAY(
+        SELECT j.id FROM alkstore._job j
+        WHERE j.id = ack.job_id AND j.queue = ack.queue AND j.attempts = ack.attempt AND j.claim_expires_at >= moment
+        FOR UPDATE);
+      PERFORM alkstore._record_attempts(recorded, 'done', NULL, moment, NULL, keep_s);
     END IF;
   END IF;
   -- A unique_key needs no cleanup here, because the first claim removed it from _keyed_job.
@@ -2455,6 +2458,7 @@ DECLARE
   ended bigint[];
   had_slot boolean;
   keep_s bigint;
+  recorded bigint[];
 BEGIN
   queue := alkstore._check_name('queue', queue);
   IF ack_batch.job_ids IS NULL THEN
@@ -2469,16 +2473,15 @@ BEGIN
   IF alkstore._has_settings() THEN
     keep_s := alkstore._history_s(queue);
     IF keep_s IS NOT NULL THEN
-      PERFORM alkstore._record_attempts(
-        ARRAY(
-          SELECT j.id FROM alkstore._job j
-          WHERE j.id = ANY (ack_batch.job_ids) AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
-            AND (
-              j.attempts = common_attempt
-              OR (j.id, j.attempts) IN (SELECT unnest(ack_batch.job_ids), unnest(ack_batch.attempts))
-              OR j.id IN (SELECT g.id FROM unnest(ack_batch.job_ids, ack_batch.attempts) g (id, attempt) WHERE g.attempt IS NULL))
-          FOR UPDATE),
-        'done', NULL, moment, NULL, keep_s);
+      recorded := ARRAY(
+        SELECT j.id FROM alkstore._job j
+        WHERE j.id = ANY (ack_batch.job_ids) AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
+          AND (
+            j.attempts = common_attempt
+            OR (j.id, j.attempts) IN (SELECT unnest(ack_batch.job_ids), unnest(ack_batch.attempts))
+            OR j.id IN (SELECT g.id FROM unnest(ack_batch.job_ids, ack_batch.attempts) g (id, attempt) WHERE g.attempt IS NULL))
+        FOR UPDATE);
+      PERFORM alkstore._record_attempts(recorded, 'done', NULL, moment, NULL, keep_s);
     END IF;
   END IF;
   -- All statements scan the primary key in ID order, so two batches with the same jobs cannot deadlock.

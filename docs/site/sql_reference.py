@@ -61,12 +61,21 @@ TOPICS = {
     },
     "Managing jobs and queues": {
         "cancel": "cancel",
+        "reschedule": "reschedule",
+        "replace_job": "replace unique-key",
         "revive": "revive",
         "discard": "discard",
         "pause": "pause",
         "resume": "pause",
         "sweep_expired": "sweep batch-size",
         "swept": "sweep",
+    },
+    "History and notices of dead jobs": {
+        "set_history": "history",
+        "get_history": "history",
+        "job_history": "history",
+        "set_dead_notice": "dead-notice",
+        "queue_settings": "history dead-notice",
     },
     "Concurrency and rate limits": {
         "set_limit": "limit limit-concurrency limit-rate limit-wait",

@@ -19,7 +19,8 @@ from pglast.visitors import Ancestor, Visitor
 
 from tests.lint.postgres import SCHEMA, Statement, parse, queries
 
-MOVED = {"_job", "_dead_job", "_keyed_job"}  # citus.sql moves these off the coordinator
+# citus.sql moves these off the coordinator.
+MOVED = {"_job", "_dead_job", "_keyed_job", "_attempt"}
 
 
 @dataclass

@@ -138,6 +138,16 @@ SQLITE_ONLY_TITLES = {
         "[refusals] an offset that is no whole number is refused",
         "[options] a whole number may be bound as REAL, as JavaScript does",
         "[options] a whole number may be bound as TEXT, as PHP and Perl do",
+        "[history] SQLite: keep_s and job_id may be bound as REAL or TEXT",
+        "[reschedule] SQLite: numbers may be bound as REAL or TEXT",
+        "[replace] SQLite: numbers may be bound as REAL or TEXT",
+        "[dead-notice] SQLite: an error that is bound as a number or a blob becomes a string",
+        "[dead-notice] SQLite: recursive_triggers does not change the notice of an expired "
+        "duplicate",
+        "[dead-notice] SQLite: a multi-row enqueue returns no notice's ID, with "
+        "recursive_triggers off",
+        "[dead-notice] SQLite: a multi-row enqueue returns no notice's ID, with "
+        "recursive_triggers on",
         "[limit] limits may be bound as REAL or TEXT",
         "[limit] a limit that is not a whole number is AK003",
         "[release] delay_s may be bound as REAL or TEXT, and must be a whole number",

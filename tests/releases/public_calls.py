@@ -177,6 +177,20 @@ def queue_limits(store: alkstore.Store) -> None:
     assert queue.set_limit()
 
 
+def history_and_pending_jobs(store: alkstore.Store) -> None:
+    queue = store.queue("recorded")
+    assert queue.set_history(60)
+    assert queue.set_dead_notice("recorded")
+    job_id = queue.enqueue(1, unique_key="key", delay_s=60)
+    assert job_id is not None
+    assert queue.replace_job("key", 2, delay_s=60, max_delay_s=600)
+    assert queue.reschedule(job_id, delay_s=0)
+    assert [job.payload for job in queue.claim_batch("worker", 2) if job.ack()] == [2]
+    assert [attempt.outcome for attempt in queue.get_history(job_id)] == ["done"]
+    assert queue.set_history(None)
+    assert queue.set_dead_notice(None)
+
+
 async def async_calls(url: str) -> None:
     async with alkstore.open_async(url) as store:
         queue = store.queue("awaited")
@@ -202,5 +216,7 @@ if __name__ == "__main__":
             queue_limits(store)
         if version >= [0, 10]:
             calendars(store)
+        if version >= [0, 11]:
+            history_and_pending_jobs(store)
     asyncio.run(async_calls(sys.argv[1]))
     print(alkstore.__version__)

@@ -12,17 +12,17 @@ AS $$
 DECLARE
   moment timestamptz := alkstore._now();
   keep_s bigint;
+  recorded bigint[];
 BEGIN
   queue := alkstore._check_name('queue', queue);
   IF alkstore._has_settings() THEN
     keep_s := alkstore._history_s(queue);
     IF keep_s IS NOT NULL THEN
-      PERFORM alkstore._record_attempts(
-        ARRAY(
-          SELECT j.id FROM alkstore._job j
-          WHERE j.id = ack.job_id AND j.queue = ack.queue AND j.attempts = ack.attempt AND j.claim_expires_at >= moment
-          FOR UPDATE),
-        'done', NULL, moment, NULL, keep_s);
+      recorded := ARRAY(
+        SELECT j.id FROM alkstore._job j
+        WHERE j.id = ack.job_id AND j.queue = ack.queue AND j.attempts = ack.attempt AND j.claim_expires_at >= moment
+        FOR UPDATE);
+      PERFORM alkstore._record_attempts(recorded, 'done', NULL, moment, NULL, keep_s);
     END IF;
   END IF;
   -- A unique_key needs no cleanup here, because the first claim removed it from _keyed_job.
@@ -64,6 +64,7 @@ DECLARE
   ended bigint[];
   had_slot boolean;
   keep_s bigint;
+  recorded bigint[];
 BEGIN
   queue := alkstore._check_name('queue', queue);
   IF ack_batch.job_ids IS NULL THEN
@@ -78,16 +79,15 @@ BEGIN
   IF alkstore._has_settings() THEN
     keep_s := alkstore._history_s(queue);
     IF keep_s IS NOT NULL THEN
-      PERFORM alkstore._record_attempts(
-        ARRAY(
-          SELECT j.id FROM alkstore._job j
-          WHERE j.id = ANY (ack_batch.job_ids) AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
-            AND (
-              j.attempts = common_attempt
-              OR (j.id, j.attempts) IN (SELECT unnest(ack_batch.job_ids), unnest(ack_batch.attempts))
-              OR j.id IN (SELECT g.id FROM unnest(ack_batch.job_ids, ack_batch.attempts) g (id, attempt) WHERE g.attempt IS NULL))
-          FOR UPDATE),
-        'done', NULL, moment, NULL, keep_s);
+      recorded := ARRAY(
+        SELECT j.id FROM alkstore._job j
+        WHERE j.id = ANY (ack_batch.job_ids) AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
+          AND (
+            j.attempts = common_attempt
+            OR (j.id, j.attempts) IN (SELECT unnest(ack_batch.job_ids), unnest(ack_batch.attempts))
+            OR j.id IN (SELECT g.id FROM unnest(ack_batch.job_ids, ack_batch.attempts) g (id, attempt) WHERE g.attempt IS NULL))
+        FOR UPDATE);
+      PERFORM alkstore._record_attempts(recorded, 'done', NULL, moment, NULL, keep_s);
     END IF;
   END IF;
   -- All statements scan the primary key in ID order, so two batches with the same jobs cannot deadlock.

@@ -13,12 +13,14 @@ AS $$
 DECLARE
   notice text;
 BEGIN
+  PERFORM alkstore._advance_job_ids();  -- a sequence that is behind must not keep a job from dying (core/sequences.sql)
   FOREACH notice IN ARRAY ARRAY(
     SELECT format(
       '{"queue":%s,"job_id":%s,"last_error":%s,"died_at":%s}',
       to_json(d.queue), d.id, to_json(d.last_error), date_part('epoch', d.died_at)::bigint)
     FROM alkstore._dead_job d
-    WHERE d.id = ANY ((SELECT dead_ids)::bigint[]) AND d.payload::text NOT LIKE '{"queue":"%","job_id":%,"last_error":"%","died_at":%}'
+    WHERE d.id = ANY ((SELECT dead_ids)::bigint[])
+      AND d.payload::text NOT LIKE '{"queue":"%","job!_id":%,"last!_error":"%","died!_at":%}' ESCAPE '!'
     ORDER BY d.id)
   LOOP
     PERFORM alkstore._enqueue(notice_queue, notice::json, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL);

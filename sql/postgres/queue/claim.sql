@@ -137,6 +137,7 @@ DECLARE
   held bigint[];  -- the jobs that count toward a concurrency limit, or NULL without one
   reason text;  -- why the claim returns fewer than n jobs
   keep_s bigint;
+  recorded bigint[];
 BEGIN
   worker_id := alkstore._check_name('worker_id', worker_id);
   IF instance IS NOT NULL OR request IS NOT NULL THEN
@@ -238,9 +239,9 @@ BEGIN
     keep_s := alkstore._history_s(queue);
     IF keep_s IS NOT NULL THEN
       -- A picked job that has a claim has lapsed, even if the clock has been set back since.
-      PERFORM alkstore._record_attempts(
-        ARRAY(SELECT j.id FROM alkstore._job j WHERE j.ctid = ANY (row_ids) AND (j.expires_at IS NULL OR j.expires_at >= moment)),
-        'lapsed', NULL, moment, 'infinity', keep_s);
+      recorded := ARRAY(
+        SELECT j.id FROM alkstore._job j WHERE j.ctid = ANY (row_ids) AND (j.expires_at IS NULL OR j.expires_at >= moment));
+      PERFORM alkstore._record_attempts(recorded, 'lapsed', NULL, moment, 'infinity', keep_s);
     END IF;
   END IF;
   RETURN QUERY

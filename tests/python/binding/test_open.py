@@ -221,7 +221,7 @@ def test_open_rejects_an_incompatible_schema_version_and_keeps_the_jobs(
 
 def test_a_newer_compatible_schema_is_used_and_not_downgraded(engine: str, target: str) -> None:
     alkstore.install(target)
-    pretend_version(engine, target, "0.10.0")  # later than 0.2.0
+    pretend_version(engine, target, "0.100.0")  # later than 0.11.0, although it sorts before it
     assert alkstore.install(target) is False
     with alkstore.open(target) as store:
         assert store.queue("q").enqueue(1) == 1

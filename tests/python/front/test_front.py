@@ -68,6 +68,12 @@ def test_a_router_has_the_same_calls_and_views_as_a_shard(pg_url: str, shards: l
         "settle_batch('q', '{1}', '{1}', '{cancel}')",
         "unschedule('')",
         "set_limit('q', concurrency => 0)",
+        "set_history('q', 0)",
+        "set_dead_notice(NULL, 'q')",
+        "set_dead_notice('q', '')",
+        "reschedule('q', 1, delay_s => -1)",
+        "replace_job('q', 'u', '{')",
+        "replace_job('q', 'u', '1', max_delay_s => 1)",
         "release('q', 1, 1, delay_s => -1)",
         "schedule('s', '] REMOTE ERROR: ', 'q', '1')",
         "set_schedule(NULL, 'c', NULL, '1', '{}')",
@@ -183,6 +189,13 @@ def test_each_role_can_use_only_what_it_was_granted(roles: Roles, kind: str) -> 
         "alkstore.release('q', 1, 1, 60)": ("worker", "operator"),
         "alkstore.limits": ("worker", "viewer", "operator"),
         "alkstore.limit_usage": ("worker", "viewer", "operator"),
+        "alkstore.replace_job('q', 'u', '1')": ("producer", "operator"),
+        "alkstore.reschedule('q', 1)": ("operator",),
+        "alkstore.set_history('q')": ("operator",),
+        "alkstore.set_dead_notice('q', 'q')": ("operator",),
+        "alkstore.get_history('q', 1)": ("worker", "operator"),
+        "alkstore.job_history": ("viewer", "operator"),
+        "alkstore.queue_settings": ("worker", "viewer", "operator"),
         "alkstore_front.view_jobs()": (),
     }.items():
         if kind in who:
@@ -329,6 +342,15 @@ def test_a_limit_on_the_wrong_shard_is_refused(shards: list[str], empty_pg_url: 
     rows(shards[0], "SELECT alkstore.set_limit('a', 1)")
     with pytest.raises(RuntimeError, match="shard 0 holds 'a', which would be routed to a"):
         front.make(empty_pg_url, shards)
+
+
+def test_a_notice_queue_must_be_on_the_shard_of_its_queue(pg_url: str, shards: list[str]) -> None:
+    with alkstore.open(pg_url) as store:
+        with pytest.raises(alkstore.InvalidOption, match="must be on the same shard"):
+            store.queue("a").set_dead_notice("b")
+        assert store.queue("a").set_dead_notice("c")
+    settings = [rows(shard, "TABLE alkstore.queue_settings") for shard in shards]
+    assert settings == [[], [("a", None, "c")]]
 
 
 def test_a_changed_limit_and_a_freed_slot_wake_workers(pg_url: str) -> None:

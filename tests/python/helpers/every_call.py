@@ -98,6 +98,18 @@ def make_every_call(connection: psycopg.Connection, schema: str = "alkstore") ->
     assert call("ack", queue, waiting, 1) is True
     assert call("cancel", queue, snoozed) is True
     assert call("set_limit", queue) is True
+    assert call("set_history", queue, 60) is True
+    assert call("set_dead_notice", queue, queue) is True
+    debounced = call("enqueue", queue, "0", unique_key="every key", delay_s=60)
+    assert call("replace_job", queue, "every key", payload, 60, 600) is True
+    assert call("reschedule", queue, debounced, delay_s=0) is True
+    assert call.claim(queue) == (debounced, 1)
+    assert call("fail", queue, debounced, 1, "error") is True
+    assert [row[2:5] for row in call("get_history", queue, debounced)] == [(1, "dead", "error")]
+    assert call("discard", queue, debounced) is True
+    assert call("ack", queue, *call.claim(queue)) is True  # the notice
+    assert call("set_history", queue) is True
+    assert call("set_dead_notice", queue) is True
     assert call("sweep_expired", queue)[0][0] == 0
     assert call("wake_channel", queue) == queue
     assert call("mute", queue) in (True, False)  # a pooler may have given it another session

@@ -52,6 +52,11 @@ CALLS: dict[str, Callable[[Scene, Any], object]] = {
     "Queue.resume": lambda s, tx: s.store.queue("paused").resume(tx=tx),
     "Queue.get_limit": lambda s, tx: s.queue.get_limit(tx=tx) is None,
     "Queue.set_limit": lambda s, tx: s.store.queue("limited").set_limit(rate=1, tx=tx),
+    "Queue.set_history": lambda s, tx: s.queue.set_history(60, tx=tx),
+    "Queue.get_history": lambda s, tx: s.queue.get_history(s.pending, tx=tx) == [],
+    "Queue.set_dead_notice": lambda s, tx: s.queue.set_dead_notice("notices", tx=tx),
+    "Queue.reschedule": lambda s, tx: s.queue.reschedule(s.pending, priority=1, tx=tx),
+    "Queue.replace_job": lambda s, tx: s.store.queue("keyed").replace_job("key", 2, tx=tx),
     "Queue.sweep_expired": lambda s, tx: s.queue.sweep_expired(tx=tx),
     "Queue.next_due": lambda s, tx: s.queue.next_due(tx=tx),
     "JobHandle.ack": lambda s, tx: s.claimed.ack(tx=tx),
@@ -105,6 +110,7 @@ def template(tmp_path_factory: pytest.TempPathFactory) -> Path:
         queue.enqueue("dead")
         assert [job.fail("error") for job in queue.claim_batch("w", 1)] == [True]
         store.queue("q").enqueue_batch(range(4))
+        store.queue("keyed").enqueue(1, unique_key="key")
         assert store.queue("paused").pause()
         # For longer than all tests take.
         assert store.lead_schedules("me", 3600)

@@ -46,6 +46,8 @@ def source(empty_pg_url: str, schema: str) -> Iterator[psycopg.Connection]:
         call = Calls(connection, schema)
         call("enqueue_batch", "q", '[1, "zwei", {"b":1, "a":[1.0,1e2], "a":null}]', priority=5)
         call("claim_with_capacity", "q", "worker", 3, instance="i", request=1)
+        call("set_history", "q", 3600)
+        call("set_dead_notice", "other", "notices")
         call("retry", "q", 1, 1, "an error\nof two lines", delay_s=60)
         call("fail", "q", 2, 1, "failed for good")
         call("enqueue", "q", "4", delay_s=3600, expires_s=7200, dead_letter_retention_s=60)
@@ -100,6 +102,8 @@ def contents(connection: psycopg.Connection, schema: str) -> dict[str, list[str]
             "activity",
             "limits",
             "limit_usage",
+            "job_history",
+            "queue_settings",
         )
     }
 

@@ -125,6 +125,16 @@ CALLS = [
     ("settle_batch('q', '{11}', '{1}', '{heartbeat}')", []),
     ("settle_batch('q', '{11}', '{1}', '{release}')", ["q"]),
     ("settle_batch('q', '{11}', '{1}', '{release}')", []),
+    ("reschedule('q', 11, 0)", ["q"]),
+    ("reschedule('q', 99, 0)", []),
+    ("enqueue('p', '12', unique_key => 'u')", ["p"]),
+    ("replace_job('p', 'u', '0')", ["p"]),
+    ("replace_job('p', 'v', '0')", []),
+    ("set_history('p', 60)", []),
+    ("set_dead_notice('p', 'q')", []),
+    ("claim('p', 'w')", []),
+    ("fail('p', 12, 1)", ["q"]),  # the notice
+    ("get_history('p', 12)", []),
     ("schedule('s', '@every 1d', 'q', '1')", []),
     ("fire_schedules()", []),  # it is not due
     ("set_schedule('s', 'yearly', 'q', '1', '{3000-01-01}')", []),

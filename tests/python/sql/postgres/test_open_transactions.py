@@ -44,6 +44,11 @@ CALLS = [
     "settle_batch('q', '{1, 4, 7}', '{1, 1, 1}', '{release, ack, fail}')",
     "ack_batch('q', '{4, 7}')",
     *(f"cancel('q', {job})" for job in (1, 2, 3, 4, 5, 7, 9, 10, 11, 12, 13)),
+    *(f"reschedule('q', {job}, 0)" for job in (2, 5, 10, 11, 13)),
+    "replace_job('q', 'u', '0', 60)",
+    "replace_job('q', 'u', '0', 0, 0)",
+    "set_history('q', 60)",
+    "set_dead_notice('q', 'q')",
     "revive('q', 8)",
     "discard('q', 8)",
     "sweep_expired('q')",
@@ -80,7 +85,7 @@ CALLS = [
 ]
 WRITE_NO_ROW = {
     *("get_job", "outbox_get_job", "next_due", "read_stream", "last_offset", "payload_limit"),
-    *("version", "wake_channel", "mute", "notify_default"),
+    *("version", "wake_channel", "mute", "notify_default", "get_history"),
 }
 
 

@@ -48,7 +48,7 @@ def test_each_role_can_call_its_own_functions_and_no_other(roles: Roles) -> None
         with psycopg.connect(roles.create(kind), autocommit=True) as connection:
             can[kind] = {name for name, call in calls.items() if not refused(connection, call)}
     adds = {"enqueue", "enqueue_batch", "outbox_enqueue", "publish", "publish_batch", "notify"}
-    assert can["producer"] == adds | {"payload_limit", "version"}
+    assert can["producer"] == adds | {"replace_job", "payload_limit", "version"}
     assert can["worker"] >= {"claim", "ack", "sweep_expired", "acquire_lock", "version"}
     assert can["worker"] >= {"claim_with_capacity", "settle_batch", "find_claims"}
     assert can["worker"] & can["producer"] == {"version"}
@@ -62,6 +62,7 @@ def test_each_role_can_call_its_own_functions_and_no_other(roles: Roles) -> None
     assert can["operator"] - others == {
         *("cancel", "outbox_cancel", "unsubscribe", "set_payload_limit"),
         *("notify_default", "set_notify_default", "set_limit"),
+        *("reschedule", "set_history", "set_dead_notice"),
         *dead_or_paused,
     }
     assert can["stranger"] == set()
@@ -104,6 +105,7 @@ WORK = """
     SELECT alkstore.enqueue_batch('q', '[1, 2, 3, 4, 5, 6]', run_at => '2001-01-01');
     SELECT alkstore.enqueue(pg_catalog.repeat('n', 70), '1'), alkstore.wake_channel(pg_catalog.repeat('n', 70));
     SELECT alkstore.set_limit('q', 9, 1000), alkstore.next_due('q');
+    SELECT alkstore.set_history('q', 60), alkstore.set_dead_notice('q', 'notices');
     SELECT * FROM alkstore.claim('q', 'w', 5);
     SELECT * FROM alkstore.limits; SELECT * FROM alkstore.limit_usage;
     SELECT alkstore.set_limit('q', 8, 2000), alkstore.release('q', 0, 1, 60);
@@ -111,6 +113,9 @@ WORK = """
         alkstore.fail('q', 4, 1, 'e'), alkstore.ack('q', 5, 1), alkstore.ack_batch('q', '{1}', '{1}'),
         alkstore.cancel('q', 6);
     SELECT * FROM alkstore.get_job('q', 3);
+    SELECT * FROM alkstore.get_history('q', 3); SELECT * FROM alkstore.job_history; SELECT * FROM alkstore.queue_settings;
+    SELECT alkstore.reschedule('q', 3, 0), alkstore.enqueue('keyed', '1', unique_key => 'u');
+    SELECT alkstore.replace_job('keyed', 'u', '2', 1, 600);
     SELECT * FROM alkstore.sweep_expired('q');
     SELECT alkstore.acquire_lock('l', 'o', 60), alkstore.renew_lock('l', 'o', 60), alkstore.release_lock('l', 'o');
     SELECT alkstore.lead_schedules('o', 60), alkstore.resign_schedules('o');
