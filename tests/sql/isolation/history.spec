@@ -9,8 +9,8 @@ setup
 session worker
 step begin      { BEGIN; }
 step ack        { SELECT alkstore.ack('q', 1, 1); }
-step ack_batch  { SELECT alkstore.ack_batch('q', '{1}', '{1}'); }
-step settle     { SELECT result FROM alkstore.settle_batch('q', '{1}', '{1}'); }
+step ack_batch  { SELECT alkstore.ack_batch('q', ARRAY[1], ARRAY[1]); }
+step settle     { SELECT result FROM alkstore.settle_batch('q', ARRAY[1], ARRAY[1]); }
 step retry      { SELECT alkstore.retry('q', 1, 1, 'again'); }
 step commit     { COMMIT; }
 step rollback   { ROLLBACK; }

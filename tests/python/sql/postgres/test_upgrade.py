@@ -207,20 +207,24 @@ ORDER_VIEWS = {
     for name in ("claim", "death", "due", "error", "expiry", "id", "queue_death", "serial_key")
 }
 # Every role that can claim jobs or read queue_stats gets these.
-LIMIT_VIEWS = {"limits", "limit_usage"}
+LIMIT_VIEWS = {"limits", "limit_usage", "queue_settings"}
 # Every role that can read the schedules view gets these.
 SCHEDULE_VIEWS = {"schedule_details", "planned_runs"}
 # What a role that was granted one object of 0.8.1 by hand gains in an upgrade.
 GAINED_BY_HAND = {
-    "FUNCTION alkstore.claim": {"claim_with_capacity", "find_claims"},
-    "FUNCTION alkstore.outbox_claim": {"outbox_claim_with_capacity", "find_claims"},
+    "FUNCTION alkstore.claim": {"claim_with_capacity", "find_claims", "queue_settings"},
+    "FUNCTION alkstore.outbox_claim": {
+        "outbox_claim_with_capacity",
+        "find_claims",
+        "queue_settings",
+    },
     "FUNCTION alkstore.ack": {"settle_batch"},
     "FUNCTION alkstore.ack_batch": {"settle_batch"},
     "FUNCTION alkstore.heartbeat": set(),
     "FUNCTION alkstore.enqueue": set(),
     "FUNCTION alkstore.schedule": {"set_schedule", "extend_calendar"},
     "FUNCTION alkstore.fire_schedules": set(),
-    "TABLE alkstore.queue_stats": {"_held_queues"},
+    "TABLE alkstore.queue_stats": {"_held_queues", "queue_settings"},
 }
 CLAIM_CALLS = GAINED_BY_HAND["FUNCTION alkstore.claim"]
 
@@ -271,7 +275,10 @@ def test_roles_keep_their_privileges_and_gain_the_new_calls(roles: Roles, old: C
     assert "mute" in rights(old, of_kinds["worker"])
     assert (
         rights(old, single)
-        == {"USAGE", "claim*", "_now*", "jobs"} | ORDER_VIEWS | LIMIT_VIEWS | CLAIM_CALLS
+        == {"USAGE", "claim*", "_now*", "jobs", "job_history"}
+        | ORDER_VIEWS
+        | LIMIT_VIEWS
+        | CLAIM_CALLS
     )
     assert rights(old, passed_on) == {"claim", "_now", *LIMIT_VIEWS, *CLAIM_CALLS}
     assert old.execute("""
@@ -299,8 +306,10 @@ def test_a_backup_role_keeps_its_privileges(roles: Roles, old: Connection, versi
     assert before > {"_job", "_job_id_seq", "_dead_job", "jobs"}
     old.execute(installer("postgres").encode())
     tables = {"_queue_limit", "_receipt", "_schedule_detail", "_planned_run"}
-    views = ORDER_VIEWS | LIMIT_VIEWS | SCHEDULE_VIEWS | {"_held_queues"}
-    assert rights(old, backup) == before | tables | views | {"_now"}
+    tables |= {"_queue_setting", "_attempt"}
+    views = ORDER_VIEWS | LIMIT_VIEWS | SCHEDULE_VIEWS | {"_held_queues", "job_history"}
+    clock = {"_now"} if [int(part) for part in version.split(".")] < [0, 10] else set()
+    assert rights(old, backup) == before | tables | views | clock
 
 
 def test_a_backup_role_of_0_8_1_can_still_dump(empty_pg_url: str) -> None:
@@ -311,7 +320,7 @@ def test_a_backup_role_of_0_8_1_can_still_dump(empty_pg_url: str) -> None:
         )
         roles.owner.execute(installer("postgres").encode())
         text = subprocess.check_output(["pg_dump", "-d", backup], text=True)
-    for table in ("_receipt", "_schedule_detail", "_planned_run"):
+    for table in ("_receipt", "_schedule_detail", "_planned_run", "_queue_setting", "_attempt"):
         assert text.count(f"COPY alkstore.{table} ") == 1
 
 
@@ -328,14 +337,16 @@ def create_role(roles: Roles, *objects: str) -> str:
 
 def assert_roles_of_0_8_1_gain_the_new_calls(url: str, upgrade: Callable[[], object]) -> None:
     """Create roles in a database or router of 0.8.1, and check what `upgrade` grants them."""
-    worker = CLAIM_CALLS | {"outbox_claim_with_capacity", "settle_batch"}
+    worker = CLAIM_CALLS | {"outbox_claim_with_capacity", "settle_batch", "get_history"}
+    viewer = SCHEDULE_VIEWS | {"_held_queues", "_jobs_by_error", "job_history", "queue_settings"}
+    operator = {"replace_job", "reschedule", "set_history", "set_dead_notice"}
     scheduler = SCHEDULE_VIEWS | {"set_schedule", "extend_calendar", "trigger_schedule"}
     expected = {
-        "producer": set(),
+        "producer": {"replace_job"},
         "worker": worker,
         "scheduler": scheduler,
-        "viewer": SCHEDULE_VIEWS | {"_held_queues", "_jobs_by_error"},
-        "operator": worker | scheduler | {"_held_queues", "_jobs_by_error"},
+        "viewer": viewer,
+        "operator": worker | scheduler | viewer | operator,
     }
     with closing(Roles(url)) as roles:
         urls = {kind: roles.create(kind) for kind in KINDS}
@@ -375,6 +386,28 @@ def assert_a_role_of_0_9_0_can_keep_calendars(url: str, upgrade: Callable[[], ob
 def test_a_role_of_0_9_0_can_keep_calendars(empty_pg_url: str) -> None:
     install_release("0.9.0", empty_pg_url)
     assert_a_role_of_0_9_0_can_keep_calendars(empty_pg_url, lambda: by_one_file(empty_pg_url))
+
+
+def assert_a_claim_of_0_10_0_is_recorded(url: str, upgrade: Callable[[], object]) -> None:
+    """Claim a job under 0.10.0, and end it with history and notices after `upgrade`."""
+    with closing(Roles(url)) as roles:
+        operator = roles.create("operator")
+        roles.owner.execute("SELECT alkstore.enqueue('q', '1')")
+        [(job_id,)] = roles.owner.execute("SELECT job_id FROM alkstore.claim('q', 'w')")
+        upgrade()
+        with psycopg.connect(operator, autocommit=True) as connection:
+            connection.execute("SELECT alkstore.set_history('q', 60)")
+            connection.execute("SELECT alkstore.set_dead_notice('q', 'q')")
+            connection.execute("SELECT alkstore.fail('q', %s, 1)", [job_id])
+            history = "SELECT job_id, outcome FROM alkstore.job_history"
+            assert connection.execute(history).fetchall() == [(job_id, "dead")]
+            notice = "SELECT payload -> 'job_id' FROM alkstore.claim('q', 'w')"
+            assert connection.execute(notice).fetchall() == [(job_id,)]
+
+
+def test_a_claim_of_0_10_0_is_recorded(empty_pg_url: str) -> None:
+    install_release("0.10.0", empty_pg_url)
+    assert_a_claim_of_0_10_0_is_recorded(empty_pg_url, lambda: by_one_file(empty_pg_url))
 
 
 def test_an_upgrade_preserves_the_owner(roles: Roles) -> None:
