@@ -23,6 +23,7 @@ from tests.python.sql.postgres.test_notify_always import is_heard
 from tests.python.sql.postgres.test_upgrade import (
     CLAIM_CALLS,
     LIMIT_VIEWS,
+    assert_a_claim_of_0_10_0_is_recorded,
     assert_a_role_of_0_9_0_can_keep_calendars,
     assert_roles_of_0_8_1_gain_the_new_calls,
     rights,
@@ -348,9 +349,9 @@ def test_a_notice_queue_must_be_on_the_shard_of_its_queue(pg_url: str, shards: l
     with alkstore.open(pg_url) as store:
         with pytest.raises(alkstore.InvalidOption, match="must be on the same shard"):
             store.queue("a").set_dead_notice("b")
-        assert store.queue("a").set_dead_notice("c")
+        assert store.queue("a").set_dead_notice("d")
     settings = [rows(shard, "TABLE alkstore.queue_settings") for shard in shards]
-    assert settings == [[], [("a", None, "c")]]
+    assert settings == [[], [("a", None, "d")]]
 
 
 def test_a_changed_limit_and_a_freed_slot_wake_workers(pg_url: str) -> None:
@@ -444,6 +445,18 @@ def test_roles_on_a_router_of_0_8_1_gain_only_the_calls_that_replace_theirs(
     assert_roles_of_0_8_1_gain_the_new_calls(
         empty_pg_url, lambda: front.make(empty_pg_url, [shard])
     )
+    assert rows(empty_pg_url, FACE) == rows(shard, FACE)
+    databases.drop(name)
+
+
+def test_a_claim_through_a_router_of_0_10_0_is_recorded(
+    databases: Databases, empty_pg_url: str
+) -> None:
+    name = databases.create()
+    shard = databases.url(name)
+    install_router("0.10.0", empty_pg_url, shard)
+    alkstore.install(shard)
+    assert_a_claim_of_0_10_0_is_recorded(empty_pg_url, lambda: front.make(empty_pg_url, [shard]))
     assert rows(empty_pg_url, FACE) == rows(shard, FACE)
     databases.drop(name)
 

@@ -107,7 +107,9 @@ def make_every_call(connection: psycopg.Connection, schema: str = "alkstore") ->
     assert call("fail", queue, debounced, 1, "error") is True
     assert [row[2:5] for row in call("get_history", queue, debounced)] == [(1, "dead", "error")]
     assert call("discard", queue, debounced) is True
-    assert call("ack", queue, *call.claim(queue)) is True  # the notice
+    (notice,) = call("claim", queue, "worker")
+    assert notice[2]["job_id"] == debounced
+    assert call("ack", queue, notice[0], 1) is True
     assert call("set_history", queue) is True
     assert call("set_dead_notice", queue) is True
     assert call("sweep_expired", queue)[0][0] == 0
