@@ -83,7 +83,13 @@ WITHOUT_TX: dict[str, Callable[[Scene, Any], object]] = {
     "LockCalls.release_lock": lambda s, _: s.store.release_lock("mine", "me"),
 }
 ALL = {**CALLS, **WITHOUT_TX}
-READING = ("Queue.get_job", "Queue.dead_jobs", "Queue.next_due", "Queue.get_limit")
+READING = (
+    "Queue.get_job",
+    "Queue.get_history",
+    "Queue.dead_jobs",
+    "Queue.next_due",
+    "Queue.get_limit",
+)
 
 
 def test_these_tests_cover_every_public_method() -> None:
