@@ -5,6 +5,12 @@
 
 -- Dropping alkstore_enqueue also drops the job ID counter. Restart it 1,000,000 above the highest stored ID, to avoid reusing
 -- the IDs of recent jobs that have already been acked. GROUP BY NULL yields no row if there is nothing to repair.
+--
+-- A call that could enqueue a notice, such as a claim, recreates a missing counter with the value 0. That counts as missing too.
+DELETE FROM main.sqlite_sequence
+WHERE name = 'alkstore_enqueue' AND seq = 0
+  AND (EXISTS (SELECT 1 FROM main.__alkstore_job_2) OR EXISTS (SELECT 1 FROM main.__alkstore_dead_job)
+    OR EXISTS (SELECT 1 FROM main.__alkstore_attempt));
 INSERT INTO main.sqlite_sequence (name, seq)
 SELECT 'alkstore_enqueue', max(id) + 1000000
 FROM (

@@ -18,6 +18,7 @@ def life(count: int, serial_key: str, others: int) -> list[int]:
     database.connection.execute(f"""
         INSERT INTO __alkstore_key(id, queue, serial_key)
         SELECT id, queue, {serial_key} FROM __alkstore_job_2;
+        DELETE FROM sqlite_sequence WHERE name = 'alkstore_enqueue';
         INSERT INTO sqlite_sequence(name, seq) VALUES ('alkstore_enqueue', {count})""")
     ready = "1" if others == 2 else "1,2"
     costs = []

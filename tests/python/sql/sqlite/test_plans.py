@@ -128,19 +128,19 @@ def test_every_call_costs_the_same_with_a_hundred_and_with_a_million_jobs(
 def test_each_call_stays_within_its_step_budget(hundred: dict[str, int]) -> None:
     # The bounds are tight enough to detect a second read of a row, which takes about 10 steps.
     bounds = {
-        "claim": 480,
+        "claim": 485,
         "claim of nine": 1890,
         "heartbeat": 220,
-        "ack": 125,
-        "ack_batch": 130,
-        "retry": 300,
+        "ack": 140,
+        "ack_batch": 140,
+        "retry": 320,
         "release": 215,
-        "fail": 235,
+        "fail": 280,
         "refused ack": 80,
-        "cancel": 150,
+        "cancel": 170,
         "get_job": 70,
         "next_due": 400,
-        "sweep": 320,
+        "sweep": 395,
         "enqueue": 465,
     }
     assert bounds.keys() == hundred.keys()
@@ -259,7 +259,7 @@ def test_a_sweep_reads_only_the_jobs_that_it_moves(database: Database) -> None:
     database.connection.execute("UPDATE test_clock SET now = now + 11")
     twenty, _ = database.steps(SWEEP)
     assert database.connection.execute("SELECT * FROM alkstore_swept").fetchall() == [(20, 0)]
-    assert twenty <= nothing + 20 * 165
+    assert twenty <= nothing + 20 * 200
 
 
 def test_unswept_expired_jobs_slow_down_only_the_first_claims(
@@ -289,6 +289,7 @@ def test_a_claim_costs_the_same_however_many_jobs_are_due(database: Database) ->
 
 JOB_TABLES = r"(?:SCAN|SEARCH) (?:__alkstore_(?:dead_job|job_2)|__alkstore_payload|j|p)\b.*"
 BY_ID = "USING INTEGER PRIMARY KEY (rowid=?)"
+DUPLICATE = f"EXISTS {BY_ID}"  # an enqueue, including that of a notice, checks its unique_key
 DUE = "INDEX __alkstore_job_2_due (queue=? AND due_at<?)"
 EXPIRES = "USING COVERING INDEX __alkstore_job_2_expires (queue=? AND ready=? AND expires_at{})"
 PRUNE = "INDEX __alkstore_dead_job_prune (queue=? AND prune_at<?)"
@@ -304,14 +305,15 @@ PLANS = {
         ),
         "USING INDEX __alkstore_job_2_ready (queue=?)",
         "USING INDEX __alkstore_job_2_alone (queue=?)",
+        DUPLICATE,
     },
-    "sweep_expired": {BY_ID, EXPIRES.format("<?"), f"USING COVERING {PRUNE}"},
-    "enqueue": {BY_ID, f"EXISTS {BY_ID}"},  # one of the same unique_key
+    "sweep_expired": {BY_ID, DUPLICATE, EXPIRES.format("<?"), f"USING COVERING {PRUNE}"},
+    "enqueue": {BY_ID, DUPLICATE},
     "ack": {BY_ID},
     "ack_batch": {BY_ID},
-    "retry": {BY_ID},
+    "retry": {BY_ID, DUPLICATE},
     "release": {BY_ID},
-    "fail": {BY_ID},
+    "fail": {BY_ID, DUPLICATE},
     "heartbeat": {BY_ID},
     "cancel": {BY_ID},
     "revive": {BY_ID},

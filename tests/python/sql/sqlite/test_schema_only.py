@@ -93,6 +93,8 @@ def test_idle_sweeps_and_trims_report_zero_and_write_nothing():
     with closing(connect(installer("sqlite"))) as connection:
         for table in tables(connection):
             connection.execute(f"DELETE FROM {table}")
+        # The first call that could enqueue a notice creates the job ID counter.
+        connection.execute("INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w')")
         before = connection.serialize()
         sweep = """
             INSERT INTO alkstore_sweep_expired(queue) VALUES ('q')
@@ -103,6 +105,14 @@ def test_idle_sweeps_and_trims_report_zero_and_write_nothing():
         assert connection.execute(sweep).fetchall() == [(0, 0)]
         assert connection.execute(trim).fetchall() == [(0,)]
         assert connection.serialize() == before
+
+
+def test_the_installer_repairs_a_cleared_job_id_counter_after_a_claim():
+    claim = "INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w')"
+    scripts = (installer("sqlite"), WORK, "DELETE FROM sqlite_sequence", claim, installer("sqlite"))
+    with closing(connect(*scripts)) as connection:
+        enqueue = "INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1') RETURNING job_id"
+        assert connection.execute(enqueue).fetchall() == [(1_000_003,)]
 
 
 def test_a_stored_event_can_be_saved_after_sqlite_sequence_was_cleared():
