@@ -320,12 +320,14 @@ def test_an_upgrade_killed_at_any_point_changes_nothing(former: Path) -> None:
 
 
 def test_a_numerically_later_version_is_not_downgraded(sqlite_path: Path) -> None:
-    earlier, later = (installer("sqlite").replace(SCHEMA_VERSION, v) for v in ("0.9.0", "0.10.0"))
+    earlier, later = (installer("sqlite").replace(SCHEMA_VERSION, v) for v in ("0.9.0", "0.100.0"))
     with closing(connect(sqlite_path)) as connection:
         connection.executescript(earlier)
         connection.executescript(later)
         before = everything(sqlite_path)
-        with pytest.raises(sqlite3.OperationalError, match=r"0\.10\.0 is .* downgraded to 0\.9\.0"):
+        with pytest.raises(
+            sqlite3.OperationalError, match=r"0\.100\.0 is .* downgraded to 0\.9\.0"
+        ):
             connection.executescript(earlier)
         connection.execute("ROLLBACK")
         connection.execute("BEGIN IMMEDIATE")
