@@ -6,14 +6,14 @@ import sqlite3
 import zlib
 from array import array
 from base64 import urlsafe_b64decode, urlsafe_b64encode
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import accumulate, groupby, islice, pairwise
 from operator import itemgetter
 from tempfile import SpooledTemporaryFile
-from typing import IO, TypeAlias, TypeVar
+from typing import IO, NamedTuple, TypeAlias, TypeVar
 
 from ..calls import batches
 from ..calls.arguments import queue_argument, short_repr
@@ -24,13 +24,25 @@ from ..queue import Queue
 from ..store import Store
 from .dead_jobs import retrying
 from .job_search import JobFilter, find_pages
-from .views import Views
+from .views import COUNTS, Views
 
 T = TypeVar("T")
 Job: TypeAlias = tuple[str, int]  # the stored name of the queue, and the job ID
 
+
+class Timing(NamedTuple):
+    """The arguments of the action "reschedule". None keeps a value."""
+
+    delay_s: int | None = None
+    run_at: int | None = None  # in Unix seconds
+    priority: int | None = None
+
+
+RUN_NOW = Timing(delay_s=0)
+
 # The jobs to which each action applies.
-_CONDITIONS = {"revive": "dead", "discard": "dead", "cancel": "live"}
+_CONDITIONS = {"revive": "dead", "discard": "dead", "cancel": "live", "reschedule": "live"}
+_PENDING = ("ready", "delayed", "waiting")
 # A preview covers at most this many jobs, which limits the size of its bound and the duration of
 # the request that applies it.
 _PREVIEW_JOBS = 100_000
@@ -44,7 +56,7 @@ _ID_BYTES = array("q").itemsize
 _IN_MEMORY = 1 << 20  # bytes
 
 
-# Revives, discards or cancels many jobs, in batches that each commit on their own.
+# Revives, discards, cancels or reschedules many jobs, in batches that each commit on their own.
 #
 # The IDs of the matching jobs are collected first, and the user confirms their number. The action
 # then applies to exactly those jobs, except for any that have stopped matching in the meantime.
@@ -83,20 +95,28 @@ def apply(store: Store, views: Views, action: str, filter: JobFilter, bound: str
     return apply_to_found(store, views, action, filter, job_ids, found_at)
 
 
-def apply_to(store: Store, action: str, jobs: Iterable[Job]) -> Iterator[int]:
+def apply_to(
+    store: Store, action: str, jobs: Iterable[Job], timing: Timing = RUN_NOW
+) -> Iterator[int]:
     """Act on the given jobs, skipping those to which it does not apply. Yields as `apply` does."""
     _check_action(action)
-    return _in_batches(store, jobs, lambda batch, tx: _change(store, action, batch, tx))
+    return _in_batches(store, jobs, lambda batch, tx: _change(store, action, batch, tx, timing))
 
 
-def apply_in(tx: Transaction, store: Store, action: str, jobs: Iterable[Job]) -> list[int]:
+def apply_in(
+    tx: Transaction, store: Store, action: str, jobs: Iterable[Job], timing: Timing = RUN_NOW
+) -> list[int]:
     """Act on the given jobs in the caller's transaction. Returns the IDs that it changed."""
     chunks = _chunks(sorted(jobs), batches.BATCH_SIZE)
-    return [job_id for chunk in chunks for job_id in _change(store, action, chunk, tx)]
+    return [job_id for chunk in chunks for job_id in _change(store, action, chunk, tx, timing)]
 
 
 def matching_ids(
-    views: Views, action: str, filter: JobFilter, time_limit_s: float | None = None
+    views: Views,
+    action: str,
+    filter: JobFilter,
+    time_limit_s: float | None = None,
+    timing: Timing = RUN_NOW,
 ) -> Iterator[int]:
     """Yield the IDs of the matching jobs to which the action applies.
 
@@ -107,10 +127,22 @@ def matching_ids(
         filter = replace(filter, condition=_CONDITIONS[action])
     elif (filter.condition == "dead") != (_CONDITIONS[action] == "dead"):
         return
+    conditions: Sequence[str] = COUNTS
+    if action == "reschedule":
+        conditions = [c for c in _reschedulable(timing) if filter.condition in (c, "live")]
+        if not conditions:
+            return
+        if len(conditions) == 1:
+            filter = replace(filter, condition=conditions[0])
     for page in find_pages(views, filter, page_size=batches.BATCH_SIZE, time_limit_s=time_limit_s):
-        yield from (job["job_id"] for job in page.jobs)
+        yield from (job["job_id"] for job in page.jobs if job["condition"] in conditions)
     if page.next is not None:
         raise TimeoutError
+
+
+def _reschedulable(timing: Timing) -> Sequence[str]:
+    """Return the conditions that a search selects. "Run now" would cost a due job its place."""
+    return ("delayed",) if timing == RUN_NOW else _PENDING
 
 
 def dead_ids(
@@ -144,17 +176,19 @@ def apply_to_found(
     filter: JobFilter,
     job_ids: Iterable[int],
     found_at: int,
+    timing: Timing = RUN_NOW,
 ) -> Iterator[int]:
     """Act on those jobs from a search that still match. Yields a count after each commit."""
     _check_action(action)
-    matching = partial(_still_matching, views, action, filter, found_at)
+    matching = partial(_still_matching, views, action, filter, timing, found_at)
     if views.is_router:
         # A router reads all jobs for every query, and cannot roll a call back.
         chunks = _chunks(job_ids, _ROUTER_CHECK_JOBS)
-        return apply_to(store, action, (job for chunk in chunks for job in matching(chunk)))
+        jobs = (job for chunk in chunks for job in matching(chunk))
+        return apply_to(store, action, jobs, timing)
 
     def change(batch: list[int], tx: Transaction) -> list[int]:
-        changed = _change(store, action, matching(batch), tx)
+        changed = _change(store, action, matching(batch), tx, timing)
         # On SQLite the transaction has excluded other writers since before the check. On PostgreSQL
         # a worker may have claimed a job since. The jobs are now locked, and the views' connection
         # still sees them, so a second check is conclusive.
@@ -167,17 +201,22 @@ def apply_to_found(
 
 
 def _still_matching(
-    views: Views, action: str, filter: JobFilter, found_at: int, job_ids: list[int]
+    views: Views, action: str, filter: JobFilter, timing: Timing, found_at: int, job_ids: list[int]
 ) -> list[Job]:
     """Check the criteria that can change during the life of a job."""
     criteria: dict[str, str | int | None] = {"queue = %s": filter.queue}
-    if action == "cancel":
-        criteria["condition = %s"] = None if filter.condition == "live" else filter.condition
-        criteria[f"{views.find_function}(retry_error, %s) > 0"] = filter.error
-    else:
+    if _CONDITIONS[action] == "dead":
         # A dead job changes only if it is revived and dies again.
         criteria[f"{views.to_unix_sql.format('died_at')} <= %s"] = found_at
-    return _select(views, _LIVE_JOBS if action == "cancel" else _DEAD_JOBS, job_ids, criteria)
+        return _select(views, _DEAD_JOBS, job_ids, criteria)
+    criteria["condition = %s"] = None if filter.condition == "live" else filter.condition
+    criteria[f"{views.find_function}(retry_error, %s) > 0"] = filter.error
+    source = _LIVE_JOBS
+    if action == "reschedule":
+        source += f" AND condition IN ({', '.join(map(views.literal, _reschedulable(timing)))})"
+        if timing.delay_s or (timing.run_at or 0) > found_at:
+            source += " AND serial_key IS NULL"  # delaying such a job would fail the whole batch
+    return _select(views, source, job_ids, criteria)
 
 
 def _select(
@@ -211,13 +250,18 @@ def _in_batches(
     return batches.change_in_batches(store._calls, items, commit)
 
 
-def _change(store: Store, action: str, jobs: list[Job], tx: Transaction) -> list[int]:
+def _change(
+    store: Store, action: str, jobs: list[Job], tx: Transaction, timing: Timing
+) -> list[int]:
     """Apply the action, locking jobs in ID order as workers do. Returns the IDs that it changed."""
     changed: list[int] = []
     for queue, group in groupby(sorted(set(jobs)), itemgetter(0)):
         target = queue_or_outbox(store, queue)
         job_ids = [job_id for _, job_id in group]
-        if action != "cancel":
+        if action == "reschedule":
+            call = store._calls.for_each_job(action, queue, job_ids, **timing._asdict())
+            changed += store._execute(partial(call.within, tx))
+        elif action != "cancel":
             changed += getattr(target, action)(job_ids, tx=tx)
         elif "outbox" in queue_argument(queue):  # cancel rejects the stored name of an outbox
             changed += [job_id for job_id in job_ids if target.cancel(job_id, tx=tx)]
@@ -229,7 +273,8 @@ def _change(store: Store, action: str, jobs: list[Job], tx: Transaction) -> list
 def _check_action(action: str) -> None:
     if action not in _CONDITIONS:
         raise InvalidOption(
-            f"invalid_option: action must be revive, discard or cancel, not {short_repr(action)}"
+            "invalid_option: action must be revive, discard, cancel or reschedule, "
+            f"not {short_repr(action)}"
         )
 
 
@@ -254,7 +299,7 @@ def _decode(bound: str) -> tuple[int, list[int]]:
 
 
 def sweep(store: Store, queue: str) -> Iterator[tuple[int, int]]:
-    """Sweep a queue. Yields how many jobs each batch expired and pruned."""
+    """Sweep a queue. Yields how many jobs each batch expired, and how many rows it pruned."""
     queue_or_outbox(store, queue)
     return batches.sweep(store._calls, store._engine.execute, queue)
 

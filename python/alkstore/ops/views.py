@@ -10,6 +10,7 @@ from contextlib import AbstractContextManager, suppress
 from functools import cached_property
 from typing import Any, TypeAlias
 
+from ..calls.rows import ATTEMPT_COLUMNS
 from ..engines.installers import SCHEMA_VERSION, parse_version
 from ..errors import Busy
 from .dead_jobs import Query, id_ranges, largest_groups, retrying
@@ -199,6 +200,31 @@ class Views(ABC):
         """Return one row per limited queue, sorted by name. SQL: limits."""
         return self._select(("queue", *LIMIT_COLUMNS), "alkstore.limits ORDER BY queue")
 
+    def settings(self) -> dict[str, Row]:
+        """Return `history_s` and `notice_queue` by queue, in order of name. SQL: queue_settings.
+
+        Queues that have neither setting are left out.
+        """
+        columns = ("queue", "history_s", "notice_queue")
+        _, rows = self._select(columns, "alkstore.queue_settings ORDER BY queue")
+        return {row["queue"]: row for row in rows}
+
+    def attempts(self, job_id: int) -> list[Row]:
+        """Return a job's recorded attempts, oldest first. SQL: job_history.
+
+        `died` is true if the job then moved to the dead-letter queue. The job was revived if such
+        an attempt is not the last, or if the job is live. A role that was granted the other views
+        by hand gets no attempts.
+        """
+        if not self.can_read("job_history"):
+            return []
+        source = f"alkstore.job_history WHERE job_id = {job_id:d} ORDER BY attempt"
+        _, rows = self._select(ATTEMPT_COLUMNS, source)
+        for row in rows:
+            has_cause = row["outcome"] == "lapsed" and row["error"] is not None
+            row["died"] = row["outcome"] == "dead" or has_cause
+        return rows
+
     def schedules(self) -> tuple[int, list[Row]]:
         """Return the schedules, sorted by name. SQL: schedules, schedule_details, planned_runs.
 
@@ -309,9 +335,10 @@ class Views(ABC):
             # Fetched whole, so that no statement stays open if the caller stops early.
             yield from [*query(sql, (*id_range, *values))]
 
-    def job(self, queue: str, job_id: int) -> Row | None:
-        """Return a live or dead job, or None if the queue has no job with that ID. SQL: jobs."""
-        jobs = self.jobs([job_id], f"queue = {self.literal(queue)}", whole=True)
+    def job(self, queue: str | None, job_id: int) -> Row | None:
+        """Return a live or dead job of a queue, or of any queue, or else None. SQL: jobs."""
+        where = "TRUE" if queue is None else f"queue = {self.literal(queue)}"
+        jobs = self.jobs([job_id], where, whole=True)
         return jobs[0] if jobs else None
 
     def jobs(self, job_ids: Sequence[int], where: str, *, whole: bool) -> list[Row]:

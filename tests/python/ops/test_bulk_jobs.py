@@ -143,3 +143,17 @@ def test_a_damaged_bound_or_an_unknown_action_is_refused(store, views):
             apply(store, views, "discard", JobFilter(), damaged)
     with pytest.raises(alkstore.InvalidOption, match="not 'ack'"):
         apply_to(store, "ack", [("q", 1)])
+
+
+def test_run_now_changes_only_delayed_jobs(store, views, clock):
+    queue = store.queue("q")
+    running, ready = queue.enqueue_batch(range(2))
+    queue.claim_one("w")
+    due_at = queue.get_job(ready).run_at
+    delayed = [*queue.enqueue_batch(range(3), delay_s=60), store.outbox("m").enqueue(1, delay_s=60)]
+    clock.advance(2)
+    assert confirm(store, views, "reschedule", condition="ready")[0] == 0
+    count, batches = confirm(store, views, "reschedule")
+    assert (count, list(batches)) == (4, [3, 1])
+    assert conditions(views) == {running: "processing", **dict.fromkeys([ready, *delayed], "ready")}
+    assert queue.get_job(ready).run_at == due_at
