@@ -216,11 +216,6 @@ def add_positional(
     command.add_argument(name, **settings).required = required
 
 
-def add_job(command: argparse.ArgumentParser) -> None:
-    add_queue(command)
-    command.add_argument("job_id", metavar="ID", type=int, help="the ID of the job")
-
-
 def add_payload_and_options(command: argparse.ArgumentParser, *names: str) -> None:
     """Add the payload argument and the named job options. `job_options` returns their values."""
     command.add_argument(

@@ -21,6 +21,7 @@ _RECORDED_QUEUES = """
 SELECT queue FROM alkstore.workers UNION SELECT queue FROM alkstore.activity
 UNION SELECT queue FROM alkstore.schedules"""
 _HAS_JOBS = "SELECT 1 FROM alkstore.jobs WHERE queue = %s LIMIT 1"
+_HAS_HISTORY = "SELECT 1 FROM alkstore.job_history WHERE queue = %s LIMIT 1"
 # A sample, so that a suggestion does not cost a scan of a large backlog.
 _QUEUES_WITH_JOBS = "SELECT DISTINCT queue FROM (SELECT queue FROM alkstore.jobs LIMIT 100000) j"
 # The lowest difflib ratio that counts as similar. A four-letter name with two swapped letters has
@@ -38,6 +39,8 @@ def warn_if_unknown_queue(options: argparse.Namespace, *, always: bool = False) 
         with open_views(options) as views:
             known = {name for (name,) in views.rows(_RECORDED_QUEUES, ())}
             if queue in known or [*views.rows(_HAS_JOBS, (queue,))]:
+                return
+            if views.can_read("job_history") and [*views.rows(_HAS_HISTORY, (queue,))]:
                 return
             known.update(name for (name,) in views.rows(_QUEUES_WITH_JOBS, ()))
         # An outbox is matched by its own name, so that a forgotten --outbox is noticed too.

@@ -42,7 +42,7 @@ RUN_NOW = Timing(delay_s=0)
 
 # The jobs to which each action applies.
 _CONDITIONS = {"revive": "dead", "discard": "dead", "cancel": "live", "reschedule": "live"}
-_PENDING = ("ready", "delayed", "waiting")
+PENDING = ("ready", "delayed", "waiting")
 # A preview covers at most this many jobs, which limits the size of its bound and the duration of
 # the request that applies it.
 _PREVIEW_JOBS = 100_000
@@ -142,7 +142,7 @@ def matching_ids(
 
 def _reschedulable(timing: Timing) -> Sequence[str]:
     """Return the conditions that a search selects. "Run now" would cost a due job its place."""
-    return ("delayed",) if timing == RUN_NOW else _PENDING
+    return ("delayed",) if timing == RUN_NOW else PENDING
 
 
 def dead_ids(

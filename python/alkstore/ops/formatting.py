@@ -128,9 +128,11 @@ def format_utc(unix_seconds: int) -> str:
 
 def json_line(row: Mapping[str, Any]) -> str:
     """Format a row as one line of ASCII JSON, with the `*_at` columns in ISO 8601."""
-    return json.dumps(
-        {name: format_iso(value) if name.endswith("_at") else value for name, value in row.items()}
-    )
+    return json.dumps(with_iso_times(row))
+
+
+def with_iso_times(row: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: format_iso(v) if name.endswith("_at") else v for name, v in row.items()}
 
 
 def format_iso(unix_seconds: int | None) -> str | None:

@@ -33,7 +33,7 @@ EMPTY_STATS: Row = {
 }
 
 # The columns of the jobs view, in the order of docs/contract.md.
-_JOB_COLUMNS = (
+JOB_COLUMNS = (
     *("job_id", "queue", "state", "payload", "priority", "attempts", "max_attempts"),
     *("visibility_timeout_s", "backoff_base_s", "dead_letter_retention_s", "worker_id"),
     *("created_at", "run_at", "expires_at", "claimed_at", "claim_expires_at"),
@@ -351,12 +351,12 @@ class Views(ABC):
             return []
         text = "CAST(payload AS text)"
         payload = text if whole else f"substr({text}, 1, {TASK_CHARS})"
-        columns = (payload if c == "payload" else self._column_sql(c, whole) for c in _JOB_COLUMNS)
+        columns = (payload if c == "payload" else self._column_sql(c, whole) for c in JOB_COLUMNS)
         sql = f"""
             SELECT {self.to_unix_sql.format(f"({self.clock_sql})")}, {", ".join(columns)}
             FROM alkstore.jobs
             WHERE job_id IN ({", ".join(f"{job_id:d}" for job_id in job_ids)}) AND {where}"""
-        jobs = [dict(zip(("now", *_JOB_COLUMNS), row, strict=True)) for row in self.rows(sql, ())]
+        jobs = [dict(zip(("now", *JOB_COLUMNS), row, strict=True)) for row in self.rows(sql, ())]
         for job in jobs:
             job["task"] = task_name(job["payload"])
             if not whole:

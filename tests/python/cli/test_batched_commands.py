@@ -87,7 +87,7 @@ def backlog(store, clock):
 
 COMMANDS = [
     ("revive dead --all", "for_each_job", "dead jobs revived: at least 6 of 7", "revived: 1\n"),
-    ("sweep q", "sweep_expired", "jobs swept: at least 6", "dead-letter queue: 1;"),
+    ("sweep q", "sweep_expired", "rows swept: at least 6", "dead-letter queue: 1;"),
     (
         "discard q --all --yes",
         "for_each_job",

@@ -36,6 +36,9 @@ QUEUE_COMMANDS = [
     ("pause", "q"),
     ("resume", "q"),
     ("limit", "q", "--rate", "1"),
+    ("reschedule", "q", "1", "--now"),
+    ("history", "q", "--keep", "1d"),
+    ("dead-notice", "q", "--to", "n"),
 ]
 SCHEDULE_COMMANDS = [
     ("schedule", "s", "@every 1h", "q", "1"),
@@ -55,6 +58,7 @@ GRANTS = {
         (*(name for (name,) in LOOKS), "stats", "jobs", "dead", "get", "web"), "viewer"
     ),
     **dict.fromkeys(("cancel", "revive", "discard", "pause", "resume", "limit"), "operator"),
+    **dict.fromkeys(("reschedule", "history", "dead-notice"), "operator"),
     **dict.fromkeys(("sweep", "work", "worker", "trim", "tail"), "worker"),
     **dict.fromkeys(("enqueue", "publish"), "producer"),
     **dict.fromkeys(("run-schedules", "schedule", "trigger-schedule", "unschedule"), "scheduler"),
@@ -200,7 +204,9 @@ def test_an_invalid_or_incompatible_database_file_is_reported(
     assert "9.9.9" in failure(capsys, *command, "--url", str(file))
 
 
-@pytest.mark.parametrize("command", [*LOOKS, *QUEUE_COMMANDS[:4], ("limit", "q")], ids=" ".join)
+@pytest.mark.parametrize(
+    "command", [*LOOKS, *QUEUE_COMMANDS[:4], ("limit", "q"), ("history", "q")], ids=" ".join
+)
 def test_a_read_only_command_leaves_the_file_unchanged(
     capsys: pytest.CaptureFixture[str], sqlite_path: Path, command: tuple[str, ...]
 ) -> None:

@@ -9,7 +9,7 @@ import pytest
 import alkstore
 from alkstore import RawJson
 from tests.python.helpers.clock import Clock, after
-from tests.python.helpers.commands import Command, failure, feed, trouble
+from tests.python.helpers.commands import Command, failure, feed, history_is_off, trouble
 
 # -- get ------------------------------------------------------------------------------------------
 
@@ -112,7 +112,8 @@ def test_get_gives_the_payload_byte_for_byte(
 def test_no_such_job(command: Command, store: alkstore.Store) -> None:
     store.queue("q").enqueue(1)
     for arguments in (("q", "2"), ("p", "1"), ("q", "-1")):
-        says = f"alkstore: no job {arguments[1]} in queue {arguments[0]}\n"
+        says = f"alkstore: no job {arguments[1]} in queue {arguments[0]}"
+        says += history_is_off(arguments[0])
         assert command("get", *arguments) == (3, "", says)
         assert command("get", "--json", *arguments) == (3, "", says)
     says = "alkstore: invalid_option: job_id must fit in 64 bits, not 9223372036854775808\n"
@@ -238,7 +239,8 @@ def test_sweep(command: Command, store: alkstore.Store, clock: Clock) -> None:
     clock.advance(6)
     assert command("sweep", "q") == (
         0,
-        "expired jobs moved to the dead-letter queue: 2; old dead jobs deleted: 0\n",
+        "expired jobs moved to the dead-letter queue: 2; "
+        "old dead jobs and history records deleted: 0\n",
         "",
     )
     clock.advance(11)

@@ -8,7 +8,7 @@ import alkstore
 from alkstore import RawJson
 from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.clock import Clock
-from tests.python.helpers.commands import Command, objects, trouble
+from tests.python.helpers.commands import Command, history_is_off, objects, trouble
 
 # -- stats ----------------------------------------------------------------------------------------
 
@@ -342,7 +342,8 @@ def test_control_characters_are_escaped(command: Command, store: alkstore.Store)
         *("retry_error", "\\rgone\\x07", ""),
         *("payload", "", '["中", "\\u2028\\x7f"]\\t'),
     ]
-    assert command("get", name, "2") == (3, "", f"alkstore: no job 2 in queue {shown}\n")
+    says = f"alkstore: no job 2 in queue {shown}" + history_is_off(f"'{shown}'")
+    assert command("get", name, "2") == (3, "", says)
     assert command("dead", name)[1] == f"no dead jobs in queue {shown}\n"
 
 

@@ -150,6 +150,30 @@ def test_limits_are_kept_and_a_rate_keeps_its_pace(capsys, sqlite_path, pg_url):
         assert len(paced.claim_batch("w", 5)) == 1
 
 
+def test_history_and_settings_are_kept_and_job_ids_are_not_reused(capsys, sqlite_path, pg_url):
+    with alkstore.open(sqlite_path) as file, alkstore.open(pg_url) as server:
+        _, there = Clock(str(sqlite_path)), Clock(pg_url)
+        old, new = file.queue("q"), server.queue("q")
+        old.set_history(60)
+        old.set_dead_notice("alerts")
+        job_id = old.enqueue("ü" * 3000)
+        old.claim_one("w").retry("it's\ta \\N\n", delay_s=0)
+        old.claim_one("w").ack()
+        history = old.get_history(job_id)
+        assert "events: 0; history records: 2\n" in run(capsys, "move", str(sqlite_path), pg_url)[1]
+
+        assert new.get_history(job_id) == history
+        with connect_views(pg_url, "alkstore") as views:
+            assert views.settings() == {
+                "q": {"queue": "q", "history_s": 60, "notice_queue": "alerts"}
+            }
+        assert new.enqueue(1) == job_id + 1
+        there.advance(60)
+        assert new.sweep_expired().pruned == 0
+        there.advance(1)
+        assert new.sweep_expired().pruned == 2
+
+
 def test_calendars_and_catch_up_rules_behave_the_same_afterwards(capsys, sqlite_path, pg_url):
     alkstore.install(sqlite_path)
     here, there = Clock(str(sqlite_path)), Clock(pg_url)

@@ -8,7 +8,7 @@ import pytest
 
 import alkstore
 from tests.python.helpers.clock import Clock
-from tests.python.helpers.commands import Command, feed, objects
+from tests.python.helpers.commands import Command, feed, history_is_off, objects
 from tests.python.helpers.workers import record
 
 MAIL = "__alkstore_outbox_mail"
@@ -75,7 +75,7 @@ ID  STATE  WHEN  ATTEMPTS  PRIORITY  WORKER/ERROR  PAYLOAD
     mail.sweep_expired()
     dead = objects(command("dead", "mail", "--outbox", "--json")[1])
     assert [(job["job_id"], job["last_error"]) for job in dead] == [(3, "expired")]
-    says = "alkstore: no job 1 in outbox mail\n"
+    says = "alkstore: no job 1 in outbox mail" + history_is_off("mail --outbox")
     assert command("get", "mail", "1", "--outbox") == (3, "", says)
 
 
@@ -97,7 +97,10 @@ def test_sweep_affects_only_the_outbox(
     for jobs in (mail, store.queue("mail"), store.outbox("mails")):
         jobs.enqueue(1, expires_s=1)
     clock.advance(2)
-    says = "expired jobs moved to the dead-letter queue: 1; old dead jobs deleted: 0\n"
+    says = (
+        "expired jobs moved to the dead-letter queue: 1; "
+        "old dead jobs and history records deleted: 0\n"
+    )
     assert command("sweep", "mail", "--outbox") == (0, says, "")
     says = f'{{"queue": "{MAIL}", "expired": 0, "pruned": 0}}\n'
     assert command("sweep", "mail", "--outbox", "--json") == (0, says, "")
@@ -115,7 +118,10 @@ def test_stats_name_an_outbox_as_the_commands_do(
     title, *names = (line[:71].rstrip() for line in output.splitlines())
     assert (title, names) == ("QUEUE", [f"{long} --outbox", "mail --outbox"])
     for name in names:
-        says = "expired jobs moved to the dead-letter queue: 1; old dead jobs deleted: 0\n"
+        says = (
+            "expired jobs moved to the dead-letter queue: 1; "
+            "old dead jobs and history records deleted: 0\n"
+        )
         assert command("sweep", *shlex.split(name)) == (0, says, "")
     queues = objects(command("stats", "--json")[1])[0]["queues"]
     assert [row["queue"] for row in queues] == [f"__alkstore_outbox_{long}", MAIL]

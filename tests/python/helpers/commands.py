@@ -48,6 +48,11 @@ def already_installed(where: Path | str) -> str:
     return f"alkstore {SCHEMA_VERSION} is already installed in {where}\n"
 
 
+def history_is_off(queue: str) -> str:
+    """The end of the error of `get` for a job that does not exist."""
+    return f"; history is off: to record finished jobs, run `alkstore history {queue} --keep 7d`\n"
+
+
 def feed(monkeypatch: pytest.MonkeyPatch, data: bytes) -> None:
     monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(data)))
 

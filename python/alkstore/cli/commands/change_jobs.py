@@ -1,4 +1,4 @@
-"""The commands that add, retry or delete jobs: `enqueue`, `revive`, `discard` and `cancel`."""
+"""The commands that change jobs: `enqueue`, `cancel`, `revive`, `discard` and `reschedule`."""
 
 from __future__ import annotations
 
@@ -6,10 +6,11 @@ import argparse
 import sys
 from collections.abc import Iterable, Iterator
 
-from ...calls.arguments import name_text, unix_seconds
+from ...calls.arguments import integer_or_none, name_text, unix_seconds, whole_seconds_or_none
 from ...errors import AlkstoreError
 from ...ops import bulk
 from ...ops.bulk import id_spool
+from ...ops.durations import duration
 from ...ops.formatting import json_line, printable
 from ...ops.job_search import CONDITIONS
 from ...store import Store
@@ -37,17 +38,25 @@ from ..typos import warn_if_unknown_queue
 
 _SELECTION_HELP = "Select the jobs by ID, with filters, or with --all."
 _ONE_WAY = "select the jobs in exactly one way: by ID, with filters such as --error, or with --all"
-_PAST = {"revive": "revived", "discard": "discarded", "cancel": "cancelled"}
+_PAST = {
+    "revive": "revived",
+    "discard": "discarded",
+    "cancel": "cancelled",
+    "reschedule": "rescheduled",
+}
 _QUESTIONS = {
     "revive": "Retry {count} dead {jobs} in {scope}?",
     "discard": "Permanently delete {count} dead {jobs} from {scope}?",
     "cancel": "Permanently delete {count} {condition} {jobs} from {scope}?",
+    "reschedule": "Reschedule {count} {jobs} in {scope}?",
 }
+_NOUNS = {"revive": "dead jobs", "discard": "dead jobs", "cancel": "jobs", "reschedule": "jobs"}
 
 
 def register(commands: Subparsers) -> None:
     _register_enqueue(commands)
     _register_changes(commands)
+    _register_reschedule(commands)
 
 
 def _register_enqueue(commands: Subparsers) -> None:
@@ -146,6 +155,41 @@ def _register_changes(commands: Subparsers) -> None:
     _add_dead_selection(command, "discard")
 
 
+def _register_reschedule(commands: Subparsers) -> None:
+    command = add_command(
+        commands,
+        "reschedule",
+        _reschedule,
+        "run pending jobs now or later, or change their priority",
+        [
+            "alkstore reschedule emails 7 --now",
+            "alkstore reschedule emails --error 'no route to host' --now",
+            "alkstore reschedule reports --all --run-at 2030-01-31T09:00+01:00",
+        ],
+        grant="operator",
+        details=f"{_SELECTION_HELP} The command asks for confirmation, except for IDs. With "
+        "filters or --all, --now by itself selects only delayed jobs.",
+    )
+    add_queue_and_filters(command, [*bulk.PENDING, "live"])
+    add_positional(
+        command, "job_ids", False, metavar="ID", type=int, nargs="+", help="the IDs of pending jobs"
+    )
+    when = command.add_mutually_exclusive_group()
+    when.add_argument(
+        "--now",
+        dest="delay_s",
+        action="store_const",
+        const=0,
+        help="make the jobs due now, also during the backoff of a retry",
+    )
+    when.add_argument(
+        "--delay-s", "--delay", type=duration, metavar="DURATION", help="make them due after this"
+    )
+    when.add_argument("--run-at", type=timestamp, metavar="TIME", help="make them due at TIME")
+    command.add_argument("--priority", type=int, metavar="N", help="give them this priority")
+    _add_common(command, "reschedule", "pending")
+
+
 def _add_dead_selection(command: argparse.ArgumentParser, operation: str) -> None:
     add_queue_and_filters(command, ["dead"])
     command.add_argument(
@@ -194,23 +238,46 @@ def _revive_or_discard(options: argparse.Namespace) -> Iterable[str]:
     return _report(options, count)
 
 
-def _apply_to_ids(store: Store, options: argparse.Namespace) -> int:
-    """Revive or discard the jobs given by ID, all or none, in one transaction."""
+def _reschedule(options: argparse.Namespace) -> Iterable[str]:
+    if bool(given_filters(options)) + bool(options.job_ids) + options.all != 1:
+        raise UsageError(_ONE_WAY)
+    timing = bulk.Timing(
+        whole_seconds_or_none("--delay-s", options.delay_s),
+        unix_seconds("--run-at", options.run_at),
+        integer_or_none("--priority", options.priority),
+    )
+    if timing == bulk.Timing():
+        raise UsageError("nothing to change: pass --now, --delay-s, --run-at or --priority")
+    options.yes |= bool(options.job_ids)
+    with open_store(options) as store:
+        # No job has ID 0. An invalid value or a missing privilege is reported before the question.
+        sum(bulk.apply_to(store, "reschedule", [("any", 0)], timing))
+        count = (_apply_to_ids if options.job_ids else _apply_to_matches)(store, options, timing)
+    return _report(options, count)
+
+
+def _apply_to_ids(
+    store: Store, options: argparse.Namespace, timing: bulk.Timing = bulk.RUN_NOW
+) -> int:
+    """Change the jobs given by ID, all or none, in one transaction."""
     queue_or_outbox(store, options)  # checks the name before the question
     _confirm(options, len(options.job_ids))
     jobs = [(queue_name(options), job_id) for job_id in options.job_ids]
     with store.transaction() as tx:
-        found = bulk.apply_in(tx, store, options.operation, jobs)
+        found = bulk.apply_in(tx, store, options.operation, jobs, timing)
         if missing := sorted(set(options.job_ids).difference(found)):
             missing_ids = ", ".join(map(str, missing))
+            kind = "pending" if options.operation == "reschedule" else "dead"
             raise NotFoundError(
-                f"no dead job {missing_ids} in {describe_queue(options)}; "
+                f"no {kind} job {missing_ids} in {describe_queue(options)}; "
                 f"no jobs were {_PAST[options.operation]}"
             )
     return len(found)
 
 
-def _apply_to_matches(store: Store, options: argparse.Namespace) -> int:
+def _apply_to_matches(
+    store: Store, options: argparse.Namespace, timing: bulk.Timing = bulk.RUN_NOW
+) -> int:
     """Change the jobs that match the filters, committing each batch.
 
     The IDs are collected first, so that jobs that match only later are not affected.
@@ -218,30 +285,38 @@ def _apply_to_matches(store: Store, options: argparse.Namespace) -> int:
     if not options.all_queues:
         queue_or_outbox(store, options)  # checks the name before the search
     action = options.operation
-    filter = job_filter(options, options.condition, options.error if action == "cancel" else None)
+    is_live = action in ("cancel", "reschedule")
+    filter = job_filter(options, options.condition, options.error if is_live else None)
     with id_spool() as job_ids:
         with (
             open_views(options) as views,
-            Progress(f"{_noun(options)} found", commits=False) as progress,
+            Progress(f"{_NOUNS[options.operation]} found", commits=False) as progress,
         ):
-            if action == "cancel":
-                found = bulk.matching_ids(views, action, filter)
+            if is_live:
+                found = bulk.matching_ids(views, action, filter, timing=timing)
             else:
                 error = name_text("--error", options.error or "")
                 before = unix_seconds("--before", options.before)
                 found = bulk.dead_ids(views, filter, error, before)
             job_ids.extend(bulk.in_order(action, progress.counted(found)))
             found_at = views.now()
-        if not job_ids and action != "cancel" and not options.all_queues:
+        if not job_ids and not is_live and not options.all_queues:
             # A missing privilege is reported even if no job matches.
             getattr(queue_or_outbox(store, options), action)([])
         _confirm(options, len(job_ids))
         with (
             open_views(options) as views,
-            Progress(f"{_noun(options)} {_PAST[action]}", len(job_ids)) as progress,
+            Progress(f"{_NOUNS[options.operation]} {_PAST[action]}", len(job_ids)) as progress,
         ):
-            for count in bulk.apply_to_found(store, views, action, filter, job_ids, found_at):
+            batches = bulk.apply_to_found(store, views, action, filter, job_ids, found_at, timing)
+            for count in batches:
                 progress.add(count)
+        if action == "reschedule" and (skipped := len(job_ids) - progress.done):
+            print(
+                f"alkstore: jobs skipped: {skipped}; "
+                "they no longer match, or have a serial key and cannot be delayed",
+                file=sys.stderr,
+            )
     return progress.done
 
 
@@ -270,8 +345,4 @@ def _report(options: argparse.Namespace, count: int) -> Iterable[str]:
         warn_if_unknown_queue(options)
     if options.json:
         return [json_line({"queue": queue, _PAST[options.operation]: count})]
-    return [f"{_noun(options)} {_PAST[options.operation]}: {count}"]
-
-
-def _noun(options: argparse.Namespace) -> str:
-    return "jobs" if options.operation == "cancel" else "dead jobs"
+    return [f"{_NOUNS[options.operation]} {_PAST[options.operation]}: {count}"]

@@ -56,6 +56,8 @@ _TABLES: dict[str, tuple[str, dict[str, str]]] = {
     "_paused_queue": ("__alkstore_paused_queue", {}),
     # No job is in flight, so none holds a slot. next_tick is copied, so a rate keeps its pace.
     "_queue_limit": ("__alkstore_queue_limit", {"held": "'[]'"}),
+    "_queue_setting": ("__alkstore_queue_setting", {}),
+    "_attempt": ("__alkstore_attempt", {}),
     "_schedule": ("__alkstore_schedule_2", {}),
     "_schedule_detail": ("__alkstore_schedule_detail", {}),
     "_planned_run": ("__alkstore_planned_run", {}),
@@ -208,9 +210,10 @@ def _move(options: argparse.Namespace) -> Iterable[str]:
         moved = _copy(source.connection, target.connection, options.schema)
         source.connection.execute("DROP VIEW __alkstore_clock")
         source.connection.execute(_FAILING_CLOCK_VIEW)
+    history = f"; history records: {moved['_attempt']}" if moved["_attempt"] else ""
     return [
         f"moved live jobs: {moved['_job']}; dead jobs: {moved['_dead_job']}; "
-        f"schedules: {moved['_schedule']}; events: {moved['_event']}",
+        f"schedules: {moved['_schedule']}; events: {moved['_event']}{history}",
         f"{printable(options.source)} keeps a copy of the data but no longer accepts jobs",
     ]
 
@@ -274,7 +277,8 @@ def _copy_table(source: Any, target: Any, table: str, prefix: str) -> int:
                 try:
                     copy.write_row(row)
                 except UnicodeEncodeError:
-                    row_name = f"{table.replace('_', ' ').strip()} {row[0]!r}"
+                    kind = "the history of job" if table == "_attempt" else table.replace("_", " ")
+                    row_name = f"{kind.strip()} {row[0]!r}"
                     raise AlkstoreError(
                         f"{row_name} has text that is not UTF-8; correct or delete it first"
                     ) from None

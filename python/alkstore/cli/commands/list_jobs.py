@@ -1,22 +1,20 @@
-"""The `jobs`, `dead` and `get` commands, which list, search and show jobs."""
+"""The `jobs` and `dead` commands, which list and search jobs."""
 
 from __future__ import annotations
 
 import argparse
 import sys
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from itertools import islice
 from shutil import get_terminal_size
 from tempfile import SpooledTemporaryFile
 from typing import TypeAlias
 
-from ...calls.arguments import integer
 from ...ops.durations import duration
 from ...ops.formatting import (
     Column,
     decode_escapes,
-    format_utc,
     json_line,
     printable,
     relative_time,
@@ -29,15 +27,12 @@ from ...ops.views import Row, Views
 from ..arguments import (
     Subparsers,
     add_command,
-    add_job,
     add_json,
     add_url,
-    describe_queue,
     open_views,
     queue_as_arguments,
-    queue_name,
 )
-from ..errors import NotFoundError, UsageError
+from ..errors import UsageError
 from ..job_filters import add_queue_and_filters, describe_scope, given_filters, job_filter
 from ..output import without_now
 from ..typos import warn_if_unknown_queue
@@ -54,11 +49,6 @@ Layout: TypeAlias = dict[Column, Callable[[Row], str]]
 _ROWS_PER_TABLE = 1000
 
 
-def register(commands: Subparsers) -> None:
-    _register_list_jobs(commands)
-    _register_get_job(commands)
-
-
 @dataclass
 class _End:
     """Why a list is incomplete, which is known once its rows have been read."""
@@ -67,7 +57,7 @@ class _End:
     timed_out: bool = False
 
 
-def _register_list_jobs(commands: Subparsers) -> None:
+def register(commands: Subparsers) -> None:
     command = add_command(
         commands,
         "jobs",
@@ -246,49 +236,3 @@ def tables(jobs: Iterator[Row], details: Layout, *, with_queue: bool) -> Iterato
         layout[Column("PAYLOAD", truncate=truncate)] = lambda job: decode_escapes(job["payload"])
         yield gap + table([*layout], [[cell(j) for cell in layout.values()] for j in block], width)
         gap = "\n"
-
-
-def _register_get_job(commands: Subparsers) -> None:
-    command = add_command(
-        commands,
-        "get",
-        _get,
-        "show the details, full payload and error of one job",
-        ["alkstore get emails 7", "alkstore get emails 7 --json | jq -r .payload"],
-        grant="viewer",
-    )
-    add_job(command)
-    add_json(command, "one object")
-    add_url(command)
-
-
-def _get(options: argparse.Namespace) -> Iterable[str]:
-    queue = queue_name(options)
-    with open_views(options) as views:
-        job = views.job(queue, integer("job_id", options.job_id))
-    if job is None:
-        raise NotFoundError(f"no job {options.job_id} in {describe_queue(options)}")
-    return [json_line(without_now(job)) if options.json else "\n".join(_detail_lines(job))]
-
-
-def _detail_lines(job: Row) -> Iterator[str]:
-    """Yield the lines that describe a job, labeled with the view's column names."""
-    fields = without_now(job)
-    texts = {name: fields.pop(name) for name in ("retry_error", "last_error", "payload")}
-    condition = fields.pop("condition")
-    if condition != fields["state"]:
-        fields["state"] += f", {condition}"
-    released = fields.pop("released")
-    fields["attempts"] = f"{fields['attempts'] - released} of {fields.pop('max_attempts')}"
-    if released:
-        fields["attempts"] += f" (plus {released} released)"
-    shown = {name: value for name, value in fields.items() if value is not None}
-    width = max(map(len, shown))
-    for name, value in shown.items():
-        if name.endswith("_at"):
-            value = f"{format_utc(value)}, {relative_time(value, job['now'])}"
-        yield f"{name:<{width}}  {printable(str(value))}"
-    for name, text in texts.items():
-        if text is not None:
-            yield f"\n{name}"
-            yield from map(printable, text.split("\n"))

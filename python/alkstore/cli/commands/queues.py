@@ -1,13 +1,15 @@
-"""The commands that act on a whole queue: `sweep`, `pause`, `resume` and `limit`."""
+"""The commands that act on a whole queue: `sweep`, `pause`, `resume` and its settings."""
 
 from __future__ import annotations
 
 import argparse
 from collections.abc import Iterable
+from typing import Any
 
+from ...calls.arguments import whole_seconds_or_none
 from ...ops import bulk
 from ...ops.durations import duration
-from ...ops.formatting import Column, json_line, printable, truncate_middle
+from ...ops.formatting import Column, format_duration, json_line, printable, truncate_middle
 from ...ops.views import LIMIT_COLUMNS, Row, describe_limit
 from ..arguments import (
     Subparsers,
@@ -33,6 +35,7 @@ def register(commands: Subparsers) -> None:
     _register_sweep(commands)
     _register_pause_resume(commands)
     _register_limit(commands)
+    _register_settings(commands)
 
 
 def _register_sweep(commands: Subparsers) -> None:
@@ -40,11 +43,11 @@ def _register_sweep(commands: Subparsers) -> None:
         commands,
         "sweep",
         _sweep,
-        "clean up a queue's expired jobs and old dead jobs",
+        "clean up a queue's expired jobs, old dead jobs and old history",
         ["alkstore sweep emails"],
         grant="worker",
-        details="Expired jobs move to the dead-letter queue, and dead jobs are deleted once their "
-        "retention period has passed.",
+        details="Expired jobs move to the dead-letter queue, and dead jobs and history records "
+        "are deleted once their retention period has passed.",
     )
     add_queue(command)
     add_json(command, "one object")
@@ -53,7 +56,7 @@ def _register_sweep(commands: Subparsers) -> None:
 
 def _sweep(options: argparse.Namespace) -> Iterable[str]:
     expired = pruned = 0
-    with open_store(options) as store, Progress("jobs swept") as progress:
+    with open_store(options) as store, Progress("rows swept") as progress:
         for batch_expired, batch_pruned in bulk.sweep(store, queue_name(options)):
             expired += batch_expired
             pruned += batch_pruned
@@ -64,7 +67,8 @@ def _sweep(options: argparse.Namespace) -> Iterable[str]:
         swept = {"queue": queue_name(options), "expired": expired, "pruned": pruned}
         return [json_line(swept)]
     return [
-        f"expired jobs moved to the dead-letter queue: {expired}; old dead jobs deleted: {pruned}"
+        f"expired jobs moved to the dead-letter queue: {expired}; "
+        f"old dead jobs and history records deleted: {pruned}"
     ]
 
 
@@ -228,3 +232,85 @@ def _list(options: argparse.Namespace) -> Iterable[str]:
         (Column("QUEUE", truncate=truncate_middle), Column("LIMIT")),
         lambda row: [queue_as_arguments(row["queue"]), describe_limit(row)],
     )
+
+
+def _register_settings(commands: Subparsers) -> None:
+    shows = (
+        "Without options, the command shows the setting of the queue, or of all queues, which a "
+        "viewer may also do."
+    )
+    history = add_command(
+        commands,
+        "history",
+        _setting,
+        "show or set how long a queue keeps finished jobs and their attempts",
+        ["alkstore history emails --keep 7d", "alkstore history emails --off", "alkstore history"],
+        grant="operator",
+        details=f"`alkstore get` shows a job's history, and sweeps delete old records. {shows}",
+    )
+    history.set_defaults(setting="history_s", if_empty="no queue keeps history")
+    notice = add_command(
+        commands,
+        "dead-notice",
+        _setting,
+        "show or set the queue that receives a notice for each dead job",
+        ["alkstore dead-notice emails --to alerts", "alkstore dead-notice emails --off"],
+        grant="operator",
+        details="A notice is an ordinary job, whose payload has the dead job's queue, job_id, "
+        f"last_error and died_at. {shows}",
+    )
+    notice.set_defaults(setting="notice_queue", if_empty="no queue sends notices of dead jobs")
+    keep, to = history.add_mutually_exclusive_group(), notice.add_mutually_exclusive_group()
+    keep.add_argument(
+        *("--keep", "--keep-s"),
+        dest="value",
+        type=duration,
+        metavar="DURATION",
+        help="record every attempt, and keep the record this long",
+    )
+    keep.add_argument("--off", action="store_true", help="stop recording; existing records stay")
+    to.add_argument("--to", dest="value", metavar="NAME", help="enqueue the notices in this queue")
+    to.add_argument("--off", action="store_true", help="stop sending notices")
+    for command in (history, notice):
+        add_queue(command, required=False)
+        add_json(command, "one line per queue")
+        add_url(command)
+
+
+def _setting(options: argparse.Namespace) -> Iterable[str]:
+    """Run `history` or `dead-notice`. `options.setting` is a column of queue_settings."""
+    column, changes = options.setting, options.off or options.value is not None
+    if options.queue is None and (changes or options.outbox):
+        raise UsageError("no queue given: pass its name before the options")
+    if not changes:
+        options.grant = "viewer"  # for the hint after a permission error
+    with open_views(options) as views:
+        values = {name: row[column] for name, row in views.settings().items() if row[column]}
+    if options.queue is None:
+        return format_listing(
+            options,
+            [{"queue": name, column: value} for name, value in values.items()],
+            options.if_empty,
+            (Column("QUEUE", truncate=truncate_middle), Column("SETTING")),
+            lambda row: [queue_as_arguments(row["queue"]), _describe_setting(column, row[column])],
+        )
+    value = previous = values.get(queue_name(options))
+    if changes:
+        with open_store(options) as store:
+            if column == "history_s":
+                value = whole_seconds_or_none("--keep", options.value)
+                queue_or_outbox(store, options).set_history(value)
+            else:
+                value = options.value
+                queue_or_outbox(store, options).set_dead_notice(value)
+    if previous is None:
+        warn_if_unknown_queue(options, always=changes)
+    if options.json:
+        return [json_line({"queue": queue_name(options), column: value})]
+    return [printable(f"{describe_queue(options)} {_describe_setting(column, value)}")]
+
+
+def _describe_setting(column: str, value: Any) -> str:
+    if column == "history_s":
+        return f"keeps history for {format_duration(value)}" if value else "keeps no history"
+    return f"sends notices of dead jobs to {value}" if value else "sends no notices of dead jobs"

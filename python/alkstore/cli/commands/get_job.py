@@ -1,0 +1,148 @@
+"""The `get` command, which shows one job and its history."""
+
+from __future__ import annotations
+
+import argparse
+import re
+import shlex
+from collections.abc import Iterable, Iterator
+
+from ...calls.arguments import integer
+from ...ops.formatting import (
+    format_duration,
+    format_utc,
+    json_line,
+    printable,
+    relative_time,
+    with_iso_times,
+)
+from ...ops.views import JOB_COLUMNS, Row, Views, task_name
+from ..arguments import (
+    Subparsers,
+    add_command,
+    add_json,
+    add_positional,
+    add_queue,
+    add_url,
+    describe_queue,
+    open_views,
+    queue_name,
+)
+from ..errors import NotFoundError
+from ..output import without_now
+
+_ATTEMPT_KEYS = ("attempt", "outcome", "error", "worker_id", "run_at", "claimed_at", "ended_at")
+
+
+def register(commands: Subparsers) -> None:
+    command = add_command(
+        commands,
+        "get",
+        _get,
+        "show one job with its full payload, errors and history",
+        ["alkstore get 7", "alkstore get emails 7 --json | jq -r .payload"],
+        grant="viewer",
+        details="QUEUE is optional. Finished jobs and earlier attempts are shown if the queue "
+        "records them; see `alkstore history`.",
+    )
+    add_queue(command, required=False)
+    add_positional(command, "job_id", False, metavar="ID", type=int, help="the ID of the job")
+    add_json(command, "one object")
+    add_url(command)
+    command.set_defaults(usage_error=command.error)
+
+
+def _get(options: argparse.Namespace) -> Iterable[str]:
+    if options.job_id is None:  # argparse assigns a single argument to QUEUE
+        if options.outbox or not re.fullmatch("-?[0-9]{1,99}", options.queue or ""):
+            options.usage_error("the following arguments are required: ID")
+        options.queue, options.job_id = None, int(options.queue)
+    queue = None if options.queue is None else queue_name(options)
+    with open_views(options) as views, views.snapshot():
+        job = views.job(queue, integer("job_id", options.job_id))
+        queue = job["queue"] if job else queue
+        attempts = [row for row in views.attempts(options.job_id) if queue in (None, row["queue"])]
+        if job is None and not attempts:
+            scope = "any queue" if queue is None else describe_queue(options)
+            hint = _history_hint(views, options, queue)
+            raise NotFoundError(f"no job {options.job_id} in {scope}{hint}")
+        is_live = job is not None and job["state"] != "dead"
+        job = job or _finished_job(attempts[-1], views.now())
+    history = [
+        {name: row[name] for name in _ATTEMPT_KEYS}
+        | {"revived": row["died"] and (is_live or row is not attempts[-1])}
+        for row in attempts
+    ]
+    if options.json:
+        return [json_line(without_now(job) | {"history": [*map(with_iso_times, history)]})]
+    return [*_detail_lines(job, history), *_history_lines(history, job["now"])]
+
+
+def _history_hint(views: Views, options: argparse.Namespace, queue: str | None) -> str:
+    """Explain why a job that has finished may have left no record."""
+    if not views.can_read("job_history", "queue_settings"):
+        return "; this role may not read the history of finished jobs"
+    kept = {name: row["history_s"] for name, row in views.settings().items() if row["history_s"]}
+    if queue in kept:
+        return f", or in its history of the last {format_duration(kept[queue])}"
+    if queue is None and kept:
+        return "; history is off except for the queues that `alkstore history` lists"
+    name = "QUEUE" if queue is None else shlex.quote(options.queue) + " --outbox" * options.outbox
+    return f"; history is off: to record finished jobs, run `alkstore history {name} --keep 7d`"
+
+
+def _finished_job(last: Row, now: int) -> Row:
+    """Describe a job that exists only in the history, with the keys of any other job."""
+    # Only an ack or a cancel stores the payload. Otherwise the job was deleted after this attempt.
+    state = "done" if last["outcome"] == "done" else "cancelled" if last["payload"] else "deleted"
+    return {name: last.get(name) for name in JOB_COLUMNS} | {
+        "now": now,
+        "state": state,
+        "condition": state,
+        "attempts": last["attempt"],
+        "task": task_name(last["payload"] or ""),
+    }
+
+
+def _detail_lines(job: Row, history: list[Row]) -> Iterator[str]:
+    """Yield the lines that describe a job, labeled with the view's column names."""
+    fields = without_now(job)
+    texts = {name: fields.pop(name) for name in ("retry_error", "last_error", "payload")}
+    condition = fields.pop("condition")
+    if condition != fields["state"]:
+        fields["state"] += f", {condition}"
+    released, allowed = fields.pop("released"), fields.pop("max_attempts")
+    if allowed is not None:
+        fields["attempts"] = f"{fields['attempts'] - released} of {allowed}"
+    if released:
+        revive = " or before a revive" if any(row["revived"] for row in history) else ""
+        fields["attempts"] += f" (plus {released} released{revive})"
+    shown = {name: value for name, value in fields.items() if value is not None}
+    width = max(map(len, shown))
+    for name, value in shown.items():
+        text = _format_time(value, job["now"]) if name.endswith("_at") else str(value)
+        yield f"{name:<{width}}  {printable(text)}"
+    for name, text in texts.items():
+        if text is not None:
+            yield f"\n{name}"
+            yield from map(printable, text.split("\n"))
+
+
+def _history_lines(history: list[Row], now: int) -> Iterator[str]:
+    if history:
+        yield "\nhistory"
+    for row in history:
+        seconds = row["ended_at"] - row["claimed_at"]  # both are in whole seconds
+        run_time = format_duration(seconds) if seconds > 0 else "<1s"
+        yield printable(
+            f"attempt {row['attempt']}: {row['outcome']} after {run_time} on {row['worker_id']}, "
+            f"at {_format_time(row['ended_at'], now)}"
+        )
+        if row["error"]:
+            yield from (f"  {printable(line)}" for line in row["error"].split("\n"))
+        if row["revived"]:
+            yield "revived"
+
+
+def _format_time(timestamp: int, now: int) -> str:
+    return f"{format_utc(timestamp)}, {relative_time(timestamp, now)}"
