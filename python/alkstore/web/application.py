@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
 
@@ -24,7 +25,12 @@ from .rendering import create_renderer, page_url
 
 
 def app(
-    target: Target, *, write: bool = False, payloads: bool = True, schema: str = "alkstore"
+    target: Target,
+    *,
+    write: bool = False,
+    payloads: bool = True,
+    schema: str = "alkstore",
+    links: Mapping[str, str] | None = None,
 ) -> Starlette:
     """Create the dashboard as an ASGI application.
 
@@ -34,12 +40,17 @@ def app(
     By default the dashboard uses read-only connections. With `write=True` it has buttons to retry,
     discard and cancel jobs, to sweep, pause and resume queues, and to run schedules.
     `payloads=False` hides job payloads, including task names and arguments, and refuses to search
-    them. `target` and `schema` are the same as for `alkstore.open`. The dashboard does not connect
-    to the database until it receives a request.
+    them. `links` maps labels to URLs that every page shows in its header, such as
+    `{"Admin": "/admin/"}`. `target` and `schema` are the same as for `alkstore.open`. The dashboard
+    does not connect to the database until it receives a request.
     """
     cache = CachedViews(target, schema)
     render = create_renderer(
-        database_name=display_name(target), write=write, payloads=payloads, max_jobs=MAX_JOBS
+        database_name=display_name(target),
+        write=write,
+        payloads=payloads,
+        max_jobs=MAX_JOBS,
+        links={} if links is None else links,
     )
 
     def page_route(name: str, page: Page) -> Route:
