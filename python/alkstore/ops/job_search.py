@@ -13,7 +13,7 @@ import sys
 import time
 from base64 import urlsafe_b64decode, urlsafe_b64encode
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, NamedTuple, TypeAlias
 
@@ -57,6 +57,8 @@ class JobFilter:
     job_id: int | None = None
     payload: str | None = None  # a part of the payload
     error: str | None = None  # a part of last_error or retry_error
+    # `task` also matches the part of a name after a dot. A cursor's checksum covers the repr.
+    short_task: bool = field(default=False, repr=False)
 
     def __post_init__(self) -> None:
         if self.condition is not None and self.condition not in CONDITIONS:
@@ -67,6 +69,10 @@ class JobFilter:
         integer_or_none("job_id", self.job_id)
         for name in ("queue", "task", "key", "payload", "error"):
             _check_text(name, getattr(self, name))
+
+    def matches_task(self, name: str | None) -> bool:
+        is_end = self.short_task and name is not None and name.endswith(f".{self.task}")
+        return is_end or self.task in (None, name)
 
 
 def text_criteria(views: Views, filter: JobFilter) -> list[str]:
@@ -84,7 +90,8 @@ def text_criteria(views: Views, filter: JobFilter) -> list[str]:
         criteria.append(f"({' OR '.join(found)})")
     if filter.task is not None:
         start = f"substr({payload}, 1, {TASK_CHARS})"
-        criteria.append(_json_contains(views, start, f'"{filter.task}"'))
+        name = f'{filter.task}"' if filter.short_task else f'"{filter.task}"'
+        criteria.append(_json_contains(views, start, name))
     if filter.payload is not None:
         criteria.append(_json_contains(views, payload, filter.payload))
     return criteria
@@ -156,7 +163,7 @@ def find_jobs(
     found: Matches = []
     wanted = min(limit + 1, _MAX_FOUND_ON_ROUTER if views.is_router else _MAX_FOUND)
     step = partial(_step, views, filter, order, wanted, whole)
-    pace = _Pace(views, wanted, is_timed=time_limit_s is not None)
+    pace = Pace(views, wanted, is_timed=time_limit_s is not None)
     while True:
         matches, position = pace.run(partial(step, position))
         found += matches
@@ -224,12 +231,12 @@ def _matches(filter: JobFilter, job: Row) -> bool:
     conditions = (job["condition"], "dead" if job["state"] == "dead" else "live")
     return (
         filter.queue in (None, job["queue"])
-        and filter.task in (None, job["task"])
+        and filter.matches_task(job["task"])
         and filter.condition in (None, *conditions)
     )
 
 
-class _Pace:
+class Pace:
     """Sizes a search's steps, which grow while they find too little and shrink at a timeout."""
 
     def __init__(self, views: Views, size: int, *, is_timed: bool) -> None:
@@ -380,8 +387,8 @@ class JobOrder:
     def is_valid(self, position: Position) -> bool:
         """Check a position that comes from a user."""
         if not (
-            _fits("due_at", position.as_of)
-            and _fits("queue", position.queue)
+            fits("due_at", position.as_of)
+            and fits("queue", position.queue)
             and self._queue in (None, position.queue)
             and type(position.stage) is int
             and position.stage in range(len(self._stages))
@@ -390,10 +397,10 @@ class JobOrder:
         stage = self._stages[position.stage]
         columns = stage.columns
         if position.crowded_at is not None:
-            if not (self._sorts_ties(stage) and _fits("crowded_at", position.crowded_at)):
+            if not (self._sorts_ties(stage) and fits("crowded_at", position.crowded_at)):
                 return False
             columns = ["job_id"]
-        return len(position.key) <= len(columns) and all(map(_fits, columns, position.key))
+        return len(position.key) <= len(columns) and all(map(fits, columns, position.key))
 
     def read(self, position: Position, size: int, limit: int) -> Reading:
         """Examine up to `size` jobs after the position, and return up to `limit` likely matches."""
@@ -546,7 +553,8 @@ class JobOrder:
         return rows[0][0] if rows else None
 
 
-def _fits(column: str, value: object) -> bool:
+def fits(column: str, value: object) -> bool:
+    """Return whether a value from a cursor is valid for the column."""
     if column in ("queue", "serial_key"):
         return isinstance(value, str)
     return type(value) is int and value in (_TIMES if column.endswith("_at") else _INTEGERS)

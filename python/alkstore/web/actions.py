@@ -27,6 +27,7 @@ ACTIONS = {
     "revive": "dead",
     "discard": "dead",
     "cancel": "queue",
+    "reschedule": "queue",
     "sweep": "queue",
     "pause": "queue",
     "resume": "queue",
@@ -34,7 +35,7 @@ ACTIONS = {
     "trigger": "schedules",
 }
 
-_ACTIONS = ("revive", "discard", "cancel")
+_ACTIONS = ("revive", "discard", "cancel", "reschedule")
 _COUNT_TIME_LIMIT_S = 10.0
 _MAX_FORM_BYTES = 1_000_000
 
@@ -81,7 +82,7 @@ def _batches(
         yield from map(sum, bulk.sweep(store, queue))
     elif action in ("pause", "resume"):
         yield getattr(jobs, action)()
-    elif "error" in params and action != "cancel":
+    elif "error" in params and action in ("revive", "discard"):
         # All jobs that died of the error, up to the last one that was shown. More may have died in
         # that same second, so `limit` caps a discard at the number that the user confirmed.
         until = integer("until", int(params["until"]))
@@ -125,7 +126,7 @@ def confirm_page(
             return context | {"count": preview.count, "preview": preview}
         selection = _selection(form)
         now, found = cache.search(_read_jobs, selection)
-    jobs = [job for job in found if (job["state"] == "dead") != (action == "cancel")]
+    jobs = [job for job in found if _applies(action, job)]
     skipped = len(selection) - len(jobs)
     return context | {"count": len(jobs), "now": now, "jobs": jobs, "skipped": skipped}
 
@@ -153,9 +154,16 @@ def _action(fields: QueryParams) -> str:
     action = fields.get("action", "")
     if action not in _ACTIONS:
         raise HTTPException(
-            400, f"The action must be revive, discard or cancel, not {short_repr(action)}."
+            400,
+            f"The action must be revive, discard, cancel or reschedule, not {short_repr(action)}.",
         )
     return action
+
+
+def _applies(action: str, job: Row) -> bool:
+    if action == "reschedule":  # a job that is already due would lose its place in the queue
+        return bool(job["condition"] == "delayed")
+    return bool(job["state"] == "dead") != (action == "cancel")
 
 
 def _position(criteria: dict[str, str], params: QueryParams) -> dict[str, str]:

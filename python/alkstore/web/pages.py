@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import lru_cache, partial
 from heapq import nlargest
@@ -21,10 +21,12 @@ from ..calls.arguments import short_repr
 from ..calls.batches import timed_out
 from ..errors import Busy, InvalidName, InvalidOption
 from ..ops.cache import QueryCache
+from ..ops.completed_jobs import find_completed
 from ..ops.connections import connect_views
-from ..ops.job_search import CONDITIONS, JobFilter, JobPage, find_jobs
+from ..ops.job_samples import Count, count_jobs, suggest_names
+from ..ops.job_search import JobFilter, JobPage, find_jobs
 from ..ops.schedules import describe_schedules
-from ..ops.views import COUNTS, EMPTY_STATS, Row, Views
+from ..ops.views import COUNTS, EMPTY_STATS, Row, StepTimeout, Views
 from ..target import Target
 
 Args = TypeVarTuple("Args")
@@ -40,6 +42,7 @@ MAX_JOBS = 100  # per page
 _MAX_ERROR_GROUPS = 50
 # A job's page truncates the payload to this length.
 _MAX_PAYLOAD_CHARS = 100_000
+_MAX_ATTEMPTS = 100  # in a job's timeline
 
 # The page that a finding links to. Other findings link to their queue's page, if they have one.
 _FINDING_PAGES = {
@@ -218,29 +221,58 @@ def _error_group_page(cache: CachedViews, params: QueryParams) -> Context:
     return {"now": now, "queue": queue, "error": error, "jobs": jobs, "common_text": common_text}
 
 
-def _read_job(views: Views, queue: str, job_id: int) -> Row | None:
-    """Read a job and truncate its payload, which limits the size of the page and of the cache."""
+def _read_job(views: Views, queue: str | None, job_id: int) -> Context | None:
+    """Read a job and its attempts. Both are cut short, to limit the page's and the cache's size."""
     job = views.job(queue, job_id)
+    attempts = [row for row in views.attempts(job_id) if queue in (None, row["queue"])]
+    for attempt, following in zip_longest(attempts, attempts[1:]):
+        attempt["revived_at"] = _revived_at(attempt, following, job)
+    if job is None and attempts:
+        last = attempts[-1]
+        # Only the attempt in which a job was acked or cancelled keeps its payload.
+        removed = "deleted" if last["payload"] is None else "cancelled"
+        condition = "completed" if last["outcome"] == "done" else removed
+        job = {**last, "state": "finished", "condition": condition}
     if job is None:
         return None
     payload = job["payload"]
     return {
-        **job,
-        "payload": payload[:_MAX_PAYLOAD_CHARS],
-        "is_truncated": len(payload) > _MAX_PAYLOAD_CHARS,
+        "now": views.now(),
+        "job": {
+            **job,
+            "payload": payload and payload[:_MAX_PAYLOAD_CHARS],
+            "is_truncated": len(payload or "") > _MAX_PAYLOAD_CHARS,
+        },
+        "history": [{**row, "payload": None} for row in attempts[-_MAX_ATTEMPTS:]],
+        "recorded": len(attempts),
     }
 
 
+def _revived_at(attempt: Row, following: Row | None, job: Row | None) -> int | None:
+    """Return when a job that died in this attempt became due again. Revives are not recorded."""
+    if not attempt["died"]:
+        return None
+    if (
+        following is None
+        and job
+        and (job["died_at"] is None or job["attempts"] > attempt["attempt"])
+    ):
+        following = job
+    return None if following is None else int(following["run_at"])
+
+
 def _job_page(cache: CachedViews, params: QueryParams) -> Context:
-    job_id = params.get("id", "")
+    job_id, queue = params.get("id", ""), params.get("queue") or None
     # A bigint has at most 19 digits.
     is_valid_id = job_id.isdecimal() and len(job_id) < 20
-    job = cache(_read_job, params.get("queue", ""), int(job_id)) if is_valid_id else None
-    if job is None:
+    context = cache(_read_job, queue, int(job_id)) if is_valid_id else None
+    if context is None:
         raise HTTPException(
-            404, "Job not found. Jobs are deleted when they are completed, cancelled or discarded."
+            404,
+            "Job not found. Jobs are deleted when they are completed, cancelled or discarded, and "
+            "can then be found only while their queue's history keeps them.",
         )
-    return {"now": job["now"], "job": job}
+    return context
 
 
 def _workers_page(cache: CachedViews, params: QueryParams) -> Context:
@@ -276,7 +308,7 @@ PAGES: dict[str, Page] = {
 
 # The Jobs page: a filter from the URL, and one page of the jobs that match it.
 #
-# Nothing here counts jobs or reads the overview, so the cost does not grow with the backlog.
+# Counts are capped and the overview is not read, so the cost does not grow with the backlog.
 
 
 @contextmanager
@@ -297,12 +329,13 @@ def parse_id(text: str) -> int:
 
 
 def parse_filter(
-    params: QueryParams, others: Collection[str], *, payloads: bool
+    params: QueryParams, others: Collection[str], *, payloads: bool, completed: bool = False
 ) -> tuple[JobFilter, dict[str, str]]:
     """Return the filter in a URL, and the parameters that it consists of.
 
     `others` names the page's other parameters. Any further one is refused, because a misspelled
-    criterion would otherwise select more jobs than the user intended.
+    criterion would otherwise select more jobs than the user intended. `completed` allows that
+    condition, which only the parameters then contain.
     """
     for name in params:
         if name not in _CRITERIA and name not in others:
@@ -321,27 +354,63 @@ def parse_filter(
         )
     texts = {name: text for name, text in criteria.items() if name != "id"}
     job_id = parse_id(criteria["id"]) if "id" in criteria else None
+    if texts.get("condition") == "completed":
+        if not completed:
+            raise HTTPException(400, "Completed jobs cannot be changed. Select another condition.")
+        del texts["condition"]
     with bad_request():
-        return JobFilter(job_id=job_id, **texts), criteria
+        return JobFilter(job_id=job_id, short_task=True, **texts), criteria
 
 
 def _read_page(views: Views, job_filter: JobFilter, after: str | None) -> JobPage:
     return find_jobs(views, job_filter, after=after, limit=PAGE_SIZE, time_limit_s=_TIME_LIMIT_S)
 
 
+def _read_completed(views: Views, job_filter: JobFilter, after: str | None) -> JobPage:
+    return find_completed(
+        views, job_filter, after=after, limit=PAGE_SIZE, time_limit_s=_TIME_LIMIT_S
+    )
+
+
+def _read_tabs(views: Views, queue: str | None, payloads: bool) -> Context:
+    """Read the counts and suggestions. The list of jobs works without them."""
+    counts: dict[str, Count] = {}
+    queues: set[str] = set()
+    tasks: set[str] = set()
+    with suppress(StepTimeout):
+        counts = count_jobs(views, queue)
+        queues, tasks = suggest_names(views, queue, payloads)
+    has_history = None  # unknown
+    if views.can_read("queue_settings"):
+        recorded = {name for name, row in views.settings().items() if row["history_s"]}
+        has_history = bool(recorded) if queue is None else queue in recorded
+    return {"counts": counts, "queues": queues, "tasks": tasks, "has_history": has_history}
+
+
 def jobs_page(cache: CachedViews, params: QueryParams, *, payloads: bool) -> Context:
-    job_filter, criteria = parse_filter(params, ("after", "did", "took", "of"), payloads=payloads)
+    others = ("after", "did", "took", "of")
+    job_filter, criteria = parse_filter(params, others, payloads=payloads, completed=True)
     after = params.get("after") or None
     is_search = not _SEARCH_CRITERIA.isdisjoint(criteria)
+    is_completed = criteria.get("condition") == "completed"
     read = cache.search if is_search else cache.job_list
     with bad_request():
-        page = read(_read_page, job_filter, after)
+        page = read(_read_completed if is_completed else _read_page, job_filter, after)
+    tabs = cache.job_list(_read_tabs, job_filter.queue, payloads)
+    by_id = None
+    if job_filter.job_id is not None and not page.jobs:
+        by_id = cache(_read_job, job_filter.queue, job_filter.job_id)
     return {
         "now": page.now,
         "page": page,
         "after": after,
         "criteria": criteria,
-        "conditions": CONDITIONS,
+        # Only a queue narrows the counts, so they would be wrong next to other criteria.
+        "counts": {} if criteria.keys() - {"queue", "condition"} else tabs["counts"],
+        "queues": sorted(tabs["queues"] | {job["queue"] for job in page.jobs}),
+        "tasks": sorted(tabs["tasks"] | {job["task"] for job in page.jobs if job["task"]}),
+        "has_history": tabs["has_history"],
+        "job_by_id": by_id and by_id["job"],
         "live": not (is_search or page.stopped_early),
     }
 

@@ -24,6 +24,9 @@ Renderer = Callable[[str, Mapping[str, Any], Mapping[str, str]], str]
 # Indentation stops growing at this depth, because a payload can be nested thousands of levels deep.
 _MAX_INDENT = 20
 _TOKENS = re.compile(r'"(?:[^"\\]|\\.)*"?|[][{},:]|[^][{},:"\s]+')
+# The start of a frame in a Python traceback. Those in an exception group follow a bar.
+_FRAME = re.compile(r'([ |]*)File "(.*)", line \d')
+_LIBRARY = re.compile(r"^<|/(?:site|dist)-packages/|/lib(?:64)?/python3|/Lib/|/python/alkstore/")
 
 
 def create_renderer(**settings: Any) -> Renderer:
@@ -44,6 +47,8 @@ def create_renderer(**settings: Any) -> Renderer:
         "number": _number,
         "verbatim": _verbatim,
         "duration": format_duration,
+        "elapsed": _elapsed,
+        "highlight_frames": highlight_frames,
     }
     environment.globals |= {
         **settings,
@@ -114,12 +119,39 @@ def _ago(timestamp: int | None, now: int) -> Markup | str:
     )
 
 
+def _elapsed(seconds: int) -> str:
+    """Format a run time. Timestamps have whole seconds."""
+    return format_duration(seconds) if seconds > 0 else "<1s"
+
+
+def highlight_frames(error: str, task: str | None = None) -> Markup:
+    """Escape an error, and mark the application's and libraries' frames in its traceback.
+
+    The task's package belongs to the application even if it is installed among the libraries.
+    """
+    package = f"-packages/{task.partition('.')[0]}/" if task else None
+    parts: list[tuple[str | None, list[str]]] = []  # each a kind of frame, or None, and its lines
+    source_indent = None
+    for line in error.split("\n"):
+        if frame := _FRAME.match(line):
+            path, source_indent = frame[2].replace("\\", "/"), f"{frame[1]}  "
+            is_own = not _LIBRARY.search(path) or (package is not None and package in path)
+            parts.append(("application" if is_own else "library", [line]))
+        elif source_indent is not None and line.startswith(source_indent):
+            parts[-1][1].append(line)
+        else:
+            parts.append((None, [line]))
+            source_indent = None
+    texts = ((kind, _escape_invisible("\n".join(lines))) for kind, lines in parts)
+    span = Markup('<span class="{}-frame">{}</span>')
+    return Markup("\n").join(span.format(kind, text) if kind else text for kind, text in texts)
+
+
 def _job_time(job: Row) -> tuple[str, int]:
     """Return the event that job lists show for a job, and its time."""
     return {
         "dead": ("died", job["died_at"]),
         "expired": ("expired", job["expires_at"]),
-        "processing": ("lease ends", job["claim_expires_at"]),
         "lapsed": ("lease ended", job["claim_expires_at"]),
     }.get(job["condition"], ("due", job["run_at"]))
 

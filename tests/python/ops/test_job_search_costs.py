@@ -6,8 +6,10 @@ from functools import partial
 import pytest
 
 from alkstore.cli.commands import list_jobs
-from alkstore.ops import job_search
+from alkstore.ops import job_samples, job_search
+from alkstore.ops.completed_jobs import find_completed
 from alkstore.ops.connections import connect_views
+from alkstore.ops.job_samples import count_jobs, suggest_names
 from alkstore.ops.job_search import JobFilter, find_jobs
 from alkstore.web.pages import _read_live_jobs
 from tests.python.helpers.job_mixes import PAGE, cost, deep_page, fill, filters, pages
@@ -59,3 +61,45 @@ def test_the_jobs_on_a_queue_page_do_not_cost_a_read_of_the_whole_queue(store, e
         fill(store, views, "ready", BACKLOG)
         assert len(_read_live_jobs(views, "q").jobs) == 2 * PAGE
         assert 0 < cost(views, lambda: _read_live_jobs(views, "q")) <= 2 * LIMITS[engine]
+
+
+def add_history(store, views, first, last):
+    """Record completed jobs in two queues, all in the same second, and failures in a third."""
+    table = "alkstore._attempt" if views.is_postgres else "__alkstore_attempt"
+    times = ", ".join([views.from_unix_sql % 1_000_000] * 4)
+    with store.transaction() as tx:
+        tx.connection.execute(f"""
+            WITH RECURSIVE ids (n) AS (
+              SELECT {first} UNION ALL SELECT n + 1 FROM ids WHERE n < {last})
+            INSERT INTO {table} (
+              job_id, attempt, worker_id, payload, run_at, claimed_at, ended_at, prune_at,
+              queue, outcome)
+            SELECT n, 1, 'w', '{{"task": "t"}}', {times},
+              substr('pqr', n - n / 3 * 3 + 1, 1),
+              CASE n WHEN n / 3 * 3 THEN 'retried' ELSE 'done' END
+            FROM ids""")
+
+
+def test_the_cost_of_history_counts_and_suggestions(store, engine, target, monkeypatch):
+    monkeypatch.setattr(job_samples, "_TIMEOUT_S", None)  # a timeout would replace the step counter
+
+    def costs():
+        reads = {}
+        for queue in ("q", None):
+            page = partial(find_completed, views, JobFilter(queue), limit=PAGE, time_limit_s=None)
+            reads["first page", queue] = partial(page, after=None)
+            reads["deep page", queue] = partial(page, after=page(after=None, limit=600).next)
+            reads["counts", queue] = partial(count_jobs, views, queue)
+            reads["names", queue] = partial(suggest_names, views, queue, True)
+        by_id = partial(find_completed, views, JobFilter("q", job_id=1), limit=PAGE)
+        reads["ID", "q"] = partial(by_id, after=None, time_limit_s=None)
+        return {name: cost(views, read) for name, read in reads.items()}
+
+    with connect_views(target, "alkstore") as views:
+        fill(store, views, "delayed", 1100)
+        add_history(store, views, 1, 3300)
+        few = costs()
+        fill(store, views, "delayed", BACKLOG)
+        add_history(store, views, 3301, 2 * BACKLOG)
+        many = costs()
+    assert {name: (few[name], n) for name, n in many.items() if n > 1.6 * few[name] + 10} == {}

@@ -92,6 +92,7 @@ def test_pages_have_a_dark_mode_and_fit_a_narrow_screen(
         assert len(papers) == 2
         paths = ["", "dead", "workers", f"queue?queue={long}", f"job?queue={long}&id={job_id}"]
         paths += ["schedules", "streams", f"jobs?queue={long}", f"confirm?action=cancel&key={long}"]
+        paths += ["jobs?condition=completed"]
         for width in (1280, 390):
             page.set_viewport_size({"width": width, "height": 800})
             for path in paths:
@@ -158,18 +159,19 @@ def test_find_and_cancel_jobs_without_javascript(browser, store, clock, target):
         expect(page.get_by_role("heading", level=1)).to_have_text("emails job 2 processing")
 
         page.get_by_role("link", name="Jobs", exact=True).click()
-        page.get_by_label("Condition").select_option("ready")
+        page.get_by_role("link", name="Ready 1,000+").click()
+        page.get_by_text("More filters").click()
         page.get_by_label("Payload contains").fill("u7@")
         page.get_by_role("button", name="Search").click()
         expect(page.get_by_role("checkbox")).to_have_count(34)
         page.get_by_label("Select job 8", exact=True).check()
         page.get_by_label("Select job 108", exact=True).check()
-        page.get_by_role("button", name="Cancel selected jobs").click()
-        page.get_by_role("button", name="Cancel 2 jobs").click()
+        page.get_by_role("button", name="Cancel and delete selected jobs").click()
+        page.get_by_role("button", name="Cancel and delete 2 jobs").click()
         expect(page.get_by_role("status")).to_have_text("Jobs cancelled: 2")
         expect(page.get_by_label("Payload contains")).to_have_value("u7@")
-        page.get_by_role("link", name="Cancel all matching jobs").click()
-        page.get_by_role("button", name="Cancel 32 jobs").click()
+        page.get_by_role("link", name="Cancel and delete all matching jobs").click()
+        page.get_by_role("button", name="Cancel and delete 32 jobs").click()
         expect(page.get_by_role("status")).to_have_text("Jobs cancelled: 32")
         expect(page.get_by_text("No jobs match this filter.")).to_be_visible()
     assert [queue.get_job(job_id) is None for job_id in (7, 8, 208)] == [False, True, True]
@@ -197,7 +199,6 @@ def test_a_refresh_keeps_input_and_repeats_no_search(page, store, target):
 
         assert is_refreshed("jobs?queue=q&condition=ready")
         assert not is_refreshed("jobs", "field('error').value = 'typed'")
-        assert not is_refreshed("jobs", "field('condition').value = 'dead'")
         assert not is_refreshed("jobs", edit_while_loading="field('job').checked = true")
         assert not is_refreshed("jobs?payload=text")
         assert not is_refreshed("confirm?action=cancel")

@@ -132,7 +132,9 @@ def test_bad_parameters_are_explained(app, store):
         "1 to 1000 characters": app.get(f"/jobs?error={'x' * 1001}"),
         "Unknown parameter 'state'": app.get("/confirm?action=cancel&state=dead"),
         "'queue' is repeated": app.get("/jobs?queue=a&queue=b"),
-        "must be revive, discard or cancel, not 'drop'": app.get("/confirm?action=drop"),
+        "must be revive, discard, cancel or reschedule, not 'drop'": app.get(
+            "/confirm?action=drop"
+        ),
         "No jobs are selected": post(app, "confirm", action="cancel"),
         "select at least one job": post(app, "apply?queue=q", action="cancel"),
         "'x' is not a job ID": post(app, "apply", action="cancel", job=["1:q", "x:q"]),

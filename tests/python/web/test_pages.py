@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sqlite3
 from contextlib import closing
 
@@ -135,7 +136,7 @@ def test_the_jobs_of_a_queue(target: str, store: alkstore.Store, clock: Clock) -
         ["1", "lapsed", "lease ended 1m ago", "1/3", '{"to": 1} Claimed by host-1:71'],
         ["7", "ready", "due 20s ago", "0/3", '{"to": 7}'],
         ["8", "delayed", "due in 30s", "0/3", '{"to": 8}'],
-        ["5", "processing", "lease ends in 40s", "1/3", '{"to": 5} Claimed by host-2:5'],
+        ["5", "processing", "running for 20s", "1/3", '{"to": 5} Claimed by host-2:5'],
         ["3", "delayed", "due in 1h 58m", "1/3", '{"to": 3} no route to host'],
         ["4", "expired", "expired 1m 30s ago", "0/3", '{"to": 4}'],
     ]
@@ -165,7 +166,8 @@ def test_the_jobs_of_a_queue(target: str, store: alkstore.Store, clock: Clock) -
         (
             5,
             "processing",
-            "20s ago Enqueued 20s ago Claimed by host-2:5, attempt 1 of 3 in 40s The ",
+            "20s ago Enqueued 20s ago Claimed by host-2:5, attempt 1 of 3 now Running for 20s. The "
+            "lease expires in 40s",
         ),
         (6, "ready", "20s ago Enqueued 20s ago Ready to run Priority 5"),
     ],
@@ -257,6 +259,9 @@ def test_payloads_can_be_hidden(target: str, store: alkstore.Store) -> None:
 
 def test_names_errors_and_payloads_are_escaped(target: str, store: alkstore.Store) -> None:
     queue = store.queue(EVIL)
+    queue.set_history(keep_s=60)
+    queue.enqueue(EVIL)
+    queue.claim_one(EVIL).ack()
     queue.enqueue_batch([EVIL, {EVIL: EVIL}], serial_key=EVIL)
     dead = queue.claim_one(EVIL)
     assert dead is not None
@@ -270,8 +275,10 @@ def test_names_errors_and_payloads_are_escaped(target: str, store: alkstore.Stor
     todo, met = ["./"], set()
     while todo:
         path = todo.pop()
-        if path not in met:
-            met.add(path)
+        # Tabs and actions multiply the links, but most of them differ only in fixed words.
+        kind = re.sub("(condition=(?!completed)|action=)[a-z]+|&", "", path).rstrip("?")
+        if kind not in met:
+            met.add(kind)
             answer = app.get(f"/{path.removeprefix('./')}")
             assert answer.status_code == 200, path
             assert "<img" not in answer.text

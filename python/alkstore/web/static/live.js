@@ -3,15 +3,14 @@ const errorBanner = document.getElementById("refresh-error");
 let refreshedAt = new Date();
 
 function isEdited(field) {
-  if (field.options) return [...field.options].some((option) => option.selected !== option.defaultSelected);
   return field.type === "checkbox" ? field.checked : field.value !== field.defaultValue;
 }
 
 function isInUse(main) {
   return (
-    main.querySelector(":active, :focus-visible, select:focus") ||
+    main.querySelector(":active, :focus-visible") ||
     !getSelection().isCollapsed ||
-    [...main.querySelectorAll("input, select")].some(isEdited)
+    [...main.querySelectorAll("input")].some(isEdited)
   );
 }
 

@@ -1,0 +1,136 @@
+"""Finds completed jobs in the history, one page at a time, in the same steps as job_search.py."""
+
+from __future__ import annotations
+
+import math
+import time
+from functools import partial
+from heapq import nlargest
+
+from ..errors import InvalidOption
+from .job_search import (
+    JobFilter,
+    JobPage,
+    Matches,
+    Pace,
+    Position,
+    Reading,
+    decode,
+    encode,
+    fits,
+    invalid_cursor,
+    text_criteria,
+)
+from .views import PREVIEW_CHARS, TASK_CHARS, Row, Views, task_name
+
+# The index of completed jobs, by (queue, ended_at, job_id).
+COMPLETED = "(SELECT queue, ended_at, job_id FROM alkstore.job_history WHERE outcome = 'done') done"
+# The same condition for a read by ID. The concatenation keeps the planner away from that index.
+IS_COMPLETED = "outcome || '' = 'done'"
+
+_NEWEST_FIRST = "ORDER BY ended_at DESC, job_id DESC"
+_QUEUES_PER_QUERY = 100  # SQLite allows 500 terms in a UNION
+_START = Position(0, "", 0)  # only the key is used: (ended_at, job_id)
+
+
+def find_completed(
+    views: Views, filter: JobFilter, *, after: str | None, limit: int, time_limit_s: float | None
+) -> JobPage:
+    """Return up to `limit` matching completed jobs after the cursor, most recent first.
+
+    The filter's condition is not used. The cost depends on the number of queues that have completed
+    jobs, but not on the number of jobs. Raises InvalidOption as `find_jobs` does.
+    """
+    if filter.key is not None or filter.error is not None:
+        raise InvalidOption(
+            "invalid_option: completed jobs have no key or error, so remove those two filters"
+        )
+    deadline = time.monotonic() + (math.inf if time_limit_s is None else time_limit_s)
+    search = f"completed {filter!a}"
+    start = _START if after is None else decode(after, search)
+    if len(start.key) not in (0, 2) or not all(map(fits, ("ended_at", "job_id"), start.key)):
+        raise invalid_cursor(after)
+    found: Matches = []
+    position: Position | None = start
+    step = partial(_step, views, filter, limit + 1)
+    pace = Pace(views, limit + 1, is_timed=time_limit_s is not None)
+    while position is not None:
+        matches, position = pace.run(partial(step, position))
+        found += matches
+        if len(found) > limit:
+            position = found[limit - 1][0]
+        if len(found) > limit or time.monotonic() >= deadline:
+            break
+    cursor = None if position is None else encode(position, search)
+    jobs = [job for _, job in found[:limit]]
+    return JobPage(views.now(), jobs, cursor, cursor is not None and len(jobs) < limit)
+
+
+def queues_in(views: Views, source: str, order: str, limit: int | None = None) -> list[str]:
+    """Return the queues in an index, with one lookup each. `order` names its columns."""
+    first = f"SELECT queue FROM {source} WHERE queue > {{}} ORDER BY {order} LIMIT 1"
+    sql = f"""
+        WITH RECURSIVE names (name) AS (
+          SELECT ({first.format("''")})
+          UNION ALL SELECT ({first.format("name")}) FROM names WHERE name IS NOT NULL)
+        SELECT name FROM names WHERE name IS NOT NULL {"" if limit is None else f"LIMIT {limit}"}"""
+    return [name for (name,) in views.rows(sql, ())]
+
+
+def _step(
+    views: Views, filter: JobFilter, wanted: int, position: Position, size: int
+) -> tuple[Matches, Reading]:
+    """Examine up to `size` jobs after the position."""
+    before = "TRUE"
+    if position.key:
+        ended_at, job_id = position.key
+        before = f"(ended_at, job_id) < ({views.from_unix_sql % ended_at}, {job_id})"
+    where = [IS_COMPLETED, before, *text_criteria(views, filter)]
+    if filter.queue is not None:
+        where.append(f"queue || '' = {views.literal(filter.queue)}")
+    last = None
+    if filter.job_id is not None:
+        where.append(f"job_id = {filter.job_id:d}")
+    elif not views.is_router:  # a router has no indexes, so one query examines all jobs
+        keys = _newest(views, filter.queue, before, size)
+        if not keys:
+            return [], Reading([], None)
+        where.append(f"job_id IN ({', '.join(str(job_id) for _, job_id in keys)})")
+        last = _START._replace(key=keys[-1]) if len(keys) == size else None
+    jobs = _read(views, " AND ".join(where), wanted)
+    found = [(_START._replace(key=(job["ended_at"], job["job_id"])), job) for job in jobs]
+    matches = [(at, job) for at, job in found if filter.matches_task(job["task"])]
+    if len(found) == wanted:
+        return matches, Reading([], found[-1][0])
+    return matches, Reading([], last, is_too_small=True)
+
+
+def _newest(views: Views, queue: str | None, before: str, size: int) -> list[tuple[int, int]]:
+    """Return the keys of the `size` most recent jobs. The index orders each queue separately."""
+    queues = queues_in(views, COMPLETED, "queue, ended_at") if queue is None else [queue]
+    keys: list[tuple[int, int]] = []
+    for start in range(0, len(queues), _QUEUES_PER_QUERY):
+        windows = " UNION ALL ".join(
+            f"""SELECT * FROM (
+                  SELECT ended_at, job_id FROM {COMPLETED}
+                  WHERE queue = {views.literal(name)} AND {before}
+                  {_NEWEST_FIRST} LIMIT {size}) w"""
+            for name in queues[start : start + _QUEUES_PER_QUERY]
+        )
+        sql = f"""
+            SELECT {views.to_unix_sql.format("ended_at")}, job_id
+            FROM ({windows}) windows {_NEWEST_FIRST} LIMIT {size}"""
+        keys = nlargest(size, [*keys, *views.rows(sql, ())])
+    return keys
+
+
+def _read(views: Views, where: str, limit: int) -> list[Row]:
+    columns = ("job_id", "queue", "attempt", "worker_id", "claimed_at", "ended_at")
+    selected = (views.to_unix_sql.format(c) if c.endswith("_at") else c for c in columns)
+    sql = f"""
+        SELECT {", ".join(selected)}, substr(CAST(payload AS text), 1, {TASK_CHARS})
+        FROM alkstore.job_history WHERE {where} {_NEWEST_FIRST} LIMIT {limit}"""
+    return [
+        dict(zip(columns, row, strict=True), task=task_name(text), payload=text[:PREVIEW_CHARS])
+        for *row, text in views.rows(sql, ())
+    ]

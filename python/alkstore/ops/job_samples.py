@@ -1,0 +1,147 @@
+"""Counts jobs and collects queue and task names, at a cost that does not grow with the backlog.
+
+Each query reads only the start of an index (SQL: ops/job_order.sql), so a count may be a lower
+bound. A router has no indexes, and its counts come from queue_stats.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from .completed_jobs import COMPLETED, IS_COMPLETED, queues_in
+from .views import COUNTS, PREVIEW_CHARS, Views, task_name
+
+MAX_COUNT = 1000
+_MAX_QUEUES = 100  # that are read from each index
+_MAX_SAMPLED_QUEUES = 20
+_COUNTED_PER_QUEUE = 200
+_TASKS_PER_INDEX = 200  # the jobs whose task name is read
+_TIMEOUT_S = 1.0
+
+
+class Count(NamedTuple):
+    jobs: int
+    is_exact: bool  # otherwise there may be more
+
+
+class _Index(NamedTuple):
+    source: str
+    order: str
+    conditions: tuple[str, ...]  # that its jobs can have
+    condition_sql: str  # NULL for a job that is counted in another index
+
+
+_CLAIMABLE = "WHEN claimed THEN 'lapsed' ELSE 'ready' END"
+_UNLESS_EXPIRED = "CASE WHEN expires_at < {now} THEN NULL"
+_CLAIM = _Index(
+    "alkstore._jobs_by_claim", "queue", ("ready", "lapsed"), f"{_UNLESS_EXPIRED} {_CLAIMABLE}"
+)
+_DUE = _Index(
+    "alkstore._jobs_by_due",
+    "queue, due_at",
+    ("ready", "lapsed", "delayed", "processing"),
+    f"""{_UNLESS_EXPIRED} WHEN due_at > {{now}}
+        THEN CASE WHEN claimed THEN 'processing' ELSE 'delayed' END {_CLAIMABLE}""",
+)
+_KEYED = _Index(
+    "alkstore._jobs_by_serial_key",
+    "queue, serial_key",
+    ("waiting",),
+    "CASE WHEN blocked THEN 'waiting' END",
+)
+_EXPIRY = _Index(
+    "alkstore._jobs_by_expiry",
+    "queue",
+    ("expired",),
+    "CASE WHEN expires_at < {now} THEN 'expired' END",
+)
+_DEAD = _Index("alkstore._jobs_by_queue_death", "queue, died_at", ("dead",), "'dead'")
+_COMPLETED = _Index(COMPLETED, "queue, ended_at", ("completed",), "'completed'")
+
+
+def count_jobs(views: Views, queue: str | None) -> dict[str, Count]:
+    """Count the jobs of a queue, or of all queues, by condition. Raises StepTimeout.
+
+    There is also a count of "completed" jobs, if the role can read the history.
+    """
+    found: Counter[str] = Counter()
+    inexact: set[str] = set()
+    with views.search_step(None if views.is_router else _TIMEOUT_S):
+        now, indexes = views.now(), _indexes(views)
+        conditions = {condition for index in indexes for condition in index.conditions}
+        if views.is_router:
+            sql = f"SELECT {', '.join(COUNTS)} FROM alkstore.queue_stats WHERE {_in(views, queue)}"
+            for row in views.rows(sql, ()):
+                found.update(dict(zip(COUNTS, row, strict=True)))
+            indexes = [index for index in indexes if index is _COMPLETED]
+        for index in indexes:
+            counted = _count(views, index, queue, now, MAX_COUNT + 1)
+            if counted.total() > MAX_COUNT:
+                inexact.update(index.conditions)
+                if index is _DUE and queue is None:
+                    # One queue's delayed jobs would hide the running jobs of the queues after it.
+                    each: Counter[str] = Counter()
+                    for name in queues_in(views, index.source, index.order, _MAX_SAMPLED_QUEUES):
+                        each += _count(views, index, name, now, _COUNTED_PER_QUEUE)
+                    counted |= each
+            found += counted
+    return {
+        c: Count(min(found[c], MAX_COUNT), c not in inexact and found[c] <= MAX_COUNT)
+        for c in conditions
+    }
+
+
+def suggest_names(views: Views, queue: str | None, tasks: bool) -> tuple[set[str], set[str]]:
+    """Return names of queues and, with `tasks`, of tasks in the queue. Raises StepTimeout."""
+    if views.is_router:
+        return {name for (name,) in views.rows("SELECT queue FROM alkstore.queue_stats", ())}, set()
+    queues: set[str] = set()
+    names: set[str] = set()
+    with views.search_step(_TIMEOUT_S):
+        for index in _indexes(views):
+            found = queues_in(views, index.source, index.order, _MAX_QUEUES)
+            queues.update(found)
+            if tasks and found and index not in (_KEYED, _EXPIRY):
+                sampled = found[:_MAX_SAMPLED_QUEUES] if queue is None else [queue]
+                names.update(_task_names(views, index, sampled))
+    return queues, names
+
+
+def _indexes(views: Views) -> list[_Index]:
+    history = [_COMPLETED] if views.can_read("job_history") else []
+    return [_CLAIM, _DUE, _KEYED, _EXPIRY, _DEAD, *history]
+
+
+def _in(views: Views, queue: str | None) -> str:
+    return "TRUE" if queue is None else f"queue = {views.literal(queue)}"
+
+
+def _count(views: Views, index: _Index, queue: str | None, now: int, size: int) -> Counter[str]:
+    """Count the first `size` jobs of an index by condition."""
+    condition = index.condition_sql.format(now=views.from_unix_sql % now)
+    sql = f"""
+        SELECT condition, count(*) FROM (
+          SELECT {condition} AS condition FROM {index.source}
+          WHERE {_in(views, queue)} ORDER BY {index.order} LIMIT {size}
+        ) examined GROUP BY condition"""
+    return Counter(dict(views.rows(sql, ())))
+
+
+def _task_names(views: Views, index: _Index, queues: list[str]) -> Iterator[str]:
+    """Yield the tasks of the next jobs to run, or of those that ended most recently."""
+    order = f"{index.order} DESC" if index in (_DEAD, _COMPLETED) else index.order
+    windows = " UNION ALL ".join(
+        f"""SELECT * FROM (
+              SELECT job_id FROM {index.source} WHERE {_in(views, queue)}
+              ORDER BY {order} LIMIT {_TASKS_PER_INDEX // len(queues)}) w"""
+        for queue in queues
+    )
+    job_ids = ", ".join(str(job_id) for (job_id,) in views.rows(windows, ()))
+    source = f"job_history WHERE {IS_COMPLETED} AND" if index is _COMPLETED else "jobs WHERE"
+    sql = f"""
+        SELECT substr(CAST(payload AS text), 1, {PREVIEW_CHARS})
+        FROM alkstore.{source} job_id IN ({job_ids})"""
+    if job_ids:
+        yield from filter(None, (task_name(payload) for (payload,) in views.rows(sql, ())))
