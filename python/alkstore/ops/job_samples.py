@@ -19,6 +19,7 @@ _MAX_SAMPLED_QUEUES = 20
 _COUNTED_PER_QUEUE = 200
 _TASKS_PER_INDEX = 200  # the jobs whose task name is read
 _TIMEOUT_S = 1.0
+_PAYLOADS = f"SELECT substr(CAST(payload AS text), 1, {PREVIEW_CHARS}) FROM"
 
 
 class Count(NamedTuple):
@@ -96,7 +97,7 @@ def count_jobs(views: Views, queue: str | None) -> dict[str, Count]:
 def suggest_names(views: Views, queue: str | None, tasks: bool) -> tuple[set[str], set[str]]:
     """Return names of queues and, with `tasks`, of tasks in the queue. Raises StepTimeout."""
     if views.is_router:
-        return {name for (name,) in views.rows("SELECT queue FROM alkstore.queue_stats", ())}, set()
+        return _suggest_on_router(views, queue, tasks)
     queues: set[str] = set()
     names: set[str] = set()
     with views.search_step(_TIMEOUT_S):
@@ -106,6 +107,18 @@ def suggest_names(views: Views, queue: str | None, tasks: bool) -> tuple[set[str
             if tasks and found and index not in (_KEYED, _EXPIRY):
                 sampled = found[:_MAX_SAMPLED_QUEUES] if queue is None else [queue]
                 names.update(_task_names(views, index, sampled))
+    return queues, names
+
+
+def _suggest_on_router(views: Views, queue: str | None, tasks: bool) -> tuple[set[str], set[str]]:
+    """Use as few queries as possible, because each one reads all rows of a view."""
+    queues = {name for (name,) in views.rows("SELECT queue FROM alkstore.queue_stats", ())}
+    names: set[str] = set()
+    if views.can_read("queue_settings"):
+        queues.update(views.settings())
+    if tasks:
+        sql = f"{_PAYLOADS} alkstore.jobs WHERE {_in(views, queue)} LIMIT {_TASKS_PER_INDEX}"
+        names.update(_tasks_in(views, sql))
     return queues, names
 
 
@@ -140,8 +153,9 @@ def _task_names(views: Views, index: _Index, queues: list[str]) -> Iterator[str]
     )
     job_ids = ", ".join(str(job_id) for (job_id,) in views.rows(windows, ()))
     source = f"job_history WHERE {IS_COMPLETED} AND" if index is _COMPLETED else "jobs WHERE"
-    sql = f"""
-        SELECT substr(CAST(payload AS text), 1, {PREVIEW_CHARS})
-        FROM alkstore.{source} job_id IN ({job_ids})"""
     if job_ids:
-        yield from filter(None, (task_name(payload) for (payload,) in views.rows(sql, ())))
+        yield from _tasks_in(views, f"{_PAYLOADS} alkstore.{source} job_id IN ({job_ids})")
+
+
+def _tasks_in(views: Views, sql: str) -> Iterator[str]:
+    return filter(None, (task_name(payload) for (payload,) in views.rows(sql, ())))

@@ -102,4 +102,8 @@ def test_the_cost_of_history_counts_and_suggestions(store, engine, target, monke
         fill(store, views, "delayed", BACKLOG)
         add_history(store, views, 3301, 2 * BACKLOG)
         many = costs()
-    assert {name: (few[name], n) for name, n in many.items() if n > 1.6 * few[name] + 10} == {}
+        with store.transaction() as tx:
+            tx.connection.execute("ANALYZE")
+        analyzed = costs()
+    for spent in (many, analyzed):
+        assert {name: (few[name], n) for name, n in spent.items() if n > 1.6 * few[name] + 10} == {}

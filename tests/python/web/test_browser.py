@@ -159,7 +159,7 @@ def test_find_and_cancel_jobs_without_javascript(browser, store, clock, target):
         expect(page.get_by_role("heading", level=1)).to_have_text("emails job 2 processing")
 
         page.get_by_role("link", name="Jobs", exact=True).click()
-        page.get_by_role("link", name="Ready 1,000+").click()
+        page.get_by_role("link", name="Ready").click()
         page.get_by_text("More filters").click()
         page.get_by_label("Payload contains").fill("u7@")
         page.get_by_role("button", name="Search").click()

@@ -15,6 +15,12 @@ from tests.python.helpers.html import Page, client
 from tests.python.web.test_job_list import confirm, get, ids, on_sqlite, post
 
 
+@pytest.fixture(autouse=True)
+def unlimited_counting(monkeypatch):
+    """On a busy machine, a timeout would leave out the counts and suggestions."""
+    monkeypatch.setattr(job_samples, "_TIMEOUT_S", None)
+
+
 @pytest.fixture
 def app(target, store, clock, monkeypatch):
     monkeypatch.setattr(cache, "_TTL_FACTOR", 0)
@@ -84,9 +90,7 @@ def test_completed_jobs_of_all_queues_are_paged_newest_first(app, store, clock, 
                 return [int(text[-2]) for text in found]
             page = get(app, page.next)
 
-    assert listed("")[0] == 4
-    assert sorted(listed("")[1:3]) == [2, 3]  # a router's IDs decide a tie differently
-    assert sorted(listed("")) == [0, 1, 2, 3, 4]
+    assert listed("") == [4, 3, 2, 1, 0]
     assert listed("&queue=a") == listed("&task=a") == [4, 2, 0]
     assert listed("&payload=[0]") == [0]
     assert listed("&task=hop.a") == listed("&queue=c") == []
@@ -188,7 +192,8 @@ def test_the_form_suggests_queues_and_tasks(app, store):
     def suggested(url):
         return re.findall('<option value="(.*?)">', app.get(url).text)
 
-    assert suggested("/jobs?id=99") == ["a", "b", "c", "dead", "done", "later", "ready"]
+    names = ["a", "b", "c", "dead", "done", "later", "ready"]
+    assert suggested("/jobs?condition=completed") == names
     assert suggested("/jobs?id=99&queue=c") == ["a", "b", "c", "later", "ready"]
 
 
