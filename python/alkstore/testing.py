@@ -25,7 +25,7 @@ from functools import partial
 from inspect import signature
 from typing import TYPE_CHECKING, Any, Protocol, cast, overload
 
-from .calls import Call, nothing
+from .calls import Call
 from .calls.arguments import error_text
 from .calls.rows import decode_payload
 from .calls.transaction import AsyncTx, SyncTx
@@ -47,19 +47,13 @@ if TYPE_CHECKING:  # tasks need pydantic, and this module does not
 _SET_ASIDE_S = 86_400  # longer than any test
 _MAX_CALLS = 1000  # with fast_forward
 
-# No SQL call makes a job due, so fast_forward sets due_at in the private job table. For each
-# engine, these are the statements that list jobs and that make one due.
-_IS_DELAYED = """NOT ready AND claim_expires_at IS NULL AND due_at > created_at
-    AND (expires_at IS NULL OR expires_at >= due_at)"""
-_SQLITE_DELAYS = (
-    "SELECT queue, id, attempts, priority, due_at, now FROM __alkstore_job_2, __alkstore_clock",
-    "UPDATE __alkstore_job_2 SET due_at = created_at WHERE id = ?",
-)
-_POSTGRES_DELAYS = (
-    """SELECT queue, id, attempts, priority, date_part('epoch', due_at),
-    date_part('epoch', alkstore._now()) FROM alkstore._job""",
-    "UPDATE alkstore._job SET due_at = created_at WHERE id = $1::bigint RETURNING id",
-)
+# The delayed jobs that fast_forward can skip to, with their due times and the database's clock.
+_IS_DELAYED = "condition = 'delayed' AND (expires_at IS NULL OR expires_at >= run_at)"
+_SQLITE_DELAYS = """
+    SELECT queue, job_id, attempts, priority, run_at, now FROM alkstore_jobs, __alkstore_clock"""
+_POSTGRES_DELAYS = """
+    SELECT queue, job_id, attempts, priority, date_part('epoch', run_at),
+    date_part('epoch', alkstore._now()) FROM alkstore.jobs"""
 
 
 class _DjangoTask(Protocol):
@@ -139,7 +133,8 @@ def drain(
     Delayed jobs stay in the queue, as do jobs that are waiting for a retry. `Retry`, `Snooze` and
     `Fail` work as they do in a worker, except that one call never runs a snoozed job again. Any
     other exception from a handler counts as a failed attempt and then propagates to the caller.
-    Rate and concurrency limits are ignored. An app's lifespan surrounds the call.
+    Rate and concurrency limits are ignored. An app's lifespan surrounds the call, and its history
+    and `on_dead` hook work as they do in a worker.
 
     Args:
         store: An `App`, a `Store`, or an `AsyncStore`, in which case you await the result.
@@ -147,7 +142,6 @@ def drain(
         queues: With an app, the queues to run. The default is every queue that a task declares.
         fast_forward: Also run delayed, snoozed and retried jobs, without waiting, in the order in
             which they become due. An exception then propagates only from a job's last attempt.
-            This changes the job table, so it does not work through a PL/Proxy router.
 
     Returns:
         The number of handler calls.
@@ -197,7 +191,10 @@ async def adrain(
 
 
 def _handlers_of(app: App, queues: Iterable[str] | None) -> dict[str, HandlerLookup]:
-    return dict.fromkeys(app._served(queues), HandlerLookup(app._router()))
+    """Store the app's queue settings, and return its handlers."""
+    served = app._served(queues)
+    app._settings.apply_for_test(app.store, app._served(None), served)
+    return dict.fromkeys(served, HandlerLookup(app._router()))
 
 
 @contextmanager
@@ -265,25 +262,29 @@ class _Jobs:
         while True:
             yield from self._ready()
             if not self._skip_to_next_job() and not self._set_aside:
-                return
+                # A job may have become due between the last claim and the list of delayed jobs.
+                if (job := next(self._ready(), None)) is None and not self._set_aside:
+                    return
+                yield from [job] if job else []
             self.close()
             self._snoozed.clear()
 
     def _skip_to_next_job(self) -> bool:
         """Make the next delayed job due. Return False if there is none."""
-        is_sqlite = self._calls.SINGLE_WRITER
-        select, update = _SQLITE_DELAYS if is_sqlite else _POSTGRES_DELAYS
+        select = _SQLITE_DELAYS if self._calls.SINGLE_WRITER else _POSTGRES_DELAYS
         delayed = []
         rows = self._execute(lambda: Call(f"{select} WHERE {_IS_DELAYED}", (), list))
         for queue, job_id, attempts, priority, due_at, now in rows:
             if queue in self._queues:
                 # A delay starts at the simulated time at which it was set.
                 simulated = self._due_at.setdefault((job_id, attempts), due_at + self._skipped_s)
-                delayed.append((simulated, -priority, job_id, now))
+                delayed.append((simulated, -priority, job_id, queue, now))
         if delayed:
-            simulated, _, job_id, now = min(delayed)
+            simulated, _, job_id, queue, now = min(delayed)
             self._skipped_s = max(self._skipped_s, simulated - now)
-            self._execute(lambda: Call(update, (job_id,), nothing))
+            self._execute(
+                lambda: self._calls.boolean("reschedule", queue=queue, job_id=job_id, delay_s=0)
+            )
         return bool(delayed)
 
     def _ready(self) -> Iterator[JobHandle[Any]]:

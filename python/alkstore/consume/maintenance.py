@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 import time
 from collections import Counter, deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from datetime import datetime, timedelta
 from math import inf
@@ -36,6 +36,7 @@ class Maintenance:
         activity: The counters of each queue that the worker serves.
         check_in: Whether to send check-ins.
         sweep_s: The interval between sweeps, or None for no sweeps.
+        also_swept: Queues to sweep in addition to those that the worker serves.
         is_stuck: If this returns true, check-ins report no handlers, which doctor notices.
     """
 
@@ -49,6 +50,7 @@ class Maintenance:
         *,
         check_in: bool = True,
         sweep_s: float | None = None,
+        also_swept: Iterable[str] = (),
         is_stuck: Callable[[], object] = lambda: False,
     ) -> None:
         self._log_throttled = engine.log_throttled
@@ -62,6 +64,7 @@ class Maintenance:
                 counters.enable()
         self._sends_check_ins = check_in
         self._sweep_s = sweep_s
+        self._swept = list(dict.fromkeys([*activity, *also_swept]))
         self._has_checked_in = False
         self._failure_logged = False  # so that each outage is logged once
         self._wakeup = Wakeup()
@@ -96,7 +99,7 @@ class Maintenance:
                     check_in_at = now + self._check_in(session)
                 if self._sweep_s is not None and now >= sweep_at and not sweeps:
                     sweep_at = now + self._sweep_s
-                    sweeps.extend(self._sweep(session, queue) for queue in self._activity)
+                    sweeps.extend(self._sweep(session, queue) for queue in self._swept)
                 if sweeps:
                     # One batch at a time, so that a large backlog does not delay check-ins, the
                     # sweeps of other queues or a shutdown.

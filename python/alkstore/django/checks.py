@@ -15,7 +15,7 @@ from ..calls.arguments import public_name
 from ..errors import AlkstoreError
 from ..runner.declarations import NO_LIMIT, QUEUE_ARGUMENTS, job_options
 from .database import alias
-from .limits import declared_limits
+from .declarations import declared_history, declared_limits
 
 
 def check_settings(**_: Any) -> list[checks.CheckMessage]:
@@ -23,7 +23,7 @@ def check_settings(**_: Any) -> list[checks.CheckMessage]:
     messages = list(_check_database(has_backend=bool(backends)))
     for backend in backends:
         messages += [*_check_options(backend), *_check_queues(backend)]
-    return [*messages, *_check_limits(backends)]
+    return [*messages, *_check_limits(backends), *_check_history(backends)]
 
 
 checks.register(check_settings, "alkstore")
@@ -126,13 +126,32 @@ def _check_limits(backends: list[Any]) -> Iterator[checks.CheckMessage]:
         hint = "Use a dict such as {'emails': {'concurrency': 3, 'rate': 10, 'per_s': 1}}."
         yield checks.Error(f"{error}.", hint, id="alkstore.E008")
         return
-    # Test settings often have no alkstore backend, and a backend without QUEUES accepts any queue.
-    if not backends or not all(backend.queues for backend in backends):
-        return
     for queue, limit in limits.items():
-        if limit != NO_LIMIT and not any(queue in backend.queues for backend in backends):
-            yield checks.Warning(
-                f"ALKSTORE_LIMITS has a limit for {queue!r}, which is not in the QUEUES of TASKS.",
-                "Correct the name. If only the store uses this queue, silence this check.",
-                id="alkstore.W009",
+        if limit != NO_LIMIT:
+            yield from _check_known(queue, backends, "ALKSTORE_LIMITS has a limit", "alkstore.W009")
+
+
+def _check_history(backends: list[Any]) -> Iterator[checks.CheckMessage]:
+    try:
+        history = declared_history()
+    except ImproperlyConfigured as error:
+        hint = "Use seconds or a timedelta, or a dict such as {'emails': timedelta(days=7)}."
+        yield checks.Error(f"{error}.", hint, id="alkstore.E010")
+        return
+    for queue, keep_s in history.items():
+        if queue is not None and keep_s is not None:
+            yield from _check_known(
+                queue, backends, "ALKSTORE_HISTORY has a period", "alkstore.W011"
             )
+
+
+def _check_known(
+    queue: str, backends: list[Any], subject: str, check_id: str
+) -> Iterator[checks.CheckMessage]:
+    # Test settings often have no alkstore backend, and a backend without QUEUES accepts any queue.
+    if backends and all(each.queues and queue not in each.queues for each in backends):
+        yield checks.Warning(
+            f"{subject} for {queue!r}, which is not in the QUEUES of TASKS.",
+            "Correct the name. If only the store uses this queue, silence this check.",
+            id=check_id,
+        )

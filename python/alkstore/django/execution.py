@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import logging
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
@@ -15,6 +16,9 @@ from django.utils.module_loading import import_string
 
 from ..job import JobHandle, Snooze, check_result
 from ..runner.attempts import _current_job, attempt, log, task_name, unknown_task
+from ..runner.dead_jobs import HOOK_NAME, read_dead_job
+from ..runner.declarations import call_signature
+from . import store
 from .connections import overwrite
 from .framework import (
     Task,
@@ -97,6 +101,22 @@ def execute(task: Any, job: JobHandle[Any], call: Callable[..., Any]) -> None:
             value = normalize_json(value)
         overwrite(result, _return_value=value)
         _finish(sender, result, TaskResultStatus.SUCCESSFUL)
+
+
+def execute_hook(notice: JobHandle[Any], call: Callable[..., Any]) -> None:
+    """Handle the notice of a dead job. `call` takes the dead job and runs the hook to the end."""
+    with attempt(HOOK_NAME, notice), _default_locale():
+        check_result(call(read_dead_job(store, notice, _signature)))
+
+
+def _signature(name: str) -> inspect.Signature | None:
+    try:
+        task = import_string(name)
+        signature = call_signature(task.func)
+        parameters = list(signature.parameters.values())
+        return signature.replace(parameters=parameters[1:]) if task.takes_context else signature
+    except Exception:  # the job may have died because the worker does not have its task
+        return None
 
 
 def new_result(

@@ -25,6 +25,7 @@ class Dashboard(models.Model):
 
     class Meta:
         managed = False
+        verbose_name_plural = "dashboard"  # the label of its link in the admin
         base_manager_name = "objects"
         default_permissions = ()
         permissions = (

@@ -24,8 +24,9 @@ from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS, connections
 from django.utils.module_loading import module_has_submodule
 
-from ..job import JobHandle
+from ..job import JobHandle, is_async
 from ..runner.application import Application
+from ..runner.dead_jobs import hook_function, is_notice
 from ..runner.options import Options
 from ..runner.periodic import is_timer_job, run_timer_job
 from ..store import Store, open
@@ -33,11 +34,13 @@ from ..target import display_name
 from ..worker import Route
 from . import store
 from .database import alias, fresh_connections, target
-from .execution import execute, find_task
-from .limits import declared_limits
-from .tasks import backends, periodic_tasks, queues
+from .declarations import declared_limits
+from .execution import execute, execute_hook, find_task
+from .tasks import backends, declared_settings, periodic_tasks, queue_settings, queues
 
 log = logging.getLogger("alkstore")
+
+_Execute = Callable[[JobHandle[Any], Callable[..., Any]], None]  # runs a task or the hook
 
 _SCHEDULE_OWNER = "django"
 _DEFAULT_POOL_SIZE = 4  # psycopg_pool's min_size, which is also the default of max_size
@@ -54,7 +57,7 @@ class Loader:
         self._cleanup = cleanup
 
     def __call__(self) -> Application:
-        _import_tasks_modules()
+        import_tasks_modules()
         _check_pools(1 if self._options.processes else self._options.concurrency or 1)
         limits, database = declared_limits(), target()
         application = _describe(self._cleanup.enter_context(open(database)), self._options.queues)
@@ -67,18 +70,19 @@ class Loader:
 
 
 def _describe(store: Store, selected: Sequence[str] | None) -> Application:
-    periodic = periodic_tasks()
+    periodic, declared = periodic_tasks(), queue_settings()
     if not selected:
         names = queues()
     else:
         names = sorted({queue for backend in backends() for queue in backend.queues})
         if not names or not all(backend.queues for backend in backends()):
             names += selected  # a backend without QUEUES accepts any queue
-    names += [task.queue for task in periodic]
-    return Application(_SCHEDULE_OWNER, store, list(dict.fromkeys(names)), route, periodic)
+    names += [task.queue for task in periodic] + declared.notice_queues()
+    names = list(dict.fromkeys(names))
+    return Application(_SCHEDULE_OWNER, store, names, route, periodic, settings=declared)
 
 
-def _import_tasks_modules() -> None:
+def import_tasks_modules() -> None:
     for app in apps.get_app_configs():
         if not module_has_submodule(app.module, "tasks"):
             continue
@@ -131,26 +135,29 @@ def _load_in_child(
             settings.DATABASES[name]["NAME"] = database_name
     if not apps.ready:
         django.setup()
-    _import_tasks_modules()
+    import_tasks_modules()
     return _describe(store, selected)  # a child needs only the handlers, so it opens no store
 
 
 def route(job: JobHandle[Any]) -> Route:
     if is_timer_job(job):
         return Route(run_timer_job)
+    if is_notice(job):
+        hook = hook_function(declared_settings.hook, job)
+        return Route(partial(_run_async if is_async(hook) else _run, execute_hook, hook))
     task = find_task(job)
     timeout_s = getattr(task, "timeout_s", None)
     if inspect.iscoroutinefunction(task.func):
-        return Route(partial(_run_async, task), timeout_s)
-    return Route(partial(_run, task, task.call), timeout_s)
+        return Route(partial(_run_async, partial(execute, task), task.func), timeout_s)
+    return Route(partial(_run, partial(execute, task), task.call), timeout_s)
 
 
-def _run(task: Any, call: Callable[..., Any], job: JobHandle[Any]) -> None:
+def _run(execute: _Execute, call: Callable[..., Any], job: JobHandle[Any]) -> None:
     with fresh_connections():
-        execute(task, job, call)
+        execute(job, call)
 
 
-async def _run_async(task: Any, job: JobHandle[Any]) -> None:
+async def _run_async(execute: _Execute, function: Callable[..., Any], job: JobHandle[Any]) -> None:
     """Run an async task as `Task.call` does, and pass the worker's cancellation on to it.
 
     The task gets its own event loop, and a thread for its ORM calls. In the worker's loop, all
@@ -167,12 +174,12 @@ async def _run_async(task: Any, job: JobHandle[Any]) -> None:
 
         stopped.add_done_callback(cancel)
         try:
-            return await task.func(*args, **kwargs)
+            return await function(*args, **kwargs)
         finally:
             stopped.remove_done_callback(cancel)
             stopped.cancel()  # detaches it from this loop, which is about to close
 
-    run = partial(copy_context().run, _run, task, async_to_sync(call), job)
+    run = partial(copy_context().run, _run, execute, async_to_sync(call), job)
     finished = asyncio.wrap_future(_threads.submit(run))
     try:
         await asyncio.shield(finished)

@@ -5,33 +5,55 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, fields, replace
-from typing import Any
+from functools import partial
+from typing import Any, TypeVar, overload
 
+from asgiref.sync import async_to_sync
 from django.core.exceptions import ImproperlyConfigured
 from django.utils import timezone
 
 from ..calls.arguments import Duration, seconds
-from ..job import JobHandle
+from ..job import JobHandle, is_async
+from ..runner import debounce
 from ..runner.attempts import current_job
 from ..runner.calendars import Cron, Daily, Schedule, validate_schedule
+from ..runner.dead_jobs import OMITTED, DeadJob, dead_hook, hook_function, is_notice
 from ..runner.declarations import (
     QUEUE_ARGUMENTS,
     PeriodicTask,
-    check_expiry,
     check_periodic_call,
     exception_classes,
     job_options,
 )
+from ..runner.settings import QueueSettings
 from . import store
-from .execution import execute, find_task, new_result
+from .declarations import declared_history
+from .execution import execute, execute_hook, find_task, new_result
 from .framework import BaseTaskBackend, Task, TaskResult, task_backends, task_enqueued
 
-__all__ = ["AlkstoreBackend", "Cron", "Daily", "current_job", "run", "task_options"]
+__all__ = [
+    "AlkstoreBackend",
+    "Cron",
+    "Daily",
+    "DeadJob",
+    "current_job",
+    "on_dead",
+    "run",
+    "task_options",
+]
 
+H = TypeVar("H", bound=Callable[[DeadJob], object] | None)
 
-_JOB_OPTIONS = ("unique_key", "serial_key", "expires_s", *QUEUE_ARGUMENTS)
+_JOB_OPTIONS = (
+    "unique_key",
+    "serial_key",
+    "expires_s",
+    *debounce.DEBOUNCE_OPTIONS,
+    *QUEUE_ARGUMENTS,
+)
 
 _schedules: dict[str, tuple[AlkstoreTask, Schedule]] = {}  # by the task's name
+declared_settings = QueueSettings()  # holds the hook; the history is in Django's settings
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -40,6 +62,8 @@ class AlkstoreTask(Task):
 
     unique_key: str | None = None
     serial_key: str | None = None
+    debounce_s: Duration | None = None
+    max_delay_s: Duration | None = None
     timeout_s: Duration | None = None
     max_attempts: int | None = None
     expires_s: Duration | None = None
@@ -61,6 +85,8 @@ class AlkstoreTask(Task):
         serial_key: str | None = None,
         max_attempts: int | None = None,
         expires_s: Duration | None = None,
+        debounce_s: Duration | None = None,
+        max_delay_s: Duration | None = None,
         **changes: Any,
     ) -> AlkstoreTask:
         """Return a copy of the task with different options.
@@ -70,6 +96,9 @@ class AlkstoreTask(Task):
             serial_key: Run the tasks that have this key one at a time, in order.
             max_attempts: How many attempts the job gets.
             expires_s: The time from now after which the job is no longer started.
+            debounce_s: Run the task this long after the last call with the same `unique_key`, with
+                that call's arguments.
+            max_delay_s: With `debounce_s`, the longest time from the first call until it is due.
             **changes: The arguments of Django's `Task.using`.
         """
         options: dict[str, Any] = {
@@ -77,6 +106,8 @@ class AlkstoreTask(Task):
             "serial_key": serial_key,
             "max_attempts": max_attempts,
             "expires_s": expires_s,
+            "debounce_s": debounce_s,
+            "max_delay_s": max_delay_s,
         }
         task: AlkstoreTask = Task.using(self, **changes)
         return replace(task, **_given(options))
@@ -139,6 +170,30 @@ def task_options(
     return decorate
 
 
+@overload
+def on_dead(function: H, /, *, notice_queue: str | None = ...) -> H: ...
+@overload
+def on_dead(*, notice_queue: str | None = ...) -> Callable[[H], H]: ...
+def on_dead(function: Any = OMITTED, /, *, notice_queue: str | None = None) -> Any:
+    """Call a function for each task that moves to the dead-letter queue, whatever the cause.
+
+        @on_dead
+        def report(dead): ...
+
+    Declare the project's hook in the `tasks` module of an installed app. The arguments and errors
+    are those of `App.on_dead()`.
+    """
+    if function is OMITTED:
+        return partial(on_dead, notice_queue=notice_queue)
+    declared_settings.hook = dead_hook(function, notice_queue, declared_settings.hook)
+    return function
+
+
+def queue_settings() -> QueueSettings:
+    """Return the project's history and hook, or raise `ImproperlyConfigured`."""
+    return replace(declared_settings, history=declared_history())
+
+
 class AlkstoreBackend(BaseTaskBackend):
     """The `BACKEND` for Django's `TASKS` setting. It enqueues tasks in the current transaction.
 
@@ -160,9 +215,8 @@ class AlkstoreBackend(BaseTaskBackend):
         options = _options_of(task)
         queue_options = {name: options.pop(name) for name in QUEUE_ARGUMENTS if name in options}
         options["run_at"] = task.run_after and task.run_after.astimezone()  # naive without USE_TZ
-        job_id = store.queue(task.queue_name, **{**self.options, **queue_options}).enqueue(
-            payload, priority=int(task.priority), **check_expiry(options)
-        )
+        queue = store.queue(task.queue_name, **{**self.options, **queue_options})
+        job_id = debounce.enqueue(queue, payload, options | {"priority": int(task.priority)})
         result = replace(result, id=str(job_id or ""), enqueued_at=timezone.now())
         task_enqueued.send(type(self), task_result=result)
         return result
@@ -204,6 +258,9 @@ def run(job: JobHandle[Any]) -> None:
 
     if is_timer_job(job):
         run_timer_job(job)
+    elif is_notice(job):
+        hook = hook_function(declared_settings.hook, job)
+        execute_hook(job, async_to_sync(hook) if is_async(hook) else hook)
     else:
         task = find_task(job)
         execute(task, job, task.call)

@@ -10,10 +10,12 @@ from django.db import DatabaseError, connections, transaction
 from django.utils.module_loading import import_string
 
 from ..job import JobHandle
+from ..runner.dead_jobs import is_notice
 from ..runner.periodic import is_timer_job
 from ..testing import drain
 from . import store
-from .tasks import queues, run
+from .project import import_tasks_modules
+from .tasks import backends, queue_settings, queues, run
 
 
 def run_tasks(*queue: str, fast_forward: bool = False) -> int:
@@ -22,7 +24,7 @@ def run_tasks(*queue: str, fast_forward: bool = False) -> int:
     Tasks that `run_after` delays or that raise `Snooze` stay in the queue. If a task fails, it is
     scheduled for a retry and the exception propagates to the test. Each task starts with the
     default language and time zone, and the test keeps its own. Time limits, rate limits and
-    concurrency limits do not apply.
+    concurrency limits do not apply. `ALKSTORE_HISTORY` and the `on_dead` hook do.
 
     Args:
         *queue: The queues to run. The default is all `QUEUES` in the `TASKS` setting.
@@ -35,11 +37,15 @@ def run_tasks(*queue: str, fast_forward: bool = False) -> int:
     Raises:
         ImproperlyConfigured: No queue is given, and `TASKS` lists none for alkstore's backend.
     """
-    return drain(store, dict.fromkeys(queue or queues(), _run), fast_forward=fast_forward)
+    import_tasks_modules()  # one of them may declare the hook
+    declared = queue_settings()
+    served = queue or [*queues(), *declared.notice_queues()]
+    declared.apply_for_test(store, [name for each in backends() for name in each.queues], served)
+    return drain(store, dict.fromkeys(served, _run), fast_forward=fast_forward)
 
 
 def _run(job: JobHandle[Any]) -> None:
-    if not is_timer_job(job):
+    if not (is_timer_job(job) or is_notice(job)):
         import_string(job.payload["task"])  # a worker would only retry this, but a test should fail
     with ExitStack() as savepoints:
         for connection in connections.all(initialized_only=True):

@@ -13,7 +13,7 @@ from django.contrib.admin.views.decorators import staff_member_required
 from django.core.exceptions import ImproperlyConfigured
 from django.db import transaction
 from django.http import HttpRequest, HttpResponse, HttpResponseForbidden
-from django.urls import re_path
+from django.urls import NoReverseMatch, re_path, reverse
 from django.utils.encoding import iri_to_uri
 from django.views.decorators.csrf import csrf_exempt
 
@@ -26,8 +26,15 @@ _VIEW, _CHANGE = "alkstore.view_dashboard", "alkstore.change_dashboard"
 # Created on first use, after the server has forked, because the middleware starts a thread.
 @cache
 def _dashboard(write: bool) -> Any:
-    asgi_app: Any = app(target(), write=write)  # Any, because a2wsgi defines its own ASGI types
+    asgi_app: Any = app(target(), write=write, links=_links())  # a2wsgi has its own ASGI types
     return ASGIMiddleware(asgi_app)
+
+
+def _links() -> dict[str, str]:
+    try:
+        return {"Django admin": reverse("admin:index")}
+    except NoReverseMatch:
+        return {}
 
 
 def _non_atomic(view: Callable[..., HttpResponse]) -> Callable[..., HttpResponse]:
@@ -45,12 +52,11 @@ def _non_atomic(view: Callable[..., HttpResponse]) -> Callable[..., HttpResponse
 @staff_member_required
 def page(request: HttpRequest, path: str) -> HttpResponse:
     """Check the user's permissions, and call the dashboard as a WSGI application."""
-    may_change = _allows_all_staff() or request.user.has_perm(_CHANGE)
-    if not may_change:
-        if request.method not in ("GET", "HEAD"):
-            return _forbidden(_CHANGE)
-        if not request.user.has_perm(_VIEW):
-            return _forbidden(_VIEW)
+    may_change = _may_change(request)
+    if not may_change and request.method not in ("GET", "HEAD"):
+        return _forbidden(_CHANGE)
+    if not may_view(request):
+        return _forbidden(_VIEW)
     response = HttpResponse()
 
     def start_response(status: str, headers: list[tuple[str, str]], error: object = None) -> None:
@@ -60,6 +66,15 @@ def page(request: HttpRequest, path: str) -> HttpResponse:
 
     response.content = b"".join(_dashboard(may_change)(_environ(request, path), start_response))
     return response
+
+
+def may_view(request: HttpRequest) -> bool:
+    """True if this staff user may open the dashboard."""
+    return _may_change(request) or bool(request.user.has_perm(_VIEW))
+
+
+def _may_change(request: HttpRequest) -> bool:
+    return _allows_all_staff() or bool(request.user.has_perm(_CHANGE))
 
 
 def _allows_all_staff() -> bool:
@@ -105,4 +120,4 @@ def _environ(request: HttpRequest, path: str) -> dict[str, Any]:
     }
 
 
-urlpatterns = [re_path("^(.*)$", page)]
+urlpatterns = [re_path("^(.*)$", page, name="alkstore-dashboard")]

@@ -1,4 +1,4 @@
-"""Runs an application: stores its limits, then runs its scheduler beside its worker."""
+"""Runs an application: stores its declarations, then runs its scheduler beside its worker."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from contextlib import contextmanager, nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 
+from ..calls import batches
 from ..engines.retries import retry
 from ..errors import AlkstoreError, is_missing_privilege
 from ..job import JobHandle, Limit
@@ -18,6 +19,7 @@ from ..worker import HandlerLookup, Route, Worker
 from ..worker.lifespan import Lifespan
 from .declarations import NO_LIMIT, PeriodicTask
 from .periodic import maintaining, register, run_scheduler
+from .settings import QueueSettings
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop
@@ -27,10 +29,11 @@ log = logging.getLogger("alkstore")
 FindRoute: TypeAlias = Callable[[JobHandle[Any]], Route]
 
 _RESIGN_TIMEOUT_S = 5.0  # an unresponsive database must not hold up the shutdown
+_SWEEP_S = 60.0  # the default, if the application's settings need sweeps
 
 
 class Application(NamedTuple):
-    """An application's database, tasks, periodic tasks and limits."""
+    """An application's database, tasks, periodic tasks, limits and queue settings."""
 
     name: str  # identifies the schedules that the application owns
     store: Store
@@ -43,6 +46,7 @@ class Application(NamedTuple):
     lists_all_queues: bool = False  # if so, a limit on any other queue causes a warning
     has_default_name: bool = False  # such a name changes when the application's module moves
     lifespan: Lifespan | None = None
+    settings: QueueSettings = QueueSettings()
 
 
 class AppWorker(Worker[Any]):
@@ -69,8 +73,11 @@ class AppWorker(Worker[Any]):
     ) -> None:
         lookup = _Lookup(application.route, route_in_child)
         defaults = {"tracebacks": True, "stop_cancelled": True, "lifespan": application.lifespan}
-        options = defaults | options
-        super().__init__(application.store, dict.fromkeys(queues, lookup), **options)
+        handlers = dict.fromkeys(queues, lookup)
+        swept = application.settings.swept(application.queues, handlers)
+        options = defaults | {"sweep_s": _SWEEP_S if swept else None} | options
+        super().__init__(application.store, handlers, **options)
+        self._also_swept = swept
         self._application = application
         self._scheduler = scheduler
         self._owns_stop = owns_stop
@@ -82,6 +89,11 @@ class AppWorker(Worker[Any]):
         def run(stop: StopToken) -> None:
             if not _apply_limits(application, self.handlers, stop):
                 return
+            if not _apply_settings(application, self.handlers, stop):
+                return
+            if self.burst and self.sweep_s is not None:  # it may exit before its first sweep
+                sweep = partial(_sweep, application.store, self._also_swept, stop)
+                _retry(application, sweep, "cannot sweep the queues", stop)
             with (
                 nullcontext(stop) if self._owns_stop else stop._follower() as own,
                 _scheduling(application, own, self.burst) if self._scheduler else nullcontext(),
@@ -125,18 +137,42 @@ def _apply_limits(application: Application, served: Collection[str], stop: StopT
         AlkstoreError: The role may not store the limit of a queue in `served`.
     """
     for queue, limit in application.limits.items():
-        known = application.queues if application.lists_all_queues else ()
-        if known and limit != NO_LIMIT and queue not in (*known, *served):
-            log.warning(
-                "queue %r has a limit, but no task declares that queue, so check its name; the "
-                "declared queues are: %s",
-                queue,
-                ", ".join(known),
-            )
+        if limit != NO_LIMIT:
+            _warn_if_unknown(application, served, queue, "a limit")
         work = partial(_apply_limit, application.store, queue, limit, is_served=queue in served)
         if not _retry(application, work, f"cannot set the limit of queue {queue!r}", stop):
             return False
     return True
+
+
+def _apply_settings(application: Application, served: Collection[str], stop: StopToken) -> bool:
+    """Like `_apply_limits`, for history and the notices of dead jobs."""
+    for queue, keep_s in application.settings.history_of(()).items():
+        if keep_s is not None:
+            _warn_if_unknown(application, served, queue, "history")
+    work = partial(application.settings.store_in, application.store, application.queues, served)
+    return _retry(application, work, "cannot store the queue settings", stop)
+
+
+def _warn_if_unknown(
+    application: Application, served: Collection[str], queue: str, declaration: str
+) -> None:
+    if application.lists_all_queues and queue not in (*application.queues, *served):
+        log.warning(
+            "queue %r has %s, but no task declares that queue, so check its name; the declared "
+            "queues are: %s",
+            queue,
+            declaration,
+            ", ".join(application.queues),
+        )
+
+
+def _sweep(store: Store, queues: Iterable[str], stop: StopToken) -> None:
+    for queue in queues:
+        with store._engine.session() as session:
+            for _ in batches.sweep(session.calls, session.execute, queue):
+                if stop.is_set():
+                    return
 
 
 def _apply_limit(store: Store, queue: str, limit: Limit, *, is_served: bool) -> None:

@@ -43,12 +43,12 @@ def current_job() -> JobHandle[Any]:
 def task_name(job: JobHandle[Any]) -> str:
     """Return the name of the job's task. Raises Fail if the payload is malformed."""
     try:
-        return _name_in(job.payload)
+        return name_in(job.payload)
     except InvalidPayload as error:
         raise Fail(str(error)) from None
 
 
-def _name_in(payload: Any) -> str:
+def name_in(payload: Any) -> str:
     """Check the structure of a payload, and return the name of its task."""
     if not isinstance(payload, dict) or not isinstance(payload.get("task"), str):
         raise InvalidPayload(
@@ -66,7 +66,11 @@ def _name_in(payload: Any) -> str:
 
 def unknown_task(job: JobHandle[Any], name: str, explanation: str) -> Retry:
     """Log that this worker does not have a task, and return the exception to raise."""
-    reason = f"unknown task {short_repr(name)}: {explanation}"
+    return wait_for_deploy(job, f"unknown task {short_repr(name)}: {explanation}")
+
+
+def wait_for_deploy(job: JobHandle[Any], reason: str) -> Retry:
+    """Log why this worker cannot run a job that a newer one may, and return the exception."""
     log.warning("job %d in queue %r: %s", job.id, job.queue, reason)
     is_last = job.counted_attempt + 1 >= job.max_attempts
     return Retry(reason, _UNKNOWN_TASK_LAST_DELAY_S if is_last else _UNKNOWN_TASK_DELAY_S)

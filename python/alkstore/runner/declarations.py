@@ -66,7 +66,7 @@ class PeriodicTask:
 def job_options(options: Mapping[str, Any]) -> dict[str, int]:
     """Validate the options that are stored with each job, and drop those that are None."""
     return {
-        name: _in_range(name, options[name], minimum, _MAXIMUM)
+        name: in_range(name, options[name], minimum)
         for name, minimum in _MINIMUMS.items()
         if options.get(name) is not None
     }
@@ -105,10 +105,10 @@ def queue_limit(
 ) -> Limit:
     """Validate the arguments of `set_limit`, and return the limit as the database stores it."""
     if concurrency is not None:
-        concurrency = _in_range("concurrency", concurrency, 1, _MAX_CONCURRENCY)
+        concurrency = in_range("concurrency", concurrency, 1, _MAX_CONCURRENCY)
     if rate is not None:
-        period_s = 1 if per_s is None else _in_range("per_s", per_s, 1, _MAXIMUM)
-        return Limit(concurrency, _in_range("rate", rate, 1, _MAX_RATE), period_s)
+        period_s = 1 if per_s is None else in_range("per_s", per_s, 1)
+        return Limit(concurrency, in_range("rate", rate, 1, _MAX_RATE), period_s)
     if per_s is not None:
         raise InvalidOption(
             f"invalid_option: per_s is {per_s!r}, but there is no rate: add a rate, or omit per_s"
@@ -116,7 +116,13 @@ def queue_limit(
     return Limit(concurrency, None, None)
 
 
-def _in_range(name: str, value: Any, minimum: int, maximum: int) -> int:
+def history_period(keep_s: Duration | None) -> int | None:
+    """Validate the `keep_s` of a queue's history."""
+    return None if keep_s is None else in_range("keep_s", keep_s, 1)
+
+
+def in_range(name: str, value: Any, minimum: int, maximum: int = _MAXIMUM) -> int:
+    """Validate an integer option, or a duration if `name` ends in `_s`."""
     number = (whole_seconds if name.endswith("_s") else integer)(name, value)
     if not minimum <= number <= maximum:
         raise InvalidOption(

@@ -93,7 +93,7 @@ def add_options(parser: ArgumentParser) -> None:
         type=duration,
         default=60.0,
         metavar="DURATION",
-        help="how often to clean up expired jobs and old dead jobs (default: 60s)",
+        help="how often to clean up expired jobs, old dead jobs and old history (default: 60s)",
     )
     parser.add_argument(
         "--burst",

@@ -23,8 +23,9 @@ except ImportError as error:
 
 from ..runner.attempts import current_job
 from ..runner.calendars import Cron, Daily
+from ..runner.dead_jobs import DeadJob
 from .app import App
 from .middleware import TaskContext
 from .task import PreparedCall, Task
 
-__all__ = ["App", "Cron", "Daily", "PreparedCall", "Task", "TaskContext", "current_job"]
+__all__ = ["App", "Cron", "Daily", "DeadJob", "PreparedCall", "Task", "TaskContext", "current_job"]

@@ -16,14 +16,17 @@ from ..calls.arguments import Duration, at_least, public_name, seconds, sized_na
 from ..errors import InvalidName, InvalidOption
 from ..job import Limit, validate_handler
 from ..runner.calendars import Cron, Daily, validate_schedule
+from ..runner.dead_jobs import OMITTED, DeadJob, dead_hook
 from ..runner.declarations import (
     QUEUE_ARGUMENTS,
     PeriodicTask,
     check_periodic_call,
     exception_classes,
+    history_period,
     job_options,
     queue_limit,
 )
+from ..runner.settings import QueueSettings
 from ..store import DEFAULT_BUSY_TIMEOUT_S, Store, validate_schema
 from ..target import Target, is_postgres
 from .arguments import Parameters
@@ -40,6 +43,7 @@ P = ParamSpec("P")
 R = TypeVar("R")
 M = TypeVar("M", bound=Middleware)
 L = TypeVar("L")
+H = TypeVar("H", bound=Callable[[DeadJob], object] | None)
 
 
 class TaskOptions(TypedDict, total=False):
@@ -100,6 +104,7 @@ class App:
         self._queues: set[str] = set()
         self._periodic: list[PeriodicTask] = []
         self._limits: dict[str, Limit] = {}
+        self._settings = QueueSettings()
         self._middleware: list[Middleware] = []
         self._lifespan: Any = None
         self._modules = [module]  # those that a child process must import to get the same app
@@ -181,6 +186,61 @@ class App:
                 "concurrency and rate in a single call of limit()"
             )
 
+    def history(self, queue: str | None = None, *, keep_s: Duration | None) -> None:
+        """Declare that a queue records each attempt when it ends, for `Queue.get_history()`.
+
+        This does not use the database. Each worker of the app stores the setting when it starts, as
+        `Queue.set_history()` does, and deletes the old records. Deleting the declaration leaves the
+        setting in place.
+
+        Args:
+            queue: The name of the queue. None stands for each queue that a task declares or a
+                worker serves, unless the queue has its own declaration.
+            keep_s: How long to keep each record. None stops recording.
+
+        Raises:
+            InvalidName: The queue name is invalid.
+            InvalidOption: `keep_s` is out of range, or the app already declares another value.
+        """
+        queue = None if queue is None else public_name("queue", queue)
+        keep_s = history_period(keep_s)
+        if (declared := self._settings.history.setdefault(queue, keep_s)) != keep_s:
+            subject = "its queues" if queue is None else f"queue {queue!r}"
+            raise InvalidOption(
+                f"invalid_option: the app already declares history with keep_s={declared} for "
+                f"{subject}: remove one of the declarations"
+            )
+
+    @overload
+    def on_dead(self, function: H, /, *, notice_queue: str | None = ...) -> H: ...
+    @overload
+    def on_dead(self, /, *, notice_queue: str | None = ...) -> Callable[[H], H]: ...
+    def on_dead(self, function: Any = OMITTED, /, *, notice_queue: str | None = None) -> Any:
+        """Call a function for each job that moves to the dead-letter queue, whatever the cause.
+
+            @app.on_dead
+            def report(dead: DeadJob) -> None: ...
+
+        Each worker of the app turns on `Queue.set_dead_notice()` for the app's queues when it
+        starts. A death then enqueues a notice, which is a job that runs the hook at least once.
+
+        Args:
+            function: A function or coroutine function that takes a `DeadJob`. None turns the
+                notices off, whereas deleting the hook leaves them on.
+            notice_queue: The queue for the notices. The default is the dead job's own queue.
+
+        Raises:
+            InvalidName: `notice_queue` is invalid.
+            InvalidOption: The app already has a hook.
+            TypeError: The function does not take one argument.
+        """
+        self._modules.append(_module_of(_caller()))
+        if function is OMITTED:
+            return partial(self.on_dead, notice_queue=notice_queue)
+        self._settings.hook = dead_hook(function, notice_queue, self._settings.hook)
+        self._queues.update(self._settings.notice_queues())
+        return function
+
     def use(self, middleware: M) -> M:
         """Add middleware around every enqueue call and every attempt. This is also a decorator.
 
@@ -240,14 +300,15 @@ class App:
         """Return a `Worker` for the app's tasks, to run inside your own program.
 
         Call its `run()`, or await its `arun()` to run async tasks in your own event loop. Both
-        first store the limits that `limit()` declares.
+        first store what `limit()`, `history()` and `on_dead()` declare.
 
         Args:
             queues: The queues to serve. The default is every queue that a task declares.
             scheduler: Whether `run()` also registers the periodic tasks and runs the scheduler.
             **options: The settings of `Worker`. Here `tracebacks` and `stop_cancelled` are true by
-                default. With `processes`, the app must be a global variable, and its tasks and
-                middleware must be added when their modules are imported.
+                default, and `sweep_s` is 60 if the app declares history or an `on_dead` hook. With
+                `processes`, the app must be a global variable, and its tasks, middleware and hook
+                must be added when their modules are imported.
 
         Raises:
             InvalidOption: The app has no tasks, or child processes cannot import it.
@@ -333,6 +394,7 @@ class App:
             lists_all_queues=True,
             has_default_name=self._has_default_name,
             lifespan=self._lifespan and self._open_lifespan,
+            settings=self._settings,
         )
 
     def _served(self, queues: Iterable[str] | None) -> list[str]:
@@ -345,7 +407,7 @@ class App:
     def _router(self) -> FindRoute:
         from .execution import route
 
-        return partial(route, self._definitions, self._routes)
+        return partial(route, self._definitions, self._routes, self._settings)
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Pickle the app as a reference, which a child process resolves by importing it."""
@@ -365,6 +427,7 @@ class App:
         middleware = (getattr(each, "__name__", type(each).__name__) for each in self._middleware)
         tasks = Counter(f"task {name}" for name in self._definitions)
         tasks += Counter(["the lifespan"] if self._lifespan else [])
+        tasks += Counter(["the on_dead hook"] if self._settings.hook else [])
         return tasks + Counter(f"middleware {name}" for name in middleware)
 
 

@@ -12,7 +12,9 @@ from typing import Any, TypeAlias
 from ..errors import InvalidPayload
 from ..job import Fail, JobHandle, check_result, is_async
 from ..runner.attempts import attempt, task_name, unknown_task
+from ..runner.dead_jobs import HOOK_NAME, FindSignature, hook_function, is_notice, read_dead_job
 from ..runner.periodic import is_timer_job, run_timer_job
+from ..runner.settings import QueueSettings
 from ..worker import Route
 from ..worker.executors.coroutines import in_thread
 from .middleware import TaskContext, applied, applied_async, is_async_middleware
@@ -23,10 +25,17 @@ _AsyncCall: TypeAlias = Callable[[Callable[[], Any], JobHandle[Any]], Awaitable[
 _NO_MIDDLEWARE = nullcontext()
 
 
-def route(tasks: Mapping[str, Definition], cache: dict[str, Route], job: JobHandle[Any]) -> Route:
+def route(
+    tasks: Mapping[str, Definition],
+    cache: dict[str, Route],
+    settings: QueueSettings,
+    job: JobHandle[Any],
+) -> Route:
     """Choose the handler for a job. Raises Fail if it is malformed, and Retry if it is unknown."""
     if is_timer_job(job):
         return Route(run_timer_job)
+    if is_notice(job):
+        return _hook_route(hook_function(settings.hook, job), partial(_signature, tasks))
     name = task_name(job)
     if (found := cache.get(name)) is None:
         if name not in tasks:
@@ -47,6 +56,26 @@ def _route_of(task: Definition) -> Route:
     else:
         return Route(partial(_run, task), task.timeout_s)
     return Route(partial(_run_async, task, call), task.timeout_s)
+
+
+def _hook_route(hook: Callable[..., Any], find: FindSignature) -> Route:
+    """Return the handler for a notice of a dead job. Middleware applies only to tasks."""
+
+    def run(notice: JobHandle[Any]) -> None:
+        with attempt(HOOK_NAME, notice):
+            check_result(hook(read_dead_job(notice._store, notice, find)))
+
+    async def run_async(notice: JobHandle[Any]) -> None:
+        call = _await if is_async(hook) else _call_decorated
+        with attempt(HOOK_NAME, notice):
+            dead = await read_dead_job(notice._store, notice, find)
+            check_result(await call(partial(hook, dead), notice))
+
+    return Route(run_async if is_async(hook) or is_async(inspect.unwrap(hook)) else run)
+
+
+def _signature(tasks: Mapping[str, Definition], name: str) -> inspect.Signature | None:
+    return tasks[name].parameters.signature if name in tasks else None
 
 
 def _run(task: Definition, job: JobHandle[Any]) -> None:

@@ -25,6 +25,7 @@ from ..calls.payloads import check_batch_size
 from ..calls.transaction import AsyncTx, SyncTx, Tx
 from ..errors import InvalidOption, InvalidPayload
 from ..queue import Queue
+from ..runner import debounce
 from ..runner.declarations import check_expiry
 from ..store import Store, StoreCalls
 from .arguments import Parameters
@@ -52,6 +53,8 @@ class CallOptions(TypedDict, total=False):
     expires_s: Duration | None
     max_attempts: int | None
     serial_key: str | None
+    debounce_s: Duration | None
+    max_delay_s: Duration | None
 
 
 class QueueFinder(Protocol):
@@ -127,6 +130,11 @@ class Task(Generic[P, R, JobId]):
             tx: The transaction to enqueue or cancel in. The async methods need an async connection
                 or session, and the other methods need a sync one.
             queue: The queue to use instead of the task's own. A worker must serve that queue.
+            debounce_s: Run the job this long after the last call with the same `unique_key`, with
+                that call's arguments. It cannot be combined with `delay_s`, `run_at` or
+                `serial_key`.
+            max_delay_s: With `debounce_s`, the longest time from the first call until the job is
+                due. The default is no limit.
 
         Raises:
             InvalidName: `queue` is not a valid name.
@@ -144,7 +152,8 @@ class Task(Generic[P, R, JobId]):
         """Add a job that calls the task with these arguments.
 
         Returns:
-            The job's ID, or None if a `unique_key` prevented a duplicate.
+            The job's ID, or None if a `unique_key` prevented a duplicate or `debounce_s` updated
+            the waiting job.
 
         Raises:
             InvalidPayload: The arguments do not match the function's signature and annotations, or
@@ -154,7 +163,7 @@ class Task(Generic[P, R, JobId]):
         """
         with self._enqueueing([self._payload(args, kwargs)]) as ([payload], job_ids):
             queue = self._definition.find_queue(self._store(), self.queue)
-            job_id = queue.enqueue(payload, **check_expiry(self._options))
+            job_id = debounce.enqueue(queue, payload, self._options)
             job_ids += [] if job_id is None else [job_id]
         return cast(JobId, job_id)
 
@@ -162,7 +171,7 @@ class Task(Generic[P, R, JobId]):
         """The async version of `Task.enqueue()`. It works for both sync and async tasks."""
         async with self._aenqueueing([self._payload(args, kwargs)]) as ([payload], job_ids):
             queue = self._definition.find_queue(await self._async_store(), self.queue)
-            job_id = await queue.enqueue(payload, **check_expiry(self._options))
+            job_id = await debounce.aenqueue(queue, payload, self._options)
             job_ids += [] if job_id is None else [job_id]
         return cast(JobId, job_id)
 
@@ -293,10 +302,11 @@ class Task(Generic[P, R, JobId]):
             tx = own_tx
             payloads.append(call._payload)
             changes.append(call._changes)
-        if any("unique_key" in each for each in (self._options, *changes)):
-            raise InvalidOption(
-                "invalid_option: a batch cannot have a unique_key: enqueue each job separately"
-            )
+        for name in ("unique_key", *debounce.DEBOUNCE_OPTIONS):
+            if any(name in each for each in (self._options, *changes)):
+                raise InvalidOption(
+                    f"invalid_option: a batch cannot have a {name}: enqueue each job separately"
+                )
         if not any(changes):
             return self, payloads, []
         if all(each is changes[0] for each in changes):

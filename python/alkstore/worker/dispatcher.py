@@ -136,6 +136,7 @@ class Dispatcher:
                     {queue: each.activity for queue, each in self._claimers.by_queue.items()},
                     check_in=settings.check_in,
                     sweep_s=settings.sweep_s,
+                    also_swept=settings._also_swept,
                     is_stuck=self._health.problem,
                 )
                 stack.enter_context(maintenance)

@@ -43,6 +43,7 @@ class Settings(Protocol):
     worker_id: str
     check_in: bool
     sweep_s: float | None
+    _also_swept: list[str]  # queues to sweep even if the worker does not serve them
     tracebacks: bool
     stop_cancelled: bool
     burst: bool

@@ -57,6 +57,18 @@ class Checks(SimpleTestCase):
                 assert found() == ["E008"]
                 assert problem in check_settings()[0].msg
 
+    def test_history(self):
+        ALKSTORE_HISTORY = timedelta(days=7)
+        for history, expected in [
+            (ALKSTORE_HISTORY, []),
+            (None, []),
+            ({"emails": 60, "removed": None}, []),
+            ({"email": 60}, ["W011"]),
+            *((each, ["E010"]) for each in ("7d", 0, True, ["emails"], {"": 60}, {"emails": {}})),
+        ]:
+            with override_settings(ALKSTORE_HISTORY=history):
+                assert found(QUEUES=["emails"]) == expected, history
+
     def test_an_unknown_alias_is_an_error(self):
         with override_settings(ALKSTORE_DATABASE="jobs"):
             assert found() == ["E001"]

@@ -92,6 +92,19 @@ def permissions_outlast_cleanups_and_appear_in_the_admin():
     assert "Can view queues, jobs and payloads" in form
 
 
+def the_admin_and_the_dashboard_link_to_each_other():
+    entry = "/admin/alkstore/dashboard/"
+    viewer, editor = login("linked", "view_dashboard"), login("unlinked")
+    assert f'href="{entry}"' in viewer.get("/admin/").text
+    assert viewer.get(entry)["location"] == "/jobs/"
+    assert 'href="/admin/"' in viewer.get("/jobs/").text
+    assert entry not in editor.get("/admin/").text
+    with override_settings(ALKSTORE_DASHBOARD_ALL_STAFF=True):
+        assert entry in editor.get("/admin/").text
+    with override_settings(ROOT_URLCONF=tuple(urlpatterns[:1])):
+        assert entry not in viewer.get("/admin/").text
+
+
 def each_user_has_the_access_that_was_granted():
     assert access(login("root", is_superuser=True)) == FULL_ACCESS
     assert access(login("operator", "change_dashboard")) == FULL_ACCESS
@@ -176,6 +189,7 @@ if AUTH == "with auth":
 
     urlpatterns += [path("admin/", admin.site.urls), path("jobs/", include("alkstore.django.urls"))]
     permissions_outlast_cleanups_and_appear_in_the_admin()
+    the_admin_and_the_dashboard_link_to_each_other()
     each_user_has_the_access_that_was_granted()
     the_403_page_names_the_permission_and_the_setting()
     the_setting_admits_all_staff()

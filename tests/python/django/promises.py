@@ -19,7 +19,7 @@ from shop.models import Order
 from alkstore import InvalidOption, InvalidSpec, Limit, Snooze
 from alkstore.django import store
 from alkstore.django.database import target
-from alkstore.django.tasks import current_job, run, task_options
+from alkstore.django.tasks import current_job, declared_settings, on_dead, run, task_options
 from alkstore.django.testing import run_tasks
 from alkstore.testing import drain, enqueued
 
@@ -440,6 +440,52 @@ class DjangoApi(TestCase):
         store.queue("default").enqueue({"task": "missing.module"})
         with self.assertRaises(ImportError):
             run_tasks()
+
+
+class HistoryHookAndDebounce(TestCase):
+    def setUp(self):
+        self.enterContext(patch.object(declared_settings, "hook", None))
+
+    def test_run_tasks_calls_the_hook_and_records_history(self):
+        @on_dead
+        def report_dead(dead):
+            Order.objects.create(email=f"{dead.task} {dead.arguments}")
+
+        queue = store.queue("emails")
+        job_id = queue.enqueue({"task": tell.module_path, "args": [1, 2]}, max_attempts=1)
+        with override_settings(ALKSTORE_HISTORY=60), self.assertRaises(TypeError):
+            run_tasks()
+        assert (enqueued(tell), run_tasks()) == ([], 1)
+        assert sent() == [f"{tell.module_path} {{'word': 1}}"]
+        assert [each.outcome for each in queue.get_history(job_id)] == ["dead"]
+
+    def test_a_hook_can_undo_the_work_of_a_dead_task(self):
+        @on_dead
+        def report_dead(dead):
+            Order.objects.filter(pk=dead.arguments.get("order_id")).update(confirmed=False)
+
+        assert run_tasks() == 0
+        order, queue = Order.objects.create(confirmed=True), store.queue("emails")
+        queue.enqueue({"task": "shop.tasks.confirm", "args": [order.pk]})
+        queue.claim_one("w").fail("bounced")
+        assert (run_tasks(), Order.objects.get().confirmed) == (1, False)
+
+    def test_an_async_hook_runs_in_its_own_queue(self):
+        @on_dead(notice_queue="alerts")
+        async def report_dead(dead):
+            await Order.objects.acreate(email=dead.last_error)
+
+        assert run_tasks() == 0
+        send.enqueue("ada")
+        store.queue("emails").claim_one("w").fail("no credit")
+        assert (run_tasks("emails"), run_tasks(), sent()) == (0, 1, ["no credit"])
+
+    def test_a_debounced_task_runs_once_with_the_last_arguments(self):
+        debounced = send.using(unique_key="ada", debounce_s=30, max_delay_s=300)
+        assert [bool(debounced.enqueue(to).id) for to in "abc"] == [True, False, False]
+        assert (run_tasks(), run_tasks(fast_forward=True), sent()) == (0, 1, ["c"])
+        with self.assertRaisesRegex(InvalidOption, "cannot be combined with run_at"):
+            debounced.using(run_after=timezone.now()).enqueue("d")
 
 
 class WithoutTransaction(TransactionTestCase):

@@ -18,7 +18,7 @@ from django.utils import timezone, translation
 import alkstore
 from alkstore.django import store
 from alkstore.django.database import target
-from alkstore.django.tasks import run, task_options
+from alkstore.django.tasks import declared_settings, on_dead, run, task_options
 
 settings.configure(
     INSTALLED_APPS=["alkstore.django", "shop"],
@@ -179,6 +179,23 @@ def limits_and_snooze():
         ] * 2
 
 
+def history_and_dead_hook():
+    def note(dead):
+        Order.objects.create(email=f"{dead.task} {dead.record.state}")
+
+    async def note_async(dead):
+        await Order.objects.acreate(email=f"{dead.task} {dead.record.state}")
+
+    for hook in (note, note_async):
+        declared_settings.hook = None
+        on_dead(notice_queue="alerts")(hook)
+        job_id = int(crash.enqueue().id)
+        with override_settings(ALKSTORE_HISTORY=60):
+            call_command("alkstore_worker", burst=True, scheduler=False)
+        assert [note for note in take_notes() if note != "tick 1"] == ["__main__.crash dead"]
+        assert [each.outcome for each in store.queue("default").get_history(job_id)] == ["dead"]
+
+
 def refusal(**options):
     try:
         call_command("alkstore_worker", burst=True, **options)
@@ -201,6 +218,14 @@ def mistakes():
 
 if __name__ == "__main__":
     call_command("migrate", verbosity=0)
-    for case in (threads, periodic, own_worker, processes, limits_and_snooze, mistakes):
+    for case in (
+        threads,
+        periodic,
+        own_worker,
+        processes,
+        limits_and_snooze,
+        history_and_dead_hook,
+        mistakes,
+    ):
         case()
     print("all cases passed")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import closing
 from types import ModuleType
 from typing import Any
 
@@ -36,25 +37,15 @@ def test_an_idempotent_handler_takes_effect_once(page: ModuleType, target: str) 
     assert execute(page.store, "SELECT amount FROM booking ORDER BY 1") == [(100,), (200,)]
 
 
-def test_the_last_job_of_a_burst_replaces_the_others(page: ModuleType, target: str) -> None:
+def test_a_burst_of_changes_runs_one_job(page: ModuleType, target: str) -> None:
     clock = Clock(target)
-    at_once(page.change, [(7, f"text {number}") for number in range(24)])
-    [(body,)] = execute(page.store, "SELECT body FROM document")
+    with closing(page.app):
+        at_once(page.change, [(7, f"text {number}") for number in range(24)])
+        page.change(7, "last")
     clock.advance(29)
     assert payloads(page, "index") == []
     clock.advance(1)
-    assert payloads(page, "index") == [{"body": body}]
-
-
-def test_a_running_job_is_not_replaced(page: ModuleType, target: str) -> None:
-    clock = Clock(target)
-    page.change(7, "before")
-    clock.advance(30)
-    job = page.store.queue("index").claim_one("a test")
-    page.change(7, "after")
-    assert job.ack()
-    clock.advance(30)
-    assert payloads(page, "index") == [{"body": "after"}]
+    assert [payload["args"] for payload in payloads(page, "index")] == [[7, "last"]]
 
 
 def test_a_digest_is_enqueued_once_a_day(page: ModuleType) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Iterator
+from contextlib import closing
 from datetime import timedelta
 from types import ModuleType
 from typing import Any
@@ -82,14 +83,12 @@ def test_the_commands_list_and_revive_a_dead_job(
     assert payloads(page, "pages") == [{"template": "deleted"}]
 
 
-def test_the_alert_names_dead_jobs(
-    page: ModuleType, target: str, caplog: pytest.LogCaptureFixture
-) -> None:
-    emails = page.store.queue("emails")
-    job_id = emails.enqueue(None)
-    emails.claim_one("a test").fail("no credit")
-    Clock(target).advance(10**10)  # long after the page created its schedule
-    page.store.fire_schedules()
-    [job] = page.store.queue("alerts").claim_batch("a test", 100)
-    page.alert(job)
-    assert caplog.messages == [f"emails: job {job_id} is dead: no credit"]
+def test_the_hook_reports_a_dead_job(page: ModuleType, caplog: pytest.LogCaptureFixture) -> None:
+    @page.app.task(name="charge")
+    def charge(order: int) -> None:
+        raise alkstore.Fail("no credit")
+
+    with closing(page.app):
+        job_id = charge.enqueue(7)
+        assert drain(page.app) == 2
+    assert caplog.messages[-1] == f"job {job_id}, charge({{'order': 7}}), is dead: no credit"

@@ -15,6 +15,8 @@ app = App(sys.argv[1])
 app.use(OpenTelemetry())
 app.lifespan(contextlib.nullcontext())
 app.limit("default", concurrency=2)
+app.history(keep_s=60)
+app.on_dead(print)
 
 @app.task(timeout_s=5, schedule=Cron("0 3 * * *"), retry_on=OSError)
 def report(number: int = 0): ...
@@ -62,5 +64,8 @@ def test_a_producer_loads_no_worker_module(program, tmp_path):
     assert sorted(name for name in done.stdout.split() if name.startswith(prefixes)) == [
         "alkstore.runner.attempts",
         "alkstore.runner.calendars",
+        "alkstore.runner.dead_jobs",
+        "alkstore.runner.debounce",
         "alkstore.runner.declarations",
+        "alkstore.runner.settings",
     ]

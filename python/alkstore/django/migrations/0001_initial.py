@@ -12,6 +12,7 @@ class Migration(migrations.Migration):
             fields=[("id", models.IntegerField(primary_key=True, serialize=False))],
             options={
                 "managed": False,
+                "verbose_name_plural": "dashboard",
                 "base_manager_name": "objects",
                 "default_permissions": (),
                 "permissions": (

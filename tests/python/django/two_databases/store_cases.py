@@ -159,8 +159,11 @@ class Flush(TransactionTestCase):
         return {name for name in names if rows(f"SELECT 1 FROM {name}").fetchall()}
 
     def test_flush_removes_all_data_and_keeps_ids_and_settings(self):
-        queue.enqueue("dead")
+        queue.set_history(60)
+        self.addCleanup(queue.set_history, None)
+        dead_id = queue.enqueue("dead")
         queue.claim_one("w").fail("no")
+        assert len(queue.get_history(dead_id)) == 1
         job_id = queue.enqueue("x" * 5000, unique_key="u", serial_key="s")
         queue.enqueue("blocked", serial_key="s")
         if connection.vendor == "sqlite":
@@ -191,6 +194,7 @@ class Flush(TransactionTestCase):
 
         assert all(name.endswith("_setting") for name in self.filled_tables()), self.filled_tables()
         assert store.payload_limit() == 100 << 20
+        assert not queue.set_history(60)
         assert queue.enqueue(1, unique_key="u", serial_key="s") > job_id
         assert queue.claim_one("w").payload == 1
         store.stream("s").publish(2)

@@ -1,0 +1,109 @@
+"""The queue settings that an application declares: history, and notices of dead jobs."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Collection, Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from ..errors import AlkstoreError, is_missing_privilege
+from ..store import Store
+from .dead_jobs import DeadHook
+
+log = logging.getLogger("alkstore")
+
+
+class _Change(NamedTuple):
+    call: str  # the name of both the SQL call and the method of Queue
+    queue: str
+    value: int | str | None
+
+    def __str__(self) -> str:
+        return f"{self.call}({_literal(self.queue)}, {_literal(self.value)})"
+
+
+@dataclass
+class QueueSettings:
+    """A queue keeps each stored setting that is not declared here."""
+
+    # keep_s by queue. The key None stands for all of the application's other queues.
+    history: dict[str | None, int | None] = field(default_factory=dict)
+    hook: DeadHook | None = None
+
+    def notice_queues(self) -> list[str]:
+        """Return the queue that the hook names, which a worker serves by default."""
+        return [self.hook.notice_queue] if self.hook and self.hook.notice_queue else []
+
+    def history_of(self, queues: Iterable[str]) -> dict[str, int | None]:
+        """Return the declared `keep_s` by queue, given the application's queues."""
+        named = {queue: keep_s for queue, keep_s in self.history.items() if queue is not None}
+        return (dict.fromkeys(queues, self.history[None]) if None in self.history else {}) | named
+
+    def swept(self, queues: Iterable[str], served: Iterable[str]) -> list[str]:
+        """Return the queues to sweep. Only a sweep prunes history and dead-letters expired jobs."""
+        with_hook = served if self.hook and self.hook.function else ()
+        return list(dict.fromkeys([*self.history_of([*queues, *served]), *with_hook]))
+
+    def store_in(self, store: Store, queues: Iterable[str], served: Collection[str]) -> None:
+        """Store the settings for the application's queues and for those that a worker serves.
+
+        Raises:
+            AlkstoreError: The role may not change a setting of a queue in `served`.
+        """
+        if not self.history and self.hook is None:
+            return
+        # Read first, because a role with only a worker's privileges may not change a setting.
+        changes = list(self._changes(store, list(dict.fromkeys([*queues, *served]))))
+        for index, change in enumerate(changes):
+            try:
+                getattr(store.queue(change.queue), change.call)(change.value)
+            except Exception as error:
+                message = (
+                    "the database does not have the declared queue settings, and the worker cannot "
+                    f"change them: {_refusal(error)}; grant the role access with "
+                    "alkstore.grant_operator, or run this as an operator: SELECT "
+                ) + ", ".join(f"alkstore.{each}" for each in changes[index:])
+                if any(each.queue in served for each in changes[index:]):
+                    raise AlkstoreError(message) from None
+                log.warning("%s", message)
+                return
+            log.info("stored a queue setting: %s", change)
+
+    def apply_for_test(
+        self, store: Store, queues: Collection[str], served: Collection[str]
+    ) -> None:
+        """Store the settings and sweep, as a burst worker does before it claims a job."""
+        self.store_in(store, queues, served)
+        for queue in self.swept(queues, served):
+            store.queue(queue).sweep_expired()
+
+    def _changes(self, store: Store, queues: list[str]) -> Iterator[_Change]:
+        try:
+            rows: Any = store._execute(store._calls.queue_settings)
+        except Exception as error:
+            raise AlkstoreError(
+                f"cannot read the queue settings: {_refusal(error)}; grant the role access with "
+                "alkstore.grant_worker"
+            ) from None
+        history = {queue: keep_s for queue, keep_s, _ in rows}
+        notices = {queue: notice_queue for queue, _, notice_queue in rows}
+        for queue, keep_s in self.history_of(queues).items():
+            if keep_s != history.get(queue):
+                yield _Change("set_history", queue, keep_s)
+        for queue in queues:
+            if self.hook and (wanted := self.hook.notice_queue_of(queue)) != notices.get(queue):
+                yield _Change("set_dead_notice", queue, wanted)
+
+
+def _refusal(error: Exception) -> str:
+    """Return the message of a missing privilege, and raise any other error."""
+    if not is_missing_privilege(error.__cause__ or error):
+        raise error
+    return str(error).splitlines()[0]
+
+
+def _literal(value: int | str | None) -> str:
+    if isinstance(value, str):
+        return "'{}'".format(value.replace("'", "''"))
+    return "NULL" if value is None else str(value)

@@ -1,0 +1,131 @@
+"""`using(unique_key=..., debounce_s=...)` runs one job with the last call's arguments."""
+
+import asyncio
+from contextlib import closing, suppress
+from datetime import timedelta
+
+import psycopg
+import pytest
+
+from alkstore import InvalidOption, Queue
+from alkstore.tasks import App
+from alkstore.testing import enqueued
+from tests.python.helpers.clock import START, Clock, after
+
+
+def declare(app, **options):
+    return app.task(lambda text: None, name="index").using(unique_key="k", **options)
+
+
+def texts(task):
+    return [call["text"] for call in enqueued(task)]
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_each_call_postpones_the_job_up_to_the_maximum(engine_app, installed_target, is_async):
+    def enqueue(text):
+        return asyncio.run(index.aenqueue(text)) if is_async else index.enqueue(text)
+
+    clock, queue = Clock(installed_target), engine_app.store.queue("default")
+    index = declare(engine_app, debounce_s=30, max_delay_s=timedelta(minutes=1))
+    job_id = enqueue("a")
+    assert queue.get_job(job_id).run_at == after(30)
+    for text, due_s in (("b", 50), ("c", 60)):
+        clock.advance(20)
+        assert enqueue(text) is None
+        assert (texts(index), queue.get_job(job_id).run_at) == ([text], after(due_s))
+    clock.advance(21)
+    assert queue.get_job(enqueue("d")).run_at == after(91)
+    assert texts(index) == ["c", "d"]
+
+
+def test_the_maximum_caps_the_first_delay(engine_app, installed_target):
+    Clock(installed_target)
+    job_id = declare(engine_app, debounce_s=30, max_delay_s=10).enqueue("a")
+    assert engine_app.store.queue("default").get_job(job_id).run_at == after(10)
+
+
+def test_a_running_job_is_not_replaced(engine_app):
+    index = declare(engine_app, debounce_s=0)
+    index.enqueue("a")
+    running = engine_app.store.queue("default").claim_one("w")
+    index.enqueue("b")
+    assert (running.ack(), texts(index)) == (True, ["b"])
+
+
+def test_a_rollback_restores_the_earlier_arguments(engine_app):
+    index = declare(engine_app, debounce_s=3600)
+    index.enqueue("a")
+    with suppress(KeyError), engine_app.store.transaction() as tx:
+        assert index.using(tx=tx).enqueue("b") is None
+        raise KeyError
+    assert texts(index) == ["a"]
+
+
+def test_a_producer_role_can_debounce_in_an_async_transaction(roles):
+    async def edit():
+        async with await psycopg.AsyncConnection.connect(url) as connection:
+            for text in "bc":
+                await index.using(tx=connection).aenqueue(text)
+            assert texts(declare(owner)) == ["a"]
+
+    url = roles.create("producer")
+    with closing(App(url)) as app, closing(App(roles.pg_url)) as owner:
+        index = declare(app, debounce_s=3600)
+        index.enqueue("a")
+        asyncio.run(edit())
+        assert [job["args"] for job in enqueued(owner.store, "default")] == [["c"]]
+
+
+def test_the_last_arguments_survive_a_claim_between_the_calls(engine_app, monkeypatch):
+    """Another producer enqueues after the first replace_job, and a worker claims that job."""
+    index, other = declare(engine_app, debounce_s=0), engine_app.store.queue("default")
+    enqueue, claimed = Queue.enqueue, []
+
+    def interleaved(queue, payload, **options):
+        monkeypatch.undo()
+        other.enqueue({"task": "index", "args": ["other"]}, unique_key="k")
+        assert enqueue(queue, payload, **options) is None
+        claimed.append(other.claim_one("w").payload["args"])
+
+    monkeypatch.setattr(Queue, "enqueue", interleaved)
+    assert index.enqueue("last") is not None
+    assert (claimed, texts(index)) == ([["other"]], ["last"])
+
+
+def test_a_stale_snapshot_fails_instead_of_losing_the_arguments(pg_url):
+    with closing(App(pg_url)) as app, psycopg.connect(pg_url) as connection:
+        index = declare(app, debounce_s=3600)
+        connection.isolation_level = psycopg.IsolationLevel.REPEATABLE_READ
+        connection.execute("SELECT 1")
+        index.enqueue("a")
+        with pytest.raises(Exception, match="could not serialize"):
+            index.using(tx=connection).enqueue("b")
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ({"debounce_s": 5, "unique_key": None}, "debounce_s requires a unique_key"),
+        ({"max_delay_s": 5}, "max_delay_s limits debounce_s"),
+        ({"debounce_s": 5, "delay_s": 0}, "cannot be combined with delay_s"),
+        ({"debounce_s": 5, "run_at": START}, "cannot be combined with run_at"),
+        ({"debounce_s": 5, "serial_key": "s"}, "cannot be combined with serial_key"),
+        ({"debounce_s": -1}, "debounce_s must be from 0"),
+        ({"debounce_s": "5s"}, "debounce_s must be"),
+        ({"debounce_s": 5, "max_delay_s": -1}, "max_delay_s must be from 0"),
+        ({"debounce_s": 5, "expires_s": 60}, "until it expires"),
+        ({"debounce_s": 5, "expires_s": 60, "max_delay_s": 60}, "until it expires"),
+    ],
+)
+def test_invalid_options_enqueue_nothing(app, options, message):
+    index = app.task(lambda text: None, name="index").using(**{"unique_key": "k"} | options)
+    with pytest.raises(InvalidOption, match=message):
+        index.enqueue("a")
+    assert texts(index) == []
+
+
+def test_a_batch_cannot_be_debounced(app):
+    index = app.task(lambda text: None, name="index")
+    with pytest.raises(InvalidOption, match="a batch cannot have a debounce_s"):
+        index.enqueue_batch([index.using(debounce_s=5).prepare("a")])
