@@ -31,7 +31,11 @@ def configure():
         ALKSTORE_DATABASE=ALIAS,
         INSTALLED_APPS=["alkstore.django", *(f"django.contrib.{name}" for name in contrib)],
         TEMPLATES=[
-            {"BACKEND": "django.template.backends.django.DjangoTemplates", "APP_DIRS": True}
+            {
+                "BACKEND": "django.template.backends.django.DjangoTemplates",
+                "APP_DIRS": True,
+                "OPTIONS": {"context_processors": ["django.contrib.auth.context_processors.auth"]},
+            }
         ],
         MIDDLEWARE=[
             "django.contrib.sessions.middleware.SessionMiddleware",
