@@ -31,7 +31,11 @@ def configure():
         ALKSTORE_DATABASE=ALIAS,
         INSTALLED_APPS=["alkstore.django", *(f"django.contrib.{name}" for name in contrib)],
         TEMPLATES=[
-            {"BACKEND": "django.template.backends.django.DjangoTemplates", "APP_DIRS": True}
+            {
+                "BACKEND": "django.template.backends.django.DjangoTemplates",
+                "APP_DIRS": True,
+                "OPTIONS": {"context_processors": ["django.contrib.auth.context_processors.auth"]},
+            }
         ],
         MIDDLEWARE=[
             "django.contrib.sessions.middleware.SessionMiddleware",
@@ -90,6 +94,19 @@ def permissions_outlast_cleanups_and_appear_in_the_admin():
     form = login("admin", is_superuser=True).get("/admin/auth/group/add/").text
     assert form.count("Alkstore | dashboard | ") == 2
     assert "Can view queues, jobs and payloads" in form
+
+
+def the_admin_and_the_dashboard_link_to_each_other():
+    entry = "/admin/alkstore/dashboard/"
+    viewer, editor = login("linked", "view_dashboard"), login("unlinked")
+    assert f'href="{entry}"' in viewer.get("/admin/").text
+    assert viewer.get(entry)["location"] == "/jobs/"
+    assert 'href="/admin/"' in viewer.get("/jobs/").text
+    assert entry not in editor.get("/admin/").text
+    with override_settings(ALKSTORE_DASHBOARD_ALL_STAFF=True):
+        assert entry in editor.get("/admin/").text
+    with override_settings(ROOT_URLCONF=tuple(urlpatterns[:1])):
+        assert entry not in viewer.get("/admin/").text
 
 
 def each_user_has_the_access_that_was_granted():
@@ -176,6 +193,7 @@ if AUTH == "with auth":
 
     urlpatterns += [path("admin/", admin.site.urls), path("jobs/", include("alkstore.django.urls"))]
     permissions_outlast_cleanups_and_appear_in_the_admin()
+    the_admin_and_the_dashboard_link_to_each_other()
     each_user_has_the_access_that_was_granted()
     the_403_page_names_the_permission_and_the_setting()
     the_setting_admits_all_staff()
