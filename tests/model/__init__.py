@@ -10,6 +10,7 @@ The model:
 
     reference       queues and the job life cycle
     job             one job and its derived properties
+    history         records of attempts, and notices of dead jobs
     limits          the concurrency and rate limits of one queue
     requests        the numbered claims of one instance, for find_claims
     schedules       schedules, with their part of the SQL drivers
@@ -28,9 +29,11 @@ The state machine:
     batch_steps     claim_with_capacity, find_claims and settle_batch
     admin_steps     cancel, sweep, revive, discard, pause and resume
     limit_steps     set_limit
+    history_steps   set_history, set_dead_notice, get_history and sweeps in batches
+    pending_steps   reschedule and replace_job
     schedule_steps  define, extend, fire and trigger schedules
     stream_steps    publish, subscribe, read and trim
-    comparison      the comparison of jobs and limits after every step
+    comparison      the comparison of jobs, limits and history after every step
 
 Related tools:
 

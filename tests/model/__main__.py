@@ -13,7 +13,7 @@ import sys
 import pytest
 
 TESTS = {
-    "steps": ["tests/python/tools/test_model.py", "-k", "model_does"],
+    "steps": ["tests/python/tools/test_model.py", "-k", "the_model"],
     "inputs": ["tests/python/tools/test_bad_input.py"],
 }
 

@@ -10,12 +10,7 @@ from tests.model.machine_base import QUEUES, MachineBase
 
 class AdminSteps(MachineBase):
     def cancel(self, rng: Random) -> None:
-        queue, id = self.choose_queue(rng), rng.randint(0, len(self.ids) + 1)
-        self.log_step(f"cancel {id} in {queue}")
-        expected = self.model.cancel(queue, id)
-        self.assert_agree(
-            expected, lambda driver: dispatch(driver, queue, "cancel", self.engine_id(driver, id))
-        )
+        self.cancel_job(self.choose_queue(rng), rng.randint(0, len(self.ids) + 1))
 
     def sweep_expired(self, rng: Random, queue: str | None = None) -> None:
         queue = queue or self.choose_queue(rng)

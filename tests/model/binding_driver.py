@@ -36,7 +36,7 @@ class BindingDriver(Driver):
         self._handles: dict[tuple[int, int], alkstore.JobHandle] = {}
 
     def __getattr__(self, name: str) -> Any:
-        return getattr(self._raw, name)
+        return getattr(self._raw.outbox if self.kind == "outbox" else self._raw, name)
 
     def _jobs(self, name: str, **queue_options: int | None) -> Any:
         if self.kind == "outbox":
@@ -71,11 +71,16 @@ class BindingDriver(Driver):
         return []
 
     def error_code(self, call: Callable[[], Any]) -> str | None:
-        """Return "AK001" if the binding rejects a name, which it does before running any SQL."""
+        """Run `call` and return the code of its error, or None if it succeeds."""
+        # An error from PostgreSQL would abort the open transaction.
+        if self._tx is not None:
+            self._raw.run("SAVEPOINT invalid")
         try:
             call()
-        except alkstore.InvalidName:
-            return "AK001"
+        except (alkstore.InvalidName, alkstore.InvalidOption) as error:
+            if self._tx is not None:
+                self._raw.run("ROLLBACK TO SAVEPOINT invalid")
+            return "AK001" if isinstance(error, alkstore.InvalidName) else "AK003"
         return None
 
     def enqueue(self, queue: str, payload: str, options: dict[str, Any]) -> Any:
@@ -134,6 +139,27 @@ class BindingDriver(Driver):
     def limits(self) -> list[Row]:
         found = {q: self._by_stored_name(q).get_limit(tx=self._tx) for q in sorted(QUEUES)}
         return [(queue, *limit) for queue, limit in found.items() if limit is not None]
+
+    def reschedule(
+        self, queue: str, id: int, delay_s: int | None, run_at: int | None, priority: int | None
+    ) -> bool:
+        named = {"delay_s": delay_s, "run_at": _to_datetime(run_at), "priority": priority}
+        return bool(self._by_stored_name(queue).reschedule(id, **named, tx=self._tx))
+
+    def replace_job(self, queue: str, key: str, payload: str, *delays: int | None) -> bool:
+        named = dict(zip(("delay_s", "max_delay_s"), delays, strict=True))
+        text = alkstore.RawJson(payload)
+        return bool(self._jobs(queue).replace_job(key, text, **named, tx=self._tx))
+
+    def set_history(self, queue: str, keep_s: int | None) -> bool:
+        return bool(self._by_stored_name(queue).set_history(keep_s, tx=self._tx))
+
+    def set_dead_notice(self, queue: str, notice_queue: str | None) -> bool:
+        return bool(self._by_stored_name(queue).set_dead_notice(notice_queue, tx=self._tx))
+
+    def get_history(self, queue: str, id: int) -> list[Row]:
+        attempts = self._by_stored_name(queue).get_history(id, tx=self._tx)
+        return [tuple(map(_unix_seconds, attempt)) for attempt in attempts]
 
     def _by_stored_name(self, queue: str) -> Any:
         """Return the Queue or Outbox for a queue name as the database stores it."""

@@ -15,6 +15,7 @@ class ClaimSteps(MachineBase):
         queue = queue or self.choose_queue(rng)
         worker = rng.choice(("w1", "w2"))
         n = rng.choice((None, 1, 1, 2, 2, 3, 9, 2**63 - 1, 0, -1))
+        self.avoid_own_notices(queue)
         self.log_step(f"claim {n} of {queue} by {worker}")
         results = [
             self.in_model_ids(driver, dispatch(driver, queue, "claim", worker, n))
@@ -28,6 +29,14 @@ class ClaimSteps(MachineBase):
                 f"{type(driver).__name__}: {result}, but the model has {expected}"
             )
         self.claims += [(queue, job.id, job.attempts) for job in taken]
+        self.cancel_unordered(self.map_notices())
+
+    def avoid_own_notices(self, queue: str) -> None:
+        """Keep a claim from adding a notice to its own queue, which it may or may not return."""
+        if self.model.notice_queues.get(queue) == queue and any(
+            job.exhausted(self.model.now) for job in self.model.queued(queue)
+        ):
+            self.set_notice_queue(queue, "B" if queue == "a" else "a")
 
     def claim_row(self, job: Job) -> tuple[Any, ...]:
         return (

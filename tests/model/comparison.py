@@ -44,7 +44,7 @@ class Comparison(MachineBase):
                     [*map(self.normalize_blocked, jobs)],
                     [*map(self.normalize_blocked, requested)],
                 )
-            return jobs, requested, seen, seen_due
+            return sorted(jobs, key=lambda row: row[0] or 0), requested, seen, seen_due
 
         self.assert_agree((rows, requested, stats, due), observe)
 
@@ -62,6 +62,15 @@ class Comparison(MachineBase):
             assert actual == expected, (
                 f"{type(driver).__name__}: {actual}, but the model has {expected}"
             )
+
+    def compare_history(self) -> None:
+        if not self.uses_settings:
+            return
+        self.assert_agree(self.model.queue_settings(), lambda driver: driver.queue_settings())
+        self.assert_agree(
+            sorted(self.model.history),
+            lambda driver: sorted(self.in_model_ids(driver, driver.history())),
+        )
 
     def is_unmarked_blocked(self, row: Row) -> bool:
         """Return True for a blocked job that shows as ready because no claim has reached it."""

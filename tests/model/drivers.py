@@ -13,6 +13,7 @@ from typing import Any, Self
 import psycopg
 
 from tests.model import streams
+from tests.model.history import Record
 from tests.model.job import CONDITIONS
 
 CLAIM_COLUMNS = [
@@ -26,6 +27,7 @@ JOB_COLUMNS = [
     "run_at", "expires_at", "claimed_at", "claim_expires_at", "retry_error", "last_error",
     "died_at", "released", "condition", "unique_key", "serial_key",
 ]  # fmt: skip
+HISTORY_COLUMNS = list(Record._fields)
 OUTBOX = "__alkstore_outbox_"  # Prefix of the reserved queue that stores an outbox's messages.
 STATS = (*CONDITIONS, "paused")
 
@@ -88,6 +90,8 @@ class Postgres(Driver, streams.Postgres):
         self.run("DELETE FROM alkstore._planned_run")
         self.run("DELETE FROM alkstore._paused_queue")
         self.run("DELETE FROM alkstore._queue_limit")
+        self.run("DELETE FROM alkstore._queue_setting")
+        self.run("DELETE FROM alkstore._attempt")
         self.run("DELETE FROM alkstore._keyed_job")
         self.run("DELETE FROM alkstore._receipt")
         self.run("DELETE FROM alkstore._event")
@@ -197,6 +201,34 @@ class Postgres(Driver, streams.Postgres):
     def limit_usage(self) -> list[Row]:
         return sorted(self.run("SELECT * FROM alkstore.limit_usage"))
 
+    def sweep_batch(self, queue: str, n: int) -> Row:
+        sql = f"SELECT expired, pruned FROM {self._function('sweep_expired')}(%s, %s::bigint)"
+        return self.run(sql, queue, n)[0]
+
+    def reschedule(self, queue: str, id: int, *values: int | None) -> bool:
+        sql = "SELECT alkstore.reschedule(%s, %s::bigint, %s::bigint, to_timestamp(%s), %s::bigint)"
+        return bool(self.run(sql, queue, id, *values)[0][0])
+
+    def replace_job(self, queue: str, key: str, payload: str, *delays: int | None) -> bool:
+        sql = "SELECT alkstore.replace_job(%s, %s, %s::text, %s::bigint, %s::bigint)"
+        return bool(self.run(sql, queue, key, payload, *delays)[0][0])
+
+    def set_history(self, queue: str, keep_s: int | None) -> bool:
+        return bool(self.run("SELECT alkstore.set_history(%s, %s::bigint)", queue, keep_s)[0][0])
+
+    def set_dead_notice(self, queue: str, notice_queue: str | None) -> bool:
+        return bool(self.run("SELECT alkstore.set_dead_notice(%s, %s)", queue, notice_queue)[0][0])
+
+    def queue_settings(self) -> list[Row]:
+        return sorted(self.run("SELECT * FROM alkstore.queue_settings"))
+
+    def history(self) -> list[Row]:
+        return self.run(f"SELECT {_as_numbers(HISTORY_COLUMNS)} FROM alkstore.job_history")
+
+    def get_history(self, queue: str, id: int) -> list[Row]:
+        sql = f"SELECT {_as_numbers(HISTORY_COLUMNS)} FROM alkstore.get_history(%s, %s::bigint)"
+        return self.run(sql, queue, id)
+
     def jobs(self) -> list[Row]:
         return self.run(f"SELECT {_as_numbers(JOB_COLUMNS)} FROM alkstore.jobs ORDER BY job_id")
 
@@ -254,7 +286,8 @@ class Sqlite(Driver, streams.Sqlite):
 
     def reset(self) -> None:
         jobs = ("job_2", "dead_job", "payload", "schedule_2", "paused_queue", "queue_limit", "key")
-        for table in (*jobs, "schedule_detail", "planned_run", "receipt", "event", "consumer"):
+        others = ("schedule_detail", "planned_run", "receipt", "queue_setting", "attempt")
+        for table in (*jobs, *others, "event", "consumer"):
             self.run(f"DELETE FROM __alkstore_{table}")
 
     def set_now(self, now: int) -> None:
@@ -361,6 +394,45 @@ class Sqlite(Driver, streams.Sqlite):
 
     def limit_usage(self) -> list[Row]:
         return sorted(self.run("SELECT * FROM alkstore_limit_usage"))
+
+    def sweep_batch(self, queue: str, n: int) -> Row:
+        sql = (
+            f"INSERT INTO alkstore_sweep_expired({self.kind}, n) VALUES (?, ?) "
+            "RETURNING (SELECT expired FROM alkstore_swept), (SELECT pruned FROM alkstore_swept)"
+        )
+        return self.run(sql, queue, n)[0]
+
+    def reschedule(self, queue: str, id: int, *values: int | None) -> bool:
+        sql = (
+            "INSERT INTO alkstore_reschedule(queue, job_id, delay_s, run_at, priority) "
+            "VALUES (?, ?, ?, ?, ?) RETURNING job_id"
+        )
+        return bool(self.run(sql, queue, id, *values))
+
+    def replace_job(self, queue: str, key: str, payload: str, *delays: int | None) -> bool:
+        sql = (
+            "INSERT INTO alkstore_replace_job(queue, unique_key, payload, delay_s, max_delay_s) "
+            "VALUES (?, ?, ?, ?, ?) RETURNING queue"
+        )
+        return bool(self.run(sql, queue, key, payload, *delays))
+
+    def set_history(self, queue: str, keep_s: int | None) -> bool:
+        sql = "INSERT INTO alkstore_set_history(queue, keep_s) VALUES (?, ?) RETURNING queue"
+        return bool(self.run(sql, queue, keep_s))
+
+    def set_dead_notice(self, queue: str, notice_queue: str | None) -> bool:
+        sql = "INSERT INTO alkstore_set_dead_notice(queue, notice_queue) VALUES (?, ?) RETURNING 1"
+        return bool(self.run(sql, queue, notice_queue))
+
+    def queue_settings(self) -> list[Row]:
+        return sorted(self.run("SELECT * FROM alkstore_queue_settings"))
+
+    def history(self) -> list[Row]:
+        return self.run("SELECT * FROM alkstore_job_history")
+
+    def get_history(self, queue: str, id: int) -> list[Row]:
+        sql = "SELECT * FROM alkstore_job_history WHERE queue = ? AND job_id = ? ORDER BY attempt"
+        return self.run(sql, queue, id)
 
     def jobs(self) -> list[Row]:
         return self.run(f"SELECT {', '.join(JOB_COLUMNS)} FROM alkstore_jobs ORDER BY job_id")

@@ -5,7 +5,11 @@ exactly once in the engine's installer, and both engines must list the same name
 """
 
 POSTGRES = {
-    "lost fence": ("j.queue = ack.queue AND j.attempts = ack.attempt", "j.queue = ack.queue"),
+    "lost fence": (
+        "DELETE FROM alkstore._job j\n"
+        "  WHERE j.id = ack.job_id AND j.queue = ack.queue AND j.attempts = ack.attempt",
+        "DELETE FROM alkstore._job j WHERE j.id = ack.job_id AND j.queue = ack.queue",
+    ),
     "a claim ends a second early": (
         "j.attempts = retry.attempt AND j.claim_expires_at >= moment",
         "j.attempts = retry.attempt AND j.claim_expires_at > moment",
@@ -20,8 +24,8 @@ POSTGRES = {
     ),
     "attempts not counted": ("attempts = j.attempts + 1", "attempts = greatest(j.attempts, 1)"),
     "a job expires a second early": (
-        "j.ctid = ANY (row_ids) AND (j.expires_at IS NULL OR j.expires_at >= moment)",
-        "j.ctid = ANY (row_ids) AND (j.expires_at IS NULL OR j.expires_at > moment)",
+        "j.ctid = ANY (row_ids) AND (j.expires_at IS NULL OR j.expires_at >= moment)\n",
+        "j.ctid = ANY (row_ids) AND (j.expires_at IS NULL OR j.expires_at > moment)\n",
     ),
     "heartbeat extends from the old deadline": (
         "claim_expires_at = to_timestamp(date_part('epoch', moment)",
@@ -31,7 +35,10 @@ POSTGRES = {
         "j.max_attempts - j.attempts + j.released = 1 AS alone,",
         "false AS alone,",
     ),
-    "retention a second short": ("p.prune_at < moment", "p.prune_at <= moment"),
+    "retention a second short": (
+        "p.prune_at < moment\n    ORDER",
+        "p.prune_at <= moment\n    ORDER",
+    ),
     "release costs an attempt": ("released = j.released + 1", "released = j.released"),
     "backoff from zero": ("RETURN low + floor(random()", "RETURN floor(random()"),
     "error forgotten": (
@@ -155,7 +162,12 @@ SQLITE = {
         "ORDER BY priority DESC, run_at, id\n  LIMIT iif(",
         "ORDER BY id\n  LIMIT iif(",
     ),
-    "attempts not counted": ("attempts = attempts + 1", "attempts = max(attempts, 1)"),
+    "attempts not counted": (
+        "attempts = attempts + 1,\n    claim_expires_at = NEW.now + visibility_timeout_s,\n"
+        "    ready = 0,\n    due_at = NEW.now + visibility_timeout_s + 1\n",
+        "attempts = max(attempts, 1), claim_expires_at = NEW.now + visibility_timeout_s,\n"
+        "    ready = 0, due_at = NEW.now + visibility_timeout_s + 1\n",
+    ),
     "a job expires a second early": (
         "expires_at >= NEW.now)\n  ORDER BY priority DESC, run_at, id\n  LIMIT iif(",
         "expires_at > NEW.now)\n  ORDER BY priority DESC, run_at, id\n  LIMIT iif(",
@@ -242,8 +254,8 @@ SQLITE = {
         " UNION ALL SELECT queue, 0 FROM __alkstore_paused_queue;",
     ),
     "an expired job deduplicates enqueues": (
-        "AND attempts = 0 AND (expires_at IS NULL OR expires_at >= (SELECT now",
-        "AND attempts = 0 AND (1 OR expires_at >= (SELECT now",
+        "NEW.queue) AND unique_key = NEW.unique_key)\n      AND attempts = 0 AND (expires_at IS",
+        "NEW.queue) AND unique_key = NEW.unique_key) AND attempts = 0 AND (1 OR expires_at IS",
     ),
     "the newest job of a serial_key runs next": (
         "AFTER DELETE ON __alkstore_key\nWHEN OLD.serial_key IS NOT NULL\nBEGIN\n"
@@ -379,5 +391,47 @@ SCHEDULES = {
     "a triggered job has the unique_key": (
         ("job.unique_key := NULL;", ""),
         ("iif(NEW.is_extra, NULL, s.unique_key)", "s.unique_key"),
+    ),
+}
+
+# Bugs that only the steps in HISTORY_WEIGHTS expose, in the same form.
+HISTORY = {
+    "a reclaimed lapse is not recorded": (
+        ("IF 1 < ANY (new_attempts) AND", "IF false AND"),
+        ("(id, outcome) VALUES (NEW.id, 'lapsed');", "(id, outcome) VALUES (NULL, 'lapsed');"),
+    ),
+    "a cancelled job's record has no payload": (
+        ("outcome IN ('done', 'cancelled')", "outcome IN ('done')"),
+        ("outcome IN ('done', 'cancelled')", "outcome IN ('done')"),
+    ),
+    "history is kept a second too long": (
+        (
+            ":= moment + make_interval(secs => keep_s)",
+            ":= moment + make_interval(secs => keep_s + 1)",
+        ),
+        ("c.now + s.history_s,", "c.now + s.history_s + 1,"),
+    ),
+    "a dead notice causes another notice": (
+        (""" NOT LIKE '{"queue":""", """ NOT LIKE '{"other":"""),
+        (""" NOT GLOB '{"queue":""", """ NOT GLOB '{"other":"""),
+    ),
+}
+
+# Bugs that only the steps in PENDING_WEIGHTS expose, in the same form.
+PENDING = {
+    "reschedule changes a processing job": (
+        ("j.queue = reschedule.queue AND j.claim_expires_at IS NULL", "j.queue = reschedule.queue"),
+        (
+            "queue = NEW.queue AND claim_expires_at IS NULL\n      AND (expires_at",
+            "queue = NEW.queue AND (expires_at",
+        ),
+    ),
+    "the maximum delay ends a second early": (
+        ("IF latest < moment THEN", "IF latest <= moment THEN"),
+        ("max_delay_s AS INTEGER) < c.now", "max_delay_s AS INTEGER) <= c.now"),
+    ),
+    "the maximum delay counts from the latest change": (
+        ("latest := job.created_at +", "latest := moment +"),
+        ("coalesce(j.created_at + NEW.max_delay_s,", "coalesce(c.now + NEW.max_delay_s,"),
     ),
 }

@@ -17,6 +17,7 @@ from typing import Any
 import psycopg
 
 from tests.model.drivers import JOB_COLUMNS, Postgres, Sqlite
+from tests.model.history import Record
 from tests.model.schedules import COLUMNS as SCHEDULE_COLUMNS
 from tests.model.schedules import NEVER
 
@@ -28,6 +29,9 @@ NOW = 1_000_000_000
 VALID_VALUES: dict[str, tuple[str, ...]] = {
     "queue": ("'q'", "'q'", "'q'", "'other'", "'Grüße 日本 😀'"),
     "outbox": ("'o'", "NULL"),
+    "notice_queue": ("'q'", "'notices'", "NULL"),
+    "keep_s": ("1", "2147483647", "NULL"),
+    "max_delay_s": ("0", "10", "2147483647"),
     "name": ("'s'", "'l'", "'c'", "'new'"),
     "owner": ("'w'", "'somebody'"),
     "worker_id": ("'w'", "'__alkstore_w'"),
@@ -143,6 +147,10 @@ COMMON_CALLS: dict[str, tuple[str, ...]] = {
     "retry": ("queue", "job_id", "attempt", "error", "delay_s"),
     "heartbeat": ("queue", "job_id", "attempt", "extend_s"),
     "cancel": ("queue", "job_id"),
+    "reschedule": ("queue", "job_id", "delay_s", "run_at", "priority"),
+    "replace_job": ("queue", "unique_key", "payload", "delay_s", "max_delay_s"),
+    "set_history": ("queue", "keep_s"),
+    "set_dead_notice": ("queue", "notice_queue"),
     "revive": ("queue", "job_id"),
     "discard": ("queue", "job_id"),
     "pause": ("queue",),
@@ -177,6 +185,7 @@ CALLS: dict[str, dict[str, tuple[str, ...]]] = {
         "ack_batch": ("queue", "job_ids", "attempts"),
         "settle_batch": ("queue", "job_ids", "attempts", "outcomes", "errors", "delays_s"),
         "get_job": ("queue", "job_id"),
+        "get_history": ("queue", "job_id"),
         "next_due": ("queue",),
         "wake_channel": ("queue",),
         "mute": ("queue",),
@@ -208,6 +217,7 @@ OPTIONAL = {
     "job_payload",
     "catch_up",
     "per_s",
+    "max_delay_s",
     "idle",
     "peek",
     "errors",
@@ -238,6 +248,8 @@ class Fuzzer:
             optional = argument in OPTIONAL or (call, argument) in self.optional
             if rng.random() < (0.25 if optional else 0.99):
                 given.append(argument)
+        if call == "replace_job":
+            given = [*dict.fromkeys([*given, "unique_key", *["delay_s"] * rng.randint(0, 1)])]
         if call == "set_schedule" and rng.random() < 0.3:  # An interval.
             given = [argument for argument in given if argument not in ("run_times", "payloads")]
         return call, given
@@ -277,6 +289,9 @@ class Fuzzer:
         code = error and re.match(r"AK00[1-4]", error)
         if error and not code and not self.native_errors.match(error):
             problems.append(f"unexpected error {error}")
+        if not had_effect and not error and "replace_job(" in statement:
+            # At its maximum delay, a job loses its unique_key although the call returns false.
+            had_effect = "max_delay_s" in statement and after != self.before
         if not had_effect and after != self.before:
             problems += [f"unexpected change {row:.300}" for row in sorted(after ^ self.before)]
         outcome = (
@@ -346,6 +361,8 @@ class PostgresFuzzer(Fuzzer):
             "_keyed_job",
             "_paused_queue",
             "_queue_limit",
+            "_queue_setting",
+            "_attempt",
             "_receipt",
             "_schedule",
             "_schedule_detail",
@@ -357,7 +374,7 @@ class PostgresFuzzer(Fuzzer):
         return {text for (text,) in self.driver.run(" UNION ALL ".join(rows))}
 
 
-READ_ONLY_CALLS = r"^SELECT \* FROM alkstore\.(get_job|next_due|wake_channel|mute|outbox_get_job)\("
+READ_ONLY_CALLS = r"^SELECT \* FROM alkstore\.((outbox_)?get_\w+|next_due|wake_channel|mute)\("
 
 
 class SqliteFuzzer(Fuzzer):
@@ -406,6 +423,8 @@ class SqliteFuzzer(Fuzzer):
             "key",
             "paused_queue",
             "queue_limit",
+            "queue_setting",
+            "attempt",
             "receipt",
             "schedule_2",
             "schedule_detail",
@@ -422,7 +441,7 @@ class SqliteFuzzer(Fuzzer):
 
 
 def invariant_violations(driver: Postgres | Sqlite) -> Iterator[str]:
-    """Yield a message for each stored value that no job, limit or calendar may have."""
+    """Yield a message for each stored value that no job, setting, record or calendar may have."""
     schedules, _, runs = driver.schedule_views()
     for name, run_at, _ in runs:
         if not (type(run_at) is int and -62135596800 <= run_at < NEVER):
@@ -440,6 +459,16 @@ def invariant_violations(driver: Postgres | Sqlite) -> Iterator[str]:
         )
         if not (in_range and (concurrency or rate) and (rate is None) == (per_s is None)):
             yield f"queue {queue!r:.300} has the limit {settings!r:.300}"
+    for queue, keep_s, notice_queue in driver.queue_settings():
+        if not (
+            (keep_s or notice_queue)
+            and (keep_s is None or (type(keep_s) is int and 1 <= keep_s < 2**31))
+            and (notice_queue is None or is_public_name(notice_queue))
+        ):
+            yield f"queue {queue!r:.300} has the settings {(keep_s, notice_queue)!r:.300}"
+    for record in map(Record._make, driver.history()):
+        if not isinstance(record.error, str | None) or len(record.error or "") > 65536:
+            yield f"job {record.job_id} has a record with the error {record.error!r:.100}"
     for row in driver.jobs():
         job = dict(zip(JOB_COLUMNS, row, strict=True))
         for name, minimum in MINIMUMS.items():
@@ -449,8 +478,18 @@ def invariant_violations(driver: Postgres | Sqlite) -> Iterator[str]:
         for name in ("queue", "payload", "worker_id", "retry_error", "last_error"):
             if not isinstance(job[name], str | None):
                 yield f"job {job['job_id']} has {name} {job[name]!r:.100}"
+        if not (type(job["run_at"]) is int and -62135596800 <= job["run_at"] < 253402300800):
+            yield f"job {job['job_id']} has run_at {job['run_at']!r:.100}"
         if not 1 <= len(job["queue"].encode("utf-8", "surrogateescape")) <= 255:
             yield f"job {job['job_id']} is in queue {job['queue']!r:.300}"
+
+
+def is_public_name(name: Any) -> bool:
+    return (
+        isinstance(name, str)
+        and 1 <= len(name.encode("utf-8", "surrogateescape")) <= 255
+        and not name.startswith("__alkstore_")
+    )
 
 
 MINIMUMS = {
@@ -464,8 +503,10 @@ def prepare(driver: Postgres | Sqlite) -> None:
 
     Job 1 is pending, 2 processing, 3 lapsed, 4 and 5 dead, 6 expired and 7 delayed. Job 8 is in
     a limited queue, and job 9 is in the outbox "o". Request 1 of instance "i" claimed jobs 1 to 5.
+    Job 7 has the unique_key "k". Queue "q" records history and sends notices.
     """
     driver.set_now(NOW)
+    driver.set_history("q", 5)
     options: dict[str, int | None] = {"visibility_timeout_s": 1000, "max_attempts": 1}
     for more in ({}, {}, {"visibility_timeout_s": 1}, {}, {"dead_letter_retention_s": 0}):
         driver.enqueue("q", "1", {**options, **more})
@@ -474,7 +515,7 @@ def prepare(driver: Postgres | Sqlite) -> None:
     driver.settle("fail", "q", 4, 1, "boom")
     driver.settle("fail", "q", 5, 1, "boom")
     driver.enqueue("q", "6", {"expires_s": 1})
-    driver.enqueue("q", "7", {"delay_s": 2_000_000})
+    driver.enqueue("q", "7", {"delay_s": 2_000_000, "unique_key": "k"})
     driver.enqueue("other", "8", options)
     driver.set_limit("other", 1, 1, None)
     if isinstance(driver, Postgres):
@@ -488,4 +529,5 @@ def prepare(driver: Postgres | Sqlite) -> None:
         driver.run("INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'w', 1000)")
     runs = {"run_times": [NOW + 5, NOW + 60], "payloads": None}
     driver.set_schedule("c", "monthly", "q", "10", **runs, catch_up="latest")
+    driver.set_dead_notice("q", "notices")
     driver.set_now(NOW + 10)

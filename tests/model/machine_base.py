@@ -6,7 +6,8 @@ from collections.abc import Callable
 from random import Random
 from typing import Any
 
-from tests.model.drivers import OUTBOX
+from tests.model.drivers import JOB_COLUMNS, OUTBOX, dispatch
+from tests.model.history import NOTICE
 from tests.model.reference import Model
 
 START = 1_000_000_000
@@ -37,6 +38,7 @@ class MachineBase:
         self.lapsed_claims: set[Handle] = set()  # Every claim that has ever lapsed.
         self.earliest_now = 0  # The clock is not put back beyond this second.
         self.uses_limits = False  # Runs that never set a limit do not compare the limit views.
+        self.uses_settings = False  # The same for history and notices.
         self.generation = 0  # Numbers the instance names in use. A rollback does not lower it.
         self.step_log: list[str] = []
         for driver in drivers:
@@ -73,9 +75,60 @@ class MachineBase:
             mapping[engine_id] = id
 
     def in_model_ids(self, driver: Any, rows: list[Any]) -> list[tuple[Any, ...]]:
-        """Replace the engine's job ID in the first column of each row with the model's."""
+        """Replace the engine's job IDs, in the first column and in notices, with the model's."""
         model_ids = self.model_ids[self.drivers.index(driver)]
-        return [(model_ids.get(row[0]), *row[1:]) for row in rows]
+
+        def translate(value: Any) -> Any:
+            if isinstance(value, str) and (id := NOTICE.match(value)):
+                return f"{value[: id.start(1)]}{model_ids.get(int(id[1]))}{value[id.end(1) :]}"
+            return value
+
+        return [(model_ids.get(row[0]), *map(translate, row[1:])) for row in rows]
+
+    def map_notices(self) -> list[int]:
+        """Find the model's new notices in each engine, because no call returns their IDs."""
+        new = {job.payload: id for id, job in self.model.live.items() if id not in self.ids}
+        found: dict[str, list[int]] = {payload: [] for payload in new}
+        for position, driver in enumerate(self.drivers if new else ()):
+            known = {ids[position] for ids in self.ids.values()}
+            rows = [row for row in driver.jobs() if row[0] not in known]
+            payloads = [
+                row[JOB_COLUMNS.index("payload")] for row in self.in_model_ids(driver, rows)
+            ]
+            assert sorted(payloads) == sorted(new), (
+                f"{type(driver).__name__}: the notices {payloads}, but the model has {[*new]}"
+            )
+            for row, payload in zip(rows, payloads, strict=True):
+                found[payload].append(row[0])
+        for payload, id in new.items():
+            self.map_ids(id, found[payload])
+        return list(new.values())
+
+    def cancel_unordered(self, notices: list[int]) -> None:
+        """Cancel new notices unless every engine numbered them in the model's order.
+
+        The contract leaves open the order of the jobs that one call adds, but claims depend on it.
+        """
+        for id in notices:
+            if id in self.model.live and any(
+                (other < id) != (theirs < ours)
+                for other in self.model.live
+                for theirs, ours in zip(self.ids[other], self.ids[id], strict=True)
+            ):
+                self.cancel_job(self.model.live[id].queue, id)
+
+    def cancel_job(self, queue: str, id: int) -> None:
+        self.log_step(f"cancel {id} in {queue}")
+        expected = self.model.cancel(queue, id)
+        self.assert_agree(
+            expected, lambda driver: dispatch(driver, queue, "cancel", self.engine_id(driver, id))
+        )
+
+    def set_notice_queue(self, queue: str, notice_queue: str | None) -> None:
+        self.log_step(f"send the notices of {queue} to {notice_queue}")
+        self.uses_settings = True
+        expected = self.model.set_dead_notice(queue, notice_queue)
+        self.assert_agree(expected, lambda driver: driver.set_dead_notice(queue, notice_queue))
 
     # -- Choosing targets
 

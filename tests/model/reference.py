@@ -9,10 +9,15 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable
 
+from tests.model.history import NOTICE, Record, notice_payload
 from tests.model.job import CONDITIONS, Job
 from tests.model.limits import Limit
 from tests.model.requests import Requests
 from tests.model.streams import Streams
+
+
+class InvalidOption(Exception):
+    """The operation raises AK003 and changes nothing."""
 
 
 def in_claim_order(jobs: Iterable[Job]) -> list[Job]:
@@ -26,6 +31,9 @@ class Model(Streams):
         self.dead: dict[int, Job] = {}
         self.paused: set[str] = set()
         self.limits: dict[str, Limit] = {}
+        self.history_s: dict[str, int | None] = {}
+        self.notice_queues: dict[str, str | None] = {}
+        self.history: dict[Record, int] = {}  # The last second in which each record is kept.
         # By instance and queue
         self.requests: dict[tuple[str, str], Requests] = defaultdict(Requests)
         self.last_id = 0
@@ -49,11 +57,10 @@ class Model(Streams):
         serial_key: str | None = None,
     ) -> int | None:
         """Return the new job's ID, or None if a job with the unique_key awaits its first claim."""
-        for job in self.queued(queue) if unique_key is not None else ():
-            if job.unique_key == unique_key and job.attempts == 0:
-                if not job.expired(self.now):
-                    return None
-                self.dead_letter(job, "expired")
+        if job := self.deduplicating(queue, unique_key):
+            if not job.expired(self.now):
+                return None
+            self.dead_letter(job, "expired")
         due = self.now if run_at is None else run_at
         if delay_s is not None:
             due = self.now + delay_s
@@ -78,6 +85,13 @@ class Model(Streams):
         )
         return self.last_id
 
+    def deduplicating(self, queue: str, unique_key: str | None) -> Job | None:
+        """Return the job that has this unique_key and awaits its first claim."""
+        for job in self.queued(queue) if unique_key is not None else ():
+            if job.unique_key == unique_key and job.attempts == 0:
+                return job
+        return None
+
     def add_live(self, job: Job) -> None:
         """Add a live job.
 
@@ -100,6 +114,49 @@ class Model(Streams):
         if job.serial_key is None:
             return []
         return [other for other in self.queued(job.queue) if other.serial_key == job.serial_key]
+
+    # -- Changing a pending job
+
+    def reschedule(
+        self, queue: str, id: int, delay_s: int | None, run_at: int | None, priority: int | None
+    ) -> bool:
+        job = self.live.get(id)
+        if job is None or job.queue != queue or job.state != "pending" or job.expired(self.now):
+            return False
+        if (due := run_at if delay_s is None else self.now + delay_s) is not None:
+            self.move_to(job, due)
+        if priority is not None:
+            job.priority = priority
+        return True
+
+    def replace_job(
+        self,
+        queue: str,
+        unique_key: str,
+        payload: str,
+        delay_s: int | None,
+        max_delay_s: int | None,
+    ) -> bool:
+        if max_delay_s is not None and delay_s is None:
+            raise InvalidOption
+        job = self.deduplicating(queue, unique_key)
+        if job is None or job.expired(self.now):
+            return False
+        if delay_s is not None:
+            due = self.now + delay_s
+            if max_delay_s is not None:
+                due = min(due, job.created_at + max_delay_s)
+            if due < self.now:
+                job.unique_key = None
+                return False
+            self.move_to(job, due)
+        job.payload = payload
+        return True
+
+    def move_to(self, job: Job, run_at: int) -> None:
+        if job.serial_key is not None and run_at > self.now:
+            raise InvalidOption
+        job.run_at, job.immediate = run_at, run_at <= self.now
 
     # -- Claiming
 
@@ -133,6 +190,7 @@ class Model(Streams):
 
     def lease(self, jobs: list[Job], worker_id: str) -> None:
         for job in jobs:
+            self.record(job, "lapsed")
             job.has_lapsed = job.has_lapsed or job.claim_expires_at is not None
             job.worker_id = worker_id
             job.claimed_at = self.now
@@ -223,6 +281,7 @@ class Model(Streams):
     def ack(self, queue: str, id: int, attempt: int | None) -> bool:
         job = self.held(queue, id, attempt)
         if job is not None:
+            self.record(job, "done")
             self.remove_live(job)
         return job is not None
 
@@ -251,6 +310,7 @@ class Model(Streams):
         if job.attempts_used >= job.max_attempts:
             self.dead_letter(job, "max attempts exceeded" if error is None else error)
         else:
+            self.record(job, "retried", error)
             job.unclaim()
             job.run_at = self.now + delay_s
             job.immediate = delay_s == 0
@@ -315,16 +375,20 @@ class Model(Streams):
         job = self.live.get(id)
         if job is None or job.queue != queue:
             return False
+        self.record(job, "cancelled")
         self.remove_live(job)
         return True
 
     # -- Dead-lettering and expiry
 
     def dead_letter(self, job: Job, last_error: str) -> None:
+        self.record(job, "dead", last_error)
         self.remove_live(job)
         job.last_error = last_error
         job.died_at = self.now
         self.dead[job.id] = job
+        if (notice_queue := self.notice_queues.get(job.queue)) and not NOTICE.match(job.payload):
+            self.enqueue(notice_queue, notice_payload(job))
 
     def sweep_expired(self, queue: str) -> tuple[int, int]:
         expired = [job for job in self.queued(queue) if job.expired(self.now)]
@@ -333,7 +397,10 @@ class Model(Streams):
         old = [job for job in self.dead.values() if job.queue == queue and self.prunable(job)]
         for job in old:
             del self.dead[job.id]
-        return len(expired), len(old)
+        records = [r for r, until in self.history.items() if r.queue == queue and until < self.now]
+        for record in records:
+            del self.history[record]
+        return len(expired), len(old) + len(records)
 
     def prunable(self, job: Job) -> bool:
         return job.pruned_after is not None and job.pruned_after < self.now
@@ -359,6 +426,28 @@ class Model(Streams):
             return False
         del self.dead[id]
         return True
+
+    # -- History and notices
+
+    def set_history(self, queue: str, keep_s: int | None) -> bool:
+        changed = self.history_s.get(queue) != keep_s
+        self.history_s[queue] = keep_s
+        return changed
+
+    def set_dead_notice(self, queue: str, notice_queue: str | None) -> bool:
+        changed = self.notice_queues.get(queue) != notice_queue
+        self.notice_queues[queue] = notice_queue
+        return changed
+
+    def queue_settings(self) -> list[tuple[str, int | None, str | None]]:
+        queues = sorted({*self.history_s, *self.notice_queues})
+        rows = [(q, self.history_s.get(q), self.notice_queues.get(q)) for q in queues]
+        return [row for row in rows if any(row[1:])]
+
+    def record(self, job: Job, outcome: str, error: str | None = None) -> None:
+        """Record the end of the job's claim, if it has one and its queue has history."""
+        if (keep_s := self.history_s.get(job.queue)) and job.claim_expires_at is not None:
+            self.history[Record.of(job, outcome, error, self.now)] = self.now + keep_s
 
     # -- Pausing
 

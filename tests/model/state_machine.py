@@ -11,8 +11,10 @@ from tests.model.admin_steps import AdminSteps
 from tests.model.batch_steps import BatchSteps
 from tests.model.comparison import Comparison
 from tests.model.drivers import dispatch
+from tests.model.history_steps import HistorySteps
 from tests.model.limit_steps import LimitSteps
 from tests.model.machine_base import KEYS, OUTBOX_QUEUE
+from tests.model.pending_steps import PendingSteps
 from tests.model.schedule_steps import ScheduleSteps
 from tests.model.schedules import NEVER
 from tests.model.stream_steps import StreamSteps
@@ -44,13 +46,34 @@ SCHEDULE_WEIGHTS = {
     "fail": 1, "revive": 1, "cancel": 2, "sweep_expired": 1, "move_clock": 4,
     "begin_or_savepoint": 1, "commit_or_rollback": 2,
 }  # fmt: skip
+HISTORY_WEIGHTS = {
+    "set_history": 10, "set_dead_notice": 7, "get_history": 2, "enqueue": 10, "enqueue_batch": 3,
+    "enqueue_unique": 2, "claim": 10, "claim_with_capacity": 3, "ack": 3, "ack_batch": 3,
+    "settle_batch": 5, "retry": 6, "fail": 5, "release": 1, "cancel": 1, "cancel_claimed": 2,
+    "revive": 3, "discard": 1, "sweep_in_batches": 3, "lapse_claim": 4, "jump_to_deadline": 14,
+    "move_clock": 3, "schedule": 1, "begin_or_savepoint": 1, "commit_or_rollback": 2,
+}  # fmt: skip
+PENDING_WEIGHTS = {
+    "reschedule": 16, "replace_job": 16, "enqueue": 5, "enqueue_unique": 12, "claim": 8, "ack": 3,
+    "retry": 5, "fail": 1, "revive": 1, "cancel": 2, "move_clock": 6, "jump_to_deadline": 8,
+    "begin_or_savepoint": 1, "commit_or_rollback": 2,
+}  # fmt: skip
 STREAM_WEIGHTS = {
     "publish": 6, "subscribe": 3, "unsubscribe": 1, "read_stream": 6, "save_offset": 6,
     "trim_stream": 2, "move_clock": 2, "begin_or_savepoint": 2, "commit_or_rollback": 4,
 }  # fmt: skip
 
 
-class StateMachine(BatchSteps, AdminSteps, LimitSteps, ScheduleSteps, StreamSteps, Comparison):
+class StateMachine(
+    BatchSteps,
+    AdminSteps,
+    LimitSteps,
+    HistorySteps,
+    PendingSteps,
+    ScheduleSteps,
+    StreamSteps,
+    Comparison,
+):
     """One test run, starting from an empty database.
 
     With `may_skip_jobs`, there must be only one engine, and its claims may skip ready jobs until
@@ -61,8 +84,11 @@ class StateMachine(BatchSteps, AdminSteps, LimitSteps, ScheduleSteps, StreamStep
         [name] = rng.choices(list(weights), list(weights.values()))
         try:
             getattr(self, name)(rng)
+            notices = self.map_notices()
             self.compare_jobs(rng)
             self.compare_limits()
+            self.compare_history()
+            self.cancel_unordered(notices)
             self.note_lapsed_claims()
         except Exception as error:
             error.add_note("\n".join(["Steps so far:", *self.step_log]))
@@ -101,6 +127,9 @@ class StateMachine(BatchSteps, AdminSteps, LimitSteps, ScheduleSteps, StreamStep
             ],
             {} if key is None else {"unique_key": key},
         )
+
+    def enqueue_unique(self, rng: Random) -> None:
+        self.enqueue(rng, (rng.choice("aaB"), rng.choice(KEYS)))
 
     def enqueue_batch(self, rng: Random) -> None:
         self.add_jobs(
@@ -176,6 +205,9 @@ class StateMachine(BatchSteps, AdminSteps, LimitSteps, ScheduleSteps, StreamStep
             add(job.claim_expires_at, CLAIM_OPERATIONS, job.claim)
         for job in self.model.dead.values():
             add(job.pruned_after, ("sweep_expired",), job.queue)
+        for record, until in self.model.history.items():
+            if until < self.model.now + 3600:
+                add(until, ("sweep_in_batches",), record.queue)
         for schedule in self.model.schedules.values():
             if schedule.next_run_at != NEVER:
                 add(schedule.next_run_at - 1, ("fire_schedules",), schedule.name)

@@ -22,6 +22,7 @@ Workload:
 
     base_actor        base class of the processes that use raw SQL
     sql_workload      producers, workers, janitors, and contenders for the limited queues
+    debounce_workload the producers' and workers' calls on the debounced queue
     stream_workload   publishers and stream readers
     binding_workload  Worker, Outbox.run, Queue.consume and `alkstore work`
     exec_handler      the program that `alkstore work --exec` runs
@@ -30,10 +31,12 @@ Audit:
 
     history           groups the journaled calls by job
     audit             entry point, and the checks on individual jobs
+    audit_debounce    the last payload of each debounced key
     audit_handlers    handler runs and process exits
     audit_keys        unique_key, serial_key and paused queues
     audit_limits      concurrency and rate limits
     audit_order       claim order
+    audit_records     the history of attempts, and notices of dead jobs
     audit_streams     event delivery and order
 
 The network scenario runs Workers on PostgreSQL behind proxies. It has its own workload and audit:

@@ -11,7 +11,15 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from tests.torture import audit_handlers, audit_keys, audit_limits, audit_order, audit_streams
+from tests.torture import (
+    audit_debounce,
+    audit_handlers,
+    audit_keys,
+    audit_limits,
+    audit_order,
+    audit_records,
+    audit_streams,
+)
 from tests.torture.database import BINDING_QUEUES, PROCESS_QUEUE, is_contention
 from tests.torture.history import CLAIM_OPERATIONS, Claim, History, Job, Operation, Row
 from tests.torture.journal import Call
@@ -45,6 +53,8 @@ def audit(calls: list[Call], final: dict[str, Any]) -> Report:
     report.findings += audit_order.findings(history, report.stats)
     report.findings += audit_keys.findings(history)
     report.findings += audit_limits.findings(history, final, report.stats)
+    report.findings += audit_records.findings(history, final, report.stats)
+    report.findings += audit_debounce.findings(history, report.stats)
     report.findings += audit_streams.findings(history, final["effects"], report.stats)
     return report
 
@@ -58,6 +68,9 @@ def count_stats(history: History) -> Counter[str]:
             "jobs rolled back": sum(history.existed(job) is False for job in jobs),
             "jobs dead at the end": sum(bool(job.final) for job in jobs),
             "jobs revived": sum(op.name == "revive" and bool(op.accepted) for op in operations),
+            "jobs rescheduled": sum(
+                op.name == "reschedule" and bool(op.accepted) for op in operations
+            ),
             "enqueues deduplicated": sum(job.deduplicated for job in jobs),
             "calls": sum(c.name not in INJECTOR_CALLS for c in calls),
             "calls aborted": sum(call.happened is False for call in calls),
@@ -225,7 +238,7 @@ class JobAudit:
             if other.name == "fail" and call.name in ("revive", "discard"):
                 continue  # These calls apply to dead jobs.
             ended = other.name in TERMINAL_CALLS or (
-                other.attempt == attempt and other.name != "heartbeat"
+                other.attempt == attempt and other.name not in ("heartbeat", "reschedule")
             )
             ended = ended and bool(other.accepted) and not self.maybe_revived(other.call, call)
             if ended and other.call.end < call.start:
@@ -236,6 +249,8 @@ class JobAudit:
                     yield f"{self.job} was claimed by {claim.call.actor} after {description}"
             if self.job.final and operation.may_have_removed:
                 yield f"{self.job} still exists after {description}"
+        if call.name == "reschedule":
+            yield from self.check_reschedule(call)
         if attempt is not None:
             yield from self.check_fencing(description, call, attempt)
             if call.name == "release" and operation.release_delay_s:
@@ -246,10 +261,25 @@ class JobAudit:
     ) -> Iterator[str]:
         """Check that a job that was released with a delay was not claimed during the delay."""
         after = self.claims.get(attempt + 1)
-        if after is None or self.maybe_revived(call, after.call):
+        if after is None or self.maybe_revived(call, after.call) or self.job.possible("reschedule"):
             return
         if after.row["claimed_at"] < self.clock.lower_bound(call.start) + delay_s:
             yield f"{description} did not delay the job by {delay_s} s"
+
+    def check_reschedule(self, call: Call) -> Iterator[str]:
+        """Check that later claims respect the new delay and priority, if nothing changed them."""
+        if self.revivals or any(
+            op.call is not call and op.call.end > call.start
+            for op in self.job.possible("reschedule")
+        ):
+            return
+        delay_s, priority = call.arguments["delay_s"], call.arguments["priority"]
+        due = self.clock.lower_bound(call.start) + (delay_s or 0)
+        for claim in self.claims.values():
+            if claim.call.start > call.end and (
+                claim.row["claimed_at"] < due or priority not in (None, claim.row["priority"])
+            ):
+                yield f"attempt {claim.attempt} of {self.job} ignored reschedule by {call.actor}"
 
     def check_fencing(self, description: str, call: Call, attempt: int) -> Iterator[str]:
         """Check that an accepted call came from the current attempt, within its lease."""
@@ -288,8 +318,11 @@ class JobAudit:
         if row["state"] != "dead":
             yield f"{job} is {row['state']} after the queues were drained"
             return
+        priorities = {op.call.arguments["priority"] for op in job.possible("reschedule")}
         for name, default in DEFAULTS.items():
             given = job.options[name]
+            if name == "priority" and row[name] in priorities:
+                continue
             if row[name] != (default if given is None else given):
                 yield f"{job} has {name} {row[name]}, but was given {given}"
         used = row["attempts"] - row["released"]

@@ -100,7 +100,7 @@ def running_span(job: Job) -> Span:
         operation.call.start
         for operation in job.operations
         if operation.possible
-        and operation.name not in ("release", "heartbeat")
+        and operation.name not in ("release", "heartbeat", "reschedule")
         and (operation.name != "retry" or (operation.attempt or math.inf) >= job.max_attempts)
     ]
     ends += [claim.call.done for claim in claimed if claim.attempt >= job.max_attempts]

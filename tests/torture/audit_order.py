@@ -125,6 +125,8 @@ def idle_intervals(history: History, job: Job) -> Iterator[IdleInterval]:
         return  # A sweep may expire the job at any time.
     if job.options.get("serial_key") is not None or job.options.get("unique_key") is not None:
         return  # It may be blocked by its serial_key or by an uncommitted duplicate enqueue.
+    if any(op.name == "reschedule" for op in job.operations):
+        return  # Its rank may have changed.
     touches: list[Claim | Operation] = [*job.claims, *job.operations]
     ready_from = _ready_after_enqueue(history.clock, job)
     start, attempt = job.enqueue.end, 0

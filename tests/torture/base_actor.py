@@ -12,7 +12,9 @@ from pathlib import Path
 from typing import Any
 
 from tests.torture.database import (
+    DEBOUNCED_QUEUE,
     JOB_TABLE,
+    NOTICE_QUEUE,
     QUEUES,
     Driver,
     classify_errors,
@@ -64,8 +66,10 @@ class Actor(ABC):
             time.sleep(self.rng.choice((0, 0, 0.01, 0.05)))
 
     def live_job_ids(self) -> list[int]:
+        others = (DEBOUNCED_QUEUE, NOTICE_QUEUE)
+        sql = f"SELECT id FROM {JOB_TABLE[self.engine]} WHERE queue NOT IN {others}"
         with classify_errors():
-            return [id for (id,) in self.driver.run(f"SELECT id FROM {JOB_TABLE[self.engine]}")]
+            return [id for (id,) in self.driver.run(sql)]
 
     def call(self, name: str, action: Callable[[], Any], /, **arguments: Any) -> Any:
         """Run `action`, and record the call and its result in the journal."""

@@ -39,6 +39,7 @@ SETUP = {
         DROP VIEW __alkstore_clock;
         CREATE VIEW __alkstore_clock(now) AS SELECT unixepoch() + seconds FROM clock""",
 }
+ATTEMPT_TABLE = {"postgres": "alkstore._attempt", "sqlite": "__alkstore_attempt"}
 JOB_TABLE = {"postgres": "alkstore._job", "sqlite": "__alkstore_job_2"}
 STATS_VIEW = {"postgres": "alkstore.queue_stats", "sqlite": "alkstore_queue_stats"}
 JOBS_VIEW = {"postgres": "alkstore.jobs", "sqlite": "alkstore_jobs"}
@@ -48,6 +49,12 @@ QUEUES = ("a", "b", "c", "d", "slots", "paced")  # Served by the SQL workload.
 OUTBOX_QUEUE = OUTBOX + "sent"
 PROCESS_QUEUE = "spawned"  # Served by a Worker with child processes.
 BINDING_QUEUES = ("served", "busy", "consumed", "commanded", PROCESS_QUEUE, OUTBOX_QUEUE)
+DEBOUNCED_QUEUE = "debounced"  # Has its own workload and audit.
+NOTICE_QUEUE = "notices"  # Nothing claims the notices, so the audit finds all of them at the end.
+
+# Some queues have both settings, some have one, and some have none.
+HISTORY_QUEUES = ("a", "b", "slots", "served", "busy", "consumed", OUTBOX_QUEUE)
+NOTIFYING_QUEUES = ("a", "c", "paced", "served", "commanded", PROCESS_QUEUE, OUTBOX_QUEUE)
 
 # The Worker that serves "busy" lets two handlers hang, so that queue needs a third slot.
 LIMITS = {
@@ -65,6 +72,10 @@ def set_up(url: str, engine: str) -> None:
     driver.script(SETUP[engine])
     for queue, limit in LIMITS.items():
         driver.set_limit(queue, *limit)
+    for queue in HISTORY_QUEUES:
+        driver.set_history(queue, 2**31 - 1)  # No sweep may delete a record before the audit.
+    for queue in NOTIFYING_QUEUES:
+        driver.set_dead_notice(queue, NOTICE_QUEUE)
     driver.close()
 
 

@@ -17,11 +17,16 @@ from typing import Any
 import psycopg
 
 from tests.harness.server import Server
+from tests.model.drivers import JOB_COLUMNS
 from tests.torture.audit_handlers import TIMEOUT_S
 from tests.torture.binding_workload import live_children
 from tests.torture.database import (
+    ATTEMPT_TABLE,
     BINDING_QUEUES,
+    HISTORY_QUEUES,
     LIMITS,
+    NOTICE_QUEUE,
+    NOTIFYING_QUEUES,
     QUEUES,
     STATS_VIEW,
     Driver,
@@ -257,6 +262,7 @@ class Round:
             with suppress(Aborted):  # The audit reports the failed call.
                 self.drain_queues(driver)
                 self.drain_streams(driver)
+            notices = self.take_notices(driver)
             jobs = driver.jobs()
             business = [token for (token,) in driver.run("SELECT token FROM business")]
             booked = driver.run("SELECT token, attempt FROM booked")
@@ -264,12 +270,25 @@ class Round:
                 "SELECT stream, consumer, event_offset, token FROM effects "
                 f"WHERE stream IN {tuple(streams(self.folder.name))} ORDER BY id"
             )
+            records = driver.history()
             allowances = self.measure_allowances(driver)
+            driver.run(f"DELETE FROM {ATTEMPT_TABLE[self.engine]}")  # Each round has its own.
         return {
             "jobs": jobs, "business": business, "booked": booked, "effects": effects,
             "thread_errors": self.thread_errors(), "survivors": self.supervisor.survivors(),
-            "allowances": allowances,
+            "allowances": allowances, "records": records, "notices": notices,
+            "history_queues": HISTORY_QUEUES, "notifying_queues": NOTIFYING_QUEUES,
         }  # fmt: skip
+
+    def take_notices(self, driver: Driver) -> list[str]:
+        """Return the payloads of the notices, and cancel their jobs."""
+        jobs = [dict(zip(JOB_COLUMNS, row, strict=True)) for row in driver.jobs()]
+        notices = [job for job in jobs if job["queue"] == NOTICE_QUEUE]
+        driver.run("BEGIN")
+        for notice in notices:
+            driver.cancel(NOTICE_QUEUE, notice["job_id"])
+        driver.run("COMMIT")
+        return [notice["payload"] for notice in notices]
 
     def thread_errors(self) -> list[str]:
         """Return the log lines that report uncaught errors in background threads."""
@@ -295,6 +314,8 @@ class Round:
         for _ in range(10):
             self.move_clock(1000)  # past every delay, deadline and expiry
             claimed = 0
+            while taken := worker.run_debounced():
+                claimed += taken
             for queue in queues:
                 while taken := worker.claim(queue, 7):
                     claimed += taken

@@ -82,6 +82,10 @@ class Job:
     def max_attempts(self) -> int:
         return int(self.options["max_attempts"] or 3)
 
+    def possible(self, *names: str) -> list[Operation]:
+        """Return the operations with these names that may have taken effect."""
+        return [op for op in self.operations if op.name in names and op.possible]
+
     def heartbeats(self, attempt: int) -> Iterator[tuple[Call, int]]:
         """Yield each heartbeat that may have taken effect, with its lease length in seconds."""
         for op in self.operations:
@@ -254,7 +258,7 @@ class History:
                 self._add_operation(
                     call, id, attempt, {len(claims): True, 0: False}.get(call.result)
                 )
-        for call in self.named("cancel", "revive", "discard"):
+        for call in self.named("cancel", "revive", "discard", "reschedule"):
             self._add_operation(call, call.arguments["id"], None, call.result)
         for call in self.named("book"):
             id, attempt = call.arguments["claim"]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import signal
 import time
 import traceback
+from contextlib import nullcontext
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -23,6 +24,7 @@ from tests.torture.database import (
     QUEUES,
     classify_errors,
 )
+from tests.torture.debounce_workload import Debouncer
 from tests.torture.stream_workload import Publisher, Reader
 
 MAX_LIVE_JOBS = 600  # Producers wait while there are more live jobs than this.
@@ -36,8 +38,11 @@ def payload(token: str) -> str:
     return f'{{"token": "{token}",  "n": 1.0}}'
 
 
-class Producer(Actor):
-    """Enqueues jobs, usually in a transaction that also inserts a business row for each job."""
+class Producer(Debouncer):
+    """Enqueues jobs, usually in a transaction that also inserts a business row for each job.
+
+    It also debounces and reschedules jobs.
+    """
 
     store: Store | None = None
 
@@ -45,6 +50,10 @@ class Producer(Actor):
         if self.store is None and OUTBOX_QUEUE in self.queues:
             with classify_errors():
                 self.store = alkstore.open(self.url)
+        if self.rng.random() < 0.5:
+            with self.transaction() if self.rng.random() < 0.3 else nullcontext():
+                self.rng.choice((self.debounce, self.debounce, self.reschedule))()
+                self.pause(0.02)
         queue = self.rng.choice(self.queues)
         if queue == "commanded" and self.rng.random() < 0.7:
             return  # This queue is slow, because each job starts a process.
@@ -62,6 +71,26 @@ class Producer(Actor):
                 with self.savepoint():
                     self.enqueue(self.rng.choice(self.queues), business=True)
             self.pause(0.02)
+
+    def reschedule(self) -> None:
+        """Reschedule a random job of the SQL workload, which may be processing."""
+        queue = self.rng.choice(QUEUES)
+        sql = f"SELECT job_id, serial_key FROM {JOBS_VIEW[self.engine]} WHERE state <> 'dead'"
+        with classify_errors():
+            rows = self.driver.run(f"{sql} AND queue = '{queue}'")
+        if not rows:
+            return
+        id, serial_key = self.rng.choice(rows)
+        delay_s = self.rng.choice((None, 0) if serial_key else (None, 0, 0, 2, 5))
+        priority = self.rng.choice((None, None, -1, 3))
+        self.call(
+            "reschedule",
+            lambda: self.driver.reschedule(queue, id, delay_s, None, priority),
+            queue=queue,
+            id=id,
+            delay_s=delay_s,
+            priority=priority,
+        )
 
     def count_live_jobs(self, queue: str) -> int:
         sql = f"SELECT count(*) FROM {JOB_TABLE[self.engine]} WHERE queue = '{queue}'"
@@ -123,7 +152,7 @@ class Producer(Actor):
         return message
 
 
-class Worker(Actor):
+class Worker(Debouncer):
     """Claims jobs and settles them on time, late or never, sometimes inside a transaction."""
 
     def __init__(self, *arguments: Any) -> None:
@@ -131,6 +160,8 @@ class Worker(Actor):
         self.handles: list[tuple[str, int, int]] = []  # Recent claims, including stale ones.
 
     def step(self) -> None:
+        if self.rng.random() < 0.05:
+            self.run_debounced()
         if self.rng.random() < 0.15:
             with self.transaction():
                 for _ in range(self.rng.randint(1, 3)):

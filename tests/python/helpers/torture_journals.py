@@ -36,6 +36,10 @@ class Scenario:
         self.effects: list[list[Any]] = []
         self.thread_errors: list[str] = []
         self.allowances: dict[str, int] = {}
+        self.history_queues: list[str] = []
+        self.notifying_queues: list[str] = []
+        self.records: list[Any] = []
+        self.notices: list[str] = []
         monkeypatch.setattr("tests.torture.journal.time.time", lambda: self.now)
 
     def journal(self, actor: str) -> Journal:
@@ -109,6 +113,8 @@ class Scenario:
         jobs = [[row[column] for column in JOB_COLUMNS] for row in self.final]
         final = {"jobs": jobs, "business": self.business, "booked": self.booked}
         final |= {"effects": self.effects, "thread_errors": self.thread_errors}
+        final |= {"records": self.records, "notices": self.notices}
+        final |= {"history_queues": self.history_queues, "notifying_queues": self.notifying_queues}
         return audit(read(self.folder), final | {"allowances": self.allowances})
 
     def findings(self) -> list[str]:

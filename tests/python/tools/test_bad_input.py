@@ -45,17 +45,28 @@ def check(fuzzer: Fuzzer) -> None:
     failures = list(problems(fuzzer, None if "INPUTS" in os.environ else "the same"))
     print(f"{INPUTS} inputs on {fuzzer.name}: {dict(fuzzer.outcomes)}")
     assert not failures, "\n".join([f"{len(failures)} of {INPUTS}:", *failures[:50]])
-    assert {"AK001", "AK002", "AK003", "AK004", "native", "accepted"} <= fuzzer.outcomes.keys()
+    assert {"AK001", "AK002", "AK003", "AK004", "accepted"} <= fuzzer.outcomes.keys()
 
 
 def test_postgres(empty_pg_url: str) -> None:
     with closing(postgres(empty_pg_url, installer("postgres"))) as driver:
-        check(PostgresFuzzer(driver))
+        fuzzer = PostgresFuzzer(driver)
+        check(fuzzer)
+        assert fuzzer.outcomes["native"] > 0
 
 
 def test_sqlite() -> None:
     with closing(sqlite(installer("sqlite"))) as driver:
         check(SqliteFuzzer(driver))
+
+
+def test_a_type_error_of_sqlite_itself_changes_nothing() -> None:
+    """Only an enqueue with a job_id can cause one, which a run over all calls may never draw."""
+    with closing(sqlite(installer("sqlite"))) as driver:
+        fuzzer = SqliteFuzzer(driver)
+        fuzzer.calls = {"enqueue": ("queue", "payload", "job_id")}
+        assert list(problems(fuzzer, "the same", 100)) == []
+        assert fuzzer.outcomes["native"] > 0
 
 
 def test_a_missing_check_on_postgres_is_found(empty_pg_url: str) -> None:

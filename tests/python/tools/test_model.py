@@ -22,8 +22,10 @@ from tests.model.binding_driver import BindingDriver
 from tests.model.drivers import Postgres, Sqlite
 from tests.model.state_machine import (
     BATCH_WEIGHTS,
+    HISTORY_WEIGHTS,
     LIMIT_WEIGHTS,
     LIMITED_BATCH_WEIGHTS,
+    PENDING_WEIGHTS,
     SCHEDULE_WEIGHTS,
     STREAM_WEIGHTS,
     WEIGHTS,
@@ -124,6 +126,8 @@ def sqlite(path: str | Path, sql: str) -> Sqlite:
         (BATCH_WEIGHTS, STEPS // 3),
         (LIMITED_BATCH_WEIGHTS, STEPS // 3),
         (SCHEDULE_WEIGHTS, STEPS // 2),
+        (HISTORY_WEIGHTS, STEPS // 2),
+        (PENDING_WEIGHTS, STEPS // 3),
     ],
     ids=[
         "without limits",
@@ -131,6 +135,8 @@ def sqlite(path: str | Path, sql: str) -> Sqlite:
         "batches without limits",
         "batches with limits",
         "calendars",
+        "history and notices",
+        "changes to pending jobs",
     ],
 )
 def test_both_engines_match_the_model_through_raw_sql(
@@ -150,8 +156,17 @@ def test_streams_match_the_model_on_both_engines(empty_pg_url: str, auto_close: 
     run([auto_close(driver) for driver in drivers], STEPS // 3, STREAM_WEIGHTS)
 
 
+@pytest.mark.parametrize(
+    "weights",
+    # The binding has no public settle_batch, so its driver cannot report that call's errors.
+    [
+        LIMIT_WEIGHTS | WEIGHTS,
+        HISTORY_WEIGHTS | PENDING_WEIGHTS | {"settle_batch": 0, "lapse_claim": 0},
+    ],
+    ids=["limits", "history and pending jobs"],
+)
 def test_both_engines_match_the_model_through_the_package(
-    empty_pg_url: str, sqlite_path: Path, auto_close: Any
+    weights: dict[str, int], empty_pg_url: str, sqlite_path: Path, auto_close: Any
 ) -> None:
     install(empty_pg_url, NEVER_COSTLY)
     raw = sqlite(sqlite_path, installer("sqlite"))
@@ -160,15 +175,17 @@ def test_both_engines_match_the_model_through_the_package(
         BindingDriver(postgres(empty_pg_url), empty_pg_url),
         BindingDriver(raw, str(sqlite_path)),
     ]
-    run([auto_close(driver) for driver in drivers], STEPS // 5, LIMIT_WEIGHTS | WEIGHTS)
+    run([auto_close(driver) for driver in drivers], STEPS // 5, weights)
 
 
-with_and_without_batches = pytest.mark.parametrize(
-    "weights", [WEIGHTS, BATCH_WEIGHTS], ids=["single calls", "batches"]
+with_each_kind_of_call = pytest.mark.parametrize(
+    "weights",
+    [WEIGHTS, BATCH_WEIGHTS, HISTORY_WEIGHTS | PENDING_WEIGHTS],
+    ids=["single calls", "batches", "history and pending jobs"],
 )
 
 
-@with_and_without_batches
+@with_each_kind_of_call
 def test_postgres_matches_the_model_when_many_jobs_are_due(
     weights: dict[str, int], empty_pg_url: str, auto_close: Any
 ) -> None:
@@ -179,7 +196,7 @@ def test_postgres_matches_the_model_when_many_jobs_are_due(
     run([auto_close(postgres(empty_pg_url))], STEPS // 3, weights, expiry_is_final=True)
 
 
-@with_and_without_batches
+@with_each_kind_of_call
 def test_postgres_matches_the_model_when_claims_are_costly(
     weights: dict[str, int], empty_pg_url: str, auto_close: Any
 ) -> None:
@@ -192,21 +209,26 @@ def test_both_engines_have_the_same_list_of_mutations() -> None:
     assert list(faults.POSTGRES) == list(faults.SQLITE)
 
 
-@pytest.mark.parametrize(
-    "fault", [*faults.POSTGRES, *faults.LIMITS, *faults.BATCHES, *faults.SCHEDULES]
-)
+# The name of each bug, with its two mutations and the steps that expose it.
+MUTATIONS = {
+    name: (*mutations, weights)
+    for group, weights in (
+        ({name: (old, faults.SQLITE[name]) for name, old in faults.POSTGRES.items()}, WEIGHTS),
+        (faults.LIMITS, LIMIT_WEIGHTS),
+        (faults.BATCHES, LIMITED_BATCH_WEIGHTS),
+        (faults.SCHEDULES, SCHEDULE_WEIGHTS),
+        (faults.HISTORY, HISTORY_WEIGHTS),
+        (faults.PENDING, PENDING_WEIGHTS),
+    )
+    for name, mutations in group.items()
+}
+
+
+@pytest.mark.parametrize("fault", MUTATIONS)
 def test_each_mutation_is_detected_on_both_engines(
     fault: str, empty_pg_url: str, auto_close: Any
 ) -> None:
-    on_postgres, on_sqlite = (faults.LIMITS | faults.BATCHES | faults.SCHEDULES).get(fault) or (
-        faults.POSTGRES[fault],
-        faults.SQLITE[fault],
-    )
-    weights = LIMIT_WEIGHTS if fault in faults.LIMITS else WEIGHTS
-    if fault in faults.BATCHES:
-        weights = LIMITED_BATCH_WEIGHTS
-    elif fault in faults.SCHEDULES:
-        weights = SCHEDULE_WEIGHTS
+    on_postgres, on_sqlite, weights = MUTATIONS[fault]
     faulty = mutate(installer("sqlite"), *on_sqlite)
     seed = first_failing_seed(auto_close(sqlite(":memory:", faulty)), SEEDS, weights)
     assert seed is not None

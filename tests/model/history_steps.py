@@ -1,0 +1,52 @@
+"""State machine steps for history and notices of dead jobs."""
+
+from __future__ import annotations
+
+from random import Random
+from typing import Any
+
+from tests.model.drivers import dispatch
+from tests.model.machine_base import MachineBase
+
+
+class HistorySteps(MachineBase):
+    def set_history(self, rng: Random) -> None:
+        queue, keep_s = self.choose_queue(rng), rng.choice((None, 1, 1, 5, 5, 2**31 - 1))
+        self.log_step(f"keep the history of {queue} for {keep_s} s")
+        self.uses_settings = True
+        expected = self.model.set_history(queue, keep_s)
+        self.assert_agree(expected, lambda driver: driver.set_history(queue, keep_s))
+
+    def set_dead_notice(self, rng: Random) -> None:
+        self.set_notice_queue(self.choose_queue(rng), rng.choice((None, "a", "a", "a", "B", "B")))
+
+    def get_history(self, rng: Random) -> None:
+        queue = self.choose_queue(rng)
+        id = rng.choice([0, *(record.job_id for record in self.model.history)])
+        self.log_step(f"get the history of {id} in {queue}")
+        self.assert_agree(
+            sorted(record for record in self.model.history if record[:2] == (id, queue)),
+            lambda driver: self.in_model_ids(
+                driver, driver.get_history(queue, self.engine_id(driver, id))
+            ),
+        )
+
+    def cancel_claimed(self, rng: Random) -> None:
+        if claimed := [job for job in self.model.live.values() if job.state == "processing"]:
+            job = rng.choice(claimed)
+            self.cancel_job(job.queue, job.id)
+
+    def sweep_in_batches(self, rng: Random, queue: str | None = None) -> None:
+        """Sweep until nothing is left. Every batch but the last must be full."""
+        queue, n = queue or self.choose_queue(rng), rng.choice((1, 2))
+        self.log_step(f"sweep {queue} in batches of {n}")
+        counts = self.model.sweep_expired(queue)
+        expected = [
+            tuple(max(0, min(n, count - done)) for count in counts)
+            for done in range(0, max(counts) + 1, n)
+        ]
+
+        def sweep(driver: Any) -> list[Any]:
+            return [dispatch(driver, queue, "sweep_batch", n) for _ in expected]
+
+        self.assert_agree(expected, sweep)

@@ -1,0 +1,28 @@
+"""Audit checks for debouncing: the last payload of each key runs, and no rolled-back one does."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+
+from tests.torture.history import History
+from tests.torture.journal import Call
+
+
+def findings(history: History, stats: Counter[str]) -> Iterator[str]:
+    ran = {token for run in history.named("run_debounced") for token in run.result or ()}
+    calls = [call for call in history.named("debounce") if call.possible]
+    for token in sorted(ran - {call.arguments["token"] for call in calls}):
+        yield f"the debounced payload {token} ran, but was never committed"
+    by_key: dict[str, list[Call]] = defaultdict(list)
+    for call in calls:
+        by_key[call.arguments["key"]].append(call)
+        stats["payloads replaced"] += call.result == "replaced" and bool(call.happened)
+    for key, same_key in by_key.items():
+        if not (committed := [call for call in same_key if call.happened]):
+            continue
+        stats["keys debounced"] += 1
+        last = max(committed, key=lambda call: call.start)
+        # A call that overlapped the last one may have taken effect after it.
+        if not any(call.end >= last.start and call.arguments["token"] in ran for call in same_key):
+            yield f"the last payload of key {key}, {last.arguments['token']}, never ran"

@@ -1,0 +1,54 @@
+"""The debounce workload: producers replace the payloads of jobs while workers claim them.
+
+Each key is in use for only one second, so that a round has many last payloads to check.
+"""
+
+from __future__ import annotations
+
+import json
+import time
+
+from tests.model.drivers import CLAIM_COLUMNS
+from tests.torture.base_actor import Actor
+from tests.torture.database import DEBOUNCED_QUEUE
+
+# With this many attempts, a job ends only by an ack.
+OPTIONS = {"max_attempts": 2**31 - 1, "visibility_timeout_s": 2}
+
+
+class Debouncer(Actor):
+    """The calls on the debounced queue. Producers and workers inherit them."""
+
+    def debounce(self) -> None:
+        key = f"{self.round} {int(time.time())} {self.rng.choice('xy')}"
+        token = f"{self.round} {self.journal.actor} {self.journal.calls}"
+        # Large payloads are stored separately.
+        text = json.dumps(token) + " " * self.rng.choice((0, 0, 2500))
+        delay_s, max_delay_s = self.rng.choice(((None, None), (0, 0), (0, None), (1, 1), (2, 5)))
+        options = OPTIONS | {"unique_key": key, "delay_s": delay_s}
+
+        def action() -> str:
+            while not self.driver.replace_job(DEBOUNCED_QUEUE, key, text, delay_s, max_delay_s):
+                if self.driver.enqueue(DEBOUNCED_QUEUE, text, options) is not None:
+                    return "enqueued"
+            return "replaced"
+
+        self.call("debounce", action, key=key, token=token)
+
+    def run_debounced(self) -> int:
+        """Claim jobs, journal their tokens and ack them. Return how many there were."""
+        rows = []
+
+        def claim() -> list[str]:
+            rows.extend(self.driver.claim(DEBOUNCED_QUEUE, self.journal.actor, 7))
+            return [json.loads(row[CLAIM_COLUMNS.index("payload")]) for row in rows]
+
+        self.call("run_debounced", claim)
+        ids, attempts = (
+            [row[CLAIM_COLUMNS.index(c)] for row in rows] for c in ("job_id", "attempt")
+        )
+        if rows:
+            self.call(
+                "ack_debounced", lambda: self.driver.ack_batch(DEBOUNCED_QUEUE, ids, attempts)
+            )
+        return len(rows)
