@@ -23,6 +23,12 @@ def findings(history: History, stats: Counter[str]) -> Iterator[str]:
             continue
         stats["keys debounced"] += 1
         last = max(committed, key=lambda call: call.start)
-        # A call that overlapped the last one may have taken effect after it.
-        if not any(call.end >= last.start and call.arguments["token"] in ran for call in same_key):
+        if not any(
+            call.arguments["token"] in ran and not certainly_before(call, last) for call in same_key
+        ):
             yield f"the last payload of key {key}, {last.arguments['token']}, never ran"
+
+
+def certainly_before(call: Call, other: Call) -> bool:
+    """Calls in different transactions that overlapped may have taken effect in either order."""
+    return call.end < other.start or (call.same_transaction(other) and call.start < other.start)

@@ -20,7 +20,12 @@ class Debouncer(Actor):
     """The calls on the debounced queue. Producers and workers inherit them."""
 
     def debounce(self) -> None:
+        """Send a few payloads for a key that other producers may be using too."""
         key = f"{self.round} {int(time.time())} {self.rng.choice('xy')}"
+        for _ in range(self.rng.randint(1, 3)):
+            self.send_payload(key)
+
+    def send_payload(self, key: str) -> None:
         token = f"{self.round} {self.journal.actor} {self.journal.calls}"
         # Large payloads are stored separately.
         text = json.dumps(token) + " " * self.rng.choice((0, 0, 2500))

@@ -183,6 +183,16 @@ def test_the_last_payload_of_each_key_must_run(scenario: Scenario) -> None:
     assert scenario.findings() == []
 
 
+def test_the_last_payload_of_a_transaction_must_run(scenario: Scenario) -> None:
+    scenario.journal("producer").begin()
+    debounce(scenario, "first", "enqueued")
+    debounce(scenario, "last")
+    with scenario.journal("producer").end(keep=True):
+        pass
+    scenario.call("worker", "run_debounced", ["first"])
+    assert scenario.findings() == ["the last payload of key k, last, never ran"]
+
+
 @pytest.mark.parametrize("ran", ["answered", "unanswered"])
 def test_an_unanswered_debounce_may_have_been_the_last(scenario: Scenario, ran: str) -> None:
     debounce(scenario, "answered", "enqueued")
