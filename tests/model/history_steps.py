@@ -5,11 +5,11 @@ from __future__ import annotations
 from random import Random
 from typing import Any
 
+from tests.model.claim_steps import ClaimSteps
 from tests.model.drivers import dispatch
-from tests.model.machine_base import MachineBase
 
 
-class HistorySteps(MachineBase):
+class HistorySteps(ClaimSteps):
     def set_history(self, rng: Random) -> None:
         queue, keep_s = self.choose_queue(rng), rng.choice((None, 1, 1, 5, 5, 2**31 - 1))
         self.log_step(f"keep the history of {queue} for {keep_s} s")
@@ -30,6 +30,14 @@ class HistorySteps(MachineBase):
                 driver, driver.get_history(queue, self.engine_id(driver, id))
             ),
         )
+
+    def claim_and_fail(self, rng: Random) -> None:
+        """Fail jobs of a queue that sends notices. Some of them may be notices themselves."""
+        if queues := [queue for queue, target in self.model.notice_queues.items() if target]:
+            queue = rng.choice(queues)
+            self.claim(rng, queue)
+            if claims := [claim for claim in self.valid_claims() if claim[0] == queue]:
+                self.fail(rng, rng.choice(claims))
 
     def cancel_claimed(self, rng: Random) -> None:
         if claimed := [job for job in self.model.live.values() if job.state == "processing"]:

@@ -51,7 +51,8 @@ HISTORY_WEIGHTS = {
     "enqueue_unique": 2, "claim": 10, "claim_with_capacity": 3, "ack": 3, "ack_batch": 3,
     "settle_batch": 5, "retry": 6, "fail": 5, "release": 1, "cancel": 1, "cancel_claimed": 2,
     "revive": 3, "discard": 1, "sweep_in_batches": 3, "lapse_claim": 4, "jump_to_deadline": 14,
-    "move_clock": 3, "schedule": 1, "begin_or_savepoint": 1, "commit_or_rollback": 2,
+    "move_clock": 3, "claim_and_fail": 8, "schedule": 1, "begin_or_savepoint": 1,
+    "commit_or_rollback": 2,
 }  # fmt: skip
 PENDING_WEIGHTS = {
     "reschedule": 16, "replace_job": 16, "enqueue": 5, "enqueue_unique": 12, "claim": 8, "ack": 3,
