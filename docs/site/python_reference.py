@@ -27,11 +27,12 @@ COMMAND = "python docs/site/python_reference.py"
 # `Store@module` for the methods that Store gets from that module.
 TOPICS = {
     "Opening a database": "open Store Transaction types:Tx",
-    "Queues and jobs": "Queue RawJson Job JobHandle JobRecord Limit Swept",
+    "Queues and jobs": "Queue RawJson Job JobHandle JobRecord Attempt Limit Swept",
     "Workers": "Worker worker:Handler worker:HandlerLookup worker:Route "
     "Retry Snooze Fail StopToken",
     "Tasks": "tasks: tasks:App tasks:Task tasks:PreparedCall tasks:Cron tasks:Daily "
-    "tasks:current_job tasks:TaskContext tasks.tracing:OpenTelemetry",
+    "tasks:current_job tasks:TaskContext tasks:DeadJob "
+    "tasks.tracing:OpenTelemetry",
     "Periodic jobs": "Store@schedules Fired",
     "Locks": "Store@locks Lock",
     "Transactional outbox": "Outbox",
@@ -45,6 +46,7 @@ TOPICS = {
     "pytest_plugin:alkstore_url",
     "Django": "django:store django.tasks:AlkstoreBackend django.tasks:task_options "
     "django.tasks:Cron django.tasks:Daily django.tasks:current_job "
+    "django.tasks:on_dead django.tasks:DeadJob "
     "django.tasks:run django.testing:run_tasks django.urls:urlpatterns",
     "Dashboard and command line": "web:app cli:main cli:parser",
     "Exceptions": "AlkstoreError InvalidName InvalidPayload InvalidOption InvalidSpec Busy "

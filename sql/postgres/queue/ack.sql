@@ -22,6 +22,9 @@ BEGIN
         SELECT j.id FROM alkstore._job j
         WHERE j.id = ack.job_id AND j.queue = ack.queue AND j.attempts = ack.attempt AND j.claim_expires_at >= moment
         FOR UPDATE);
+      IF cardinality(recorded) = 0 THEN
+        RETURN false;  -- the DELETE could see a heartbeat that has committed since, and would ack the job without a record
+      END IF;
       PERFORM alkstore._record_attempts(recorded, 'done', NULL, moment, NULL, keep_s);
     END IF;
   END IF;
@@ -87,6 +90,9 @@ BEGIN
             OR (j.id, j.attempts) IN (SELECT unnest(ack_batch.job_ids), unnest(ack_batch.attempts))
             OR j.id IN (SELECT g.id FROM unnest(ack_batch.job_ids, ack_batch.attempts) g (id, attempt) WHERE g.attempt IS NULL))
         FOR UPDATE);
+      -- Only the recorded jobs may be deleted. A heartbeat or claim that commits during the wait can make other claims valid.
+      job_ids := recorded;
+      attempts := NULL;
       PERFORM alkstore._record_attempts(recorded, 'done', NULL, moment, NULL, keep_s);
     END IF;
   END IF;
