@@ -282,7 +282,7 @@ BEGIN
   -- Without the lower bound, the search would walk back over the index entries of all jobs deleted since the last vacuum.
   highest := greatest(
     (SELECT max(j.id) FROM alkstore._job j WHERE j.id > drawn), (SELECT max(d.id) FROM alkstore._dead_job d WHERE d.id > drawn),
-    (SELECT max(a.job_id) FROM alkstore._attempt a WHERE a.job_id > drawn));
+    (SELECT max(a.job_id) FROM alkstore._attempt a WHERE a.job_id > drawn), (SELECT max(c.job_id) FROM alkstore._child c WHERE c.job_id > drawn));
   PERFORM alkstore._advance_sequence('alkstore._job_id_seq'::regclass, highest);
 END $$;
 
@@ -348,7 +348,9 @@ CREATE TABLE alkstore._job (
     retry_error text COLLATE pg_catalog."C",
     unique_key text COLLATE pg_catalog."C",
     serial_key text COLLATE pg_catalog."C",
-    slot boolean
+    slot boolean,
+    tracked boolean,
+    gated boolean
 )
 WITH (autovacuum_vacuum_scale_factor='0.01');
 
@@ -392,6 +394,7 @@ CREATE FUNCTION alkstore._bury(ids bigint[], last_error text, moment timestamp w
 DECLARE
   buried bigint;
   keyed bigint[];
+  related bigint[];
   freed_queue text;  -- set if one of the jobs had a slot (admit.sql)
   taken bigint[];
   replacements bigint[];
@@ -431,11 +434,15 @@ BEGIN
       to_timestamp(date_part('epoch', moment) + g.dead_letter_retention_s), g.unique_key, g.serial_key
     FROM gone g
   )
-  SELECT count(*), array_agg(g.id) FILTER (WHERE coalesce(g.unique_key, g.serial_key) IS NOT NULL), min(g.queue) FILTER (WHERE g.slot)
-  INTO buried, keyed, freed_queue
+  SELECT count(*), array_agg(g.id) FILTER (WHERE coalesce(g.unique_key, g.serial_key) IS NOT NULL), min(g.queue) FILTER (WHERE g.slot),
+    array_agg(g.id) FILTER (WHERE g.tracked)
+  INTO buried, keyed, freed_queue, related
   FROM gone g;
   IF freed_queue IS NOT NULL THEN
     freed_queue := alkstore._wake(freed_queue);
+  END IF;
+  IF related IS NOT NULL THEN
+    PERFORM alkstore._end_tracked(related, 'dead');
   END IF;
   IF keyed IS NOT NULL THEN
     PERFORM alkstore._leave(keyed);
@@ -456,7 +463,7 @@ DECLARE
   locked bigint[] := '{}'::bigint[];
 BEGIN
   FOR job IN
-    SELECT j.id, j.queue, j.serial_key FROM alkstore._job j
+    SELECT j.id, j.queue, j.serial_key, j.tracked FROM alkstore._job j
     WHERE j.id = ANY (job_ids) AND j.claim_expires_at < moment AND j.attempts - j.released >= j.max_attempts
     ORDER BY j.id
     LIMIT 1000
@@ -469,6 +476,7 @@ BEGIN
       PERFORM FROM alkstore._job j WHERE j.id = successor FOR NO KEY UPDATE SKIP LOCKED;
       CONTINUE WHEN successor IS NOT NULL AND NOT FOUND;
     END IF;
+    CONTINUE WHEN job.tracked AND alkstore._lock_tracked(ARRAY[job.id], true) <> '{}';  -- likewise for the parent of a child
     locked := locked || job.id;
   END LOOP;
   PERFORM alkstore._bury(locked, 'max attempts exceeded', moment);
@@ -490,7 +498,8 @@ BEGIN
     PERFORM alkstore._record_attempts(ARRAY[job_id], 'cancelled', NULL, moment, moment, keep_s);
   END IF;
   DELETE FROM alkstore._job j
-  WHERE j.id = _cancel.job_id AND j.queue = _cancel.queue AND coalesce(j.unique_key, j.serial_key) IS NULL AND j.slot IS NULL;
+  WHERE j.id = _cancel.job_id AND j.queue = _cancel.queue AND coalesce(j.unique_key, j.serial_key) IS NULL AND j.slot IS NULL
+    AND j.tracked IS NULL;
   IF FOUND THEN
     RETURN true;
   END IF;
@@ -705,6 +714,7 @@ DECLARE
   conflicting bigint[];
   moved bigint;
   can_all_start boolean;
+  parents bigint[];
 BEGIN
   picked := ARRAY(SELECT abs(p.id) FROM unnest(picked) p (id));
   -- An enqueue that was deduplicated holds FOR KEY SHARE on the existing job until it commits (_add_keyed). That lock does not
@@ -716,10 +726,11 @@ BEGIN
       SELECT f.job_id FROM alkstore._keyed_job f
       WHERE f.queue = _choose.queue AND f.serial_key = l.serial_key AND f.turn < 2
       ORDER BY f.turn, f.job_id
-      LIMIT 1)))
-  INTO free, keyed, can_all_start
+      LIMIT 1))),
+    array_agg(l.id) FILTER (WHERE l.gated)
+  INTO free, keyed, can_all_start, parents
   FROM (
-    SELECT j.id, j.serial_key, j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL AS has_key,
+    SELECT j.id, j.serial_key, j.gated, j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL AS has_key,
       (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1 AS alone
     FROM alkstore._job j WHERE j.id = ANY (picked)
     FOR UPDATE SKIP LOCKED) l;
@@ -733,6 +744,17 @@ BEGIN
     picked := NULL;
     passed := '{}';
     RETURN;
+  END IF;
+  IF parents IS NOT NULL THEN
+    parents := alkstore._hold_parents(parents, moment);
+    budget := budget - 20 * cardinality(parents);
+    picked := ARRAY(SELECT p.id FROM unnest(picked) p (id) WHERE p.id NOT IN (SELECT unnest(parents)));
+    keyed := nullif(ARRAY(SELECT k.id FROM unnest(keyed) k (id) WHERE k.id NOT IN (SELECT unnest(parents))), '{}');
+    IF parents <> '{}' AND (budget > 0 OR picked = '{}') THEN
+      picked := NULL;
+      passed := '{}';
+      RETURN;
+    END IF;
   END IF;
   IF NOT can_all_start THEN
     -- One iteration for each serial_key among the picked jobs. Nothing needs to be done if only its head was picked.
@@ -909,7 +931,7 @@ BEGIN
       FROM (
         SELECT j.ctid, j.attempts, j.visibility_timeout_s, CASE
           WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
-            OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
+            OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR j.gated OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
           ELSE j.id
         END AS id
         FROM alkstore._job j
@@ -1008,6 +1030,7 @@ BEGIN
   RETURN QUERY TABLE alkstore._doctor_queues;
   RETURN QUERY TABLE alkstore._doctor_claims;
   RETURN QUERY TABLE alkstore._doctor_history;
+  RETURN QUERY TABLE alkstore._doctor_batches;
   RETURN QUERY SELECT * FROM alkstore._doctor_sequences(highest_job_id);
 END $$;
 
@@ -1036,19 +1059,74 @@ CREATE FUNCTION alkstore._end_keyed(queue text, job_id bigint, attempt bigint, m
     AS $$
 DECLARE
   had_slot boolean;
+  had_key boolean;
+  was_tracked boolean;
 BEGIN
   DELETE FROM alkstore._job j
   WHERE j.id = _end_keyed.job_id AND j.queue = _end_keyed.queue AND (attempt IS NULL OR j.attempts = attempt)
     AND (moment IS NULL OR j.claim_expires_at >= moment)
-  RETURNING j.slot INTO had_slot;
+  RETURNING j.slot, coalesce(j.unique_key, j.serial_key) IS NOT NULL, j.tracked INTO had_slot, had_key, was_tracked;
   IF NOT FOUND THEN
     RETURN false;
   END IF;
   IF had_slot THEN
     queue := alkstore._wake(queue);
   END IF;
-  PERFORM alkstore._leave(ARRAY[_end_keyed.job_id]);
+  IF was_tracked THEN
+    PERFORM alkstore._end_tracked(ARRAY[_end_keyed.job_id], CASE WHEN attempt IS NULL THEN 'cancelled' ELSE 'done' END);
+  END IF;
+  IF had_key THEN
+    PERFORM alkstore._leave(ARRAY[_end_keyed.job_id]);
+  END IF;
   RETURN true;
+END $$;
+
+CREATE FUNCTION alkstore._end_tracked(job_ids bigint[], ending text) RETURNS void
+    LANGUAGE plpgsql
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+  parents bigint[];
+  watchers bigint[];
+  queues text[] := '{}'::text[];
+  name text;
+BEGIN
+  IF ending <> 'done' THEN
+    -- These rows stay, so a cancel of the parent must not skip them. This lock makes it wait. Claims skip the parent meanwhile.
+    SELECT coalesce(array_agg(l.id), '{}'), coalesce(array_agg(DISTINCT l.queue), '{}') INTO parents, queues
+    FROM (
+      SELECT p.id, p.queue FROM alkstore._job p
+      WHERE p.id = ANY (ARRAY(
+        SELECT c.parent_id FROM alkstore._child c WHERE c.job_id = ANY (job_ids) AND c.outcome NOT IN ('dead', 'cancelled')))
+      FOR KEY SHARE) l;
+    WITH ended AS (
+      UPDATE alkstore._child c SET outcome = ending
+      WHERE c.job_id = ANY (job_ids) AND c.outcome NOT IN ('dead', 'cancelled') AND array_position(parents, c.parent_id) IS NOT NULL
+      RETURNING c.parent_id, c.watched
+    )
+    SELECT array_agg(e.parent_id) FILTER (WHERE e.watched) INTO watchers FROM ended e;
+  END IF;
+  -- These children were acked, or their parent is gone.
+  WITH ended AS (
+    DELETE FROM alkstore._child c WHERE c.job_id = ANY (job_ids) AND c.outcome NOT IN ('dead', 'cancelled')
+    RETURNING c.parent_id, c.watched
+  )
+  SELECT watchers || array_agg(e.parent_id) FILTER (WHERE e.watched) INTO watchers FROM ended e;
+  IF watchers IS NOT NULL THEN
+    WITH readied AS (
+      UPDATE alkstore._job j SET ready = true, due_at = '-infinity' WHERE j.id = ANY (watchers) AND j.ready IS NULL RETURNING j.queue
+    )
+    SELECT queues || array_agg(DISTINCT r.queue) INTO queues FROM readied r;
+  END IF;
+  FOREACH name IN ARRAY queues LOOP
+    name := alkstore._wake(name);
+  END LOOP;
+  IF ending <> 'dead' THEN
+    PERFORM alkstore._forget_children(job_ids);
+  END IF;
 END $$;
 
 CREATE FUNCTION alkstore._enqueue(queue text, payload json, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint) RETURNS bigint
@@ -1163,6 +1241,20 @@ BEGIN
   RETURN job_id;
 END $$;
 
+CREATE FUNCTION alkstore._forget_children(parent_ids bigint[]) RETURNS void
+    LANGUAGE plpgsql
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET enable_sort TO 'off'
+    SET jit TO 'off'
+    AS $$
+BEGIN
+  DELETE FROM alkstore._child c
+  WHERE c.job_id = ANY (ARRAY(
+    SELECT l.job_id FROM alkstore._child l WHERE l.parent_id = ANY (parent_ids) ORDER BY l.parent_id FOR UPDATE SKIP LOCKED));
+END $$;
+
 CREATE FUNCTION alkstore._grant(role text, kind text) RETURNS void
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1199,6 +1291,35 @@ CREATE FUNCTION alkstore._history_s(queue text) RETURNS bigint
     AS $$
 BEGIN
   RETURN (SELECT s.history_s FROM alkstore._queue_setting s WHERE s.queue = _history_s.queue);
+END $$;
+
+CREATE FUNCTION alkstore._hold_parents(parent_ids bigint[], moment timestamp with time zone) RETURNS bigint[]
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  parent bigint;
+  next_check timestamptz := moment + interval '1 s';
+  held bigint[] := '{}'::bigint[];
+BEGIN
+  FOREACH parent IN ARRAY parent_ids LOOP
+    UPDATE alkstore._child c SET watched = true
+    WHERE c.job_id = (
+      SELECT l.job_id FROM alkstore._child l WHERE l.parent_id = parent AND l.outcome = 'live'
+      ORDER BY -l.job_id
+      LIMIT 1
+      FOR UPDATE SKIP LOCKED);
+    IF FOUND THEN
+      -- With a due_at that has passed, _pick_merged would select the parent again if it was among the due jobs.
+      UPDATE alkstore._job j SET ready = NULL, due_at = 'infinity' WHERE j.id = parent;
+    ELSE
+      -- Any remaining children are ending in open transactions, which will not wake the parent and may still roll back.
+      PERFORM FROM alkstore._child l WHERE l.parent_id = parent AND l.outcome = 'live' ORDER BY -l.job_id LIMIT 1;
+      CONTINUE WHEN NOT FOUND;
+      UPDATE alkstore._job j SET ready = false, due_at = next_check WHERE j.id = parent;
+    END IF;
+    held := held || parent;
+  END LOOP;
+  RETURN held;
 END $$;
 
 CREATE FUNCTION alkstore._in_step(boundary timestamp with time zone, start_at timestamp with time zone, interval_s bigint) RETURNS boolean
@@ -1313,31 +1434,51 @@ CREATE FUNCTION alkstore._limit_key(queue text) RETURNS bigint
 CREATE FUNCTION alkstore._lock_to_end(queue text, job_ids bigint[], attempts bigint[], moment timestamp with time zone, OUT locked bigint[], OUT row_ids tid[], OUT keyed bigint[], OUT has_successor boolean, OUT has_slot boolean) RETURNS record
     LANGUAGE plpgsql
     AS $$
+BEGIN
+  SELECT l.locked, l.row_ids, l.keyed, l.has_successor, l.has_slot INTO locked, row_ids, keyed, has_successor, has_slot
+  FROM alkstore._lock_to_end(queue, job_ids, attempts, moment, true) l;
+END $$;
+
+CREATE FUNCTION alkstore._lock_to_end(queue text, job_ids bigint[], attempts bigint[], moment timestamp with time zone, fails boolean, OUT locked bigint[], OUT row_ids tid[], OUT keyed bigint[], OUT has_successor boolean, OUT has_slot boolean, OUT related bigint[]) RETURNS record
+    LANGUAGE plpgsql
+    AS $$
 DECLARE
   common_attempt bigint := CASE WHEN attempts[1] = ALL (attempts) THEN attempts[1] END;
   first_id bigint := job_ids[1];
   last_id bigint := job_ids[cardinality(job_ids)];
   free bigint[];
+  blocked bigint[];
 BEGIN
   -- ack_batch explains the two scans. FOR UPDATE is the lock of a DELETE, which also conflicts with FOR KEY SHARE (choose.sql).
   IF common_attempt IS NOT NULL AND last_id::numeric - first_id < least(cardinality(job_ids), 1000)
     AND first_id <= ALL (job_ids) AND last_id >= ALL (job_ids)
   THEN
-    SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL), bool_or(l.slot)
-    INTO locked, row_ids, keyed, has_slot
+    SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL), bool_or(l.slot),
+      array_agg(l.id) FILTER (WHERE l.tracked)
+    INTO locked, row_ids, keyed, has_slot, related
     FROM (
-      SELECT j.id, j.ctid, j.serial_key, j.slot FROM alkstore._job j
+      SELECT j.id, j.ctid, j.serial_key, j.slot, j.tracked FROM alkstore._job j
       WHERE j.id BETWEEN first_id AND last_id AND j.queue = _lock_to_end.queue AND j.claim_expires_at >= moment
         AND j.attempts = common_attempt AND (j.id = job_ids[j.id - first_id + 1] OR j.id = ANY (job_ids))
       FOR UPDATE SKIP LOCKED) l;
   ELSE
-    SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL), bool_or(l.slot)
-    INTO locked, row_ids, keyed, has_slot
+    SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL), bool_or(l.slot),
+      array_agg(l.id) FILTER (WHERE l.tracked)
+    INTO locked, row_ids, keyed, has_slot, related
     FROM (
-      SELECT j.id, j.ctid, j.serial_key, j.slot FROM alkstore._job j
+      SELECT j.id, j.ctid, j.serial_key, j.slot, j.tracked FROM alkstore._job j
       WHERE j.id = ANY (job_ids) AND j.queue = _lock_to_end.queue AND j.claim_expires_at >= moment
         AND (j.attempts = common_attempt OR (j.id, j.attempts) IN (SELECT unnest(job_ids), unnest(_lock_to_end.attempts)))
       FOR UPDATE SKIP LOCKED) l;
+  END IF;
+  IF related IS NOT NULL THEN
+    blocked := alkstore._lock_tracked(related, fails);
+    IF blocked <> '{}' THEN
+      SELECT array_agg(l.id), array_agg(l.row_id) INTO locked, row_ids FROM unnest(locked, row_ids) l (id, row_id)
+      WHERE l.id NOT IN (SELECT unnest(blocked));
+      keyed := nullif(ARRAY(SELECT unnest(keyed) EXCEPT SELECT unnest(blocked)), '{}');
+      related := nullif(ARRAY(SELECT unnest(related) EXCEPT SELECT unnest(blocked)), '{}');
+    END IF;
   END IF;
   IF keyed IS NULL THEN
     RETURN;
@@ -1357,7 +1498,24 @@ BEGIN
     SELECT array_agg(l.id), array_agg(l.row_id) INTO locked, row_ids FROM unnest(locked, row_ids) l (id, row_id)
     WHERE l.id NOT IN (SELECT k.job_id FROM alkstore._keyed_job k WHERE k.job_id = ANY (keyed) EXCEPT SELECT unnest(free));
     keyed := nullif(free, '{}');
+    related := nullif(ARRAY(SELECT unnest(related) INTERSECT SELECT unnest(locked)), '{}');
   END IF;
+END $$;
+
+CREATE FUNCTION alkstore._lock_tracked(job_ids bigint[], fails boolean) RETURNS bigint[]
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+  RETURN ARRAY(
+    SELECT c.job_id FROM (SELECT o.job_id, o.outcome FROM alkstore._child o WHERE o.job_id = ANY ((SELECT job_ids)::bigint[]) OFFSET 0) c
+    WHERE c.outcome = 'live' AND (
+      SELECT CASE
+        WHEN NOT (l.watched OR fails) THEN true
+        WHEN (SELECT p.id FROM alkstore._job p WHERE p.id = l.parent_id) IS NULL THEN true
+        WHEN l.watched THEN (SELECT true FROM alkstore._job p WHERE p.id = l.parent_id FOR NO KEY UPDATE SKIP LOCKED)
+        ELSE (SELECT true FROM alkstore._job p WHERE p.id = l.parent_id FOR KEY SHARE SKIP LOCKED)
+      END
+      FROM (SELECT o.parent_id, o.watched FROM alkstore._child o WHERE o.job_id = c.job_id FOR UPDATE SKIP LOCKED) l) IS NULL);
 END $$;
 
 CREATE FUNCTION alkstore._make_way(queue text, catch_up text, job_ids bigint[], moment timestamp with time zone) RETURNS bigint[]
@@ -1409,6 +1567,11 @@ BEGIN
     IF (SELECT j.serial_key IS NOT NULL FROM alkstore._job j WHERE j.id = job_id) THEN
       RAISE EXCEPTION 'invalid_option: a job with a serial_key cannot be delayed'
         USING ERRCODE = 'AK003', HINT = 'It would block the later jobs with the same serial_key.';
+    END IF;
+    PERFORM FROM alkstore._child c WHERE c.parent_id = _move_to.job_id AND c.outcome = 'live' ORDER BY -c.job_id LIMIT 1;
+    IF FOUND THEN
+      RAISE EXCEPTION 'invalid_option: a job that waits for children cannot be delayed'
+        USING ERRCODE = 'AK003', HINT = 'It becomes due when its last child ends.';
     END IF;
   END IF;
   UPDATE alkstore._job j SET
@@ -1527,7 +1690,7 @@ BEGIN
   FROM (
     SELECT j.ctid, j.attempts, j.visibility_timeout_s, CASE
       WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
-        OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
+        OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR j.gated OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
       ELSE j.id
     END AS id
     FROM alkstore._job j
@@ -1570,7 +1733,7 @@ BEGIN
     CROSS JOIN LATERAL (
       SELECT CASE
         WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
-          OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
+          OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR j.gated OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
         ELSE j.id
       END AS id
       FROM alkstore._job j
@@ -2066,9 +2229,10 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
     AS $$
   SELECT array_agg(name)
   FROM (VALUES
-    ('producer', '{enqueue,enqueue_batch,replace_job,outbox_enqueue,publish,publish_batch,notify,payload_limit}'::text[]),
+    ('producer', '{enqueue,enqueue_batch,replace_job,add_children,child_jobs,
+      outbox_enqueue,publish,publish_batch,notify,payload_limit}'::text[]),
     ('worker', '{claim,ack,ack_batch,retry,release,fail,heartbeat,get_job,next_due,wake_channel,mute,sweep_expired,
-      claim_with_capacity,outbox_claim_with_capacity,settle_batch,find_claims,get_history,queue_settings,
+      claim_with_capacity,outbox_claim_with_capacity,settle_batch,find_claims,get_history,queue_settings,child_jobs,
       outbox_claim,outbox_get_job,outbox_sweep_expired,acquire_lock,renew_lock,release_lock,
       subscribe,read_stream,last_offset,save_offset,trim_stream,check_in,check_out,limits,limit_usage,_now}'),
     -- A scheduler reads schedules and locks to sleep until the next run is due or the leader's lock expires. Functions that a
@@ -2077,7 +2241,7 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
       set_schedule,extend_calendar,trigger_schedule,schedule_details,planned_runs}'),
     ('viewer', '{jobs,dead_jobs,queue_stats,schedules,locks,streams,consumers,workers,activity,doctor,_now,_rights,_doctor_jobs,
       _jobs_by_claim,_jobs_by_death,_jobs_by_due,_jobs_by_expiry,_jobs_by_id,_jobs_by_queue_death,_jobs_by_serial_key,
-      _jobs_by_error,_held_queues,limits,limit_usage,schedule_details,planned_runs,job_history,queue_settings}'),
+      _jobs_by_error,_held_queues,limits,limit_usage,schedule_details,planned_runs,job_history,queue_settings,child_jobs}'),
     ('operator', '{cancel,outbox_cancel,revive,discard,pause,resume,set_limit,unsubscribe,set_payload_limit,
       notify_default,set_notify_default,reschedule,set_history,set_dead_notice}'),
     (_rights.kind, '{version}')) r (kind, names), unnest(r.names) name
@@ -2323,23 +2487,32 @@ CREATE FUNCTION alkstore._sweep_expired(queue text, n bigint, OUT expired bigint
 DECLARE
   moment timestamptz := alkstore._now();
   ids bigint[];
+  related bigint[];
 BEGIN
   n := alkstore._check_option('n', n, 1);
-  ids := ARRAY(
-    SELECT j.id FROM alkstore._job j
+  SELECT coalesce(array_agg(l.id), '{}'), array_agg(l.id) FILTER (WHERE l.tracked) INTO ids, related
+  FROM (
+    SELECT j.id, j.tracked FROM alkstore._job j
     WHERE j.queue = _sweep_expired.queue AND j.expires_at < moment
     ORDER BY j.expires_at
     LIMIT n
-    FOR UPDATE SKIP LOCKED);
+    FOR UPDATE SKIP LOCKED) l;
+  IF related IS NOT NULL THEN
+    related := alkstore._lock_tracked(related, true);
+    ids := ARRAY(SELECT i.id FROM unnest(ids) i (id) WHERE i.id NOT IN (SELECT unnest(related)));
+  END IF;
   expired := alkstore._bury(ids, 'expired', moment);
-  DELETE FROM alkstore._dead_job d
-  WHERE d.id = ANY (ARRAY(
+  ids := ARRAY(
     SELECT p.id FROM alkstore._dead_job p
     WHERE p.queue = _sweep_expired.queue AND p.prune_at < moment
     ORDER BY p.prune_at
     LIMIT n
-    FOR UPDATE SKIP LOCKED));
-  GET DIAGNOSTICS pruned = ROW_COUNT;
+    FOR UPDATE SKIP LOCKED);
+  pruned := cardinality(ids)::bigint;
+  IF pruned > 0 THEN
+    DELETE FROM alkstore._dead_job d WHERE d.id = ANY (ids);
+    PERFORM alkstore._forget_children(ids);
+  END IF;
   WITH forgotten AS (
     DELETE FROM alkstore._attempt a
     WHERE a.ctid = ANY (ARRAY(
@@ -2409,7 +2582,8 @@ DECLARE
 BEGIN
   queue := alkstore._check_name('queue', queue);
   IF alkstore._has_settings() THEN
-    keep_s := alkstore._history_s(queue);
+    -- This repeats _history_s, because the call would make the acks of all other queues slower.
+    SELECT s.history_s INTO keep_s FROM alkstore._queue_setting s WHERE s.queue = ack.queue;
     IF keep_s IS NOT NULL THEN
       recorded := ARRAY(
         SELECT j.id FROM alkstore._job j
@@ -2424,7 +2598,7 @@ BEGIN
   -- A unique_key needs no cleanup here, because the first claim removed it from _keyed_job.
   DELETE FROM alkstore._job j
   WHERE j.id = ack.job_id AND j.queue = ack.queue AND j.attempts = ack.attempt AND j.claim_expires_at >= moment
-    AND j.serial_key IS NULL AND j.slot IS NULL;
+    AND j.serial_key IS NULL AND j.slot IS NULL AND j.tracked IS NULL;
   IF FOUND THEN
     RETURN FOUND;
   END IF;
@@ -2460,6 +2634,7 @@ DECLARE
   accepted bigint;
   ended bigint[];
   had_slot boolean;
+  related bigint[];
   keep_s bigint;
   recorded bigint[];
 BEGIN
@@ -2499,12 +2674,12 @@ BEGIN
     -- usually at its expected position. Otherwise the list is searched, and the limit of 1000 IDs bounds that quadratic cost.
     DELETE FROM alkstore._job j
     WHERE j.id BETWEEN first_id AND last_id AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
-      AND j.serial_key IS NULL AND j.slot IS NULL AND j.attempts = common_attempt
+      AND j.serial_key IS NULL AND j.slot IS NULL AND j.tracked IS NULL AND j.attempts = common_attempt
       AND (j.id = job_ids[j.id - first_id + 1] OR j.id = ANY (job_ids));
   ELSE
     DELETE FROM alkstore._job j
     WHERE j.id = ANY (ack_batch.job_ids) AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
-      AND j.serial_key IS NULL AND j.slot IS NULL
+      AND j.serial_key IS NULL AND j.slot IS NULL AND j.tracked IS NULL
       AND (
         j.attempts = common_attempt
         OR (j.id, j.attempts) IN (SELECT unnest(ack_batch.job_ids), unnest(ack_batch.attempts))
@@ -2513,23 +2688,26 @@ BEGIN
           WHERE g.attempt IS NULL));
   END IF;
   GET DIAGNOSTICS accepted = ROW_COUNT;
-  -- The remaining IDs are invalid claims, or jobs that have a serial_key or a slot.
+  -- The remaining IDs are invalid claims, or jobs that have a serial_key or a slot, or belong to a batch.
   IF accepted < cardinality(ack_batch.job_ids) THEN
     WITH deleted AS (
       DELETE FROM alkstore._job j
       WHERE j.id = ANY (ack_batch.job_ids) AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
-        AND (j.serial_key IS NOT NULL OR j.slot IS NOT NULL)
+        AND (j.serial_key IS NOT NULL OR j.slot IS NOT NULL OR j.tracked)
         AND (
           j.attempts = common_attempt
           OR (j.id, j.attempts) IN (SELECT unnest(ack_batch.job_ids), unnest(ack_batch.attempts))
           OR j.id IN (
             SELECT g.id FROM unnest(ack_batch.job_ids, ack_batch.attempts) g (id, attempt)
             WHERE g.attempt IS NULL))
-      RETURNING j.id, j.slot
+      RETURNING j.id, j.slot, j.tracked
     )
-    SELECT array_agg(d.id), bool_or(d.slot) INTO ended, had_slot FROM deleted d;
+    SELECT array_agg(d.id), bool_or(d.slot), array_agg(d.id) FILTER (WHERE d.tracked) INTO ended, had_slot, related FROM deleted d;
     IF had_slot THEN
       queue := alkstore._wake(queue);
+    END IF;
+    IF related IS NOT NULL THEN
+      PERFORM alkstore._end_tracked(related, 'done');
     END IF;
     IF ended IS NOT NULL THEN
       PERFORM alkstore._leave(ended);
@@ -2570,6 +2748,91 @@ Errors: AK001 invalid_name, AK003 invalid_option.
 
 Example:
   SELECT alkstore.acquire_lock(''nightly'', ''host-1'', 60);';
+
+CREATE FUNCTION alkstore.add_children(queue text, job_id bigint, child_queue text, child_ids bigint[]) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+  parent record;
+  ids bigint[];
+  live bigint[];
+  adopted bigint[];
+  wrong bigint;
+  watched_id bigint;
+BEGIN
+  queue := alkstore._check_public_name('queue', queue);
+  child_queue := alkstore._check_public_name('child_queue', child_queue);
+  ids := ARRAY(SELECT DISTINCT c.id FROM unnest(child_ids) c (id) ORDER BY c.id);
+  IF child_ids IS NULL OR array_position(ids, NULL) IS NOT NULL THEN
+    RAISE EXCEPTION 'invalid_option: a child ID is NULL'
+      USING ERRCODE = 'AK003', HINT = 'An enqueue returns NULL if its unique_key has prevented a duplicate.';
+  END IF;
+  -- The first call parks the parent itself, which spares claims the first check.
+  IF ids <> '{}' THEN
+    UPDATE alkstore._job j SET gated = true, tracked = true, ready = NULL, due_at = 'infinity'
+    WHERE j.id = add_children.job_id AND j.queue = add_children.queue AND j.attempts = 0 AND j.gated IS NULL;
+    watched_id := CASE WHEN FOUND THEN ids[cardinality(ids)] END;
+  END IF;
+  SELECT j.run_at, j.serial_key, j.expires_at INTO parent FROM alkstore._job j
+  WHERE j.id = add_children.job_id AND j.queue = add_children.queue AND j.attempts = 0
+  FOR KEY SHARE;
+  IF NOT FOUND THEN
+    RETURN false;
+  ELSIF parent.serial_key IS NOT NULL OR parent.expires_at IS NOT NULL OR parent.run_at > alkstore._now() THEN
+    RAISE EXCEPTION 'invalid_option: a parent cannot have a serial_key, an expiry or a delay'
+      USING ERRCODE = 'AK003', HINT = 'Give these options to a child, or to a job that the parent enqueues.';
+  ELSIF ids[1] <= job_id THEN
+    RAISE EXCEPTION 'invalid_option: a child must have a higher ID than its parent'
+      USING ERRCODE = 'AK003', HINT = format('Enqueue the parent first. The child is job %s.', ids[1]);
+  END IF;
+
+  live := ARRAY(SELECT j.id FROM alkstore._job j WHERE j.id = ANY (ids) AND j.queue = child_queue FOR NO KEY UPDATE);
+  IF cardinality(live) < cardinality(ids) THEN
+    wrong := (SELECT unnest(ids) EXCEPT SELECT unnest(live) ORDER BY 1 LIMIT 1);
+    RAISE EXCEPTION 'invalid_option: a child must be a pending or processing job of child_queue'
+      USING ERRCODE = 'AK003', HINT = format('Job %s is not. Enqueue the children and add them in one transaction.', wrong);
+  END IF;
+  UPDATE alkstore._job j SET tracked = true WHERE j.id = ANY (ids) AND j.tracked IS NULL;
+  adopted := ARRAY(SELECT c.job_id FROM alkstore._child c WHERE c.job_id = ANY (ids) AND c.parent_id <> add_children.job_id);
+  IF adopted <> '{}' THEN
+    wrong := (
+      SELECT min(c.job_id) FROM alkstore._child c
+      WHERE c.job_id = ANY (adopted) AND coalesce(
+        (SELECT p.id FROM alkstore._job p WHERE p.id = c.parent_id), (SELECT d.id FROM alkstore._dead_job d WHERE d.id = c.parent_id)) IS NOT NULL);
+    IF wrong IS NOT NULL THEN
+      RAISE EXCEPTION 'invalid_option: a child already has another parent'
+        USING ERRCODE = 'AK003', HINT = format('The child is job %s.', wrong);
+    END IF;
+    DELETE FROM alkstore._child c WHERE c.job_id = ANY (adopted);  -- see _forget_children
+  END IF;
+  INSERT INTO alkstore._child AS c (job_id, parent_id, watched, queue, outcome)
+  SELECT i.id, add_children.job_id, i.id IS NOT DISTINCT FROM watched_id, child_queue, 'live' FROM unnest(ids) i (id)
+  ON CONFLICT ON CONSTRAINT _child_pkey DO UPDATE SET outcome = 'live', watched = excluded.watched WHERE c.outcome <> 'live';
+  IF watched_id IS NULL THEN
+    queue := alkstore._wake(queue);  -- claims skip the parent until this transaction ends
+  END IF;
+  RETURN true;
+END $$;
+
+COMMENT ON FUNCTION alkstore.add_children(queue text, job_id bigint, child_queue text, child_ids bigint[]) IS 'Makes the job `job_id` of `queue`, the parent, wait until each of its children has been acked, cancelled or moved to the
+dead-letter queue. The parent then runs even if children failed, and can read which did from `child_jobs`. Enqueue the
+parent first, and create the batch in one transaction. A running child can add more children before its own ack.
+
+- `child_queue`, `child_ids`: the children. They must be pending or processing, have higher IDs than the parent, and
+  have no other parent.
+
+Returns true if the children were added, and false if the parent is missing or dead, or was ever claimed. In that case
+nothing changes. A parent cannot have a `serial_key`, an expiry or a future `run_at`.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.add_children(''emails'', 1, ''parts'', ARRAY(SELECT alkstore.enqueue_batch(''parts'', ''[1, 2]'')));';
 
 CREATE FUNCTION alkstore.cancel(queue text, job_id bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2742,7 +3005,11 @@ BEGIN
   DELETE FROM alkstore._dead_job d
   WHERE d.id = (
     SELECT l.id FROM alkstore._dead_job l WHERE l.id = discard.job_id AND l.queue = discard.queue FOR UPDATE SKIP LOCKED);
-  RETURN FOUND;
+  IF NOT FOUND THEN
+    RETURN false;
+  END IF;
+  PERFORM alkstore._forget_children(ARRAY[job_id]);
+  RETURN true;
 END $$;
 
 COMMENT ON FUNCTION alkstore.discard(queue text, job_id bigint) IS 'Deletes the dead job `job_id` of `queue`.
@@ -3151,6 +3418,15 @@ COMMENT ON FUNCTION alkstore.get_history(queue text, job_id bigint) IS 'Returns 
 Example:
   SELECT attempt, outcome, error FROM alkstore.get_history(''emails'', 1);';
 
+CREATE TABLE alkstore._child (
+    job_id bigint NOT NULL,
+    parent_id bigint NOT NULL,
+    watched boolean NOT NULL,
+    queue text NOT NULL COLLATE pg_catalog."C",
+    outcome text NOT NULL COLLATE pg_catalog."C"
+)
+WITH (autovacuum_vacuum_scale_factor='0.01');
+
 CREATE TABLE alkstore._dead_job (
     id bigint NOT NULL,
     queue text NOT NULL COLLATE pg_catalog."C",
@@ -3233,7 +3509,19 @@ CREATE VIEW alkstore.jobs AS
     NULL::timestamp with time zone AS died_at,
     released,
         CASE
-            WHEN ((ready IS NULL) AND (serial_key IS NOT NULL)) THEN 'waiting'::text
+            WHEN ((ready IS NULL) AND ((serial_key IS NOT NULL) OR gated)) THEN 'waiting'::text
+            WHEN (gated AND (attempts = 0) AND (run_at <= clock.now)) THEN
+            CASE
+                WHEN (EXISTS ( SELECT 1
+                   FROM generate_series((1)::bigint, attempts) generate_series(generate_series)
+                UNION ALL
+                ( SELECT 1
+                   FROM alkstore._child c
+                  WHERE ((parent_id = id) AND (outcome = 'live'::text))
+                  ORDER BY (- job_id)
+                 LIMIT 1))) THEN 'waiting'::text
+                ELSE 'ready'::text
+            END
             WHEN ((expires_at < clock.now) OR (ready IS NULL)) THEN 'expired'::text
             WHEN ((claim_expires_at IS NULL) AND (due_at <= clock.now)) THEN 'ready'::text
             WHEN (claim_expires_at IS NULL) THEN 'delayed'::text
@@ -3274,8 +3562,8 @@ COMMENT ON VIEW alkstore.jobs IS 'Lists every pending, processing and dead job. 
 
 - `job_id`, `queue`, `payload`: the job''s ID, queue name and JSON.
 - `state`: `pending`, `processing` or `dead`. A job whose lease has expired stays `processing` until the next claim.
-- `condition`: the state at the current time. One of `ready`, `delayed`, `waiting` (behind another job with its
-  `serial_key`), `processing`, `lapsed` (the lease expired, so the job can be claimed), `expired` (past `expires_at`
+- `condition`: the state at the current time. One of `ready`, `delayed`, `waiting` (for its children, or behind
+  another job with its `serial_key`), `processing`, `lapsed` (the lease expired, so the job can be claimed), `expired` (past `expires_at`
   and not yet swept) or `dead`.
 - `priority`, `max_attempts`, `visibility_timeout_s`, `backoff_base_s`, `dead_letter_retention_s`, `unique_key`,
   `serial_key`: the job''s options; see `enqueue`.
@@ -3321,8 +3609,8 @@ CREATE FUNCTION alkstore.grant_producer(role text) RETURNS void
     AS $$ SELECT alkstore._revoke_defaults(grant_producer.role); SELECT alkstore._grant(grant_producer.role, 'producer') $$;
 
 COMMENT ON FUNCTION alkstore.grant_producer(role text) IS 'Allows `role` to enqueue jobs and to publish events and messages. It grants `enqueue`, `enqueue_batch`,
-`replace_job`, `outbox_enqueue`, `publish`, `publish_batch`, `notify`, `payload_limit` and `version`. Only the owner
-of the schema can call this function.
+`replace_job`, `add_children`, `outbox_enqueue`, `publish`, `publish_batch`, `notify`, `payload_limit`, `version` and
+the view `child_jobs`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_producer(''example_app'');';
@@ -3360,8 +3648,8 @@ COMMENT ON FUNCTION alkstore.grant_worker(role text) IS 'Allows `role` to proces
 `find_claims`, `heartbeat`, `ack`, `ack_batch`, `retry`, `release`, `fail`, `settle_batch`, `get_job`, `get_history`,
 `next_due`, `wake_channel`, `mute`, `sweep_expired`, `outbox_claim`, `outbox_claim_with_capacity`, `outbox_get_job`,
 `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`, `last_offset`,
-`save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits`, `limit_usage` and
-`queue_settings`. Only the owner of the schema can call this function.
+`save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits`, `limit_usage`,
+`queue_settings` and `child_jobs`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_worker(''example_app'');';
@@ -3997,7 +4285,8 @@ COMMENT ON FUNCTION alkstore.reschedule(queue text, job_id bigint, delay_s bigin
 
 - `delay_s`: seconds from now until the job is due. 0 means now, also during the backoff of a retry. Takes precedence
   over `run_at`.
-- `run_at`: the timestamp at which the job is due. A job with a `serial_key` cannot be moved into the future.
+- `run_at`: the timestamp at which the job is due. It cannot be in the future if the job has a `serial_key` or waits
+  for children.
 - `priority`: the new priority.
 
 Returns true if the job is pending, and false if it is missing, processing, expired or dead. In that case nothing
@@ -4102,10 +4391,12 @@ BEGIN
   -- Attempt numbers must not be reused, so `attempts` is kept. Setting `released` to the same value restores all max_attempts.
   INSERT INTO alkstore._job (
     id, queue, payload, priority, attempts, released, max_attempts, visibility_timeout_s, backoff_base_s,
-    dead_letter_retention_s, created_at, run_at, retry_error, ready, due_at, serial_key)
+    dead_letter_retention_s, created_at, run_at, retry_error, ready, due_at, serial_key, tracked)
   SELECT
     r.id, r.queue, r.payload, r.priority, r.attempts, r.attempts, r.max_attempts, r.visibility_timeout_s,
-    r.backoff_base_s, r.dead_letter_retention_s, r.created_at, moment, r.last_error, true, '-infinity', r.serial_key
+    r.backoff_base_s, r.dead_letter_retention_s, r.created_at, moment, r.last_error, true, '-infinity', r.serial_key,
+    -- The ack of a parent must delete the rows of its children (children.sql).
+    (SELECT true FROM alkstore._child c WHERE c.parent_id = r.id ORDER BY c.outcome, -c.job_id LIMIT 1)
   FROM risen r
   RETURNING _job.serial_key INTO key;
   IF NOT FOUND THEN
@@ -4553,7 +4844,7 @@ BEGIN
       FROM unnest(job_ids, attempts, outcomes, errors, delays_s) WITH ORDINALITY u (job_id, attempt, outcome, error, delay_s, position)) i;
   END IF;
   IF cardinality(ack_ids) > 0 THEN
-    ending := alkstore._lock_to_end(queue, ack_ids, ack_attempts, moment);
+    ending := alkstore._lock_to_end(queue, ack_ids, ack_attempts, moment, false);
     IF coalesce(cardinality(ending.locked), 0) < cardinality(ack_ids) THEN
       -- The loop below finds out why an ack got no lock, and rejects one that is repeated.
       others := others || ARRAY(
@@ -4570,6 +4861,9 @@ BEGIN
       END IF;
     END IF;
     DELETE FROM alkstore._job j WHERE j.ctid = ANY (ending.row_ids);
+    IF ending.related IS NOT NULL THEN
+      PERFORM alkstore._end_tracked(ending.related, 'done');
+    END IF;
     IF ending.has_successor THEN
       PERFORM alkstore._leave(ending.keyed);
     ELSIF ending.keyed IS NOT NULL THEN  -- _leave would only look for the successors again
@@ -4606,7 +4900,7 @@ BEGIN
         WHERE j.id = item.job_id AND j.queue = settle_batch.queue AND j.attempts = item.attempt AND j.claim_expires_at >= valid_at;
         results[item.position] := CASE WHEN FOUND THEN 'locked' ELSE 'rejected' END;
       ELSIF (CASE WHEN item.outcome IN ('ack', 'fail') OR item.outcome = 'retry' AND job.used >= job.max_attempts
-        THEN (alkstore._lock_to_end(queue, ARRAY[item.job_id], ARRAY[item.attempt], moment)).locked IS NULL END)
+        THEN (alkstore._lock_to_end(queue, ARRAY[item.job_id], ARRAY[item.attempt], moment, item.outcome <> 'ack')).locked IS NULL END)
       THEN
         results[item.position] := 'locked';
       ELSIF NOT (CASE item.outcome
@@ -4884,6 +5178,36 @@ CREATE TABLE alkstore._consumer (
 )
 WITH (fillfactor='50', autovacuum_vacuum_scale_factor='0.01');
 
+CREATE VIEW alkstore._doctor_batches AS
+ SELECT 'notice'::text AS severity,
+    'long batch'::text AS finding,
+    queue AS subject,
+    created_at AS since,
+    format(
+        CASE children
+            WHEN 1 THEN 'waiting: job %1$s waits for job %3$s, which is %4$s'::text
+            ELSE 'waiting: job %1$s waits for %2$s children, including job %3$s, which is %4$s'::text
+        END, id, children, child_id, ( SELECT condition
+           FROM alkstore.jobs j
+          WHERE (job_id = child_id)
+         LIMIT 1)) AS detail,
+    (('SELECT j.* FROM %1$child_jobs c JOIN %1$jobs j USING (job_id) WHERE parent_id = '::text || id) || ' AND outcome IS NULL LIMIT 100;'::text) AS remedy
+   FROM ( SELECT DISTINCT ON (queue) queue,
+            id,
+            created_at,
+            children,
+            child_id
+           FROM (( SELECT parent_id,
+                    count(*) AS children,
+                    min(job_id) AS child_id
+                   FROM alkstore._child l
+                  WHERE (outcome = 'live'::text)
+                  GROUP BY parent_id) c
+             JOIN alkstore._job p ON ((id = parent_id))),
+            ( SELECT alkstore._now() AS now) clock
+          WHERE (created_at < (clock.now - '01:00:00'::interval))
+          ORDER BY queue, id) w;
+
 CREATE VIEW alkstore._doctor_claims AS
  WITH clock AS (
          SELECT alkstore._now() AS now
@@ -4970,7 +5294,7 @@ CREATE VIEW alkstore._doctor_history AS
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_attempt","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","settled_job","stream_event"], "view" : ["_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","activity","consumers","dead_jobs","doctor","job_history","jobs","limit_usage","limits","locks","planned_runs","queue_settings","queue_stats","schedule_details","schedules","streams","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_calendar","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_enqueue","_enqueue_keyed","_fire","_fire_keyed","_grant","_has_settings","_history_s","_in_step","_interval_s","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_to_end","_make_way","_mark_key","_mark_scope","_move_to","_next_planned","_notify","_notify_if_always","_now","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_place_batch","_plan","_prepare_publishing","_promote","_prune_locks","_prune_receipts","_publish","_put_aside","_record_admitted","_record_attempts","_refuse_name","_rejoin","_release","_release_lock","_request_lock_pruning","_retry","_revoke_defaults","_rights","_rows_read","_save_schedule","_send_notices","_set_mark","_settled_offset","_shorten_walk","_stop_row","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_wait_for_turn","_wake","_wake_key","_write_receipt","ack","ack_batch","acquire_lock","cancel","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","extend_calendar","fail","find_claims","fire_schedules","get_history","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_schedule","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_attempt","_child","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","settled_job","stream_event"], "view" : ["_doctor_batches","_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","activity","child_jobs","consumers","dead_jobs","doctor","job_history","jobs","limit_usage","limits","locks","planned_runs","queue_settings","queue_stats","schedule_details","schedules","streams","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_calendar","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_end_tracked","_enqueue","_enqueue_keyed","_fire","_fire_keyed","_forget_children","_grant","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_to_end","_lock_to_end","_lock_tracked","_make_way","_mark_key","_mark_scope","_move_to","_next_planned","_notify","_notify_if_always","_now","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_place_batch","_plan","_prepare_publishing","_promote","_prune_locks","_prune_receipts","_publish","_put_aside","_record_admitted","_record_attempts","_refuse_name","_rejoin","_release","_release_lock","_request_lock_pruning","_retry","_revoke_defaults","_rights","_rows_read","_save_schedule","_send_notices","_set_mark","_settled_offset","_shorten_walk","_stop_row","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_wait_for_turn","_wake","_wake_key","_write_receipt","ack","ack_batch","acquire_lock","add_children","cancel","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","extend_calendar","fail","find_claims","fire_schedules","get_history","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_schedule","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -6219,6 +6543,23 @@ CREATE TABLE alkstore._setting (
     value bigint NOT NULL
 );
 
+CREATE VIEW alkstore.child_jobs AS
+ SELECT parent_id,
+    job_id,
+    queue,
+    NULLIF(outcome, 'live'::text) AS outcome
+   FROM alkstore._child c;
+
+COMMENT ON VIEW alkstore.child_jobs IS 'Lists the children that have not been acked; see `add_children`. If a running parent has no rows, all of its children
+succeeded. The rows are deleted with the parent.
+
+- `parent_id`: the parent''s job ID.
+- `job_id`, `queue`: the child.
+- `outcome`: NULL while the parent waits for the child, and then `dead` or `cancelled`.
+
+Example:
+  SELECT job_id, outcome FROM alkstore.child_jobs WHERE parent_id = 1;';
+
 CREATE VIEW alkstore.doctor AS
  SELECT severity,
     finding,
@@ -6407,6 +6748,9 @@ ALTER TABLE ONLY alkstore._activity
 ALTER TABLE ONLY alkstore._attempt
     ADD CONSTRAINT _attempt_pkey PRIMARY KEY (job_id, attempt);
 
+ALTER TABLE ONLY alkstore._child
+    ADD CONSTRAINT _child_pkey PRIMARY KEY (job_id);
+
 ALTER TABLE ONLY alkstore._consumer
     ADD CONSTRAINT _consumer_pkey PRIMARY KEY (stream, name);
 
@@ -6455,6 +6799,8 @@ ALTER TABLE ONLY alkstore._setting
 CREATE INDEX _attempt_done ON alkstore._attempt USING btree (queue, ended_at, job_id) WHERE (outcome = 'done'::text);
 
 CREATE INDEX _attempt_prune ON alkstore._attempt USING btree (queue, prune_at);
+
+CREATE INDEX _child_parent ON alkstore._child USING btree (parent_id, outcome, ((- job_id)));
 
 CREATE INDEX _dead_job_died ON alkstore._dead_job USING btree (died_at, id) WHERE (attempts >= 0);
 
@@ -6562,6 +6908,8 @@ REVOKE ALL ON FUNCTION alkstore._doctor_sequences(highest_job_id bigint) FROM PU
 
 REVOKE ALL ON FUNCTION alkstore._end_keyed(queue text, job_id bigint, attempt bigint, moment timestamp with time zone) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._end_tracked(job_ids bigint[], ending text) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._enqueue(queue text, payload json, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._enqueue_keyed(queue text, payload json, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint, unique_key text, serial_key text) FROM PUBLIC;
@@ -6570,11 +6918,15 @@ REVOKE ALL ON FUNCTION alkstore._fire(due alkstore._schedule, detail alkstore._s
 
 REVOKE ALL ON FUNCTION alkstore._fire_keyed(due alkstore._schedule, boundary timestamp with time zone, detail alkstore._schedule_detail) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._forget_children(parent_ids bigint[]) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._grant(role text, kind text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._has_settings() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._history_s(queue text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._hold_parents(parent_ids bigint[], moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._in_step(boundary timestamp with time zone, start_at timestamp with time zone, interval_s bigint) FROM PUBLIC;
 
@@ -6589,6 +6941,10 @@ REVOKE ALL ON FUNCTION alkstore._leave(job_ids bigint[]) FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore._limit_key(queue text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._lock_to_end(queue text, job_ids bigint[], attempts bigint[], moment timestamp with time zone, OUT locked bigint[], OUT row_ids tid[], OUT keyed bigint[], OUT has_successor boolean, OUT has_slot boolean) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._lock_to_end(queue text, job_ids bigint[], attempts bigint[], moment timestamp with time zone, fails boolean, OUT locked bigint[], OUT row_ids tid[], OUT keyed bigint[], OUT has_successor boolean, OUT has_slot boolean, OUT related bigint[]) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._lock_tracked(job_ids bigint[], fails boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._make_way(queue text, catch_up text, job_ids bigint[], moment timestamp with time zone) FROM PUBLIC;
 
@@ -6693,6 +7049,8 @@ REVOKE ALL ON FUNCTION alkstore.ack(queue text, job_id bigint, attempt bigint) F
 REVOKE ALL ON FUNCTION alkstore.ack_batch(queue text, job_ids bigint[], attempts bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.acquire_lock(name text, owner text, ttl_s bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.add_children(queue text, job_id bigint, child_queue text, child_ids bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.cancel(queue text, job_id bigint) FROM PUBLIC;
 

@@ -14,6 +14,7 @@ BEGIN
   SELECT CASE NEW.what
     WHEN 'queue' THEN RAISE(ABORT, 'AK001 invalid_name: queue must be text of 1 to 255 bytes without NUL')
     WHEN 'notice_queue' THEN RAISE(ABORT, 'AK001 invalid_name: notice_queue must be text of 1 to 255 bytes without NUL')
+    WHEN 'child_queue' THEN RAISE(ABORT, 'AK001 invalid_name: child_queue must be text of 1 to 255 bytes without NUL')
     WHEN 'worker_id' THEN RAISE(ABORT, 'AK001 invalid_name: worker_id must be text of 1 to 255 bytes without NUL')
     WHEN 'instance' THEN RAISE(ABORT, 'AK001 invalid_name: instance must be text of 1 to 255 bytes without NUL')
     WHEN 'name' THEN RAISE(ABORT, 'AK001 invalid_name: name must be text of 1 to 255 bytes without NUL')
@@ -32,6 +33,7 @@ BEGIN
   SELECT CASE NEW.what
     WHEN 'queue' THEN RAISE(ABORT, 'AK001 invalid_name: queue must not start with the reserved prefix __alkstore_')
     WHEN 'notice_queue' THEN RAISE(ABORT, 'AK001 invalid_name: notice_queue must not start with the reserved prefix __alkstore_')
+    WHEN 'child_queue' THEN RAISE(ABORT, 'AK001 invalid_name: child_queue must not start with the reserved prefix __alkstore_')
     WHEN 'name' THEN RAISE(ABORT, 'AK001 invalid_name: name must not start with the reserved prefix __alkstore_')
     WHEN 'outbox' THEN RAISE(ABORT, 'AK001 invalid_name: outbox must not start with the reserved prefix __alkstore_')
   END
@@ -150,6 +152,8 @@ END;
 CREATE VIEW __alkstore_check_target(queue, outbox) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_check_target_call INSTEAD OF INSERT ON __alkstore_check_target
+WHEN NEW.outbox IS NOT NULL OR typeof(NEW.queue) <> 'text' OR length(CAST(NEW.queue AS BLOB)) NOT BETWEEN 1 AND 255
+  OR instr(CAST(NEW.queue AS BLOB), x'00') > 0 OR substr(NEW.queue, 1, 11) = '__alkstore_'
 BEGIN
   SELECT RAISE(ABORT, 'AK003 invalid_option: give either queue or outbox, not both')
   WHERE NEW.queue IS NOT NULL AND NEW.outbox IS NOT NULL;
@@ -364,6 +368,71 @@ END;
 CREATE VIEW alkstore_job_history AS
 SELECT job_id, queue, attempt, outcome, error, worker_id, run_at, claimed_at, ended_at, payload FROM __alkstore_attempt;
 
+CREATE TABLE __alkstore_child (
+  id        INTEGER PRIMARY KEY,
+  parent_id INTEGER NOT NULL,
+  queue     TEXT NOT NULL,
+  outcome   TEXT -- NULL, dead or cancelled
+);
+
+CREATE INDEX __alkstore_child_parent ON __alkstore_child (parent_id, outcome);
+
+CREATE VIEW alkstore_add_children(queue, job_id, child_queue, child_id) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_add_children_call INSTEAD OF INSERT ON alkstore_add_children
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('queue', NEW.queue), ('child_queue', NEW.child_queue);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: a child ID is NULL') WHERE NEW.child_id IS NULL;
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.job_id AND queue = NEW.queue AND attempts = 0);
+  SELECT CASE
+    WHEN p.expires_at IS NOT NULL OR p.run_at > (SELECT now FROM __alkstore_clock)
+      OR (SELECT serial_key FROM __alkstore_key WHERE id = p.id) IS NOT NULL THEN
+      RAISE(ABORT, 'AK003 invalid_option: a parent cannot have a serial_key, an expiry or a delay')
+    WHEN p.id >= NEW.child_id THEN RAISE(ABORT, 'AK003 invalid_option: a child must have a higher ID than its parent')
+    WHEN NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.child_id AND queue = NEW.child_queue) THEN
+      RAISE(ABORT, 'AK003 invalid_option: a child must be a pending or processing job of child_queue')
+    WHEN (SELECT parent_id FROM __alkstore_child WHERE id = NEW.child_id) <> p.id THEN
+      RAISE(ABORT, 'AK003 invalid_option: a child already has another parent')
+  END
+  FROM __alkstore_job_2 p WHERE p.id = NEW.job_id;
+
+  INSERT INTO __alkstore_child(id, parent_id, queue) VALUES (NEW.child_id, NEW.job_id, NEW.child_queue)
+  ON CONFLICT (id) DO UPDATE SET outcome = NULL WHERE outcome IS NOT NULL;
+  INSERT INTO __alkstore_key(id, queue) VALUES (NEW.job_id, NEW.queue), (NEW.child_id, NEW.child_queue) ON CONFLICT (id) DO NOTHING;
+  UPDATE __alkstore_job_2 SET ready = 2, due_at = 0 WHERE id = NEW.job_id AND ready <> 2;
+END;
+
+CREATE VIEW __alkstore_end_child(id, outcome) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_end_child_call INSTEAD OF INSERT ON __alkstore_end_child
+WHEN EXISTS (SELECT 1 FROM __alkstore_child WHERE id = NEW.id AND +outcome IS NULL)
+BEGIN
+  UPDATE __alkstore_job_2 SET ready = 1
+  WHERE id = (
+    SELECT c.parent_id FROM __alkstore_child c
+    WHERE c.id = NEW.id AND NOT EXISTS (
+      SELECT 1 FROM __alkstore_child o INDEXED BY __alkstore_child_parent
+      WHERE o.parent_id = c.parent_id AND o.outcome IS NULL AND o.id <> c.id));
+  DELETE FROM __alkstore_child WHERE id = NEW.id AND NEW.outcome IS NULL;
+  UPDATE __alkstore_child SET outcome = NEW.outcome WHERE id = NEW.id;
+END;
+
+CREATE TRIGGER __alkstore_key_related AFTER DELETE ON __alkstore_key
+WHEN EXISTS (SELECT 1 FROM __alkstore_child)
+BEGIN
+  INSERT INTO __alkstore_end_child(id) VALUES (OLD.id);
+  INSERT INTO __alkstore_forget_child(id) SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = OLD.id;
+END;
+
+CREATE VIEW __alkstore_forget_child(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_forget_child_call INSTEAD OF INSERT ON __alkstore_forget_child
+BEGIN
+  DELETE FROM __alkstore_child WHERE id = NEW.id;
+END;
+
+CREATE VIEW alkstore_child_jobs AS SELECT parent_id, id AS job_id, queue, outcome FROM __alkstore_child;
+
 CREATE VIEW __alkstore_bury(id, last_error, died_at, error) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_bury_call INSTEAD OF INSERT ON __alkstore_bury
@@ -381,6 +450,7 @@ BEGIN
     NEW.died_at + j.dead_letter_retention_s
   FROM __alkstore_job_2 j
   WHERE j.id = NEW.id;
+  INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'dead');
   UPDATE __alkstore_key SET queue = NULL WHERE id = NEW.id;
   DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
   INSERT INTO __alkstore_send_notice(id) VALUES (NEW.id);
@@ -955,10 +1025,9 @@ CREATE VIEW alkstore_ack(queue, job_id, attempt) AS SELECT NULL, NULL, NULL WHER
 
 CREATE TRIGGER __alkstore_ack_call INSTEAD OF INSERT ON alkstore_ack
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_before_ack(queue, job_id, attempt) VALUES (NEW.queue, NEW.job_id, NEW.attempt);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
-  INSERT INTO __alkstore_record_attempt(id, outcome) VALUES (NEW.job_id, 'done');
   DELETE FROM __alkstore_key WHERE id = NEW.job_id;
   DELETE FROM __alkstore_job_2 WHERE id = NEW.job_id;
   DELETE FROM __alkstore_payload WHERE id = NEW.job_id;
@@ -968,14 +1037,25 @@ CREATE VIEW alkstore_ack_batch(queue, job_id, attempt) AS SELECT NULL, NULL, NUL
 
 CREATE TRIGGER __alkstore_ack_batch_call INSTEAD OF INSERT ON alkstore_ack_batch
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_before_ack(queue, job_id, attempt)
+  VALUES (NEW.queue, NEW.job_id, coalesce(NEW.attempt, (SELECT attempts FROM __alkstore_job_2 WHERE id = NEW.job_id)));
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held
     WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = coalesce(NEW.attempt, attempt));
-  INSERT INTO __alkstore_record_attempt(id, outcome) VALUES (NEW.job_id, 'done');
   DELETE FROM __alkstore_key WHERE id = NEW.job_id;
   DELETE FROM __alkstore_job_2 WHERE id = NEW.job_id;
   DELETE FROM __alkstore_payload WHERE id = NEW.job_id;
+END;
+
+CREATE VIEW __alkstore_before_ack(queue, job_id, attempt) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_before_ack_call INSTEAD OF INSERT ON __alkstore_before_ack
+WHEN typeof(NEW.queue) <> 'text' OR length(CAST(NEW.queue AS BLOB)) NOT BETWEEN 1 AND 255 OR instr(CAST(NEW.queue AS BLOB), x'00') > 0
+  OR (SELECT history_s FROM __alkstore_queue_setting WHERE queue = NEW.queue) IS NOT NULL
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_record_attempt(id, outcome)
+  VALUES ((SELECT id FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt), 'done');
 END;
 
 CREATE VIEW alkstore_retry(queue, job_id, attempt, error, delay_s) AS
@@ -1090,10 +1170,9 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 CREATE TRIGGER __alkstore_settle_batch_ack INSTEAD OF INSERT ON alkstore_settle_batch
 WHEN coalesce(NEW.outcome, 'ack') = 'ack' AND NEW.error IS NULL AND NEW.delay_s IS NULL
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_before_ack(queue, job_id, attempt) VALUES (NEW.queue, NEW.job_id, NEW.attempt);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
-  INSERT INTO __alkstore_record_attempt(id, outcome) VALUES (NEW.job_id, 'done');
   DELETE FROM __alkstore_key WHERE id = NEW.job_id;
   DELETE FROM __alkstore_job_2 WHERE id = NEW.job_id;
   DELETE FROM __alkstore_payload WHERE id = NEW.job_id;
@@ -1160,6 +1239,7 @@ BEGIN
     SELECT 1 FROM __alkstore_job_2
     WHERE id = NEW.job_id AND queue = coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue));
   INSERT INTO __alkstore_record_attempt(id, outcome) VALUES (NEW.job_id, 'cancelled');
+  INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.job_id, 'cancelled');
   DELETE FROM __alkstore_key WHERE id = NEW.job_id;
   DELETE FROM __alkstore_job_2 WHERE id = NEW.job_id;
   DELETE FROM __alkstore_payload WHERE id = NEW.job_id;
@@ -1188,6 +1268,8 @@ WHEN NEW.run_at IS NOT NULL
 BEGIN
   SELECT RAISE(ABORT, 'AK003 invalid_option: a job with a serial_key cannot be delayed')
   FROM __alkstore_key WHERE id = NEW.id AND serial_key IS NOT NULL AND NEW.run_at > NEW.now;
+  SELECT RAISE(ABORT, 'AK003 invalid_option: a job that waits for children cannot be delayed')
+  FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id AND outcome IS NULL AND NEW.run_at > NEW.now;
   UPDATE __alkstore_job_2 SET
     run_at = NEW.run_at,
     ready = iif(ready = 2, 2, NEW.run_at <= NEW.now),
@@ -2451,38 +2533,40 @@ CREATE VIEW __alkstore_missing(kind, name) AS
 SELECT kind.key, name.value
 FROM json_each('{
   "table": [
-    "__alkstore_activity", "__alkstore_attempt", "__alkstore_claim_stop", "__alkstore_claimed", "__alkstore_consumer",
-    "__alkstore_dead_job", "__alkstore_event", "__alkstore_fired", "__alkstore_job_2", "__alkstore_key", "__alkstore_lock",
-    "__alkstore_message", "__alkstore_paused_queue", "__alkstore_payload", "__alkstore_planned_run", "__alkstore_queue_limit",
-    "__alkstore_queue_setting", "__alkstore_receipt", "__alkstore_schedule_2", "__alkstore_schedule_detail", "__alkstore_setting",
-    "__alkstore_swept", "__alkstore_trimmed", "__alkstore_worker", "alkstore_enqueue"],
+    "__alkstore_activity", "__alkstore_attempt", "__alkstore_child", "__alkstore_claim_stop", "__alkstore_claimed",
+    "__alkstore_consumer", "__alkstore_dead_job", "__alkstore_event", "__alkstore_fired", "__alkstore_job_2", "__alkstore_key",
+    "__alkstore_lock", "__alkstore_message", "__alkstore_paused_queue", "__alkstore_payload", "__alkstore_planned_run",
+    "__alkstore_queue_limit", "__alkstore_queue_setting", "__alkstore_receipt", "__alkstore_schedule_2",
+    "__alkstore_schedule_detail", "__alkstore_setting", "__alkstore_swept", "__alkstore_trimmed", "__alkstore_worker",
+    "alkstore_enqueue"],
   "index": [
-    "__alkstore_attempt_done", "__alkstore_attempt_job", "__alkstore_attempt_prune", "__alkstore_dead_job_died",
-    "__alkstore_dead_job_prune", "__alkstore_dead_job_queue_died", "__alkstore_event_stream", "__alkstore_job_2_alone",
-    "__alkstore_job_2_due", "__alkstore_job_2_expires", "__alkstore_job_2_ready", "__alkstore_key_serial", "__alkstore_key_unique",
-    "__alkstore_lock_expires", "__alkstore_receipt_kept", "__alkstore_receipt_request"],
+    "__alkstore_attempt_done", "__alkstore_attempt_job", "__alkstore_attempt_prune", "__alkstore_child_parent",
+    "__alkstore_dead_job_died", "__alkstore_dead_job_prune", "__alkstore_dead_job_queue_died", "__alkstore_event_stream",
+    "__alkstore_job_2_alone", "__alkstore_job_2_due", "__alkstore_job_2_expires", "__alkstore_job_2_ready", "__alkstore_key_serial",
+    "__alkstore_key_unique", "__alkstore_lock_expires", "__alkstore_receipt_kept", "__alkstore_receipt_request"],
   "view": [
     "__alkstore_acquire_lock", "__alkstore_add_activity", "__alkstore_add_keys", "__alkstore_add_receipt", "__alkstore_admit",
-    "__alkstore_allowance", "__alkstore_bury", "__alkstore_check_calendar", "__alkstore_check_consumer", "__alkstore_check_count",
-    "__alkstore_check_histogram", "__alkstore_check_interval", "__alkstore_check_keys", "__alkstore_check_name",
-    "__alkstore_check_option", "__alkstore_check_options", "__alkstore_check_outcome", "__alkstore_check_payload",
-    "__alkstore_check_public_name", "__alkstore_check_request", "__alkstore_check_stream_name", "__alkstore_check_target",
-    "__alkstore_claim", "__alkstore_claim_fitting", "__alkstore_claimable", "__alkstore_clock", "__alkstore_delete_receipt",
-    "__alkstore_discard", "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule", "__alkstore_forget_attempt",
-    "__alkstore_forget_event", "__alkstore_held", "__alkstore_held_queues", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death",
-    "__alkstore_jobs_by_due", "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death",
-    "__alkstore_jobs_by_serial_key", "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_next_due_of",
-    "__alkstore_offer", "__alkstore_offer_once", "__alkstore_past_activity", "__alkstore_plan", "__alkstore_postpone",
-    "__alkstore_promote", "__alkstore_prune_check_ins", "__alkstore_prune_locks", "__alkstore_record_admitted",
-    "__alkstore_record_attempt", "__alkstore_refuse_payload", "__alkstore_release", "__alkstore_replace_job",
-    "__alkstore_save_schedule", "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_send_notice",
-    "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_sweep_expired", "__alkstore_take", "__alkstore_take_over",
-    "__alkstore_trim_stream", "alkstore_ack", "alkstore_ack_batch", "alkstore_acquire_lock", "alkstore_activity", "alkstore_cancel",
-    "alkstore_check_in", "alkstore_check_out", "alkstore_claim", "alkstore_claim_stop", "alkstore_claim_with_capacity",
-    "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_jobs",
-    "alkstore_discard", "alkstore_doctor", "alkstore_events", "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims",
-    "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_job_history", "alkstore_jobs",
-    "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits", "alkstore_locks", "alkstore_messages",
+    "__alkstore_allowance", "__alkstore_before_ack", "__alkstore_bury", "__alkstore_check_calendar", "__alkstore_check_consumer",
+    "__alkstore_check_count", "__alkstore_check_histogram", "__alkstore_check_interval", "__alkstore_check_keys",
+    "__alkstore_check_name", "__alkstore_check_option", "__alkstore_check_options", "__alkstore_check_outcome",
+    "__alkstore_check_payload", "__alkstore_check_public_name", "__alkstore_check_request", "__alkstore_check_stream_name",
+    "__alkstore_check_target", "__alkstore_claim", "__alkstore_claim_fitting", "__alkstore_claimable", "__alkstore_clock",
+    "__alkstore_delete_receipt", "__alkstore_discard", "__alkstore_end_child", "__alkstore_fire", "__alkstore_fire_latest",
+    "__alkstore_fire_schedule", "__alkstore_forget_attempt", "__alkstore_forget_child", "__alkstore_forget_event",
+    "__alkstore_held", "__alkstore_held_queues", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
+    "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_serial_key",
+    "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_next_due_of", "__alkstore_offer",
+    "__alkstore_offer_once", "__alkstore_past_activity", "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote",
+    "__alkstore_prune_check_ins", "__alkstore_prune_locks", "__alkstore_record_admitted", "__alkstore_record_attempt",
+    "__alkstore_refuse_payload", "__alkstore_release", "__alkstore_replace_job", "__alkstore_save_schedule",
+    "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_send_notice", "__alkstore_set_claim_stop",
+    "__alkstore_settle", "__alkstore_sweep_expired", "__alkstore_take", "__alkstore_take_over", "__alkstore_trim_stream",
+    "alkstore_ack", "alkstore_ack_batch", "alkstore_acquire_lock", "alkstore_activity", "alkstore_add_children", "alkstore_cancel",
+    "alkstore_check_in", "alkstore_check_out", "alkstore_child_jobs", "alkstore_claim", "alkstore_claim_stop",
+    "alkstore_claim_with_capacity", "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers",
+    "alkstore_dead_jobs", "alkstore_discard", "alkstore_doctor", "alkstore_events", "alkstore_extend_calendar", "alkstore_fail",
+    "alkstore_find_claims", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_job_history",
+    "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits", "alkstore_locks", "alkstore_messages",
     "alkstore_next_due", "alkstore_notify", "alkstore_pause", "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish",
     "alkstore_queue_settings", "alkstore_queue_stats", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock",
     "alkstore_replace_job", "alkstore_reschedule", "alkstore_resign_schedules", "alkstore_resume", "alkstore_retry",
@@ -2493,28 +2577,29 @@ FROM json_each('{
     "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
   "trigger": [
     "__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check",
-    "__alkstore_add_activity_call", "__alkstore_add_keys_call", "__alkstore_add_receipt_call", "__alkstore_admit_call",
-    "__alkstore_bury_call", "__alkstore_cancel_call", "__alkstore_check_calendar_call", "__alkstore_check_consumer_call",
-    "__alkstore_check_count_call", "__alkstore_check_histogram_call", "__alkstore_check_in_call", "__alkstore_check_interval_call",
-    "__alkstore_check_keys_call", "__alkstore_check_name_call", "__alkstore_check_option_call", "__alkstore_check_options_call",
-    "__alkstore_check_out_call", "__alkstore_check_outcome_call", "__alkstore_check_payload_call",
-    "__alkstore_check_public_name_call", "__alkstore_check_request_call", "__alkstore_check_stream_name_call",
-    "__alkstore_check_target_call", "__alkstore_claim_call", "__alkstore_claim_check", "__alkstore_claim_fitting_call",
-    "__alkstore_claim_limited", "__alkstore_claim_with_capacity_check", "__alkstore_delete_receipt_call", "__alkstore_discard_call",
-    "__alkstore_discard_check", "__alkstore_enqueue_call", "__alkstore_enqueue_check", "__alkstore_extend_calendar_call",
-    "__alkstore_fail_call", "__alkstore_find_claims_call", "__alkstore_fire_call", "__alkstore_fire_latest_call",
-    "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call", "__alkstore_forget_attempt_call",
+    "__alkstore_add_activity_call", "__alkstore_add_children_call", "__alkstore_add_keys_call", "__alkstore_add_receipt_call",
+    "__alkstore_admit_call", "__alkstore_before_ack_call", "__alkstore_bury_call", "__alkstore_cancel_call",
+    "__alkstore_check_calendar_call", "__alkstore_check_consumer_call", "__alkstore_check_count_call",
+    "__alkstore_check_histogram_call", "__alkstore_check_in_call", "__alkstore_check_interval_call", "__alkstore_check_keys_call",
+    "__alkstore_check_name_call", "__alkstore_check_option_call", "__alkstore_check_options_call", "__alkstore_check_out_call",
+    "__alkstore_check_outcome_call", "__alkstore_check_payload_call", "__alkstore_check_public_name_call",
+    "__alkstore_check_request_call", "__alkstore_check_stream_name_call", "__alkstore_check_target_call", "__alkstore_claim_call",
+    "__alkstore_claim_check", "__alkstore_claim_fitting_call", "__alkstore_claim_limited", "__alkstore_claim_with_capacity_check",
+    "__alkstore_delete_receipt_call", "__alkstore_discard_call", "__alkstore_discard_check", "__alkstore_end_child_call",
+    "__alkstore_enqueue_call", "__alkstore_enqueue_check", "__alkstore_extend_calendar_call", "__alkstore_fail_call",
+    "__alkstore_find_claims_call", "__alkstore_fire_call", "__alkstore_fire_latest_call", "__alkstore_fire_schedule_call",
+    "__alkstore_fire_schedules_call", "__alkstore_forget_attempt_call", "__alkstore_forget_child_call",
     "__alkstore_forget_event_call", "__alkstore_heartbeat_call", "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new",
-    "__alkstore_lead_schedules_call", "__alkstore_move_call", "__alkstore_move_to_call", "__alkstore_notify_call",
-    "__alkstore_offer_call", "__alkstore_offer_named", "__alkstore_offer_once_call", "__alkstore_pause_call",
-    "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_check_ins_call",
-    "__alkstore_prune_locks_call", "__alkstore_publish_call", "__alkstore_record_admitted_call", "__alkstore_record_attempt_call",
-    "__alkstore_refuse_payload_call", "__alkstore_release_call", "__alkstore_release_job", "__alkstore_release_lock_call",
-    "__alkstore_renew_lock_call", "__alkstore_replace_job_call", "__alkstore_replace_job_check", "__alkstore_reschedule_call",
-    "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_retry_call", "__alkstore_revive_call",
-    "__alkstore_save_offset_call", "__alkstore_save_schedule_call", "__alkstore_schedule_check", "__alkstore_schedule_failed_call",
-    "__alkstore_schedule_set_call", "__alkstore_send_notice_call", "__alkstore_set_claim_stop_call",
-    "__alkstore_set_dead_notice_call", "__alkstore_set_history_call", "__alkstore_set_limit_call",
+    "__alkstore_key_related", "__alkstore_lead_schedules_call", "__alkstore_move_call", "__alkstore_move_to_call",
+    "__alkstore_notify_call", "__alkstore_offer_call", "__alkstore_offer_named", "__alkstore_offer_once_call",
+    "__alkstore_pause_call", "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call",
+    "__alkstore_prune_check_ins_call", "__alkstore_prune_locks_call", "__alkstore_publish_call", "__alkstore_record_admitted_call",
+    "__alkstore_record_attempt_call", "__alkstore_refuse_payload_call", "__alkstore_release_call", "__alkstore_release_job",
+    "__alkstore_release_lock_call", "__alkstore_renew_lock_call", "__alkstore_replace_job_call", "__alkstore_replace_job_check",
+    "__alkstore_reschedule_call", "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_retry_call",
+    "__alkstore_revive_call", "__alkstore_save_offset_call", "__alkstore_save_schedule_call", "__alkstore_schedule_check",
+    "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call", "__alkstore_send_notice_call",
+    "__alkstore_set_claim_stop_call", "__alkstore_set_dead_notice_call", "__alkstore_set_history_call", "__alkstore_set_limit_call",
     "__alkstore_set_payload_limit_call", "__alkstore_set_schedule_call", "__alkstore_settle_batch_ack",
     "__alkstore_settle_batch_call", "__alkstore_settle_fail", "__alkstore_settle_heartbeat", "__alkstore_settle_release",
     "__alkstore_settle_retry", "__alkstore_subscribe_call", "__alkstore_sweep_expired_call", "__alkstore_sweep_expired_check",
@@ -2642,6 +2727,19 @@ found(severity, finding, subject, since, detail, remedy) AS (
     SELECT queue, (SELECT min(a.prune_at) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue = r.queue) AS since
     FROM recorded r), __alkstore_clock
   WHERE since < now - 600
+  UNION ALL
+  SELECT
+    'notice', 'long batch', queue, created_at,
+    'waiting: job ' || id || ' waits for ' || iif(children = 1, '', children || ' children, including ') || 'job ' || child_id
+      || ', which is ' || (SELECT j.condition FROM alkstore_jobs j WHERE j.job_id = child_id),
+    'SELECT j.* FROM alkstore_child_jobs c JOIN alkstore_jobs j USING (job_id) WHERE c.parent_id = ' || id
+      || ' AND c.outcome IS NULL LIMIT 100;'
+  FROM (
+    SELECT p.queue, min(p.id) AS id, p.created_at, c.children, c.child_id
+    FROM (SELECT parent_id, count(*) AS children, min(id) AS child_id FROM __alkstore_child WHERE outcome IS NULL GROUP BY parent_id) c
+    CROSS JOIN __alkstore_job_2 p ON p.id = c.parent_id
+    WHERE p.created_at < (SELECT now FROM __alkstore_clock) - 3600
+    GROUP BY p.queue)
   UNION ALL
   SELECT
     'warning', 'dead letters', queue, NULL,

@@ -20,7 +20,7 @@ from pglast.visitors import Ancestor, Visitor
 from tests.lint.postgres import SCHEMA, Statement, parse, queries
 
 # citus.sql moves these off the coordinator.
-MOVED = {"_job", "_dead_job", "_keyed_job", "_attempt"}
+MOVED = {"_job", "_dead_job", "_keyed_job", "_attempt", "_child"}
 
 
 @dataclass
