@@ -108,6 +108,7 @@ def test_durations_round_up_and_run_at_delays(command, store):
 def test_every_option_for_seconds_or_a_time_uses_the_parsers():
     [commands] = (action.choices for action in parser()._actions if action.metavar == "COMMAND")
     actions = [action for command in commands.values() for action in command._actions]
+    actions = [action for action in actions if action.nargs != 0]  # such as --now
     durations = [a for a in actions if a.dest.endswith("_s") or a.dest == "watch"]
     assert {(a.metavar, a.type("1h30m")) for a in durations} == {("DURATION", 5400)}
     times = [a for a in actions if a.dest.endswith("_at") or a.dest == "before"]

@@ -53,7 +53,9 @@ def test_the_dashboard_groups_by_the_first_line(queue, target):
         assert "Traceback" not in text
     for job_id, function in ((1, "charge"), (3, "notify")):
         text = app.get("/job", params={"queue": "q", "id": job_id}).text
-        assert f"<pre>{error(function)}</pre>" in html.unescape(text)
+        head, _, frame = error(function).rpartition("\n")
+        marked = f'<pre>{head}\n<span class="application-frame">{frame}</span></pre>'
+        assert marked in html.unescape(text)
 
     [form] = [form for form in Page(app.get("/dead").text).forms if form.startswith("revive")]
     app.post(f"/{form}", headers=SAME_ORIGIN_HEADERS)
