@@ -70,6 +70,7 @@ TOPICS = {
         "sweep_expired": "sweep batch-size",
         "swept": "sweep",
     },
+    "Batches": {"add_children": "add-children children", "child_jobs": "child-jobs"},
     "History and notices of dead jobs": {
         "set_history": "history",
         "get_history": "history",

@@ -139,6 +139,7 @@ SQLITE_ONLY_TITLES = {
         "[options] a whole number may be bound as REAL, as JavaScript does",
         "[options] a whole number may be bound as TEXT, as PHP and Perl do",
         "[history] SQLite: keep_s and job_id may be bound as REAL or TEXT",
+        "[add-children] SQLite: IDs may be bound as REAL or TEXT",
         "[reschedule] SQLite: numbers may be bound as REAL or TEXT",
         "[replace] SQLite: numbers may be bound as REAL or TEXT",
         "[dead-notice] SQLite: an error that is bound as a number or a blob becomes a string",

@@ -191,6 +191,18 @@ def history_and_pending_jobs(store: alkstore.Store) -> None:
     assert queue.set_dead_notice(None)
 
 
+def batches(store: alkstore.Store) -> None:
+    queue = store.queue("batch")
+    parent, *children = queue.enqueue_batch(["parent", 1, 2])
+    assert queue.add_children(parent, "batch", children)
+    assert queue.cancel(children[0])
+    assert queue.get_progress(parent) == (1, 0, 1)
+    assert queue.ack_batch(queue.claim_batch("worker", 2)) == 1
+    (job,) = queue.claim_batch("worker", 2)
+    assert job.children() == queue.get_children(parent) == [(children[0], "batch", "cancelled")]
+    assert job.ack()
+
+
 async def async_calls(url: str) -> None:
     async with alkstore.open_async(url) as store:
         queue = store.queue("awaited")
@@ -218,5 +230,6 @@ if __name__ == "__main__":
             calendars(store)
         if version >= [0, 11]:
             history_and_pending_jobs(store)
+            batches(store)
     asyncio.run(async_calls(sys.argv[1]))
     print(alkstore.__version__)

@@ -85,7 +85,9 @@ BEGIN
     RAISE EXCEPTION 'invalid_option: a child must be a pending or processing job of child_queue'
       USING ERRCODE = 'AK003', HINT = format('Job %s is not. Enqueue the children and add them in one transaction.', wrong);
   END IF;
-  UPDATE alkstore._job j SET tracked = true WHERE j.id = ANY (ids) AND j.tracked IS NULL;
+  -- Jobs that are already tracked are updated too. A transaction that ends one with an older snapshot would not see its row in _child,
+  -- and the parent would wait forever. The update gives that transaction a serialization failure.
+  UPDATE alkstore._job j SET tracked = true WHERE j.id = ANY (ids);
   adopted := ARRAY(SELECT c.job_id FROM alkstore._child c WHERE c.job_id = ANY (ids) AND c.parent_id <> add_children.job_id);
   IF adopted <> '{}' THEN
     wrong := (

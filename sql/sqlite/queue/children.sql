@@ -4,7 +4,7 @@
 -- children before its own ack.
 --
 -- - `child_queue`, `child_id`: a child; insert one row for each. It must be pending or processing, have a higher ID than
---   the parent, and have no other parent.
+--   the parent, and have no other parent. A row that omits both adds no child, and only checks the parent.
 --
 -- With `RETURNING`, the statement returns a row for each child, and no row if the parent is missing or dead, or was ever
 -- claimed. In that case nothing changes. A parent cannot have a `serial_key`, an expiry or a future `run_at`.
@@ -34,13 +34,15 @@ CREATE VIEW IF NOT EXISTS alkstore_add_children(queue, job_id, child_queue, chil
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_add_children_call INSTEAD OF INSERT ON alkstore_add_children
 BEGIN
-  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('queue', NEW.queue), ('child_queue', NEW.child_queue);
-  SELECT RAISE(ABORT, 'AK003 invalid_option: a child ID is NULL') WHERE NEW.child_id IS NULL;
+  INSERT INTO __alkstore_check_public_name(what, name)
+  VALUES ('queue', NEW.queue), ('child_queue', iif(NEW.child_id IS NULL, coalesce(NEW.child_queue, 'none'), NEW.child_queue));
+  SELECT RAISE(ABORT, 'AK003 invalid_option: a child ID is NULL') WHERE NEW.child_id IS NULL AND NEW.child_queue IS NOT NULL;
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.job_id AND queue = NEW.queue AND attempts = 0);
   SELECT CASE
     WHEN p.expires_at IS NOT NULL OR p.run_at > (SELECT now FROM __alkstore_clock)
       OR (SELECT serial_key FROM __alkstore_key WHERE id = p.id) IS NOT NULL THEN
       RAISE(ABORT, 'AK003 invalid_option: a parent cannot have a serial_key, an expiry or a delay')
+    WHEN NEW.child_id IS NULL THEN NULL
     WHEN p.id >= NEW.child_id THEN RAISE(ABORT, 'AK003 invalid_option: a child must have a higher ID than its parent')
     WHEN NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.child_id AND queue = NEW.child_queue) THEN
       RAISE(ABORT, 'AK003 invalid_option: a child must be a pending or processing job of child_queue')
@@ -49,10 +51,12 @@ BEGIN
   END
   FROM __alkstore_job_2 p WHERE p.id = NEW.job_id;
 
-  INSERT INTO __alkstore_child(id, parent_id, queue) VALUES (NEW.child_id, NEW.job_id, NEW.child_queue)
+  INSERT INTO __alkstore_child(id, parent_id, queue) SELECT NEW.child_id, NEW.job_id, NEW.child_queue WHERE NEW.child_id IS NOT NULL
   ON CONFLICT (id) DO UPDATE SET outcome = NULL WHERE outcome IS NOT NULL;
-  INSERT INTO __alkstore_key(id, queue) VALUES (NEW.job_id, NEW.queue), (NEW.child_id, NEW.child_queue) ON CONFLICT (id) DO NOTHING;
-  UPDATE __alkstore_job_2 SET ready = 2, due_at = 0 WHERE id = NEW.job_id AND ready <> 2;
+  INSERT INTO __alkstore_key(id, queue)
+  SELECT id, queue FROM __alkstore_job_2 WHERE id IN (NEW.job_id, NEW.child_id) AND NEW.child_id IS NOT NULL
+  ON CONFLICT (id) DO NOTHING;
+  UPDATE __alkstore_job_2 SET ready = 2, due_at = 0 WHERE id = NEW.job_id AND ready <> 2 AND NEW.child_id IS NOT NULL;
 END;
 
 -- Records that the job `id` has ended, if a parent is waiting for it. `outcome` is NULL for an ack.

@@ -195,6 +195,7 @@ def test_each_role_can_use_only_what_it_was_granted(roles: Roles, kind: str) -> 
         "alkstore.set_history('q')": ("operator",),
         "alkstore.set_dead_notice('q', 'q')": ("operator",),
         "alkstore.get_history('q', 1)": ("worker", "operator"),
+        "alkstore.child_jobs": ("producer", "worker", "viewer", "operator"),
         "alkstore.job_history": ("viewer", "operator"),
         "alkstore.queue_settings": ("worker", "viewer", "operator"),
         "alkstore_front.view_jobs()": (),
@@ -352,6 +353,19 @@ def test_a_notice_queue_must_be_on_the_shard_of_its_queue(pg_url: str, shards: l
         assert store.queue("a").set_dead_notice("d")
     settings = [rows(shard, "TABLE alkstore.queue_settings") for shard in shards]
     assert settings == [[], [("a", None, "d")]]
+
+
+def test_a_batch_is_created_on_its_shard_and_runs_through_the_router(
+    pg_url: str, shards: list[str]
+) -> None:
+    with alkstore.open(pg_url) as store, alkstore.open(shards[1]) as shard:
+        queue = store.queue("a")
+        parent, child = queue.enqueue_batch(["parent", "child"])
+        with pytest.raises(alkstore.InvalidOption, match="a router does not support batches"):
+            queue.add_children(parent, "a", [child])
+        assert shard.queue("a").add_children(parent, "a", [child])
+        assert [job.fail() for job in queue.claim_batch("w", 2)] == [True]
+        assert queue.claim_one("w").children() == [(child, "a", "dead")]
 
 
 def test_a_changed_limit_and_a_freed_slot_wake_workers(pg_url: str) -> None:

@@ -7,6 +7,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 import psycopg
+import pytest
 from psycopg.sql import SQL, Composed, Identifier
 
 import alkstore
@@ -37,6 +38,10 @@ class Calls:
         ((job_id, found_queue, payload, attempt, *_),) = self("claim", queue, "worker")
         assert (found_queue, payload) == (queue, {"b": 1})
         return job_id, attempt
+
+    def is_router(self) -> bool:
+        schema = "SELECT FROM pg_catalog.pg_namespace WHERE nspname = 'alkstore_front'"
+        return self.connection.execute(schema).rowcount == 1
 
     def public(self) -> set[str]:
         names = """
@@ -112,6 +117,15 @@ def make_every_call(connection: psycopg.Connection, schema: str = "alkstore") ->
     assert call("ack", queue, notice[0], 1) is True
     assert call("set_history", queue) is True
     assert call("set_dead_notice", queue) is True
+    parent, child = (call("enqueue", queue, payload) for _ in range(2))
+    if call.is_router():
+        with pytest.raises(psycopg.Error, match="a router does not support batches"):
+            call("add_children", queue, parent, queue, [child])
+    else:
+        assert call("add_children", queue, parent, queue, [child]) is True
+    assert call("cancel", queue, child) is True
+    assert call.claim(queue) == (parent, 1)
+    assert call("ack", queue, parent, 1) is True
     assert call("sweep_expired", queue)[0][0] == 0
     assert call("wake_channel", queue) == queue
     assert call("mute", queue) in (True, False)  # a pooler may have given it another session

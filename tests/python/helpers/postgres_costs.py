@@ -23,6 +23,7 @@ PREPARE = """
     AS $$ SELECT to_timestamp(current_setting('test.now')::float8) $$;
     ALTER TABLE alkstore._job SET (autovacuum_enabled = off);
     ALTER TABLE alkstore._dead_job SET (autovacuum_enabled = off);
+    ALTER TABLE alkstore._child SET (autovacuum_enabled = off);
     ALTER TABLE alkstore._event SET (autovacuum_enabled = off);
     ALTER TABLE alkstore._place SET (autovacuum_enabled = off);
     ALTER TABLE alkstore._activity SET (autovacuum_enabled = off)"""

@@ -10,8 +10,8 @@ BEGIN
   PERFORM set_config('alkstore._marks', '', true);
   TRUNCATE alkstore._job, alkstore._dead_job, alkstore._schedule, alkstore._lock, alkstore._paused_queue, alkstore._keyed_job,
     alkstore._event, alkstore._place, alkstore._consumer, alkstore._activity, alkstore._setting, alkstore._queue_limit,
-    alkstore._receipt, alkstore._schedule_detail, alkstore._planned_run, alkstore._queue_setting, alkstore._attempt
-    RESTART IDENTITY;
+    alkstore._receipt, alkstore._schedule_detail, alkstore._planned_run, alkstore._queue_setting, alkstore._attempt,
+    alkstore._child RESTART IDENTITY;
   PERFORM pg_temp.set_now('2001-09-09 01:46:40+00');
 END $$;
 
@@ -60,6 +60,8 @@ AS $$
     (SELECT (s.ctid, s.*)::text FROM alkstore._queue_setting s ORDER BY s.queue)
     UNION ALL
     (SELECT (a.ctid, a.*)::text FROM alkstore._attempt a ORDER BY a.job_id, a.attempt)
+    UNION ALL
+    (SELECT (c.ctid, c.*)::text FROM alkstore._child c ORDER BY c.job_id)
     UNION ALL
     (SELECT (r.ctid, r.*)::text FROM alkstore._receipt r ORDER BY r.instance, r.queue, r.request)
     UNION ALL

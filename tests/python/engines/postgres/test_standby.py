@@ -73,6 +73,8 @@ def fill(store: Store, pair: Pair) -> None:
     recorded.set_history(60)
     recorded.enqueue(1)
     recorded.ack_batch(recorded.claim_batch("w", 1))
+    parent, *children = recorded.enqueue_batch([1, 2])
+    recorded.add_children(parent, "recorded", children)
     store.stream("s").publish_batch([1, 2])
     store.stream("s").subscribe("c", after=2)
 

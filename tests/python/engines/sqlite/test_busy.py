@@ -57,6 +57,12 @@ CALLS: dict[str, Callable[[Scene, Any], object]] = {
     "Queue.set_dead_notice": lambda s, tx: s.queue.set_dead_notice("notices", tx=tx),
     "Queue.reschedule": lambda s, tx: s.queue.reschedule(s.pending, priority=1, tx=tx),
     "Queue.replace_job": lambda s, tx: s.store.queue("keyed").replace_job("key", 2, tx=tx),
+    "Queue.add_children": lambda s, tx: s.queue.add_children(
+        s.pending, "q", [s.pending + 1], tx=tx
+    ),
+    "Queue.get_children": lambda s, tx: s.queue.get_children(s.pending, tx=tx) == [],
+    "Queue.get_progress": lambda s, tx: s.queue.get_progress(s.pending, tx=tx),
+    "JobHandle.children": lambda s, tx: s.claimed.children(tx=tx) == [],
     "Queue.sweep_expired": lambda s, tx: s.queue.sweep_expired(tx=tx),
     "Queue.next_due": lambda s, tx: s.queue.next_due(tx=tx),
     "JobHandle.ack": lambda s, tx: s.claimed.ack(tx=tx),
@@ -86,6 +92,9 @@ ALL = {**CALLS, **WITHOUT_TX}
 READING = (
     "Queue.get_job",
     "Queue.get_history",
+    "Queue.get_children",
+    "Queue.get_progress",
+    "JobHandle.children",
     "Queue.dead_jobs",
     "Queue.next_due",
     "Queue.get_limit",

@@ -42,6 +42,7 @@ def test_the_job_tables_are_moved_to_one_node_only_once(empty_pg_url: str) -> No
             ("mail._dead_job", None, "mail._job"),
             ("mail._keyed_job", None, "mail._dead_job"),
             ("mail._attempt", None, "mail._keyed_job"),
+            ("mail._child", None, "mail._attempt"),
         ]
         assert {name.removeprefix("mail.") for name, *_ in moved} == MOVED
 

@@ -53,6 +53,7 @@ def source(empty_pg_url: str, schema: str) -> Iterator[psycopg.Connection]:
         call("enqueue", "q", "4", delay_s=3600, expires_s=7200, dead_letter_retention_s=60)
         call("enqueue", "__long " + "ü" * 100, '"5"')
         call("enqueue", "q", "6")
+        call("add_children", "__long " + "ü" * 100, 5, "q", [6])
         call("cancel", "q", 6)  # so the last ID cannot be derived from the rows
         call("outbox_enqueue", "box", '"a message"')
         call("outbox_enqueue", "box", '"another"')
@@ -103,6 +104,7 @@ def contents(connection: psycopg.Connection, schema: str) -> dict[str, list[str]
             "limits",
             "limit_usage",
             "job_history",
+            "child_jobs",
             "queue_settings",
         )
     }

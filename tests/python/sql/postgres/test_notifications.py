@@ -135,6 +135,11 @@ CALLS = [
     ("claim('p', 'w')", []),
     ("fail('p', 12, 1)", ["q"]),  # the notice
     ("get_history('p', 12)", []),
+    ("enqueue('q', '14')", ["q"]),
+    ("enqueue_batch('p', '[15, 16]')", ["p"]),
+    ("add_children('q', 14, 'p', '{15}')", []),  # the parent is parked
+    ("add_children('q', 14, 'p', '{16}')", ["q"]),  # a claim may have skipped it
+    ("cancel('p', 15)", ["q"]),
     ("schedule('s', '@every 1d', 'q', '1')", []),
     ("fire_schedules()", []),  # it is not due
     ("set_schedule('s', 'yearly', 'q', '1', '{3000-01-01}')", []),

@@ -14,7 +14,8 @@ from tests.python.helpers.waiting import until
 # Job 7 runs. Job 8 of key "c" is dead. Then, in claim order: 9 has expired, 10 has a unique_key,
 # 11 and 12 are of key "c", and 13 is due. Job 14 is in an outbox.
 BEFORE = """
-    TRUNCATE alkstore._job, alkstore._dead_job, alkstore._keyed_job RESTART IDENTITY;
+    TRUNCATE alkstore._job, alkstore._dead_job, alkstore._keyed_job, alkstore._child
+      RESTART IDENTITY;
     SELECT alkstore.enqueue_batch(
       'q', '[1, 2, 3]', serial_key => 'a', max_attempts => 1, visibility_timeout_s => 1);
     SELECT alkstore.enqueue_batch('q', '[4, 5, 6]', serial_key => 'b');
@@ -47,6 +48,7 @@ CALLS = [
     *(f"reschedule('q', {job}, 0)" for job in (2, 5, 10, 11, 13)),
     "replace_job('q', 'u', '0', 60)",
     "replace_job('q', 'u', '0', 0, 0)",
+    "add_children('q', 10, 'q', '{11, 12, 13}')",
     "set_history('q', 60)",
     "set_dead_notice('q', 'q')",
     "revive('q', 8)",

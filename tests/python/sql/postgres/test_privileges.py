@@ -48,7 +48,7 @@ def test_each_role_can_call_its_own_functions_and_no_other(roles: Roles) -> None
         with psycopg.connect(roles.create(kind), autocommit=True) as connection:
             can[kind] = {name for name, call in calls.items() if not refused(connection, call)}
     adds = {"enqueue", "enqueue_batch", "outbox_enqueue", "publish", "publish_batch", "notify"}
-    assert can["producer"] == adds | {"replace_job", "payload_limit", "version"}
+    assert can["producer"] == adds | {"replace_job", "add_children", "payload_limit", "version"}
     assert can["worker"] >= {"claim", "ack", "sweep_expired", "acquire_lock", "version"}
     assert can["worker"] >= {"claim_with_capacity", "settle_batch", "find_claims"}
     assert can["worker"] & can["producer"] == {"version"}
@@ -116,6 +116,8 @@ WORK = """
     SELECT * FROM alkstore.get_history('q', 3); SELECT * FROM alkstore.job_history; SELECT * FROM alkstore.queue_settings;
     SELECT alkstore.reschedule('q', 3, 0), alkstore.enqueue('keyed', '1', unique_key => 'u');
     SELECT alkstore.replace_job('keyed', 'u', '2', 1, 600);
+    SELECT alkstore.add_children('batch', alkstore.enqueue('batch', '1'), 'batch', ARRAY[alkstore.enqueue('batch', '2')]);
+    SELECT alkstore.cancel(queue, job_id) FROM alkstore.child_jobs; SELECT alkstore.claim('batch', 'w');
     SELECT * FROM alkstore.sweep_expired('q');
     SELECT alkstore.acquire_lock('l', 'o', 60), alkstore.renew_lock('l', 'o', 60), alkstore.release_lock('l', 'o');
     SELECT alkstore.lead_schedules('o', 60), alkstore.resign_schedules('o');

@@ -275,7 +275,7 @@ def test_roles_keep_their_privileges_and_gain_the_new_calls(roles: Roles, old: C
     assert "mute" in rights(old, of_kinds["worker"])
     assert (
         rights(old, single)
-        == {"USAGE", "claim*", "_now*", "jobs", "job_history"}
+        == {"USAGE", "claim*", "_now*", "jobs", "job_history", "child_jobs"}
         | ORDER_VIEWS
         | LIMIT_VIEWS
         | CLAIM_CALLS
@@ -306,8 +306,10 @@ def test_a_backup_role_keeps_its_privileges(roles: Roles, old: Connection, versi
     assert before > {"_job", "_job_id_seq", "_dead_job", "jobs"}
     old.execute(installer("postgres").encode())
     tables = {"_queue_limit", "_receipt", "_schedule_detail", "_planned_run"}
-    tables |= {"_queue_setting", "_attempt"}
-    views = ORDER_VIEWS | LIMIT_VIEWS | SCHEDULE_VIEWS | {"_held_queues", "job_history"}
+    tables |= {"_queue_setting", "_attempt", "_child"}
+    views = (
+        ORDER_VIEWS | LIMIT_VIEWS | SCHEDULE_VIEWS | {"_held_queues", "job_history", "child_jobs"}
+    )
     clock = {"_now"} if [int(part) for part in version.split(".")] < [0, 10] else set()
     assert rights(old, backup) == before | tables | views | clock
 
@@ -320,7 +322,14 @@ def test_a_backup_role_of_0_8_1_can_still_dump(empty_pg_url: str) -> None:
         )
         roles.owner.execute(installer("postgres").encode())
         text = subprocess.check_output(["pg_dump", "-d", backup], text=True)
-    for table in ("_receipt", "_schedule_detail", "_planned_run", "_queue_setting", "_attempt"):
+    for table in (
+        "_receipt",
+        "_schedule_detail",
+        "_planned_run",
+        "_queue_setting",
+        "_attempt",
+        "_child",
+    ):
         assert text.count(f"COPY alkstore.{table} ") == 1
 
 
@@ -339,13 +348,14 @@ def assert_roles_of_0_8_1_gain_the_new_calls(url: str, upgrade: Callable[[], obj
     """Create roles in a database or router of 0.8.1, and check what `upgrade` grants them."""
     worker = CLAIM_CALLS | {"outbox_claim_with_capacity", "settle_batch", "get_history"}
     viewer = SCHEDULE_VIEWS | {"_held_queues", "_jobs_by_error", "job_history", "queue_settings"}
-    operator = {"replace_job", "reschedule", "set_history", "set_dead_notice"}
+    producer = {"replace_job", "add_children", "child_jobs"}
+    operator = producer | {"reschedule", "set_history", "set_dead_notice"}
     scheduler = SCHEDULE_VIEWS | {"set_schedule", "extend_calendar", "trigger_schedule"}
     expected = {
-        "producer": {"replace_job"},
-        "worker": worker,
+        "producer": producer,
+        "worker": worker | {"child_jobs"},
         "scheduler": scheduler,
-        "viewer": viewer,
+        "viewer": viewer | {"child_jobs"},
         "operator": worker | scheduler | viewer | operator,
     }
     with closing(Roles(url)) as roles:
@@ -408,6 +418,21 @@ def assert_a_claim_of_0_10_0_is_recorded(url: str, upgrade: Callable[[], object]
 def test_a_claim_of_0_10_0_is_recorded(empty_pg_url: str) -> None:
     install_release("0.10.0", empty_pg_url)
     assert_a_claim_of_0_10_0_is_recorded(empty_pg_url, lambda: by_one_file(empty_pg_url))
+
+
+def test_jobs_and_roles_of_0_10_0_can_form_a_batch(empty_pg_url: str) -> None:
+    install_release("0.10.0", empty_pg_url)
+    with closing(Roles(empty_pg_url)) as roles:
+        urls = roles.create("producer"), roles.create("worker")
+        roles.owner.execute("SELECT alkstore.enqueue('p', '1'), alkstore.enqueue('c', '2')")
+        roles.owner.execute("SELECT alkstore.claim('c', 'w')")
+        by_one_file(empty_pg_url)
+        with alkstore.open(urls[0]) as producer, alkstore.open(urls[1]) as worker:
+            assert producer.queue("p").add_children(1, "c", [2])
+            assert producer.queue("p").get_progress(1) == (1, 0, 0)
+            assert worker.queue("p").claim_one("w") is None
+            assert worker.queue("c").ack_batch([2]) == 1
+            assert worker.queue("p").claim_one("w").children() == []
 
 
 def test_an_upgrade_preserves_the_owner(roles: Roles) -> None:

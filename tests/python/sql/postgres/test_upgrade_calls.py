@@ -99,6 +99,32 @@ def test_calls_blocked_by_an_upgrade_return_their_normal_results(
         session.close()
 
 
+@pytest.mark.parametrize("used", [False, True], ids=["new session", "used session"])
+@pytest.mark.parametrize("outcome", ["ack", "fail"])
+def test_a_settle_batch_of_0_10_0_resumes(empty_pg_url: str, outcome: str, used: bool) -> None:
+    install_release("0.10.0", empty_pg_url)
+    settle = """
+        SELECT result FROM alkstore.settle_batch(
+          'q', ARRAY(SELECT generate_series(%s::int, %s::int)), '{1, 1}', ARRAY['ack', %s])"""
+    accepted = [("accepted",)] * 2
+    with (
+        ThreadPoolExecutor(1) as pool,
+        psycopg.connect(empty_pg_url, autocommit=True) as owner,
+        psycopg.connect(empty_pg_url, autocommit=True) as worker,
+        psycopg.connect(empty_pg_url) as upgrade,
+    ):
+        owner.execute("""
+            SELECT alkstore.enqueue_batch('q', '[1, 2, 3, 4]');
+            SELECT alkstore.claim('q', 'w', 4)""")
+        if used:
+            assert worker.execute(settle, [1, 2, outcome]).fetchall() == accepted
+        upgrade.execute(installer("postgres").encode())
+        blocked = pool.submit(worker.execute, settle, [3, 4, outcome])
+        until(lambda: owner.execute(f"SELECT count(DISTINCT pid) {WAITING}").fetchall() == [(1,)])
+        upgrade.commit()
+        assert blocked.result().fetchall() == accepted
+
+
 @pytest.mark.parametrize("version", ["0.4.1", "0.7.0"])
 def test_calls_on_jobs_with_keys_resume_in_new_sessions(empty_pg_url: str, version: str) -> None:
     """The old functions go on to call private functions of the new version."""

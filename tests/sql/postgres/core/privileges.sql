@@ -55,8 +55,8 @@ CREATE ROLE operator;
 SELECT alkstore.grant_producer('producer'), alkstore.grant_worker('worker'), alkstore.grant_scheduler('scheduler'),
   alkstore.grant_viewer('viewer'), alkstore.grant_operator('operator');
 
-SELECT is(pg_temp.calls('producer'), '{enqueue,enqueue_batch,notify,outbox_enqueue,payload_limit,publish,publish_batch,replace_job,version}',
-  '[privileges] a producer can enqueue, replace a job, publish and notify, and nothing else');
+SELECT is(pg_temp.calls('producer'), '{add_children,enqueue,enqueue_batch,notify,outbox_enqueue,payload_limit,publish,publish_batch,replace_job,version}',
+  '[privileges] a producer can enqueue, replace a job, add children, publish and notify, and nothing else');
 SELECT is(
   pg_temp.calls('worker'),
   '{_now,ack,ack_batch,acquire_lock,check_in,check_out,claim,claim_with_capacity,fail,find_claims,get_history,get_job,heartbeat,last_offset,
@@ -97,11 +97,13 @@ SELECT is(
     UNION ALL
     SELECT 'scheduler SELECT relation ' || v FROM unnest('{locks,planned_runs,schedule_details,schedules}'::text[]) v
     UNION ALL
-    SELECT 'worker SELECT relation ' || v FROM unnest('{limit_usage,limits,queue_settings}'::text[]) v
+    SELECT 'worker SELECT relation ' || v FROM unnest('{child_jobs,limit_usage,limits,queue_settings}'::text[]) v
+    UNION ALL
+    SELECT 'producer SELECT relation child_jobs'
     UNION ALL
     SELECT r || ' USAGE schema alkstore' FROM unnest('{operator,producer,scheduler,viewer,worker}'::text[]) r
     ORDER BY 1),
-  '[privileges] beside calls there is the use of the schema, and all views for viewer and operator, four for scheduler and three for worker');
+  '[privileges] beside calls there is the use of the schema, and all views for viewer and operator, four for scheduler and worker, and one for producer');
 SELECT is(ARRAY(SELECT pg_temp.rights(0)), '{}', '[privileges] no grant gives PUBLIC anything');
 
 -- The same, tried.
@@ -152,8 +154,9 @@ SELECT is(
       LATERAL (SELECT pg_temp.tried(r, format('SELECT * FROM %s', c.oid::regclass))) tried (answer)
     WHERE c.relnamespace = 'alkstore'::regnamespace AND c.relkind = 'v' AND c.relname !~ '^_' AND tried.answer <> CASE
       WHEN r IN ('viewer', 'operator') OR r = 'scheduler' AND c.relname IN ('locks', 'planned_runs', 'schedule_details', 'schedules')
-        OR r = 'worker' AND c.relname IN ('limits', 'limit_usage', 'queue_settings') THEN 'done' ELSE '42501' END),
-  '{}', '[viewer] the views answer viewer and operator, four the scheduler, three the worker, and nobody else');
+        OR r = 'worker' AND c.relname IN ('limits', 'limit_usage', 'queue_settings')
+        OR r IN ('producer', 'worker') AND c.relname = 'child_jobs' THEN 'done' ELSE '42501' END),
+  '{}', '[viewer] the views answer viewer and operator, four the scheduler and the worker, one the producer, and nobody else');
 SELECT is(
   ARRAY(SELECT pg_temp.tried(r, 'UPDATE alkstore.limits SET concurrency = 9') FROM unnest('{worker,viewer,operator}'::text[]) r),
   '{42501,42501,42501}', '[privileges] a limit cannot be changed through its view');
@@ -216,7 +219,7 @@ BEGIN
 END $$;
 SELECT alkstore.grant_producer(name) FROM names;
 SELECT is(
-  ARRAY(SELECT name FROM names WHERE pg_temp.calls(name) = '{enqueue,enqueue_batch,notify,outbox_enqueue,payload_limit,publish,publish_batch,replace_job,version}'),
+  ARRAY(SELECT name FROM names WHERE pg_temp.calls(name) = '{add_children,enqueue,enqueue_batch,notify,outbox_enqueue,payload_limit,publish,publish_batch,replace_job,version}'),
   ARRAY(SELECT name FROM names), '[privileges] a role''s name may need quotes');
 SELECT alkstore.grant_operator(name) FROM names;
 SELECT alkstore.revoke_all(name) FROM names;
@@ -254,7 +257,7 @@ SET LOCAL client_min_messages = error;
 SELECT pg_temp.tried('stranger', s) FROM unnest(ARRAY[
   'SELECT alkstore.grant_operator(''producer'')', 'SELECT alkstore.revoke_all(''producer'')']) s;
 SELECT is(
-  pg_temp.calls('producer'), '{enqueue,enqueue_batch,notify,outbox_enqueue,payload_limit,publish,publish_batch,replace_job,version}',
+  pg_temp.calls('producer'), '{add_children,enqueue,enqueue_batch,notify,outbox_enqueue,payload_limit,publish,publish_batch,replace_job,version}',
   '[privileges] a caller who does not own the schema changes nothing by granting and revoking');
 
 SELECT * FROM finish();

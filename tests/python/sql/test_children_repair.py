@@ -1,0 +1,77 @@
+"""Batches after the installer has replaced a lost table, and after a SQLite dump."""
+
+from __future__ import annotations
+
+import sqlite3
+import subprocess
+from contextlib import closing
+from pathlib import Path
+
+import psycopg
+import pytest
+
+import alkstore
+
+
+def create_batch(target: str) -> None:
+    """Job 1 waits for job 2, and job 3 has been cancelled."""
+    alkstore.install(target)
+    with alkstore.open(target) as store:
+        queue = store.queue("q")
+        queue.enqueue_batch([1, 2, 3])
+        assert queue.add_children(1, "q", [2, 3])
+        assert queue.cancel(3)
+        assert queue.get_progress(1) == (1, 0, 1)
+
+
+def lose(engine: str, target: str, on_postgres: str, on_sqlite: str) -> None:
+    if engine == "postgres":
+        with psycopg.connect(target) as connection:
+            connection.execute(f"DROP TABLE alkstore.{on_postgres} CASCADE".encode())
+    else:
+        with closing(sqlite3.connect(target)) as database:
+            database.execute(f"DROP TABLE {on_sqlite}")
+    with pytest.raises(alkstore.MissingObjects):
+        alkstore.install(target)
+    assert alkstore.install(target, accept_data_loss=True)
+
+
+def assert_the_batch_runs(target: str) -> None:
+    with alkstore.open(target) as store:
+        queue = store.queue("q")
+        assert [job.id for job in queue.claim_batch("w", 9) if job.ack()] == [2]
+        (parent,) = queue.claim_batch("w", 9)
+        assert parent.children() == [(3, "q", "cancelled")]
+        assert parent.ack()
+        assert queue.get_children(1) == []
+
+
+def test_a_parent_runs_if_its_children_are_lost(engine: str, target: str) -> None:
+    create_batch(target)
+    with alkstore.open(target) as store:  # On PostgreSQL, this claim parks the parent again.
+        assert [job.id for job in store.queue("q").claim_batch("w", 9) if job.release()] == [2]
+    lose(engine, target, "_child", "__alkstore_child")
+    with alkstore.open(target) as store:
+        assert [job.id for job in store.queue("q").claim_batch("w", 9) if job.ack()] == [1, 2]
+
+
+def test_no_children_remain_if_the_jobs_are_lost(engine: str, target: str) -> None:
+    create_batch(target)
+    lose(engine, target, "_job", "__alkstore_job_2")
+    with alkstore.open(target) as store:
+        assert store.queue("q").get_children(1) == []
+
+
+def test_a_sqlite_batch_survives_the_loss_of_the_keys(tmp_path: Path) -> None:
+    target = str(tmp_path / "app.db")
+    create_batch(target)
+    lose("sqlite", target, "", "__alkstore_key")
+    assert_the_batch_runs(target)
+
+
+def test_a_sqlite_batch_survives_a_dump(tmp_path: Path) -> None:
+    source, copy = str(tmp_path / "app.db"), str(tmp_path / "copy.db")
+    create_batch(source)
+    dump = subprocess.check_output(["sqlite3", source, ".dump"])
+    subprocess.run(["sqlite3", "-bail", copy], input=dump, check=True)
+    assert_the_batch_runs(copy)
