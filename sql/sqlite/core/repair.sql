@@ -42,7 +42,8 @@ INSERT OR IGNORE INTO main.__alkstore_key (id, queue)
 SELECT c.id, (SELECT j.queue FROM main.__alkstore_job_2 j WHERE j.id = c.id)
 FROM (SELECT id FROM main.__alkstore_child WHERE outcome IS NULL UNION SELECT parent_id FROM main.__alkstore_child) c
 WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss');
--- That statement could enqueue a notice, so it creates the job ID counter. A new database has none, so that a restore can add its own.
+
+-- The previous statement could enqueue a notice, so it creates the job ID counter. Leave a new database without one.
 DELETE FROM main.sqlite_sequence WHERE name = 'alkstore_enqueue' AND seq = 0;
 
 -- A blocked job (ready = 2) whose key or children are lost would never be unblocked.

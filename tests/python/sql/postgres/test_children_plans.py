@@ -76,5 +76,4 @@ def test_batches_add_little_to_the_estimated_cost_of_the_jobs_view(session: Sess
         [(plan,)] = session.run(f"EXPLAIN (FORMAT JSON) SELECT {column} FROM alkstore.jobs")
         return float(plan[0]["Plan"]["Total Cost"])
 
-    print(estimate("condition"), estimate("state"))
     assert estimate("condition") < 2 * estimate("state")

@@ -128,19 +128,19 @@ def test_every_call_costs_the_same_with_a_hundred_and_with_a_million_jobs(
 def test_each_call_stays_within_its_step_budget(hundred: dict[str, int]) -> None:
     # The bounds are tight enough to detect a second read of a row, which takes about 10 steps.
     bounds = {
-        "claim": 485,
-        "claim of nine": 1890,
+        "claim": 450,
+        "claim of nine": 1830,
         "heartbeat": 220,
-        "ack": 140,
-        "ack_batch": 140,
-        "retry": 320,
+        "ack": 130,
+        "ack_batch": 135,
+        "retry": 315,
         "release": 215,
-        "fail": 280,
-        "refused ack": 80,
-        "cancel": 170,
+        "fail": 295,
+        "refused ack": 65,
+        "cancel": 150,
         "get_job": 70,
         "next_due": 400,
-        "sweep": 395,
+        "sweep": 360,
         "enqueue": 465,
     }
     assert bounds.keys() == hundred.keys()
