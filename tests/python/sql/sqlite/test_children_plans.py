@@ -24,7 +24,8 @@ def batch(children: int) -> Database:
     database = Database()
     database.store(READY, children + 1)
     database.connection.execute("""
-        INSERT INTO alkstore_add_children SELECT 'q', 1, 'q', id FROM __alkstore_job_2 WHERE id > 1""")
+        INSERT INTO alkstore_add_children
+        SELECT 'q', 1, 'q', id FROM __alkstore_job_2 WHERE id > 1""")
     return database
 
 

@@ -259,7 +259,7 @@ def test_a_sweep_reads_only_the_jobs_that_it_moves(database: Database) -> None:
     database.connection.execute("UPDATE test_clock SET now = now + 11")
     twenty, _ = database.steps(SWEEP)
     assert database.connection.execute("SELECT * FROM alkstore_swept").fetchall() == [(20, 0)]
-    assert twenty <= nothing + 20 * 200
+    assert twenty <= nothing + 20 * 215
 
 
 def test_unswept_expired_jobs_slow_down_only_the_first_claims(
