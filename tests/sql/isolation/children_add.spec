@@ -15,6 +15,7 @@ session producer
 step begin      { BEGIN; }
 step add3       { SELECT alkstore.add_children('p', 1, 'c', ARRAY[3]); }
 step add4       { SELECT alkstore.add_children('p', 1, 'c', ARRAY[4]); }
+step cancel     { SELECT alkstore.cancel('p', 1); }
 step commit     { COMMIT; }
 step rollback   { ROLLBACK; }
 
@@ -29,6 +30,7 @@ step ack4       { SELECT alkstore.ack('c', 4, 1); }
 step wclaim     { SELECT job_id FROM alkstore.claim('p', 'w'); }
 step wcancel    { SELECT alkstore.cancel('p', 1); }
 step wcommit    { COMMIT; }
+step wrollback  { ROLLBACK; }
 
 session observer
 step claim      { SELECT job_id FROM alkstore.claim('p', 'w'); }
@@ -53,6 +55,8 @@ permutation begin add3 add5 commit children
 permutation add3 begin add4 add5 commit children
 # Two parents want the same child.
 permutation begin add3 adopt3 commit children
+# A row that a cancel of the parent had to skip does not keep the child from another parent.
+permutation add4 add3 wbegin ack3 cancel wrollback children adopt3 children
 # A cancel of the parent deletes the rows of an add that it waited for.
 permutation add3 begin add4 wcancel commit children
 # An ack under REPEATABLE READ fails if it cannot see that the job has become a child, or is watched.

@@ -15,6 +15,13 @@ session a
 step abegin     { BEGIN; }
 step ack2       { SELECT alkstore.ack('c', 2, 1); }
 step fail2      { SELECT alkstore.fail('c', 2, 1); }
+step keyed      {
+  DO $$ BEGIN
+    PERFORM alkstore.add_children('p', 1, 'c', ARRAY(SELECT alkstore.enqueue_batch('c', '[4, 5]', serial_key => 'k')));
+    PERFORM alkstore.claim('c', 'w', 2);
+  END $$;
+}
+step cancel5    { SELECT alkstore.cancel('c', 5); }
 step acommit    { COMMIT; }
 step arollback  { ROLLBACK; }
 
@@ -24,6 +31,7 @@ step ack3       { SELECT alkstore.ack('c', 3, 1); }
 step fail3      { SELECT alkstore.fail('c', 3, 1); }
 step settle_ack { SELECT job_id, result FROM alkstore.settle_batch('c', ARRAY[2, 3], ARRAY[1, 1]); }
 step settle_fail { SELECT job_id, result FROM alkstore.settle_batch('c', ARRAY[2, 3], ARRAY[1, 1], ARRAY['fail', 'retry']); }
+step settle_keyed { SELECT job_id, result FROM alkstore.settle_batch('c', ARRAY[2, 4], ARRAY[1, 1]); }
 step lapse      { CALL advance(600); }
 step reclaim    { SELECT job_id FROM alkstore.claim('c', 'w'); }
 step sweep      { SELECT expired FROM alkstore.sweep_expired('c'); }
@@ -61,3 +69,5 @@ permutation pbegin cancel fail3 prollback children
 permutation pbegin cancel settle_ack settle_fail prollback settle_ack claim
 permutation pbegin cancel lapse reclaim sweep children prollback reclaim children
 permutation ack3 pbegin claim settle_ack pcommit settle_ack claim
+# A child that is skipped because of its serial_key has not ended.
+permutation keyed abegin cancel5 settle_keyed arollback children
