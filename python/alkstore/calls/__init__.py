@@ -94,6 +94,11 @@ class Call(NamedTuple, Generic[T]):
         """Return this call, set to run in the caller's transaction if `tx` is not None."""
         return self if tx is None else self._replace(tx=tx)
 
+    def as_script(self) -> Script[T]:
+        """Run this call as a step of a script, with `yield from`."""
+        result: T = (yield self) if self.script is None else (yield from self.script())
+        return result
+
     def then(self, convert: Callable[[T], U]) -> Call[U]:
         """Return this call with `convert` applied to its result."""
         read, script = self.read, self.script
@@ -179,6 +184,22 @@ class Calls(Protocol):
     def add_children(
         self, queue: str, job_id: int, child_queue: str, child_ids: list[int | None]
     ) -> Call[bool]: ...
+    def enqueue_tree(self, jobs: Jobs, parents: Sequence[int | None]) -> Call[list[int]]:
+        """Like `enqueue_each`, and make each job a child of the earlier job at its position in
+        `parents`. This is one statement on PostgreSQL, and needs a transaction on SQLite.
+        """
+
+    def atomically(
+        self, script: Callable[[], Script[T]], is_one_statement: bool = False
+    ) -> Call[T]:
+        """Run a script in a `tx` so that it cannot commit in part, even in autocommit mode.
+
+        PostgreSQL refuses that mode, unless the script writes with only one statement there.
+        """
+
+    def parent_id(self, job_id: int) -> Call[int | None]:
+        """Return the ID of the parent that is waiting for this job."""
+
     def children(self, parent_id: int) -> Call[Rows]:
         """Return the parent's rows of child_jobs as (job_id, queue, outcome), in order of ID."""
 

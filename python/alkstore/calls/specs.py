@@ -87,7 +87,7 @@ def with_spec_advice(call: Call[T], spec: str) -> Call[T]:
 
     def script() -> Script[T]:
         try:
-            result: T = (yield call) if call.script is None else (yield from call.script())
+            result = yield from call.as_script()
         except InvalidSpec as error:
             raise invalid_spec(spec) from error.__cause__
         return result

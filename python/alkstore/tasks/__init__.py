@@ -25,7 +25,18 @@ from ..runner.attempts import current_job
 from ..runner.calendars import Cron, Daily
 from ..runner.dead_jobs import DeadJob
 from .app import App
+from .batches import Batch, PreparedCall
 from .middleware import TaskContext
-from .task import PreparedCall, Task
+from .task import Task
 
-__all__ = ["App", "Cron", "Daily", "DeadJob", "PreparedCall", "Task", "TaskContext", "current_job"]
+__all__ = [
+    "App",
+    "Batch",
+    "Cron",
+    "Daily",
+    "DeadJob",
+    "PreparedCall",
+    "Task",
+    "TaskContext",
+    "current_job",
+]

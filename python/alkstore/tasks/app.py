@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, ParamSpec, Protocol, TypedDict, TypeVar, 
 from ..calls.arguments import Duration, at_least, public_name, seconds, sized_name
 from ..errors import InvalidName, InvalidOption
 from ..job import Limit, validate_handler
+from ..runner.attempts import current_job
 from ..runner.calendars import Cron, Daily, validate_schedule
 from ..runner.dead_jobs import OMITTED, DeadJob, dead_hook
 from ..runner.declarations import (
@@ -30,6 +31,7 @@ from ..runner.settings import QueueSettings
 from ..store import DEFAULT_BUSY_TIMEOUT_S, Store, validate_schema
 from ..target import Target, is_postgres
 from .arguments import Parameters
+from .batches import Continuation, PreparedCall, Tree
 from .database import Database
 from .middleware import Middleware, lifespan_function, validate_middleware
 from .task import Definition, Task, queue_finder
@@ -153,6 +155,32 @@ class App:
         if function is None:
             return lambda function: self._declare(function, options, _caller())
         return self._declare(function, options, _caller())
+
+    def continue_with(self, calls: Iterable[PreparedCall]) -> list[int]:
+        """Ack the running job and enqueue these calls, in one transaction.
+
+            app.continue_with(crawl.prepare(link) for link in links)
+
+        If the job is a child in a batch, the new jobs join that batch. They are enqueued once,
+        however often the task is attempted. Make this the last step of the task, because an acked
+        job is not retried. If any call has a `tx`, that transaction is used.
+
+        Returns:
+            The job IDs, in the order of the calls. The list is empty if the claim is no longer
+            valid, for example because the job was cancelled or has already been acked.
+
+        Raises:
+            RuntimeError: No task is running.
+            InvalidOption: `tx` is a PostgreSQL connection in autocommit mode, outside a
+                transaction. See also `Batch.enqueue()`.
+        """
+        after = Continuation(current_job(), sorted(self._queues))
+        return Tree(self._database, calls).enqueue(after)
+
+    async def acontinue_with(self, calls: Iterable[PreparedCall]) -> list[int]:
+        """The async version of `App.continue_with()`."""
+        after = Continuation(current_job(), sorted(self._queues))
+        return await Tree(self._database, calls).aenqueue(after)
 
     def limit(
         self,

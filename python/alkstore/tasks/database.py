@@ -66,6 +66,12 @@ class Database:
             if opened := self._stores.pop(key, None):
                 opened.store.close()
 
+    def is_same(self, other: Database) -> bool:
+        return other is self or (
+            other.resolved_target() == self.resolved_target() != ":memory:"
+            and other.options["schema"] == self.options["schema"]
+        )
+
     def own_target(self) -> Target | None:
         """Return the database that the App names, if it names one."""
         if not callable(self.target):

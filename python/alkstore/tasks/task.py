@@ -12,7 +12,7 @@ from contextlib import (
     contextmanager,
     nullcontext,
 )
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from datetime import datetime
 from functools import lru_cache, partial, update_wrapper
 from typing import Any, Generic, ParamSpec, Protocol, TypeAlias, TypedDict, Unpack, cast, overload
@@ -24,11 +24,13 @@ from ..calls.methods import execute_in_tx
 from ..calls.payloads import check_batch_size
 from ..calls.transaction import AsyncTx, SyncTx, Tx
 from ..errors import InvalidOption, InvalidPayload
+from ..job import Progress
 from ..queue import Queue
 from ..runner import debounce
 from ..runner.declarations import check_expiry
 from ..store import Store, StoreCalls
 from .arguments import Parameters
+from .batches import Batch, Enqueueing, PreparedCall, shared_tx
 from .database import Database
 from .middleware import Middleware, TaskContext, applied, applied_async
 
@@ -37,7 +39,6 @@ R = TypeVar("R")
 JobId = TypeVar("JobId", default=int)  # enqueue() can also return None with a unique_key
 
 SyncOrAsyncTx: TypeAlias = SyncTx | AsyncTx
-_Enqueueing: TypeAlias = tuple[list[dict[str, Any]], list[int]]  # the payloads and the job IDs
 
 _MAX_CACHED_QUEUES = 16  # for each task
 
@@ -80,14 +81,6 @@ def queue_finder(queue_options: Mapping[str, Any]) -> QueueFinder:
     return lru_cache(_MAX_CACHED_QUEUES)(lambda store, name: store.queue(name, **queue_options))
 
 
-@dataclass(frozen=True)
-class PreparedCall:
-    """The arguments and options of one job in a batch, as returned by `Task.prepare()`."""
-
-    _payload: dict[str, Any]
-    _changes: Mapping[str, Any] = field(default_factory=dict)  # the arguments of using()
-
-
 class Task(Generic[P, R, JobId]):
     """A function that was declared with `App.task()`. Calling it runs the function directly."""
 
@@ -100,6 +93,7 @@ class Task(Generic[P, R, JobId]):
         self._definition = definition
         self._options = options  # the keyword arguments of Queue.enqueue
         self._changes: Mapping[str, Any] = {}  # the arguments of using(), which prepare() keeps
+        self._declared: Task[P, R, Any] = self  # the task without those changes
 
     def __repr__(self) -> str:
         return f"<alkstore.tasks.Task {self.name!r}>"
@@ -146,6 +140,7 @@ class Task(Generic[P, R, JobId]):
         merged = {"queue": self.queue, **self._options, **given}
         task: Task[P, R, Any] = Task(self._definition, merged.pop("queue"), merged)
         task._changes = {**self._changes, **given}
+        task._declared = self._declared
         return task
 
     def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> JobId:
@@ -176,14 +171,43 @@ class Task(Generic[P, R, JobId]):
         return cast(JobId, job_id)
 
     def prepare(self, /, *args: P.args, **kwargs: P.kwargs) -> PreparedCall:
-        """Validate the arguments of one job for `Task.enqueue_batch()`, without enqueueing it.
+        """Validate the arguments of one job for `Task.enqueue_batch()` or `Task.after()`.
 
         The job keeps the options from `Task.using()`.
 
         Raises:
             InvalidPayload: See `Task.enqueue()`.
         """
-        return PreparedCall(self._payload(args, kwargs), self._changes)
+        return PreparedCall(self._payload(args, kwargs), self._changes, self._declared)
+
+    def after(self, children: Iterable[PreparedCall]) -> Batch[P]:
+        """Return a batch whose parent runs this task once all of the children have ended.
+
+            finish.after(import_row.prepare(row) for row in rows).enqueue(import_id)
+
+        The parent runs even if children died or were cancelled, and `current_job().children()`
+        lists those. Without children, it runs at once. Call `Task.using()` before this method.
+
+        Args:
+            children: Calls from `Task.prepare()` or `Batch.prepare()`, of any tasks.
+
+        Raises:
+            InvalidPayload: An item is not a prepared call.
+            InvalidOption: This task has a delay, an expiry, a `serial_key` or a `unique_key`.
+        """
+        return Batch(self, children)
+
+    def get_progress(self, job_id: int) -> Progress:
+        """Count the remaining, dead and cancelled children of the parent with this job ID.
+
+        All counts are 0 once the parent has been acked or cancelled.
+        """
+        return self._store().queue(self.queue).get_progress(job_id, tx=self._options.get("tx"))
+
+    async def aget_progress(self, job_id: int) -> Progress:
+        """The async version of `Task.get_progress()`."""
+        store = await self._async_store()
+        return await store.queue(self.queue).get_progress(job_id, tx=self._options.get("tx"))
 
     def enqueue_batch(self, calls: Iterable[PreparedCall]) -> list[int]:
         """Add one job for each call, atomically. A batch cannot have a `unique_key`.
@@ -243,13 +267,23 @@ class Task(Generic[P, R, JobId]):
         args, kwargs = self._definition.parameters.encode(args, kwargs)
         return {"task": self.name, "args": args, "kwargs": kwargs}
 
+    def _job_arguments(self, store: StoreCalls[Any]) -> dict[str, Any]:
+        """Return the arguments of the SQL call `enqueue`, except for the payload."""
+        options = {name: value for name, value in self._options.items() if name != "tx"}
+        queue = self._definition.find_queue(store, self.queue)
+        return {"queue": self.queue, **queue._options(**check_expiry(options))}
+
+    @property
+    def _database(self) -> Database:
+        return self._definition.database
+
     def _store(self) -> Store:
-        return self._definition.database.store(self._options.get("tx"))
+        return self._database.store(self._options.get("tx"))
 
     async def _async_store(self) -> StoreCalls[AsyncTx]:
-        return await self._definition.database.async_store(self._options.get("tx"))
+        return await self._database.async_store(self._options.get("tx"))
 
-    def _enqueueing(self, payloads: list[dict[str, Any]]) -> AbstractContextManager[_Enqueueing]:
+    def _enqueueing(self, payloads: list[dict[str, Any]]) -> AbstractContextManager[Enqueueing]:
         """Apply the middleware. The block gets the final payloads, and a list to add the IDs to."""
         if self._definition.middleware:
             return self._in_middleware(payloads)
@@ -257,13 +291,13 @@ class Task(Generic[P, R, JobId]):
 
     def _aenqueueing(
         self, payloads: list[dict[str, Any]]
-    ) -> AbstractAsyncContextManager[_Enqueueing]:
+    ) -> AbstractAsyncContextManager[Enqueueing]:
         if self._definition.middleware:
             return self._in_async_middleware(payloads)
         return nullcontext((payloads, []))
 
     @contextmanager
-    def _in_middleware(self, payloads: list[dict[str, Any]]) -> Iterator[_Enqueueing]:
+    def _in_middleware(self, payloads: list[dict[str, Any]]) -> Iterator[Enqueueing]:
         context = TaskContext(self.name, self.queue)
         with (
             ExitStack() as last,
@@ -275,7 +309,7 @@ class Task(Generic[P, R, JobId]):
     @asynccontextmanager
     async def _in_async_middleware(
         self, payloads: list[dict[str, Any]]
-    ) -> AsyncIterator[_Enqueueing]:
+    ) -> AsyncIterator[Enqueueing]:
         context = TaskContext(self.name, self.queue)
         with ExitStack() as last:
             async with applied_async(self._definition.middleware, context):
@@ -294,12 +328,12 @@ class Task(Generic[P, R, JobId]):
                     f"task {self.name!r}, but one is {short_repr(call)}"
                 )
             check_batch_size(size := size + len(payload_text(call._payload)))
-            if (own_tx := call._changes.get("tx", tx)) is not tx and tx is not None:
-                raise InvalidOption(
-                    "invalid_option: the jobs of a batch have different transactions: pass the "
-                    "same tx to each using(), or enqueue one batch for each transaction"
+            if call._children:
+                raise InvalidPayload(
+                    "invalid_payload: enqueue_batch() cannot add a call that has children: pass "
+                    "the call to after(), or enqueue() each parent"
                 )
-            tx = own_tx
+            tx = shared_tx(tx, call._changes)
             payloads.append(call._payload)
             changes.append(call._changes)
         for name in ("unique_key", *debounce.DEBOUNCE_OPTIONS):
@@ -323,15 +357,13 @@ class Task(Generic[P, R, JobId]):
         self, store: StoreCalls[Any], payloads: list[Any], changes: list[Mapping[str, Any]]
     ) -> Any:
         """Enqueue the jobs in one statement. Returns the IDs, or a coroutine on an async store."""
-        find_queue = self._definition.find_queue
         if not changes:
-            queue = find_queue(store, self.queue)
+            queue = self._definition.find_queue(store, self.queue)
             return queue.enqueue_batch(payloads, **check_expiry(self._options))
-        jobs = []
-        for payload, task in zip(payloads, map(self._overridden, changes), strict=True):
-            options = {name: value for name, value in task._options.items() if name != "tx"}
-            job = find_queue(store, task.queue)._options(**check_expiry(options))
-            jobs.append(job | {"queue": task.queue, "payload": payload_text(payload)})
+        jobs = [
+            task._job_arguments(store) | {"payload": payload_text(payload)}
+            for payload, task in zip(payloads, map(self._overridden, changes), strict=True)
+        ]
         call = store._calls.enqueue_each(jobs).within(self._options.get("tx"))
         return execute_in_tx(store, lambda: call)
 
@@ -339,7 +371,7 @@ class Task(Generic[P, R, JobId]):
 @contextmanager
 def _enqueue_step(
     payloads: list[dict[str, Any]], context: TaskContext, last: ExitStack
-) -> Iterator[_Enqueueing]:
+) -> Iterator[Enqueueing]:
     """Add the metadata. If middleware suppresses a failure, `last` raises it: there is no job."""
     metadata = {"metadata": context.metadata} if context.metadata else {}
     try:

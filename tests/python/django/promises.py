@@ -502,3 +502,14 @@ class WithoutTransaction(TransactionTestCase):
         advice = r"DATABASES\['default'\] is an in-memory.*\"TEST\": \{\"NAME\""
         with self.assertRaisesRegex(InvalidOption, advice), store.lock("report", ttl_s=60):
             pass
+
+
+class Batches(TestCase):
+    def test_a_parent_runs_after_its_children(self):
+        with transaction.atomic():
+            parent_id = int(send.enqueue("summary").id)
+            child_ids = [int(send.enqueue(to).id) for to in ["ada", "bob"]]
+            store.queue("emails").add_children(parent_id, "emails", child_ids)
+        self.assertEqual(run_tasks(), 3)
+        emails = Order.objects.order_by("pk").values_list("email", flat=True)
+        self.assertEqual(list(emails), ["ada", "bob", "summary"])

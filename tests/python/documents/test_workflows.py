@@ -7,14 +7,9 @@ from types import ModuleType
 
 import pytest
 
-from tests.python.documents.guides import (
-    AT_ONCE,
-    at_once,
-    loaded,
-    payloads,
-    read,
-    run_twice,
-)
+from alkstore.testing import drain, enqueued
+from tests.python.documents.guides import loaded, payloads, read, run_twice
+from tests.python.documents.test_readme import blocks
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.workers import execute
 
@@ -23,7 +18,7 @@ PAGE = read("guides/workflows", "python", "sql")
 
 @pytest.fixture
 def page(target: str) -> Iterator[ModuleType]:
-    with loaded(PAGE, target) as page:
+    with loaded(PAGE.replace("```sql", "```text"), target) as page:
         yield page
 
 
@@ -33,22 +28,18 @@ def test_a_result_is_written_once(page: ModuleType, target: str) -> None:
     assert results == [(page.job_id, 3), (job_id, 7)]
 
 
-def test_the_next_job_of_a_chain_is_enqueued_once(page: ModuleType, target: str) -> None:
-    job_id = run_twice(page, Clock(target), page.fetch, None)
-    assert payloads(page, "resize") == [{"path": f"/tmp/{job_id}"}]
+def test_each_parent_runs_after_its_children(page: ModuleType) -> None:
+    assert drain(page.app, queues=["default"]) == 1  # import_file
+    assert [call["row"] for call in enqueued(page.import_row)] == ["a", "b", "e", "c", "d"]
+    assert drain(page.app, queues=["rows"]) == 5
+    assert drain(page.app) == 4
 
 
-def test_the_final_job_is_enqueued_once_after_all_parts_succeed(page: ModuleType) -> None:
-    parts = page.store.queue("parts")
-    page.start(1, list(range(25)))
-    dead, *others = parts.claim_batch("a test", 25)
-    dead.fail()
-    at_once(page.do_part, [(job,) for job in others])
+def test_the_store_and_sql_create_batches(page: ModuleType, engine: str) -> None:
+    expected = [{"import": 7}]
+    if engine == "postgres":
+        execute(page.store, *blocks(PAGE, "sql"))
+        expected.append({"import": 8})
     assert payloads(page, "reports") == []
-    parts.revive([dead.id])
-    page.do_part(parts.claim_one("a test"))
-    assert payloads(page, "reports") == [{"batch": 1}]
-
-    page.start(2, list(range(AT_ONCE)))
-    at_once(page.do_part, [(job,) for job in parts.claim_batch("a test", AT_ONCE)])
-    assert payloads(page, "reports") == [{"batch": 2}]
+    assert drain(page.store, {"parts": lambda job: None}) == 2 * len(expected)
+    assert payloads(page, "reports") == expected

@@ -45,6 +45,11 @@ async def main(user: UUID, connection: sqlite3.Connection) -> None:
     assert_type(await welcome.using(tx=connection, delay_s=60).aenqueue(user), int)
     assert_type(ping.using(unique_key="k").using(priority=1).enqueue(times=1), int | None)
     assert_type(ping.enqueue_batch(ping.prepare(n) for n in range(3)), list[int])
+    batch = welcome.after(ping.prepare(n) for n in range(3))
+    assert_type(batch.enqueue(user), int)
+    assert_type(await ping.using(tx=connection).after([batch.prepare(user)]).aenqueue(1), int)
+    assert_type(welcome.get_progress(1).remaining, int)
+    assert_type(await app.acontinue_with([ping.prepare(1)]), list[int])
     assert_type(drain(app), int)
     enqueued(welcome)[0]["user"]
     app.worker(concurrency=2).run()
@@ -60,6 +65,11 @@ async def main(user: UUID, connection: sqlite3.Connection) -> None:
     ping.cancel(ping.using(unique_key="k").enqueue(1))  # wrong
     ping.prepare("1")  # wrong
     ping.enqueue_batch([1])  # wrong
+    batch.enqueue("7")  # wrong
+    batch.prepare()  # wrong
+    batch.aenqueue(user)  # wrong
+    welcome.after([ping.enqueue(1)])  # wrong
+    app.continue_with([batch])  # wrong
     app.task(max_attempts="5")  # wrong
 """
 

@@ -1,0 +1,280 @@
+"""Batches: enqueueing a parent job together with the children that it waits for."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import (
+    AbstractAsyncContextManager,
+    AbstractContextManager,
+    AsyncExitStack,
+    ExitStack,
+)
+from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import Any, Generic, ParamSpec, Protocol, TypeAlias
+
+from ..calls import Call, Calls, Execute, Operation, Script
+from ..calls.arguments import payload_text, short_repr, whole_seconds_or_none
+from ..calls.methods import execute_in_tx
+from ..errors import InvalidOption, InvalidPayload
+from ..job import JobHandle
+from ..runner.debounce import DEBOUNCE_OPTIONS
+from ..store import StoreCalls
+from .database import Database
+
+P = ParamSpec("P")
+
+Enqueueing: TypeAlias = tuple[list[dict[str, Any]], list[int]]  # the payloads and the job IDs
+
+# A key of a child's payload. add_children needs the parent's queue, which child_jobs does not show.
+_PARENT_QUEUE = "parent_queue"
+
+
+class _Task(Protocol):
+    """What this module needs of a `Task`."""
+
+    name: str
+    queue: str
+    _options: Mapping[str, Any]
+
+    @property
+    def _database(self) -> Database: ...
+    def prepare(self, /, *args: Any, **kwargs: Any) -> PreparedCall: ...
+    def _overridden(self, changes: Mapping[str, Any]) -> _Task: ...
+    def _job_arguments(self, store: StoreCalls[Any]) -> dict[str, Any]: ...
+    def _enqueueing(self, payloads: list[dict[str, Any]]) -> AbstractContextManager[Enqueueing]: ...
+    def _aenqueueing(
+        self, payloads: list[dict[str, Any]]
+    ) -> AbstractAsyncContextManager[Enqueueing]: ...
+
+
+@dataclass(frozen=True)
+class PreparedCall:
+    """The arguments and options of one job in a batch, as returned by `Task.prepare()`."""
+
+    _payload: dict[str, Any]
+    _changes: Mapping[str, Any]  # the arguments of using()
+    _task: _Task = field(repr=False, compare=False)  # as it was declared, so it can be pickled
+    _children: tuple[PreparedCall, ...] = field(default=(), repr=False)
+
+
+class Batch(Generic[P]):
+    """A task and the calls that it is to wait for, as returned by `Task.after()`."""
+
+    def __init__(self, parent: _Task, children: Iterable[PreparedCall]) -> None:
+        _check_parent(parent)
+        self._parent = parent
+        self._children = _checked_calls(children)
+
+    def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> int:
+        """Atomically add the children, and a parent job that calls the task with these arguments.
+
+        If the parent or any child has a `tx`, the whole batch is enqueued in that transaction.
+
+        Returns:
+            The parent's job ID.
+
+        Raises:
+            InvalidPayload: The arguments are invalid, or the batch is too large.
+            InvalidOption: An option is invalid, a child has a `unique_key`, the jobs have different
+                transactions or databases, or the database is a router.
+        """
+        return Tree(self._parent._database, [self.prepare(*args, **kwargs)]).enqueue()[0]
+
+    async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> int:
+        """The async version of `Batch.enqueue()`."""
+        return (await Tree(self._parent._database, [self.prepare(*args, **kwargs)]).aenqueue())[0]
+
+    def prepare(self, /, *args: P.args, **kwargs: P.kwargs) -> PreparedCall:
+        """Return the batch as a call for `Task.after()`, to nest it in another batch."""
+        return replace(self._parent.prepare(*args, **kwargs), _children=self._children)
+
+
+class Tree:
+    """The jobs of some calls and of all their descendants. Parents precede their children."""
+
+    def __init__(self, database: Database, calls: Iterable[PreparedCall]) -> None:
+        self._database = database
+        self._tx: Any = None
+        self._tasks: list[_Task] = []
+        self._payloads: list[dict[str, Any]] = []
+        self._positions: dict[str, list[int]] = defaultdict(list)  # by task name, for middleware
+        pending = list(_checked_calls(calls))
+        self._roots = len(pending)
+        self._parents: list[int | None] = [None] * len(pending)  # positions
+        tasks: dict[tuple[int, int], _Task] = {}  # most calls share their task and options
+        for position, call in enumerate(pending):  # the list grows, which avoids recursion
+            if (key := (id(call._task), id(call._changes))) not in tasks:
+                tasks[key] = self._admit(call._task._overridden(call._changes))
+            self._tasks.append(tasks[key])
+            self._payloads.append(call._payload)
+            self._positions[call._task.name].append(position)
+            pending += call._children
+            self._parents += [position] * len(call._children)
+
+    def _admit(self, task: _Task) -> _Task:
+        _check_no_deduplication(task)
+        if not self._database.is_same(task._database):
+            raise InvalidOption(
+                f"invalid_option: task {task.name!r} belongs to an app with another database: all "
+                "jobs of a batch must be in the same one"
+            )
+        self._tx = shared_tx(self._tx, task._options)
+        return task
+
+    def enqueue(self, after: Continuation | None = None) -> list[int]:
+        """Enqueue all jobs, and return the IDs of the outermost calls."""
+        store = self._database.store(self._tx)
+        with ExitStack() as stack:
+            contexts = [
+                stack.enter_context(task._enqueueing(payloads)) for task, payloads in self._groups()
+            ]
+            job_ids = execute_in_tx(store, partial(self._describe, store, contexts, after))
+            return self._report(contexts, job_ids)
+
+    async def aenqueue(self, after: Continuation | None = None) -> list[int]:
+        store = await self._database.async_store(self._tx)
+        async with AsyncExitStack() as stack:
+            contexts = [
+                await stack.enter_async_context(task._aenqueueing(payloads))
+                for task, payloads in self._groups()
+            ]
+            job_ids = await execute_in_tx(store, partial(self._describe, store, contexts, after))
+            return self._report(contexts, job_ids)
+
+    def _groups(self) -> list[tuple[_Task, list[dict[str, Any]]]]:
+        return [
+            (self._tasks[positions[0]], [self._payloads[position] for position in positions])
+            for positions in self._positions.values()
+        ]
+
+    def _report(self, contexts: list[Enqueueing], job_ids: list[int]) -> list[int]:
+        """Give the middleware the IDs of each task's jobs."""
+        if job_ids:
+            for positions, (_, own_ids) in zip(self._positions.values(), contexts, strict=True):
+                own_ids += [job_ids[position] for position in positions]
+        return job_ids[: self._roots]
+
+    def _describe(
+        self, store: StoreCalls[Any], contexts: list[Enqueueing], after: Continuation | None
+    ) -> Operation[list[int]]:
+        if store._engine.is_router:
+            raise InvalidOption(
+                "invalid_option: a batch needs a transaction, which the calls through a router do "
+                "not share: connect the app to a shard, or to a database without a router"
+            )
+        for positions, (payloads, _) in zip(self._positions.values(), contexts, strict=True):
+            for position, payload in zip(positions, payloads, strict=True):
+                self._payloads[position] = payload
+        calls, describe = store._calls, partial(self._enqueue_call, store)
+        if after is None:
+            call = calls.atomically(describe(None).as_script, is_one_statement=True)
+        else:
+            call = calls.atomically(partial(after.script, calls, describe, self._root_queues()))
+        if self._tx is not None or (after is None and not calls.SINGLE_WRITER):
+            return call.within(self._tx)
+        sync_store: Any = store._sync_store
+
+        def in_own_transaction(execute: Execute) -> list[int]:
+            with sync_store.transaction() as tx:
+                return call.within(tx)(execute)
+
+        return in_own_transaction
+
+    def _root_queues(self) -> list[str]:
+        return [task.queue for task in self._tasks[: self._roots]]
+
+    def _enqueue_call(self, store: StoreCalls[Any], outer_queue: str | None) -> Call[list[int]]:
+        """`outer_queue` is that of the existing parent that the outermost calls will be given."""
+        arguments = {task: task._job_arguments(store) for task in dict.fromkeys(self._tasks)}
+        jobs = []
+        for task, payload, parent in zip(self._tasks, self._payloads, self._parents, strict=True):
+            queue = outer_queue if parent is None else self._tasks[parent].queue
+            text = payload_text(payload if queue is None else payload | {_PARENT_QUEUE: queue})
+            jobs.append(arguments[task] | {"payload": text})
+        return store._calls.enqueue_tree(jobs, self._parents)
+
+
+@dataclass(frozen=True)
+class Continuation:
+    """A running job that is acked with the enqueue of new jobs, which then join its batch."""
+
+    job: JobHandle[Any]
+    known_queues: Sequence[str]  # where else to look for the parent
+
+    def script(self, calls: Calls, describe: Any, queues: list[str]) -> Script[list[int]]:
+        parent_queue, parent_id = yield from self._find_parent(calls)
+        enqueue = describe(parent_queue)  # validates the options before the ack
+        # The ack comes first, so that a lost claim leaves nothing to undo. Other sessions see a
+        # live child until the commit, which also adds the new ones.
+        if not (yield self.job._settle_call("ack")) or not queues:
+            return []
+        job_ids: list[int] = yield from enqueue.as_script()
+        by_queue: dict[str, list[int | None]] = defaultdict(list)
+        for queue, job_id in zip(queues, job_ids, strict=False):
+            by_queue[queue].append(job_id)
+        if parent_queue is not None:
+            for queue, child_ids in by_queue.items():
+                # This is false if the parent has just been cancelled. Its children still run.
+                yield calls.add_children(parent_queue, parent_id, queue, child_ids)
+        return job_ids
+
+    def _find_parent(self, calls: Calls) -> Script[tuple[str | None, int]]:
+        """Return the parent's queue and ID. The queue is None if no parent waits for the job."""
+        if (parent_id := (yield calls.parent_id(self.job.id))) is None:
+            return None, 0
+        named = self.job.payload.get(_PARENT_QUEUE)
+        for queue in [*([named] if isinstance(named, str) else []), *self.known_queues]:
+            if (yield calls.get_job(queue, parent_id)) is not None:
+                return queue, parent_id
+        if named is None and (yield calls.parent_id(self.job.id)) is not None:
+            raise InvalidOption(
+                f"invalid_option: the parent of this job, job {parent_id}, is in none of the app's "
+                f'queues: add its queue to the payload of each child as "{_PARENT_QUEUE}"'
+            )
+        return None, 0
+
+
+def shared_tx(tx: object, options: Mapping[str, Any]) -> Any:
+    """Return the transaction of a batch, given the one so far and the options of another job."""
+    if (own_tx := options.get("tx", tx)) is not tx and tx is not None:
+        raise InvalidOption(
+            "invalid_option: the jobs of a batch have different transactions: pass the "
+            "same tx to each using(), or enqueue one batch for each transaction"
+        )
+    return own_tx
+
+
+def _checked_calls(calls: Iterable[PreparedCall]) -> tuple[PreparedCall, ...]:
+    if isinstance(calls, PreparedCall | Batch):
+        raise TypeError("expected an iterable of calls from prepare(): put a single one in a list")
+    checked = tuple(calls)
+    for call in checked:
+        if not isinstance(call, PreparedCall):
+            raise InvalidPayload(
+                "invalid_payload: each item of a batch must come from a prepare() method, but one "
+                f"is {short_repr(call)}"
+            )
+    return checked
+
+
+def _check_no_deduplication(task: _Task) -> None:
+    for name in (*DEBOUNCE_OPTIONS, "unique_key"):
+        if name in task._options:
+            raise InvalidOption(
+                f"invalid_option: task {task.name!r} cannot have a {name} in a batch, because a "
+                "duplicate gets no job of its own: remove the option"
+            )
+
+
+def _check_parent(task: _Task) -> None:
+    _check_no_deduplication(task)
+    delay_s = whole_seconds_or_none("delay_s", task._options.get("delay_s"))
+    options = {**task._options, "delay_s": delay_s or None}
+    for name in ("delay_s", "run_at", "expires_s", "serial_key"):
+        if options.get(name) is not None:
+            raise InvalidOption(
+                f"invalid_option: task {task.name!r} cannot have {name} as the parent of a batch: "
+                "give the option to the children, or to a job that the parent enqueues"
+            )
