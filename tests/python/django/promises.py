@@ -510,6 +510,6 @@ class Batches(TestCase):
             parent_id = int(send.enqueue("summary").id)
             child_ids = [int(send.enqueue(to).id) for to in ["ada", "bob"]]
             store.queue("emails").add_children(parent_id, "emails", child_ids)
-        self.assertEqual(run_tasks(), 3)
+        assert run_tasks() == 3
         emails = Order.objects.order_by("pk").values_list("email", flat=True)
-        self.assertEqual(list(emails), ["ada", "bob", "summary"])
+        assert list(emails) == ["ada", "bob", "summary"]

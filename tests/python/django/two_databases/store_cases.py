@@ -178,6 +178,7 @@ class Flush(TransactionTestCase):
             claim = "SELECT alkstore.claim_with_capacity('many', 'w', 2, 1, true, 'i', 1)"
             calendar = "SELECT alkstore.set_schedule('yearly', 'c', 'q', '1', '{3000-01-01}')"
         connection.cursor().execute(calendar)
+        assert queue.add_children(queue.enqueue("parent"), queue.name, [queue.enqueue("child")])
         store.queue("many").enqueue_batch([1, 2], max_attempts=1)
         connection.cursor().execute(claim)  # Leaves a receipt, and on SQLite a stopped_by.
         queue.pause()
