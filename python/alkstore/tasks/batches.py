@@ -54,8 +54,9 @@ class PreparedCall:
     """The arguments and options of one job in a batch, as returned by `Task.prepare()`."""
 
     _payload: dict[str, Any]
-    _changes: Mapping[str, Any]  # the arguments of using()
-    _task: _Task = field(repr=False, compare=False)  # as it was declared, so it can be pickled
+    _changes: Mapping[str, Any] = field(default_factory=dict)  # the arguments of using()
+    # The task as it was declared, because a copy from using() cannot be pickled.
+    _task: Any = field(default=None, repr=False, compare=False)
     _children: tuple[PreparedCall, ...] = field(default=(), repr=False)
 
 
