@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
+import time
 import zlib
 from array import array
 from base64 import urlsafe_b64decode, urlsafe_b64encode
@@ -10,7 +11,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, replace
 from functools import partial
-from itertools import accumulate, groupby, islice, pairwise
+from itertools import accumulate, chain, groupby, islice, pairwise
 from operator import itemgetter
 from tempfile import SpooledTemporaryFile
 from typing import IO, NamedTuple, TypeAlias, TypeVar
@@ -18,11 +19,12 @@ from typing import IO, NamedTuple, TypeAlias, TypeVar
 from ..calls import batches
 from ..calls.arguments import queue_argument, short_repr
 from ..calls.transaction import Transaction
-from ..errors import InvalidOption
+from ..errors import AlkstoreError, InvalidOption
 from ..outbox import Outbox
 from ..queue import Queue
 from ..store import Store
 from .dead_jobs import retrying
+from .job_batches import has_batches, parents_among, remaining_children
 from .job_search import JobFilter, find_pages
 from .views import COUNTS, Views
 
@@ -50,6 +52,7 @@ _DIGITS = 21  # of a 64-bit integer, with its sign and a separator
 _ROUTER_CHECK_JOBS = 100_000
 _LIVE_JOBS = "alkstore.jobs WHERE state <> 'dead'"
 _DEAD_JOBS = "alkstore.dead_jobs WHERE true"
+_ANY_CHILD = "SELECT 1 FROM alkstore.child_jobs LIMIT 1"
 
 _CHUNK = 1000  # IDs
 _ID_BYTES = array("q").itemsize
@@ -68,6 +71,16 @@ class Preview:
     is_complete: bool  # False if more jobs may match than were counted
     # Names the counted jobs. It is URL-safe, but can be 300 kB long and belongs in a POST body.
     bound: str
+
+
+class PartlyCancelled(AlkstoreError):
+    """A batch has lost its parent, so repeating the action cannot cancel the other children."""
+
+    def __init__(self, job_id: int, reason: object) -> None:
+        super().__init__(
+            f"job {job_id} was cancelled, but not all of its children were: {reason}. They are now "
+            "ordinary jobs; cancel them by queue, task or payload."
+        )
 
 
 class _Changed(Exception):
@@ -174,7 +187,7 @@ def apply_to_found(
     views: Views,
     action: str,
     filter: JobFilter,
-    job_ids: Iterable[int],
+    job_ids: IdSpool | Sequence[int],
     found_at: int,
     timing: Timing = RUN_NOW,
 ) -> Iterator[int]:
@@ -197,7 +210,64 @@ def apply_to_found(
             raise _Changed
         return changed
 
+    if action == "cancel" and has_batches(views) and [*views.rows(_ANY_CHILD, ())]:
+        parents = _parents(views, job_ids)
+        others = (job_id for job_id in job_ids if job_id not in parents)
+        return chain(_singly(store, sorted(parents), change), _in_batches(store, others, change))
     return _in_batches(store, job_ids, change)
+
+
+# A parent is cancelled before its children, in a transaction of its own. If the children went
+# first, the parent could start. A transaction that held the parent and then waited for a child
+# could deadlock with that child's ack, which locks them in the opposite order.
+
+
+def cancel_batch(store: Store, views: Views, queue: str, job_id: int) -> Iterator[int]:
+    """Cancel a job and its remaining children at any depth. Yields a count after each commit."""
+    found: list[Job] = []
+
+    def change(batch: list[Job], tx: Transaction) -> list[int]:
+        # Cancelling a job deletes the list of its children, which must be read when no more can be
+        # added. SQLite's transaction already excludes other writers. On PostgreSQL the cancel locks
+        # the jobs, and the views' connection sees their children until the commit.
+        children = partial(remaining_children, views)
+        if store._calls.SINGLE_WRITER:
+            found.extend(children([job_id for _, job_id in batch]))
+            return _change(store, "cancel", batch, tx, RUN_NOW)
+        changed = _change(store, "cancel", batch, tx, RUN_NOW)
+        found.extend(children(changed))
+        return changed
+
+    cancelled = sum(_in_batches(store, [(queue, job_id)], change))
+    yield cancelled
+    others: set[Job] = set()
+    try:
+        while cancelled and (found or others):
+            if found:
+                jobs, found[:] = set(found), []
+                parents = _parents(views, (job_id for _, job_id in jobs))
+                others.update(job for job in jobs if job[1] not in parents)
+                yield from _singly(store, sorted(job for job in jobs if job[1] in parents), change)
+            else:
+                newest_first, others = sorted(others, key=itemgetter(1), reverse=True), set()
+                yield from _in_batches(store, newest_first, change)
+    except AlkstoreError as error:
+        raise PartlyCancelled(job_id, error) from error
+
+
+def _parents(views: Views, job_ids: Iterable[int]) -> set[int]:
+    chunks = _chunks(job_ids, _CHUNK)
+    return {job_id for chunk in chunks for job_id in parents_among(views, chunk)}
+
+
+def _singly(
+    store: Store, items: Iterable[T], change: Callable[[list[T], Transaction], list[int]]
+) -> Iterator[int]:
+    """Like `_in_batches`, with a transaction for each item."""
+    for item in items:
+        started_at = time.monotonic()
+        yield from _in_batches(store, [item], change)
+        time.sleep(batches.pause_after(store._calls, time.monotonic() - started_at))
 
 
 def _still_matching(
@@ -215,7 +285,8 @@ def _still_matching(
     if action == "reschedule":
         source += f" AND condition IN ({', '.join(map(views.literal, _reschedulable(timing)))})"
         if timing.delay_s or (timing.run_at or 0) > found_at:
-            source += " AND serial_key IS NULL"  # delaying such a job would fail the whole batch
+            # Delaying a job with a serial key or a waiting parent would fail the whole batch.
+            source += " AND serial_key IS NULL AND condition <> 'waiting'"
     return _select(views, source, job_ids, criteria)
 
 

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from .completed_jobs import COMPLETED, IS_COMPLETED, queues_in
+from .job_batches import has_batches, scan_parents
 from .views import COUNTS, PREVIEW_CHARS, Views, task_name
 
 MAX_COUNT = 1000
@@ -35,16 +36,18 @@ class _Index(NamedTuple):
 
 
 _CLAIMABLE = "WHEN claimed THEN 'lapsed' ELSE 'ready' END"
-_UNLESS_EXPIRED = "CASE WHEN expires_at < {now} THEN NULL"
+# On PostgreSQL, a waiting parent is in the ready or due index until a claim has checked it.
+_UNLESS_ELSEWHERE = "CASE WHEN expires_at < {now} OR job_id IN ({parents}) THEN NULL"
 _CLAIM = _Index(
-    "alkstore._jobs_by_claim", "queue", ("ready", "lapsed"), f"{_UNLESS_EXPIRED} {_CLAIMABLE}"
+    "alkstore._jobs_by_claim", "queue", ("ready", "lapsed"), f"{_UNLESS_ELSEWHERE} {_CLAIMABLE}"
 )
 _DUE = _Index(
     "alkstore._jobs_by_due",
     "queue, due_at",
     ("ready", "lapsed", "delayed", "processing"),
-    f"""{_UNLESS_EXPIRED} WHEN due_at > {{now}}
-        THEN CASE WHEN claimed THEN 'processing' ELSE 'delayed' END {_CLAIMABLE}""",
+    # A parent that a claim has postponed keeps its run_at, and is ready.
+    f"""{_UNLESS_ELSEWHERE} WHEN due_at > {{now}} AND claimed THEN 'processing'
+        WHEN due_at > {{now}} AND run_at > {{now}} THEN 'delayed' {_CLAIMABLE}""",
 )
 _KEYED = _Index(
     "alkstore._jobs_by_serial_key",
@@ -77,15 +80,21 @@ def count_jobs(views: Views, queue: str | None) -> dict[str, Count]:
             for row in views.rows(sql, ()):
                 found.update(dict(zip(COUNTS, row, strict=True)))
             indexes = [index for index in indexes if index is _COMPLETED]
+        parents: list[int] = []
+        if has_batches(views):
+            parents, last = scan_parents(views, queue, 0, MAX_COUNT + 1)
+            found["waiting"] = len(parents)
+            if last is not None:
+                inexact.add("waiting")
         for index in indexes:
-            counted = _count(views, index, queue, now, MAX_COUNT + 1)
+            counted = _count(views, index, queue, now, parents, MAX_COUNT + 1)
             if counted.total() > MAX_COUNT:
                 inexact.update(index.conditions)
                 if index is _DUE and queue is None:
                     # One queue's delayed jobs would hide the running jobs of the queues after it.
                     each: Counter[str] = Counter()
                     for name in queues_in(views, index.source, index.order, _MAX_SAMPLED_QUEUES):
-                        each += _count(views, index, name, now, _COUNTED_PER_QUEUE)
+                        each += _count(views, index, name, now, parents, _COUNTED_PER_QUEUE)
                     counted |= each
             found += counted
     return {
@@ -107,6 +116,12 @@ def suggest_names(views: Views, queue: str | None, tasks: bool) -> tuple[set[str
             if tasks and found and index not in (_KEYED, _EXPIRY):
                 sampled = found[:_MAX_SAMPLED_QUEUES] if queue is None else [queue]
                 names.update(_task_names(views, index, sampled))
+        if has_batches(views):
+            parents, _ = scan_parents(views, None, 0, _TASKS_PER_INDEX)
+            for job in views.jobs(parents, "TRUE", whole=False):
+                queues.add(job["queue"])
+                if tasks and job["task"] and queue in (None, job["queue"]):
+                    names.add(job["task"])
     return queues, names
 
 
@@ -131,9 +146,13 @@ def _in(views: Views, queue: str | None) -> str:
     return "TRUE" if queue is None else f"queue = {views.literal(queue)}"
 
 
-def _count(views: Views, index: _Index, queue: str | None, now: int, size: int) -> Counter[str]:
-    """Count the first `size` jobs of an index by condition."""
-    condition = index.condition_sql.format(now=views.from_unix_sql % now)
+def _count(
+    views: Views, index: _Index, queue: str | None, now: int, parents: list[int], size: int
+) -> Counter[str]:
+    """Count the first `size` jobs of an index by condition, except for the waiting parents."""
+    condition = index.condition_sql.format(
+        now=views.from_unix_sql % now, parents=", ".join(map(str, parents)) or "NULL"
+    )
     sql = f"""
         SELECT condition, count(*) FROM (
           SELECT {condition} AS condition FROM {index.source}

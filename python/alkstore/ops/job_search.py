@@ -19,6 +19,7 @@ from typing import Any, NamedTuple, TypeAlias
 
 from ..calls.arguments import at_least, integer_or_none, short_repr
 from ..errors import InvalidOption
+from .job_batches import has_batches, scan_parents
 from .views import COUNTS, ESCAPED_BACKSLASH, TASK_CHARS, Row, StepTimeout, Views, json_pattern
 
 CONDITIONS = (*COUNTS, "live")
@@ -142,8 +143,9 @@ def find_jobs(
     """Return up to `limit` matching jobs that follow the cursor `after`, as rows of Views.jobs.
 
     Live jobs come first, queue by queue: claimable jobs in claim order, delayed and running jobs by
-    the time they become due, waiting jobs by serial key, and expired jobs. Dead jobs follow, most
-    recent first. A job that does not change appears on exactly one page.
+    the time they become due, waiting jobs by serial key, and expired jobs. The waiting parents of
+    all queues follow by ID, and then dead jobs, most recent first. A job that does not change
+    appears on exactly one page.
 
     The time limit is checked after each step, so every call makes progress. Raises InvalidOption
     for a cursor that a search with this filter did not return.
@@ -222,7 +224,9 @@ def _step(
         return [], reading
     by_id = {int(candidate.key[-1]): candidate for candidate in reading.candidates}
     rows = views.jobs([*by_id], order.state_sql(position), whole=whole)
-    jobs = {job["job_id"]: job for job in rows if _matches(filter, job)}
+    jobs = {
+        job["job_id"]: job for job in rows if _matches(filter, job) and order.lists(position, job)
+    }
     return [(at, jobs[job_id]) for job_id, at in by_id.items() if job_id in jobs], reading
 
 
@@ -307,16 +311,19 @@ def invalid_cursor(cursor: object) -> InvalidOption:
 # Reads job IDs in list order, a bounded number at a time. SQL: ops/job_order.sql.
 #
 # No single index contains all jobs, so a list is a series of stages, each of which follows one
-# index. The stages of live jobs are repeated for each queue, and dead jobs come last. Times are
-# compared with `as_of`, the time of the first page, so that a job keeps its place while the clock
-# advances.
+# index. The stages of live jobs are repeated for each queue. The waiting parents of all queues
+# follow, and dead jobs come last. Times are compared with `as_of`, the time of the first page, so
+# that a job keeps its place while the clock advances.
 #
-# Two cases need more than a scan of an index:
+# These cases need more than a scan of an index:
 #
 # - Overdue jobs have become claimable, but stay in the due index until a claim moves them. They are
 #   sorted into the claim order if there are few, and otherwise have a stage of their own.
 # - PostgreSQL's due and expiry indexes do not contain the ID, so jobs with the same time are
 #   sorted. If a second is too crowded for that, the rest of the stage is read in ID order.
+# - On PostgreSQL, a waiting parent is in the ready or due index until a claim has checked it. Those
+#   stages leave it out. A claim can also postpone a parent by a second, during which the parent
+#   may become ready (queue/children.sql).
 
 
 class Reading(NamedTuple):
@@ -337,7 +344,11 @@ class _Stage(NamedTuple):
         return [term.removesuffix(" DESC") for term in self.order]
 
 
-def _live_stages(condition: str | None, is_postgres: bool) -> list[_Stage]:
+_PARENTS = _Stage("parent", ("job_id",))  # read by scan_parents
+
+
+def _live_stages(condition: str | None, views: Views) -> list[_Stage]:
+    is_postgres = views.is_postgres
     keep = "coalesce(expires_at >= {as_of}, TRUE)"
     if condition in ("ready", "delayed"):
         keep += " AND NOT claimed"
@@ -347,13 +358,15 @@ def _live_stages(condition: str | None, is_postgres: bool) -> list[_Stage]:
     overdue = _Stage("due", ("due_at", "job_id"), "due_at <= {as_of}", keep)
     claim = _Stage("claim", (priority, "run_at", "job_id"), keep=keep)
     future = overdue._replace(bound="due_at > {as_of}")
+    next_second = future._replace(part="due_at <= {as_of} + interval '1 s'")
+    postponed = [next_second] if is_postgres and not views.is_router else []
     waiting = _Stage("serial_key", ("serial_key", *turn, "job_id"), keep="blocked")
     expiry = _Stage("expiry", ("expires_at", "job_id"), "expires_at < {as_of}")
     # On SQLite, claims move expired jobs only toward the end of this list, so none is skipped.
     parts = ["TRUE"] if is_postgres else ["ready = 0", "ready = 1", "ready = -1"]
     expired = [expiry._replace(part=part) for part in parts]
     stages: dict[str | None, list[_Stage]] = {
-        "ready": [overdue, claim],
+        "ready": [overdue, claim, *postponed],
         "lapsed": [overdue, claim],
         "delayed": [future],
         "processing": [future],
@@ -370,8 +383,10 @@ class JobOrder:
     def __init__(self, views: Views, filter: JobFilter) -> None:
         self._views, self._queue = views, filter.queue
         self._criteria = text_criteria(views, filter)
-        self._live = _live_stages(filter.condition, views.is_postgres)
+        self._live = _live_stages(filter.condition, views)
         self._stages = [*self._live]
+        if filter.condition in (None, "live", "waiting") and has_batches(views):
+            self._stages.append(_PARENTS)
         if filter.condition in (None, "dead"):
             view = "death" if filter.queue is None else "queue_death"
             self._stages.append(_Stage(view, ("died_at DESC", "job_id DESC")))
@@ -382,7 +397,15 @@ class JobOrder:
 
     def state_sql(self, position: Position) -> str:
         """Return a condition on the jobs view that selects the table of the position's stage."""
-        return "state <> 'dead'" if position.stage < len(self._live) else "state = 'dead'"
+        is_dead = self._stages[position.stage].view.endswith("death")
+        return "state = 'dead'" if is_dead else "state <> 'dead'"
+
+    def lists(self, position: Position, job: Row) -> bool:
+        """Return whether a job that the position's stage has found belongs to that stage."""
+        is_parent = job["condition"] == "waiting" and job["serial_key"] is None
+        return _PARENTS not in self._stages or is_parent == (
+            self._stages[position.stage] is _PARENTS
+        )
 
     def is_valid(self, position: Position) -> bool:
         """Check a position that comes from a user."""
@@ -405,6 +428,8 @@ class JobOrder:
     def read(self, position: Position, size: int, limit: int) -> Reading:
         """Examine up to `size` jobs after the position, and return up to `limit` likely matches."""
         stage = self._stages[position.stage]
+        if stage is _PARENTS:
+            return self._read_parents(position, size, limit)
         # Given two conditions on a column, a scan might start at the less selective one.
         has_equality = len(position.key) > 1 and not self._views.is_postgres
         if has_equality or (position.key and ">" in stage.bound):
@@ -427,6 +452,16 @@ class JobOrder:
         if has_equality:
             return Reading(found, position._replace(key=position.key[:-1]))  # see _beyond
         return Reading(found, after_window or self._next_stage(position))
+
+    def _read_parents(self, position: Position, size: int, limit: int) -> Reading:
+        after = int(position.key[0]) if position.key else 0
+        job_ids, last = scan_parents(self._views, self._queue, after, size, self._criteria)
+        found = [position._replace(key=(job_id,)) for job_id in job_ids[:limit]]
+        if len(found) == limit:
+            return Reading(found, found[-1])
+        if last is not None:
+            return Reading(found, position._replace(key=(last,)), is_too_small=True)
+        return Reading(found, self._next_stage(position))
 
     def _window(
         self, stage: _Stage, position: Position, where: str, size: int, limit: int
@@ -499,14 +534,14 @@ class JobOrder:
         return self._compare(time, "<=", last), position._replace(key=(last,))
 
     def _next_stage(self, position: Position) -> Position | None:
-        if position.stage + 1 < len(self._live):
-            return position._replace(stage=position.stage + 1, crowded_at=None, key=())
-        if position.stage < len(self._live):
+        if position.stage + 1 == len(self._live):
             return self._next_queue(position.as_of, position.queue)
+        if position.stage + 1 < len(self._stages):
+            return position._replace(stage=position.stage + 1, crowded_at=None, key=())
         return None
 
     def _next_queue(self, as_of: int, previous: str) -> Position | None:
-        """Return the start of the next queue's live jobs, or else that of the dead jobs."""
+        """Return the start of the next queue's live jobs, or else that of the stage after them."""
         if not self._live:
             queue = None
         elif self._queue is not None:
@@ -519,8 +554,8 @@ class JobOrder:
             )
             queue = self._value(f"SELECT min(queue) FROM ({firsts}) firsts")
         if queue is None:
-            dead = Position(as_of, self._queue or "", len(self._live))
-            return dead if dead.stage < len(self._stages) else None
+            rest = Position(as_of, self._queue or "", len(self._live))
+            return rest if rest.stage < len(self._stages) else None
         start = Position(as_of, queue, 0)
         if any(stage.view == "claim" for stage in self._live):
             overdue = f"alkstore._jobs_by_due WHERE {self._range(self._live[0], start)}"
@@ -531,8 +566,9 @@ class JobOrder:
     def _range(self, stage: _Stage, position: Position) -> str:
         if stage.view == "death":
             return "TRUE"
-        bound = stage.bound.format(as_of=self._constant("due_at", position.as_of))
-        return f"{self._compare('queue', '=', position.queue)} AND {stage.part} AND {bound}"
+        as_of = self._constant("due_at", position.as_of)
+        bounds = f"{stage.part} AND {stage.bound}".format(as_of=as_of)
+        return f"{self._compare('queue', '=', position.queue)} AND {bounds}"
 
     def _compare(self, column: str, operator: str, value: int | str) -> str:
         return f"{column} {operator} {self._constant(column, value)}"

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from functools import partial
 from itertools import islice
+from operator import itemgetter
 from urllib.parse import unquote
 
 from starlette.datastructures import QueryParams
@@ -27,6 +28,7 @@ ACTIONS = {
     "revive": "dead",
     "discard": "dead",
     "cancel": "queue",
+    "cancel-batch": "queue",
     "reschedule": "queue",
     "sweep": "queue",
     "pause": "queue",
@@ -56,7 +58,7 @@ def total_affected(action: str, batches: Iterator[int]) -> int:
         for count in batches:
             affected += count
     except AlkstoreError as error:
-        if not affected:
+        if not affected or isinstance(error, bulk.PartlyCancelled):
             raise
         raise AlkstoreError(
             f"The action '{action}' stopped after at least {affected} jobs: {error}. "
@@ -80,6 +82,9 @@ def _batches(
     jobs = bulk.queue_or_outbox(store, queue)
     if action == "sweep":
         yield from map(sum, bulk.sweep(store, queue))
+    elif action == "cancel-batch":
+        with connect_views(target, schema) as views:
+            yield from bulk.cancel_batch(store, views, queue, integer("id", int(params["id"])))
     elif action in ("pause", "resume"):
         yield getattr(jobs, action)()
     elif "error" in params and action in ("revive", "discard"):
@@ -142,6 +147,11 @@ def perform_confirmed(
             with connect_views(target, schema) as views:
                 batches = bulk.apply(store, views, action, job_filter, form["bound"])
                 affected = total_affected(action, batches)
+        elif action == "cancel":
+            # A parent, which has the lower ID, must be cancelled and committed before its child.
+            jobs = sorted(_selection(form), key=itemgetter(1))
+            counts = (count for job in jobs for count in bulk.apply_to(store, action, [job]))
+            affected = total_affected(action, counts)
         else:
             affected = total_affected(action, bulk.apply_to(store, action, _selection(form)))
     result = {"did": action, "took": str(affected)}

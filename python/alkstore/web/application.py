@@ -38,8 +38,8 @@ def app(
     clickjacking protection.
 
     By default the dashboard uses read-only connections. With `write=True` it has buttons to retry,
-    discard and cancel jobs, to run delayed jobs now, to sweep, pause and resume queues, and to run
-    schedules.
+    discard and cancel jobs and batches, to run delayed jobs now, to sweep, pause and resume queues,
+    and to run schedules.
 
     `payloads=False` hides job payloads, including task names and arguments, and refuses to search
     them. `links` maps labels to URLs that every page shows in its header, such as

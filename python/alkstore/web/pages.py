@@ -23,6 +23,7 @@ from ..errors import Busy, InvalidName, InvalidOption
 from ..ops.cache import QueryCache
 from ..ops.completed_jobs import find_completed
 from ..ops.connections import connect_views
+from ..ops.job_batches import describe_batch, list_children
 from ..ops.job_samples import Count, count_jobs, suggest_names
 from ..ops.job_search import JobFilter, JobPage, find_jobs
 from ..ops.schedules import describe_schedules
@@ -43,6 +44,7 @@ _MAX_ERROR_GROUPS = 50
 # A job's page truncates the payload to this length.
 _MAX_PAYLOAD_CHARS = 100_000
 _MAX_ATTEMPTS = 100  # in a job's timeline
+_MAX_CHILDREN = 20  # of each outcome, on a parent's page
 
 # The page that a finding links to. Other findings link to their queue's page, if they have one.
 _FINDING_PAGES = {
@@ -235,9 +237,12 @@ def _read_job(views: Views, queue: str | None, job_id: int) -> Context | None:
         job = {**last, "state": "finished", "condition": condition}
     if job is None:
         return None
-    payload = job["payload"]
+    payload, batch = job["payload"], describe_batch(views, job_id)
+    groups = [group for group, count in (batch["children"] or {}).items() if count]
     return {
         "now": views.now(),
+        **batch,
+        "listed": {group: list_children(views, job_id, group, _MAX_CHILDREN) for group in groups},
         "job": {
             **job,
             "payload": payload and payload[:_MAX_PAYLOAD_CHARS],

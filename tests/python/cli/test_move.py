@@ -366,3 +366,36 @@ def test_move_needs_the_privileges_of_the_owner(
     alkstore.install(sqlite_path)
     error = failure(capsys, "move", str(sqlite_path), roles.create("operator"))
     assert error == "alkstore: permission denied for table _job\n"
+
+
+def test_a_moved_batch_runs_to_its_end(
+    capsys: pytest.CaptureFixture[str], sqlite_path: Path, pg_url: str
+) -> None:
+    with alkstore.open(sqlite_path) as old:
+        reports, parts = old.queue("reports"), old.queue("parts")
+        reports.enqueue("outer", unique_key="u")
+        reports.add_children(1, "parts", parts.enqueue_batch(range(4)))
+        parts.add_children(5, "parts", [parts.enqueue(n, serial_key="k") for n in range(2)])
+        parts.claim_one("w").fail("no")
+        parts.cancel(3)
+        reports.add_children(reports.enqueue("ready"), "parts", [parts.enqueue(0)])
+        parts.cancel(9)
+    assert run(capsys, "move", str(sqlite_path), pg_url)[0] == 0
+    with alkstore.open(pg_url) as new:
+        reports, parts = new.queue("reports"), new.queue("parts")
+        assert execute(new, "SELECT job_id, turn FROM alkstore._keyed_job ORDER BY 1") == [
+            (1, 0),
+            (6, 0),
+            (7, 2),
+        ]
+        assert reports.get_progress(1) == (2, 1, 1)
+        ran = []
+        while job := reports.claim_one("w") or parts.claim_one("w"):
+            ran.append((job.id, sorted(child.outcome for child in job.children())))
+            assert job.ack()
+        assert ran == [
+            (8, ["cancelled"]),
+            *((job_id, []) for job_id in (4, 6, 7, 5)),
+            (1, ["cancelled", "dead"]),
+        ]
+        assert execute(new, "SELECT * FROM alkstore.child_jobs") == []

@@ -61,8 +61,8 @@ def test_a_delay_changes_each_job_once_and_skips_serial_keys(command, store, clo
     assert command("reschedule", "q", "--all", "--delay-s", "60", "--yes") == (
         0,
         "jobs rescheduled: 5\n",
-        "alkstore: jobs skipped: 1; they no longer match, or have a serial key and cannot be "
-        "delayed\n",
+        "alkstore: jobs skipped: 1; they no longer match, or cannot be delayed because of a "
+        "serial key or children\n",
     )
     assert timings(queue, job_ids) == [(0, 0), *[(60, 0)] * 5]
     assert command("reschedule", "q", "--all", "--priority", "1", "--yes")[1].endswith(": 6\n")

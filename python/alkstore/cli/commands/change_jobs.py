@@ -6,12 +6,19 @@ import argparse
 import sys
 from collections.abc import Iterable, Iterator
 
-from ...calls.arguments import integer_or_none, name_text, unix_seconds, whole_seconds_or_none
+from ...calls.arguments import (
+    integer,
+    integer_or_none,
+    name_text,
+    unix_seconds,
+    whole_seconds_or_none,
+)
 from ...errors import AlkstoreError
 from ...ops import bulk
 from ...ops.bulk import id_spool
 from ...ops.durations import duration
 from ...ops.formatting import json_line, printable
+from ...ops.job_batches import describe_batch
 from ...ops.job_search import CONDITIONS
 from ...store import Store
 from ..arguments import (
@@ -121,14 +128,23 @@ def _register_changes(commands: Subparsers) -> None:
         "cancel",
         _cancel,
         "delete pending or running jobs",
-        ["alkstore cancel emails 7", "alkstore cancel emails --condition delayed --key user-7"],
+        [
+            "alkstore cancel emails 7",
+            "alkstore cancel reports 7 --batch",
+            "alkstore cancel emails --condition delayed --key user-7",
+        ],
         grant="operator",
-        details=f"{_SELECTION_HELP} The command asks for confirmation, except for an ID. The "
-        "worker of a running job loses its claim, and `alkstore worker` stops its coroutine or "
+        details=f"{_SELECTION_HELP} The command asks for confirmation, except for a single job. "
+        "The worker of a running job loses its claim, and `alkstore worker` stops its coroutine or "
         "child process. To delete dead jobs, use discard.",
     )
     add_queue_and_filters(command, [name for name in CONDITIONS if name != "dead"])
     add_positional(command, "job_id", False, metavar="ID", type=int, help="the ID of the job")
+    command.add_argument(
+        "--batch",
+        action="store_true",
+        help="also cancel the remaining children of job ID, including nested batches",
+    )
     _add_common(command, "cancel", "pending and running")
 
     command = add_command(
@@ -212,18 +228,51 @@ def _add_common(command: argparse.ArgumentParser, operation: str, kind: str) -> 
 def _cancel(options: argparse.Namespace) -> Iterable[str]:
     if bool(given_filters(options)) + (options.job_id is not None) + options.all != 1:
         options.usage_error(_ONE_WAY)
+    if options.batch and options.job_id is None:
+        raise UsageError("--batch needs the ID of the batch's parent, not filters or --all")
     with open_store(options) as store:
         if options.job_id is None:
             return _report(options, _apply_to_matches(store, options))
         queue_or_outbox(store, options)  # checks the name
-        changed = sum(bulk.apply_to(store, "cancel", [(queue_name(options), options.job_id)]))
+        if options.batch:
+            changed = _cancel_batch(store, options)
+        else:
+            changed = sum(bulk.apply_to(store, "cancel", [(queue_name(options), options.job_id)]))
     if not changed:
         raise NotFoundError(
             f"no pending or running job {options.job_id} in {describe_queue(options)}"
         )
     if options.json:
-        return [json_line({"queue": queue_name(options), "job_id": options.job_id})]
-    return [f"cancelled job {options.job_id} in {printable(describe_queue(options))}"]
+        total = {"cancelled": changed} if options.batch else {}
+        return [json_line({"queue": queue_name(options), "job_id": options.job_id, **total})]
+    children = f"; children cancelled: {changed - 1}" if options.batch else ""
+    return [f"cancelled job {options.job_id} in {printable(describe_queue(options))}{children}"]
+
+
+def _cancel_batch(store: Store, options: argparse.Namespace) -> int:
+    queue, job_id = queue_name(options), integer("job_id", options.job_id)
+    with open_views(options) as views:
+        job = views.job(queue, job_id)
+        if job is None or job["state"] == "dead":
+            return 0
+        count = (describe_batch(views, job_id)["children"] or {}).get("remaining", 0)
+    if not options.yes:
+        _ask(
+            options,
+            f"Permanently delete job {job_id} and its {count} remaining "
+            f"{'child' if count == 1 else 'children'}, including any nested batches?",
+        )
+    # The usual advice after an interruption, to run the command again, would be wrong here.
+    progress = Progress("jobs cancelled", commits=False)
+    try:
+        with open_views(options) as views, progress:
+            for count in bulk.cancel_batch(store, views, queue, job_id):
+                progress.add(count)
+    except KeyboardInterrupt:
+        if progress.done:
+            print(f"alkstore: {bulk.PartlyCancelled(job_id, 'interrupted')}", file=sys.stderr)
+        raise
+    return progress.done
 
 
 def _revive_or_discard(options: argparse.Namespace) -> Iterable[str]:
@@ -314,7 +363,7 @@ def _apply_to_matches(
         if action == "reschedule" and (skipped := len(job_ids) - progress.done):
             print(
                 f"alkstore: jobs skipped: {skipped}; "
-                "they no longer match, or have a serial key and cannot be delayed",
+                "they no longer match, or cannot be delayed because of a serial key or children",
                 file=sys.stderr,
             )
     return progress.done
@@ -331,6 +380,10 @@ def _confirm(options: argparse.Namespace, count: int) -> None:
         jobs="job" if count == 1 else "jobs",
         scope=describe_scope(options),
     )
+    _ask(options, question)
+
+
+def _ask(options: argparse.Namespace, question: str) -> None:
     print(f"{printable(question)} [y/N] ", end="", file=sys.stderr, flush=True)
     if sys.stdin.readline().strip().lower() not in ("y", "yes"):
         raise AlkstoreError(

@@ -16,6 +16,7 @@ from ...ops.formatting import (
     relative_time,
     with_iso_times,
 )
+from ...ops.job_batches import describe_batch
 from ...ops.views import JOB_COLUMNS, Row, Views, task_name
 from ..arguments import (
     Subparsers,
@@ -68,6 +69,7 @@ def _get(options: argparse.Namespace) -> Iterable[str]:
             raise NotFoundError(f"no job {options.job_id} in {scope}{hint}")
         is_live = job is not None and job["state"] != "dead"
         job = job or _finished_job(attempts[-1], views.now())
+        job |= describe_batch(views, options.job_id)
     history = [
         {name: row[name] for name in _ATTEMPT_KEYS}
         | {"revived": row["died"] and (is_live or row is not attempts[-1])}
@@ -117,6 +119,8 @@ def _detail_lines(job: Row, history: list[Row]) -> Iterator[str]:
     if released:
         revive = " or before a revive" if any(row["revived"] for row in history) else ""
         fields["attempts"] += f" (plus {released} released{revive})"
+    if counts := fields["children"]:
+        fields["children"] = ", ".join(f"{count} {group}" for group, count in counts.items())
     shown = {name: value for name, value in fields.items() if value is not None}
     width = max(map(len, shown))
     for name, value in shown.items():

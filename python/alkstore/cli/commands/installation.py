@@ -34,9 +34,20 @@ _SIDE_TABLE_COLUMNS = {
 # behind another job with its serial_key. Every other job gets turn 0, as if it had started.
 _KEYED_JOBS = """(
     SELECT j.id AS job_id, j.queue, iif(j.attempts = 0, k.unique_key, NULL) AS unique_key,
-      k.serial_key, iif(j.ready = 2, 2, 0) AS turn
+      k.serial_key, iif(j.ready = 2 AND k.serial_key IS NOT NULL, 2, 0) AS turn
     FROM __alkstore_job_2 j JOIN __alkstore_key k USING (id)
     WHERE k.serial_key IS NOT NULL OR (k.unique_key IS NOT NULL AND j.attempts = 0))"""
+_CHILDREN = "SELECT 1 FROM __alkstore_child c INDEXED BY __alkstore_child_parent"
+_IS_WAITING_PARENT = f"EXISTS ({_CHILDREN} WHERE c.parent_id = t.id AND c.outcome IS NULL)"
+# A waiting parent arrives in the ready index, and the next claim parks it (queue/children.sql).
+_JOB_STATE_COLUMNS = {
+    "ready": f"iif(ready = 2 AND NOT {_IS_WAITING_PARENT}, NULL, ready <> 0)",
+    "slot": "NULL",
+    "gated": f"nullif({_IS_WAITING_PARENT}, 0)",
+    "tracked": f"""nullif(
+        EXISTS ({_CHILDREN} WHERE c.parent_id = t.id)
+        OR EXISTS (SELECT 1 FROM __alkstore_child c WHERE c.id = t.id), 0)""",
+}
 _EVENTS = "(SELECT *, event_offset AS batch_id, 1 AS position FROM __alkstore_event)"
 _ACTIVITY = """(
     SELECT *, '' AS worker_id, NULL AS seen_at, NULL AS handlers, NULL AS busy
@@ -47,12 +58,13 @@ _ACTIVITY = """(
 # are not copied either, because they are transient, and neither are receipts, because no job is
 # in flight.
 _TABLES: dict[str, tuple[str, dict[str, str]]] = {
-    "_job": (
-        "__alkstore_job_2",
-        {**_SIDE_TABLE_COLUMNS, "ready": "iif(ready = 2, NULL, ready <> 0)", "slot": "NULL"},
-    ),
+    "_job": ("__alkstore_job_2", _SIDE_TABLE_COLUMNS | _JOB_STATE_COLUMNS),
     "_dead_job": ("__alkstore_dead_job", _SIDE_TABLE_COLUMNS),
     "_keyed_job": (_KEYED_JOBS, {}),
+    "_child": (
+        "__alkstore_child",
+        {"job_id": "id", "watched": "0", "outcome": "coalesce(outcome, 'live')"},
+    ),
     "_paused_queue": ("__alkstore_paused_queue", {}),
     # No job is in flight, so none holds a slot. next_tick is copied, so a rate keeps its pace.
     "_queue_limit": ("__alkstore_queue_limit", {"held": "'[]'"}),

@@ -71,8 +71,8 @@ def register(commands: Subparsers) -> None:
         ],
         grant="viewer",
         details="Jobs that can be claimed now come first, in claim order. Delayed and running jobs "
-        "follow in the order in which they become due, then waiting jobs by serial key, and "
-        "expired jobs.",
+        "follow in the order in which they become due, then waiting jobs by serial key, "
+        "expired jobs, and parents that wait for their children.",
     )
     command.set_defaults(listed="live")
     add_queue_and_filters(command, (*CONDITIONS, "any"))

@@ -146,7 +146,8 @@ def _register_stats(commands: Subparsers) -> None:
         ],
         grant="viewer",
         details=f"Jobs are counted as {', '.join(COUNTS)}. A lapsed job is one whose lease has "
-        "expired, and a waiting job is blocked by an earlier job with the same serial key. "
+        "expired. A waiting job waits for its children, or for an earlier job with the same "
+        "serial key. "
         'LIMIT starts with "held" if the limit holds back jobs, so more workers would not help.',
     )
     command.add_argument(

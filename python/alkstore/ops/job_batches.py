@@ -1,0 +1,105 @@
+"""Reads the parents and children of batches. SQL: child_jobs."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from .views import Row, Views
+
+_OUTCOMES = {"remaining": "IS NULL", "dead": "= 'dead'", "cancelled": "= 'cancelled'"}
+
+
+def has_batches(views: Views) -> bool:
+    """False through a router, and for a role that was granted the other views by hand."""
+    return not views.is_router and views.can_read("child_jobs")
+
+
+def scan_parents(
+    views: Views, queue: str | None, after: int, size: int, criteria: Sequence[str] = ()
+) -> tuple[list[int], int | None]:
+    """Examine up to `size` parents of all queues, in ID order after the ID `after`.
+
+    Returns those that are waiting in the queue and meet the SQL conditions, and the last ID that
+    was examined if there may be more. No index lists parents, so the query takes one step through
+    the index of children for each parent, however many children it has.
+    """
+    following = "(SELECT min(parent_id) FROM alkstore.child_jobs WHERE parent_id > {})".format
+    sql = f"""
+        WITH RECURSIVE parents (id, n) AS (
+          SELECT {following(f"{after:d}")}, 1
+          UNION ALL
+          SELECT {following("p.id")}, n + 1 FROM parents p WHERE id IS NOT NULL AND n < {size})
+        SELECT id FROM parents WHERE id IS NOT NULL"""
+    examined = [job_id for (job_id,) in views.rows(sql, ())]
+    if not examined:
+        return [], None
+    tests = [f"job_id IN ({_listed(examined)})", "condition = 'waiting'", *criteria]
+    if queue is not None:
+        # Concatenation keeps the planner from reading the queue through one of its indexes.
+        tests.append(f"queue || '' = {views.literal(queue)}")
+    rows = views.rows(f"SELECT job_id FROM alkstore.jobs WHERE {' AND '.join(tests)}", ())
+    return sorted(job_id for (job_id,) in rows), max(examined) if len(examined) == size else None
+
+
+def parents_among(views: Views, job_ids: Sequence[int]) -> list[int]:
+    """Return those of the live jobs that have a child that was not acked."""
+    sql = f"""
+        SELECT j.job_id FROM alkstore.jobs j
+        WHERE j.job_id IN ({_listed(job_ids)}) AND j.state <> 'dead' AND j.job_id = (
+          SELECT min(c.parent_id) FROM alkstore.child_jobs c WHERE c.parent_id >= j.job_id)"""
+    return [job_id for (job_id,) in views.rows(sql, ())]
+
+
+def remaining_children(views: Views, parent_ids: Sequence[int]) -> list[tuple[str, int]]:
+    """Return the queue and ID of each child that these jobs wait for."""
+    sql = f"""
+        SELECT queue, job_id FROM alkstore.child_jobs
+        WHERE parent_id IN ({_listed(parent_ids)}) AND outcome IS NULL"""
+    return [*views.rows(sql, ())]
+
+
+def describe_batch(views: Views, job_id: int) -> Row:
+    """Return a job's `parent_id`, and the counts of its `children`. Either may be None.
+
+    An acked child leaves no row, so it has no parent and is not counted.
+    """
+    if not has_batches(views):
+        return {"parent_id": None, "children": None}
+    sql = f"SELECT parent_id FROM alkstore.child_jobs WHERE job_id = {job_id:d}"
+    # On PostgreSQL, a child's row can outlast a cancelled parent.
+    parents = views.jobs([parent_id for (parent_id,) in views.rows(sql, ())], "TRUE", whole=False)
+    sql = f"""
+        SELECT coalesce(outcome, 'remaining'), count(*) FROM alkstore.child_jobs
+        WHERE parent_id = {job_id:d} GROUP BY 1"""
+    counts = dict(views.rows(sql, ()))
+    return {
+        "parent_id": parents[0]["job_id"] if parents else None,
+        "children": dict.fromkeys(_OUTCOMES, 0) | counts if counts else None,
+    }
+
+
+def list_children(views: Views, parent_id: int, group: str, limit: int) -> list[Row]:
+    """Return the `job_id` and `queue` of the oldest remaining, dead or cancelled children.
+
+    `job` is the child's row of Views.jobs, or None if the child has been deleted. `is_recorded` is
+    true if the history has an attempt of the child.
+    """
+    # The addition keeps the planner from scanning the children of all parents in ID order.
+    sql = f"""
+        SELECT job_id, queue FROM alkstore.child_jobs
+        WHERE parent_id = {parent_id:d} AND outcome {_OUTCOMES[group]}
+        ORDER BY job_id + 0 LIMIT {limit}"""
+    queues = dict(views.rows(sql, ()))
+    jobs = {job["job_id"]: job for job in views.jobs([*queues], "TRUE", whole=False)}
+    recorded = set()
+    if (deleted := [*queues.keys() - jobs]) and views.can_read("job_history"):
+        sql = f"SELECT job_id FROM alkstore.job_history WHERE job_id IN ({_listed(deleted)})"
+        recorded = {job_id for (job_id,) in views.rows(sql, ())}
+    return [
+        {"job_id": child, "queue": queue, "job": jobs.get(child), "is_recorded": child in recorded}
+        for child, queue in queues.items()
+    ]
+
+
+def _listed(job_ids: Sequence[int]) -> str:
+    return ", ".join(f"{job_id:d}" for job_id in job_ids) or "NULL"

@@ -1,0 +1,259 @@
+"""Parents and children in job lists, counts, bulk actions, the dashboard and the CLI."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+import alkstore
+from alkstore import web
+from alkstore.ops import bulk, job_samples, job_search
+from alkstore.ops.connections import connect_views
+from alkstore.ops.job_samples import Count, count_jobs, suggest_names
+from alkstore.ops.job_search import JobFilter, find_jobs, find_pages
+from alkstore.web import pages
+from tests.python.helpers.batches import set_batch_size
+from tests.python.helpers.commands import feed, objects
+from tests.python.helpers.html import SAME_ORIGIN_HEADERS, Page, client
+from tests.python.helpers.job_mixes import cost
+from tests.python.helpers.waiting import until
+from tests.python.helpers.workers import execute
+
+
+@pytest.fixture
+def views(store, target, clock):
+    with connect_views(target, "alkstore") as views:
+        yield views
+
+
+def add_children(store, queue, parent_id, count, child_queue="parts"):
+    child_ids = store.queue(child_queue).enqueue_batch(range(count))
+    assert store.queue(queue).add_children(parent_id, child_queue, child_ids)
+    return child_ids
+
+
+def batch(store, count, queue="reports", child_queue="parts", payload="report"):
+    parent_id = store.queue(queue).enqueue(payload)
+    return parent_id, add_children(store, queue, parent_id, count, child_queue)
+
+
+def listed(views, *arguments, **criteria):
+    found = find_pages(views, JobFilter(*arguments, **criteria), page_size=1)
+    return [job["job_id"] for page in found for job in page.jobs]
+
+
+def counted(views, queue):
+    return {name: count.jobs for name, count in count_jobs(views, queue).items() if count.jobs}
+
+
+def test_waiting_parents_are_listed_searched_and_counted(store, views):
+    batch(store, 2, payload={"task": "finish"})
+    batch(store, 1, "other")
+    for _ in range(2):
+        store.queue("reports").enqueue("keyed", serial_key="k")
+    store.queue("reports").enqueue("dead", priority=1)
+    dead, _ = store.queue("reports").claim_batch("w", 3)
+    dead.fail("no")
+    assert listed(views) == [2, 3, 5, 6, 7, 1, 4, 8]
+    assert listed(views, "reports", "live") == [6, 7, 1]
+    assert listed(views, None, "waiting") == [7, 1, 4]
+    assert listed(views, "other") == [4]
+    assert listed(views, task="finish") == listed(views, payload="finish") == [1]
+    assert counted(views, None) == {"ready": 3, "processing": 1, "waiting": 3, "dead": 1}
+    assert counted(views, "other") == {"waiting": 1}
+    assert suggest_names(views, "reports", True) == ({"other", "parts", "reports"}, {"finish"})
+
+
+def test_the_waiting_count_is_a_lower_bound_for_many_parents(store, views, monkeypatch):
+    monkeypatch.setattr(job_samples, "MAX_COUNT", 2)
+    for queue in ("reports", "other", "other", "reports"):
+        batch(store, 1, queue)
+    assert count_jobs(views, "reports")["waiting"] == Count(1, False)
+    assert listed(views, "reports", "waiting") == [1, 7]
+
+
+def test_a_parent_is_listed_once_after_its_newest_child_has_ended(store, views):
+    _, (first, last) = batch(store, 2)
+    store.queue("parts").cancel(last)
+    assert [listed(views, "reports", c) for c in (None, "waiting", "ready")] == [[1], [1], []]
+    assert counted(views, "reports") == {"waiting": 1}
+    store.queue("parts").cancel(first)
+    assert [listed(views, "reports", c) for c in (None, "waiting", "ready")] == [[1], [], [1]]
+    assert counted(views, "reports") == {"ready": 1}
+
+
+@pytest.mark.parametrize("engine", ["postgres"])
+def test_a_postponed_parent_is_listed_by_its_condition(store, views):
+    _, (_, last) = batch(store, 2)
+    store.queue("parts").cancel(last)
+    child = store.queue("parts").claim_one("w")
+    conditions = (None, "waiting", "ready", "delayed")
+    with store.transaction() as tx:
+        child.ack(tx=tx)
+        assert store.queue("reports").claim_one("w") is None
+        assert [listed(views, "reports", c) for c in conditions] == [[1], [1], [], []]
+        assert counted(views, "reports") == {"waiting": 1}
+    assert [listed(views, "reports", c) for c in conditions] == [[1], [], [1], []]
+    assert counted(views, "reports") == {"ready": 1}
+
+
+def test_listing_parents_costs_the_same_with_many_children(store, views, monkeypatch):
+    monkeypatch.setattr(job_samples, "_TIMEOUT_S", None)  # a timeout would replace the step counter
+    monkeypatch.setattr(job_search, "_STEP_TIMEOUT_S", None)
+
+    def read():
+        page = find_jobs(views, JobFilter(None, "waiting"), limit=9, time_limit_s=None)
+        assert [job["job_id"] for job in page.jobs] == [1, 3]
+        assert counted(views, "reports") == {"waiting": 2}
+
+    batch(store, 1)
+    batch(store, 1)
+    few = cost(views, read)
+    add_children(store, "reports", 1, 10_000)
+    many = cost(views, read)
+    with store.transaction() as tx:
+        tx.connection.execute("ANALYZE")
+    read()  # SQLite loads the schema again
+    assert max(many, cost(views, read)) <= 2 * few + 10
+
+
+@pytest.mark.parametrize("action", ["batch", "all"])
+def test_no_parent_can_start_while_its_batch_is_cancelled(store, views, action, monkeypatch):
+    set_batch_size(monkeypatch, 2)
+    root, (nested,) = batch(store, 1, child_queue="reports")
+    add_children(store, "reports", nested, 5)
+    if action == "batch":
+        commits = bulk.cancel_batch(store, views, "reports", root)
+    else:
+        bound = bulk.preview(views, "cancel", JobFilter(), time_limit_s=None).bound
+        commits = bulk.apply(store, views, "cancel", JobFilter(), bound)
+    counts = []
+    for count in commits:
+        counts.append(count)
+        assert store.queue("reports").claim_one("w") is None
+    assert (counts, listed(views)) == ([1, 1, 2, 2, 1], [])
+
+
+def test_cancelling_a_batch_includes_children_that_are_added_meanwhile(store, views, monkeypatch):
+    set_batch_size(monkeypatch, 2)
+    root, child_ids = batch(store, 3)
+    unrelated = store.queue("parts").enqueue(0)
+    commits = bulk.cancel_batch(store, views, "reports", root)
+    assert [next(commits), next(commits)] == [1, 2]
+    add_children(store, "parts", child_ids[0], 2)
+    assert (sum(commits), listed(views)) == (3, [unrelated])
+
+
+@pytest.mark.parametrize("engine", ["postgres"])
+def test_cancelling_a_batch_does_not_deadlock_with_a_running_child(store, views):
+    root, _ = batch(store, 2)
+    first, last = store.queue("parts").claim_batch("w", 2)
+    waits = """
+        SELECT 1 FROM pg_stat_activity
+        WHERE datname = current_database() AND wait_event_type = 'Lock'"""
+    with ThreadPoolExecutor(1) as pool:
+        with store.transaction() as tx:
+            first.ack(tx=tx)
+            cancelled = pool.submit(sum, bulk.cancel_batch(store, views, "reports", root))
+            until(lambda: execute(store, waits))
+            # The cancel waits for the first child, and the parent is no longer locked.
+            assert not store.queue("reports").add_children(root, "parts", [last.id], tx=tx)
+        assert (cancelled.result(), listed(views)) == (2, [])
+
+
+def test_a_failure_after_the_parent_says_that_children_remain(store, target, monkeypatch):
+    batch(store, 2)
+    change = bulk._change
+
+    def fail_for_children(store, action, jobs, *rest):
+        if jobs != [("reports", 1)]:
+            raise alkstore.Unavailable("gone")
+        return change(store, action, jobs, *rest)
+
+    monkeypatch.setattr(bulk, "_change", fail_for_children)
+    app = client(web.app(target, write=True))
+    response = app.post("/cancel-batch?queue=reports&id=1", headers=SAME_ORIGIN_HEADERS)
+    assert response.status_code == 503
+    assert "job 1 was cancelled, but not all of its children were: gone." in response.text
+    assert "Repeat" not in response.text
+
+
+@pytest.fixture
+def mixed(store, clock):
+    """Job 1 has the children 2 (acked), 3 (dead), 4 (cancelled), and 5 to 7, of which 5 has one."""
+    batch(store, 6)
+    acked, dead = store.queue("parts").claim_batch("w", 2)
+    acked.ack()
+    dead.fail("no")
+    store.queue("parts").cancel(4)
+    add_children(store, "parts", 5, 1)
+
+
+@pytest.mark.usefixtures("mixed")
+def test_the_pages_of_a_batch_link_to_each_other(engine, target, request, monkeypatch):
+    monkeypatch.setattr(pages, "_MAX_CHILDREN", 2)
+    if engine == "postgres":
+        target = request.getfixturevalue("roles").create("viewer")
+    app = client(web.app(target))
+    page = Page(app.get("/job?id=1").text)
+    assert "Remaining children 3 Dead children 1 Cancelled children 1" in page.text
+    assert "Waiting for its children" in page.text
+    assert "Deleted: job 4 Remaining children the first 2 of 3" in page.text
+    links = [link for link in page.links if link.startswith("job?")]
+    assert (links, page.forms) == ([f"job?queue=parts&id={n}" for n in (3, 5, 6)], [])
+    for child_id in (3, 5):
+        assert "job?id=1" in Page(app.get(f"/job?id={child_id}").text).links
+    assert [row[0] for row in Page(app.get("/jobs?condition=waiting").text).rows[1:]] == ["1", "5"]
+
+
+@pytest.mark.usefixtures("mixed")
+def test_the_dashboard_cancels_a_batch(target, views):
+    app = client(web.app(target, write=True))
+    forms = Page(app.get("/job?id=1").text).forms
+    assert forms == ["cancel?queue=reports&id=1", "cancel-batch?queue=reports&id=1"]
+    for count in (5, 0):
+        location = app.post(f"/{forms[1]}", headers=SAME_ORIGIN_HEADERS).headers["location"]
+        assert Page(app.get(f"/{location}").text).said == f"Jobs of the batch cancelled: {count}"
+    assert listed(views) == [3]
+
+
+@pytest.mark.usefixtures("mixed")
+def test_get_shows_the_parent_and_the_progress(command):
+    found = [objects(command("get", job_id, "--json")[1])[0] for job_id in ("1", "8")]
+    assert [(job["parent_id"], job["children"]) for job in found] == [
+        (None, {"remaining": 3, "dead": 1, "cancelled": 1}),
+        (5, None),
+    ]
+    assert (
+        "\nparent_id             1\nchildren              1 remaining, 0 dead, 0 cancelled\n"
+        in command("get", "5")[1]
+    )
+
+
+@pytest.mark.usefixtures("mixed")
+def test_cancel_deletes_a_batch_after_a_question(command, views, monkeypatch):
+    feed(monkeypatch, b"n\ny\n")
+    assert command("cancel", "reports", "1", "--batch")[0] == 1
+    assert command("cancel", "parts", "1", "--batch", "--yes")[0] == 3
+    assert command("cancel", "reports", "--all", "--batch", "--yes")[0] == 2
+    assert command("cancel", "reports", "1", "--batch") == (
+        0,
+        "cancelled job 1 in queue reports; children cancelled: 4\n",
+        "Permanently delete job 1 and its 3 remaining children, including any nested batches? "
+        "[y/N] ",
+    )
+    assert listed(views) == [3]
+
+
+def test_cancel_with_batch_accepts_a_job_without_children(command, store):
+    store.queue("q").enqueue(1)
+    output = command("cancel", "q", "1", "--batch", "--yes", "--json")[1]
+    assert objects(output) == [{"queue": "q", "job_id": 1, "cancelled": 1}]
+
+
+def test_reschedule_to_a_future_time_skips_waiting_parents(command, store, views):
+    batch(store, 1)
+    other = store.queue("reports").enqueue(1)
+    status, output, error = command("reschedule", "reports", "--all", "--delay-s", "60", "--yes")
+    assert (status, output) == (0, "jobs rescheduled: 1\n")
+    assert error.startswith("alkstore: jobs skipped: 1;")
+    assert listed(views, "reports", "delayed") == [other]
