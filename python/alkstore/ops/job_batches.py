@@ -47,15 +47,18 @@ def parents_among(views: Views, job_ids: Sequence[int]) -> list[int]:
         SELECT j.job_id FROM alkstore.jobs j
         WHERE j.job_id IN ({_listed(job_ids)}) AND j.state <> 'dead' AND j.job_id = (
           SELECT min(c.parent_id) FROM alkstore.child_jobs c WHERE c.parent_id >= j.job_id)"""
-    return [job_id for (job_id,) in views.rows(sql, ())]
+    with views.search_step(None):
+        return [job_id for (job_id,) in views.rows(sql, ())]
 
 
-def remaining_children(views: Views, parent_ids: Sequence[int]) -> list[tuple[str, int]]:
+def remaining_children(views: Views, job_ids: Sequence[int]) -> list[tuple[str, int]]:
     """Return the queue and ID of each child that these jobs wait for."""
-    sql = f"""
-        SELECT queue, job_id FROM alkstore.child_jobs
-        WHERE parent_id IN ({_listed(parent_ids)}) AND outcome IS NULL"""
-    return [*views.rows(sql, ())]
+    # Statistics that have seen one large batch would turn a query for many parents into a scan.
+    sql = "SELECT queue, job_id FROM alkstore.child_jobs WHERE parent_id = %s AND outcome IS NULL"
+    with views.search_step(None):
+        return [
+            row for job_id in parents_among(views, job_ids) for row in views.rows(sql, (job_id,))
+        ]
 
 
 def describe_batch(views: Views, job_id: int) -> Row:

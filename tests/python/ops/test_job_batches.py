@@ -195,7 +195,7 @@ def test_the_pages_of_a_batch_link_to_each_other(engine, target, request, monkey
         target = request.getfixturevalue("roles").create("viewer")
     app = client(web.app(target))
     page = Page(app.get("/job?id=1").text)
-    assert "Remaining children 3 Dead children 1 Cancelled children 1" in page.text
+    assert "Children Remaining 3 Dead 1 Cancelled 1" in page.text
     assert "Waiting for its children" in page.text
     assert "Deleted: job 4 Remaining children the first 2 of 3" in page.text
     links = [link for link in page.links if link.startswith("job?")]
