@@ -28,12 +28,13 @@ The state machine:
     claim_steps     claim, ack, retry, release, fail and heartbeat
     batch_steps     claim_with_capacity, find_claims and settle_batch
     admin_steps     cancel, sweep, revive, discard, pause and resume
+    child_steps     add_children, and the ends of parents and children
     limit_steps     set_limit
     history_steps   set_history, set_dead_notice, get_history and sweeps in batches
     pending_steps   reschedule and replace_job
     schedule_steps  define, extend, fire and trigger schedules
     stream_steps    publish, subscribe, read and trim
-    comparison      the comparison of jobs, limits and history after every step
+    comparison      the comparison of jobs, limits, history and children after every step
 
 Related tools:
 

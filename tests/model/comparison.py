@@ -40,6 +40,9 @@ class Comparison(MachineBase):
                 if seen_due[row[1]] == self.model.opens_at(row[1]):
                     seen_due[row[1]] = due[row[1]]
             if driver.blocks_lazily:
+                for q in self.queues_of_waiting_parents():
+                    if seen_due[q] == self.model.opens_at(q):
+                        seen_due[q] = due[q]
                 jobs, requested = (
                     [*map(self.normalize_blocked, jobs)],
                     [*map(self.normalize_blocked, requested)],
@@ -57,8 +60,11 @@ class Comparison(MachineBase):
         for driver in self.drivers:
             jobs = self.in_model_ids(driver, driver.jobs()) if driver.blocks_lazily else []
             seem_ready = {row[1] for row in jobs if self.is_unmarked_blocked(row)}
-            expected = [(q, *self.model.limit_usage(q, q in seem_ready)) for q in queues]
             actual = driver.limit_usage()
+            if driver.blocks_lazily:
+                has_backlog = {queue for queue, _, backlog, _ in actual if backlog}
+                seem_ready |= has_backlog & self.queues_of_waiting_parents()
+            expected = [(q, *self.model.limit_usage(q, q in seem_ready)) for q in queues]
             assert actual == expected, (
                 f"{type(driver).__name__}: {actual}, but the model has {expected}"
             )
@@ -72,10 +78,24 @@ class Comparison(MachineBase):
             lambda driver: sorted(self.in_model_ids(driver, driver.history())),
         )
 
+    def compare_children(self) -> None:
+        def observe(driver: Any) -> list[Row]:
+            ids = self.model_ids[self.drivers.index(driver)]
+            return sorted(
+                (ids[parent], ids[id], *rest) for parent, id, *rest in driver.child_jobs()
+            )
+
+        if self.uses_children:
+            self.assert_agree(self.model.child_jobs(), observe)
+
+    def queues_of_waiting_parents(self) -> set[str]:
+        """On PostgreSQL these may seem due, until a claim finds that the parent must still wait."""
+        return {job.queue for job in self.model.live.values() if job.waits_for_children}
+
     def is_unmarked_blocked(self, row: Row) -> bool:
         """Return True for a blocked job that shows as ready because no claim has reached it."""
         job = self.model.live.get(row[0])
-        return job is not None and job.blocked and row[CONDITION] == "ready"
+        return bool(job and job.blocked and job.serial_key) and row[CONDITION] == "ready"
 
     def normalize_blocked(self, row: Row) -> Row:
         """Show an unmarked blocked job as "waiting", as the model does."""

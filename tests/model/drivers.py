@@ -93,6 +93,7 @@ class Postgres(Driver, streams.Postgres):
         self.run("DELETE FROM alkstore._queue_setting")
         self.run("DELETE FROM alkstore._attempt")
         self.run("DELETE FROM alkstore._keyed_job")
+        self.run("DELETE FROM alkstore._child")
         self.run("DELETE FROM alkstore._receipt")
         self.run("DELETE FROM alkstore._event")
         self.run("DELETE FROM alkstore._place")
@@ -213,6 +214,13 @@ class Postgres(Driver, streams.Postgres):
         sql = "SELECT alkstore.replace_job(%s, %s, %s::text, %s::bigint, %s::bigint)"
         return bool(self.run(sql, queue, key, payload, *delays)[0][0])
 
+    def add_children(self, queue: str, id: int, child_queue: str, ids: list[int | None]) -> bool:
+        sql = "SELECT alkstore.add_children(%s, %s::bigint, %s, %s::bigint[])"
+        return bool(self.run(sql, queue, id, child_queue, ids)[0][0])
+
+    def child_jobs(self) -> list[Row]:
+        return self.run("SELECT * FROM alkstore.child_jobs")
+
     def set_history(self, queue: str, keep_s: int | None) -> bool:
         return bool(self.run("SELECT alkstore.set_history(%s, %s::bigint)", queue, keep_s)[0][0])
 
@@ -287,7 +295,7 @@ class Sqlite(Driver, streams.Sqlite):
     def reset(self) -> None:
         jobs = ("job_2", "dead_job", "payload", "schedule_2", "paused_queue", "queue_limit", "key")
         others = ("schedule_detail", "planned_run", "receipt", "queue_setting", "attempt")
-        for table in (*jobs, *others, "event", "consumer"):
+        for table in (*jobs, *others, "child", "event", "consumer"):
             self.run(f"DELETE FROM __alkstore_{table}")
 
     def set_now(self, now: int) -> None:
@@ -415,6 +423,16 @@ class Sqlite(Driver, streams.Sqlite):
             "VALUES (?, ?, ?, ?, ?) RETURNING queue"
         )
         return bool(self.run(sql, queue, key, payload, *delays))
+
+    def add_children(self, queue: str, id: int, child_queue: str, ids: list[int | None]) -> bool:
+        sql = (
+            "INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) "
+            "SELECT ?, ?, ?, value FROM json_each(?) RETURNING queue"
+        )
+        return bool(self.run(sql, queue, id, child_queue, json.dumps(ids)))
+
+    def child_jobs(self) -> list[Row]:
+        return self.run("SELECT * FROM alkstore_child_jobs")
 
     def set_history(self, queue: str, keep_s: int | None) -> bool:
         sql = "INSERT INTO alkstore_set_history(queue, keep_s) VALUES (?, ?) RETURNING queue"

@@ -435,3 +435,27 @@ PENDING = {
         ("coalesce(j.created_at + NEW.max_delay_s,", "coalesce(c.now + NEW.max_delay_s,"),
     ),
 }
+
+# Bugs that only the steps in CHILD_WEIGHTS expose, in the same form.
+CHILDREN = {
+    "a parent starts when one child has ended": (
+        ("parents := alkstore._hold_parents(parents, moment);", "parents := '{}';"),
+        ("o.outcome IS NULL AND o.id <> c.id", "0"),
+    ),
+    "a dead child keeps its parent waiting": (
+        ("PERFORM alkstore._end_tracked(related, 'dead');", ""),
+        ("INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'dead');", ""),
+    ),
+    "a cancelled child counts as acked": (
+        ("WHEN attempt IS NULL THEN 'cancelled'", "WHEN attempt IS NULL THEN 'done'"),
+        ("INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.job_id, 'cancelled');", ""),
+    ),
+    "the rows of children outlive their parent": (
+        ("PERFORM alkstore._forget_children(job_ids);", ""),
+        ("WHERE parent_id = OLD.id;", "WHERE parent_id = OLD.id AND 0;"),
+    ),
+    "a job can be its own child": (
+        ("ids[1] <= job_id", "ids[1] < job_id"),
+        ("p.id >= NEW.child_id", "p.id > NEW.child_id"),
+    ),
+}

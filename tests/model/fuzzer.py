@@ -30,6 +30,9 @@ VALID_VALUES: dict[str, tuple[str, ...]] = {
     "queue": ("'q'", "'q'", "'q'", "'other'", "'Grüße 日本 😀'"),
     "outbox": ("'o'", "NULL"),
     "notice_queue": ("'q'", "'notices'", "NULL"),
+    "child_queue": ("'q'", "'q'", "'other'"),
+    "child_id": ("8", "11", "12", "12"),
+    "child_ids": ("ARRAY[12, 11, 12]", "ARRAY[12]", "ARRAY[8]", "ARRAY[]::bigint[]"),
     "keep_s": ("1", "2147483647", "NULL"),
     "max_delay_s": ("0", "10", "2147483647"),
     "name": ("'s'", "'l'", "'c'", "'new'"),
@@ -40,7 +43,7 @@ VALID_VALUES: dict[str, tuple[str, ...]] = {
     "payloads": ("'[]'", "'[1, {\"a\": 2}]'"),
     "job_payload": ("'{\"a\": 1}'", "'null'", "NULL"),
     "catch_up": ("'all'", "'latest'", "'merge'"),
-    "job_id": ("1", "2", "2", "2", "3", "4", "5", "6", "7", "8", "9"),
+    "job_id": ("1", "2", "2", "2", "3", "4", "5", "6", "7", "8", "9", "10", "10", "11"),
     "attempt": ("1", "1", "2"),
     "error": ("NULL", "''", "'boom'"),
     "n": ("1", "3", "0", "-1", "9223372036854775807"),
@@ -79,7 +82,7 @@ CALENDAR_VALUES = {
 }
 NUMERIC = (
     "_s$|^(n$|priority|job|handlers|busy|done|retried|failed|concurrency|rate|capacity|request)"
-    "|attempt"
+    "|attempt|child_id"
 )
 NUMBERS = (
     "0", "-1", "1", "2147483647", "2147483648", "-2147483649", "4294967297", "9223372036854775807",
@@ -183,6 +186,7 @@ CALLS: dict[str, dict[str, tuple[str, ...]]] = {
     | {
         "enqueue_batch": ("queue", "payloads", *OPTIONS[:-2], "serial_key"),
         "ack_batch": ("queue", "job_ids", "attempts"),
+        "add_children": ("queue", "job_id", "child_queue", "child_ids"),
         "settle_batch": ("queue", "job_ids", "attempts", "outcomes", "errors", "delays_s"),
         "get_job": ("queue", "job_id"),
         "get_history": ("queue", "job_id"),
@@ -202,6 +206,7 @@ CALLS: dict[str, dict[str, tuple[str, ...]]] = {
         "claim": ("queue", "worker_id", "n", "outbox"),
         "claim_with_capacity": ("queue", *CAPACITY_CLAIM, "outbox"),
         "ack_batch": ("queue", "job_id", "attempt"),
+        "add_children": ("queue", "job_id", "child_queue", "child_id"),
         "settle_batch": ("queue", "job_id", "attempt", "outcome", "error", "delay_s"),
         "cancel": ("queue", "job_id", "outbox"),
         "sweep_expired": ("queue", "outbox"),
@@ -359,6 +364,7 @@ class PostgresFuzzer(Fuzzer):
             "_job",
             "_dead_job",
             "_keyed_job",
+            "_child",
             "_paused_queue",
             "_queue_limit",
             "_queue_setting",
@@ -421,6 +427,7 @@ class SqliteFuzzer(Fuzzer):
             "dead_job",
             "payload",
             "key",
+            "child",
             "paused_queue",
             "queue_limit",
             "queue_setting",
@@ -441,7 +448,7 @@ class SqliteFuzzer(Fuzzer):
 
 
 def invariant_violations(driver: Postgres | Sqlite) -> Iterator[str]:
-    """Yield a message for each stored value that no job, setting, record or calendar may have."""
+    """Yield a message for each stored value that no job, child, setting or calendar may have."""
     schedules, _, runs = driver.schedule_views()
     for name, run_at, _ in runs:
         if not (type(run_at) is int and -62135596800 <= run_at < NEVER):
@@ -469,8 +476,16 @@ def invariant_violations(driver: Postgres | Sqlite) -> Iterator[str]:
     for record in map(Record._make, driver.history()):
         if not isinstance(record.error, str | None) or len(record.error or "") > 65536:
             yield f"job {record.job_id} has a record with the error {record.error!r:.100}"
-    for row in driver.jobs():
-        job = dict(zip(JOB_COLUMNS, row, strict=True))
+    jobs = {row[0]: dict(zip(JOB_COLUMNS, row, strict=True)) for row in driver.jobs()}
+    for row in driver.child_jobs():
+        parent_id, id, queue, outcome = row
+        valid = type(parent_id) is int and parent_id in jobs and parent_id < id
+        if valid and outcome is None:
+            valid = id in jobs and jobs[id]["queue"] == queue
+            valid = valid and jobs[parent_id]["condition"] == "waiting"
+        if not valid:
+            yield f"child_jobs has the row {row!r:.300}"
+    for job in jobs.values():
         for name, minimum in MINIMUMS.items():
             value = job[name]
             if value is not None and not (type(value) is int and minimum <= value < 2**31):
@@ -503,7 +518,8 @@ def prepare(driver: Postgres | Sqlite) -> None:
 
     Job 1 is pending, 2 processing, 3 lapsed, 4 and 5 dead, 6 expired and 7 delayed. Job 8 is in
     a limited queue, and job 9 is in the outbox "o". Request 1 of instance "i" claimed jobs 1 to 5.
-    Job 7 has the unique_key "k". Queue "q" records history and sends notices.
+    Job 7 has the unique_key "k". Queue "q" records history and sends notices. Job 10 is the
+    parent of job 11, and job 12 has no parent.
     """
     driver.set_now(NOW)
     driver.set_history("q", 5)
@@ -527,6 +543,8 @@ def prepare(driver: Postgres | Sqlite) -> None:
         columns, values = "name, spec, queue, payload", "'s', '@every 5s', 'q', '8'"
         driver.run(f"INSERT INTO alkstore_schedule({columns}) VALUES ({values})")
         driver.run("INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'w', 1000)")
+    parent, child, _ = driver.enqueue_batch("q", ["10", "11", "12"], options)
+    driver.add_children("q", parent, "q", [child])
     runs = {"run_times": [NOW + 5, NOW + 60], "payloads": None}
     driver.set_schedule("c", "monthly", "q", "10", **runs, catch_up="latest")
     driver.set_dead_notice("q", "notices")

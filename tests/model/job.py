@@ -8,6 +8,15 @@ CONDITIONS = ("ready", "delayed", "processing", "lapsed", "expired", "dead", "wa
 
 
 @dataclass
+class Child:
+    """A row of the view child_jobs."""
+
+    parent_id: int
+    queue: str
+    outcome: str | None = None
+
+
+@dataclass
 class Job:
     id: int
     queue: str
@@ -32,7 +41,7 @@ class Job:
     died_at: int | None = None
     has_lapsed: bool = False  # A claim lapsed and the job was claimed again.
     immediate: bool = False  # Has no delay, so it stays ready even if the clock goes back.
-    blocked: bool = False  # Waits for another job of its serial_key to finish.
+    blocked: bool = False  # Waits for its children, or for another job of its serial_key.
 
     @property
     def state(self) -> str:
@@ -44,6 +53,10 @@ class Job:
     def claim(self) -> tuple[str, int, int]:
         """The (queue, job ID, attempt) that identifies the latest claim."""
         return self.queue, self.id, self.attempts
+
+    @property
+    def waits_for_children(self) -> bool:
+        return self.blocked and self.serial_key is None
 
     @property
     def attempts_used(self) -> int:

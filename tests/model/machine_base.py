@@ -8,7 +8,7 @@ from typing import Any
 
 from tests.model.drivers import JOB_COLUMNS, OUTBOX, dispatch
 from tests.model.history import NOTICE
-from tests.model.reference import Model
+from tests.model.reference import InvalidOption, Model
 
 START = 1_000_000_000
 OUTBOX_QUEUE = OUTBOX + "a"  # An outbox with the same name as a queue, to detect mix-ups.
@@ -39,6 +39,7 @@ class MachineBase:
         self.earliest_now = 0  # The clock is not put back beyond this second.
         self.uses_limits = False  # Runs that never set a limit do not compare the limit views.
         self.uses_settings = False  # The same for history and notices.
+        self.uses_children = False  # The same for child_jobs.
         self.generation = 0  # Numbers the instance names in use. A rollback does not lower it.
         self.step_log: list[str] = []
         for driver in drivers:
@@ -62,6 +63,17 @@ class MachineBase:
             assert actual == expected, (
                 f"{type(driver).__name__}: {actual}, but the model has {expected}"
             )
+
+    def assert_same_outcome(
+        self, in_model: Callable[[], bool], call: Callable[[Any], bool]
+    ) -> None:
+        """Assert that each engine returns the model's result, or raises AK003 if the model does."""
+        try:
+            expected = in_model()
+        except InvalidOption:
+            self.assert_agree("AK003", lambda driver: driver.error_code(lambda: call(driver)))
+        else:
+            self.assert_agree(expected, call)
 
     # -- Job IDs, which each engine assigns independently
 

@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from random import Random
-from typing import Any
 
 from tests.model.machine_base import KEYS, OUTBOX_QUEUE, MachineBase
-from tests.model.reference import InvalidOption
 
 
 class PendingSteps(MachineBase):
@@ -46,14 +43,3 @@ class PendingSteps(MachineBase):
             lambda: self.model.replace_job(*arguments),
             lambda driver: driver.replace_job(*arguments),
         )
-
-    def assert_same_outcome(
-        self, in_model: Callable[[], bool], call: Callable[[Any], bool]
-    ) -> None:
-        """Assert that each engine returns the model's result, or raises AK003 if the model does."""
-        try:
-            expected = in_model()
-        except InvalidOption:
-            self.assert_agree("AK003", lambda driver: driver.error_code(lambda: call(driver)))
-        else:
-            self.assert_agree(expected, call)

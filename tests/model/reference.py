@@ -10,7 +10,7 @@ from collections import defaultdict
 from collections.abc import Iterable
 
 from tests.model.history import NOTICE, Record, notice_payload
-from tests.model.job import CONDITIONS, Job
+from tests.model.job import CONDITIONS, Child, Job
 from tests.model.limits import Limit
 from tests.model.requests import Requests
 from tests.model.streams import Streams
@@ -29,6 +29,7 @@ class Model(Streams):
         super().__init__(now)
         self.live: dict[int, Job] = {}
         self.dead: dict[int, Job] = {}
+        self.children: dict[int, Child] = {}  # By the child's job ID, unless it was acked.
         self.paused: set[str] = set()
         self.limits: dict[str, Limit] = {}
         self.history_s: dict[str, int | None] = {}
@@ -104,9 +105,12 @@ class Model(Streams):
             first.blocked = first.blocked or not job.blocked
         self.live[job.id] = job
 
-    def remove_live(self, job: Job) -> None:
-        """Remove a live job, and unblock the next job of its serial_key."""
+    def remove_live(self, job: Job, outcome: str) -> None:
+        """Remove a live job, and unblock its parent and the next job of its serial_key."""
         del self.live[job.id]
+        self.end_child(job.id, outcome)
+        if outcome != "dead":
+            self.forget_children(job.id)
         if not job.blocked and (rest := self.same_serial_key(job)):
             min(rest, key=lambda other: other.id).blocked = False
 
@@ -114,6 +118,48 @@ class Model(Streams):
         if job.serial_key is None:
             return []
         return [other for other in self.queued(job.queue) if other.serial_key == job.serial_key]
+
+    # -- Parents and children
+
+    def add_children(self, queue: str, id: int, child_queue: str, ids: list[int | None]) -> bool:
+        if None in ids:
+            raise InvalidOption
+        parent = self.live.get(id)
+        if parent is None or parent.queue != queue or parent.attempts > 0:
+            return False
+        jobs = [job for job in self.queued(child_queue) if job.id in ids]
+        if len(jobs) < len(set(ids)) or not all(self.can_adopt(parent, job) for job in jobs):
+            raise InvalidOption
+        self.children |= {job.id: Child(id, child_queue) for job in jobs}
+        parent.blocked = parent.immediate = True
+        return True
+
+    def can_adopt(self, parent: Job, job: Job) -> bool:
+        return (
+            parent.serial_key is None
+            and parent.expires_at is None
+            and parent.run_at <= self.now
+            and parent.id < job.id
+            and (job.id not in self.children or self.children[job.id].parent_id == parent.id)
+        )
+
+    def end_child(self, id: int, outcome: str) -> None:
+        """Record a job's outcome if a parent waits for it. A revived child keeps its outcome."""
+        child = self.children.get(id)
+        if child is None or child.outcome is not None:
+            return
+        child.outcome = outcome
+        if outcome == "done":
+            del self.children[id]
+        self.live[child.parent_id].blocked = any(
+            c.parent_id == child.parent_id and c.outcome is None for c in self.children.values()
+        )
+
+    def forget_children(self, parent_id: int) -> None:
+        self.children = {id: c for id, c in self.children.items() if c.parent_id != parent_id}
+
+    def child_jobs(self) -> list[tuple[int, int, str, str | None]]:
+        return sorted((c.parent_id, id, c.queue, c.outcome) for id, c in self.children.items())
 
     # -- Changing a pending job
 
@@ -154,7 +200,7 @@ class Model(Streams):
         return True
 
     def move_to(self, job: Job, run_at: int) -> None:
-        if job.serial_key is not None and run_at > self.now:
+        if (job.serial_key is not None or job.waits_for_children) and run_at > self.now:
             raise InvalidOption
         job.run_at, job.immediate = run_at, run_at <= self.now
 
@@ -282,7 +328,7 @@ class Model(Streams):
         job = self.held(queue, id, attempt)
         if job is not None:
             self.record(job, "done")
-            self.remove_live(job)
+            self.remove_live(job, "done")
         return job is not None
 
     def ack_batch(self, queue: str, pairs: Iterable[tuple[int, int | None]]) -> int:
@@ -376,14 +422,14 @@ class Model(Streams):
         if job is None or job.queue != queue:
             return False
         self.record(job, "cancelled")
-        self.remove_live(job)
+        self.remove_live(job, "cancelled")
         return True
 
     # -- Dead-lettering and expiry
 
     def dead_letter(self, job: Job, last_error: str) -> None:
         self.record(job, "dead", last_error)
-        self.remove_live(job)
+        self.remove_live(job, "dead")
         job.last_error = last_error
         job.died_at = self.now
         self.dead[job.id] = job
@@ -396,7 +442,7 @@ class Model(Streams):
             self.dead_letter(job, "expired")
         old = [job for job in self.dead.values() if job.queue == queue and self.prunable(job)]
         for job in old:
-            del self.dead[job.id]
+            self.discard(queue, job.id)
         records = [r for r, until in self.history.items() if r.queue == queue and until < self.now]
         for record in records:
             del self.history[record]
@@ -425,6 +471,7 @@ class Model(Streams):
         if job is None or job.queue != queue:
             return False
         del self.dead[id]
+        self.forget_children(id)
         return True
 
     # -- History and notices

@@ -9,6 +9,7 @@ from typing import Any
 
 from tests.model.admin_steps import AdminSteps
 from tests.model.batch_steps import BatchSteps
+from tests.model.child_steps import ChildSteps
 from tests.model.comparison import Comparison
 from tests.model.drivers import dispatch
 from tests.model.history_steps import HistorySteps
@@ -59,6 +60,12 @@ PENDING_WEIGHTS = {
     "retry": 5, "fail": 1, "revive": 1, "cancel": 2, "move_clock": 6, "jump_to_deadline": 8,
     "begin_or_savepoint": 1, "commit_or_rollback": 2,
 }  # fmt: skip
+CHILD_WEIGHTS = {
+    "enqueue_parent": 12, "add_children": 20, "end_related": 14, "enqueue": 8, "enqueue_batch": 2,
+    "claim": 3, "claim_with_capacity": 1, "ack": 2, "ack_batch": 2, "settle_batch": 3, "retry": 2,
+    "cancel": 2, "revive": 5, "discard": 2, "sweep_expired": 2, "reschedule": 3, "move_clock": 2,
+    "jump_to_deadline": 6, "begin_or_savepoint": 1, "commit_or_rollback": 2,
+}  # fmt: skip
 STREAM_WEIGHTS = {
     "publish": 6, "subscribe": 3, "unsubscribe": 1, "read_stream": 6, "save_offset": 6,
     "trim_stream": 2, "move_clock": 2, "begin_or_savepoint": 2, "commit_or_rollback": 4,
@@ -67,6 +74,7 @@ STREAM_WEIGHTS = {
 
 class StateMachine(
     BatchSteps,
+    ChildSteps,
     AdminSteps,
     LimitSteps,
     HistorySteps,
@@ -89,6 +97,7 @@ class StateMachine(
             self.compare_jobs(rng)
             self.compare_limits()
             self.compare_history()
+            self.compare_children()
             self.cancel_unordered(notices)
             self.note_lapsed_claims()
         except Exception as error:

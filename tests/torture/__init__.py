@@ -22,6 +22,7 @@ Workload:
 
     base_actor        base class of the processes that use raw SQL
     sql_workload      producers, workers, janitors, and contenders for the limited queues
+    batch_workload    creates and runs batches of parents and children
     debounce_workload the producers' and workers' calls on the debounced queue
     stream_workload   publishers and stream readers
     binding_workload  Worker, Outbox.run, Queue.consume and `alkstore work`
@@ -31,6 +32,7 @@ Audit:
 
     history           groups the journaled calls by job
     audit             entry point, and the checks on individual jobs
+    audit_batches     when parents start, and the rows of child_jobs
     audit_debounce    the last payload of each debounced key
     audit_handlers    handler runs and process exits
     audit_keys        unique_key, serial_key and paused queues

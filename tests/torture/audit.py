@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from tests.torture import (
+    audit_batches,
     audit_debounce,
     audit_handlers,
     audit_keys,
@@ -55,6 +56,7 @@ def audit(calls: list[Call], final: dict[str, Any]) -> Report:
     report.findings += audit_limits.findings(history, final, report.stats)
     report.findings += audit_records.findings(history, final, report.stats)
     report.findings += audit_debounce.findings(history, report.stats)
+    report.findings += audit_batches.findings(history, final, report.stats)
     report.findings += audit_streams.findings(history, final["effects"], report.stats)
     return report
 

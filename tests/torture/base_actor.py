@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.torture.database import (
+    BATCH_QUEUES,
     DEBOUNCED_QUEUE,
     JOB_TABLE,
     NOTICE_QUEUE,
@@ -66,7 +67,7 @@ class Actor(ABC):
             time.sleep(self.rng.choice((0, 0, 0.01, 0.05)))
 
     def live_job_ids(self) -> list[int]:
-        others = (DEBOUNCED_QUEUE, NOTICE_QUEUE)
+        others = (*BATCH_QUEUES, DEBOUNCED_QUEUE, NOTICE_QUEUE)
         sql = f"SELECT id FROM {JOB_TABLE[self.engine]} WHERE queue NOT IN {others}"
         with classify_errors():
             return [id for (id,) in self.driver.run(sql)]

@@ -50,6 +50,7 @@ OUTBOX_QUEUE = OUTBOX + "sent"
 PROCESS_QUEUE = "spawned"  # Served by a Worker with child processes.
 BINDING_QUEUES = ("served", "busy", "consumed", "commanded", PROCESS_QUEUE, OUTBOX_QUEUE)
 DEBOUNCED_QUEUE = "debounced"  # Has its own workload and audit.
+BATCH_QUEUES = ("batch_a", "batch_b")  # So do these. Each has both parents and children.
 NOTICE_QUEUE = "notices"  # Nothing claims the notices, so the audit finds all of them at the end.
 
 # Some queues have both settings, some have one, and some have none.

@@ -19,6 +19,7 @@ import psycopg
 from tests.harness.server import Server
 from tests.model.drivers import JOB_COLUMNS
 from tests.torture.audit_handlers import TIMEOUT_S
+from tests.torture.batch_workload import Batcher, remove_batches
 from tests.torture.binding_workload import live_children
 from tests.torture.database import (
     ATTEMPT_TABLE,
@@ -263,6 +264,8 @@ class Round:
                 self.drain_queues(driver)
                 self.drain_streams(driver)
             notices = self.take_notices(driver)
+            undrained = remove_batches(driver, self.engine)
+            child_jobs = driver.child_jobs()
             jobs = driver.jobs()
             business = [token for (token,) in driver.run("SELECT token FROM business")]
             booked = driver.run("SELECT token, attempt FROM booked")
@@ -278,6 +281,7 @@ class Round:
             "thread_errors": self.thread_errors(), "survivors": self.supervisor.survivors(),
             "allowances": allowances, "records": records, "notices": notices,
             "history_queues": HISTORY_QUEUES, "notifying_queues": NOTIFYING_QUEUES,
+            "undrained": undrained, "child_jobs": child_jobs,
         }  # fmt: skip
 
     def take_notices(self, driver: Driver) -> list[str]:
@@ -311,9 +315,11 @@ class Round:
         queues = QUEUES + BINDING_QUEUES
         worker = Worker(self.engine, self.url, self.folder, "last_worker", queues, driver)
         janitor = Janitor(self.engine, self.url, self.folder, "last_janitor", queues, driver)
+        batcher = Batcher(self.engine, self.url, self.folder, "last_batcher", driver=driver)
         for _ in range(10):
             self.move_clock(1000)  # past every delay, deadline and expiry
             claimed = 0
+            in_batches = batcher.drain()
             while taken := worker.run_debounced():
                 claimed += taken
             for queue in queues:
@@ -326,7 +332,7 @@ class Round:
             for queue in queues:
                 expired, _ = janitor.sweep(queue)
                 claimed += expired
-            if not claimed:
+            if not claimed and not in_batches:
                 break
 
     def measure_allowances(self, driver: Driver) -> dict[str, int]:

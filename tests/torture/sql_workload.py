@@ -14,6 +14,7 @@ import alkstore
 from alkstore import Store
 from tests.model.drivers import dispatch
 from tests.torture.base_actor import Actor
+from tests.torture.batch_workload import Batcher
 from tests.torture.database import (
     BINDING_QUEUES,
     DEAD_JOBS_VIEW,
@@ -319,7 +320,7 @@ class Janitor(Actor):
 
 ROLES = {
     "producer": Producer, "worker": Worker, "janitor": Janitor, "publisher": Publisher,
-    "reader": Reader, "contender": Contender,
+    "reader": Reader, "contender": Contender, "batcher": Batcher,
 }  # fmt: skip
 
 

@@ -17,7 +17,10 @@ from tests.torture.journal import Journal
 
 # The number of processes per role. SQL roles exit at the round's deadline, and binding roles run
 # until SIGTERM.
-SQL_ROLES = {"producer": 2, "worker": 4, "contender": 2, "janitor": 1, "publisher": 2, "reader": 2}
+SQL_ROLES = {
+    "producer": 2, "worker": 4, "contender": 2, "janitor": 1, "publisher": 2, "reader": 2,
+    "batcher": 3,
+}  # fmt: skip
 BINDING_ROLES = {"serve": 1, "spawn": 1, "send": 1, "consume": 1, "command": 1}
 
 # A plain fork of this process would share its connections.

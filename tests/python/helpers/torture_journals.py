@@ -40,6 +40,8 @@ class Scenario:
         self.notifying_queues: list[str] = []
         self.records: list[Any] = []
         self.notices: list[str] = []
+        self.undrained: list[str] = []
+        self.child_jobs: list[list[Any]] = []
         monkeypatch.setattr("tests.torture.journal.time.time", lambda: self.now)
 
     def journal(self, actor: str) -> Journal:
@@ -114,6 +116,7 @@ class Scenario:
         final = {"jobs": jobs, "business": self.business, "booked": self.booked}
         final |= {"effects": self.effects, "thread_errors": self.thread_errors}
         final |= {"records": self.records, "notices": self.notices}
+        final |= {"undrained": self.undrained, "child_jobs": self.child_jobs}
         final |= {"history_queues": self.history_queues, "notifying_queues": self.notifying_queues}
         return audit(read(self.folder), final | {"allowances": self.allowances})
 

@@ -22,6 +22,7 @@ from tests.model.binding_driver import BindingDriver
 from tests.model.drivers import Postgres, Sqlite
 from tests.model.state_machine import (
     BATCH_WEIGHTS,
+    CHILD_WEIGHTS,
     HISTORY_WEIGHTS,
     LIMIT_WEIGHTS,
     LIMITED_BATCH_WEIGHTS,
@@ -128,6 +129,7 @@ def sqlite(path: str | Path, sql: str) -> Sqlite:
         (SCHEDULE_WEIGHTS, STEPS // 2),
         (HISTORY_WEIGHTS, STEPS // 2),
         (PENDING_WEIGHTS, STEPS // 3),
+        (CHILD_WEIGHTS, STEPS // 2),
     ],
     ids=[
         "without limits",
@@ -137,6 +139,7 @@ def sqlite(path: str | Path, sql: str) -> Sqlite:
         "calendars",
         "history and notices",
         "changes to pending jobs",
+        "parents and children",
     ],
 )
 def test_both_engines_match_the_model_through_raw_sql(
@@ -162,8 +165,9 @@ def test_streams_match_the_model_on_both_engines(empty_pg_url: str, auto_close: 
     [
         LIMIT_WEIGHTS | WEIGHTS,
         HISTORY_WEIGHTS | PENDING_WEIGHTS | {"settle_batch": 0, "lapse_claim": 0},
+        CHILD_WEIGHTS | {"settle_batch": 0},
     ],
-    ids=["limits", "history and pending jobs"],
+    ids=["limits", "history and pending jobs", "parents and children"],
 )
 def test_both_engines_match_the_model_through_the_package(
     weights: dict[str, int], empty_pg_url: str, sqlite_path: Path, auto_close: Any
@@ -180,8 +184,8 @@ def test_both_engines_match_the_model_through_the_package(
 
 with_each_kind_of_call = pytest.mark.parametrize(
     "weights",
-    [WEIGHTS, BATCH_WEIGHTS, HISTORY_WEIGHTS | PENDING_WEIGHTS],
-    ids=["single calls", "batches", "history and pending jobs"],
+    [WEIGHTS, BATCH_WEIGHTS, HISTORY_WEIGHTS | PENDING_WEIGHTS, CHILD_WEIGHTS],
+    ids=["single calls", "batches", "history and pending jobs", "parents and children"],
 )
 
 
@@ -219,6 +223,7 @@ MUTATIONS = {
         (faults.SCHEDULES, SCHEDULE_WEIGHTS),
         (faults.HISTORY, HISTORY_WEIGHTS),
         (faults.PENDING, PENDING_WEIGHTS),
+        (faults.CHILDREN, CHILD_WEIGHTS),
     )
     for name, mutations in group.items()
 }
