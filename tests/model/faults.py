@@ -141,7 +141,8 @@ POSTGRES = {
 # alkstore_settle_batch repeats the body of this trigger.
 _SQLITE_ACK = """ON alkstore_ack
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_before_ack(queue, job_id, attempt) \
+VALUES (NEW.queue, NEW.job_id, NEW.attempt);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue"""
 
