@@ -47,7 +47,7 @@ class ChildSteps(ClaimSteps):
         self.log_step(f"add the children {ids} in {child_queue} to {id} in {queue}")
         self.uses_children = True
         if (job := self.model.live.get(id)) and not job.immediate and job.run_at <= self.model.now:
-            # The contract leaves open whether a parent is delayed again if the clock goes back.
+            # If the clock went back to before run_at, only PostgreSQL might delay the parent again.
             self.earliest_now = max(self.earliest_now, job.run_at)
         self.assert_same_outcome(
             lambda: self.model.add_children(queue, id, child_queue, ids),

@@ -62,6 +62,8 @@ class Actor(ABC):
             except Exception as error:
                 if not is_disconnect(error):
                     raise
+                if self.driver is not None:  # It may have been another connection that was lost.
+                    self.driver.close()
                 self.driver = None
                 time.sleep(0.1)
             time.sleep(self.rng.choice((0, 0, 0.01, 0.05)))

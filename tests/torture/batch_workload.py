@@ -7,11 +7,12 @@ from __future__ import annotations
 
 import json
 from contextlib import nullcontext
+from pathlib import Path
 from typing import Any, NamedTuple
 
 from tests.model.drivers import CLAIM_COLUMNS
 from tests.torture.base_actor import Actor
-from tests.torture.database import BATCH_QUEUES, JOBS_VIEW, classify_errors
+from tests.torture.database import BATCH_QUEUES, JOBS_VIEW, classify_errors, open_driver
 
 MAX_LIVE_JOBS = 30  # With few batches, the processes often work on the same one.
 CLAIM_FIELDS = ("job_id", "payload", "attempt", "claimed_at", "claim_expires_at")
@@ -53,13 +54,17 @@ def remove_batches(driver: Any, engine: str) -> list[str]:
 class Batcher(Actor):
     """Acts as producer, worker and operator of the batch queues."""
 
+    def __init__(self, engine: str, url: str, folder: Path, *more: Any, **named: Any) -> None:
+        super().__init__(engine, url, folder, *more, **named)
+        self.folder = folder
+        self.rival: Batcher | None = None  # A second connection, with its own journal.
+
     def step(self) -> None:
         roll = self.rng.random()
         if roll < 0.2:
             self.create_batch()
         elif roll < 0.9:
-            for running in self.claim(self.rng.choice(BATCH_QUEUES), self.rng.choice((1, 1, 3))):
-                self.handle(running)
+            self.run(self.claim(self.rng.choice(BATCH_QUEUES), self.rng.choice((1, 3, 5))))
         elif jobs := batch_jobs(self.driver, self.engine):
             self.interfere(jobs)
 
@@ -79,7 +84,6 @@ class Batcher(Actor):
             # A child may die when its lease expires, but a parent ends only by a journaled call.
             "max_attempts": 2**31 - 1 if is_parent else self.rng.choice((1, 9)),
             "visibility_timeout_s": 2,
-            "priority": self.rng.choice((0, 0, 1)),
         }
         id = self.call(
             "enqueue_member", lambda: self.driver.enqueue(queue, text, options), token=token
@@ -121,9 +125,36 @@ class Batcher(Actor):
         self.call("claim_members", action)
         return claimed
 
+    def run(self, claimed: list[Running]) -> None:
+        while claimed:
+            running = claimed.pop(0)
+            self.read_children(running.job)
+            siblings = [other for other in claimed if other.parent == running.parent]
+            can_race = self.engine == "postgres" and running.parent and len(siblings) == 1
+            if can_race and self.rng.random() < 0.5:
+                claimed.remove(siblings[0])
+                claimed += self.race(running, siblings[0])
+            else:
+                self.handle(running)
+
+    def race(self, first: Running, last: Running) -> list[Running]:
+        """While one child's ack is uncommitted, ack its sibling and try to claim their parent.
+
+        Independent processes would rarely do so. The rival makes only calls that never wait,
+        because this process holds the locks. Return the jobs that remain to be run.
+        """
+        assert first.parent is not None
+        name = f"{self.journal.actor}-rival"
+        rival = self.rival = self.rival or Batcher(self.engine, self.url, self.folder, name)
+        if rival.driver is None or rival.driver.connection.closed:
+            rival.driver = open_driver(self.url, self.engine)
+        with self.transaction():
+            self.settle("ack", first)
+            unsettled = [] if rival.settle_without_waiting("ack", last) else [last]
+            return unsettled + rival.claim(first.parent.queue, 1)
+
     def handle(self, running: Running) -> None:
         """End a job, often in a transaction that stays open for a while. A few claims lapse."""
-        self.read_children(running.job)
         call = self.rng.choice(("ack", "ack", "ack", "fail"))
         roll = self.rng.random()
         if roll < 0.05:
@@ -143,17 +174,20 @@ class Batcher(Actor):
         self.call("read_children", action, token=job.token)
 
     def settle(self, call: str, running: Running) -> None:
-        (queue, id, token), attempt = running.job, running.attempt
+        if self.rng.random() < 0.3 and self.settle_without_waiting(call, running):
+            return
+        queue, id, token = running.job
+        arguments = (call, queue, id, running.attempt, *([None] if call == "fail" else []))
+        self.call("end_member", lambda: self.driver.settle(*arguments), token=token, by=call)
 
-        def action() -> bool:
-            if self.rng.random() < 0.3:
-                outcome = (id, attempt, call, None, None)
-                if (result := self.driver.settle_batch(queue, [outcome])) != ["locked"]:
-                    return bool(result == ["accepted"])
-            more = [None] if call == "fail" else []
-            return bool(self.driver.settle(call, queue, id, attempt, *more))
+    def settle_without_waiting(self, call: str, running: Running) -> bool:
+        queue, id, token = running.job
 
-        self.call("end_member", action, token=token, by=call)
+        def action() -> Any:
+            outcome = (id, running.attempt, call, None, None)
+            return self.driver.settle_batch(queue, [outcome]) == ["accepted"]
+
+        return bool(self.call("end_member", action, token=token, by=call))
 
     def interfere(self, jobs: list[tuple[Member, str]]) -> None:
         """Cancel a live job or give a waiting parent more children, and discard the dead jobs."""
