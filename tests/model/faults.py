@@ -141,7 +141,8 @@ POSTGRES = {
 # alkstore_settle_batch repeats the body of this trigger.
 _SQLITE_ACK = """ON alkstore_ack
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_before_ack(queue, job_id, attempt) \
+VALUES (NEW.queue, NEW.job_id, NEW.attempt);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue"""
 
@@ -433,5 +434,29 @@ PENDING = {
     "the maximum delay counts from the latest change": (
         ("latest := job.created_at +", "latest := moment +"),
         ("coalesce(j.created_at + NEW.max_delay_s,", "coalesce(c.now + NEW.max_delay_s,"),
+    ),
+}
+
+# Bugs that only the steps in CHILD_WEIGHTS expose, in the same form.
+CHILDREN = {
+    "a parent starts when one child has ended": (
+        ("parents := alkstore._hold_parents(parents, moment);", "parents := '{}';"),
+        ("o.outcome IS NULL AND o.id <> c.id", "0"),
+    ),
+    "a dead child keeps its parent waiting": (
+        ("PERFORM alkstore._end_tracked(related, 'dead');", ""),
+        ("INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'dead');", ""),
+    ),
+    "a cancelled child counts as acked": (
+        ("WHEN attempt IS NULL THEN 'cancelled'", "WHEN attempt IS NULL THEN 'done'"),
+        ("INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.job_id, 'cancelled');", ""),
+    ),
+    "the rows of children outlive their parent": (
+        ("PERFORM alkstore._forget_children(job_ids);", ""),
+        ("WHERE parent_id = OLD.id;", "WHERE parent_id = OLD.id AND 0;"),
+    ),
+    "a job can be its own child": (
+        ("ids[1] <= job_id", "ids[1] < job_id"),
+        ("p.id >= NEW.child_id", "p.id > NEW.child_id"),
     ),
 }
