@@ -18,6 +18,7 @@ from functools import partial
 from statistics import median
 
 import alkstore
+from alkstore.ops.completed_jobs import find_completed
 from alkstore.ops.connections import connect_views
 from alkstore.ops.job_search import JobFilter, find_jobs
 from alkstore.ops.views import Views
@@ -28,6 +29,7 @@ from tests.python.helpers.job_mixes import (
     MIXES,
     PAGE,
     UNBOUNDED,
+    add_history,
     cost,
     deep_page,
     fill,
@@ -70,6 +72,16 @@ def compare(mix: str, small: Views, large: Views, work_only: bool) -> list[str]:
     return [f"{work:.2f}", f"{max(times):.2f}", f"{slowest * 1000:.0f} ms", search, unbounded]
 
 
+def history_work(views: Views) -> list[int]:
+    """Return the work for two pages of completed jobs, for one queue and for all queues."""
+    work = []
+    for queue in ("q", None):
+        page = partial(find_completed, views, JobFilter(queue), limit=PAGE, time_limit_s=None)
+        for after in (None, page(after=None, limit=200).next):
+            work.append(cost(views, partial(page, after=after)))
+    return work
+
+
 def measure(database: Database, jobs: int, work_only: bool) -> str:
     sizes = {"small": 1000, "large": jobs}
     stores, views, rows = {}, {}, []
@@ -85,6 +97,11 @@ def measure(database: Database, jobs: int, work_only: bool) -> str:
                 fill(stores[name], views[name], mix, count)
                 database.vacuum(name)
             rows.append([mix, *compare(mix, views["small"], views["large"], work_only)])
+        for name, count in sizes.items():
+            add_history(stores[name], views[name], 1, count)
+            database.vacuum(name)
+        pairs = zip(history_work(views["large"]), history_work(views["small"]), strict=True)
+        rows.append(["completed", f"{max(many / few for many, few in pairs):.2f}", "", "", "", ""])
     columns = ["work ratio", "time ratio", "slowest page", "text search", "unbounded"]
     return report.table([database.title, *columns], rows)
 

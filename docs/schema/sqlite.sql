@@ -381,13 +381,15 @@ CREATE VIEW alkstore_add_children(queue, job_id, child_queue, child_id) AS SELEC
 
 CREATE TRIGGER __alkstore_add_children_call INSTEAD OF INSERT ON alkstore_add_children
 BEGIN
-  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('queue', NEW.queue), ('child_queue', NEW.child_queue);
-  SELECT RAISE(ABORT, 'AK003 invalid_option: a child ID is NULL') WHERE NEW.child_id IS NULL;
+  INSERT INTO __alkstore_check_public_name(what, name)
+  VALUES ('queue', NEW.queue), ('child_queue', iif(NEW.child_id IS NULL, coalesce(NEW.child_queue, 'none'), NEW.child_queue));
+  SELECT RAISE(ABORT, 'AK003 invalid_option: a child ID is NULL') WHERE NEW.child_id IS NULL AND NEW.child_queue IS NOT NULL;
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.job_id AND queue = NEW.queue AND attempts = 0);
   SELECT CASE
     WHEN p.expires_at IS NOT NULL OR p.run_at > (SELECT now FROM __alkstore_clock)
       OR (SELECT serial_key FROM __alkstore_key WHERE id = p.id) IS NOT NULL THEN
       RAISE(ABORT, 'AK003 invalid_option: a parent cannot have a serial_key, an expiry or a delay')
+    WHEN NEW.child_id IS NULL THEN NULL
     WHEN p.id >= NEW.child_id THEN RAISE(ABORT, 'AK003 invalid_option: a child must have a higher ID than its parent')
     WHEN NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.child_id AND queue = NEW.child_queue) THEN
       RAISE(ABORT, 'AK003 invalid_option: a child must be a pending or processing job of child_queue')
@@ -396,10 +398,12 @@ BEGIN
   END
   FROM __alkstore_job_2 p WHERE p.id = NEW.job_id;
 
-  INSERT INTO __alkstore_child(id, parent_id, queue) VALUES (NEW.child_id, NEW.job_id, NEW.child_queue)
+  INSERT INTO __alkstore_child(id, parent_id, queue) SELECT NEW.child_id, NEW.job_id, NEW.child_queue WHERE NEW.child_id IS NOT NULL
   ON CONFLICT (id) DO UPDATE SET outcome = NULL WHERE outcome IS NOT NULL;
-  INSERT INTO __alkstore_key(id, queue) VALUES (NEW.job_id, NEW.queue), (NEW.child_id, NEW.child_queue) ON CONFLICT (id) DO NOTHING;
-  UPDATE __alkstore_job_2 SET ready = 2, due_at = 0 WHERE id = NEW.job_id AND ready <> 2;
+  INSERT INTO __alkstore_key(id, queue)
+  SELECT id, queue FROM __alkstore_job_2 WHERE id IN (NEW.job_id, NEW.child_id) AND NEW.child_id IS NOT NULL
+  ON CONFLICT (id) DO NOTHING;
+  UPDATE __alkstore_job_2 SET ready = 2, due_at = 0 WHERE id = NEW.job_id AND ready <> 2 AND NEW.child_id IS NOT NULL;
 END;
 
 CREATE VIEW __alkstore_end_child(id, outcome) AS SELECT NULL, NULL WHERE 0;

@@ -30,7 +30,8 @@ TOPICS = {
     "Queues and jobs": "Queue RawJson Job JobHandle JobRecord Attempt Child Progress Limit Swept",
     "Workers": "Worker worker:Handler worker:HandlerLookup worker:Route "
     "Retry Snooze Fail StopToken",
-    "Tasks": "tasks: tasks:App tasks:Task tasks:PreparedCall tasks:Cron tasks:Daily "
+    "Tasks": "tasks: tasks:App tasks:Task tasks:PreparedCall tasks:Batch "
+    "tasks:Cron tasks:Daily "
     "tasks:current_job tasks:TaskContext tasks:DeadJob "
     "tasks.tracing:OpenTelemetry",
     "Periodic jobs": "Store@schedules Fired",

@@ -221,6 +221,9 @@ class Calls(Protocol):
     def limited_backlogs(self) -> Call[set[str]]:
         """Return the limited queues in which a claim would find a job if they had no limit."""
 
+    def postponed_parents(self, queues: Sequence[str]) -> Call[set[str]] | None:
+        """Return the queues in which a claim has postponed a parent, if the engine does that."""
+
     def schedule(
         self, call_name: str, name: str, spec: str, queue: str, payload: str, **options: int | str
     ) -> Call[int]:

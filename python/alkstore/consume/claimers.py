@@ -49,7 +49,7 @@ class Claimer:
         self.alone_since = inf  # since when claims have stopped at a job that must run alone
         self.is_suspect = False  # a failed round claimed from it, and none has succeeded since
         self.found_empty = False  # no job is ready, not even a locked one
-        self.next_due_at = inf  # the `next_due` time that the last poll reported
+        self.has_later_jobs = False  # the last poll reported a `next_due` time
         self.max_batch = _UNLIMITED  # reduced after large payloads and after errors
         self.backoff_until = 0.0
         self._backoff = Backoff()
@@ -93,7 +93,7 @@ class Claimer:
         None means that only a notification or the next poll should cause one.
         """
         empty_claim_at, self.empty_claim_at = self.empty_claim_at, None
-        self.next_due_at = inf if due_s is None else now + due_s
+        self.has_later_jobs = due_s is not None
         self.found_empty = due_s is None or due_s > 0
         self.expects_jobs = not self.found_empty
         if self.found_empty:

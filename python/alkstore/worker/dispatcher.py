@@ -21,8 +21,7 @@ from ..consume.maintenance import Maintenance
 from ..engines.interface import Session
 from ..engines.retries import is_permanent
 from ..engines.wakeup import Wakeup
-from ..errors import WorkerStalled
-from .burst import Burst
+from ..errors import Busy, StoreClosed, Unavailable, WorkerStalled
 from .completer import Completer
 from .executors import Executor, start_executors
 from .forks import default_signals_in_children
@@ -76,7 +75,7 @@ class Dispatcher:
         self._rounds = Rounds(
             self._claimers, self._in_flight, self._completer, shutdown, self._on_claimed
         )
-        self._burst = Burst(self._in_flight, self._claimers, self._engine)
+        self._burst = Burst(self._in_flight, self._claimers, self._engine.is_router)
 
     def run(self) -> None:
         """Process jobs, then shut down: drain the running handlers and release what is left."""
@@ -180,8 +179,7 @@ class Dispatcher:
         self._start_jobs()  # the heartbeat thread may have asked first
 
     def _on_claimed(self, claims: list[ClaimedJob]) -> None:
-        if self._settings.burst and claims:
-            self._burst.on_claimed(claims)
+        self._burst.has_run_jobs |= bool(claims)
         self._start_jobs()
         if self._heartbeats and claims:
             if self._settings.stop_cancelled:
@@ -302,6 +300,40 @@ class Dispatcher:
                 return
             time.sleep(_LAST_FLUSH_PAUSE_S)
         self._completer.give_up()
+
+
+class Burst:
+    """Ends a worker with `burst=True` once every queue was found empty after its last job."""
+
+    def __init__(self, in_flight: InFlight, claimers: Claimers, is_router: bool) -> None:
+        self._in_flight = in_flight
+        self._claimers = claimers
+        self._is_router = is_router  # a router has no batches
+        self.has_run_jobs = False  # since the queues were last checked
+
+    def is_done(self, session: Session) -> bool:
+        if self._in_flight.claims() or self._in_flight.running():
+            return False
+        if self.has_run_jobs:  # they may have enqueued or unblocked others
+            self.has_run_jobs = False
+            for queue in self._claimers.by_queue:
+                self._claimers.recheck(queue)
+            return False
+        is_empty = all(claimer.found_empty for claimer in self._claimers.by_queue.values())
+        return is_empty and not self._has_held_jobs(session)
+
+    def _has_held_jobs(self, session: Session) -> bool:
+        """True if a queue only looks empty because of its limit or a postponed parent."""
+        queues = {queue for queue, each in self._claimers.by_queue.items() if each.has_later_jobs}
+        parents = None if self._is_router else session.calls.postponed_parents(sorted(queues))
+        calls = [session.calls.limited_backlogs(), *([parents] if parents else [])]
+        try:
+            return bool(queues) and any(queues & session.execute(call) for call in calls)
+        except StoreClosed:
+            raise
+        except Exception as error:
+            # Other errors would recur, as for a role that was not granted the view.
+            return isinstance(error, Busy | Unavailable)
 
 
 # A round of the dispatcher: all pending outcomes and the claims of all queues, in one commit.

@@ -128,6 +128,7 @@ BEGIN
       ('{0,11,0}', 'SELECT ON', 'job_history', '{jobs}'),
       ('{0,11,0}', 'SELECT ON', '_queue_setting', '{_job}'),
       ('{0,11,0}', 'SELECT ON', 'child_jobs', '{jobs}'),
+      ('{0,11,0}', 'SELECT ON', '_postponed_parents', '{claim}'),
       ('{0,11,0}', 'SELECT ON', '_child', '{_job}'),
       ('{0,11,0}', 'SELECT ON', '_attempt', '{_job}')
     ) n (since, privilege, item, held) ON g.name = ANY (n.held)

@@ -10,7 +10,7 @@ SELECT
     -- ready is NULL for a job that claims must skip: it is blocked by its serial_key or its children, or it is expired.
     WHEN j.ready IS NULL AND (j.serial_key IS NOT NULL OR j.gated) THEN 'waiting'
     -- A parent is not parked between the end of its watched child and the next claim (children.sql).
-    WHEN j.gated AND j.attempts = 0 AND j.run_at <= clock.now THEN CASE WHEN EXISTS (
+    WHEN j.gated AND j.attempts = 0 AND (j.ready OR j.run_at <= clock.now) THEN CASE WHEN EXISTS (
       -- The planner charges this subquery to every job, which would trigger JIT compilation for a few thousand jobs. The first
       -- branch returns no row, but is expected to return one at almost no cost.
       SELECT 1 FROM generate_series(1, j.attempts)

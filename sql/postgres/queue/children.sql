@@ -154,6 +154,12 @@ BEGIN
   RETURN held;
 END $$;
 
+-- The parents that _hold_parents has postponed, which next_due cannot tell from delayed jobs. A burst worker of the Python package
+-- waits for them, so keep the view's name and column.
+CREATE OR REPLACE VIEW alkstore._postponed_parents AS
+SELECT j.queue FROM alkstore._job j
+WHERE NOT j.ready AND j.due_at <= (SELECT alkstore._now() + interval '1 s') AND j.gated AND j.attempts = 0 AND j.run_at < j.due_at;
+
 -- Deletes the rows of parents that have been deleted. A locked row belongs to an ack in progress, which may be waiting for the
 -- parent. If that ack rolls back, its row stays until the child ends or is given another parent.
 CREATE OR REPLACE FUNCTION alkstore._forget_children(parent_ids bigint[]) RETURNS void

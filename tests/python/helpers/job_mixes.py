@@ -101,6 +101,23 @@ def filters(mix: str) -> Iterator[JobFilter]:
                 yield JobFilter(queue=queue, condition=condition)
 
 
+def add_history(store: Store, views: Views, first: int, last: int) -> None:
+    """Record completed jobs in two queues, all in the same second, and failures in a third."""
+    table = "alkstore._attempt" if views.is_postgres else "__alkstore_attempt"
+    times = ", ".join([views.from_unix_sql % 1_000_000] * 4)
+    with store.transaction() as tx:
+        tx.connection.execute(f"""
+            WITH RECURSIVE ids (n) AS (
+              SELECT {first} UNION ALL SELECT n + 1 FROM ids WHERE n < {last})
+            INSERT INTO {table} (
+              job_id, attempt, worker_id, payload, run_at, claimed_at, ended_at, prune_at,
+              queue, outcome)
+            SELECT n, 1, 'w', '{{"task": "t"}}', {times},
+              substr('pqr', n - n / 3 * 3 + 1, 1),
+              CASE n WHEN n / 3 * 3 THEN 'retried' ELSE 'done' END
+            FROM ids""")
+
+
 def pages(views: Views, filter: JobFilter) -> Iterator[Callable[[], JobPage]]:
     """Yield a function that reads the first page, and one for the second page if there is one."""
 

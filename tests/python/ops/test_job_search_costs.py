@@ -12,7 +12,7 @@ from alkstore.ops.connections import connect_views
 from alkstore.ops.job_samples import count_jobs, suggest_names
 from alkstore.ops.job_search import JobFilter, find_jobs
 from alkstore.web.pages import _read_live_jobs
-from tests.python.helpers.job_mixes import PAGE, cost, deep_page, fill, filters, pages
+from tests.python.helpers.job_mixes import PAGE, add_history, cost, deep_page, fill, filters, pages
 
 BACKLOG = 20_000
 # The most that a page may cost: 1.5 times the measured value, and less than a scan.
@@ -61,23 +61,6 @@ def test_the_jobs_on_a_queue_page_do_not_cost_a_read_of_the_whole_queue(store, e
         fill(store, views, "ready", BACKLOG)
         assert len(_read_live_jobs(views, "q").jobs) == 2 * PAGE
         assert 0 < cost(views, lambda: _read_live_jobs(views, "q")) <= 2 * LIMITS[engine]
-
-
-def add_history(store, views, first, last):
-    """Record completed jobs in two queues, all in the same second, and failures in a third."""
-    table = "alkstore._attempt" if views.is_postgres else "__alkstore_attempt"
-    times = ", ".join([views.from_unix_sql % 1_000_000] * 4)
-    with store.transaction() as tx:
-        tx.connection.execute(f"""
-            WITH RECURSIVE ids (n) AS (
-              SELECT {first} UNION ALL SELECT n + 1 FROM ids WHERE n < {last})
-            INSERT INTO {table} (
-              job_id, attempt, worker_id, payload, run_at, claimed_at, ended_at, prune_at,
-              queue, outcome)
-            SELECT n, 1, 'w', '{{"task": "t"}}', {times},
-              substr('pqr', n - n / 3 * 3 + 1, 1),
-              CASE n WHEN n / 3 * 3 THEN 'retried' ELSE 'done' END
-            FROM ids""")
 
 
 def test_the_cost_of_history_counts_and_suggestions(store, engine, target, monkeypatch):

@@ -16,7 +16,7 @@ import pytest
 import sqlalchemy
 from sqlalchemy.orm import Session
 
-from alkstore import Child, Fail, InvalidOption, InvalidPayload, Progress, Retry, Snooze
+from alkstore import Child, Fail, InvalidOption, InvalidPayload, Progress, Retry
 from alkstore.tasks import App, current_job
 from alkstore.testing import adrain, drain, enqueued
 from tests.python.helpers.clock import Clock
@@ -388,16 +388,15 @@ def test_a_burst_worker_waits_for_a_postponed_parent(pg_url):
         assert [label for label, _ in shop.log] == ["finish"]
 
 
-def test_a_job_that_keeps_snoozing_does_not_keep_a_burst_worker_running(pg_url):
+def test_a_burst_worker_does_not_wait_for_a_delayed_parent(pg_url):
     with closing(App(pg_url)) as app:
-
-        @app.task
-        def restless():
-            raise Snooze(1)
-
-        restless.enqueue()
+        shop = declare(app)
+        reports = app.store.queue("reports")
+        parent_id = shop.finish.after([shop.part.prepare(1)]).enqueue()
+        shop.part.cancel(parent_id + 1)
+        assert reports.reschedule(parent_id, delay_s=600)
         app.worker(burst=True, scheduler=False).run()
-        assert enqueued(restless) == [{}]
+        assert (shop.log, reports.get_job(parent_id).condition) == ([], "delayed")
 
 
 PROGRAM = """
