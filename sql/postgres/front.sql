@@ -218,7 +218,7 @@ SELECT format(
 FROM pg_catalog.pg_class c
 JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND NOT a.attisdropped
 CROSS JOIN format('%s.%I', CASE c.relkind WHEN 'v' THEN 'alkstore_front' ELSE 'alkstore' END, c.relname) t (name)
-WHERE c.relnamespace = 'alkstore'::regnamespace AND c.relkind IN ('c', 'v') AND c.relname !~ '^_(?!jobs_by_)'
+WHERE c.relnamespace = 'alkstore'::regnamespace AND c.relkind IN ('c', 'v') AND c.relname !~ '^_(?!jobs_by_|postponed_)'
 GROUP BY t.name ORDER BY t.name;
 
 -- Each view and call needs two functions: an inner PL/Proxy function, and a wrapper that does what PL/Proxy cannot. The wrapper
@@ -238,7 +238,7 @@ EXCEPTION WHEN OTHERS THEN
   RAISE;
 END $$;$outer$ AS outer \gset
 
--- Each public view, and each _jobs_by_* view, returns the rows of all shards. The doctor view also keeps its ORDER BY.
+-- Each public view, and each private one that the package reads, returns the rows of all shards. The doctor view also keeps its ORDER BY.
 SELECT format(
   $view$
 CREATE OR REPLACE FUNCTION alkstore_front.%1$I() RETURNS SETOF alkstore_front.%1$I LANGUAGE plproxy
@@ -251,7 +251,7 @@ COMMENT ON VIEW alkstore.%1$I IS %4$L;$view$,
     :'outer', 'alkstore_front.view_' || v.relname, '', 'SETOF alkstore_front.' || v.relname, '',
     format('RETURN QUERY SELECT * FROM alkstore_front.%I()', v.relname)),
   obj_description(v.oid, 'pg_class'), CASE v.relname WHEN 'doctor' THEN substring(pg_get_viewdef(v.oid), '( ORDER BY [^\n]*);$') END)
-FROM pg_catalog.pg_class v WHERE v.relnamespace = 'alkstore'::regnamespace AND v.relkind = 'v' AND v.relname !~ '^_(?!jobs_by_)'
+FROM pg_catalog.pg_class v WHERE v.relnamespace = 'alkstore'::regnamespace AND v.relkind = 'v' AND v.relname !~ '^_(?!jobs_by_|postponed_)'
 ORDER BY v.relname;
 
 -- The router evaluates this view itself, because a worker's queues can be on several shards.
@@ -389,7 +389,7 @@ BEGIN
     FROM had JOIN (VALUES
       ('_held_queues', 'queue_stats'), ('_jobs_by_error', 'dead_jobs'), ('job_history', 'jobs'), ('child_jobs', 'jobs'),
       ('queue_settings', 'queue_stats'),
-      ('queue_settings', 'claim'), ('queue_settings', 'outbox_claim')) n (name, held) ON n.held = ANY (had.names)
+      ('_postponed_parents', 'claim'), ('queue_settings', 'claim'), ('queue_settings', 'outbox_claim')) n (name, held) ON n.held = ANY (had.names)
     WHERE n.name <> ALL (known)
     UNION ALL
     -- Schedulers and the dashboard also read the newer views on schedules.

@@ -21,7 +21,7 @@ from .declarations import call_signature
 FindSignature: TypeAlias = Callable[[str], Signature | None]
 
 HOOK_NAME = "on_dead"  # stands for a task's name in the log
-OMITTED: Any = object()  # distinguishes @on_dead(...) from on_dead(None)
+OMITTED: Any = ...  # distinguishes @on_dead(...) from on_dead(None)
 
 _NOTICE_KEYS = {"queue": str, "job_id": int, "last_error": str, "died_at": int}
 

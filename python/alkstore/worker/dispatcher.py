@@ -75,7 +75,7 @@ class Dispatcher:
         self._rounds = Rounds(
             self._claimers, self._in_flight, self._completer, shutdown, self._on_claimed
         )
-        self._burst = Burst(self._in_flight, self._claimers, self._engine.is_router)
+        self._burst = Burst(self._in_flight, self._claimers)
 
     def run(self) -> None:
         """Process jobs, then shut down: drain the running handlers and release what is left."""
@@ -305,10 +305,9 @@ class Dispatcher:
 class Burst:
     """Ends a worker with `burst=True` once every queue was found empty after its last job."""
 
-    def __init__(self, in_flight: InFlight, claimers: Claimers, is_router: bool) -> None:
+    def __init__(self, in_flight: InFlight, claimers: Claimers) -> None:
         self._in_flight = in_flight
         self._claimers = claimers
-        self._is_router = is_router  # a router has no batches
         self.has_run_jobs = False  # since the queues were last checked
 
     def is_done(self, session: Session) -> bool:
@@ -325,7 +324,7 @@ class Burst:
     def _has_held_jobs(self, session: Session) -> bool:
         """True if a queue only looks empty because of its limit or a postponed parent."""
         queues = {queue for queue, each in self._claimers.by_queue.items() if each.has_later_jobs}
-        parents = None if self._is_router else session.calls.postponed_parents(sorted(queues))
+        parents = session.calls.postponed_parents(sorted(queues))
         calls = [session.calls.limited_backlogs(), *([parents] if parents else [])]
         try:
             return bool(queues) and any(queues & session.execute(call) for call in calls)

@@ -212,7 +212,12 @@ LIMIT_VIEWS = {"limits", "limit_usage", "queue_settings"}
 SCHEDULE_VIEWS = {"schedule_details", "planned_runs"}
 # What a role that was granted one object of 0.8.1 by hand gains in an upgrade.
 GAINED_BY_HAND = {
-    "FUNCTION alkstore.claim": {"claim_with_capacity", "find_claims", "queue_settings"},
+    "FUNCTION alkstore.claim": {
+        "claim_with_capacity",
+        "find_claims",
+        "queue_settings",
+        "_postponed_parents",
+    },
     "FUNCTION alkstore.outbox_claim": {
         "outbox_claim_with_capacity",
         "find_claims",
