@@ -69,7 +69,6 @@ class CoroutineExecutor(InProcessExecutor):
         self._store = as_async_store(settings.store)
         self._callers_loop = caller.loop
         self._tasks: dict[ClaimedJob, asyncio.Task[None]] = {}
-        self._done_callbacks: dict[ClaimedJob, Callable[[asyncio.Task[None]], None]] = {}
         self._loop_thread: int | None = None  # known once the loop runs
         self._threads = CallThreads(settings.concurrency, spare_threads(settings.concurrency))
         # Whichever thread removes a job from here must start it or report it.
@@ -238,11 +237,12 @@ class CoroutineExecutor(InProcessExecutor):
 
     def _watch(self, claimed: ClaimedJob, task: asyncio.Task[None]) -> None:
         self._tasks[claimed] = task
-        on_done = self._done_callbacks[claimed] = partial(self._on_task_done, claimed)
-        task.add_done_callback(on_done)
+        task.add_done_callback(self._on_task_done)
 
-    def _on_task_done(self, claimed: ClaimedJob, task: asyncio.Task[None]) -> None:
-        del self._tasks[claimed], self._done_callbacks[claimed]
+    def _on_task_done(self, task: asyncio.Task[None]) -> None:
+        # Most tasks remove this callback, and the others are usually the oldest.
+        claimed = next(claimed for claimed, each in self._tasks.items() if each is task)
+        del self._tasks[claimed]
         if self._unstarted.pop(claimed, False):  # it was cancelled, so _run() reported nothing
             self._report(claimed, asyncio.CancelledError(), cancelled=True)
 
@@ -270,7 +270,7 @@ class CoroutineExecutor(InProcessExecutor):
         finally:
             # The job is reported, so the callback is not needed. An eager task has none yet.
             if task := self._tasks.pop(claimed, None):
-                task.remove_done_callback(self._done_callbacks.pop(claimed))
+                task.remove_done_callback(self._on_task_done)
 
     async def _call_with_timeout(self, claimed: ClaimedJob, route: Route, limit_s: float) -> object:
         job = claimed.job
