@@ -99,6 +99,8 @@ SELECT is(
     UNION ALL
     SELECT 'worker SELECT relation ' || v FROM unnest('{child_jobs,limit_usage,limits,queue_settings}'::text[]) v
     UNION ALL
+    SELECT r || ' SELECT relation _postponed_parents' FROM unnest('{operator,worker}'::text[]) r
+    UNION ALL
     SELECT 'producer SELECT relation child_jobs'
     UNION ALL
     SELECT r || ' USAGE schema alkstore' FROM unnest('{operator,producer,scheduler,viewer,worker}'::text[]) r
