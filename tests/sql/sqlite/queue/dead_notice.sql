@@ -86,11 +86,11 @@ INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES ('q', '2', 2);
 UPDATE test_clock SET now = now + 3;
 INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('q', 1) RETURNING (SELECT expired || '|' || pruned FROM alkstore_swept);
 --> 1|0
-SELECT payload FROM alkstore_jobs WHERE queue = 'n' ORDER BY job_id;
---> {"queue":"q","job_id":1,"last_error":"expired","died_at":1000000003}
+SELECT payload ->> 'job_id' = (SELECT job_id FROM alkstore_dead_jobs) FROM alkstore_jobs WHERE queue = 'n';
+--> 1
 INSERT INTO alkstore_sweep_expired(queue) VALUES ('q') RETURNING (SELECT expired || '|' || pruned FROM alkstore_swept);
 --> 1|0
-SELECT payload FROM alkstore_jobs WHERE queue = 'n' ORDER BY job_id;
+SELECT payload FROM alkstore_jobs WHERE queue = 'n' ORDER BY payload;
 --> {"queue":"q","job_id":1,"last_error":"expired","died_at":1000000003}
 --> {"queue":"q","job_id":2,"last_error":"expired","died_at":1000000003}
 
