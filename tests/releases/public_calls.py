@@ -200,6 +200,7 @@ def batches(store: alkstore.Store) -> None:
     assert queue.ack_batch(queue.claim_batch("worker", 2)) == 1
     (job,) = queue.claim_batch("worker", 2)
     assert job.children() == queue.get_children(parent) == [(children[0], "batch", "cancelled")]
+    assert job.parent_id() is None
     assert job.ack()
 
 

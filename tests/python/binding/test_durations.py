@@ -42,6 +42,8 @@ def open_app(**options):
 
 
 def enqueue_task(declared, **options):
+    if options.keys() & {"debounce_s", "max_delay_s"}:
+        options = {"unique_key": "key", "debounce_s": 1} | options
     app = App(":memory:")
     with app.store:
         app.task(lambda: None, name="t", **declared).using(**options).enqueue()
@@ -84,6 +86,7 @@ def calls(store):
         "Route": partial(Route, print),
         "App": open_app,
         "App.limit": lambda **given: App(":memory:").limit("q", rate=1, **given),
+        "App.history": lambda **given: App(":memory:").history(**given),
         "App.task": lambda **given: enqueue_task(given),
         "Task.using": partial(enqueue_task, {}),
     }

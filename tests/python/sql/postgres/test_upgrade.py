@@ -360,7 +360,7 @@ def assert_roles_of_0_8_1_gain_the_new_calls(url: str, upgrade: Callable[[], obj
         "producer": producer,
         "worker": worker | {"child_jobs"},
         "scheduler": scheduler,
-        "viewer": viewer | {"child_jobs"},
+        "viewer": viewer | {"child_jobs", "_postponed_parents"},
         "operator": worker | scheduler | viewer | operator,
     }
     with closing(Roles(url)) as roles:

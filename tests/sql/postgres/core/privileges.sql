@@ -93,13 +93,11 @@ SELECT is(
   ARRAY(SELECT r FROM pg_temp.rights() r WHERE r NOT LIKE '% EXECUTE function %'),
   ARRAY(
     SELECT r || ' SELECT relation ' || c.relname FROM unnest('{operator,viewer}'::text[]) r, pg_class c
-    WHERE c.relnamespace = 'alkstore'::regnamespace AND c.relkind = 'v' AND c.relname !~ '^_(?!jobs_by_|held_queues)'
+    WHERE c.relnamespace = 'alkstore'::regnamespace AND c.relkind = 'v' AND c.relname !~ '^_(?!jobs_by_|held_queues|postponed_parents)'
     UNION ALL
     SELECT 'scheduler SELECT relation ' || v FROM unnest('{locks,planned_runs,schedule_details,schedules}'::text[]) v
     UNION ALL
-    SELECT 'worker SELECT relation ' || v FROM unnest('{child_jobs,limit_usage,limits,queue_settings}'::text[]) v
-    UNION ALL
-    SELECT r || ' SELECT relation _postponed_parents' FROM unnest('{operator,worker}'::text[]) r
+    SELECT 'worker SELECT relation ' || v FROM unnest('{_postponed_parents,child_jobs,limit_usage,limits,queue_settings}'::text[]) v
     UNION ALL
     SELECT 'producer SELECT relation child_jobs'
     UNION ALL
