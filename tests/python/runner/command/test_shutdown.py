@@ -96,7 +96,9 @@ def test_the_process_exits_after_releasing_a_job(project, task, drain):
 def test_a_process_pool_that_hangs_does_not_delay_the_exit(project):
     project.write(
         "from concurrent.futures import ProcessPoolExecutor\n"
-        "app.task(name='hang')(lambda: ProcessPoolExecutor(1).submit(block).result())\n"
+        "from multiprocessing import get_context\n"
+        "fork = get_context('fork')  # the default before Python 3.14\n"
+        "app.task(name='hang')(lambda: ProcessPoolExecutor(1, fork).submit(block).result())\n"
     )
     project.enqueue("hang")
     worker = project.start("--drain-s", "100ms")
