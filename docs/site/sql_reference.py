@@ -78,6 +78,11 @@ TOPICS = {
         "set_dead_notice": "dead-notice",
         "queue_settings": "history dead-notice",
     },
+    "Tenants": {
+        "active_tenants": "tenant active-tenants",
+        "queue_totals": "tenant-stats",
+        "tenant_stats": "tenant-stats",
+    },
     "Concurrency and rate limits": {
         "set_limit": "limit limit-concurrency limit-rate limit-wait",
         "limits": "limit",

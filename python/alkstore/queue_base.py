@@ -17,6 +17,7 @@ from .calls.arguments import (
     name_text,
     payload_text,
     queue_argument,
+    tenant_prefix,
     unix_seconds,
     whole_seconds_or_none,
     with_syntax_errors,
@@ -276,6 +277,7 @@ class QueueBase(Generic[Tx]):
         concurrency: int | None = None,
         rate: int | None = None,
         per_s: Duration | None = None,
+        per_tenant: bool = False,
         tx: Tx | None = None,
     ) -> Call[bool]:
         """Replace the queue's limits, which the database enforces across all workers.
@@ -288,6 +290,8 @@ class QueueBase(Generic[Tx]):
             rate: The maximum number of jobs that are claimed in `per_s` seconds, from 1 to
                 1,000,000. They are spread evenly over the period.
             per_s: The period of `rate`, rounded up to whole seconds. The default is 1.
+            per_tenant: Set the limits that each tenant of the queue has, unless it has its own.
+                The queue's other limits apply only to its jobs without a tenant.
 
         Returns:
             False if the queue already had these limits.
@@ -297,16 +301,16 @@ class QueueBase(Generic[Tx]):
         """
         return self._calls.boolean(
             "set_limit",
-            queue=self._queue,
+            queue=tenant_prefix(self._queue) if per_tenant else self._queue,
             concurrency=integer_or_none("concurrency", concurrency),
             rate=integer_or_none("rate", rate),
             per_s=whole_seconds_or_none("per_s", per_s),
         ).within(tx)
 
     @call_method
-    def get_limit(self, *, tx: Tx | None = None) -> Call[Limit | None]:
-        """Return the queue's limits, or None if it has none."""
-        call = self._calls.limits(self._queue)
+    def get_limit(self, *, per_tenant: bool = False, tx: Tx | None = None) -> Call[Limit | None]:
+        """Return the queue's own limits or those for each of its tenants, or None without any."""
+        call = self._calls.limits(tenant_prefix(self._queue) if per_tenant else self._queue)
         return call.then(lambda rows: Limit(*rows[0]) if rows else None).within(tx)
 
     @call_method

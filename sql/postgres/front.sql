@@ -101,7 +101,7 @@ BEGIN
   EXECUTE format(
     $f$CREATE OR REPLACE FUNCTION alkstore_front.checked_shard(name text) RETURNS bigint LANGUAGE plpgsql AS $body$
     DECLARE
-      shard bigint := alkstore_front.shard(name);
+      shard bigint := alkstore_front.shard(split_part(name, ':tenant=', 1));
     BEGIN
       IF shard BETWEEN 0 AND %1$s THEN
         RETURN shard;
@@ -304,7 +304,7 @@ SELECT
     concat_ws(
       E';\n  ',
       -- The router checks for a read-only transaction, because the shard runs the call in a transaction of its own.
-      CASE WHEN c.name !~ 'get_job|get_history|next_due|read_stream|last_offset|^payload_limit' THEN
+      CASE WHEN c.name !~ 'get_job|get_history|active_tenants|next_due|read_stream|last_offset|^payload_limit' THEN
         $$IF current_setting('transaction_read_only')::boolean THEN
     RAISE read_only_sql_transaction USING MESSAGE = 'cannot make this call in a read-only transaction';
   END IF$$ END,
@@ -388,7 +388,7 @@ BEGIN
     SELECT format('GRANT SELECT ON alkstore.%I TO %s', n.name, CASE had.grantee WHEN 0 THEN 'PUBLIC' ELSE had.grantee::regrole::text END)
     FROM had JOIN (VALUES
       ('_held_queues', 'queue_stats'), ('_jobs_by_error', 'dead_jobs'), ('job_history', 'jobs'), ('child_jobs', 'jobs'),
-      ('queue_settings', 'queue_stats'),
+      ('queue_settings', 'queue_stats'), ('queue_totals', 'queue_stats'), ('tenant_stats', 'queue_stats'),
       ('_postponed_parents', 'claim'), ('queue_settings', 'claim'), ('queue_settings', 'outbox_claim')) n (name, held) ON n.held = ANY (had.names)
     WHERE n.name <> ALL (known)
     UNION ALL
@@ -404,7 +404,7 @@ BEGIN
     FROM had JOIN (VALUES
       ('claim_with_capacity', '{claim}'::text[]), ('outbox_claim_with_capacity', '{outbox_claim}'),
       ('find_claims', '{claim,outbox_claim}'), ('settle_batch', '{ack,ack_batch}'),
-      ('set_schedule', '{schedule}'), ('extend_calendar', '{schedule}')) n (name, held) ON had.names && n.held
+      ('set_schedule', '{schedule}'), ('extend_calendar', '{schedule}'), ('active_tenants', '{claim}')) n (name, held) ON had.names && n.held
     WHERE n.name <> ALL (known)
     UNION ALL
     -- A view calls its function with the reader's privileges. The function cannot be called directly, because no other role has

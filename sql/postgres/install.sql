@@ -61,6 +61,7 @@ SET LOCAL client_min_messages = warning;
 \ir upgrades/0.9.0.sql
 \ir upgrades/0.10.0.sql
 \ir upgrades/0.11.0.sql
+\ir upgrades/0.12.0.sql
 
 -- Shared helpers: the clock, argument validation, wake-up notifications
 \ir core/clock.sql
@@ -79,6 +80,7 @@ SET LOCAL client_min_messages = warning;
 \ir queue/admit.sql
 \ir queue/settings.sql
 \ir queue/history.sql
+\ir queue/tenants.sql
 \ir queue/children.sql
 \ir queue/bury.sql
 \ir queue/keys.sql
@@ -143,6 +145,7 @@ SET LOCAL client_min_messages = warning;
 \ir ops/error_groups.sql
 \ir ops/queue_stats.sql
 \ir ops/limits.sql
+\ir ops/tenants.sql
 \ir ops/schedules.sql
 \ir ops/locks.sql
 \ir ops/streams.sql

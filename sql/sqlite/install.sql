@@ -92,6 +92,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/queue/discard.sql
 .read sql/sqlite/queue/sweep_expired.sql
 .read sql/sqlite/queue/next_due.sql
+.read sql/sqlite/queue/tenants.sql
 
 -- Named locks and schedules
 .read sql/sqlite/locks/tables.sql
@@ -129,6 +130,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/ops/error_groups.sql
 .read sql/sqlite/ops/queue_stats.sql
 .read sql/sqlite/ops/limits.sql
+.read sql/sqlite/ops/tenants.sql
 .read sql/sqlite/ops/schedules.sql
 .read sql/sqlite/ops/locks.sql
 .read sql/sqlite/ops/streams.sql

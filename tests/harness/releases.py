@@ -35,6 +35,7 @@ _COMMITS = {
     "0.8.1": "9f4212d52fd8d15abe09affa6f3d086a5c9e6a0d",
     "0.9.0": "b8ec0186ce6c24645f0ace6649b7571e7818bfe4",
     "0.10.0": "0855e76cbcc981c49ae10347f59f5c77233d0076",
+    "0.11.0": "7e7c9ec36b3194d64b7b694baefec5e8aa497d70",
 }
 
 

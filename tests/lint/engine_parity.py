@@ -32,6 +32,7 @@ POSTGRES_ONLY = {
     "upgrades/0.9.0.sql": "on SQLite no table changes, and views are always replaced",
     "upgrades/0.10.0.sql": "on SQLite no table changes, and views are always replaced",
     "upgrades/0.11.0.sql": "on SQLite no table changes, and views are always replaced",
+    "upgrades/0.12.0.sql": "on SQLite no table changes, and views are always replaced",
     "ops/doctor/rights.sql": "SQLite has no roles",
     "ops/doctor/server.sql": "SQLite has no server",
     "ops/doctor/waits.sql": "SQLite does not show who holds its lock",

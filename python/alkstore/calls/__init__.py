@@ -218,6 +218,9 @@ class Calls(Protocol):
     def queue_settings(self) -> Call[Rows]:
         """Return a (queue, history_s, notice_queue) row for each queue that has a setting."""
 
+    def active_tenants(self, queues: Sequence[str]) -> Call[list[str]]:
+        """Return the names of the queues of these queues' tenants that have claimable jobs."""
+
     def limited_backlogs(self) -> Call[set[str]]:
         """Return the limited queues in which a claim would find a job if they had no limit."""
 

@@ -26,6 +26,7 @@ T = TypeVar("T")
 
 _OUTBOX_PREFIX = "__alkstore_outbox_"
 STREAM_PREFIX = "__alkstore_stream_"
+_TENANT_MARK = ":tenant="
 _MAX_ERROR_CHARACTERS = 65536  # both engines truncate error texts to this length
 # json.dumps with options would build a new encoder on every call.
 _encode_json = json.JSONEncoder(allow_nan=False).encode
@@ -149,6 +150,33 @@ def public_name(label: str, value: str, longest: int = 255) -> str:
 def outbox_queue_name(outbox: str) -> str:
     """Return the name of the queue that stores an outbox."""
     return _OUTBOX_PREFIX + outbox
+
+
+def may_have_tenants(queue: str) -> bool:
+    """False for an outbox, and for a queue that is itself a tenant's."""
+    return not queue.startswith(_OUTBOX_PREFIX) and _TENANT_MARK not in queue
+
+
+def tenant_prefix(queue: str) -> str:
+    """Return the start of the names of a queue's tenants, under which their limits are stored."""
+    if not may_have_tenants(queue):
+        raise InvalidOption(
+            f"invalid_option: {short_repr(queue.removeprefix(_OUTBOX_PREFIX))} cannot have "
+            "tenants, because it is an outbox or a tenant's queue"
+        )
+    return queue + _TENANT_MARK
+
+
+def tenant_queue_name(queue: str, tenant: str) -> str:
+    """Return the name of a tenant's queue, and check that the tenant fits into it."""
+    prefix = tenant_prefix(queue)
+    return prefix + sized_name("tenant", tenant, max(0, 255 - len(prefix.encode())))
+
+
+def split_tenant(queue: str) -> tuple[str, str | None]:
+    """Return a queue's base queue and tenant, or the queue itself and None."""
+    base, mark, tenant = queue.partition(_TENANT_MARK)
+    return base, tenant if mark else None
 
 
 def stream_channel(stream: str) -> str:

@@ -14,6 +14,7 @@ from operator import attrgetter
 from typing import Any, NamedTuple
 
 from ..calls import FETCH_BYTES, Claim, Round, Rows, Settlements, run_script
+from ..calls.arguments import may_have_tenants, split_tenant
 from ..calls.rows import JOB_ID, LIMITED, PAYLOAD, QUEUE
 from ..engines.interface import BaseStore, Session
 from ..engines.notifier import Subscription
@@ -31,15 +32,21 @@ _UNLIMITED = 2**31
 _MAX_UNPOLLED = 4
 _LATE_REPLY_S = 0.5  # after this long, the jobs of an unanswered claim get heartbeats
 
+# Tenants' queues send no wake-up notifications, so they are listed at this interval, and twice as
+# often while any has had jobs recently. A slow listing is repeated less often.
+_FIND_TENANTS_S = 1.0
+_MAX_LISTING_SHARE = 0.05  # of the time
+_FORGET_TENANT_S = 60.0  # after its last claim
+
 
 class Claimer:
     """The claim state of one queue, for one worker or consume() loop. `Claimers` drives it."""
 
     subscription: Subscription
 
-    def __init__(self, queue: str) -> None:
+    def __init__(self, queue: str, activity: QueueActivity) -> None:
         self.queue = queue
-        self.activity = QueueActivity()
+        self.activity = activity
         self.served_at = 0.0  # when it last had a claim
         self.expects_jobs = False  # the last claim found jobs, or a poll says that one is due
         self.has_backlog = True  # until a claim gets fewer jobs than it asked for
@@ -141,12 +148,28 @@ class _Relay(Wakeup):
         self._function()
 
 
+class _Unsubscribed(Subscription):
+    """Takes the place of a subscription for a tenant's queue."""
+
+    def arm(self) -> None:
+        self.woken = False
+
+    def hand_off(self) -> None:
+        self.woken = False
+
+    def report_claim(self, found_jobs: bool) -> None:
+        pass
+
+
 class Claimers:
     """The queues of one worker or consume() loop.
 
     A queue stays due while its claims find jobs. After an empty one, it is due again when a wake-up
     notification arrives, when its `next_due` time comes, or at the next poll of all queues. The
     work of a round does not grow with the number of queues that are not due.
+
+    With `with_tenants`, `find_tenants` adds and removes the queues of tenants. Their jobs count
+    toward the activity of their base queue.
 
     If a round fails, it may have claimed jobs, or may still do so. These are the *unseen* jobs.
     Their queues get no further claim until `release_unseen` has succeeded.
@@ -159,8 +182,15 @@ class Claimers:
         wakeup: Wakeup,
         worker_id: str,
         poll_s: float,
+        with_tenants: bool = False,
     ) -> None:
-        self.by_queue = {queue: Claimer(queue) for queue in queues}
+        self.by_queue = {queue: Claimer(queue, QueueActivity()) for queue in queues}
+        self._named = list(self.by_queue.values())
+        self._bases = [q for q in self.by_queue if with_tenants and may_have_tenants(q)]
+        self._tenants: set[Claimer] = set()
+        self._find_tenants_at = 0.0 if self._bases else inf
+        self._found_no_tenants = not self._bases
+        self._listing_backoff = Backoff()
         self._store = store
         self._engine = store._engine
         self._wakeup = wakeup
@@ -170,7 +200,7 @@ class Claimers:
         self._due: dict[Claimer, None] = {}  # an ordered set
         self._timers: dict[Claimer, float] = {}  # when a job will be due, or a backoff ends
         self._woken: deque[Claimer] = deque()  # the notifier's thread appends to these two,
-        self._rechecks: deque[Claimer] = deque()  # and so do the handlers' threads
+        self._rechecks: deque[str] = deque()  # and so do the handlers' threads
         self._instance = secrets.token_hex(12)
         self._request, self._requested_at = 0, 0.0  # of the latest round
         self._unanswered: dict[str, int] = {}  # the request that may have unseen jobs, by queue
@@ -179,7 +209,7 @@ class Claimers:
     def subscribed(self) -> Iterator[Claimers]:
         """Receive the queues' wake-up notifications during the block."""
         with ExitStack() as stack:
-            for claimer in self.by_queue.values():
+            for claimer in self._named:
                 relay = _Relay(partial(self._on_wake, claimer))
                 subscription = self._engine.notifier.subscribe(claimer.queue, relay)
                 claimer.subscription = stack.enter_context(subscription)
@@ -187,19 +217,72 @@ class Claimers:
 
     def recheck(self, queue: str) -> None:
         """Make a claim due without waiting for a notification. Safe in any thread."""
-        self._rechecks.append(self.by_queue[queue])
+        self._rechecks.append(queue)
+
+    def recheck_all(self) -> None:
+        """Discard what is known about empty queues."""
+        self._rechecks.extend(claimer.queue for claimer in self._named)
+        if self._bases:
+            self._find_tenants_at, self._found_no_tenants = 0.0, False
+
+    def found_all_empty(self) -> bool:
+        """True if no queue had a ready job when it was last checked."""
+        is_checked = self._found_no_tenants and self._tenants.isdisjoint(self._due)
+        return is_checked and all(claimer.found_empty for claimer in self._named)
+
+    def find_tenants(self, session: Session) -> None:
+        """If it is time, make the tenants that have jobs due, and forget those that are idle."""
+        started_at = time.monotonic()
+        if started_at < self._find_tenants_at:
+            return
+        try:
+            queues = session.execute(session.calls.active_tenants(self._bases))
+        except Exception as error:
+            if is_permanent(error):
+                raise
+            wait_s = max(_FIND_TENANTS_S, self._listing_backoff.next_s())
+            self._find_tenants_at = time.monotonic() + wait_s
+            self._engine.log_throttled(
+                "looking for tenants failed: %s; trying again in %.1f s", error, wait_s
+            )
+            return
+        now = time.monotonic()
+        self._listing_backoff.reset()
+        self._found_no_tenants = not queues
+        active = {self._claimer(queue) for queue in queues}
+        self._rechecks.extend(queue for queue in queues if self.by_queue[queue] not in self._due)
+        for claimer in self._tenants.difference(active, self._due):
+            if claimer.served_at < now - _FORGET_TENANT_S and claimer.queue not in self._unanswered:
+                self._tenants.remove(claimer)
+                self._timers.pop(claimer, None)
+                del self.by_queue[claimer.queue]
+        interval_s = _FIND_TENANTS_S / 2 if self._tenants else _FIND_TENANTS_S
+        slow_s = min((now - started_at) / _MAX_LISTING_SHARE, self._poll_s)
+        self._find_tenants_at = started_at + max(interval_s, slow_s)
+
+    def _claimer(self, queue: str) -> Claimer:
+        """Return a queue's claimer, and create it for a tenant that has none."""
+        if (claimer := self.by_queue.get(queue)) is None:
+            base = self.by_queue[split_tenant(queue)[0]]
+            claimer = self.by_queue[queue] = Claimer(queue, base.activity)
+            claimer.subscription = _Unsubscribed(self._engine.notifier, queue, self._wakeup)
+            claimer.expects_jobs = True
+            # It gets an early turn, but a steady flow of new tenants cannot starve the others.
+            claimer.served_at = time.monotonic() - _FORGET_TENANT_S
+            self._tenants.add(claimer)
+        return claimer
 
     def due(self) -> list[Claimer]:
         """Return the queues that need a claim or a poll, least recently served first."""
         now = time.monotonic()
-        candidates = [self._rechecks.popleft() for _ in range(len(self._rechecks))]
+        candidates = [self._claimer(self._rechecks.popleft()) for _ in range(len(self._rechecks))]
         while self._woken:
             claimer = self._woken.popleft()
             if claimer.subscription.woken:  # otherwise a later claim has covered the wake-up
                 candidates.append(claimer)
         if now >= self._poll_at:
             self._poll_at = now + self._poll_s
-            candidates += self.by_queue.values()
+            candidates += self._named
         if self._timers and min(self._timers.values()) <= now:
             candidates += [claimer for claimer, at in self._timers.items() if at <= now]
         for claimer in candidates:
@@ -213,7 +296,7 @@ class Claimers:
         """Return the seconds until a queue is due, unless a notification arrives first."""
         if self._due or self._woken or self._rechecks:
             return 0.0
-        due_at = min(self._poll_at, min(self._timers.values(), default=inf))
+        due_at = min(self._poll_at, self._find_tenants_at, *self._timers.values())
         return max(0.0, due_at - time.monotonic())
 
     def defer(self) -> None:

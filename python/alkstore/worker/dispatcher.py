@@ -41,8 +41,10 @@ _LAST_FLUSH_PAUSE_S = 0.1
 
 # Each claim and each batch of acks has a fixed cost, equal to that of about twenty jobs. While jobs
 # are short enough to be prefetched, queues with a backlog therefore take turns at claims of at
-# least this size, instead of all getting a few jobs in every round.
+# least this size, instead of all getting a few jobs in every round. The turns are shorter if the
+# handlers would otherwise need more than _ROTATION_S to get to every queue.
 _MIN_BATCH = 55
+_ROTATION_S = 1.0
 _MAX_CHAIN_S = 0.1  # after this long, the dispatcher attends to time limits and polls
 _ALONE_WAIT_S = 10.0  # how long to wait for other jobs to finish before running an `alone` job
 _ALONE_CHECK_S = 0.25  # how often to check meanwhile whether another worker has taken that job
@@ -71,6 +73,7 @@ class Dispatcher:
             self._wakeup,
             settings.worker_id,
             settings.poll_s,
+            with_tenants=settings.tenants,
         )
         self._rounds = Rounds(
             self._claimers, self._in_flight, self._completer, shutdown, self._on_claimed
@@ -153,6 +156,7 @@ class Dispatcher:
         if self._in_flight.unfetched:
             self._fetch_payloads(session)
         self._confirm_late_jobs(session)
+        self._claimers.find_tenants(session)
         due, now = self._rounds.due(), time.monotonic()
         # Prefetching for any queue would leave no idle handler for a job that needs one.
         capacity = self._in_flight.capacity(may_prefetch=not any(c.needs_handler(now) for c in due))
@@ -227,8 +231,10 @@ class Dispatcher:
         self._time_limits.finished(claimed)
         starts_batch = self._in_flight.finish(claimed, outcome)
         self._start_jobs()
-        if claimed.job.limited:  # its outcome may free a slot, and can go with that claim
-            self._claimers.recheck(claimed.job.queue)
+        # The outcome may free a slot, and can go with that claim. It may also unblock the next job
+        # of a key, for which a tenant's queue gets no wake-up notification.
+        if (job := claimed.job).limited or (job.serial_key is not None and job.tenant is not None):
+            self._claimers.recheck(job.queue)
         if starts_batch or self._in_flight.needs_refill() or self._in_flight.unfetched:
             self._wakeup.notify()
 
@@ -315,11 +321,9 @@ class Burst:
             return False
         if self.has_run_jobs:  # they may have enqueued or unblocked others
             self.has_run_jobs = False
-            for queue in self._claimers.by_queue:
-                self._claimers.recheck(queue)
+            self._claimers.recheck_all()
             return False
-        is_empty = all(claimer.found_empty for claimer in self._claimers.by_queue.values())
-        return is_empty and not self._has_held_jobs(session)
+        return self._claimers.found_all_empty() and not self._has_held_jobs(session)
 
     def _has_held_jobs(self, session: Session) -> bool:
         """True if a queue only looks empty because of its limit or a postponed parent."""
@@ -413,7 +417,8 @@ class Rounds:
     ) -> None:
         """Run one round, and leave its jobs undelivered."""
         free = 0 if self._undelivered else self._in_flight.free_handlers()
-        shares = _divide(wanted, free, due)
+        turn = min(_MIN_BATCH, ceil(self._in_flight.starts_in(_ROTATION_S) / len(due)))
+        shares = _divide(wanted, free, due, max(1, turn))
         batch = self._completer.take() if with_outcomes else []
         deliver = partial(self._deliver_during_round, session)
         try:
@@ -469,17 +474,20 @@ class Rounds:
             self._on_claimed(claims)
 
 
-def _divide(wanted: int, free: int, due: Sequence[Claimer]) -> dict[Claimer, tuple[int, int]]:
+def _divide(
+    wanted: int, free: int, due: Sequence[Claimer], turn: int
+) -> dict[Claimer, tuple[int, int]]:
     """Divide the wanted jobs and the free handlers among the first queues, as `n` and `capacity`.
 
     The other queues come first in the next round.
     """
     is_prefetching = wanted > free
+    takes_turns = is_prefetching or len(due) > wanted  # fewer and larger claims cost less
     shares: dict[Claimer, int] = {}
     for claimer in due:
         if wanted <= 0:
             break
-        shares[claimer] = min(_MIN_BATCH if is_prefetching and claimer.has_backlog else 1, wanted)
+        shares[claimer] = min(turn if takes_turns and claimer.has_backlog else 1, wanted)
         wanted -= shares[claimer]
     takers = [claimer for claimer in shares if is_prefetching and claimer.has_backlog] or [*shares]
     for position, claimer in enumerate(takers):

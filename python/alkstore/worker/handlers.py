@@ -6,7 +6,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, NoReturn
 
-from ..calls.arguments import Duration, seconds
+from ..calls.arguments import Duration, seconds, split_tenant
 from ..job import Handler, JobHandle, is_async, validate_handler
 
 
@@ -78,7 +78,7 @@ class Routes:
 
     def find(self, job: JobHandle[Any]) -> Route:
         """Return the job's route. If the lookup fails, the route's handler raises its error."""
-        found = self._by_queue[job.queue]
+        found = self._by_queue.get(job.queue) or self._by_queue[split_tenant(job.queue)[0]]
         if isinstance(found, Route):
             return found
         try:

@@ -234,6 +234,10 @@ class InFlight:
         # No lock: handlers call this after every job, and capacity() calls it with the lock held.
         return len(self._prefetched) <= self._refill_level
 
+    def starts_in(self, seconds: float) -> float:
+        """Return how many jobs the handlers start in this time, based on their recent speed."""
+        return self._concurrency * seconds / max(self._average_run_s or 0.0, 1e-6)
+
     def free_handlers(self) -> int:
         """Return the number of handlers that no claimed job is waiting for."""
         return max(0, self._concurrency - len(self._running) - len(self._prefetched))
@@ -254,8 +258,7 @@ class InFlight:
         """Return how many jobs to keep prefetched, based on the handlers' recent speed."""
         if self._average_run_s is None or time.monotonic() >= self._stale_at():
             return 0
-        jobs = self._concurrency * _PREFETCH_WINDOW_S / max(self._average_run_s, 1e-6)
-        return min(self._prefetch, int(jobs))
+        return min(self._prefetch, int(self.starts_in(_PREFETCH_WINDOW_S)))
 
     def _stale_at(self) -> float:
         """Return when prefetched jobs become stale, or infinity while a handler is free.

@@ -47,6 +47,7 @@ class Settings(Protocol):
     tracebacks: bool
     stop_cancelled: bool
     burst: bool
+    tenants: bool
     processes: int | None
     max_jobs_per_process: int | None
     start_timeout_s: float | None

@@ -39,12 +39,13 @@ BEGIN
     (3, '_schedule', CASE WHEN earlier < '{0,3,0}' THEN 'ACCESS EXCLUSIVE' END),
     -- CREATE INDEX IF NOT EXISTS takes SHARE even if the index exists. A claim locks _receipt before _job.
     (4, '_receipt', 'SHARE'),
-    (5, '_job', 'ACCESS EXCLUSIVE'),
-    (6, '_job_id_seq', CASE WHEN earlier < '{0,2,0}' THEN 'ACCESS EXCLUSIVE' END),
-    (7, '_dead_job', CASE WHEN earlier < '{0,3,0}' THEN 'ACCESS EXCLUSIVE' ELSE 'SHARE' END),
-    (8, '_keyed_job', 'SHARE'),
-    (9, '_attempt', 'SHARE'),
-    (10, '_child', 'SHARE')
+    (5, '_queue_limit', CASE WHEN earlier < '{0,12,0}' THEN 'ACCESS EXCLUSIVE' END),
+    (6, '_job', 'ACCESS EXCLUSIVE'),
+    (7, '_job_id_seq', CASE WHEN earlier < '{0,2,0}' THEN 'ACCESS EXCLUSIVE' END),
+    (8, '_dead_job', CASE WHEN earlier < '{0,3,0}' THEN 'ACCESS EXCLUSIVE' ELSE 'SHARE' END),
+    (9, '_keyed_job', 'SHARE'),
+    (10, '_attempt', 'SHARE'),
+    (11, '_child', 'SHARE')
   ) n (position, name, mode) ON coalesce(c.relname = n.name, c.relkind = 'v')
   WHERE c.relnamespace = schema_id AND n.mode IS NOT NULL;
   tables := ARRAY(SELECT c.oid::regclass FROM pg_catalog.pg_class c WHERE c.oid = ANY (relations) AND c.relkind = 'r');

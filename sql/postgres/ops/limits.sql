@@ -1,11 +1,11 @@
 -- The limits view shows the limits that set_limit has stored, and limit_usage shows whether they are holding jobs back.
 CREATE OR REPLACE VIEW alkstore.limits AS
 SELECT l.queue, l.concurrency, l.rate, CASE WHEN l.rate IS NOT NULL THEN l.per_s END AS per_s
-FROM alkstore._queue_limit l;
+FROM alkstore._queue_limit l WHERE NOT l.inherited;
 COMMENT ON VIEW alkstore.limits IS
 'Lists the queues that have a limit; see `set_limit`.
 
-- `queue`: the queue name.
+- `queue`: the queue name, or the prefix `<queue>:tenant=` for the limits of each tenant.
 - `concurrency`: the maximum number of valid claims at one time, or NULL.
 - `rate`, `per_s`: at most `rate` jobs are claimed in `per_s` seconds. Both are NULL without a rate limit.
 
@@ -24,7 +24,9 @@ SELECT
   END AS held_by
 FROM (
   -- A separate subquery, because Citus cannot correlate the coordinator's tables with the jobs on another node.
-  SELECT q.*, q.queue IN (SELECT p.queue FROM alkstore._paused_queue p) AS is_paused FROM alkstore._queue_limit q OFFSET 0
+  SELECT q.*, q.queue IN (SELECT p.queue FROM alkstore._paused_queue p)
+    OR split_part(q.queue, ':tenant=', 1) IN (SELECT p.queue FROM alkstore._paused_queue p) AS is_paused
+  FROM alkstore._current_limits q OFFSET 0
 ) l, (SELECT alkstore._now() AS now) clock, LATERAL (
   SELECT
     CASE WHEN l.concurrency IS NOT NULL THEN (
@@ -40,7 +42,8 @@ FROM (
       false) AS has_backlog
   OFFSET 0) u;
 COMMENT ON VIEW alkstore.limit_usage IS
-'Shows, for each queue that has a limit, whether the limit is holding jobs back.
+'Shows, for each queue that has a limit, whether the limit is holding jobs back. A tenant that has the limits of its
+prefix is listed from its first claim until a sweep finds it idle.
 
 - `queue`: the queue name.
 - `slots_in_use`: the number of valid claims that count toward `concurrency`. NULL without a concurrency limit.

@@ -8,6 +8,9 @@
 -- Each claim leaves a version of that row, and an old snapshot keeps them all. A lookup by queue name reads every version, so a
 -- claim makes one, and then uses the row's ctid.
 --
+-- A tenant's queue (tenants.sql) without limits of its own has those of its prefix. Its first claim copies them into an inherited
+-- row, and the first claim after a change updates that row. set_limit therefore locks one queue, however many tenants there are.
+--
 -- _job.slot is NULL for a claim on a queue without a concurrency limit. It is true for a claim that holds a slot, so that the call
 -- that ends the claim sends a wake-up notification. It is false once the claim has lapsed and its slot has been taken back.
 
@@ -26,6 +29,13 @@ BEGIN
   RETURN greatest(deadline + interval '1 s', to_timestamp(l.next_tick / l.rate));
 END $$;
 
+-- True if a tenant's row is missing or inherited, and differs from the row of its prefix. A missing row is all NULL.
+CREATE OR REPLACE FUNCTION alkstore._is_outdated(l alkstore._queue_limit, of_prefix alkstore._queue_limit) RETURNS boolean
+LANGUAGE sql IMMUTABLE
+AS $$
+  SELECT l.inherited IS NOT FALSE AND (l.concurrency, l.rate, l.per_s) IS DISTINCT FROM (of_prefix.concurrency, of_prefix.rate, of_prefix.per_s)
+$$;
+
 -- Waits for the queue's advisory lock, and returns whether it got the lock. This is a function of its own so that the timeout
 -- applies to nothing else: a claim must keep waiting for a table lock, such as that of an upgrade. A deadlock is detected before
 -- the timeout only if deadlock_timeout is shorter.
@@ -40,8 +50,8 @@ EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
 END $$;
 
 -- Lowers `wanted` to what the limits allow at `moment`, which is read after the wait. `held` lists the jobs that hold a slot, and
--- is NULL without a concurrency limit. `limit_row` is the ctid of the queue's row in _queue_limit, and becomes NULL if the limits
--- were removed meanwhile. `reason` says why `wanted` was lowered. No limited job may wait for a handler, so `capacity` lowers it too.
+-- is NULL without a concurrency limit. `limit_row` is the ctid of the queue's row in _queue_limit, and becomes NULL if the queue
+-- has no limits after all. `reason` says why `wanted` was lowered. No limited job may wait for a handler, so `capacity` lowers it too.
 --
 -- The lock is advisory, so that a claim that finds nothing writes nothing. claim waits for it, because a worker whose claim was
 -- empty sleeps, and would leave the allowance unused. claim_with_capacity tells its caller to try again instead. A transaction with
@@ -52,6 +62,9 @@ LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
   l alkstore._queue_limit%ROWTYPE;
+  of_prefix alkstore._queue_limit%ROWTYPE;
+  is_tenant boolean := strpos(queue, ':tenant=') > 0;
+  is_outdated boolean;  -- the queue has to inherit other limits than those in its row
   has_lapsed boolean;
   tick bigint;
   allowance bigint;
@@ -59,13 +72,24 @@ BEGIN
   -- This finds nothing if a claim has just replaced the row. The check is only a shortcut, and is made again under the lock.
   SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
   moment := alkstore._now();
-  IF capacity = 0 OR l.queue = _admit.queue AND alkstore._opens_at(l) > moment THEN
+  IF is_tenant THEN
+    SELECT * INTO of_prefix FROM alkstore._queue_limit q WHERE q.queue = alkstore._base_queue(_admit.queue) || ':tenant=';
+    IF limit_row IS NULL AND of_prefix.queue IS NULL THEN
+      RETURN;
+    END IF;
+    is_outdated := alkstore._is_outdated(l, of_prefix);
+  END IF;
+  IF is_outdated THEN
+    IF NOT alkstore._has_backlog(queue, moment) THEN
+      wanted := 0::bigint;
+      RETURN;
+    END IF;
+  ELSIF capacity = 0 OR l.queue = _admit.queue AND alkstore._opens_at(l) > moment THEN
     reason := CASE capacity WHEN 0 THEN 'capacity' ELSE 'limit' END;
     wanted := 0::bigint;
     RETURN;
-  END IF;
   -- The probe reads the ready index backward, because dead entries collect at its front (walk.sql).
-  IF (SELECT j.id FROM alkstore._job j WHERE j.queue = _admit.queue AND j.ready
+  ELSIF (SELECT j.id FROM alkstore._job j WHERE j.queue = _admit.queue AND j.ready
       ORDER BY -j.priority DESC, j.run_at DESC, j.id DESC LIMIT 1) IS NULL
     AND NOT EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _admit.queue AND NOT j.ready AND j.due_at <= moment)
   THEN
@@ -82,6 +106,11 @@ BEGIN
 
   SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
   IF l.queue IS DISTINCT FROM _admit.queue THEN  -- the row was replaced, and its place may even have been reused
+    limit_row := (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _admit.queue);
+    SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
+  END IF;
+  IF is_tenant AND alkstore._is_outdated(l, of_prefix) THEN
+    PERFORM alkstore._store_limit(queue, of_prefix.concurrency, of_prefix.rate, of_prefix.per_s, true, l);
     limit_row := (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _admit.queue);
     SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
   END IF;

@@ -58,7 +58,10 @@ BEGIN
   END IF;
   IF alkstore._has_settings() THEN
     queue_name := (SELECT j.queue FROM alkstore._job j WHERE j.id = ids[1]);
-    SELECT s.history_s, s.notice_queue INTO keep_s, notice_queue FROM alkstore._queue_setting s WHERE s.queue = queue_name;
+    keep_s := alkstore._history_s(queue_name);
+    notice_queue := coalesce(
+      (SELECT s.notice_queue FROM alkstore._queue_setting s WHERE s.queue = queue_name),
+      (SELECT s.notice_queue FROM alkstore._queue_setting s WHERE s.queue = alkstore._base_queue(queue_name)));
     IF keep_s IS NOT NULL THEN
       PERFORM alkstore._record_attempts(ids, 'dead', last_error, moment, CASE WHEN NOT is_valid THEN moment END, keep_s);
     END IF;

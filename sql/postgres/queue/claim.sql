@@ -149,13 +149,13 @@ BEGIN
   END IF;
   -- The size checks are explained in pause.sql. The conditions are nested so that the common case evaluates no subquery.
   IF wanted <= 0 OR pg_relation_size('alkstore._paused_queue'::regclass, 'main') > 0 THEN
-    IF wanted <= 0 OR EXISTS (SELECT FROM alkstore._paused_queue p WHERE p.queue = _claim.queue) THEN
+    IF wanted <= 0 OR EXISTS (SELECT FROM alkstore._paused_queue p WHERE p.queue IN (_claim.queue, alkstore._base_queue(_claim.queue))) THEN
       RETURN;
     END IF;
   END IF;
   IF pg_relation_size('alkstore._queue_limit'::regclass, 'main') > 0 THEN
     SELECT l.ctid INTO limit_row FROM alkstore._queue_limit l WHERE l.queue = _claim.queue;
-    IF limit_row IS NOT NULL THEN
+    IF limit_row IS NOT NULL OR strpos(queue, ':tenant=') > 0 THEN  -- a tenant may inherit limits
       SELECT a.wanted, a.limit_row, a.moment, a.held, a.reason INTO wanted, limit_row, moment, held, reason
       FROM alkstore._admit(_claim.queue, capacity, wanted, limit_row) a;
       IF wanted <= 0 THEN

@@ -23,12 +23,17 @@ CREATE INDEX IF NOT EXISTS _attempt_prune ON alkstore._attempt (queue, prune_at)
 -- Lists a queue's completed jobs, newest first. The order of prune_at differs from that after keep_s has changed.
 CREATE INDEX IF NOT EXISTS _attempt_done ON alkstore._attempt (queue, ended_at, job_id) WHERE outcome = 'done';
 
--- Returns the queue's keep_s, or NULL if it records no history. Check _has_settings first.
+-- Returns the keep_s of the queue or else of its base queue, or NULL without history. Check _has_settings first.
 CREATE OR REPLACE FUNCTION alkstore._history_s(queue text) RETURNS bigint
 LANGUAGE plpgsql STABLE
 AS $$
 BEGIN
-  RETURN (SELECT s.history_s FROM alkstore._queue_setting s WHERE s.queue = _history_s.queue);
+  IF strpos(queue, ':tenant=') = 0 THEN
+    RETURN (SELECT s.history_s FROM alkstore._queue_setting s WHERE s.queue = _history_s.queue);
+  END IF;
+  RETURN coalesce(
+    (SELECT s.history_s FROM alkstore._queue_setting s WHERE s.queue = _history_s.queue),
+    (SELECT s.history_s FROM alkstore._queue_setting s WHERE s.queue = alkstore._base_queue(_history_s.queue)));
 END $$;
 
 -- Records the claims on these jobs as ended at `moment`, and returns true. Pending jobs have no claim, and are left out. A claim

@@ -11,10 +11,11 @@ DECLARE
   moment timestamptz := alkstore._now();
   ready_since timestamptz;
   due timestamptz;
+  l alkstore._queue_limit%ROWTYPE;
 BEGIN
   -- The size check is explained in pause.sql.
   IF pg_relation_size('alkstore._paused_queue'::regclass, 'main') > 0 THEN
-    IF EXISTS (SELECT FROM alkstore._paused_queue p WHERE p.queue = next_due.queue) THEN
+    IF EXISTS (SELECT FROM alkstore._paused_queue p WHERE p.queue IN (next_due.queue, alkstore._base_queue(next_due.queue))) THEN
       RETURN NULL;
     END IF;
   END IF;
@@ -40,7 +41,8 @@ BEGIN
   IF due IS NULL OR pg_relation_size('alkstore._queue_limit'::regclass, 'main') = 0 THEN
     RETURN due;
   END IF;
-  RETURN greatest(due, (SELECT alkstore._opens_at(l) FROM alkstore._queue_limit l WHERE l.queue = next_due.queue));
+  SELECT * INTO l FROM alkstore._current_limits c WHERE c.queue = next_due.queue;
+  RETURN CASE WHEN FOUND THEN greatest(due, alkstore._opens_at(l)) ELSE due END;
 END $$;
 COMMENT ON FUNCTION alkstore.next_due(text) IS
 'Returns the earliest time at which a claim on `queue` would find a job. A worker can use it to decide how long to

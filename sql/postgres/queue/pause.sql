@@ -20,7 +20,7 @@ BEGIN
 END $$;
 COMMENT ON FUNCTION alkstore.pause(text) IS
 'Pauses `queue`, so that claims return no jobs until `resume` is called. Enqueuing, schedules and jobs that are in
-flight are not affected.
+flight are not affected. The pause also applies to the queue''s tenants.
 
 Returns true if the call paused the queue, and false if it was already paused.
 

@@ -15,13 +15,56 @@ CREATE TABLE IF NOT EXISTS alkstore._queue_limit (
   per_s       bigint NOT NULL,
   next_tick   bigint NOT NULL,  -- the Unix time from which the next job may start, in 1/rate seconds; each job adds per_s ticks
   held        bigint[] NOT NULL,
-  reopens_at  bigint NOT NULL DEFAULT 0  -- for limit_usage: the second after the latest one whose rate allowance was used up
+  reopens_at  bigint NOT NULL DEFAULT 0,  -- for limit_usage: the second after the latest one whose rate allowance was used up
+  inherited   boolean NOT NULL DEFAULT false  -- true for a tenant's copy of the limits of its prefix (admit.sql)
 );
+
+-- The rows of _queue_limit that apply. An inherited row is out of date from a change of its prefix's limits until the next claim.
+CREATE OR REPLACE VIEW alkstore._current_limits AS
+SELECT l.queue, l.concurrency, l.rate, l.per_s, l.next_tick, l.held, l.reopens_at, l.inherited FROM alkstore._queue_limit l
+WHERE NOT l.inherited OR (
+  SELECT (p.concurrency, p.rate, p.per_s) IS NOT DISTINCT FROM (l.concurrency, l.rate, l.per_s)
+  FROM alkstore._queue_limit p WHERE p.queue = split_part(l.queue, ':tenant=', 1) || ':tenant=');
 
 -- The key of the advisory lock that serializes a limited queue's claims. The table's OID separates installations in one database.
 CREATE OR REPLACE FUNCTION alkstore._limit_key(queue text) RETURNS bigint
 LANGUAGE sql STABLE
 AS $$ SELECT hashtextextended(queue, 'alkstore._queue_limit'::regclass::oid::bigint) $$;
+
+-- Replaces the row `old`, which is all NULL if the queue has none. The caller holds the queue's advisory lock.
+CREATE OR REPLACE FUNCTION alkstore._store_limit(
+  queue text, concurrency bigint, rate bigint, per_s bigint, inherited boolean, old alkstore._queue_limit)
+RETURNS void
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  claims bigint[] := '{}'::bigint[];
+  tick bigint := 0::bigint;
+BEGIN
+  IF concurrency IS NOT NULL THEN  -- the claims that are held now count too
+    claims := ARRAY(
+      SELECT j.id FROM alkstore._job j WHERE j.queue = _store_limit.queue AND NOT j.ready AND j.claim_expires_at IS NOT NULL);
+    UPDATE alkstore._job j SET slot = true
+    WHERE j.id = ANY (ARRAY(
+      SELECT o.id FROM alkstore._job o WHERE o.id = ANY (claims) AND o.slot IS NULL FOR NO KEY UPDATE SKIP LOCKED));
+  END IF;
+  IF (old.rate, old.per_s) = (rate, per_s) THEN
+    tick := old.next_tick;
+  ELSIF old.rate IS NOT NULL AND rate IS NOT NULL THEN  -- the old rate may have used this second already
+    tick := (date_part('epoch', alkstore._now())::bigint + 1) * rate;
+  END IF;
+  IF concurrency IS NULL AND rate IS NULL THEN
+    DELETE FROM alkstore._queue_limit l WHERE l.queue = _store_limit.queue;
+  ELSE
+    INSERT INTO alkstore._queue_limit AS l (queue, concurrency, rate, per_s, next_tick, held, inherited)
+    VALUES (_store_limit.queue, _store_limit.concurrency, _store_limit.rate, _store_limit.per_s, tick, claims, _store_limit.inherited)
+    ON CONFLICT ON CONSTRAINT _queue_limit_pkey DO UPDATE SET
+      concurrency = excluded.concurrency, rate = excluded.rate, per_s = excluded.per_s, next_tick = excluded.next_tick,
+      held = excluded.held, inherited = excluded.inherited,
+      reopens_at = CASE WHEN (l.rate, l.per_s) = (excluded.rate, excluded.per_s) THEN l.reopens_at
+        ELSE coalesce(tick / excluded.rate, 0) END;
+  END IF;
+END $$;
 
 CREATE OR REPLACE FUNCTION alkstore.set_limit(
   queue text, concurrency bigint DEFAULT NULL, rate bigint DEFAULT NULL, per_s bigint DEFAULT NULL)
@@ -31,8 +74,6 @@ SET enable_seqscan = off
 AS $$
 DECLARE
   old alkstore._queue_limit%ROWTYPE;
-  claims bigint[] := '{}'::bigint[];
-  tick bigint := 0::bigint;
 BEGIN
   queue := alkstore._check_name('queue', queue);
   -- Each claim reads the rows of the claims that are held, which is why the concurrency is bounded.
@@ -51,35 +92,14 @@ BEGIN
   -- The first comparison takes no lock, so that processes that repeat the call at startup do not hold up claims.
   FOR is_locked IN 0..1 LOOP
     SELECT * INTO old FROM alkstore._queue_limit l WHERE l.queue = set_limit.queue;
-    IF (old.concurrency, old.rate, coalesce(old.per_s, 1)) IS NOT DISTINCT FROM (concurrency, rate, per_s) THEN
+    IF (CASE WHEN old.inherited THEN coalesce(concurrency, rate) IS NULL
+      ELSE (old.concurrency, old.rate, coalesce(old.per_s, 1)) IS NOT DISTINCT FROM (concurrency, rate, per_s) END)
+    THEN
       RETURN false;
     END IF;
     PERFORM pg_advisory_xact_lock(alkstore._limit_key(set_limit.queue)) WHERE is_locked = 0;
   END LOOP;
-
-  IF concurrency IS NOT NULL THEN  -- the claims that are held now count too
-    claims := ARRAY(
-      SELECT j.id FROM alkstore._job j WHERE j.queue = set_limit.queue AND NOT j.ready AND j.claim_expires_at IS NOT NULL);
-    UPDATE alkstore._job j SET slot = true
-    WHERE j.id = ANY (ARRAY(
-      SELECT o.id FROM alkstore._job o WHERE o.id = ANY (claims) AND o.slot IS NULL FOR NO KEY UPDATE SKIP LOCKED));
-  END IF;
-  IF (old.rate, old.per_s) = (rate, per_s) THEN
-    tick := old.next_tick;
-  ELSIF old.rate IS NOT NULL AND rate IS NOT NULL THEN  -- the old rate may have used this second already
-    tick := (date_part('epoch', alkstore._now())::bigint + 1) * rate;
-  END IF;
-  IF concurrency IS NULL AND rate IS NULL THEN
-    DELETE FROM alkstore._queue_limit l WHERE l.queue = set_limit.queue;
-  ELSE
-    INSERT INTO alkstore._queue_limit AS l (queue, concurrency, rate, per_s, next_tick, held)
-    VALUES (set_limit.queue, set_limit.concurrency, set_limit.rate, set_limit.per_s, tick, claims)
-    ON CONFLICT ON CONSTRAINT _queue_limit_pkey DO UPDATE SET
-      concurrency = excluded.concurrency, rate = excluded.rate, per_s = excluded.per_s, next_tick = excluded.next_tick,
-      held = excluded.held,
-      reopens_at = CASE WHEN (l.rate, l.per_s) = (excluded.rate, excluded.per_s) THEN l.reopens_at
-        ELSE coalesce(tick / excluded.rate, 0) END;
-  END IF;
+  PERFORM alkstore._store_limit(queue, concurrency, rate, per_s, false, old);
   queue := alkstore._wake(queue);
   RETURN true;
 END $$;
@@ -87,7 +107,7 @@ COMMENT ON FUNCTION alkstore.set_limit(text, bigint, bigint, bigint) IS
 'Replaces the limits of a queue. Claims enforce them, so they apply to all workers together. NULL (the default) means
 no limit, so a call with only `queue` removes both.
 
-- `queue`: the queue name.
+- `queue`: the queue name. The prefix `<queue>:tenant=` sets the limits of each tenant of a queue that has none of its own.
 - `concurrency`: the maximum number of valid claims at one time, from 1 to 1000.
 - `rate`: the maximum number of jobs claimed in `per_s` seconds, from 1 to 1000000. They are spread evenly.
 - `per_s`: the period of `rate`, in seconds. Default: 1.

@@ -1,5 +1,5 @@
 -- set_history and set_dead_notice store a queue's settings, and the view queue_settings shows them. history.sql and bury.sql
--- apply them.
+-- apply them, also to the queue's tenants (tenants.sql) that do not have the setting themselves.
 --
 -- Changes: _queue_setting.
 -- Locks: none if the setting is unchanged. Otherwise the queue's row in _queue_setting, for which the call waits. Other calls only

@@ -1,15 +1,17 @@
 -- alkstore_limits: Lists the queues that have a limit; see `alkstore_set_limit`.
 --
--- - `queue`: the queue name.
+-- - `queue`: the queue name, or the prefix `<queue>:tenant=` for the limits of each tenant.
 -- - `concurrency`: the maximum number of valid claims at one time, or NULL.
 -- - `rate`, `per_s`: at most `rate` jobs are claimed in `per_s` seconds. Both are NULL without a rate limit.
 --
 -- Example:
 --   SELECT queue, concurrency, rate, per_s FROM alkstore_limits;
 CREATE VIEW IF NOT EXISTS alkstore_limits AS
-SELECT queue, concurrency, rate, iif(rate IS NULL, NULL, per_s) AS per_s FROM __alkstore_queue_limit;
+SELECT queue, concurrency, rate, iif(rate IS NULL, NULL, per_s) AS per_s FROM __alkstore_queue_limit
+WHERE queue NOT IN (SELECT queue FROM __alkstore_inherited_limit);
 
--- alkstore_limit_usage: Shows, for each queue that has a limit, whether the limit is holding jobs back.
+-- alkstore_limit_usage: Shows, for each queue that has a limit, whether the limit is holding jobs back. A tenant that has
+-- the limits of its prefix is listed from its first claim until a sweep finds it idle.
 --
 -- - `queue`: the queue name.
 -- - `slots_in_use`: the number of valid claims that count toward `concurrency`. NULL without a concurrency limit.
@@ -22,7 +24,6 @@ SELECT queue, concurrency, rate, iif(rate IS NULL, NULL, per_s) AS per_s FROM __
 
 -- The rate also counts as used up if the previous second's allowance was. Otherwise a busy queue would appear free at the start of
 -- each second. next_tick matters only after the clock has moved backward.
--- The three probes for a backlog correspond to the candidates in queue/next_due.sql.
 CREATE VIEW IF NOT EXISTS alkstore_limit_usage AS
 SELECT
   queue, slots_in_use, has_backlog,
@@ -33,14 +34,5 @@ FROM (
     iif(l.concurrency IS NULL, NULL, (
       SELECT count(*) FROM json_each(l.held) h
       WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= c.now)) AS slots_in_use,
-    NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = l.queue) AND (
-      EXISTS (
-        SELECT 1 FROM __alkstore_job_2 j
-        WHERE j.queue = l.queue AND j.ready = 1 AND j.due_at <= c.now AND (j.expires_at IS NULL OR j.expires_at >= c.now))
-      OR EXISTS (
-        SELECT 1 FROM __alkstore_job_2 j
-        WHERE j.queue = l.queue AND j.ready = 0 AND j.due_at <= c.now AND (j.expires_at IS NULL OR j.expires_at >= c.now))
-      OR EXISTS (
-        SELECT 1 FROM __alkstore_job_2 j
-        WHERE j.queue = l.queue AND j.ready = -1 AND j.due_at <= c.now AND j.expires_at >= c.now)) AS has_backlog
-  FROM __alkstore_queue_limit l, __alkstore_clock c);
+    (SELECT b.has_backlog FROM __alkstore_backlog_of b WHERE b.queues = json_array(l.queue)) AS has_backlog
+  FROM __alkstore_current_limits l, __alkstore_clock c);

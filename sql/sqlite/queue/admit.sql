@@ -1,7 +1,21 @@
 -- The part of a claim that enforces a queue's limits (set_limit.sql). It repeats the claim with a lower n, and records the jobs
 -- that it took. The write lock keeps other claims out.
 --
--- Changes: __alkstore_queue_limit, if the claim takes a job.
+-- Changes: __alkstore_queue_limit, if the claim takes a job. For a tenant, also __alkstore_inherited_limit.
+
+-- A tenant's queue (tenants.sql) without limits of its own has those of its prefix. Its first claim copies them into an inherited
+-- row, and the first claim after a change updates that row. set_limit therefore changes one row, however many tenants there are.
+CREATE VIEW IF NOT EXISTS __alkstore_inherit_limit(queue, n) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_inherit_limit_call INSTEAD OF INSERT ON __alkstore_inherit_limit
+WHEN NEW.n > 0 AND instr(NEW.queue, ':tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue)
+BEGIN
+  INSERT INTO __alkstore_store_limit(queue, concurrency, rate, per_s, inherited)
+  SELECT NEW.queue, p.concurrency, p.rate, p.per_s, 1
+  FROM (SELECT 1) LEFT JOIN __alkstore_queue_limit p ON p.queue = substr(NEW.queue, 1, instr(NEW.queue, ':tenant=') + 7)
+  WHERE (p.queue IS NOT NULL OR EXISTS (SELECT 1 FROM __alkstore_inherited_limit WHERE queue = NEW.queue))
+    AND (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(NEW.queue));
+END;
 
 -- How many jobs each limited queue may deliver now, which is negative if a lowered limit is exceeded. The rate allows each job whose
 -- first tick falls within this second. Ticks before this second are lost, so there is no burst.
@@ -13,12 +27,15 @@ SELECT l.queue, min(
   coalesce(((c.now + 1) * l.rate - max(l.next_tick, c.now * l.rate) + l.per_s - 1) / l.per_s, 2147483647))
 FROM __alkstore_queue_limit l, (SELECT (SELECT now FROM __alkstore_clock) AS now) c;
 
+-- Claims for a queue that has limits or is a tenant's.
 CREATE VIEW IF NOT EXISTS __alkstore_admit(queue, worker_id, n, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_admit_call INSTEAD OF INSERT ON __alkstore_admit
+WHEN NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, ':tenant=') - 1))
 BEGIN
+  INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.queue, NEW.n);
   INSERT INTO __alkstore_claim(queue, worker_id, n, now, admitted)
-  VALUES (NEW.queue, NEW.worker_id, (SELECT min(NEW.n, jobs) FROM __alkstore_allowance WHERE queue = NEW.queue), NEW.now, 1);
+  VALUES (NEW.queue, NEW.worker_id, coalesce((SELECT min(NEW.n, jobs) FROM __alkstore_allowance WHERE queue = NEW.queue), NEW.n), NEW.now, 1);
   INSERT INTO __alkstore_record_admitted(queue, now) VALUES (NEW.queue, NEW.now);
 END;
 
@@ -42,7 +59,7 @@ END;
 
 -- Every claim evaluates this trigger, and pays for its size even if the condition is false. It therefore only passes the claim on.
 CREATE TRIGGER IF NOT EXISTS __alkstore_claim_limited INSTEAD OF INSERT ON __alkstore_claim
-WHEN NEW.admitted IS NULL AND EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue)
+WHEN NEW.admitted IS NULL AND (instr(NEW.queue, ':tenant=') OR EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
 BEGIN
   INSERT INTO __alkstore_admit(queue, worker_id, n, now) VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.now);
 END;

@@ -155,8 +155,8 @@ BEGIN
   WHERE id = NEW.id;
 END;
 
--- Claims up to `n` jobs. The caller has validated the arguments and read the clock. A claim on a limited queue goes to admit.sql
--- instead, which calls this view again with a lower `n` and `admitted` set.
+-- Claims up to `n` jobs. The caller has validated the arguments and read the clock. A claim on a limited queue or a tenant's goes
+-- to admit.sql instead, which calls this view again with a lower `n` and `admitted` set.
 --
 -- The query checks due_at although ready = 1, because the clock may have moved backward since the job was promoted. It checks
 -- expires_at because more jobs may have expired than one call of __alkstore_promote moves.
@@ -168,7 +168,7 @@ CREATE VIEW IF NOT EXISTS __alkstore_claim(queue, worker_id, n, now, admitted) A
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_claim_call INSTEAD OF INSERT ON __alkstore_claim
 WHEN NEW.n > 0 AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue)
-  AND (NEW.admitted OR NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
+  AND (NEW.admitted OR NOT instr(NEW.queue, ':tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
 BEGIN
   INSERT INTO __alkstore_promote(queue, now) VALUES (NEW.queue, NEW.now);
 

@@ -74,9 +74,14 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 CREATE TRIGGER IF NOT EXISTS __alkstore_offer_call INSTEAD OF INSERT ON __alkstore_offer
 WHEN coalesce(NEW.instance, NEW.request) IS NULL
 BEGIN
+  INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.queue, NEW.n);
   INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, allowed, capacity, idle, now)
   VALUES (
-    NEW.queue, NEW.worker_id, iif(EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue), 0, NEW.n),
+    NEW.queue, NEW.worker_id,
+    iif(
+      EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue) OR instr(NEW.queue, ':tenant=') AND EXISTS (
+        SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, ':tenant=') - 1)),
+      0, NEW.n),
     (SELECT max(0, min(NEW.n, NEW.capacity, jobs)) FROM __alkstore_allowance WHERE queue = NEW.queue),
     NEW.capacity, NEW.idle, (SELECT now FROM __alkstore_clock));
 END;

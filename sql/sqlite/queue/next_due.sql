@@ -7,10 +7,14 @@
 --
 -- Example:
 --   SELECT next_due FROM alkstore_next_due WHERE queue = 'emails';
-
--- The recursive CTE lists the queue names by seeking from one name to the next in the indexes, because DISTINCT would read
--- every job.
 CREATE VIEW IF NOT EXISTS alkstore_next_due(queue, next_due) AS
+SELECT q.queue, (SELECT d.next_due FROM __alkstore_next_due_of d WHERE d.queues = json_array(q.queue))
+FROM __alkstore_queues q
+WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = q.queue);
+
+-- The queues that have a job that is not blocked. The recursive CTE seeks from one name to the next in the indexes, because DISTINCT
+-- would read every job.
+CREATE VIEW IF NOT EXISTS __alkstore_queues(queue) AS
 WITH RECURSIVE each(queue) AS (
   SELECT ''
   UNION ALL
@@ -22,9 +26,7 @@ WITH RECURSIVE each(queue) AS (
       UNION ALL
       SELECT (SELECT min(j.queue) FROM __alkstore_job_2 j WHERE j.expires_at IS NOT NULL AND j.queue > e.queue)))
   FROM each e WHERE e.queue IS NOT NULL)
-SELECT e.queue, (SELECT d.next_due FROM __alkstore_next_due_of d WHERE d.queues = json_array(e.queue))
-FROM each e
-WHERE e.queue <> '' AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.queue);
+SELECT e.queue FROM each e WHERE e.queue <> '';
 
 -- Computes next_due for given queues, without listing all others. A query must have the condition `queues = ` followed by a
 -- JSON array of names, which SQLite passes to json_each as its argument. The Python package reads this view.
@@ -65,6 +67,7 @@ SELECT e.json, e.value, max((
         SELECT deadline, row_number() OVER (ORDER BY deadline DESC) AS position FROM (
           SELECT (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) AS deadline FROM json_each(l.held) h))
       WHERE position = l.concurrency), NULL), -99999999999))
-    FROM __alkstore_queue_limit l WHERE l.queue = e.value), -99999999999))
+    FROM __alkstore_current_limits l WHERE l.queue = e.value), -99999999999))
 FROM json_each e
-WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.value);
+WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.value)
+  AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = substr(e.value, 1, instr(e.value, ':tenant=') - 1));

@@ -1,5 +1,5 @@
 -- alkstore_pause: Pauses `queue`, so that claims return no jobs until `alkstore_resume` is called. Enqueuing, schedules
--- and jobs that are in flight are not affected.
+-- and jobs that are in flight are not affected. The pause also applies to the queue's tenants.
 --
 -- With `RETURNING`, the statement returns a row if the call paused the queue, and no row if it was already paused.
 --

@@ -1,7 +1,7 @@
 -- alkstore_set_limit: Replaces the limits of a queue. Claims enforce them, so they apply to all workers together. NULL
 -- (the default) means no limit, so a call with only `queue` removes both.
 --
--- - `queue`: the queue name.
+-- - `queue`: the queue name. The prefix `<queue>:tenant=` sets the limits of each tenant of a queue that has none of its own.
 -- - `concurrency`: the maximum number of valid claims at one time, from 1 to 1000.
 -- - `rate`: the maximum number of jobs claimed in `per_s` seconds, from 1 to 1000000. They are spread evenly.
 -- - `per_s`: the period of `rate`, in seconds. Default: 1.
@@ -27,6 +27,16 @@ CREATE TABLE IF NOT EXISTS __alkstore_queue_limit (
   reopens_at  INTEGER NOT NULL DEFAULT 0 -- for limit_usage: the second after the latest one whose rate allowance was used up
 ) WITHOUT ROWID;
 
+-- The tenants whose row in __alkstore_queue_limit is a copy of the limits of their prefix (admit.sql).
+CREATE TABLE IF NOT EXISTS __alkstore_inherited_limit (queue TEXT PRIMARY KEY) WITHOUT ROWID;
+
+-- The rows that apply. An inherited row is out of date from a change of its prefix's limits until the next claim.
+CREATE VIEW IF NOT EXISTS __alkstore_current_limits AS
+SELECT queue, concurrency, rate, per_s, next_tick, held, reopens_at FROM __alkstore_queue_limit l
+WHERE NOT EXISTS (SELECT 1 FROM __alkstore_inherited_limit i WHERE i.queue = l.queue) OR EXISTS (
+  SELECT 1 FROM __alkstore_queue_limit p
+  WHERE p.queue = substr(l.queue, 1, instr(l.queue, ':tenant=') + 7) AND (p.concurrency, p.rate, p.per_s) IS (l.concurrency, l.rate, l.per_s));
+
 CREATE VIEW IF NOT EXISTS alkstore_set_limit(queue, concurrency, rate, per_s) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_set_limit_call INSTEAD OF INSERT ON alkstore_set_limit
@@ -38,10 +48,18 @@ BEGIN
   SELECT RAISE(ABORT, 'AK003 invalid_option: per_s requires a rate') WHERE NEW.per_s IS NOT NULL AND NEW.rate IS NULL;
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('per_s', NEW.per_s, 1, 2147483647);
 
-  SELECT RAISE(IGNORE) FROM (SELECT 1) LEFT JOIN __alkstore_queue_limit l ON l.queue = NEW.queue
+  SELECT RAISE(IGNORE) FROM (SELECT 1) LEFT JOIN __alkstore_queue_limit l
+    ON l.queue = NEW.queue AND l.queue NOT IN (SELECT queue FROM __alkstore_inherited_limit)
   WHERE l.concurrency IS CAST(NEW.concurrency AS INTEGER) AND l.rate IS CAST(NEW.rate AS INTEGER)
     AND coalesce(l.per_s, 1) = coalesce(CAST(NEW.per_s AS INTEGER), 1);
+  INSERT INTO __alkstore_store_limit(queue, concurrency, rate, per_s) VALUES (NEW.queue, NEW.concurrency, NEW.rate, NEW.per_s);
+END;
 
+-- Replaces the queue's row, or deletes it if both limits are NULL.
+CREATE VIEW IF NOT EXISTS __alkstore_store_limit(queue, concurrency, rate, per_s, inherited) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_store_limit_call INSTEAD OF INSERT ON __alkstore_store_limit
+BEGIN
   -- The claims that are held now count too. A changed rate starts in the next second, because the old one may have used this one.
   INSERT INTO __alkstore_queue_limit(queue, concurrency, rate, per_s, next_tick, held)
   VALUES (NEW.queue, NEW.concurrency, NEW.rate, coalesce(NEW.per_s, 1), 0, (
@@ -60,4 +78,6 @@ BEGIN
       ELSE (SELECT now FROM __alkstore_clock) + 1
     END;
   DELETE FROM __alkstore_queue_limit WHERE queue = NEW.queue AND concurrency IS NULL AND rate IS NULL;
+  DELETE FROM __alkstore_inherited_limit WHERE queue = NEW.queue;
+  INSERT INTO __alkstore_inherited_limit(queue) SELECT queue FROM __alkstore_queue_limit WHERE queue = NEW.queue AND NEW.inherited;
 END;

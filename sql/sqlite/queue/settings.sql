@@ -12,7 +12,7 @@
 --   INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('emails', 86400) RETURNING queue;
 
 -- Changes: both calls in this file change __alkstore_queue_setting, which has one row for each queue that has a setting.
--- history.sql and bury.sql apply the settings.
+-- history.sql and bury.sql apply the settings, also to the queue's tenants (tenants.sql) that do not have the setting themselves.
 CREATE TABLE IF NOT EXISTS __alkstore_queue_setting (
   queue        TEXT PRIMARY KEY,
   history_s    INTEGER,

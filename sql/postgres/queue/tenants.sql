@@ -1,0 +1,161 @@
+-- Each tenant of a queue has a queue of its own, named `<queue>:tenant=<tenant>`. Claims need no algorithm for fairness, because
+-- a worker lets its queues take turns, and active_tenants tells it which there are.
+--
+-- A tenant's queue inherits the pause (pause.sql) and the settings (settings.sql) of its base queue, and the limits that were set
+-- for the prefix `<queue>:tenant=` (admit.sql). A sweep of the base queue covers it (sweep_expired.sql).
+--
+-- The names of a queue's tenants sort from `<queue>:tenant=` to below `<queue>:tenant>`. The recursive queries are skip scans of
+-- that range: they seek from one name to the next, so their cost depends on the number of tenants and not on their backlogs.
+--
+-- Changes: _prune_inherited_limits deletes rows of _queue_limit. The other functions change nothing.
+-- Locks: _prune_inherited_limits takes the advisory locks of the prefix and of up to 500 tenants until commit, without waiting.
+
+-- Returns the base queue of a tenant's queue, and any other name unchanged.
+CREATE OR REPLACE FUNCTION alkstore._base_queue(queue text) RETURNS text
+LANGUAGE sql IMMUTABLE
+AS $$ SELECT split_part(queue, ':tenant=', 1) $$;
+
+CREATE OR REPLACE FUNCTION alkstore.active_tenants(queue text, after text DEFAULT NULL, n bigint DEFAULT NULL) RETURNS SETOF text
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+-- claim explains these settings.
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
+AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  -- No name contains NUL, so the next possible name after another ends in the character 1.
+  first text := greatest(queue || ':tenant=' COLLATE "C", after || chr(1));
+  bound text := queue || ':tenant>';
+  paused text[] := '{}'::text[];
+BEGIN
+  queue := alkstore._check_public_name('queue', queue);
+  n := alkstore._check_option('n', n, 1);
+  IF queue <> alkstore._base_queue(queue) THEN  -- a tenant has no tenants
+    RETURN;
+  END IF;
+  IF pg_relation_size('alkstore._paused_queue'::regclass, 'main') > 0 THEN  -- pause.sql explains the size check
+    paused := ARRAY(SELECT p.queue FROM alkstore._paused_queue p WHERE p.queue >= active_tenants.queue AND p.queue < bound);
+    IF queue = ANY (paused) THEN
+      RETURN;
+    END IF;
+  END IF;
+  -- Each index has its own scan. In a merged one, every name of one index would pass the same dead entries of the other.
+  RETURN QUERY
+  WITH RECURSIVE ready (name) AS (
+    (SELECT j.queue FROM alkstore._job j
+     WHERE j.ready AND j.queue >= first AND j.queue < bound AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
+     ORDER BY j.queue LIMIT 1)
+    UNION ALL
+    SELECT f.queue FROM ready r, LATERAL (
+      SELECT j.queue FROM alkstore._job j
+      WHERE j.ready AND j.queue > r.name AND j.queue < bound AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
+      ORDER BY j.queue LIMIT 1) f
+  ), due (name, due_at) AS (
+    (SELECT j.queue, j.due_at FROM alkstore._job j WHERE NOT j.ready AND j.queue >= first AND j.queue < bound
+     ORDER BY j.queue, j.due_at LIMIT 1)
+    UNION ALL
+    SELECT f.queue, f.due_at FROM due d, LATERAL (
+      SELECT j.queue, j.due_at FROM alkstore._job j WHERE NOT j.ready AND j.queue > d.name AND j.queue < bound
+      ORDER BY j.queue, j.due_at LIMIT 1) f
+  )
+  (SELECT r.name FROM ready r WHERE r.name <> ALL (paused) LIMIT n)
+  UNION
+  (SELECT d.name FROM due d
+   WHERE d.due_at <= moment AND d.name <> ALL (paused) AND (
+     SELECT true FROM alkstore._job j
+     WHERE j.queue = d.name AND NOT j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
+     ORDER BY j.due_at LIMIT 1)
+   LIMIT n)
+  ORDER BY 1 LIMIT n;
+END $$;
+COMMENT ON FUNCTION alkstore.active_tenants(text, text, bigint) IS
+'Lists the tenants'' queues of `queue` in which a claim would find a job if they had no limit. A tenant''s queue is named
+`<queue>:tenant=<tenant>`. A worker calls this about once a second, and claims from the queues in turn.
+
+- `after`: list only the names that sort after this one. Pass the last name of a page to get the next page.
+- `n`: the maximum number of names. Default: no limit.
+
+Returns the queue names in byte order. Paused queues are left out.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT * FROM alkstore.active_tenants(''emails'', n => 100);';
+
+-- Lists the tenants' queues in which a sweep has something to do.
+CREATE OR REPLACE FUNCTION alkstore._unswept_tenants(queue text, moment timestamptz) RETURNS text[]
+LANGUAGE plpgsql STABLE
+SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
+AS $$
+DECLARE
+  first text := queue || ':tenant=';
+  bound text := queue || ':tenant>';
+BEGIN
+  RETURN ARRAY(
+    WITH RECURSIVE expiring (name, due) AS (
+      (SELECT j.queue, j.expires_at FROM alkstore._job j WHERE j.expires_at IS NOT NULL AND j.queue >= first AND j.queue < bound
+       ORDER BY j.queue, j.expires_at LIMIT 1)
+      UNION ALL
+      SELECT f.queue, f.expires_at FROM expiring e, LATERAL (
+        SELECT j.queue, j.expires_at FROM alkstore._job j WHERE j.expires_at IS NOT NULL AND j.queue > e.name AND j.queue < bound
+        ORDER BY j.queue, j.expires_at LIMIT 1) f
+    ), dead (name, due) AS (
+      (SELECT d.queue, d.prune_at FROM alkstore._dead_job d WHERE d.prune_at IS NOT NULL AND d.queue >= first AND d.queue < bound
+       ORDER BY d.queue, d.prune_at LIMIT 1)
+      UNION ALL
+      SELECT f.queue, f.prune_at FROM dead e, LATERAL (
+        SELECT d.queue, d.prune_at FROM alkstore._dead_job d WHERE d.prune_at IS NOT NULL AND d.queue > e.name AND d.queue < bound
+        ORDER BY d.queue, d.prune_at LIMIT 1) f
+    ), history (name, due) AS (
+      (SELECT a.queue, a.prune_at FROM alkstore._attempt a WHERE a.queue >= first AND a.queue < bound
+       ORDER BY a.queue, a.prune_at LIMIT 1)
+      UNION ALL
+      SELECT f.queue, f.prune_at FROM history e, LATERAL (
+        SELECT a.queue, a.prune_at FROM alkstore._attempt a WHERE a.queue > e.name AND a.queue < bound
+        ORDER BY a.queue, a.prune_at LIMIT 1) f
+    )
+    SELECT DISTINCT t.name FROM (TABLE expiring UNION ALL TABLE dead UNION ALL TABLE history) t WHERE t.due < moment ORDER BY 1);
+END $$;
+
+-- True if a claim would find a job if the queue had no limit and were not paused.
+CREATE OR REPLACE FUNCTION alkstore._has_backlog(queue text, moment timestamptz) RETURNS boolean
+LANGUAGE plpgsql STABLE
+AS $$
+BEGIN
+  RETURN coalesce(
+    (SELECT true FROM alkstore._job j
+     WHERE j.queue = _has_backlog.queue AND j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
+     ORDER BY -j.priority, j.run_at, j.id LIMIT 1),
+    (SELECT true FROM alkstore._job j
+     WHERE j.queue = _has_backlog.queue AND NOT j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
+     ORDER BY j.due_at LIMIT 1),
+    false);
+END $$;
+
+-- Deletes the inherited limits that a claim could create again without loss, because they hold no claim and delay no job. Each
+-- needs its advisory lock, so one transaction at a time deletes at most 500. More could fill the server's lock table.
+CREATE OR REPLACE FUNCTION alkstore._prune_inherited_limits(queue text, moment timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE
+SET enable_seqscan = off SET jit = off
+AS $$
+DECLARE
+  prefix text := queue || ':tenant=';
+  bound text := queue || ':tenant>';
+  name text;
+  claims bigint[];
+  limit_row tid;
+  locks int := 0;
+BEGIN
+  FOR name, claims, limit_row IN
+    SELECT l.queue, l.held, l.ctid FROM alkstore._queue_limit l
+    WHERE l.queue > prefix AND l.queue < bound AND l.inherited
+      AND (l.rate IS NULL OR l.next_tick <= date_part('epoch', moment)::bigint * l.rate)
+    ORDER BY l.queue
+  LOOP
+    CONTINUE WHEN EXISTS (SELECT FROM alkstore._job j WHERE j.id = ANY (claims) AND j.claim_expires_at IS NOT NULL);
+    EXIT WHEN locks = 500 OR NOT pg_try_advisory_xact_lock(alkstore._limit_key(prefix));
+    CONTINUE WHEN NOT pg_try_advisory_xact_lock(alkstore._limit_key(name));
+    locks := locks + 1;
+    -- This finds nothing if a claim or set_limit has replaced the row since the loop's snapshot.
+    DELETE FROM alkstore._queue_limit l WHERE l.ctid = limit_row;
+  END LOOP;
+END $$;
