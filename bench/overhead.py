@@ -1,4 +1,4 @@
-"""What history and batches add to a claim and an ack, in CPU instructions.
+"""What history, batches and tenants add to a claim and an ack, in CPU instructions.
 
     python -m bench overhead    # needs valgrind; about two minutes
 
@@ -23,12 +23,13 @@ WARM_UP, SINGLES, BATCHES = 6, 36, 10  # the warm-up lasts until PostgreSQL uses
 JOBS = SINGLES + 100 * BATCHES
 PAYLOAD = '{"n": 1, "to": "somebody@example.org"}'
 
-# The queue that records history in each case.
+# The call that sets up each case, and its arguments.
 CASES = {
     BASELINE: None,
-    "No queue has history": None,
-    "Another queue has history": "other",
-    "This queue has history": "q",
+    "No queue has settings": None,
+    "Another queue has tenant limits": ("set_limit", "'other:tenant=', 3, 10, 1"),
+    "Another queue has history": ("set_history", "'other', 60"),
+    "This queue has history": ("set_history", "'q', 60"),
 }
 # The values of each call's parameter, and the call on PostgreSQL and on SQLite.
 CALLS: list[tuple[Sequence[int], str, str]] = [
@@ -70,9 +71,9 @@ def postgres() -> Iterator[list[float]]:
         script += [f"PREPARE call (int) AS SELECT {sql}", *run[:WARM_UP], callgrind.MARK]
         script += [*run[WARM_UP:], callgrind.MARK, "DEALLOCATE call"]
     with Server(own_files=True, settings={"autovacuum": "off"}) as server:
-        for number, (case, recorded) in enumerate(CASES.items()):
+        for number, (case, call) in enumerate(CASES.items()):
             setup = f"SELECT alkstore.enqueue('q', '{PAYLOAD}') FROM generate_series(1, {JOBS});"
-            setup += f"SELECT alkstore.set_history('{recorded}', 60)" if recorded else ""
+            setup += "SELECT alkstore.{}({})".format(*call) if call else ""
             server.psql(f"CREATE DATABASE case{number}")
             server.psql(install_sql(case, "postgres"), database=f"case{number}")
             server.psql(setup, database=f"case{number}")
@@ -86,7 +87,7 @@ def sqlite() -> Iterator[list[float]]:
     for values, _, sql in CALLS:
         run = [(f"INSERT INTO alkstore_{sql}", value) for value in values]
         script += [*run[:WARM_UP], [callgrind.MARK], *run[WARM_UP:], [callgrind.MARK]]
-    for case, recorded in CASES.items():
+    for case, call in CASES.items():
         with TemporaryDirectory() as folder:
             with closing(sqlite3.connect(file := f"{folder}/jobs.db")) as connection:
                 connection.executescript(
@@ -94,10 +95,8 @@ def sqlite() -> Iterator[list[float]]:
                 )
                 enqueue = "INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', ?)"
                 connection.executemany(enqueue, [[PAYLOAD]] * JOBS)
-                if recorded:
-                    connection.execute(
-                        "INSERT INTO alkstore_set_history VALUES (?, 60)", [recorded]
-                    )
+                if call:
+                    connection.execute("INSERT INTO alkstore_{} VALUES ({})".format(*call))
                 connection.commit()
             yield callgrind.sqlite(file, script)
 

@@ -235,8 +235,10 @@ class InFlight:
         return len(self._prefetched) <= self._refill_level
 
     def starts_in(self, seconds: float) -> float:
-        """Return how many jobs the handlers start in this time, based on their recent speed."""
-        return self._concurrency * seconds / max(self._average_run_s or 0.0, 1e-6)
+        """Return how many jobs the handlers start in this time, or 0 before any has finished."""
+        if self._average_run_s is None:
+            return 0.0
+        return self._concurrency * seconds / max(self._average_run_s, 1e-6)
 
     def free_handlers(self) -> int:
         """Return the number of handlers that no claimed job is waiting for."""
@@ -256,7 +258,7 @@ class InFlight:
 
     def _prefetch_target(self) -> int:
         """Return how many jobs to keep prefetched, based on the handlers' recent speed."""
-        if self._average_run_s is None or time.monotonic() >= self._stale_at():
+        if time.monotonic() >= self._stale_at():
             return 0
         return min(self._prefetch, int(self.starts_in(_PREFETCH_WINDOW_S)))
 

@@ -13,6 +13,7 @@ from alkstore import Busy, Fail, Retry, Snooze, StopToken, Worker
 from alkstore.calls import Call, Round
 from alkstore.consume.claimed_job import ClaimedJob
 from alkstore.consume.claimers import Claimer
+from alkstore.consume.maintenance import QueueActivity
 from alkstore.worker import completer, dispatcher
 from alkstore.worker import in_flight as in_flight_module
 from alkstore.worker.completer import Completer
@@ -168,17 +169,25 @@ def test_idle_queues_are_polled_together_and_never_claimed(store, monkeypatch):
     ("wanted", "free", "backlogs", "shares"),
     [
         (10, 10, "yyy", [(4, 4), (3, 3), (3, 3)]),
-        (2, 2, "yyy", [(1, 1), (1, 1)]),
+        (2, 2, "nnn", [(1, 1), (1, 1)]),
         (110, 3, "y" * 20, [(55, 2), (55, 1)]),
         (110, 10, "nyn", [(1, 1), (108, 5), (1, 1)]),
         (110, 0, "nn", [(55, 0), (55, 0)]),
     ],
 )
 def test_a_round_divides_its_capacity_among_the_due_queues(wanted, free, backlogs, shares):
-    due = [Claimer(str(number)) for number in range(len(backlogs))]
+    due = [Claimer(str(number), QueueActivity()) for number in range(len(backlogs))]
     for claimer, backlog in zip(due, backlogs, strict=True):
         claimer.has_backlog = backlog == "y"
-    assert list(dispatcher._divide(wanted, free, due).values()) == shares
+    assert list(dispatcher._divide(wanted, free, due, 55).values()) == shares
+
+
+@pytest.mark.parametrize(
+    ("wanted", "free", "shares"), [(5, 1, [(2, 1), (2, 0), (1, 0)]), (3, 3, [(2, 2), (1, 1)])]
+)
+def test_many_queues_take_short_turns(wanted, free, shares):
+    due = [Claimer(str(number), QueueActivity()) for number in range(500)]
+    assert list(dispatcher._divide(wanted, free, due, 2).values()) == shares
 
 
 @pytest.mark.parametrize(

@@ -74,6 +74,16 @@ def test_a_lost_reply_costs_no_attempt_and_no_slot(near, far, proxy):
     assert sorted((job.id, job.counted_attempt) for job in ran) == [(id, 1) for id in jobs]
 
 
+def test_lost_replies_cost_a_tenant_no_attempt_and_no_slot(near, far, proxy):
+    near.queue("q").set_limit(concurrency=1, per_tenant=True)
+    jobs = near.queue("q").tenant("acme").enqueue_batch(["marked", 2], max_attempts=1)
+    lost, ran = [proxy.cut_reply(b"tenant=acme"), proxy.cut_reply(b"marked")], []
+    with running(far, {"q": ran.append}, concurrency=2, tenants=True):
+        until(lambda: len(ran) == len(jobs))
+    assert all(hook.caught.is_set() for hook in lost)
+    assert sorted((job.id, job.counted_attempt) for job in ran) == [(id, 1) for id in jobs]
+
+
 def test_the_claims_of_another_process_with_the_same_worker_id_are_left_alone(near, far, proxy):
     queue = near.queue("q")
     _, job_id = queue.enqueue_batch(["theirs", "marked"])
