@@ -55,11 +55,15 @@ END $$;
 -- For set_notify_default: the router sends the wake-ups, so it keeps that setting itself.
 CREATE TABLE IF NOT EXISTS alkstore._setting (name text COLLATE "C" PRIMARY KEY, value bigint NOT NULL);
 
-CREATE OR REPLACE FUNCTION alkstore_front.names(shard integer) RETURNS SETOF text LANGUAGE plproxy
+-- Lists a shard's queues and streams, each with the name that selects its shard. For a tenant's queue, that is the base queue.
+DROP FUNCTION IF EXISTS alkstore_front.names(integer);
+CREATE FUNCTION alkstore_front.names(shard integer, OUT name text, OUT route text) RETURNS SETOF record LANGUAGE plproxy
 AS $$
   CLUSTER 'alkstore'; RUN ON $1;
-  SELECT queue FROM alkstore.queue_stats UNION SELECT queue FROM alkstore.schedules UNION SELECT queue FROM alkstore.limits
-  UNION SELECT queue FROM alkstore.queue_settings UNION SELECT stream FROM alkstore.streams;
+  SELECT q.queue AS name, split_part(q.queue, ':tenant=', 1) AS route FROM (
+    SELECT queue FROM alkstore.queue_stats UNION SELECT queue FROM alkstore.schedules UNION SELECT queue FROM alkstore.limits
+    UNION SELECT queue FROM alkstore.queue_settings) q
+  UNION SELECT stream, stream FROM alkstore.streams;
 $$;
 
 -- Returns the last job ID that a shard has assigned. Shard n uses the IDs from n * range upwards; a shard whose sequence is still
@@ -90,10 +94,21 @@ BEGIN
       $f$CREATE FUNCTION alkstore_front.shard(name text) RETURNS bigint RETURN ('x' || left(md5(name), 8))::bit(32)::bigint %% %s$f$,
       cardinality(shards));
     FOR stray IN
-      SELECT s, name FROM generate_series(0, cardinality(shards) - 1) s, alkstore_front.names(s) name WHERE alkstore_front.shard(name) <> s
+      SELECT s, n.name FROM generate_series(0, cardinality(shards) - 1) s, alkstore_front.names(s) n WHERE alkstore_front.shard(n.route) <> s
     LOOP
       RAISE EXCEPTION 'shard % holds %, which would be routed to a different shard', stray.s, quote_literal(stray.name)
         USING ERRCODE = 'object_not_in_prerequisite_state', HINT = 'Start with empty shards, or with this shard as the only one.';
+    END LOOP;
+  ELSIF 'active_tenants' <> ALL (current_setting('alkstore.known')::text[]) THEN
+    -- A router from before 0.12.0 has routed such a queue by its whole name.
+    FOR stray IN
+      SELECT s, n.name, n.route FROM generate_series(0, cardinality(shards) - 1) s, alkstore_front.names(s) n
+      WHERE n.name <> n.route AND alkstore_front.shard(n.route) IS DISTINCT FROM s
+    LOOP
+      RAISE EXCEPTION 'shard % holds %, which is now a tenant''s queue and would be routed to the shard of %',
+        stray.s, quote_literal(stray.name), quote_literal(stray.route)
+        USING ERRCODE = 'object_not_in_prerequisite_state', HINT = 'Nothing was changed. Finish or delete the queue''s jobs, '
+          'remove its schedules, limits, settings and pause, and run front.sql again.';
     END LOOP;
   END IF;
   -- Reject shard numbers that are out of range. PL/Proxy would reduce them modulo the number of shards, and the name would be
@@ -101,7 +116,7 @@ BEGIN
   EXECUTE format(
     $f$CREATE OR REPLACE FUNCTION alkstore_front.checked_shard(name text) RETURNS bigint LANGUAGE plpgsql AS $body$
     DECLARE
-      shard bigint := alkstore_front.shard(split_part(name, ':tenant=', 1));
+      shard bigint := alkstore_front.shard(name);
     BEGIN
       IF shard BETWEEN 0 AND %1$s THEN
         RETURN shard;
@@ -111,8 +126,8 @@ BEGIN
         HINT = 'Add the shard and run front.sql again, or correct alkstore_front.shard.';
     END $body$ $f$, cardinality(shards) - 1);
   FOR stray IN
-    SELECT s, name FROM generate_series(0, cardinality(shards) - 1) s, alkstore_front.names(s) name
-    WHERE (alkstore_front.shard(name) BETWEEN 0 AND cardinality(shards) - 1) IS NOT TRUE
+    SELECT s, n.name FROM generate_series(0, cardinality(shards) - 1) s, alkstore_front.names(s) n
+    WHERE (alkstore_front.shard(n.route) BETWEEN 0 AND cardinality(shards) - 1) IS NOT TRUE
   LOOP
     RAISE WARNING 'shard % holds %, which is routed to a shard that does not exist', stray.s, quote_literal(stray.name)
       USING HINT = 'The router refuses its calls. Process it on that shard directly, or correct alkstore_front.shard.';
@@ -160,7 +175,7 @@ $$;
 
 CREATE OR REPLACE FUNCTION alkstore_front.check_calendar(text, text, timestamptz[], text) RETURNS boolean LANGUAGE plproxy
 AS $$
-  CLUSTER 'alkstore'; RUN ON alkstore_front.checked_shard(coalesce($1, ''));
+  CLUSTER 'alkstore'; RUN ON alkstore_front.checked_shard(coalesce(split_part($1, ':tenant=', 1), ''));
   SELECT alkstore._check_calendar($2, $3, $4) IS NULL;
 $$;
 
@@ -180,7 +195,8 @@ DECLARE
 BEGIN
   IF run_times IS NULL OR start_at IS NOT NULL OR NOT EXISTS (
     SELECT FROM alkstore.schedules s
-    WHERE s.name = move_calendar.name AND alkstore_front.shard(s.queue) IS DISTINCT FROM alkstore_front.shard(move_calendar.queue))
+    WHERE s.name = move_calendar.name AND alkstore_front.shard(split_part(s.queue, ':tenant=', 1))
+      IS DISTINCT FROM alkstore_front.shard(split_part(move_calendar.queue, ':tenant=', 1)))
   THEN
     RETURN run_times;
   END IF;
@@ -271,13 +287,15 @@ WITH call AS (
        format(CASE WHEN a.type = 'anycompatible'::regtype THEN 'CASE WHEN $%1$s IS NOT NULL THEN format(''%%s'', $%1$s) END' ELSE '$%s' END, a.n),
        ', ' ORDER BY a.n))
      FROM unnest(p.proargtypes) WITH ORDINALITY a (type, n)) AS inner_call,
-    -- The name that selects the shard, or NULL to run on all shards. Schedules and check-ins are stored with their queue.
+    -- The name that selects the shard, or NULL to run on all shards. Schedules and check-ins are stored with their queue, and
+    -- a tenant's queue with its base queue. Streams and locks have no tenants.
     CASE
       WHEN p.proname IN (
         'unschedule', 'extend_calendar', 'fire_schedules', 'trigger_schedule', 'check_out', 'payload_limit', 'set_payload_limit') THEN NULL
-      WHEN p.proname IN ('schedule', 'set_schedule', 'check_in') THEN 'queue'
+      WHEN p.proname IN ('schedule', 'set_schedule', 'check_in') THEN 'split_part(queue, '':tenant='', 1)'
       WHEN p.proname IN ('lead_schedules', 'resign_schedules') THEN '''__alkstore_scheduler'''
-      WHEN p.proargnames[1] = 'outbox' THEN '''__alkstore_outbox_'' || $1'
+      WHEN p.proargnames[1] = 'outbox' THEN '''__alkstore_outbox_'' || split_part($1, '':tenant='', 1)'
+      WHEN p.proargnames[1] = 'queue' THEN 'split_part($1, '':tenant='', 1)'
       ELSE '$1'
     END AS route,
     -- The queue to notify. Listeners connect to the router and do not receive the shards' notifications. Calls that end a job
@@ -334,8 +352,9 @@ SELECT
           WHEN c.name IN ('fire_schedules', 'trigger_schedule') THEN $$RETURN QUERY SELECT f.* FROM %s f WHERE alkstore._wake(f.queue) IS NOT NULL
   ORDER BY min(f.boundary) OVER (PARTITION BY f.name), f.name COLLATE "C", f.boundary$$
           -- A notice is enqueued on the shard of its dead job, where no worker would look for a queue of another shard.
-          WHEN c.name = 'set_dead_notice' THEN $$IF notice_queue IS NOT NULL AND alkstore_front.shard(alkstore._check_public_name('notice_queue', notice_queue))
-    <> alkstore_front.shard(queue)
+          WHEN c.name = 'set_dead_notice' THEN $$IF notice_queue IS NOT NULL
+    AND alkstore_front.shard(split_part(alkstore._check_public_name('notice_queue', notice_queue), ':tenant=', 1))
+      <> alkstore_front.shard(split_part(queue, ':tenant=', 1))
   THEN
     RAISE EXCEPTION 'invalid_option: notice_queue must be on the same shard as queue'
       USING ERRCODE = 'AK003', HINT = 'Use the queue itself, or route both names to one shard in alkstore_front.shard.';

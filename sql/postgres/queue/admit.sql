@@ -110,9 +110,13 @@ BEGIN
     SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
   END IF;
   IF is_tenant AND alkstore._is_outdated(l, of_prefix) THEN
-    PERFORM alkstore._store_limit(queue, of_prefix.concurrency, of_prefix.rate, of_prefix.per_s, true, l);
-    limit_row := (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _admit.queue);
-    SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
+    -- The prefix is read again under the lock. Otherwise this claim could undo a change that another claim has just copied.
+    SELECT * INTO of_prefix FROM alkstore._queue_limit q WHERE q.queue = alkstore._base_queue(_admit.queue) || ':tenant=';
+    IF alkstore._is_outdated(l, of_prefix) THEN
+      PERFORM alkstore._store_limit(queue, of_prefix.concurrency, of_prefix.rate, of_prefix.per_s, true, l);
+      limit_row := (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _admit.queue);
+      SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
+    END IF;
   END IF;
   moment := alkstore._now();
   IF limit_row IS NULL THEN
