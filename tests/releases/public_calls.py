@@ -204,6 +204,16 @@ def batches(store: alkstore.Store) -> None:
     assert job.ack()
 
 
+def tenants(store: alkstore.Store) -> None:
+    queue = store.queue("shared")
+    assert queue.set_limit(concurrency=1, per_tenant=True)
+    assert queue.get_limit(per_tenant=True) == alkstore.Limit(1, None, None)
+    queue.tenant("acme").enqueue_batch([1, 2])
+    assert queue.active_tenants() == ["acme"]
+    assert [job.tenant for job in queue.tenant("acme").claim_batch("worker", 2)] == ["acme"]
+    assert queue.set_limit(per_tenant=True)
+
+
 async def async_calls(url: str) -> None:
     async with alkstore.open_async(url) as store:
         queue = store.queue("awaited")
@@ -232,5 +242,7 @@ if __name__ == "__main__":
         if version >= [0, 11]:
             history_and_pending_jobs(store)
             batches(store)
+        if version >= [0, 12]:
+            tenants(store)
     asyncio.run(async_calls(sys.argv[1]))
     print(alkstore.__version__)

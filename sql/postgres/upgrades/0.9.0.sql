@@ -21,7 +21,8 @@ CREATE OR REPLACE FUNCTION alkstore._admit(queue text, INOUT wanted bigint, OUT 
 LANGUAGE plpgsql VOLATILE
 AS $$
 BEGIN
-  SELECT a.wanted, a.moment, a.held INTO wanted, moment, held FROM alkstore._admit(queue, NULL, _admit.wanted, NULL) a;
+  SELECT a.wanted, a.moment, a.held INTO wanted, moment, held
+  FROM alkstore._admit(queue, NULL, _admit.wanted, (SELECT l.ctid FROM alkstore._queue_limit l WHERE l.queue = _admit.queue)) a;
 END $$;
 
 -- Nor does it call this form of _pick_from_mark, which such a claim may call next. NULL makes that claim scan from the beginning.

@@ -11,9 +11,9 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_inherit_limit_call INSTEAD OF INSERT ON 
 WHEN NEW.n > 0 AND instr(NEW.queue, ':tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue)
 BEGIN
   INSERT INTO __alkstore_store_limit(queue, concurrency, rate, per_s, inherited)
-  SELECT NEW.queue, p.concurrency, p.rate, p.per_s, 1
-  FROM (SELECT 1) LEFT JOIN __alkstore_queue_limit p ON p.queue = substr(NEW.queue, 1, instr(NEW.queue, ':tenant=') + 7)
-  WHERE (p.queue IS NOT NULL OR EXISTS (SELECT 1 FROM __alkstore_inherited_limit WHERE queue = NEW.queue))
+  SELECT NEW.queue, prefix.concurrency, prefix.rate, prefix.per_s, 1
+  FROM (SELECT 1) LEFT JOIN __alkstore_queue_limit prefix ON prefix.queue = substr(NEW.queue, 1, instr(NEW.queue, ':tenant=') + 7)
+  WHERE (prefix.queue IS NOT NULL OR EXISTS (SELECT 1 FROM __alkstore_inherited_limit WHERE queue = NEW.queue))
     AND (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(NEW.queue));
 END;
 
@@ -27,7 +27,8 @@ SELECT l.queue, min(
   coalesce(((c.now + 1) * l.rate - max(l.next_tick, c.now * l.rate) + l.per_s - 1) / l.per_s, 2147483647))
 FROM __alkstore_queue_limit l, (SELECT (SELECT now FROM __alkstore_clock) AS now) c;
 
--- Claims for a queue that has limits or is a tenant's.
+-- Claims for a queue that has limits or is a tenant's. A tenant whose limits are still out of date has no backlog, and its claim
+-- does nothing. Otherwise it could dead-letter an expired job, and take the notice or the parent without regard to the limits.
 CREATE VIEW IF NOT EXISTS __alkstore_admit(queue, worker_id, n, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_admit_call INSTEAD OF INSERT ON __alkstore_admit
@@ -35,7 +36,15 @@ WHEN NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(NEW.
 BEGIN
   INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.queue, NEW.n);
   INSERT INTO __alkstore_claim(queue, worker_id, n, now, admitted)
-  VALUES (NEW.queue, NEW.worker_id, coalesce((SELECT min(NEW.n, jobs) FROM __alkstore_allowance WHERE queue = NEW.queue), NEW.n), NEW.now, 1);
+  VALUES (
+    NEW.queue, NEW.worker_id,
+    CASE
+      WHEN instr(NEW.queue, ':tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue) AND EXISTS (
+        SELECT 1 FROM __alkstore_queue_limit WHERE queue IN (NEW.queue, substr(NEW.queue, 1, instr(NEW.queue, ':tenant=') + 7)))
+      THEN 0
+      ELSE coalesce((SELECT min(NEW.n, jobs) FROM __alkstore_allowance WHERE queue = NEW.queue), NEW.n)
+    END,
+    NEW.now, 1);
   INSERT INTO __alkstore_record_admitted(queue, now) VALUES (NEW.queue, NEW.now);
 END;
 

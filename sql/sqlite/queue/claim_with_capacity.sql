@@ -78,10 +78,15 @@ BEGIN
   INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, allowed, capacity, idle, now)
   VALUES (
     NEW.queue, NEW.worker_id,
-    iif(
-      EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue) OR instr(NEW.queue, ':tenant=') AND EXISTS (
-        SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, ':tenant=') - 1)),
-      0, NEW.n),
+    CASE
+      WHEN EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue) THEN 0
+      WHEN NOT instr(NEW.queue, ':tenant=') THEN NEW.n
+      WHEN EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, ':tenant=') - 1)) THEN 0
+      WHEN NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue) AND EXISTS (  -- as in __alkstore_admit
+        SELECT 1 FROM __alkstore_queue_limit WHERE queue IN (NEW.queue, substr(NEW.queue, 1, instr(NEW.queue, ':tenant=') + 7)))
+      THEN 0
+      ELSE NEW.n
+    END,
     (SELECT max(0, min(NEW.n, NEW.capacity, jobs)) FROM __alkstore_allowance WHERE queue = NEW.queue),
     NEW.capacity, NEW.idle, (SELECT now FROM __alkstore_clock));
 END;

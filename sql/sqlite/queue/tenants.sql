@@ -23,8 +23,8 @@ WHERE instr(q.queue, ':tenant=') AND (SELECT has_backlog FROM __alkstore_backlog
 -- correspond to its candidates.
 CREATE VIEW IF NOT EXISTS __alkstore_backlog_of(queues, has_backlog) AS
 SELECT e.json,
-  NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.value)
-  AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = substr(e.value, 1, instr(e.value, ':tenant=') - 1))
+  NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = e.value)
+  AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(e.value, 1, instr(e.value, ':tenant=') - 1))
   AND (
     EXISTS (
       SELECT 1 FROM __alkstore_job_2 j
@@ -44,7 +44,7 @@ FROM json_each e;
 -- tenants.
 --
 -- The tenants' names sort from `<queue>:tenant=` to below `<queue>:tenant>`. Each recursive CTE seeks from one name in that range
--- to the next, so the cost does not depend on their backlogs. In a UTF-16 database, other names fall into the range too.
+-- to the next, so the cost does not depend on their backlogs.
 CREATE VIEW IF NOT EXISTS __alkstore_swept_with(queues, swept) AS
 SELECT e.json, (
   WITH RECURSIVE
@@ -55,8 +55,8 @@ SELECT e.json, (
     UNION ALL
     SELECT (
       SELECT min(t.queue) FROM __alkstore_job_2 t INDEXED BY __alkstore_job_2_expires
-      WHERE t.expires_at IS NOT NULL AND t.queue > p.queue AND t.queue < e.value || ':tenant>')
-    FROM expiring p WHERE p.queue IS NOT NULL),
+      WHERE t.expires_at IS NOT NULL AND t.queue > prev.queue AND t.queue < e.value || ':tenant>')
+    FROM expiring prev WHERE prev.queue IS NOT NULL),
   dead(queue) AS (
     SELECT (
       SELECT min(t.queue) FROM __alkstore_dead_job t INDEXED BY __alkstore_dead_job_prune
@@ -64,8 +64,8 @@ SELECT e.json, (
     UNION ALL
     SELECT (
       SELECT min(t.queue) FROM __alkstore_dead_job t INDEXED BY __alkstore_dead_job_prune
-      WHERE t.prune_at IS NOT NULL AND t.queue > p.queue AND t.queue < e.value || ':tenant>')
-    FROM dead p WHERE p.queue IS NOT NULL),
+      WHERE t.prune_at IS NOT NULL AND t.queue > prev.queue AND t.queue < e.value || ':tenant>')
+    FROM dead prev WHERE prev.queue IS NOT NULL),
   history(queue) AS (
     SELECT (
       SELECT min(t.queue) FROM __alkstore_attempt t INDEXED BY __alkstore_attempt_prune
@@ -73,10 +73,10 @@ SELECT e.json, (
     UNION ALL
     SELECT (
       SELECT min(t.queue) FROM __alkstore_attempt t INDEXED BY __alkstore_attempt_prune
-      WHERE t.queue > p.queue AND t.queue < e.value || ':tenant>')
-    FROM history p WHERE p.queue IS NOT NULL)
+      WHERE t.queue > prev.queue AND t.queue < e.value || ':tenant>')
+    FROM history prev WHERE prev.queue IS NOT NULL)
   SELECT json_group_array(queue) FROM (SELECT e.value AS queue UNION SELECT * FROM expiring UNION SELECT * FROM dead UNION SELECT * FROM history)
-  WHERE queue = e.value OR instr(queue, ':tenant=') = length(e.value) + 1)
+  WHERE queue = e.value OR queue IS NOT NULL AND NOT instr(e.value, ':tenant='))
 FROM json_each e;
 
 -- Deletes the inherited limits of the queue's tenants that a claim could create again without loss, because they hold no claim and

@@ -26,6 +26,7 @@ from tests.python.sql.postgres.test_upgrade import (
     assert_a_claim_of_0_10_0_is_recorded,
     assert_a_role_of_0_9_0_can_keep_calendars,
     assert_roles_of_0_8_1_gain_the_new_calls,
+    assert_roles_of_0_11_0_can_serve_tenants,
     rights,
 )
 
@@ -70,6 +71,8 @@ def test_a_router_has_the_same_calls_and_views_as_a_shard(pg_url: str, shards: l
         "unschedule('')",
         "set_limit('q', concurrency => 0)",
         "set_history('q', 0)",
+        "active_tenants(NULL)",
+        "active_tenants('q', n => 0)",
         "set_dead_notice(NULL, 'q')",
         "set_dead_notice('q', '')",
         "reschedule('q', 1, delay_s => -1)",
@@ -196,6 +199,9 @@ def test_each_role_can_use_only_what_it_was_granted(roles: Roles, kind: str) -> 
         "alkstore.set_dead_notice('q', 'q')": ("operator",),
         "alkstore.get_history('q', 1)": ("worker", "operator"),
         "alkstore.child_jobs": ("producer", "worker", "viewer", "operator"),
+        "alkstore.active_tenants('q')": ("worker", "operator"),
+        "alkstore.queue_totals": ("viewer", "operator"),
+        "alkstore.tenant_stats": ("viewer", "operator"),
         "alkstore.job_history": ("viewer", "operator"),
         "alkstore.queue_settings": ("worker", "viewer", "operator"),
         "alkstore_front.view_jobs()": (),
@@ -355,6 +361,86 @@ def test_a_notice_queue_must_be_on_the_shard_of_its_queue(pg_url: str, shards: l
     assert settings == [[], [("a", None, "d")]]
 
 
+def test_a_tenant_is_routed_with_its_base_queue(pg_url: str, shards: list[str]) -> None:
+    tenants = list("abcdefgh")
+    by_name = f"SELECT alkstore_front.shard('a:tenant=' || t) FROM unnest(ARRAY{tenants}) t"
+    assert set(rows(pg_url, by_name)) == {(0,), (1,)}
+    with alkstore.open(pg_url) as store:
+        queue = store.queue("a")
+        for tenant in tenants:
+            own = queue.tenant(tenant)
+            own.enqueue(1)
+            store.schedule(tenant, "@every 1h", own.name, 1)
+            assert own.set_dead_notice("d")
+            assert queue.set_dead_notice(own.name)
+            with pytest.raises(alkstore.InvalidOption, match="must be on the same shard"):
+                queue.set_dead_notice(f"b:tenant={tenant}")
+        assert queue.active_tenants() == tenants
+    counts = """
+        SELECT (SELECT count(*) FROM alkstore.jobs), (SELECT count(*) FROM alkstore.schedules)"""
+    assert [rows(shard, counts) for shard in shards] == [[(0, 0)], [(8, 8)]]
+    assert rows(pg_url, "SELECT queue, ready, tenants FROM alkstore.queue_totals") == [("a", 8, 8)]
+
+
+def test_streams_and_locks_are_routed_by_their_whole_name(pg_url: str, shards: list[str]) -> None:
+    name = name_apart_from_its_base(pg_url)
+    rows(pg_url, f"SELECT alkstore.publish('{name}', '1'), alkstore.acquire_lock('{name}', 'o', 9)")
+    stored = "SELECT stream FROM alkstore.streams UNION ALL SELECT name FROM alkstore.locks"
+    assert [rows(shard, stored) for shard in shards] == [[(name,), (name,)], []]
+
+
+def name_apart_from_its_base(router: str) -> str:
+    """Return a tenant's queue of "a", which is on shard 1, whose whole name selects shard 0."""
+    names = "SELECT 'a:tenant=' || i AS name FROM generate_series(1, 20) i"
+    return str(
+        rows(router, f"SELECT * FROM ({names}) n WHERE alkstore_front.shard(name) = 0")[0][0]
+    )
+
+
+def test_a_new_router_refuses_a_tenant_on_the_wrong_shard(
+    pg_url: str, shards: list[str], empty_pg_url: str
+) -> None:
+    name = name_apart_from_its_base(pg_url)
+    rows(shards[0], f"SELECT alkstore.enqueue('{name}', '1')")
+    with pytest.raises(RuntimeError, match=f"shard 0 holds '{name}', which would be routed to a"):
+        front.make(empty_pg_url, shards)
+
+
+def test_a_router_of_0_11_0_is_not_upgraded_while_a_tenant_is_on_the_wrong_shard(
+    databases: Databases, empty_pg_url: str
+) -> None:
+    names = [databases.create(), databases.create()]
+    shards = [databases.url(name) for name in names]
+    install_router("0.11.0", empty_pg_url, *shards)
+    queue = name_apart_from_its_base(empty_pg_url)
+    [(job_id,)] = rows(empty_pg_url, f"SELECT alkstore.enqueue('{queue}', '1')")
+    rows(empty_pg_url, f"SELECT alkstore.publish('{queue}', '1')")
+    for shard in shards:
+        alkstore.install(shard)
+    with pytest.raises(RuntimeError, match=f"shard 0 holds '{queue}', which is now a tenant's"):
+        front.make(empty_pg_url, shards)
+    assert rows(empty_pg_url, f"SELECT alkstore.cancel('{queue}', {job_id})") == [(True,)]
+    front.make(empty_pg_url, shards)
+    assert rows(empty_pg_url, FACE) == rows(shards[0], FACE)
+    for name in names:
+        databases.drop(name)
+
+
+def test_roles_on_a_router_of_0_11_0_can_serve_tenants(
+    databases: Databases, empty_pg_url: str
+) -> None:
+    name = databases.create()
+    shard = databases.url(name)
+    install_router("0.11.0", empty_pg_url, shard)
+
+    def upgrade() -> None:
+        alkstore.install(shard)
+        front.make(empty_pg_url, [shard])
+
+    assert_roles_of_0_11_0_can_serve_tenants(empty_pg_url, upgrade)
+    databases.drop(name)
+
+
 def test_a_batch_is_created_on_its_shard_and_runs_through_the_router(
     pg_url: str, shards: list[str]
 ) -> None:
@@ -442,11 +528,12 @@ def test_settle_batch_wakes_workers_unless_it_has_only_heartbeats(pg_url: str) -
             assert (call, listener.wakes()) == (call, wakes)
 
 
-def install_router(release: str, router: str, shard: str) -> None:
-    rows(shard, releases.installer(release, "postgres"))
-    front.configure_shards(router, [shard])
+def install_router(release: str, router: str, *shards: str) -> None:
+    for shard in shards:
+        rows(shard, releases.installer(release, "postgres"))
+    front.configure_shards(router, list(shards))
     generator = releases.unpacked(release) / "alkstore/sql/postgres/front.sql"
-    front.psql(router, front.psql(shard, generator.read_text()))
+    front.psql(router, front.psql(shards[0], generator.read_text()))
 
 
 def test_roles_on_a_router_of_0_8_1_gain_only_the_calls_that_replace_theirs(

@@ -106,6 +106,8 @@ def contents(connection: psycopg.Connection, schema: str) -> dict[str, list[str]
             "job_history",
             "child_jobs",
             "queue_settings",
+            "queue_totals",
+            "tenant_stats",
         )
     }
 

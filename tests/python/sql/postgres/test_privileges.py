@@ -50,7 +50,7 @@ def test_each_role_can_call_its_own_functions_and_no_other(roles: Roles) -> None
     adds = {"enqueue", "enqueue_batch", "outbox_enqueue", "publish", "publish_batch", "notify"}
     assert can["producer"] == adds | {"replace_job", "add_children", "payload_limit", "version"}
     assert can["worker"] >= {"claim", "ack", "sweep_expired", "acquire_lock", "version"}
-    assert can["worker"] >= {"claim_with_capacity", "settle_batch", "find_claims"}
+    assert can["worker"] >= {"claim_with_capacity", "settle_batch", "find_claims", "active_tenants"}
     assert can["worker"] & can["producer"] == {"version"}
     assert can["scheduler"] & (can["worker"] | can["producer"]) == {
         *("payload_limit", "version", "_now")
@@ -118,6 +118,9 @@ WORK = """
     SELECT alkstore.replace_job('keyed', 'u', '2', 1, 600);
     SELECT alkstore.add_children('batch', alkstore.enqueue('batch', '1'), 'batch', ARRAY[alkstore.enqueue('batch', '2')]);
     SELECT alkstore.cancel(queue, job_id) FROM alkstore.child_jobs; SELECT alkstore.claim('batch', 'w');
+    SELECT alkstore.set_limit('q:tenant=', 1), alkstore.enqueue('q:tenant=a', '1');
+    SELECT alkstore.claim(name, 'w') FROM alkstore.active_tenants('q') name;
+    SELECT * FROM alkstore.queue_totals; SELECT * FROM alkstore.tenant_stats;
     SELECT * FROM alkstore.sweep_expired('q');
     SELECT alkstore.acquire_lock('l', 'o', 60), alkstore.renew_lock('l', 'o', 60), alkstore.release_lock('l', 'o');
     SELECT alkstore.lead_schedules('o', 60), alkstore.resign_schedules('o');

@@ -208,6 +208,8 @@ ORDER_VIEWS = {
 }
 # Every role that can claim jobs or read queue_stats gets these.
 LIMIT_VIEWS = {"limits", "limit_usage", "queue_settings"}
+# Every role that can read queue_stats gets these.
+TENANT_VIEWS = {"queue_totals", "tenant_stats"}
 # Every role that can read the schedules view gets these.
 SCHEDULE_VIEWS = {"schedule_details", "planned_runs"}
 # What a role that was granted one object of 0.8.1 by hand gains in an upgrade.
@@ -217,6 +219,7 @@ GAINED_BY_HAND = {
         "find_claims",
         "queue_settings",
         "_postponed_parents",
+        "active_tenants",
     },
     "FUNCTION alkstore.outbox_claim": {
         "outbox_claim_with_capacity",
@@ -229,7 +232,7 @@ GAINED_BY_HAND = {
     "FUNCTION alkstore.enqueue": set(),
     "FUNCTION alkstore.schedule": {"set_schedule", "extend_calendar"},
     "FUNCTION alkstore.fire_schedules": set(),
-    "TABLE alkstore.queue_stats": {"_held_queues", "queue_settings"},
+    "TABLE alkstore.queue_stats": {"_held_queues", "queue_settings"} | TENANT_VIEWS,
 }
 CLAIM_CALLS = GAINED_BY_HAND["FUNCTION alkstore.claim"]
 
@@ -316,7 +319,7 @@ def test_a_backup_role_keeps_its_privileges(roles: Roles, old: Connection, versi
         ORDER_VIEWS | LIMIT_VIEWS | SCHEDULE_VIEWS | {"_held_queues", "job_history", "child_jobs"}
     )
     clock = {"_now"} if [int(part) for part in version.split(".")] < [0, 10] else set()
-    assert rights(old, backup) == before | tables | views | clock
+    assert rights(old, backup) == before | tables | views | TENANT_VIEWS | clock
 
 
 def test_a_backup_role_of_0_8_1_can_still_dump(empty_pg_url: str) -> None:
@@ -353,6 +356,7 @@ def assert_roles_of_0_8_1_gain_the_new_calls(url: str, upgrade: Callable[[], obj
     """Create roles in a database or router of 0.8.1, and check what `upgrade` grants them."""
     worker = CLAIM_CALLS | {"outbox_claim_with_capacity", "settle_batch", "get_history"}
     viewer = SCHEDULE_VIEWS | {"_held_queues", "_jobs_by_error", "job_history", "queue_settings"}
+    viewer |= TENANT_VIEWS
     producer = {"replace_job", "add_children", "child_jobs"}
     operator = producer | {"reschedule", "set_history", "set_dead_notice"}
     scheduler = SCHEDULE_VIEWS | {"set_schedule", "extend_calendar", "trigger_schedule"}
@@ -423,6 +427,32 @@ def assert_a_claim_of_0_10_0_is_recorded(url: str, upgrade: Callable[[], object]
 def test_a_claim_of_0_10_0_is_recorded(empty_pg_url: str) -> None:
     install_release("0.10.0", empty_pg_url)
     assert_a_claim_of_0_10_0_is_recorded(empty_pg_url, lambda: by_one_file(empty_pg_url))
+
+
+def assert_roles_of_0_11_0_can_serve_tenants(url: str, upgrade: Callable[[], object]) -> None:
+    """Limit a queue and claim from a tenant under 0.11.0, and limit the tenants after `upgrade`."""
+    with closing(Roles(url)) as roles:
+        worker, viewer = roles.create("worker"), roles.create("viewer")
+        roles.owner.execute("""
+            SELECT alkstore.set_limit('q', 5), alkstore.enqueue_batch('q:tenant=a', '[1, 2, 3]');
+            SELECT alkstore.claim('q:tenant=a', 'w')""")
+        upgrade()
+        roles.owner.execute("SELECT alkstore.set_limit('q:tenant=', 2)")
+        with psycopg.connect(worker, autocommit=True) as connection:
+            claim = "SELECT payload FROM alkstore.active_tenants('q') t, alkstore.claim(t, 'w', 9)"
+            assert connection.execute(claim).fetchall() == [(2,)]
+            limits = "SELECT queue, concurrency FROM alkstore.limits ORDER BY queue"
+            assert connection.execute(limits).fetchall() == [("q", 5), ("q:tenant=", 2)]
+        with psycopg.connect(viewer, autocommit=True) as connection:
+            stats = """
+                SELECT tenants, tenant, t.processing
+                FROM alkstore.queue_totals JOIN alkstore.tenant_stats t USING (queue)"""
+            assert connection.execute(stats).fetchall() == [(1, "a", 2)]
+
+
+def test_roles_of_0_11_0_can_serve_tenants(empty_pg_url: str) -> None:
+    install_release("0.11.0", empty_pg_url)
+    assert_roles_of_0_11_0_can_serve_tenants(empty_pg_url, lambda: by_one_file(empty_pg_url))
 
 
 def test_jobs_and_roles_of_0_10_0_can_form_a_batch(empty_pg_url: str) -> None:

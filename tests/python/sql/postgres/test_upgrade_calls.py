@@ -231,6 +231,28 @@ def test_claims_of_0_8_1_resume_on_their_slow_paths(empty_pg_url: str, used: boo
         assert connection.execute("SELECT * FROM alkstore.claim('rate', 'w')").fetchall() == []
 
 
+@pytest.mark.parametrize("used", [False, True], ids=["new session", "used session"])
+@pytest.mark.parametrize("version", ["0.8.1", "0.11.0"])
+def test_calls_on_limited_queues_resume(empty_pg_url: str, version: str, used: bool) -> None:
+    """The upgrade to 0.12.0 adds a column to the row type that these calls have declared."""
+    install_release(version, empty_pg_url)
+    setup = """
+        SELECT alkstore.set_limit(q, 2), alkstore.enqueue_batch(q, '[1]'),
+          alkstore.enqueue(q, '2'), alkstore.enqueue(q, '3')
+        FROM unnest('{slots, q:tenant=a, look, changed}'::text[]) q;
+        SELECT alkstore.enqueue('sweep', '1', expires_s => 30); SELECT alkstore.claim('look', 'w', 2);
+        CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz LANGUAGE sql VOLATILE
+        RETURN date_trunc('second', clock_timestamp())"""
+    expected: dict[str, list[object]] = {
+        "SELECT count(*) FROM alkstore.claim('slots', 'w', 3)": [2],
+        "SELECT count(*) FROM alkstore.claim('q:tenant=a', 'w', 3)": [2],
+        "SELECT alkstore.next_due('look') > now()": [True],
+        "SELECT alkstore.set_limit('changed', 3)": [True],
+        "SELECT expired FROM alkstore.sweep_expired('sweep', 10)": [1],
+    }
+    assert results_after_upgrade(empty_pg_url, expected, setup, used=used) == expected
+
+
 def test_a_claim_of_0_8_1_starts_over_if_its_job_expires_in_the_upgrade(empty_pg_url: str) -> None:
     install_release("0.8.1", empty_pg_url)
     setup = "SELECT alkstore.enqueue('q', '1', expires_s => 30), alkstore.enqueue('q', '2')"
@@ -238,8 +260,11 @@ def test_a_claim_of_0_8_1_starts_over_if_its_job_expires_in_the_upgrade(empty_pg
     assert results_after_upgrade(empty_pg_url, [claim], setup, used=False) == {claim: [2]}
 
 
-def test_a_claim_of_0_8_1_resumes_from_its_mark(empty_pg_url: str) -> None:
-    """After a long scan, a session's next claims in that second start from a mark."""
+def test_a_claim_of_0_8_1_with_a_mark_resumes(empty_pg_url: str) -> None:
+    """After a long scan, a session's next claims in that second start from a mark.
+
+    The claim waits for the table of limits, and then scans from the beginning.
+    """
     install_release("0.8.1", empty_pg_url)
     with (
         ThreadPoolExecutor(1) as pool,
@@ -255,7 +280,7 @@ def test_a_claim_of_0_8_1_resumes_from_its_mark(empty_pg_url: str) -> None:
         blocked = pool.submit(worker.execute, "SELECT payload FROM alkstore.claim('q', 'w', 3)")
         until(lambda: upgrade.execute(f"SELECT count(*) {WAITING}").fetchall() == [(1,)])
         upgrade.commit()
-        assert blocked.result().fetchall() == [(2,)]
+        assert blocked.result().fetchall() == [(1,), (2,)]
 
 
 @pytest.mark.parametrize("used", [False, True], ids=["new session", "used session"])

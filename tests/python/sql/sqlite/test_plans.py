@@ -128,19 +128,19 @@ def test_every_call_costs_the_same_with_a_hundred_and_with_a_million_jobs(
 def test_each_call_stays_within_its_step_budget(hundred: dict[str, int]) -> None:
     # The bounds are tight enough to detect a second read of a row, which takes about 10 steps.
     bounds = {
-        "claim": 450,
-        "claim of nine": 1830,
+        "claim": 460,
+        "claim of nine": 1840,
         "heartbeat": 220,
-        "ack": 130,
+        "ack": 135,
         "ack_batch": 135,
         "retry": 315,
         "release": 215,
         "fail": 295,
-        "refused ack": 65,
+        "refused ack": 70,
         "cancel": 150,
         "get_job": 70,
         "next_due": 400,
-        "sweep": 360,
+        "sweep": 780,  # half of it looks for tenants
         "enqueue": 465,
     }
     assert bounds.keys() == hundred.keys()
@@ -293,6 +293,8 @@ DUPLICATE = f"EXISTS {BY_ID}"  # an enqueue, including that of a notice, checks 
 DUE = "INDEX __alkstore_job_2_due (queue=? AND due_at<?)"
 EXPIRES = "USING COVERING INDEX __alkstore_job_2_expires (queue=? AND ready=? AND expires_at{})"
 PRUNE = "INDEX __alkstore_dead_job_prune (queue=? AND prune_at<?)"
+# Storing a tenant's inherited limits looks for its claims. Deleting them shares that statement.
+HELD = "USING INDEX __alkstore_job_2_due (queue=?)"
 
 PLANS = {
     "claim": {
@@ -305,9 +307,11 @@ PLANS = {
         ),
         "USING INDEX __alkstore_job_2_ready (queue=?)",
         "USING INDEX __alkstore_job_2_alone (queue=?)",
+        HELD,
+        "USING INDEX __alkstore_job_2_expires (queue=? AND ready=? AND expires_at>?)",
         DUPLICATE,
     },
-    "sweep_expired": {BY_ID, DUPLICATE, EXPIRES.format("<?"), f"USING COVERING {PRUNE}"},
+    "sweep_expired": {BY_ID, DUPLICATE, EXPIRES.format("<?"), f"USING COVERING {PRUNE}", HELD},
     "enqueue": {BY_ID, DUPLICATE},
     "ack": {BY_ID},
     "ack_batch": {BY_ID},

@@ -1,6 +1,6 @@
 -- The limits that tenants inherit from their prefix
 BEGIN;
-SELECT plan(13);
+SELECT plan(14);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -135,6 +135,19 @@ SELECT pg_temp.advance(10);
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q:tenant=a', 'w', 1) $$, '1');
 SELECT pg_temp.expect($$ SELECT queue, slots_in_use, held_by FROM alkstore.limit_usage WHERE queue <> 'q:tenant=' ORDER BY queue $$, 'q:tenant=a|1|NULL');
 SELECT pg_temp.verdict('[tenant-limit] a claim that could find no job copies nothing');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_dead_notice('q', notice_queue => 'q:tenant=a');
+SELECT alkstore.enqueue('q:tenant=a', '1', max_attempts => 1, expires_s => 5) FROM generate_series(1, 2);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q:tenant=a', 'w', 1) $$, '1');
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q:tenant=a', 'w', 1) $$, '1');
+SELECT alkstore.set_limit('q:tenant=', concurrency => 1);
+SELECT pg_temp.advance(301);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q:tenant=a', 'w', 9) $$, '0');
+SELECT pg_temp.expect($$ SELECT count(job_id) FROM alkstore.claim_with_capacity('q:tenant=a', 'w', 9, 9) $$, '0');
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.sweep_expired('q', NULL) $$, '2|0');
+SELECT pg_temp.expect($$ SELECT count(*) FILTER (WHERE limited) FROM alkstore.claim('q:tenant=a', 'w', 9) $$, '1');
+SELECT pg_temp.verdict('[tenant-limit] a claim without a backlog cannot bypass the limits with a notice');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.set_limit('q:tenant=', concurrency => 1);

@@ -195,6 +195,26 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q:tenant=a', 'w', 1) RE
 SELECT queue, slots_in_use, held_by FROM alkstore_limit_usage WHERE queue <> 'q:tenant=' ORDER BY queue;
 --> q:tenant=a|1|NULL
 
+-- [tenant-limit] a claim without a backlog cannot bypass the limits with a notice
+INSERT INTO alkstore_set_dead_notice(queue, notice_queue) VALUES ('q', 'q:tenant=a');
+INSERT INTO alkstore_enqueue(queue, payload, max_attempts, expires_s) VALUES ('q:tenant=a', '1', 1, 5), ('q:tenant=a', '1', 1, 5);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q:tenant=a', 'w', 1) RETURNING (SELECT count(*) FROM alkstore_claimed);
+--> 1
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q:tenant=a', 'w', 1) RETURNING (SELECT count(*) FROM alkstore_claimed);
+--> 1
+INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q:tenant=', 1);
+UPDATE test_clock SET now = now + 301;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q:tenant=a', 'w', 9) RETURNING (SELECT count(*) FROM alkstore_claimed);
+--> 0
+INSERT INTO alkstore_claim_with_capacity(queue, worker_id, n, capacity) VALUES ('q:tenant=a', 'w', 9, 9)
+RETURNING (SELECT count(*) FROM alkstore_claimed);
+--> 0
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('q', NULL) RETURNING (SELECT expired || '|' || pruned FROM alkstore_swept);
+--> 2|0
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q:tenant=a', 'w', 9)
+RETURNING (SELECT count(*) FILTER (WHERE limited) FROM alkstore_claimed);
+--> 1
+
 -- [tenant-limit] a sweep keeps the copies that hold a claim
 INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q:tenant=', 1);
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q:tenant=a', '1'), ('q:tenant=a', '1');
