@@ -16,7 +16,8 @@ def costs(session: Session) -> dict[str, int]:
         assert session.run(ACTIVE) == [("q:tenant=a",)]
         pages = [session.pages(call) for call in (ACTIVE, CLAIM, CLAIM)]
         acks = """
-            SELECT alkstore.ack(queue, unnest(held), 1) FROM alkstore._queue_limit WHERE inherited"""
+            SELECT alkstore.ack(queue, unnest(held), 1)
+            FROM alkstore._queue_limit WHERE inherited"""
         assert session.run(acks) == [(True,), (True,)]
         rounds.append([*pages, session.pages(SWEEP)])
     names = ("active_tenants", "first claim", "second claim", "sweep")

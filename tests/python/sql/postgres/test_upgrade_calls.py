@@ -240,7 +240,8 @@ def test_calls_on_limited_queues_resume(empty_pg_url: str, version: str, used: b
         SELECT alkstore.set_limit(q, 2), alkstore.enqueue_batch(q, '[1]'),
           alkstore.enqueue(q, '2'), alkstore.enqueue(q, '3')
         FROM unnest('{slots, q:tenant=a, look, changed}'::text[]) q;
-        SELECT alkstore.enqueue('sweep', '1', expires_s => 30); SELECT alkstore.claim('look', 'w', 2);
+        SELECT alkstore.enqueue('sweep', '1', expires_s => 30);
+        SELECT alkstore.claim('look', 'w', 2);
         CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz LANGUAGE sql VOLATILE
         RETURN date_trunc('second', clock_timestamp())"""
     expected: dict[str, list[object]] = {
