@@ -42,6 +42,12 @@ OTHER_IDS = {
 }
 # Tests that exist on only one engine, grouped by reason.
 POSTGRES_ONLY_TITLES = {
+    "on SQLite, active_tenants is a view and has no arguments": {
+        "[active-tenants] a reserved name is rejected",
+        "[active-tenants] n is at least 1",
+        "[active-tenants] the queue is required",
+    },
+    "SQLite needs no lock for each tenant": {"[tenant-limit] one sweep deletes at most 500 copies"},
     "SQLite's call takes rows, not arrays": {
         "[ack-batch] PostgreSQL: NULL for the ids and arrays of two lengths are AK003",
         "[ack-batch] PostgreSQL: ids may be of any size, in an array of any shape",
