@@ -12,6 +12,7 @@ The model:
     job             one job and its derived properties
     history         records of attempts, and notices of dead jobs
     limits          the concurrency and rate limits of one queue
+    tenants         the names of tenants' queues
     requests        the numbered claims of one instance, for find_claims
     schedules       schedules, with their part of the SQL drivers
     streams         streams, with their part of the SQL drivers
@@ -30,11 +31,12 @@ The state machine:
     admin_steps     cancel, sweep, revive, discard, pause and resume
     child_steps     add_children, and the ends of parents and children
     limit_steps     set_limit
+    tenant_steps    the limits of a prefix, and claims for tenants
     history_steps   set_history, set_dead_notice, get_history and sweeps in batches
     pending_steps   reschedule and replace_job
     schedule_steps  define, extend, fire and trigger schedules
     stream_steps    publish, subscribe, read and trim
-    comparison      the comparison of jobs, limits, history and children after every step
+    comparison      the comparison of jobs, limits, history, children and tenants after every step
 
 Related tools:
 

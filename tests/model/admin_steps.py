@@ -5,7 +5,7 @@ from __future__ import annotations
 from random import Random
 
 from tests.model.drivers import dispatch
-from tests.model.machine_base import QUEUES, MachineBase
+from tests.model.machine_base import MachineBase
 
 
 class AdminSteps(MachineBase):
@@ -13,7 +13,7 @@ class AdminSteps(MachineBase):
         self.cancel_job(self.choose_queue(rng), rng.randint(0, len(self.ids) + 1))
 
     def sweep_expired(self, rng: Random, queue: str | None = None) -> None:
-        queue = queue or self.choose_queue(rng)
+        queue = self.choose_swept(rng, queue)
         self.log_step(f"sweep {queue}")
         expected = self.model.sweep_expired(queue)
         self.assert_agree(expected, lambda driver: dispatch(driver, queue, "sweep_expired"))
@@ -43,7 +43,7 @@ class AdminSteps(MachineBase):
         """Favor resuming, because a paused queue exercises little else."""
         paused = sorted(self.model.paused)
         call = "resume" if paused and rng.random() < 0.8 else rng.choice(("pause", "resume"))
-        queue = rng.choice(paused if call == "resume" and paused else QUEUES)
+        queue = rng.choice(paused if call == "resume" and paused else self.queues)
         self.log_step(f"{call} {queue}")
         expected = getattr(self.model, call)(queue)
         self.assert_agree(expected, lambda driver: driver.set_paused(call, queue))

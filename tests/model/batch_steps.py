@@ -37,6 +37,7 @@ class BatchSteps(ClaimSteps):
             request = max(1, requests.highest + rng.choice((1, 1, 1, 1, 1, 2, 2**32, 0, -1)))
         arguments = (rng.choice(("w1", "w2")), n, capacity, idle, instance, request)
         self.avoid_own_notices(queue)
+        self.avoid_seeming_backlog(queue)
         self.log_step(f"claim_with_capacity {arguments} of {queue}")
         results = []
         for driver in self.drivers:

@@ -19,7 +19,8 @@ from tests.model.drivers import (
     Snapshot,
     Sqlite,
 )
-from tests.model.machine_base import QUEUES
+from tests.model.machine_base import PREFIXES, QUEUES, TENANT_QUEUES
+from tests.model.tenants import MARK, base_queue, is_tenant
 
 QUEUE_OPTIONS = ("visibility_timeout_s", "backoff_base_s", "dead_letter_retention_s")
 
@@ -41,7 +42,9 @@ class BindingDriver(Driver):
     def _jobs(self, name: str, **queue_options: int | None) -> Any:
         if self.kind == "outbox":
             return self._store.outbox(name)
-        return self._store.queue(name, max_attempts=None, **queue_options)
+        base, _, tenant = name.partition(MARK)
+        queue = self._store.queue(base if tenant else name, max_attempts=None, **queue_options)
+        return queue.tenant(tenant) if tenant else queue
 
     def close(self) -> None:
         self._store.close()
@@ -134,11 +137,21 @@ class BindingDriver(Driver):
 
     def set_limit(self, queue: str, *settings: int | None) -> bool:
         named = dict(zip(("concurrency", "rate", "per_s"), settings, strict=True))
+        if queue in PREFIXES:
+            queue, named = base_queue(queue), named | {"per_tenant": True}
         return bool(self._by_stored_name(queue).set_limit(**named, tx=self._tx))
 
     def limits(self) -> list[Row]:
-        found = {q: self._by_stored_name(q).get_limit(tx=self._tx) for q in sorted(QUEUES)}
-        return [(queue, *limit) for queue, limit in found.items() if limit is not None]
+        found = {q: self._by_stored_name(q).get_limit(tx=self._tx) for q in QUEUES + TENANT_QUEUES}
+        for q in PREFIXES:
+            found[q] = self._store.queue(base_queue(q)).get_limit(per_tenant=True, tx=self._tx)
+        return sorted((queue, *limit) for queue, limit in found.items() if limit is not None)
+
+    def active_tenants(self, queue: str, after: str | None, n: int | None) -> list[str]:
+        if after or n or is_tenant(queue):  # The binding has no pages, and rejects a tenant.
+            return self._raw.active_tenants(queue, after, n)
+        tenants = self._store.queue(queue).active_tenants(tx=self._tx)
+        return [queue + MARK + tenant for tenant in tenants]
 
     def reschedule(
         self, queue: str, id: int, delay_s: int | None, run_at: int | None, priority: int | None

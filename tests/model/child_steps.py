@@ -13,7 +13,7 @@ class ChildSteps(ClaimSteps):
         """Enqueue a job that can be given children."""
         if self.is_full():
             return
-        queue, text = rng.choice("aaB"), f'{{"n": {len(self.ids)}}}'
+        queue, text = self.choose_queue(rng, "aaB"), f'{{"n": {len(self.ids)}}}'
         options = {
             "run_at": None,
             "priority": rng.choice((None, None, 2)),

@@ -16,6 +16,7 @@ class ClaimSteps(MachineBase):
         worker = rng.choice(("w1", "w2"))
         n = rng.choice((None, 1, 1, 2, 2, 3, 9, 2**63 - 1, 0, -1))
         self.avoid_own_notices(queue)
+        self.avoid_seeming_backlog(queue)
         self.log_step(f"claim {n} of {queue} by {worker}")
         results = [
             self.in_model_ids(driver, dispatch(driver, queue, "claim", worker, n))
@@ -33,10 +34,21 @@ class ClaimSteps(MachineBase):
 
     def avoid_own_notices(self, queue: str) -> None:
         """Keep a claim from adding a notice to its own queue, which it may or may not return."""
-        if self.model.notice_queues.get(queue) == queue and any(
+        if self.model.notice_queue(queue) == queue and any(
             job.exhausted(self.model.now) for job in self.model.queued(queue)
         ):
             self.set_notice_queue(queue, "B" if queue == "a" else "a")
+
+    def avoid_seeming_backlog(self, queue: str) -> None:
+        """Cancel the blocked jobs of a tenant that would inherit limits if it had a backlog.
+
+        Only on PostgreSQL may they count as one, so the engines would inherit at different times.
+        """
+        while self.model.must_inherit(queue) and not self.model.has_backlog(queue):
+            blocked = [job.id for job in self.model.queued(queue) if job.blocked]
+            if not blocked or self.model.is_paused(queue):
+                break
+            self.cancel_job(queue, blocked[0])
 
     def claim_row(self, job: Job) -> tuple[Any, ...]:
         return (

@@ -7,7 +7,7 @@ from typing import Any
 
 from tests.model.drivers import JOB_COLUMNS, STATS, Row, dispatch
 from tests.model.job import Job
-from tests.model.machine_base import QUEUES, MachineBase
+from tests.model.machine_base import MachineBase
 
 CONDITION = JOB_COLUMNS.index("condition")
 
@@ -19,19 +19,19 @@ class Comparison(MachineBase):
         # Also fetch one job by ID. It may not exist, or may belong to another queue.
         id, queue = rng.randint(0, len(self.ids) + 1), self.choose_queue(rng)
         requested = [row for row in rows if row[:2] == (id, queue)]
-        stats = {q: self.model.queue_stats(q) for q in QUEUES}
-        due = {q: self.model.next_due(q) for q in QUEUES}
+        stats = {q: self.model.queue_stats(q) for q in self.queues}
+        due = {q: self.model.next_due(q) for q in self.queues}
 
         def observe(driver: Any) -> Any:
             jobs, requested, counts, timestamps = dispatch(
-                driver, queue, "snapshot", self.engine_id(driver, id), QUEUES
+                driver, queue, "snapshot", self.engine_id(driver, id), self.queues
             )
-            seen = {q: dict.fromkeys(STATS, 0) for q in QUEUES}
+            seen = {q: dict.fromkeys(STATS, 0) for q in self.queues}
             seen |= {q: dict(zip(STATS, row, strict=True)) for q, *row in counts}
             # For a job that is already due, an engine may report now or any earlier time.
             seen_due = {
                 q: None if timestamp is None else max(timestamp, self.model.now)
-                for q, timestamp in zip(QUEUES, timestamps, strict=True)
+                for q, timestamp in zip(self.queues, timestamps, strict=True)
             }
             jobs, requested = self.in_model_ids(driver, jobs), self.in_model_ids(driver, requested)
             for row in filter(self.is_unmarked_blocked, jobs if driver.blocks_lazily else ()):
@@ -54,8 +54,8 @@ class Comparison(MachineBase):
     def compare_limits(self) -> None:
         if not self.uses_limits:
             return
-        queues = sorted(self.model.limits)
-        settings = [(queue, *self.model.limits[queue].settings) for queue in queues]
+        queues = sorted(filter(self.model.current_limit, self.model.limits))
+        settings = sorted((queue, *limit) for queue, limit in self.model.own_limits().items())
         self.assert_agree(settings, lambda driver: driver.limits())
         for driver in self.drivers:
             jobs = self.in_model_ids(driver, driver.jobs()) if driver.blocks_lazily else []
@@ -87,6 +87,28 @@ class Comparison(MachineBase):
 
         if self.uses_children:
             self.assert_agree(self.model.child_jobs(), observe)
+
+    def compare_tenants(self, rng: Random) -> None:
+        if not self.uses_tenants:
+            return
+        queue = self.queue_or_base(rng, self.choose_queue(rng, "aB"))
+        after, n = rng.choice((None, None, "", *self.queues)), rng.choice((None, 1, 2))
+        for driver in self.drivers:
+            jobs = self.in_model_ids(driver, driver.jobs()) if driver.blocks_lazily else []
+            unmarked = {row[0]: row[1] for row in jobs if self.is_unmarked_blocked(row)}
+            listed = driver.active_tenants(queue, None, None)
+            active = set(self.model.active_tenants(queue))
+            if driver.blocks_lazily:
+                seem_active = {*unmarked.values(), *self.queues_of_waiting_parents()}
+                active |= {q for q in listed if q in seem_active and not self.model.is_paused(q)}
+            page = sorted(q for q in active if q > (after or ""))[:n]
+            stats = self.model.queue_totals(unmarked), self.model.tenant_stats(unmarked)
+            expected = (sorted(active), page, *stats)
+            actual = (listed, driver.active_tenants(queue, after, n), *driver.tenant_views())
+            assert actual == expected, (
+                f"{type(driver).__name__}: {actual}, but the model has {expected} "
+                f"({n} tenants of {queue} after {after})"
+            )
 
     def queues_of_waiting_parents(self) -> set[str]:
         """On PostgreSQL these may seem due, until a claim finds that the parent must still wait."""

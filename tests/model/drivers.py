@@ -30,6 +30,8 @@ JOB_COLUMNS = [
 HISTORY_COLUMNS = list(Record._fields)
 OUTBOX = "__alkstore_outbox_"  # Prefix of the reserved queue that stores an outbox's messages.
 STATS = (*CONDITIONS, "paused")
+TOTALS_COLUMNS = ["queue", *CONDITIONS, "oldest_ready_at", "paused", "tenants"]
+TENANT_COLUMNS = ["queue", "tenant", "tenant_queue", *CONDITIONS, "oldest_ready_at", "paused"]
 
 Row = tuple[Any, ...]
 # A job ID, an attempt, and the outcome, error and delay_s to settle that claim with.
@@ -202,6 +204,15 @@ class Postgres(Driver, streams.Postgres):
     def limit_usage(self) -> list[Row]:
         return sorted(self.run("SELECT * FROM alkstore.limit_usage"))
 
+    def active_tenants(self, queue: str, after: str | None, n: int | None) -> list[str]:
+        sql = "SELECT * FROM alkstore.active_tenants(%s, %s, %s::bigint)"
+        return [name for (name,) in self.run(sql, queue, after, n)]
+
+    def tenant_views(self) -> tuple[list[Row], list[Row]]:
+        totals = self.run(f"SELECT {_as_numbers(TOTALS_COLUMNS)} FROM alkstore.queue_totals")
+        tenants = self.run(f"SELECT {_as_numbers(TENANT_COLUMNS)} FROM alkstore.tenant_stats")
+        return sorted(totals), sorted(tenants)
+
     def sweep_batch(self, queue: str, n: int) -> Row:
         sql = f"SELECT expired, pruned FROM {self._function('sweep_expired')}(%s, %s::bigint)"
         return self.run(sql, queue, n)[0]
@@ -295,7 +306,7 @@ class Sqlite(Driver, streams.Sqlite):
     def reset(self) -> None:
         jobs = ("job_2", "dead_job", "payload", "schedule_2", "paused_queue", "queue_limit", "key")
         others = ("schedule_detail", "planned_run", "receipt", "queue_setting", "attempt")
-        for table in (*jobs, *others, "child", "event", "consumer"):
+        for table in (*jobs, *others, "inherited_limit", "child", "event", "consumer"):
             self.run(f"DELETE FROM __alkstore_{table}")
 
     def set_now(self, now: int) -> None:
@@ -402,6 +413,17 @@ class Sqlite(Driver, streams.Sqlite):
 
     def limit_usage(self) -> list[Row]:
         return sorted(self.run("SELECT * FROM alkstore_limit_usage"))
+
+    def active_tenants(self, queue: str, after: str | None, n: int | None) -> list[str]:
+        sql = """
+            SELECT tenant_queue FROM alkstore_active_tenants
+            WHERE queue = ? AND tenant_queue > ? ORDER BY tenant_queue LIMIT ?"""
+        return [name for (name,) in self.run(sql, queue, after or "", n or -1)]
+
+    def tenant_views(self) -> tuple[list[Row], list[Row]]:
+        totals = self.run(f"SELECT {', '.join(TOTALS_COLUMNS)} FROM alkstore_queue_totals")
+        tenants = self.run(f"SELECT {', '.join(TENANT_COLUMNS)} FROM alkstore_tenant_stats")
+        return sorted(totals), sorted(tenants)
 
     def sweep_batch(self, queue: str, n: int) -> Row:
         sql = (

@@ -100,8 +100,8 @@ POSTGRES = {
         "IF wanted <= 0 OR NOT EXISTS (SELECT FROM alkstore._paused_queue",
     ),
     "a paused queue is due": (
-        "WHERE p.queue = next_due.queue) THEN",
-        "WHERE p.queue = next_due.queue AND false) THEN",
+        "WHERE p.queue IN (next_due.queue,",
+        "WHERE false AND p.queue IN (next_due.queue,",
     ),
     "an expired job deduplicates enqueues": (
         "PERFORM alkstore._bury(ARRAY[twin], 'expired', judged_at);",
@@ -214,8 +214,8 @@ SQLITE = {
         "AND (NEW.outbox IS NOT NULL OR queue = NEW.queue));",
     ),
     "sweep of messages reaches into the queue of that name": (
-        "SELECT coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue), coalesce(CAST(NEW.n",
-        "SELECT coalesce(NEW.outbox, NEW.queue), coalesce(CAST(NEW.n",
+        "swept_with WHERE queues = json_array(coalesce('__alkstore_outbox_' || NEW.outbox,",
+        "swept_with WHERE queues = json_array(coalesce(NEW.outbox,",
     ),
     "queue calls accept reserved names": (
         "WHERE substr(NEW.name, 1, 11) = '__alkstore_';",
@@ -250,8 +250,8 @@ SQLITE = {
         "WHEN NEW.n > 0 AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE 0 AND queue",
     ),
     "a paused queue is due": (
-        "AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.queue);",
-        "AND e.queue NOT IN __alkstore_paused_queue"
+        "WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = q.queue);",
+        "WHERE q.queue NOT IN __alkstore_paused_queue"
         " UNION ALL SELECT queue, 0 FROM __alkstore_paused_queue;",
     ),
     "an expired job deduplicates enqueues": (
@@ -458,5 +458,33 @@ CHILDREN = {
     "a job can be its own child": (
         ("ids[1] <= job_id", "ids[1] < job_id"),
         ("p.id >= NEW.child_id", "p.id > NEW.child_id"),
+    ),
+}
+
+# Bugs that only the steps in TENANT_WEIGHTS expose, in the same form.
+TENANTS = {
+    "a tenant of a paused queue can be claimed from": (
+        ("IN (_claim.queue, alkstore._base_queue(_claim.queue))", "IN (_claim.queue)"),
+        ("ON __alkstore_admit\nWHEN NOT EXISTS", "ON __alkstore_admit\nWHEN 1 OR NOT EXISTS"),
+    ),
+    "a tenant does not inherit history": (
+        ("s.queue = alkstore._base_queue(_history_s.queue)", "false"),
+        ("AND o.history_s IS NOT NULL),", "AND o.history_s IS NOT NULL), '',"),
+    ),
+    "a tenant does not inherit notices": (
+        ("s.queue = alkstore._base_queue(queue_name)", "false"),
+        ("AND o.notice_queue IS NOT NULL),", "AND o.notice_queue IS NOT NULL), '',"),
+    ),
+    "an outdated inherited limit counts as current": (
+        ("WHERE NOT l.inherited OR (", "WHERE true OR ("),
+        ("AND (p.concurrency, p.rate, p.per_s) IS (l.concurrency, l.rate, l.per_s)", ""),
+    ),
+    "a sweep leaves out the dead jobs of tenants": (
+        ("UNION ALL TABLE dead UNION", "UNION"),
+        ("UNION SELECT * FROM dead UNION", "UNION"),
+    ),
+    "a sweep deletes an inherited rate that delays a job": (
+        ("(l.rate IS NULL OR l.next_tick <=", "(true OR l.next_tick <="),
+        ("(l.rate IS NULL OR l.next_tick <=", "(1 OR l.next_tick <="),
     ),
 }

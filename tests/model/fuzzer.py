@@ -20,6 +20,7 @@ from tests.model.drivers import JOB_COLUMNS, Postgres, Sqlite
 from tests.model.history import Record
 from tests.model.schedules import COLUMNS as SCHEDULE_COLUMNS
 from tests.model.schedules import NEVER
+from tests.model.tenants import is_tenant, prefix
 
 NOW = 1_000_000_000
 
@@ -27,7 +28,11 @@ NOW = 1_000_000_000
 
 # Valid values by argument name. "{n}" stands for the timestamp of n Unix seconds.
 VALID_VALUES: dict[str, tuple[str, ...]] = {
-    "queue": ("'q'", "'q'", "'q'", "'other'", "'Grüße 日本 😀'"),
+    "queue": (
+        *("'q'",) * 6, "'other'", "'other'", "'Grüße 日本 😀'", "'q:tenant='", "'q:tenant=t'",
+        "'q:tenant=t'", "'q:tenant=t:tenant=é'",
+    ),
+    "after": ("NULL", "'q:tenant='", "'q:tenant=t'"),
     "outbox": ("'o'", "NULL"),
     "notice_queue": ("'q'", "'notices'", "NULL"),
     "child_queue": ("'q'", "'q'", "'other'"),
@@ -43,7 +48,7 @@ VALID_VALUES: dict[str, tuple[str, ...]] = {
     "payloads": ("'[]'", "'[1, {\"a\": 2}]'"),
     "job_payload": ("'{\"a\": 1}'", "'null'", "NULL"),
     "catch_up": ("'all'", "'latest'", "'merge'"),
-    "job_id": ("1", "2", "2", "2", "3", "4", "5", "6", "7", "8", "9", "10", "10", "11"),
+    "job_id": ("1", "2", "2", "2", "3", "4", "5", "6", "7", "8", "9", "10", "10", "11", "13"),
     "attempt": ("1", "1", "2"),
     "error": ("NULL", "''", "'boom'"),
     "n": ("1", "3", "0", "-1", "9223372036854775807"),
@@ -72,7 +77,7 @@ VALID_VALUES: dict[str, tuple[str, ...]] = {
         ("expires_s", "max_attempts", "visibility_timeout_s", "extend_s", "ttl_s", "per_s"),
         ("1", "2147483647"),
     ),
-}
+}  # fmt: skip
 # The arguments that make a calendar, which are valid only together. "{m,n}" stands for an array of
 # timestamps.
 CALENDAR_VALUES = {
@@ -98,6 +103,7 @@ TEXTS = (
     "'* * * * *'", "'q''; DROP TABLE x; --'", "'a\tb\nc'", "'%s %'", "'\u202e'", "'2001-01-01'",
     "'[]'", "'[null, 1]'", "'[1.5, 1e99]'", "'[[1], {}]'", "'[253370764800, 1]'", "'{NULL,NULL}'",
     "'{infinity,epoch}'", "'{9999-01-01,epoch}'", "'{{2030-01-01},{2031-01-01}}'",
+    "':tenant='", "':tenant=t'", "'q:tenant>'", "'q:TENANT=t'", "'__alkstore_outbox_o:tenant='",
 )  # fmt: skip
 POSTGRES_VALUES = (
     "NULL", "NULL::integer", "NULL::text", "NULL::jsonb", "NULL::bytea", "true", "1::smallint",
@@ -191,6 +197,7 @@ CALLS: dict[str, dict[str, tuple[str, ...]]] = {
         "get_job": ("queue", "job_id"),
         "get_history": ("queue", "job_id"),
         "next_due": ("queue",),
+        "active_tenants": ("queue", "after", "n"),
         "wake_channel": ("queue",),
         "mute": ("queue",),
         "outbox_enqueue": ("outbox", "payload", *OUTBOX_OPTIONS),
@@ -380,7 +387,9 @@ class PostgresFuzzer(Fuzzer):
         return {text for (text,) in self.driver.run(" UNION ALL ".join(rows))}
 
 
-READ_ONLY_CALLS = r"^SELECT \* FROM alkstore\.((outbox_)?get_\w+|next_due|wake_channel|mute)\("
+READ_ONLY_CALLS = (
+    r"^SELECT \* FROM alkstore\.((outbox_)?get_\w+|next_due|active_tenants|wake_channel|mute)\("
+)
 
 
 class SqliteFuzzer(Fuzzer):
@@ -430,6 +439,7 @@ class SqliteFuzzer(Fuzzer):
             "child",
             "paused_queue",
             "queue_limit",
+            "inherited_limit",
             "queue_setting",
             "attempt",
             "receipt",
@@ -458,7 +468,11 @@ def invariant_violations(driver: Postgres | Sqlite) -> Iterator[str]:
         first = min((run[1] for run in runs if run[0] == schedule["name"]), default=NEVER)
         if not schedule["spec"].startswith("@every") and schedule["next_run_at"] != first:
             yield f"calendar {schedule['name']!r:.300} is not due at its first run"
-    for queue, *settings in driver.limits():
+    limits = {queue: settings for queue, *settings in driver.limits()}
+    for queue, *_ in driver.limit_usage():
+        if queue not in limits and not (is_tenant(queue) and prefix(queue) in limits):
+            yield f"queue {queue!r:.300} has a limit that is neither its own nor its prefix's"
+    for queue, settings in limits.items():
         concurrency, rate, per_s = settings
         in_range = all(
             value is None or (type(value) is int and 1 <= value <= maximum)
@@ -519,7 +533,8 @@ def prepare(driver: Postgres | Sqlite) -> None:
     Job 1 is pending, 2 processing, 3 lapsed, 4 and 5 dead, 6 expired and 7 delayed. Job 8 is in
     a limited queue, and job 9 is in the outbox "o". Request 1 of instance "i" claimed jobs 1 to 5.
     Job 7 has the unique_key "k". Queue "q" records history and sends notices. Job 10 is the
-    parent of job 11, and job 12 has no parent.
+    parent of job 11, and job 12 has no parent. The tenants of "q" are limited. Job 13 is
+    processing and job 14 pending for one of them, and job 15 pending for one that never claimed.
     """
     driver.set_now(NOW)
     driver.set_history("q", 5)
@@ -545,6 +560,10 @@ def prepare(driver: Postgres | Sqlite) -> None:
         driver.run("INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'w', 1000)")
     parent, child, _ = driver.enqueue_batch("q", ["10", "11", "12"], options)
     driver.add_children("q", parent, "q", [child])
+    driver.set_limit("q:tenant=", 2, None, None)
+    driver.enqueue_batch("q:tenant=t", ["13", "14"], options)
+    driver.claim("q:tenant=t", "w", 1)
+    driver.enqueue("q:tenant=t:tenant=é", "15", options)
     runs = {"run_times": [NOW + 5, NOW + 60], "payloads": None}
     driver.set_schedule("c", "monthly", "q", "10", **runs, catch_up="latest")
     driver.set_dead_notice("q", "notices")

@@ -11,14 +11,16 @@ from tests.model.drivers import dispatch
 
 class HistorySteps(ClaimSteps):
     def set_history(self, rng: Random) -> None:
-        queue, keep_s = self.choose_queue(rng), rng.choice((None, 1, 1, 5, 5, 2**31 - 1))
+        queue = self.queue_or_base(rng, self.choose_queue(rng))
+        keep_s = rng.choice((None, 1, 1, 5, 5, 2**31 - 1))
         self.log_step(f"keep the history of {queue} for {keep_s} s")
         self.uses_settings = True
         expected = self.model.set_history(queue, keep_s)
         self.assert_agree(expected, lambda driver: driver.set_history(queue, keep_s))
 
     def set_dead_notice(self, rng: Random) -> None:
-        self.set_notice_queue(self.choose_queue(rng), rng.choice((None, "a", "a", "a", "B", "B")))
+        queue = self.queue_or_base(rng, self.choose_queue(rng))
+        self.set_notice_queue(queue, rng.choice((None, "a", "a", "a", "B", "B")))
 
     def get_history(self, rng: Random) -> None:
         queue = self.choose_queue(rng)
@@ -33,7 +35,8 @@ class HistorySteps(ClaimSteps):
 
     def claim_and_fail(self, rng: Random) -> None:
         """Fail jobs of a queue that sends notices. Some of them may be notices themselves."""
-        if queues := [queue for queue, target in self.model.notice_queues.items() if target]:
+        names = dict.fromkeys([*self.model.notice_queues, *self.queues])
+        if queues := [queue for queue in names if self.model.notice_queue(queue)]:
             queue = rng.choice(queues)
             self.claim(rng, queue)
             if claims := [claim for claim in self.valid_claims() if claim[0] == queue]:
@@ -46,7 +49,7 @@ class HistorySteps(ClaimSteps):
 
     def sweep_in_batches(self, rng: Random, queue: str | None = None) -> None:
         """Sweep until nothing is left. Every batch but the last must be full."""
-        queue, n = queue or self.choose_queue(rng), rng.choice((1, 2))
+        queue, n = self.choose_swept(rng, queue), rng.choice((1, 2))
         self.log_step(f"sweep {queue} in batches of {n}")
         counts = self.model.sweep_expired(queue)
         expected = [

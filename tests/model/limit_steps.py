@@ -5,6 +5,7 @@ from __future__ import annotations
 from random import Random
 
 from tests.model.machine_base import MachineBase
+from tests.model.tenants import is_tenant
 
 CONCURRENCIES = (None, None, None, 1, 1, 2, 2, 3, 1000)
 # (rate, per_s). Includes two spellings of one rate, and rates that leave a fraction of a second.
@@ -19,8 +20,8 @@ class LimitSteps(MachineBase):
     again because the clock was put back. The contract leaves open whether such a claim has a slot.
     """
 
-    def set_limit(self, rng: Random) -> None:
-        queue = self.choose_queue(rng)
+    def set_limit(self, rng: Random, queue: str | None = None) -> None:
+        queue = queue or self.choose_queue(rng)
         concurrency, (rate, per_s) = rng.choice(CONCURRENCIES), rng.choice(RATES)
         if old := self.model.limits.get(queue):
             if rng.random() < 0.4:
@@ -41,5 +42,5 @@ class LimitSteps(MachineBase):
             if job.claim_expires_at is not None and job.lapsed(self.model.now):
                 self.lapsed_claims.add(job.claim)
                 limit = self.model.limits.get(job.queue)
-                if limit and limit.concurrency:
+                if (limit and limit.concurrency) or is_tenant(job.queue):  # It may inherit one.
                     self.earliest_now = max(self.earliest_now, job.claim_expires_at + 1)

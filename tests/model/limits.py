@@ -16,6 +16,7 @@ class Limit:
     concurrency: int | None
     rate: int | None
     per_s: int | None
+    inherited: bool = False  # A tenant's copy of the limits of its prefix.
     next_start: Fraction | None = None  # None until the rate has held anything back.
     used_up_until: int | None = None  # The latest second whose allowance was used up.
     # The second in which each job was claimed under the current rate.
@@ -59,6 +60,10 @@ class Limit:
     def rate_opens_at(self) -> int:
         """The first second in which the rate allows a claim."""
         return math.floor(self.next_start or 0)
+
+    def is_idle(self, now: int, valid_claims: int) -> bool:
+        """Return True if no claim holds a slot and the rate delays no job."""
+        return not (self.concurrency and valid_claims) and self._start(now) == now
 
     def opens_at(self, lease_ends: list[int]) -> int:
         """Return the first second in which time alone allows a claim, given the valid leases."""

@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from random import Random
 from typing import Any
 
 from tests.model.drivers import JOB_COLUMNS, OUTBOX, dispatch
 from tests.model.history import NOTICE
 from tests.model.reference import InvalidOption, Model
+from tests.model.tenants import base_queue
 
 START = 1_000_000_000
 OUTBOX_QUEUE = OUTBOX + "a"  # An outbox with the same name as a queue, to detect mix-ups.
 QUEUES = ("a", "B", OUTBOX_QUEUE)
+# One tenant contains the mark, and the last name, which is no tenant's, sorts right after them.
+TENANT_QUEUES = ("a:tenant=x", "a:tenant=x:tenant=é", "B:tenant=x", "a:tenant>")
+PREFIXES = ("a:tenant=", "B:tenant=")
 KEYS = ("k", "l")
 MAX_LIVE = 5  # With few jobs, each one goes through more state changes.
 
@@ -40,6 +44,7 @@ class MachineBase:
         self.uses_limits = False  # Runs that never set a limit do not compare the limit views.
         self.uses_settings = False  # The same for history and notices.
         self.uses_children = False  # The same for child_jobs.
+        self.uses_tenants = False  # If true, steps choose among TENANT_QUEUES too.
         self.generation = 0  # Numbers the instance names in use. A rollback does not lower it.
         self.step_log: list[str] = []
         for driver in drivers:
@@ -147,5 +152,30 @@ class MachineBase:
     def is_full(self) -> bool:
         return len(self.model.live) >= MAX_LIVE
 
-    def choose_queue(self, rng: Random) -> str:
-        return rng.choice(("a", "a", "a", "B", OUTBOX_QUEUE, OUTBOX_QUEUE))
+    @property
+    def queues(self) -> tuple[str, ...]:
+        return QUEUES + TENANT_QUEUES if self.uses_tenants else QUEUES
+
+    def choose_queue(
+        self, rng: Random, names: Sequence[str] = ("a", "a", "a", "B", OUTBOX_QUEUE, OUTBOX_QUEUE)
+    ) -> str:
+        """Choose one of `names`. A run with tenants usually takes a tenant's queue instead."""
+        if self.uses_tenants and rng.random() < 0.8:
+            return rng.choices(TENANT_QUEUES, (10, 4, 1, 1))[0]
+        return rng.choice(names)
+
+    def queue_or_base(self, rng: Random, queue: str) -> str:
+        """Usually replace a tenant's queue with its base queue, for a call that covers tenants."""
+        return base_queue(queue) if self.uses_tenants and rng.random() < 0.7 else queue
+
+    def choose_swept(self, rng: Random, queue: str | None) -> str:
+        """Choose a queue to sweep, and cancel its tenants' lapsed jobs that may have a slot.
+
+        The contract leaves open whether a lapsed claim keeps an inherited limit from being deleted.
+        """
+        queue = self.queue_or_base(rng, queue or self.choose_queue(rng))
+        for name, limit in self.model.inherited_limits(queue).items():
+            for job in self.model.queued(name) if limit.concurrency else ():
+                if job.condition(self.model.now) == "lapsed":
+                    self.cancel_job(name, job.id)
+        return queue

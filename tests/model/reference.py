@@ -7,13 +7,17 @@ returns False and changes nothing.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
+from typing import Any
 
 from tests.model.history import NOTICE, Record, notice_payload
 from tests.model.job import CONDITIONS, Child, Job
 from tests.model.limits import Limit
 from tests.model.requests import Requests
 from tests.model.streams import Streams
+from tests.model.tenants import MARK, base_queue, covers, is_tenant, prefix
+
+NO_LIMIT = (None, None, None)
 
 
 class InvalidOption(Exception):
@@ -211,9 +215,12 @@ class Model(Streams):
     ) -> list[Job]:
         """Claim up to `n` jobs. For an engine that may skip jobs, `ids` lists those it took."""
         n = 1 if n is None else n
-        if limit := self.limits.get(queue):
+        if n <= 0 or self.is_paused(queue):
+            return []
+        self.inherit_limit(queue)
+        if limit := self.current_limit(queue):
             n = limit.allowance(n, self.now, len(self.lease_ends(queue)))
-        if n <= 0 or queue in self.paused:
+        if n <= 0:
             return []
         ready = self.claimable(queue)
         if ids is not None:
@@ -271,10 +278,11 @@ class Model(Streams):
         requests = Requests() if instance is None else self.requests[instance, queue]
         if request is not None and request <= requests.highest:
             return [], "duplicate"
-        if n <= 0 or queue in self.paused:
+        if n <= 0 or self.is_paused(queue):
             return [], None
         allowed = n
-        if limit := self.limits.get(queue):
+        self.inherit_limit(queue)
+        if limit := self.current_limit(queue):
             allowance = limit.allowance(n, self.now, len(self.lease_ends(queue)))
             allowed = max(0, min(capacity, allowance))
         ready = self.claimable(queue) if allowed else []
@@ -433,19 +441,25 @@ class Model(Streams):
         job.last_error = last_error
         job.died_at = self.now
         self.dead[job.id] = job
-        if (notice_queue := self.notice_queues.get(job.queue)) and not NOTICE.match(job.payload):
+        if (notice_queue := self.notice_queue(job.queue)) and not NOTICE.match(job.payload):
             self.enqueue(notice_queue, notice_payload(job))
 
     def sweep_expired(self, queue: str) -> tuple[int, int]:
-        expired = [job for job in self.queued(queue) if job.expired(self.now)]
+        """Sweep the queue and its tenants."""
+        expired = [j for j in self.live.values() if covers(queue, j.queue) and j.expired(self.now)]
         for job in expired:
             self.dead_letter(job, "expired")
-        old = [job for job in self.dead.values() if job.queue == queue and self.prunable(job)]
+        old = [job for job in self.dead.values() if covers(queue, job.queue) and self.prunable(job)]
         for job in old:
-            self.discard(queue, job.id)
-        records = [r for r, until in self.history.items() if r.queue == queue and until < self.now]
+            self.discard(job.queue, job.id)
+        records = [
+            r for r, until in self.history.items() if covers(queue, r.queue) and until < self.now
+        ]
         for record in records:
             del self.history[record]
+        for name, limit in self.inherited_limits(queue).items():
+            if limit.is_idle(self.now, len(self.lease_ends(name))):
+                del self.limits[name]
         return len(expired), len(old) + len(records)
 
     def prunable(self, job: Job) -> bool:
@@ -486,6 +500,9 @@ class Model(Streams):
         self.notice_queues[queue] = notice_queue
         return changed
 
+    def notice_queue(self, queue: str) -> str | None:
+        return self.notice_queues.get(queue) or self.notice_queues.get(base_queue(queue))
+
     def queue_settings(self) -> list[tuple[str, int | None, str | None]]:
         queues = sorted({*self.history_s, *self.notice_queues})
         rows = [(q, self.history_s.get(q), self.notice_queues.get(q)) for q in queues]
@@ -493,7 +510,8 @@ class Model(Streams):
 
     def record(self, job: Job, outcome: str, error: str | None = None) -> None:
         """Record the end of the job's claim, if it has one and its queue has history."""
-        if (keep_s := self.history_s.get(job.queue)) and job.claim_expires_at is not None:
+        keep_s = self.history_s.get(job.queue) or self.history_s.get(base_queue(job.queue))
+        if keep_s and job.claim_expires_at is not None:
             self.history[Record.of(job, outcome, error, self.now)] = self.now + keep_s
 
     # -- Pausing
@@ -508,17 +526,33 @@ class Model(Streams):
         self.paused.discard(queue)
         return changed
 
+    def is_paused(self, queue: str) -> bool:
+        return queue in self.paused or base_queue(queue) in self.paused
+
     # -- Limits
 
     def set_limit(
         self, queue: str, concurrency: int | None, rate: int | None, per_s: int | None
     ) -> bool:
-        old = self.limits.pop(queue, Limit(None, None, None))
+        """Set the queue's own limits. Inherited ones can be replaced, but not removed."""
         new = Limit(concurrency, rate, (per_s or 1) if rate else None)
-        new.replace(old, self.now)
-        if concurrency or rate:
+        changed = new.settings != self.own_limits().get(queue, NO_LIMIT)
+        if changed:
+            self.store_limit(queue, new)
+        return changed
+
+    def store_limit(self, queue: str, new: Limit) -> None:
+        new.replace(self.limits.pop(queue, Limit(*NO_LIMIT)), self.now)
+        if new.settings != NO_LIMIT:
             self.limits[queue] = new
-        return new.settings != old.settings
+
+    def own_limits(self) -> dict[str, tuple[int | None, int | None, int | None]]:
+        """Return the rows of the view limits."""
+        return {q: limit.settings for q, limit in self.limits.items() if not limit.inherited}
+
+    def current_limit(self, queue: str) -> Limit | None:
+        """Return the queue's own limits, or inherited ones that still equal those of its prefix."""
+        return None if self.must_inherit(queue) else self.limits.get(queue)
 
     def lease_ends(self, queue: str) -> list[int]:
         """Return the last second of each valid claim."""
@@ -527,7 +561,7 @@ class Model(Streams):
 
     def opens_at(self, queue: str) -> int:
         """Return the first second, from now on, in which the queue's limits allow a claim."""
-        limit = self.limits.get(queue)
+        limit = self.current_limit(queue)
         return max(self.now, limit.opens_at(self.lease_ends(queue))) if limit else self.now
 
     def limit_usage(
@@ -539,11 +573,71 @@ class Model(Streams):
         blocked job that the engine still shows as ready, which `seems_ready` reports.
         """
         limit, valid_claims = self.limits[queue], len(self.lease_ends(queue))
-        has_backlog = queue not in self.paused and (
-            seems_ready or any(map(self.ready, self.queued(queue)))
-        )
+        has_backlog = self.has_backlog(queue) or (seems_ready and not self.is_paused(queue))
         held_by = limit.held_by(self.now, valid_claims) if has_backlog else None
         return valid_claims if limit.concurrency else None, has_backlog, held_by
+
+    def has_backlog(self, queue: str) -> bool:
+        """Return True if a claim would find a job if the queue had no limit."""
+        return not self.is_paused(queue) and any(map(self.ready, self.queued(queue)))
+
+    # -- Tenants
+
+    def must_inherit(self, queue: str) -> bool:
+        """Return True for a tenant without limits of its own whose copy differs from its prefix."""
+        own = self.own_limits()
+        if not is_tenant(queue) or queue in own:
+            return False
+        copy = self.limits[queue].settings if queue in self.limits else NO_LIMIT
+        return copy != own.get(prefix(queue), NO_LIMIT)
+
+    def inherit_limit(self, queue: str) -> None:
+        """Create, update or delete a tenant's copy. Only a claim that would find a job does so."""
+        if self.must_inherit(queue) and self.has_backlog(queue):
+            settings = self.own_limits().get(prefix(queue), NO_LIMIT)
+            self.store_limit(queue, Limit(*settings, inherited=True))
+
+    def inherited_limits(self, queue: str) -> dict[str, Limit]:
+        """Return the copies of the queue's tenants, including those that are out of date."""
+        return {
+            q: lim for q, lim in self.limits.items() if lim.inherited and base_queue(q) == queue
+        }
+
+    def active_tenants(self, queue: str) -> list[str]:
+        names = {job.queue for job in self.live.values() if base_queue(job.queue) == queue}
+        return sorted(name for name in names if is_tenant(name) and self.has_backlog(name))
+
+    def tenant_stats(self, seem_ready: Collection[int]) -> list[tuple[Any, ...]]:
+        return [
+            (*name.split(MARK, 1), name, *self.totals([name], seem_ready), name in self.paused)
+            for name in self.listed_queues()
+            if is_tenant(name)
+        ]
+
+    def queue_totals(self, seem_ready: Collection[int]) -> list[tuple[Any, ...]]:
+        groups = defaultdict(list)
+        for name in self.listed_queues():
+            groups[base_queue(name)].append(name)
+        return [
+            (base, *self.totals(names, seem_ready), base in self.paused, sum(map(is_tenant, names)))
+            for base, names in sorted(groups.items())
+        ]
+
+    def listed_queues(self) -> list[str]:
+        """Return the queues that have jobs or are paused."""
+        return sorted(self.paused | {job.queue for job in (self.live | self.dead).values()})
+
+    def totals(self, queues: list[str], seem_ready: Collection[int]) -> list[int | None]:
+        """Return the number of jobs in each condition, followed by oldest_ready_at.
+
+        `seem_ready` has the IDs of blocked jobs that the engine still shows as ready.
+        """
+        run_times: dict[str, list[int]] = {condition: [] for condition in CONDITIONS}
+        for job in (self.live | self.dead).values():
+            if job.queue in queues:
+                condition = "ready" if job.id in seem_ready else job.condition(self.now)
+                run_times[condition].append(job.run_at)
+        return [*map(len, run_times.values()), min(run_times["ready"], default=None)]
 
     # -- Inspection
 
@@ -553,7 +647,7 @@ class Model(Streams):
     def next_due(self, queue: str) -> int | None:
         """Return when a job can next be claimed. Times in the past are reported as now."""
         timestamps: list[int] = []
-        for job in self.queued(queue) if queue not in self.paused else ():
+        for job in self.queued(queue) if not self.is_paused(queue) else ():
             timestamp = max(self.now, (job.unavailable_until or 0) + 1)
             if not job.expired(timestamp) and not job.blocked:
                 timestamps.append(timestamp)

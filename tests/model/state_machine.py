@@ -13,12 +13,12 @@ from tests.model.child_steps import ChildSteps
 from tests.model.comparison import Comparison
 from tests.model.drivers import dispatch
 from tests.model.history_steps import HistorySteps
-from tests.model.limit_steps import LimitSteps
 from tests.model.machine_base import KEYS, OUTBOX_QUEUE
 from tests.model.pending_steps import PendingSteps
 from tests.model.schedule_steps import ScheduleSteps
 from tests.model.schedules import NEVER
 from tests.model.stream_steps import StreamSteps
+from tests.model.tenant_steps import TenantSteps
 
 CLAIM_OPERATIONS = ("ack", "release", "fail", "heartbeat", "retry")
 
@@ -66,6 +66,14 @@ CHILD_WEIGHTS = {
     "cancel": 2, "revive": 5, "discard": 2, "sweep_expired": 2, "reschedule": 3, "move_clock": 2,
     "jump_to_deadline": 6, "begin_or_savepoint": 1, "commit_or_rollback": 2,
 }  # fmt: skip
+TENANT_WEIGHTS = {
+    "set_prefix_limit": 12, "set_limit": 3, "enqueue": 12, "enqueue_batch": 8,
+    "claim_for_tenant": 14, "claim": 2, "claim_with_capacity": 10, "find_claims": 1, "ack": 6,
+    "ack_batch": 1, "settle_batch": 3, "retry": 2, "snooze": 2, "cancel": 1, "revive": 1,
+    "sweep_expired": 6, "sweep_in_batches": 3, "pause_or_resume": 4, "set_history": 4,
+    "set_dead_notice": 3, "claim_and_fail": 3, "move_clock": 4, "jump_to_deadline": 10,
+    "begin_or_savepoint": 1, "commit_or_rollback": 2,
+}  # fmt: skip
 STREAM_WEIGHTS = {
     "publish": 6, "subscribe": 3, "unsubscribe": 1, "read_stream": 6, "save_offset": 6,
     "trim_stream": 2, "move_clock": 2, "begin_or_savepoint": 2, "commit_or_rollback": 4,
@@ -76,7 +84,7 @@ class StateMachine(
     BatchSteps,
     ChildSteps,
     AdminSteps,
-    LimitSteps,
+    TenantSteps,
     HistorySteps,
     PendingSteps,
     ScheduleSteps,
@@ -91,6 +99,7 @@ class StateMachine(
 
     def step(self, rng: Random, weights: dict[str, int] = WEIGHTS) -> None:
         [name] = rng.choices(list(weights), list(weights.values()))
+        self.uses_tenants |= "claim_for_tenant" in weights
         try:
             getattr(self, name)(rng)
             notices = self.map_notices()
@@ -98,6 +107,7 @@ class StateMachine(
             self.compare_limits()
             self.compare_history()
             self.compare_children()
+            self.compare_tenants(rng)
             self.cancel_unordered(notices)
             self.note_lapsed_claims()
         except Exception as error:
@@ -139,12 +149,12 @@ class StateMachine(
         )
 
     def enqueue_unique(self, rng: Random) -> None:
-        self.enqueue(rng, (rng.choice("aaB"), rng.choice(KEYS)))
+        self.enqueue(rng, (self.choose_queue(rng, "aaB"), rng.choice(KEYS)))
 
     def enqueue_batch(self, rng: Random) -> None:
         self.add_jobs(
             rng,
-            rng.choice("aaaaaB"),
+            self.choose_queue(rng, "aaaaaB"),
             rng.randint(0, 4),
             lambda driver, queue, texts, options: driver.enqueue_batch(queue, texts, options),
             {},

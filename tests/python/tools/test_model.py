@@ -29,6 +29,7 @@ from tests.model.state_machine import (
     PENDING_WEIGHTS,
     SCHEDULE_WEIGHTS,
     STREAM_WEIGHTS,
+    TENANT_WEIGHTS,
     WEIGHTS,
     StateMachine,
 )
@@ -130,6 +131,7 @@ def sqlite(path: str | Path, sql: str) -> Sqlite:
         (HISTORY_WEIGHTS, STEPS // 2),
         (PENDING_WEIGHTS, STEPS // 3),
         (CHILD_WEIGHTS, STEPS // 2),
+        (TENANT_WEIGHTS, STEPS // 2),
     ],
     ids=[
         "without limits",
@@ -140,6 +142,7 @@ def sqlite(path: str | Path, sql: str) -> Sqlite:
         "history and notices",
         "changes to pending jobs",
         "parents and children",
+        "tenants",
     ],
 )
 def test_both_engines_match_the_model_through_raw_sql(
@@ -166,8 +169,9 @@ def test_streams_match_the_model_on_both_engines(empty_pg_url: str, auto_close: 
         LIMIT_WEIGHTS | WEIGHTS,
         HISTORY_WEIGHTS | PENDING_WEIGHTS | {"settle_batch": 0, "lapse_claim": 0},
         CHILD_WEIGHTS | {"settle_batch": 0},
+        TENANT_WEIGHTS | {"settle_batch": 0},
     ],
-    ids=["limits", "history and pending jobs", "parents and children"],
+    ids=["limits", "history and pending jobs", "parents and children", "tenants"],
 )
 def test_both_engines_match_the_model_through_the_package(
     weights: dict[str, int], empty_pg_url: str, sqlite_path: Path, auto_close: Any
@@ -224,6 +228,7 @@ MUTATIONS = {
         (faults.HISTORY, HISTORY_WEIGHTS),
         (faults.PENDING, PENDING_WEIGHTS),
         (faults.CHILDREN, CHILD_WEIGHTS),
+        (faults.TENANTS, TENANT_WEIGHTS),
     )
     for name, mutations in group.items()
 }
