@@ -36,7 +36,7 @@ Audit:
     audit_debounce    the last payload of each debounced key
     audit_handlers    handler runs and process exits
     audit_keys        unique_key, serial_key and paused queues
-    audit_limits      concurrency and rate limits
+    audit_limits      concurrency and rate limits, including those that tenants inherit
     audit_order       claim order
     audit_records     the history of attempts, and notices of dead jobs
     audit_streams     event delivery and order

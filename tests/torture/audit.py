@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
+from tests.model.tenants import base_queue, covers
 from tests.torture import (
     audit_batches,
     audit_debounce,
@@ -105,9 +106,12 @@ def is_deadlock(history: History, call: Call) -> bool:
 
 
 def check_pruning(history: History) -> Iterator[str]:
-    """Check that the sweeps' prune counts cover all jobs that vanished for no other reason."""
-    for queue in {job.queue for job in history.jobs.values()}:
-        sweeps = [c for c in history.named("sweep_expired") if c.arguments["queue"] == queue]
+    """Check that the sweeps' prune counts cover all jobs that vanished for no other reason.
+
+    A queue and its tenants are counted together, because one sweep can cover them all.
+    """
+    for queue in {base_queue(job.queue) for job in history.jobs.values()}:
+        sweeps = [c for c in history.named("sweep_expired") if covers(queue, c.arguments["queue"])]
         if any(sweep.happened is None for sweep in sweeps):
             continue
         pruned = sum(sweep.result[1] for sweep in sweeps if sweep.happened)
@@ -116,7 +120,7 @@ def check_pruning(history: History) -> Iterator[str]:
             and not job.final
             and not any(operation.may_have_removed for operation in job.operations)
             for job in history.jobs.values()
-            if job.queue == queue and job.options["dead_letter_retention_s"] is not None
+            if covers(queue, job.queue) and job.options["dead_letter_retention_s"] is not None
         )
         if gone > pruned:
             yield f"{gone} jobs of queue {queue} are gone, and {pruned} were pruned"

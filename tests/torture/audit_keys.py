@@ -12,6 +12,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from itertools import combinations
 
+from tests.model.tenants import covers
 from tests.torture.history import History, Job
 from tests.torture.journal import Call
 
@@ -117,12 +118,16 @@ def out_of_order(history: History, jobs: list[Job]) -> Iterator[str]:
 
 
 def pauses(history: History, queue: str) -> Iterator[tuple[Call, float]]:
-    """Yield each pause with its latest possible end. An interrupted one ends with the next."""
-    until = math.inf
-    calls = [call for call in history.named("pause") if call.arguments["queue"] == queue]
-    for call in reversed(calls):
-        until = call.end if call.happened else until
-        yield call, until
+    """Yield each pause of the queue or its base queue with its latest possible end.
+
+    An interrupted pause ends with the next one of the same name.
+    """
+    until: dict[str, float] = {}
+    for call in reversed(list(history.named("pause"))):
+        if covers(name := call.arguments["queue"], queue):
+            if call.happened:
+                until[name] = call.end
+            yield call, until.get(name, math.inf)
 
 
 def claimed_while_paused(history: History) -> Iterator[str]:
@@ -136,5 +141,5 @@ def claimed_while_paused(history: History) -> Iterator[str]:
         queue = pause.arguments["queue"]
         for claim in history.named("claim"):
             within = since < claim.start and claim.done < until
-            if within and claim.result and claim.arguments["queue"] == queue:
+            if within and claim.result and covers(queue, claim.arguments["queue"]):
                 yield f"a claim by {claim.actor} got jobs of queue {queue}, which was paused"

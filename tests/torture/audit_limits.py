@@ -1,4 +1,4 @@
-"""Audit checks for the concurrency and rate limits of queues.
+"""Audit checks for the concurrency and rate limits of queues, and those that tenants inherit.
 
 Only claims that certainly committed are counted, and only while they were certainly valid. A queue
 that stalls is reported by the other checks, because its jobs remain after the drain. A queue that
@@ -12,6 +12,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
+from tests.model.tenants import is_tenant
 from tests.torture.database import LIMITS
 from tests.torture.history import Claim, History, Job
 
@@ -24,7 +25,7 @@ def findings(history: History, final: dict[str, Any], stats: Counter[str]) -> It
             for claim in job.claims
             if job.queue == queue and claim.call.happened
         ]
-        stats["limited claims"] += len(claims)
+        stats["claims of tenants" if is_tenant(queue) else "limited claims"] += len(claims)
         expected = concurrency or math.inf
         if concurrency:
             yield from check_concurrency(history, claims, concurrency, stats)

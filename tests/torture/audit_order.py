@@ -16,6 +16,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from tests.model.drivers import CLAIM_COLUMNS
+from tests.model.tenants import covers
 from tests.torture import audit_keys
 from tests.torture.audit_keys import GRACE_S
 from tests.torture.database import BINDING_QUEUES, LIMITS
@@ -94,7 +95,8 @@ def uncontended_claims(history: History, queue: str) -> Iterator[Call]:
     """Yield the claims that overlapped no other claim, sweep, lock, pause or change of limits."""
     windows: list[tuple[float, float, Call]] = []
     for call in history.named("claim", "sweep_expired", "set_limit"):
-        if call.arguments["queue"] == queue:
+        name = call.arguments["queue"]
+        if name == queue or (call.name == "sweep_expired" and covers(name, queue)):
             # The call of a killed process may have kept running on the server.
             end = call.start + GRACE_S if call.end == math.inf else call.end
             windows.append((call.start, end, call))

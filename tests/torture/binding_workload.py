@@ -133,11 +133,12 @@ class BindingProcess:
     # -- Roles
 
     def serve(self) -> None:
-        """Serve two queues and an outbox with one Worker."""
+        """Serve two queues, their tenants and an outbox with one Worker."""
         alkstore.Worker(
             self.store,
             {"served": self.handle, "busy": self.handle, self.store.outbox("sent"): self.handle},
             concurrency=4,
+            tenants=True,
             stop=self.stop,
             poll_s=self.poll_s,
             drain_s=DRAIN_S,

@@ -11,6 +11,7 @@ import psycopg
 import alkstore
 from alkstore.engines.installers import installer
 from tests.model.drivers import OUTBOX, Postgres, Sqlite
+from tests.model.tenants import base_queue, is_tenant, prefix
 from tests.torture.journal import Aborted
 
 # The database clock is the system time plus an offset that only increases. The system times before
@@ -45,23 +46,32 @@ STATS_VIEW = {"postgres": "alkstore.queue_stats", "sqlite": "alkstore_queue_stat
 JOBS_VIEW = {"postgres": "alkstore.jobs", "sqlite": "alkstore_jobs"}
 DEAD_JOBS_VIEW = {"postgres": "alkstore.dead_jobs", "sqlite": "alkstore_dead_jobs"}
 
-QUEUES = ("a", "b", "c", "d", "slots", "paced")  # Served by the SQL workload.
+# Served by the SQL workload.
+QUEUES = ("a", "b", "c", "d", "slots", "paced", "slots:tenant=x", "paced:tenant=x")
 OUTBOX_QUEUE = OUTBOX + "sent"
 PROCESS_QUEUE = "spawned"  # Served by a Worker with child processes.
-BINDING_QUEUES = ("served", "busy", "consumed", "commanded", PROCESS_QUEUE, OUTBOX_QUEUE)
+BINDING_QUEUES = (
+    "served", "busy", "consumed", "commanded", PROCESS_QUEUE, OUTBOX_QUEUE, "served:tenant=x",
+    "served:tenant=y",
+)  # fmt: skip
 DEBOUNCED_QUEUE = "debounced"  # Has its own workload and audit.
 BATCH_QUEUES = ("batch_a", "batch_b")  # So do these. Each has both parents and children.
 NOTICE_QUEUE = "notices"  # Nothing claims the notices, so the audit finds all of them at the end.
 
-# Some queues have both settings, some have one, and some have none.
+# Some queues have both settings, some have one, and some have none. Tenants inherit them.
 HISTORY_QUEUES = ("a", "b", "slots", "served", "busy", "consumed", OUTBOX_QUEUE)
 NOTIFYING_QUEUES = ("a", "c", "paced", "served", "commanded", PROCESS_QUEUE, OUTBOX_QUEUE)
 
-# The Worker that serves "busy" lets two handlers hang, so that queue needs a third slot.
+# The Worker that serves "busy" and "served" lets two handlers hang, so their limits need a third
+# slot. A tenant's limits are set only for its prefix.
 LIMITS = {
     "slots": alkstore.Limit(concurrency=3, rate=None, per_s=None),
     "paced": alkstore.Limit(concurrency=None, rate=7, per_s=3),
     "busy": alkstore.Limit(concurrency=3, rate=20, per_s=1),
+    "slots:tenant=x": alkstore.Limit(concurrency=2, rate=None, per_s=None),
+    "paced:tenant=x": alkstore.Limit(concurrency=None, rate=9, per_s=2),
+    "served:tenant=x": alkstore.Limit(concurrency=3, rate=6, per_s=1),
+    "served:tenant=y": alkstore.Limit(concurrency=3, rate=6, per_s=1),
 }
 
 Driver = Postgres | Sqlite
@@ -72,12 +82,21 @@ def set_up(url: str, engine: str) -> None:
     driver.script(installer(engine))
     driver.script(SETUP[engine])
     for queue, limit in LIMITS.items():
-        driver.set_limit(queue, *limit)
+        driver.set_limit(limit_name(queue), *limit)
     for queue in HISTORY_QUEUES:
         driver.set_history(queue, 2**31 - 1)  # No sweep may delete a record before the audit.
     for queue in NOTIFYING_QUEUES:
         driver.set_dead_notice(queue, NOTICE_QUEUE)
     driver.close()
+
+
+def limit_name(queue: str) -> str:
+    """Return the name under which the queue's limits are set."""
+    return prefix(queue) if is_tenant(queue) else queue
+
+
+def with_tenants(queues: tuple[str, ...]) -> list[str]:
+    return [queue for queue in QUEUES + BINDING_QUEUES if base_queue(queue) in queues]
 
 
 def open_driver(url: str, engine: str) -> Driver:

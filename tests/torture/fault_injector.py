@@ -33,6 +33,7 @@ from tests.torture.database import (
     Driver,
     classify_errors,
     open_driver,
+    with_tenants,
 )
 from tests.torture.journal import Aborted, Journal
 from tests.torture.sql_workload import Janitor, Worker
@@ -280,7 +281,8 @@ class Round:
             "jobs": jobs, "business": business, "booked": booked, "effects": effects,
             "thread_errors": self.thread_errors(), "survivors": self.supervisor.survivors(),
             "allowances": allowances, "records": records, "notices": notices,
-            "history_queues": HISTORY_QUEUES, "notifying_queues": NOTIFYING_QUEUES,
+            "history_queues": with_tenants(HISTORY_QUEUES),
+            "notifying_queues": with_tenants(NOTIFYING_QUEUES),
             "undrained": undrained, "child_jobs": child_jobs,
         }  # fmt: skip
 
@@ -316,7 +318,7 @@ class Round:
         worker = Worker(self.engine, self.url, self.folder, "last_worker", queues, driver)
         janitor = Janitor(self.engine, self.url, self.folder, "last_janitor", queues, driver)
         batcher = Batcher(self.engine, self.url, self.folder, "last_batcher", driver=driver)
-        for _ in range(10):
+        for turn in range(10):
             self.move_clock(1000)  # past every delay, deadline and expiry
             claimed = 0
             in_batches = batcher.drain()
@@ -332,7 +334,8 @@ class Round:
             for queue in queues:
                 expired, _ = janitor.sweep(queue)
                 claimed += expired
-            if not claimed and not in_batches:
+            # A tenant's first claim after its prefix's rate has changed gets no job.
+            if turn > 0 and not claimed and not in_batches:
                 break
 
     def measure_allowances(self, driver: Driver) -> dict[str, int]:

@@ -13,6 +13,7 @@ from typing import Any
 import alkstore
 from alkstore import Store
 from tests.model.drivers import dispatch
+from tests.model.tenants import base_queue, is_tenant
 from tests.torture.base_actor import Actor
 from tests.torture.batch_workload import Batcher
 from tests.torture.database import (
@@ -24,6 +25,7 @@ from tests.torture.database import (
     OUTBOX_QUEUE,
     QUEUES,
     classify_errors,
+    limit_name,
 )
 from tests.torture.debounce_workload import Debouncer
 from tests.torture.stream_workload import Publisher, Reader
@@ -229,24 +231,6 @@ class Worker(Debouncer):
         )
 
 
-class Contender(Worker, Producer):
-    """Keeps the limited queues at their limits, with slow commits so that claims overlap."""
-
-    def step(self) -> None:
-        queue = self.rng.choice([queue for queue in QUEUES if queue in LIMITS])
-        if self.count_live_jobs(queue) < MAX_LIMITED_JOBS:
-            self.enqueue(queue, business=False)
-        if self.engine == "sqlite":  # An open transaction would only block every other process.
-            self.claim(queue, 2)
-        else:
-            with self.transaction():
-                if self.claim(queue, 2):
-                    self.pause(0.3)  # Sometimes longer than other claims wait.
-        self.pause(0.2)
-        while self.handles:
-            self.settle_one("ack", *self.handles.pop())
-
-
 class Janitor(Actor):
     """Sweeps, cancels, revives, discards, pauses, sets limits and looks for duplicate job IDs."""
 
@@ -254,7 +238,7 @@ class Janitor(Actor):
         queue = self.rng.choice(self.queues)
         roll = self.rng.random()
         if roll < 0.4:
-            self.sweep(queue)
+            self.sweep(self.rng.choice((queue, base_queue(queue))))
         elif roll < 0.5:
             self.cancel(queue)
         elif roll < 0.7:
@@ -296,12 +280,18 @@ class Janitor(Actor):
             )
 
     def set_limit(self, queue: str) -> None:
-        """Replace a queue's limits with equivalent ones, so that the audit knows what applies."""
+        """Replace a queue's limits with equivalent ones, so that the audit knows what applies.
+
+        A prefix may also get a lower rate per second, which its tenants must change to and from.
+        """
         concurrency, rate, per_s = LIMITS[queue]
         if self.rng.random() < 0.5:
             concurrency, rate = concurrency or 1000, rate or 1_000_000
+        elif is_tenant(queue) and rate and per_s == 1:
+            rate -= 1
+        name = limit_name(queue)
         self.call(
-            "set_limit", lambda: self.driver.set_limit(queue, concurrency, rate, per_s), queue=queue
+            "set_limit", lambda: self.driver.set_limit(name, concurrency, rate, per_s), queue=name
         )
 
     def pause_and_resume(self, queue: str) -> None:
@@ -316,6 +306,31 @@ class Janitor(Actor):
             return [since, until]
 
         self.call("pause", action, queue=queue)
+
+
+class Contender(Worker, Producer, Janitor):
+    """Keeps the limited queues at their limits, with slow commits so that claims overlap."""
+
+    def step(self) -> None:
+        limited = [queue for queue in QUEUES if queue in LIMITS]
+        queue = limited[int(time.time()) % len(limited)]  # All contenders use the same queue.
+        if is_tenant(queue) and self.rng.random() < 0.5:
+            # Delete or outdate the inherited limits, while another contender may be claiming.
+            if self.rng.random() < 0.5:
+                self.sweep(base_queue(queue))
+            else:
+                self.set_limit(queue)
+        if self.count_live_jobs(queue) < MAX_LIMITED_JOBS:
+            self.enqueue(queue, business=False)
+        if self.engine == "sqlite":  # An open transaction would only block every other process.
+            self.claim(queue, 2)
+        else:
+            with self.transaction():
+                if self.claim(queue, 2):
+                    self.pause(0.3)  # Sometimes longer than other claims wait.
+        self.pause(0.2)
+        while self.handles:
+            self.settle_one("ack", *self.handles.pop())
 
 
 ROLES = {

@@ -1,6 +1,7 @@
 """Tests the torture audit's checks of limits and of releases with a delay.
 
-The queue "slots" has a concurrency of 3, and "paced" has a rate of 7 jobs in 3 seconds.
+The queue "slots" has a concurrency of 3, and "paced" has a rate of 7 jobs in 3 seconds. Each tenant
+of "slots" has a concurrency of 2, and each tenant of "served" has a rate of 6 jobs per second.
 """
 
 from __future__ import annotations
@@ -105,6 +106,41 @@ def test_claims_in_consecutive_seconds(
         rows = [scenario.claimed(next(ids)) for _ in range(count)]
         scenario.claim(*rows, n=count, queue="paced")
     assert cancel_all(scenario) == findings
+
+
+# -- tenants --------------------------------------------------------------------------------------
+
+
+def test_a_tenant_above_its_inherited_concurrency_is_found(scenario: Scenario) -> None:
+    claim_new_jobs(scenario, 3)  # These use the base queue's own slots.
+    claim_new_jobs(scenario, 3, "slots:tenant=x")
+    assert cancel_all(scenario) == [
+        f"jobs [4, 5, 6] of queue slots:tenant=x were claimed at once, at {NOW + 7.25}"
+    ]
+
+
+def test_each_tenant_has_its_own_rate(scenario: Scenario) -> None:
+    for queue, count in (("served:tenant=x", 6), ("served:tenant=y", 7)):
+        ids = [scenario.enqueue(queue=queue) for _ in range(count)]
+        scenario.claim(*map(scenario.claimed, ids), n=count, queue=queue)
+    assert [text for text in cancel_all(scenario) if "within" in text] == [
+        f"7 jobs of queue served:tenant=y were claimed within 1 s from {NOW + 14}"
+    ]
+
+
+def test_a_tenants_claim_while_its_base_queue_is_paused_is_found(scenario: Scenario) -> None:
+    scenario.call("janitor", "pause", [NOW, NOW + 10], queue="slots")
+    claim_new_jobs(scenario, 1, "slots:tenant=x")
+    assert cancel_all(scenario) == ["a claim by worker got jobs of queue slots, which was paused"]
+
+
+@pytest.mark.parametrize(("swept", "findings"), [("slots", 0), ("paced", 1)])
+def test_a_sweep_of_the_base_queue_explains_a_tenants_pruned_job(
+    scenario: Scenario, swept: str, findings: int
+) -> None:
+    scenario.enqueue(queue="slots:tenant=x", expires_s=1, dead_letter_retention_s=0)
+    scenario.call("janitor", "sweep_expired", [0, 1], queue=swept)
+    assert scenario.findings() == ["1 jobs of queue slots are gone, and 0 were pruned"] * findings
 
 
 # -- stalls ---------------------------------------------------------------------------------------
