@@ -477,7 +477,7 @@ TENANTS = {
     ),
     "an outdated inherited limit counts as current": (
         ("WHERE NOT l.inherited OR (", "WHERE true OR ("),
-        ("AND (p.concurrency, p.rate, p.per_s) IS (l.concurrency, l.rate, l.per_s)", ""),
+        ("IS (l.concurrency, l.rate, l.per_s)", "IS (l.concurrency, l.rate, l.per_s) OR 1"),
     ),
     "a sweep leaves out the dead jobs of tenants": (
         ("UNION ALL TABLE dead UNION", "UNION"),

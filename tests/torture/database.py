@@ -69,9 +69,9 @@ LIMITS = {
     "paced": alkstore.Limit(concurrency=None, rate=7, per_s=3),
     "busy": alkstore.Limit(concurrency=3, rate=20, per_s=1),
     "slots:tenant=x": alkstore.Limit(concurrency=2, rate=None, per_s=None),
-    "paced:tenant=x": alkstore.Limit(concurrency=None, rate=9, per_s=2),
-    "served:tenant=x": alkstore.Limit(concurrency=3, rate=6, per_s=1),
-    "served:tenant=y": alkstore.Limit(concurrency=3, rate=6, per_s=1),
+    "paced:tenant=x": alkstore.Limit(concurrency=None, rate=3, per_s=2),
+    "served:tenant=x": alkstore.Limit(concurrency=3, rate=4, per_s=1),
+    "served:tenant=y": alkstore.Limit(concurrency=3, rate=4, per_s=1),
 }
 
 Driver = Postgres | Sqlite

@@ -314,12 +314,6 @@ class Contender(Worker, Producer, Janitor):
     def step(self) -> None:
         limited = [queue for queue in QUEUES if queue in LIMITS]
         queue = limited[int(time.time()) % len(limited)]  # All contenders use the same queue.
-        if is_tenant(queue) and self.rng.random() < 0.5:
-            # Delete or outdate the inherited limits, while another contender may be claiming.
-            if self.rng.random() < 0.5:
-                self.sweep(base_queue(queue))
-            else:
-                self.set_limit(queue)
         if self.count_live_jobs(queue) < MAX_LIMITED_JOBS:
             self.enqueue(queue, business=False)
         if self.engine == "sqlite":  # An open transaction would only block every other process.
@@ -328,6 +322,13 @@ class Contender(Worker, Producer, Janitor):
             with self.transaction():
                 if self.claim(queue, 2):
                     self.pause(0.3)  # Sometimes longer than other claims wait.
+        if is_tenant(queue):
+            # Neither call may give the tenant a new allowance, which the second claim would use.
+            if self.rng.random() < 0.6:
+                self.sweep(base_queue(queue))
+            else:
+                self.set_limit(self.rng.choice((queue, queue, "served:tenant=x")))
+            self.claim(queue, 2)
         self.pause(0.2)
         while self.handles:
             self.settle_one("ack", *self.handles.pop())

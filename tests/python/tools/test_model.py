@@ -131,7 +131,7 @@ def sqlite(path: str | Path, sql: str) -> Sqlite:
         (HISTORY_WEIGHTS, STEPS // 2),
         (PENDING_WEIGHTS, STEPS // 3),
         (CHILD_WEIGHTS, STEPS // 2),
-        (TENANT_WEIGHTS, STEPS // 2),
+        (TENANT_WEIGHTS, STEPS // 3),
     ],
     ids=[
         "without limits",

@@ -1,7 +1,7 @@
 """Tests the torture audit's checks of limits and of releases with a delay.
 
 The queue "slots" has a concurrency of 3, and "paced" has a rate of 7 jobs in 3 seconds. Each tenant
-of "slots" has a concurrency of 2, and each tenant of "served" has a rate of 6 jobs per second.
+of "slots" has a concurrency of 2, and each tenant of "served" has a rate of 4 jobs per second.
 """
 
 from __future__ import annotations
@@ -120,11 +120,11 @@ def test_a_tenant_above_its_inherited_concurrency_is_found(scenario: Scenario) -
 
 
 def test_each_tenant_has_its_own_rate(scenario: Scenario) -> None:
-    for queue, count in (("served:tenant=x", 6), ("served:tenant=y", 7)):
+    for queue, count in (("served:tenant=x", 4), ("served:tenant=y", 5)):
         ids = [scenario.enqueue(queue=queue) for _ in range(count)]
         scenario.claim(*map(scenario.claimed, ids), n=count, queue=queue)
     assert [text for text in cancel_all(scenario) if "within" in text] == [
-        f"7 jobs of queue served:tenant=y were claimed within 1 s from {NOW + 14}"
+        f"5 jobs of queue served:tenant=y were claimed within 1 s from {NOW + 10}"
     ]
 
 
