@@ -12,6 +12,7 @@ The `alkstore_url` fixture gives each pytest test a new database:
 from __future__ import annotations
 
 import asyncio
+from collections import deque
 from collections.abc import Coroutine, Iterable, Iterator, Mapping
 from contextlib import (
     AbstractAsyncContextManager,
@@ -26,7 +27,13 @@ from inspect import signature
 from typing import TYPE_CHECKING, Any, Protocol, cast, overload
 
 from .calls import Call
-from .calls.arguments import error_text
+from .calls.arguments import (
+    error_text,
+    may_have_tenants,
+    split_tenant,
+    tenant_prefix,
+    tenant_queue_name,
+)
 from .calls.rows import decode_payload
 from .calls.transaction import AsyncTx, SyncTx
 from .consume.claimed_job import ClaimedJob, claim_jobs
@@ -75,7 +82,8 @@ def enqueued(store: Any, queue: str | QueueBase[Any] | None = None) -> Any:
     """Return the payloads of the pending jobs, including delayed ones, in the order of their IDs.
 
     `enqueued(task)` returns the pending calls of a task instead. Each is a dict of the restored
-    arguments by parameter name, without defaults.
+    arguments by parameter name, without defaults. The jobs of a queue's tenants are included.
+    To get those of one tenant, pass `task.using(tenant=...)` or `queue.tenant(...)`.
 
     Args:
         store: A `Store`, a `Task`, a Django task, or an `AsyncStore` (then await the result).
@@ -86,10 +94,12 @@ def enqueued(store: Any, queue: str | QueueBase[Any] | None = None) -> Any:
             return _django_calls(store, queue or store.queue_name)
         if not hasattr(store, "_definition"):
             raise TypeError(f"enqueued() takes a task, or a store and a queue, not {store!r}")
-        return store._arguments_in(enqueued(store._store(), queue or store.queue))
+        task = store if queue is None else store.using(queue=queue_name(queue))
+        return task._arguments_in(enqueued(task._store(), task.queue))
     if queue is None:
         raise TypeError("enqueued() needs a queue after the store")
-    call = store._calls.enqueued(queue_name(queue))
+    name = queue_name(queue)
+    call = store._calls.enqueued(name, tenant_prefix(name) if may_have_tenants(name) else None)
     return store._execute(lambda: call.then(lambda jobs: [decode_payload(*job) for job in jobs]))
 
 
@@ -97,6 +107,8 @@ def _django_calls(task: Any, queue: str | QueueBase[Any]) -> list[dict[str, Any]
     from django.apps import apps
 
     integration: Any = apps.get_app_config("alkstore").module
+    if tenant := getattr(task, "tenant", None):
+        queue = tenant_queue_name(queue_name(queue), tenant)
     function = partial(task.func, None) if task.takes_context else task.func
     return [
         signature(function).bind(*each.get("args") or [], **each.get("kwargs") or {}).arguments
@@ -133,8 +145,8 @@ def drain(
     Delayed jobs stay in the queue, as do jobs that are waiting for a retry. `Retry`, `Snooze` and
     `Fail` work as they do in a worker, except that one call never runs a snoozed job again. Any
     other exception from a handler counts as a failed attempt and then propagates to the caller.
-    Rate and concurrency limits are ignored. An app's lifespan surrounds the call, and its history
-    and `on_dead` hook work as they do in a worker.
+    The tenants of each queue take turns. Rate and concurrency limits are ignored. An app's lifespan
+    surrounds the call, and its history and `on_dead` hook work as they do in a worker.
 
     Args:
         store: An `App`, a `Store`, or an `AsyncStore`, in which case you await the result.
@@ -275,7 +287,7 @@ class _Jobs:
         delayed = []
         rows = self._execute(lambda: Call(f"{select} WHERE {_IS_DELAYED}", (), list))
         for queue, job_id, attempts, priority, due_at, now in rows:
-            if queue in self._queues:
+            if queue in self._queues or split_tenant(queue)[0] in self._queues:
                 # A delay starts at the simulated time at which it was set.
                 simulated = self._due_at.setdefault((job_id, attempts), due_at + self._skipped_s)
                 delayed.append((simulated, -priority, job_id, queue, now))
@@ -293,14 +305,24 @@ class _Jobs:
         while found:
             found = False
             for queue in self._queues:
-                while jobs := self._claim(queue):
-                    if (queue, jobs[0].id) in self._snoozed:
+                for job in self._in_turns(queue):
+                    if (job.queue, job.id) in self._snoozed:
                         # It could snooze forever. Keep it claimed, to reach the jobs behind it.
-                        self._set_aside.append(jobs[0])
-                        jobs[0].heartbeat(_SET_ASIDE_S)
+                        self._set_aside.append(job)
+                        job.heartbeat(_SET_ASIDE_S)
                     else:
                         found = True
-                        yield jobs[0]
+                        yield job
+
+    def _in_turns(self, queue: str) -> Iterator[JobHandle[Any]]:
+        """Claim from a queue and from each of its tenants in turn, until each was empty."""
+        turns = deque([queue])
+        if may_have_tenants(queue):
+            turns += self._execute(lambda: self._calls.active_tenants([queue]))
+        while turns:
+            if jobs := self._claim(name := turns.popleft()):
+                turns.append(name)
+                yield jobs[0]
 
     @contextmanager
     def settling(self, job: JobHandle[Any]) -> Iterator[None]:
@@ -332,10 +354,19 @@ class _Jobs:
         if jobs or queue not in self._execute(calls.limited_backlogs):
             return jobs
         # Lift the limit for one claim. The transaction hides that from handlers and other workers.
-        limit = Limit(*self._execute(lambda: calls.limits(queue))[0])
-        set_limit = partial(calls.boolean, "set_limit", queue=queue)
+        # A tenant without a limit of its own inherits that of the prefix.
+        base, tenant = split_tenant(queue)
+        names = [tenant_prefix(base), queue] if tenant else [queue]
+        rows = {name: self._execute(partial(calls.limits, name)) for name in names}
+        limits = {name: Limit(*found[0])._asdict() for name, found in rows.items() if found}
+
+        def set_limit(name: str, **limit: int | None) -> None:
+            self._execute(lambda: calls.boolean("set_limit", queue=name, **limit).within(tx))
+
         with store.transaction() as tx:
-            self._execute(lambda: set_limit().within(tx))
+            for name in limits:
+                set_limit(name)
             admitted: list[JobHandle[Any]] = self._execute(lambda: claim(tx))
-            self._execute(lambda: set_limit(**limit._asdict()).within(tx))
+            for name, limit in limits.items():
+                set_limit(name, **limit)
         return admitted

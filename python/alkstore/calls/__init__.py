@@ -178,8 +178,8 @@ class Calls(Protocol):
     def get_job(self, queue: str, job_id: int) -> Call[list[Any] | None]: ...
     def get_history(self, queue: str, job_id: int) -> Call[list[list[Any]]]: ...
     def dead_jobs(self, queue: str, n: int) -> Call[list[list[Any]]]: ...
-    def enqueued(self, queue: str) -> Call[Rows]:
-        """List the pending jobs for `alkstore.testing`, as (payload text, "job ID") rows."""
+    def enqueued(self, queue: str, prefix: str | None) -> Call[Rows]:
+        """List the pending jobs of a queue and under a prefix, as (payload text, "job ID") rows."""
 
     def add_children(
         self, queue: str, job_id: int, child_queue: str, child_ids: list[int | None]

@@ -11,7 +11,7 @@ from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
 from django.db import connections
 
-from ..calls.arguments import public_name
+from ..calls.arguments import public_name, split_tenant
 from ..errors import AlkstoreError
 from ..runner.declarations import NO_LIMIT, QUEUE_ARGUMENTS, job_options
 from .database import alias
@@ -126,9 +126,9 @@ def _check_limits(backends: list[Any]) -> Iterator[checks.CheckMessage]:
         hint = "Use a dict such as {'emails': {'concurrency': 3, 'rate': 10, 'per_s': 1}}."
         yield checks.Error(f"{error}.", hint, id="alkstore.E008")
         return
-    for queue, limit in limits.items():
-        if limit != NO_LIMIT:
-            yield from _check_known(queue, backends, "ALKSTORE_LIMITS has a limit", "alkstore.W009")
+    limited = (split_tenant(name)[0] for name, limit in limits.items() if limit != NO_LIMIT)
+    for queue in dict.fromkeys(limited):
+        yield from _check_known(queue, backends, "ALKSTORE_LIMITS has a limit", "alkstore.W009")
 
 
 def _check_history(backends: list[Any]) -> Iterator[checks.CheckMessage]:
@@ -141,7 +141,7 @@ def _check_history(backends: list[Any]) -> Iterator[checks.CheckMessage]:
     for queue, keep_s in history.items():
         if queue is not None and keep_s is not None:
             yield from _check_known(
-                queue, backends, "ALKSTORE_HISTORY has a period", "alkstore.W011"
+                split_tenant(queue)[0], backends, "ALKSTORE_HISTORY has a period", "alkstore.W011"
             )
 
 

@@ -12,29 +12,41 @@ from django.core.exceptions import ImproperlyConfigured
 from ..calls.arguments import public_name, short_repr
 from ..errors import AlkstoreError
 from ..job import Limit
-from ..runner.declarations import history_period, queue_limit
+from ..runner.declarations import describe_limited, history_period, limit_name, queue_limit
+
+_LIMIT_KEYS = (*Limit._fields, "per_tenant")
 
 
 def declared_limits() -> dict[str, Limit]:
-    """Return the limits by queue, or raise `ImproperlyConfigured`."""
+    """Return the limits by the result of `limit_name`, or raise `ImproperlyConfigured`."""
     declared = getattr(settings, "ALKSTORE_LIMITS", {})
     if not isinstance(declared, Mapping):
         raise ImproperlyConfigured(f"ALKSTORE_LIMITS must be a dict, not {short_repr(declared)}")
-    return {queue: _limit(queue, values) for queue, values in declared.items()}
+    limits: dict[str, Limit] = {}
+    for queue, entry in declared.items():
+        setting = f"ALKSTORE_LIMITS[{queue!r}]"
+        # A list holds the queue's own limit and the one for each of its tenants.
+        for values in entry if isinstance(entry, list | tuple) and entry else [entry]:
+            name, limit = _limit(setting, queue, values)
+            if limits.setdefault(name, limit) != limit:
+                raise ImproperlyConfigured(
+                    f"{setting} has two limits for {describe_limited(name)}: give concurrency and "
+                    "rate in a single dict"
+                )
+    return limits
 
 
-def _limit(queue: str, values: object) -> Limit:
-    setting = f"ALKSTORE_LIMITS[{queue!r}]"
+def _limit(setting: str, queue: str, values: object) -> tuple[str, Limit]:
     if not isinstance(values, Mapping):
         raise ImproperlyConfigured(f"{setting} must be a dict, not {short_repr(values)}")
     for key in values:
-        if key not in Limit._fields:
+        if key not in _LIMIT_KEYS:
             raise ImproperlyConfigured(
-                f"{setting} has the unknown key {key!r}: the keys are {', '.join(Limit._fields)}"
+                f"{setting} has the unknown key {key!r}: the keys are {', '.join(_LIMIT_KEYS)}"
             )
     with _validating(setting):
-        public_name("queue", queue)
-        return queue_limit(**values)
+        arguments = dict(values)
+        return limit_name(queue, arguments.pop("per_tenant", False)), queue_limit(**arguments)
 
 
 def declared_history() -> dict[str | None, int | None]:

@@ -14,6 +14,7 @@ from django.conf import settings
 from django.utils import timezone, translation
 from django.utils.module_loading import import_string
 
+from ..calls.arguments import split_tenant
 from ..job import JobHandle, Snooze, check_result
 from ..runner.attempts import _current_job, attempt, log, task_name, unknown_task
 from ..runner.dead_jobs import HOOK_NAME, read_dead_job
@@ -42,8 +43,10 @@ def find_task(job: JobHandle[Any]) -> Any:
         raise unknown_task(job, name, f"the worker cannot import it ({error})") from error
     if not issubclass(type(declared), Task):  # isinstance() would evaluate a lazy object
         raise unknown_task(job, name, "it is not declared with @task")
+    queue, tenant = split_tenant(job.queue)
     enqueued = {
-        "queue_name": job.queue,
+        "queue_name": queue,
+        "tenant": tenant,
         "priority": job.priority,
         "serial_key": job.serial_key,
         "max_attempts": job.max_attempts,

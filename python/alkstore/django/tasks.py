@@ -12,7 +12,7 @@ from asgiref.sync import async_to_sync
 from django.core.exceptions import ImproperlyConfigured
 from django.utils import timezone
 
-from ..calls.arguments import Duration, seconds
+from ..calls.arguments import Duration, seconds, split_tenant
 from ..job import JobHandle, is_async
 from ..runner import debounce
 from ..runner.attempts import current_job
@@ -21,13 +21,16 @@ from ..runner.dead_jobs import OMITTED, DeadJob, dead_hook, hook_function, is_no
 from ..runner.declarations import (
     QUEUE_ARGUMENTS,
     PeriodicTask,
+    Tenant,
     check_periodic_call,
+    check_tenant_limit,
     exception_classes,
     job_options,
+    queue_of,
 )
 from ..runner.settings import QueueSettings
 from . import store
-from .declarations import declared_history
+from .declarations import declared_history, declared_limits
 from .execution import execute, execute_hook, find_task, new_result
 from .framework import BaseTaskBackend, Task, TaskResult, task_backends, task_enqueued
 
@@ -52,6 +55,8 @@ _JOB_OPTIONS = (
     *QUEUE_ARGUMENTS,
 )
 
+_PER_TENANT_LIMIT = "{{'per_tenant': True}} to a list in ALKSTORE_LIMITS[{queue!r}]"
+
 _schedules: dict[str, tuple[AlkstoreTask, Schedule]] = {}  # by the task's name
 declared_settings = QueueSettings()  # holds the hook; the history is in Django's settings
 
@@ -60,6 +65,7 @@ declared_settings = QueueSettings()  # holds the hook; the history is in Django'
 class AlkstoreTask(Task):
     """A Django task with the options of an alkstore job. Other backends ignore them."""
 
+    tenant: Tenant | None = None
     unique_key: str | None = None
     serial_key: str | None = None
     debounce_s: Duration | None = None
@@ -75,12 +81,15 @@ class AlkstoreTask(Task):
     def __post_init__(self) -> None:
         Task.__post_init__(self)
         job_options(_options_of(self))
+        if self.tenant is not None:  # validate it, and convert it to a string
+            object.__setattr__(self, "tenant", split_tenant(_queue_of(self))[1])
         if self.timeout_s is not None:
             seconds("timeout_s", self.timeout_s)
 
     def using(
         self,
         *,
+        tenant: Tenant | None = None,
         unique_key: str | None = None,
         serial_key: str | None = None,
         max_attempts: int | None = None,
@@ -92,6 +101,8 @@ class AlkstoreTask(Task):
         """Return a copy of the task with different options.
 
         Args:
+            tenant: Use this tenant's queue, so that tenants take turns. An integer or a UUID is
+                converted to a string.
             unique_key: Enqueue nothing if a job with this key is waiting for its first claim.
             serial_key: Run the tasks that have this key one at a time, in order.
             max_attempts: How many attempts the job gets.
@@ -102,6 +113,7 @@ class AlkstoreTask(Task):
             **changes: The arguments of Django's `Task.using`.
         """
         options: dict[str, Any] = {
+            "tenant": tenant,
             "unique_key": unique_key,
             "serial_key": serial_key,
             "max_attempts": max_attempts,
@@ -215,7 +227,10 @@ class AlkstoreBackend(BaseTaskBackend):
         options = _options_of(task)
         queue_options = {name: options.pop(name) for name in QUEUE_ARGUMENTS if name in options}
         options["run_at"] = task.run_after and task.run_after.astimezone()  # naive without USE_TZ
-        queue = store.queue(task.queue_name, **{**self.options, **queue_options})
+        name = _queue_of(task)
+        if split_tenant(name)[1]:
+            check_tenant_limit(declared_limits(), name, _PER_TENANT_LIMIT)
+        queue = store.queue(name, **{**self.options, **queue_options})
         job_id = debounce.enqueue(queue, payload, options | {"priority": int(task.priority)})
         result = replace(result, id=str(job_id or ""), enqueued_at=timezone.now())
         task_enqueued.send(type(self), task_result=result)
@@ -241,7 +256,7 @@ def periodic_tasks() -> list[PeriodicTask]:
         PeriodicTask.calling(
             name,
             schedule,
-            task.queue_name,
+            _queue_of(task),
             {**backend.options, **_options_of(task), "priority": int(task.priority)},
         )
         for name, (task, schedule) in _schedules.items()
@@ -270,6 +285,11 @@ def _name_of(task: Any) -> str:
     module, _, name = task.module_path.partition(".")
     # A worker's child process imports the main script under another name.
     return f"{'__main__' if module == '__mp_main__' else module}.{name}"
+
+
+def _queue_of(task: Any) -> str:
+    """Return the name of the queue that receives a task's jobs, which includes its tenant."""
+    return queue_of(task.queue_name, getattr(task, "tenant", None))
 
 
 def _options_of(task: Any) -> dict[str, Any]:

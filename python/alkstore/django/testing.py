@@ -27,7 +27,7 @@ def run_tasks(*queue: str, fast_forward: bool = False) -> int:
     concurrency limits do not apply. `ALKSTORE_HISTORY` and the `on_dead` hook do.
 
     Args:
-        *queue: The queues to run. The default is all `QUEUES` in the `TASKS` setting.
+        *queue: The queues to run, with their tenants. The default is all `QUEUES` in `TASKS`.
         fast_forward: Also run delayed, snoozed and retried tasks without waiting, as `drain` does.
             An exception then propagates only from a task's last attempt.
 

@@ -10,6 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 
 from ..calls import batches
+from ..calls.arguments import split_tenant
 from ..engines.retries import retry
 from ..errors import AlkstoreError, is_missing_privilege
 from ..job import JobHandle, Limit
@@ -17,7 +18,7 @@ from ..stop import StopToken, UntilStopped
 from ..store import Store
 from ..worker import HandlerLookup, Route, Worker
 from ..worker.lifespan import Lifespan
-from .declarations import NO_LIMIT, PeriodicTask
+from .declarations import NO_LIMIT, PeriodicTask, describe_limited
 from .periodic import maintaining, register, run_scheduler
 from .settings import QueueSettings
 
@@ -42,7 +43,7 @@ class Application(NamedTuple):
     periodic: Sequence[PeriodicTask]
     task_names: Sequence[str] = ()  # for the log
     database: str = ""  # for the log, so without a password
-    limits: Mapping[str, Limit] = {}  # by queue
+    limits: Mapping[str, Limit] = {}  # by the result of limit_name()
     lists_all_queues: bool = False  # if so, a limit on any other queue causes a warning
     has_default_name: bool = False  # such a name changes when the application's module moves
     lifespan: Lifespan | None = None
@@ -54,7 +55,7 @@ class AppWorker(Worker[Any]):
 
     Args:
         application: The application to run.
-        queues: The queues to serve.
+        queues: The queues to serve, with their tenants.
         route_in_child: A picklable function that returns `application.route` in a child process.
         scheduler: Whether to register the periodic tasks and run the scheduler.
         owns_stop: Whether the scheduler may set `stop`. A caller's token may have other users.
@@ -75,7 +76,7 @@ class AppWorker(Worker[Any]):
         defaults = {"tracebacks": True, "stop_cancelled": True, "lifespan": application.lifespan}
         handlers = dict.fromkeys(queues, lookup)
         swept = application.settings.swept(application.queues, handlers)
-        options = defaults | {"sweep_s": _SWEEP_S if swept else None} | options
+        options = defaults | {"tenants": True, "sweep_s": _SWEEP_S if swept else None} | options
         super().__init__(application.store, handlers, **options)
         self._also_swept = swept
         self._application = application
@@ -139,10 +140,20 @@ def _apply_limits(application: Application, served: Collection[str], stop: StopT
     for queue, limit in application.limits.items():
         if limit != NO_LIMIT:
             _warn_if_unknown(application, served, queue, "a limit")
-        work = partial(_apply_limit, application.store, queue, limit, is_served=queue in served)
-        if not _retry(application, work, f"cannot set the limit of queue {queue!r}", stop):
+        is_served = _is_served(queue, served)
+        work = partial(_apply_limit, application.store, queue, limit, is_served=is_served)
+        label = f"cannot set the limit of {describe_limited(queue)}"
+        if not _retry(application, work, label, stop):
             return False
     return True
+
+
+def _is_served(limited: str, served: Collection[str]) -> bool:
+    """True if the limit with this name applies to any jobs of a worker."""
+    base, tenant = split_tenant(limited)
+    if tenant == "":
+        return any(split_tenant(queue)[0] == base for queue in served)
+    return limited in served or base in served
 
 
 def _apply_settings(application: Application, served: Collection[str], stop: StopToken) -> bool:
@@ -157,11 +168,12 @@ def _apply_settings(application: Application, served: Collection[str], stop: Sto
 def _warn_if_unknown(
     application: Application, served: Collection[str], queue: str, declaration: str
 ) -> None:
-    if application.lists_all_queues and queue not in (*application.queues, *served):
+    base = split_tenant(queue)[0]
+    if application.lists_all_queues and {queue, base}.isdisjoint([*application.queues, *served]):
         log.warning(
             "queue %r has %s, but no task declares that queue, so check its name; the declared "
             "queues are: %s",
-            queue,
+            base,
             declaration,
             ", ".join(application.queues),
         )
@@ -190,22 +202,24 @@ def _apply_limit(store: Store, queue: str, limit: Limit, *, is_served: bool) -> 
             raise AlkstoreError(message) from None
         log.warning("%s", message)
     else:
+        base, tenant = split_tenant(queue)
+        name = f"{base}, per tenant" if tenant == "" else queue
         if stored != limit:
-            log.info("queue %s: %s (was: %s)", queue, _describe(limit), _describe(stored))
+            log.info("queue %s: %s (was: %s)", name, _describe(limit), _describe(stored))
         elif limit != NO_LIMIT:
-            log.info("queue %s: %s", queue, _describe(limit))
+            log.info("queue %s: %s", name, _describe(limit))
 
 
 def _refusal(queue: str, limit: Limit, stored: Limit | None, reason: str) -> str:
     if stored is None:
         return (
-            f"cannot read the limit of queue {queue!r}: {reason}; grant the role access with "
-            "alkstore.grant_worker"
+            f"cannot read the limit of {describe_limited(queue)}: {reason}; grant the role access "
+            "with alkstore.grant_worker"
         )
     arguments = ["'{}'".format(queue.replace("'", "''"))]
     arguments += [f"{name} => {value}" for name, value in limit._asdict().items() if value]
     return (
-        f"queue {queue!r} is declared with {_describe(limit)}, but the database has "
+        f"{describe_limited(queue)} is declared with {_describe(limit)}, but the database has "
         f"{_describe(stored)}, and the worker cannot change it: {reason}; grant the role access "
         "with alkstore.grant_operator, or run this as an operator: "
         f"SELECT alkstore.set_limit({', '.join(arguments)})"

@@ -9,7 +9,7 @@ from datetime import datetime
 from inspect import Signature
 from typing import Any, NamedTuple, TypeAlias
 
-from ..calls.arguments import public_name
+from ..calls.arguments import public_name, split_tenant
 from ..calls.methods import CallExecutor
 from ..calls.rows import to_datetime
 from ..errors import InvalidOption, InvalidPayload
@@ -37,7 +37,7 @@ class DeadJob:
     id: int
     """The ID of the job."""
     queue: str
-    """The job's queue."""
+    """The job's queue, which includes its tenant."""
     last_error: str
     """Why the job died. A traceback may follow the first line."""
     died_at: datetime
@@ -52,6 +52,11 @@ class DeadJob:
     """The keyword arguments, as JSON values that have not been validated."""
     arguments: dict[str, Any] = field(default_factory=dict, repr=False)
     """`kwargs`, and `args` by parameter name if the worker has the task. It has no defaults."""
+
+    @property
+    def tenant(self) -> str | None:
+        """The job's tenant, or None."""
+        return split_tenant(self.queue)[1]
 
 
 class DeadHook(NamedTuple):

@@ -9,12 +9,26 @@ import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from inspect import Parameter, Signature
-from typing import Any
+from typing import Any, TypeAlias
+from uuid import UUID
 
-from ..calls.arguments import Duration, integer, unix_seconds, whole_seconds, whole_seconds_or_none
-from ..errors import InvalidOption
+from ..calls.arguments import (
+    Duration,
+    integer,
+    public_name,
+    short_repr,
+    split_tenant,
+    tenant_prefix,
+    tenant_queue_name,
+    unix_seconds,
+    whole_seconds,
+    whole_seconds_or_none,
+)
+from ..errors import InvalidName, InvalidOption
 from ..job import Limit
 from .calendars import Schedule
+
+Tenant: TypeAlias = str | int | UUID
 
 # The arguments of Store.queue.
 QUEUE_ARGUMENTS = (
@@ -114,6 +128,52 @@ def queue_limit(
             f"invalid_option: per_s is {per_s!r}, but there is no rate: add a rate, or omit per_s"
         )
     return Limit(concurrency, None, None)
+
+
+def limit_name(queue: str, per_tenant: object) -> str:
+    """Return the name under which the database stores a queue's limit, or that of its tenants."""
+    if not isinstance(per_tenant, bool):
+        raise InvalidOption(
+            f"invalid_option: per_tenant must be True or False, not {short_repr(per_tenant)}: pass "
+            "the limit as concurrency or rate"
+        )
+    if not per_tenant:
+        return public_name("queue", queue)
+    return tenant_prefix(public_name("queue", queue, 254 - len(tenant_prefix(""))))
+
+
+def describe_limited(name: str) -> str:
+    """Describe a result of `limit_name` for a message."""
+    queue, tenant = split_tenant(name)
+    return f"each tenant of queue {queue!r}" if tenant == "" else f"queue {name!r}"
+
+
+def queue_of(queue: str, tenant: Tenant | None) -> str:
+    """Return the name of the queue that receives the jobs of a task with this queue and tenant."""
+    if tenant is None:
+        return queue
+    if isinstance(tenant, bool) or not isinstance(tenant, str | int | UUID):
+        raise InvalidName(
+            "invalid_name: tenant must be a string, an integer or a UUID, not "
+            f"{short_repr(tenant)}: pass the tenant's ID"
+        )
+    if isinstance(tenant, int):
+        tenant = int(tenant)  # the text of an enum's member may be its name
+    return tenant_queue_name(queue, tenant if isinstance(tenant, str) else str(tenant))
+
+
+def check_tenant_limit(limits: Mapping[str, Limit], tenant_queue: str, remedy: str) -> None:
+    """Refuse a tenant's job that would bypass its queue's limit. `remedy` has a field `queue`."""
+    queue, tenant = split_tenant(tenant_queue)
+    if limits.get(queue, NO_LIMIT) != NO_LIMIT and limits.keys().isdisjoint(
+        (tenant_prefix(queue), tenant_queue)
+    ):
+        raise InvalidOption(
+            f"invalid_option: the job of tenant {short_repr(tenant)} would bypass the limit of "
+            f"queue {queue!r}, which covers only jobs without a tenant: omit the tenant, or add "
+            f"{remedy.format(queue=queue)} with a concurrency or rate for each tenant (with "
+            "neither, tenants are unlimited)"
+        )
 
 
 def history_period(keep_s: Duration | None) -> int | None:

@@ -12,6 +12,7 @@ from functools import partial
 from math import inf
 from typing import Any
 
+from ..calls.arguments import split_tenant
 from ..errors import AlkstoreError, StoreClosed
 from ..ops.http import serving
 from ..stop import StopToken, restoring_signals, stop_on_signals
@@ -148,7 +149,7 @@ def _log_start(application: Application, worker: Worker[Any], options: Options) 
         for task in application.periodic:
             log.info("schedule %s: %s", task.name, task.schedule)
     for queue in dict.fromkeys(options.queues or ()):
-        if queue not in application.queues:
+        if {queue, split_tenant(queue)[0]}.isdisjoint(application.queues):
             log.warning(
                 "no task declares queue %r, so it gets only the jobs that are sent to it "
                 "explicitly; the declared queues are: %s",

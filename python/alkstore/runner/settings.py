@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from ..calls.arguments import split_tenant
 from ..errors import AlkstoreError, is_missing_privilege
 from ..store import Store
 from .dead_jobs import DeadHook
@@ -38,6 +39,7 @@ class QueueSettings:
     def history_of(self, queues: Iterable[str]) -> dict[str, int | None]:
         """Return the declared `keep_s` by queue, given the application's queues."""
         named = {queue: keep_s for queue, keep_s in self.history.items() if queue is not None}
+        queues = _not_inheriting([*queues])
         return (dict.fromkeys(queues, self.history[None]) if None in self.history else {}) | named
 
     def swept(self, queues: Iterable[str], served: Iterable[str]) -> list[str]:
@@ -64,7 +66,8 @@ class QueueSettings:
                     f"change them: {_refusal(error)}; grant the role access with "
                     "alkstore.grant_operator, or run this as an operator: SELECT "
                 ) + ", ".join(f"alkstore.{each}" for each in changes[index:])
-                if any(each.queue in served for each in changes[index:]):
+                affected = {*served, *(split_tenant(queue)[0] for queue in served)}
+                if any(each.queue in affected for each in changes[index:]):
                     raise AlkstoreError(message) from None
                 log.warning("%s", message)
                 return
@@ -91,9 +94,15 @@ class QueueSettings:
         for queue, keep_s in self.history_of(queues).items():
             if keep_s != history.get(queue):
                 yield _Change("set_history", queue, keep_s)
-        for queue in queues:
+        for queue in _not_inheriting(queues):
             if self.hook and (wanted := self.hook.notice_queue_of(queue)) != notices.get(queue):
                 yield _Change("set_dead_notice", queue, wanted)
+
+
+def _not_inheriting(queues: list[str]) -> list[str]:
+    """Leave out the tenants of these queues. A setting of their own would hide later changes."""
+    parts = zip(queues, map(split_tenant, queues), strict=True)
+    return [queue for queue, (base, tenant) in parts if tenant is None or base not in queues]
 
 
 def _refusal(error: Exception) -> str:

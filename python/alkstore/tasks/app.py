@@ -22,9 +22,11 @@ from ..runner.declarations import (
     QUEUE_ARGUMENTS,
     PeriodicTask,
     check_periodic_call,
+    describe_limited,
     exception_classes,
     history_period,
     job_options,
+    limit_name,
     queue_limit,
 )
 from ..runner.settings import QueueSettings
@@ -105,7 +107,7 @@ class App:
         self._routes: dict[str, Route] = {}  # by task name; a cache that the worker fills
         self._queues: set[str] = set()
         self._periodic: list[PeriodicTask] = []
-        self._limits: dict[str, Limit] = {}
+        self._limits: dict[str, Limit] = {}  # by the result of limit_name()
         self._settings = QueueSettings()
         self._middleware: list[Middleware] = []
         self._lifespan: Any = None
@@ -189,6 +191,7 @@ class App:
         concurrency: int | None = None,
         rate: int | None = None,
         per_s: Duration | None = None,
+        per_tenant: bool = False,
     ) -> None:
         """Declare a queue's limit, which applies to all workers together.
 
@@ -201,17 +204,19 @@ class App:
             concurrency: The most jobs that run at once, from 1 to 1000.
             rate: The most jobs that start in `per_s` seconds, from 1 to 1,000,000.
             per_s: The period of `rate`. The default is one second.
+            per_tenant: Give each tenant of the queue this limit. A queue can have both kinds: the
+                other kind covers only its jobs without a tenant.
 
         Raises:
             InvalidName: The queue name is invalid.
             InvalidOption: A value is out of range, `per_s` is given without `rate`, or the app
                 already declares a different limit for the queue.
         """
-        queue, limit = public_name("queue", queue), queue_limit(concurrency, rate, per_s)
-        if (declared := self._limits.setdefault(queue, limit)) != limit:
+        name, limit = limit_name(queue, per_tenant), queue_limit(concurrency, rate, per_s)
+        if (declared := self._limits.setdefault(name, limit)) != limit:
             raise InvalidOption(
-                f"invalid_option: the app already declares {declared} for queue {queue!r}: give "
-                "concurrency and rate in a single call of limit()"
+                f"invalid_option: the app already declares {declared} for "
+                f"{describe_limited(name)}: give concurrency and rate in a single call of limit()"
             )
 
     def history(self, queue: str | None = None, *, keep_s: Duration | None) -> None:
@@ -255,7 +260,8 @@ class App:
         Args:
             function: A function or coroutine function that takes a `DeadJob`. None turns the
                 notices off, whereas deleting the hook leaves them on.
-            notice_queue: The queue for the notices. The default is the dead job's own queue.
+            notice_queue: The queue for the notices. The default is the dead job's own queue, or
+                the base queue for a tenant's job.
 
         Raises:
             InvalidName: `notice_queue` is invalid.
@@ -331,7 +337,8 @@ class App:
         first store what `limit()`, `history()` and `on_dead()` declare.
 
         Args:
-            queues: The queues to serve. The default is every queue that a task declares.
+            queues: The queues to serve, with their tenants. The default is every queue that a task
+                declares.
             scheduler: Whether `run()` also registers the periodic tasks and runs the scheduler.
             **options: The settings of `Worker`. Here `tracebacks` and `stop_cancelled` are true by
                 default, and `sweep_s` is 60 if the app declares history or an `on_dead` hook. With
@@ -372,6 +379,7 @@ class App:
             self._database,
             self._middleware,
             find_queue,
+            self._limits,
             retry_on=exception_classes(options.get("retry_on")),
         )
         queue = "default" if options.get("queue") is None else options["queue"]

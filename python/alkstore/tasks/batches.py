@@ -43,9 +43,11 @@ class _Task(Protocol):
     def prepare(self, /, *args: Any, **kwargs: Any) -> PreparedCall: ...
     def _overridden(self, changes: Mapping[str, Any]) -> _Task: ...
     def _job_arguments(self, store: StoreCalls[Any]) -> dict[str, Any]: ...
-    def _enqueueing(self, payloads: list[dict[str, Any]]) -> AbstractContextManager[Enqueueing]: ...
+    def _enqueueing(
+        self, payloads: list[dict[str, Any]], tasks: Iterable[Any]
+    ) -> AbstractContextManager[Enqueueing]: ...
     def _aenqueueing(
-        self, payloads: list[dict[str, Any]]
+        self, payloads: list[dict[str, Any]], tasks: Iterable[Any]
     ) -> AbstractAsyncContextManager[Enqueueing]: ...
 
 
@@ -129,7 +131,8 @@ class Tree:
         store = self._database.store(self._tx)
         with ExitStack() as stack:
             contexts = [
-                stack.enter_context(task._enqueueing(payloads)) for task, payloads in self._groups()
+                stack.enter_context(tasks[0]._enqueueing(payloads, tasks))
+                for tasks, payloads in self._groups()
             ]
             job_ids = execute_in_tx(store, partial(self._describe, store, contexts, after))
             return self._report(contexts, job_ids)
@@ -138,15 +141,15 @@ class Tree:
         store = await self._database.async_store(self._tx)
         async with AsyncExitStack() as stack:
             contexts = [
-                await stack.enter_async_context(task._aenqueueing(payloads))
-                for task, payloads in self._groups()
+                await stack.enter_async_context(tasks[0]._aenqueueing(payloads, tasks))
+                for tasks, payloads in self._groups()
             ]
             job_ids = await execute_in_tx(store, partial(self._describe, store, contexts, after))
             return self._report(contexts, job_ids)
 
-    def _groups(self) -> list[tuple[_Task, list[dict[str, Any]]]]:
+    def _groups(self) -> list[tuple[list[_Task], list[dict[str, Any]]]]:
         return [
-            (self._tasks[positions[0]], [self._payloads[position] for position in positions])
+            ([self._tasks[at] for at in positions], [self._payloads[at] for at in positions])
             for positions in self._positions.values()
         ]
 
@@ -226,7 +229,8 @@ class Continuation:
         if (parent_id := (yield calls.parent_id(self.job.id))) is None:
             return None, 0
         named = self.job.payload.get(_PARENT_QUEUE)
-        for queue in [*([named] if isinstance(named, str) else []), *self.known_queues]:
+        likely = [named] if isinstance(named, str) else []
+        for queue in dict.fromkeys([*likely, *self.known_queues, self.job.queue]):
             if (yield calls.get_job(queue, parent_id)) is not None:
                 return queue, parent_id
         if named is None and (yield calls.parent_id(self.job.id)) is not None:

@@ -9,6 +9,7 @@ from contextlib import nullcontext
 from functools import partial
 from typing import Any, TypeAlias
 
+from ..calls.arguments import split_tenant
 from ..errors import InvalidPayload
 from ..job import Fail, JobHandle, check_result, is_async
 from ..runner.attempts import attempt, task_name, unknown_task
@@ -138,4 +139,6 @@ def _bind(task: Definition, job: JobHandle[Any]) -> partial[Any]:
 
 
 def _context(task: Definition, job: JobHandle[Any]) -> TaskContext:
-    return TaskContext(task.name, job.queue, job, dict(job.payload.get("metadata") or {}))
+    queue, tenant = split_tenant(job.queue)
+    metadata = dict(job.payload.get("metadata") or {})
+    return TaskContext(task.name, queue, job, metadata, tenant=tenant)

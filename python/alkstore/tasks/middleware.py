@@ -28,7 +28,7 @@ class TaskContext:
     task: str
     """The name of the task."""
     queue: str
-    """The name of the queue."""
+    """The name of the queue. Unlike `job.queue`, it does not include the tenant."""
     job: JobHandle[Any] | None = None
     """The running job, or None if the task is being enqueued."""
     metadata: dict[str, Any] = field(default_factory=dict)
@@ -38,6 +38,8 @@ class TaskContext:
     """
     job_ids: list[int] = field(default_factory=list)
     """The IDs of the new jobs, once they have been enqueued."""
+    tenant: str | None = None
+    """The job's tenant. It is None without one, and for a batch whose tenants differ."""
 
 
 Middleware: TypeAlias = Callable[

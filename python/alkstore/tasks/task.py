@@ -19,15 +19,15 @@ from typing import Any, Generic, ParamSpec, Protocol, TypeAlias, TypedDict, Unpa
 
 from typing_extensions import TypeVar
 
-from ..calls.arguments import Duration, payload_text, public_name, short_repr
+from ..calls.arguments import Duration, payload_text, public_name, short_repr, split_tenant
 from ..calls.methods import execute_in_tx
 from ..calls.payloads import check_batch_size
 from ..calls.transaction import AsyncTx, SyncTx, Tx
 from ..errors import InvalidOption, InvalidPayload
-from ..job import Progress
+from ..job import Limit, Progress
 from ..queue import Queue
 from ..runner import debounce
-from ..runner.declarations import check_expiry
+from ..runner.declarations import Tenant, check_expiry, check_tenant_limit, queue_of
 from ..store import Store, StoreCalls
 from .arguments import Parameters
 from .batches import Batch, Enqueueing, PreparedCall, shared_tx
@@ -48,6 +48,7 @@ class CallOptions(TypedDict, total=False):
 
     tx: SyncOrAsyncTx | None
     queue: str | None
+    tenant: Tenant | None
     delay_s: Duration | None
     run_at: datetime | None
     priority: int | None
@@ -73,7 +74,14 @@ class Definition:
     database: Database
     middleware: Sequence[Middleware]  # the App's own list, which can still grow
     find_queue: QueueFinder
+    limits: Mapping[str, Limit]  # also the App's own
     retry_on: tuple[type[BaseException], ...] | None = None
+
+    def find_tenant_queue(self, store: StoreCalls[Tx], name: str, /) -> Queue[Tx]:
+        """Like `find_queue`, but only the base queue is cached, because tenants are unbounded."""
+        check_tenant_limit(self.limits, name, "app.limit({queue!r}, per_tenant=True)")
+        queue, tenant = split_tenant(name)
+        return self.find_queue(store, queue).tenant(tenant or "")
 
 
 def queue_finder(queue_options: Mapping[str, Any]) -> QueueFinder:
@@ -84,13 +92,23 @@ def queue_finder(queue_options: Mapping[str, Any]) -> QueueFinder:
 class Task(Generic[P, R, JobId]):
     """A function that was declared with `App.task()`. Calling it runs the function directly."""
 
-    def __init__(self, definition: Definition, queue: str, options: Mapping[str, Any]) -> None:
+    def __init__(
+        self,
+        definition: Definition,
+        queue: str,
+        options: Mapping[str, Any],
+        tenant: Tenant | None = None,
+    ) -> None:
         update_wrapper(self, definition.function, updated=())
         self.name = definition.name
         """The name that identifies the task in payloads."""
-        self.queue = public_name("queue", queue)
-        """The name of the queue that receives the task's jobs."""
+        self.queue = queue_of(public_name("queue", queue), tenant)
+        """The name of the queue that receives the task's jobs, which includes the tenant."""
+        self.tenant = split_tenant(self.queue)[1]
+        """The tenant from `using()` as a string, or None."""
+        self._destination = {"queue": queue, "tenant": tenant}  # using() can change either one
         self._definition = definition
+        self._find_queue = definition.find_tenant_queue if self.tenant else definition.find_queue
         self._options = options  # the keyword arguments of Queue.enqueue
         self._changes: Mapping[str, Any] = {}  # the arguments of using(), which prepare() keeps
         self._declared: Task[P, R, Any] = self  # the task without those changes
@@ -124,6 +142,8 @@ class Task(Generic[P, R, JobId]):
             tx: The transaction to enqueue or cancel in. The async methods need an async connection
                 or session, and the other methods need a sync one.
             queue: The queue to use instead of the task's own. A worker must serve that queue.
+            tenant: Use this tenant's queue, so that tenants take turns. An integer or a UUID is
+                converted to a string. `cancel()` needs the tenant that the job was enqueued with.
             debounce_s: Run the job this long after the last call with the same `unique_key`, with
                 that call's arguments. It cannot be combined with `delay_s`, `run_at` or
                 `serial_key`.
@@ -131,14 +151,15 @@ class Task(Generic[P, R, JobId]):
                 due. The default is no limit.
 
         Raises:
-            InvalidName: `queue` is not a valid name.
+            InvalidName: `queue` is not a valid name, or `tenant` is empty or too long.
         """
         if unknown := options.keys() - CallOptions.__optional_keys__:
             raise TypeError(f"using() got an unexpected keyword argument {min(unknown)!r}")
         changes: dict[str, Any] = {"unique_key": unique_key, **options}
         given = {name: value for name, value in changes.items() if value is not None}
-        merged = {"queue": self.queue, **self._options, **given}
-        task: Task[P, R, Any] = Task(self._definition, merged.pop("queue"), merged)
+        merged = {**self._destination, **self._options, **given}
+        queue, tenant = merged.pop("queue"), merged.pop("tenant")
+        task: Task[P, R, Any] = Task(self._definition, queue, merged, tenant)
         task._changes = {**self._changes, **given}
         task._declared = self._declared
         return task
@@ -153,11 +174,11 @@ class Task(Generic[P, R, JobId]):
         Raises:
             InvalidPayload: The arguments do not match the function's signature and annotations, or
                 would not be restored unchanged.
-            InvalidOption: An option from `Task.using()` is invalid, or the job would expire before
-                it is due.
+            InvalidOption: An option from `Task.using()` is invalid, the job would expire before it
+                is due, or it has a tenant and the app declares only a plain limit for its queue.
         """
         with self._enqueueing([self._payload(args, kwargs)]) as ([payload], job_ids):
-            queue = self._definition.find_queue(self._store(), self.queue)
+            queue = self._find_queue(self._store(), self.queue)
             job_id = debounce.enqueue(queue, payload, self._options)
             job_ids += [] if job_id is None else [job_id]
         return cast(JobId, job_id)
@@ -165,7 +186,7 @@ class Task(Generic[P, R, JobId]):
     async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> JobId:
         """The async version of `Task.enqueue()`. It works for both sync and async tasks."""
         async with self._aenqueueing([self._payload(args, kwargs)]) as ([payload], job_ids):
-            queue = self._definition.find_queue(await self._async_store(), self.queue)
+            queue = self._find_queue(await self._async_store(), self.queue)
             job_id = await debounce.aenqueue(queue, payload, self._options)
             job_ids += [] if job_id is None else [job_id]
         return cast(JobId, job_id)
@@ -226,20 +247,20 @@ class Task(Generic[P, R, JobId]):
             InvalidOption: An option from `Task.using()` is invalid, or the batch has different
                 transactions.
         """
-        task, payloads, changes = self._batch(calls)
-        with task._enqueueing(payloads) as (payloads, job_ids):
-            job_ids += task._send_batch(task._store(), payloads, changes)
+        task, payloads, tasks = self._batch(calls)
+        with task._enqueueing(payloads, tasks) as (payloads, job_ids):
+            job_ids += task._send_batch(task._store(), payloads, tasks)
         return job_ids
 
     async def aenqueue_batch(self, calls: Iterable[PreparedCall]) -> list[int]:
         """The async version of `Task.enqueue_batch()`."""
-        task, payloads, changes = self._batch(calls)
-        async with task._aenqueueing(payloads) as (payloads, job_ids):
-            job_ids += await task._send_batch(await task._async_store(), payloads, changes)
+        task, payloads, tasks = self._batch(calls)
+        async with task._aenqueueing(payloads, tasks) as (payloads, job_ids):
+            job_ids += await task._send_batch(await task._async_store(), payloads, tasks)
         return job_ids
 
     def cancel(self, job_id: int) -> bool:
-        """Delete a pending or running job from the task's queue.
+        """Delete a pending or running job from the task's queue, or from that of its tenant.
 
         If the job is running in a coroutine or a child process, the worker stops it at the next
         heartbeat. A thread cannot be stopped.
@@ -270,7 +291,7 @@ class Task(Generic[P, R, JobId]):
     def _job_arguments(self, store: StoreCalls[Any]) -> dict[str, Any]:
         """Return the arguments of the SQL call `enqueue`, except for the payload."""
         options = {name: value for name, value in self._options.items() if name != "tx"}
-        queue = self._definition.find_queue(store, self.queue)
+        queue = self._find_queue(store, self.queue)
         return {"queue": self.queue, **queue._options(**check_expiry(options))}
 
     @property
@@ -283,22 +304,33 @@ class Task(Generic[P, R, JobId]):
     async def _async_store(self) -> StoreCalls[AsyncTx]:
         return await self._database.async_store(self._options.get("tx"))
 
-    def _enqueueing(self, payloads: list[dict[str, Any]]) -> AbstractContextManager[Enqueueing]:
-        """Apply the middleware. The block gets the final payloads, and a list to add the IDs to."""
+    def _enqueueing(
+        self, payloads: list[dict[str, Any]], tasks: Iterable[Task[P, R, Any]] = ()
+    ) -> AbstractContextManager[Enqueueing]:
+        """Apply the middleware. The block gets the final payloads, and a list to add the IDs to.
+
+        `tasks` has the options of each job, if they differ from this task's.
+        """
         if self._definition.middleware:
-            return self._in_middleware(payloads)
+            return self._in_middleware(payloads, self._context(tasks))
         return nullcontext((payloads, []))
 
     def _aenqueueing(
-        self, payloads: list[dict[str, Any]]
+        self, payloads: list[dict[str, Any]], tasks: Iterable[Task[P, R, Any]] = ()
     ) -> AbstractAsyncContextManager[Enqueueing]:
         if self._definition.middleware:
-            return self._in_async_middleware(payloads)
+            return self._in_async_middleware(payloads, self._context(tasks))
         return nullcontext((payloads, []))
 
+    def _context(self, tasks: Iterable[Task[P, R, Any]]) -> TaskContext:
+        tenant, *others = {task.tenant for task in tasks} or [self.tenant]
+        queue = split_tenant(self.queue)[0]
+        return TaskContext(self.name, queue, tenant=None if others else tenant)
+
     @contextmanager
-    def _in_middleware(self, payloads: list[dict[str, Any]]) -> Iterator[Enqueueing]:
-        context = TaskContext(self.name, self.queue)
+    def _in_middleware(
+        self, payloads: list[dict[str, Any]], context: TaskContext
+    ) -> Iterator[Enqueueing]:
         with (
             ExitStack() as last,
             applied(self._definition.middleware, context),
@@ -308,9 +340,8 @@ class Task(Generic[P, R, JobId]):
 
     @asynccontextmanager
     async def _in_async_middleware(
-        self, payloads: list[dict[str, Any]]
+        self, payloads: list[dict[str, Any]], context: TaskContext
     ) -> AsyncIterator[Enqueueing]:
-        context = TaskContext(self.name, self.queue)
         with ExitStack() as last:
             async with applied_async(self._definition.middleware, context):
                 with _enqueue_step(payloads, context, last) as enqueueing:
@@ -318,8 +349,8 @@ class Task(Generic[P, R, JobId]):
 
     def _batch(
         self, calls: Iterable[PreparedCall]
-    ) -> tuple[Task[P, R, Any], list[dict[str, Any]], list[Mapping[str, Any]]]:
-        """Return the task that enqueues a batch, the payloads, and the options if they differ."""
+    ) -> tuple[Task[P, R, Any], list[dict[str, Any]], list[Task[P, R, Any]]]:
+        """Return the task that enqueues a batch, the payloads, and their tasks if those differ."""
         payloads, changes, size, tx = [], [], 0, self._options.get("tx")
         for call in calls:
             if not isinstance(call, PreparedCall) or call._payload["task"] != self.name:
@@ -345,7 +376,8 @@ class Task(Generic[P, R, JobId]):
             return self, payloads, []
         if all(each is changes[0] for each in changes):
             return self._overridden(changes[0]), payloads, []
-        return self.using(tx=tx), payloads, changes
+        task = self.using(tx=tx)
+        return task, payloads, [task._overridden(each) for each in changes]
 
     def _overridden(self, changes: Mapping[str, Any]) -> Task[P, R, Any]:
         task = self.using(**changes)
@@ -354,15 +386,15 @@ class Task(Generic[P, R, JobId]):
         return task
 
     def _send_batch(
-        self, store: StoreCalls[Any], payloads: list[Any], changes: list[Mapping[str, Any]]
+        self, store: StoreCalls[Any], payloads: list[Any], tasks: list[Task[P, R, Any]]
     ) -> Any:
         """Enqueue the jobs in one statement. Returns the IDs, or a coroutine on an async store."""
-        if not changes:
-            queue = self._definition.find_queue(store, self.queue)
+        if not tasks:
+            queue = self._find_queue(store, self.queue)
             return queue.enqueue_batch(payloads, **check_expiry(self._options))
         jobs = [
             task._job_arguments(store) | {"payload": payload_text(payload)}
-            for payload, task in zip(payloads, map(self._overridden, changes), strict=True)
+            for payload, task in zip(payloads, tasks, strict=True)
         ]
         call = store._calls.enqueue_each(jobs).within(self._options.get("tx"))
         return execute_in_tx(store, lambda: call)

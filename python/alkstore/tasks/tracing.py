@@ -83,6 +83,8 @@ class OpenTelemetry:
             "messaging.destination.name": context.queue,
             "alkstore.task": context.task,
         }
+        if context.tenant is not None:
+            attributes["alkstore.tenant"] = context.tenant
         name = f"{operation} {context.task}"
         with self._tracer.start_as_current_span(name, kind=kind, attributes=attributes) as span:
             try:

@@ -40,6 +40,9 @@ class Checks(SimpleTestCase):
             assert found(QUEUES=["emails"]) == found(QUEUES=[]) == []
             assert found(BACKEND="missing.Backend") == []
             assert found(QUEUES=["email"]) == ["W009"]
+        both = [{"rate": 10}, {"per_tenant": True, "rate": 2}]
+        with override_settings(ALKSTORE_LIMITS={"emails": both}):
+            assert (found(QUEUES=["emails"]), found(QUEUES=["email"])) == ([], ["W009"])
         with override_settings(ALKSTORE_LIMITS={"removed": {}}):
             assert found() == []
 
@@ -50,6 +53,9 @@ class Checks(SimpleTestCase):
             ({"emails": {"RATE": 10}}, "has the unknown key 'RATE'"),
             ({"emails": {"rate": "10/m"}}, "rate must be an integer, not '10/m'"),
             ({"emails": {"per_s": 60}}, "there is no rate"),
+            ({"emails": {"per_tenant": {"rate": 1}}}, "per_tenant must be True or False"),
+            ({"emails": [{"rate": 1}, {"concurrency": 1}]}, "has two limits for queue 'emails'"),
+            ({"emails": []}, "must be a dict, not []"),
             ({"": {"rate": 1}}, "ALKSTORE_LIMITS[''] is invalid"),
             ({7: {"rate": 1}}, "ALKSTORE_LIMITS[7] is invalid"),
         ]:

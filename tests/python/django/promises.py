@@ -16,7 +16,7 @@ from django.test import TestCase, TransactionTestCase, override_settings
 from django.utils import timezone, translation
 from shop.models import Order
 
-from alkstore import InvalidOption, InvalidSpec, Limit, Snooze
+from alkstore import InvalidName, InvalidOption, InvalidSpec, Limit, Snooze
 from alkstore.django import store
 from alkstore.django.database import target
 from alkstore.django.tasks import current_job, declared_settings, on_dead, run, task_options
@@ -486,6 +486,44 @@ class HistoryHookAndDebounce(TestCase):
         assert (run_tasks(), run_tasks(fast_forward=True), sent()) == (0, 1, ["c"])
         with self.assertRaisesRegex(InvalidOption, "cannot be combined with run_at"):
             debounced.using(run_after=timezone.now()).enqueue("d")
+
+
+class Tenants(TestCase):
+    def test_a_result_has_the_declared_queue_and_the_tenant(self):
+        acme = send.using(tenant=7).using(priority=1)
+        result = acme.enqueue("ada")
+        send.enqueue("bob")
+        assert result.task.tenant == "7"
+        assert store.queue("emails").tenant("7").get_job(int(result.id)).priority == 1
+        assert (enqueued(acme), len(enqueued(send))) == ([{"to": "ada"}], 2)
+        tasks = [each.task.using(priority=2) for each in results_of_run()]
+        assert [(each.queue_name, each.tenant) for each in tasks] == [
+            ("emails", None),
+            ("emails", "7"),
+        ]
+
+    def test_an_invalid_tenant_is_refused(self):
+        with self.assertRaisesRegex(InvalidName, "tenant must be 1 to"):
+            send.using(tenant="")
+
+    def test_run_tasks_ignores_limits_and_fast_forwards(self):
+        store.queue("emails").set_limit(per_tenant=True, rate=1, per_s=3600)
+        acme = send.using(tenant="acme")
+        for to in ("ada", "bob"):
+            acme.using(unique_key="k", debounce_s=60).enqueue(to)
+        acme.enqueue("eve")
+        assert (run_tasks(fast_forward=True), sent()) == (2, ["eve", "bob"])
+
+    def test_a_tenant_cannot_bypass_a_plain_limit(self):
+        acme = send.using(tenant="acme")
+        with (
+            override_settings(ALKSTORE_LIMITS={"emails": {"rate": 1}}),
+            self.assertRaisesRegex(InvalidOption, "{'per_tenant': True} to a list"),
+        ):
+            acme.enqueue("ada")
+        with override_settings(ALKSTORE_LIMITS={"emails": [{"rate": 1}, {"per_tenant": True}]}):
+            acme.enqueue("bob")
+        assert enqueued(send) == [{"to": "bob"}]
 
 
 class WithoutTransaction(TransactionTestCase):

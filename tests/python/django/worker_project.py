@@ -157,8 +157,10 @@ def own_worker():
 
 def processes():
     hang.enqueue()
-    enqueue_in_child.enqueue()
-    call_command("alkstore_worker", "--processes=1", "--burst", "--no-scheduler", "default")
+    enqueue_in_child.using(tenant="acme").enqueue()
+    with override_settings(ALKSTORE_LIMITS={"default": {"per_tenant": True, "concurrency": 2}}):
+        call_command("alkstore_worker", "--processes=1", "--burst", "--no-scheduler", "default")
+    assert store.queue("default").get_limit(per_tenant=True) == (2, None, None)
     assert take_notes() == ["en-us UTC"]
     assert [error[:12] for error in take_errors()] == ["TimeoutError"]
 

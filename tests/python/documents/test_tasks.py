@@ -30,14 +30,14 @@ def test_the_examples_run_as_one_program(engine, target):
         execute(app.store, sql if engine == "sqlite" else re.search("SELECT .*", sql)[0])
         assert enqueued(page.charge) == [{"order_id": 7}]
 
-        tenants = []
-        record = app.task(lambda: tenants.append(page.tenant.get()))
-        token = page.tenant.set("acme")
+        request_ids = []
+        record = app.task(lambda: request_ids.append(page.request_id.get()))
+        token = page.request_id.set("r7")
         record.enqueue()
-        page.tenant.reset(token)
+        page.request_id.reset(token)
         record.enqueue()
         assert drain(app) == 3
-        assert tenants == ["acme", None]
+        assert request_ids == ["r7", None]
         assert app.store.queue("default").dead_jobs() == []
 
         job_id = page.import_file.enqueue("no such file")

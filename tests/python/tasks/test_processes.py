@@ -51,7 +51,7 @@ if __name__ == "__main__":
     if "late" in sys.argv:
         app.use(lambda context: nullcontext())
     with use_database(app, "app.db"):
-        charge.enqueue(Decimal("1.50"))
+        charge.using(tenant="acme").enqueue(Decimal("1.50"))
         app.worker(processes=1, burst=True).run()
 """,
 }
