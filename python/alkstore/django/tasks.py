@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, fields, replace
 from functools import partial
 from typing import Any, TypeVar, overload
+from uuid import UUID
 
 from asgiref.sync import async_to_sync
 from django.core.exceptions import ImproperlyConfigured
@@ -21,7 +22,6 @@ from ..runner.dead_jobs import OMITTED, DeadJob, dead_hook, hook_function, is_no
 from ..runner.declarations import (
     QUEUE_ARGUMENTS,
     PeriodicTask,
-    Tenant,
     check_periodic_call,
     check_tenant_limit,
     exception_classes,
@@ -65,7 +65,7 @@ declared_settings = QueueSettings()  # holds the hook; the history is in Django'
 class AlkstoreTask(Task):
     """A Django task with the options of an alkstore job. Other backends ignore them."""
 
-    tenant: Tenant | None = None
+    tenant: str | int | UUID | None = None
     unique_key: str | None = None
     serial_key: str | None = None
     debounce_s: Duration | None = None
@@ -89,7 +89,7 @@ class AlkstoreTask(Task):
     def using(
         self,
         *,
-        tenant: Tenant | None = None,
+        tenant: str | int | UUID | None = None,
         unique_key: str | None = None,
         serial_key: str | None = None,
         max_attempts: int | None = None,

@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from inspect import Parameter, Signature
-from typing import Any, TypeAlias
+from typing import Any
 from uuid import UUID
 
 from ..calls.arguments import (
@@ -27,8 +27,6 @@ from ..calls.arguments import (
 from ..errors import InvalidName, InvalidOption
 from ..job import Limit
 from .calendars import Schedule
-
-Tenant: TypeAlias = str | int | UUID
 
 # The arguments of Store.queue.
 QUEUE_ARGUMENTS = (
@@ -148,7 +146,7 @@ def describe_limited(name: str) -> str:
     return f"each tenant of queue {queue!r}" if tenant == "" else f"queue {name!r}"
 
 
-def queue_of(queue: str, tenant: Tenant | None) -> str:
+def queue_of(queue: str, tenant: str | int | UUID | None) -> str:
     """Return the name of the queue that receives the jobs of a task with this queue and tenant."""
     if tenant is None:
         return queue

@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from functools import lru_cache, partial, update_wrapper
 from typing import Any, Generic, ParamSpec, Protocol, TypeAlias, TypedDict, Unpack, cast, overload
+from uuid import UUID
 
 from typing_extensions import TypeVar
 
@@ -27,7 +28,7 @@ from ..errors import InvalidOption, InvalidPayload
 from ..job import Limit, Progress
 from ..queue import Queue
 from ..runner import debounce
-from ..runner.declarations import Tenant, check_expiry, check_tenant_limit, queue_of
+from ..runner.declarations import check_expiry, check_tenant_limit, queue_of
 from ..store import Store, StoreCalls
 from .arguments import Parameters
 from .batches import Batch, Enqueueing, PreparedCall, shared_tx
@@ -48,7 +49,7 @@ class CallOptions(TypedDict, total=False):
 
     tx: SyncOrAsyncTx | None
     queue: str | None
-    tenant: Tenant | None
+    tenant: str | int | UUID | None
     delay_s: Duration | None
     run_at: datetime | None
     priority: int | None
@@ -97,7 +98,7 @@ class Task(Generic[P, R, JobId]):
         definition: Definition,
         queue: str,
         options: Mapping[str, Any],
-        tenant: Tenant | None = None,
+        tenant: str | int | UUID | None = None,
     ) -> None:
         update_wrapper(self, definition.function, updated=())
         self.name = definition.name
