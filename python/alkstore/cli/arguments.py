@@ -12,7 +12,7 @@ from datetime import UTC, date, datetime, time, timedelta, timezone
 from textwrap import fill
 from typing import Any, TypeAlias
 
-from ..calls.arguments import name_text, outbox_queue_name, queue_argument
+from ..calls.arguments import name_text, outbox_queue_name, queue_argument, tenant_queue_name
 from ..errors import InvalidName
 from ..ops.connections import connect_views, open_existing_store
 from ..ops.durations import DURATION_HELP, duration
@@ -30,6 +30,8 @@ Subparsers: TypeAlias = "argparse._SubParsersAction[argparse.ArgumentParser]"
 CommandFunction: TypeAlias = Callable[[argparse.Namespace], Iterable[str]]
 
 DEFAULT_SCHEMA = "alkstore"
+
+TENANT_HELP = "select this tenant of QUEUE"
 
 TIME_HELP = (
     "A TIME is ISO 8601, such as 2030-01-31 or 2030-01-31T03:00+01:00. A time without a zone is "
@@ -204,8 +206,16 @@ def add_json(command: argparse.ArgumentParser, shape: str) -> None:
 
 def add_queue(command: argparse.ArgumentParser, *, required: bool = True) -> None:
     add_positional(command, "queue", required, metavar="QUEUE", help="the name of the queue")
-    command.add_argument(
-        "--outbox", action="store_true", help="treat QUEUE as the name of an outbox"
+    kind = command.add_mutually_exclusive_group()
+    kind.add_argument("--outbox", action="store_true", help="treat QUEUE as the name of an outbox")
+    kind.add_argument("--tenant", metavar="NAME", help=TENANT_HELP)
+
+
+def parse_limit(text: str) -> int:
+    if text.isdecimal() and 0 < int(text) < 2**31:
+        return int(text)
+    raise ArgumentTypeError(
+        f"invalid limit {text!r}: expected a whole number from 1 to {2**31 - 1}"
     )
 
 
@@ -261,8 +271,8 @@ def open_views(options: argparse.Namespace) -> AbstractContextManager[Views]:
 
 def queue_or_outbox(store: Store, options: argparse.Namespace) -> Queue | Outbox:
     """Return the queue that the command names, or the outbox with --outbox."""
-    queue_name(options)  # validates the name
-    return store.outbox(options.queue) if options.outbox else store.queue(options.queue)
+    name = queue_name(options)
+    return store.outbox(options.queue) if options.outbox else store.queue(name)
 
 
 def queue_name(options: argparse.Namespace) -> str:
@@ -277,7 +287,7 @@ def queue_name(options: argparse.Namespace) -> str:
         raise InvalidName(
             f"invalid_name: {name!r} is the internal name of an outbox; use {outbox} --outbox"
         )
-    return name
+    return name if options.tenant is None else tenant_queue_name(name, options.tenant)
 
 
 def queue_as_arguments(queue: str) -> str:
@@ -288,7 +298,8 @@ def queue_as_arguments(queue: str) -> str:
 
 def describe_queue(options: argparse.Namespace) -> str:
     """Return a phrase for messages, such as "queue emails" or "outbox mail"."""
-    return f"{queue_kind(options)} {options.queue}"
+    tenant = "" if options.tenant is None else f"tenant {options.tenant} of "
+    return f"{tenant}{queue_kind(options)} {options.queue}"
 
 
 def queue_kind(options: argparse.Namespace) -> str:

@@ -14,6 +14,8 @@ from difflib import get_close_matches
 
 from ..calls.arguments import queue_argument
 from ..ops.formatting import printable
+from ..ops.job_search import has_tenants
+from ..ops.views import base_queue
 from .arguments import describe_queue, open_views, queue_as_arguments, queue_name
 from .errors import expected_errors
 
@@ -38,14 +40,17 @@ def warn_if_unknown_queue(options: argparse.Namespace, *, always: bool = False) 
     with suppress(*expected_errors()):
         with open_views(options) as views:
             known = {name for (name,) in views.rows(_RECORDED_QUEUES, ())}
-            if queue in known or [*views.rows(_HAS_JOBS, (queue,))]:
+            if queue in known or [*views.rows(_HAS_JOBS, (queue,))] or has_tenants(views, queue):
                 return
             if views.can_read("job_history") and [*views.rows(_HAS_HISTORY, (queue,))]:
                 return
             known.update(name for (name,) in views.rows(_QUEUES_WITH_JOBS, ()))
+        # All tenants of a queue have similar names, so only base queues are suggested.
+        known = set(map(base_queue, known))
         # An outbox is matched by its own name, so that a forgotten --outbox is noticed too.
         by_own_name = {own: name for name in sorted(known) for own in queue_argument(name).values()}
-        match = _closest(options.queue, by_own_name)
+        is_new_tenant = base_queue(queue) in known
+        match = None if is_new_tenant else _closest(base_queue(options.queue), by_own_name)
         if match is not None:
             suggestion = queue_as_arguments(by_own_name[match])
             if options.outbox and suggestion == match:

@@ -274,14 +274,15 @@ def _still_matching(
     views: Views, action: str, filter: JobFilter, timing: Timing, found_at: int, job_ids: list[int]
 ) -> list[Job]:
     """Check the criteria that can change during the life of a job."""
-    criteria: dict[str, str | int | None] = {"queue = %s": filter.queue}
+    criteria: dict[str, str | int | None] = {}
+    in_queue = f" AND {views.in_queue(filter.queue)}"
     if _CONDITIONS[action] == "dead":
         # A dead job changes only if it is revived and dies again.
         criteria[f"{views.to_unix_sql.format('died_at')} <= %s"] = found_at
-        return _select(views, _DEAD_JOBS, job_ids, criteria)
+        return _select(views, _DEAD_JOBS + in_queue, job_ids, criteria)
     criteria["condition = %s"] = None if filter.condition == "live" else filter.condition
     criteria[f"{views.find_function}(retry_error, %s) > 0"] = filter.error
-    source = _LIVE_JOBS
+    source = _LIVE_JOBS + in_queue
     if action == "reschedule":
         source += f" AND condition IN ({', '.join(map(views.literal, _reschedulable(timing)))})"
         if timing.delay_s or (timing.run_at or 0) > found_at:

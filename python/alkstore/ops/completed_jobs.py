@@ -66,15 +66,27 @@ def find_completed(
     return JobPage(views.now(), jobs, cursor, cursor is not None and len(jobs) < limit)
 
 
-def queues_in(views: Views, source: str, order: str, limit: int | None = None) -> list[str]:
-    """Return the queues in an index, with one lookup each. `order` names its columns."""
-    first = f"SELECT queue FROM {source} WHERE queue > {{}} ORDER BY {order} LIMIT 1"
-    sql = f"""
-        WITH RECURSIVE names (name) AS (
-          SELECT ({first.format("''")})
-          UNION ALL SELECT ({first.format("name")}) FROM names WHERE name IS NOT NULL)
-        SELECT name FROM names WHERE name IS NOT NULL {"" if limit is None else f"LIMIT {limit}"}"""
+def queues_in(views: Views, source: str, order: str, limit: int) -> list[str]:
+    """Return the queues in an index, with only the first tenant of each. `order` is its columns."""
+    mark = f"{views.find_function}(name, ':tenant=')"
+    last = f"CASE WHEN {mark} > 0 THEN substr(name, 1, {mark}) || 'tenant>' ELSE name END"
+    sql = (
+        f"{_names(source, order, 'queue > ' + views.literal(''), f'queue > {last}')} LIMIT {limit}"
+    )
     return [name for (name,) in views.rows(sql, ())]
+
+
+def _names(source: str, order: str, first: str, following: str) -> str:
+    """Return a query for the queues in an index, with one lookup each.
+
+    `following` selects the queues after the one in the column `name`.
+    """
+    lookup = f"SELECT queue FROM {source} WHERE {{}} ORDER BY {order} LIMIT 1".format
+    return f"""
+        WITH RECURSIVE names (name) AS (
+          SELECT ({lookup(first)})
+          UNION ALL SELECT ({lookup(following)}) FROM names WHERE name IS NOT NULL)
+        SELECT name FROM names WHERE name IS NOT NULL"""
 
 
 def _step(
@@ -85,9 +97,7 @@ def _step(
     if position.key:
         ended_at, job_id = position.key
         before = f"(ended_at, job_id) < ({views.from_unix_sql % ended_at}, {job_id})"
-    where = [IS_COMPLETED, before, *text_criteria(views, filter)]
-    if filter.queue is not None:
-        where.append(f"queue || '' = {views.literal(filter.queue)}")
+    where = [IS_COMPLETED, before, views.in_queue(filter.queue), *text_criteria(views, filter)]
     last = None
     if filter.job_id is not None:
         where.append(f"job_id = {filter.job_id:d}")
@@ -107,7 +117,16 @@ def _step(
 
 def _newest(views: Views, queue: str | None, before: str, size: int) -> list[tuple[int, int]]:
     """Return the keys of the `size` most recent jobs. The index orders each queue separately."""
-    queues = queues_in(views, COMPLETED, "queue, ended_at") if queue is None else [queue]
+    first, following = "queue > ''", "queue > name"
+    if queue is not None:
+        first = views.in_tenants(queue)
+        following += f" AND queue < {views.literal(f'{queue}:tenant>')}"
+    # Only the `size` queues with the most recent jobs can contribute.
+    newest = f"FROM {COMPLETED} WHERE queue = name AND {before} {_NEWEST_FIRST} LIMIT 1"
+    sql = f"""{_names(COMPLETED, "queue, ended_at", first, following)}
+        ORDER BY (SELECT ended_at {newest}) DESC NULLS LAST, (SELECT job_id {newest}) DESC
+        LIMIT {size}"""
+    queues = [name for (name,) in views.rows(sql, ())] + ([] if queue is None else [queue])
     keys: list[tuple[int, int]] = []
     for start in range(0, len(queues), _QUEUES_PER_QUERY):
         windows = " UNION ALL ".join(

@@ -34,9 +34,7 @@ def scan_parents(
     if not examined:
         return [], None
     tests = [f"job_id IN ({_listed(examined)})", "condition = 'waiting'", *criteria]
-    if queue is not None:
-        # Concatenation keeps the planner from reading the queue through one of its indexes.
-        tests.append(f"queue || '' = {views.literal(queue)}")
+    tests.append(views.in_queue(queue))
     rows = views.rows(f"SELECT job_id FROM alkstore.jobs WHERE {' AND '.join(tests)}", ())
     return sorted(job_id for (job_id,) in rows), max(examined) if len(examined) == size else None
 

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from .completed_jobs import COMPLETED, IS_COMPLETED, queues_in
 from .job_batches import has_batches, scan_parents
-from .views import COUNTS, PREVIEW_CHARS, Views, task_name
+from .views import COUNTS, PREVIEW_CHARS, Views, base_queue, is_in_queue, task_name
 
 MAX_COUNT = 1000
 _MAX_QUEUES = 100  # that are read from each index
@@ -76,7 +76,8 @@ def count_jobs(views: Views, queue: str | None) -> dict[str, Count]:
         now, indexes = views.now(), _indexes(views)
         conditions = {condition for index in indexes for condition in index.conditions}
         if views.is_router:
-            sql = f"SELECT {', '.join(COUNTS)} FROM alkstore.queue_stats WHERE {_in(views, queue)}"
+            sql = f"SELECT {', '.join(COUNTS)} FROM alkstore.queue_stats"
+            sql += f" WHERE {views.in_queue(queue)}"
             for row in views.rows(sql, ()):
                 found.update(dict(zip(COUNTS, row, strict=True)))
             indexes = [index for index in indexes if index is _COMPLETED]
@@ -87,14 +88,17 @@ def count_jobs(views: Views, queue: str | None) -> dict[str, Count]:
             if last is not None:
                 inexact.add("waiting")
         for index in indexes:
-            counted = _count(views, index, queue, now, parents, MAX_COUNT + 1)
+            counted = _count(views, index, _in(views, queue), now, parents, MAX_COUNT + 1)
+            if queue is not None and (size := MAX_COUNT + 1 - counted.total()):
+                counted += _count(views, index, views.in_tenants(queue), now, parents, size)
             if counted.total() > MAX_COUNT:
                 inexact.update(index.conditions)
                 if index is _DUE and queue is None:
                     # One queue's delayed jobs would hide the running jobs of the queues after it.
                     each: Counter[str] = Counter()
                     for name in queues_in(views, index.source, index.order, _MAX_SAMPLED_QUEUES):
-                        each += _count(views, index, name, now, parents, _COUNTED_PER_QUEUE)
+                        where = _in(views, name)
+                        each += _count(views, index, where, now, parents, _COUNTED_PER_QUEUE)
                     counted |= each
             found += counted
     return {
@@ -112,15 +116,17 @@ def suggest_names(views: Views, queue: str | None, tasks: bool) -> tuple[set[str
     with views.search_step(_TIMEOUT_S):
         for index in _indexes(views):
             found = queues_in(views, index.source, index.order, _MAX_QUEUES)
-            queues.update(found)
+            queues.update(map(base_queue, found))
             if tasks and found and index not in (_KEYED, _EXPIRY):
-                sampled = found[:_MAX_SAMPLED_QUEUES] if queue is None else [queue]
+                sampled = found[:_MAX_SAMPLED_QUEUES]
+                if queue is not None:
+                    sampled = [*{queue, *(name for name in found if is_in_queue(name, queue))}]
                 names.update(_task_names(views, index, sampled))
         if has_batches(views):
             parents, _ = scan_parents(views, None, 0, _TASKS_PER_INDEX)
             for job in views.jobs(parents, "TRUE", whole=False):
-                queues.add(job["queue"])
-                if tasks and job["task"] and queue in (None, job["queue"]):
+                queues.add(base_queue(job["queue"]))
+                if tasks and job["task"] and is_in_queue(job["queue"], queue):
                     names.add(job["task"])
     return queues, names
 
@@ -132,9 +138,9 @@ def _suggest_on_router(views: Views, queue: str | None, tasks: bool) -> tuple[se
     if views.can_read("queue_settings"):
         queues.update(views.settings())
     if tasks:
-        sql = f"{_PAYLOADS} alkstore.jobs WHERE {_in(views, queue)} LIMIT {_TASKS_PER_INDEX}"
+        sql = f"{_PAYLOADS} alkstore.jobs WHERE {views.in_queue(queue)} LIMIT {_TASKS_PER_INDEX}"
         names.update(_tasks_in(views, sql))
-    return queues, names
+    return set(map(base_queue, queues)), names
 
 
 def _indexes(views: Views) -> list[_Index]:
@@ -147,7 +153,7 @@ def _in(views: Views, queue: str | None) -> str:
 
 
 def _count(
-    views: Views, index: _Index, queue: str | None, now: int, parents: list[int], size: int
+    views: Views, index: _Index, where: str, now: int, parents: list[int], size: int
 ) -> Counter[str]:
     """Count the first `size` jobs of an index by condition, except for the waiting parents."""
     condition = index.condition_sql.format(
@@ -156,7 +162,7 @@ def _count(
     sql = f"""
         SELECT condition, count(*) FROM (
           SELECT {condition} AS condition FROM {index.source}
-          WHERE {_in(views, queue)} ORDER BY {index.order} LIMIT {size}
+          WHERE {where} ORDER BY {index.order} LIMIT {size}
         ) examined GROUP BY condition"""
     return Counter(dict(views.rows(sql, ())))
 

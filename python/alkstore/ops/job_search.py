@@ -12,7 +12,7 @@ import math
 import sys
 import time
 from base64 import urlsafe_b64decode, urlsafe_b64encode
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, NamedTuple, TypeAlias
@@ -20,7 +20,16 @@ from typing import Any, NamedTuple, TypeAlias
 from ..calls.arguments import at_least, integer_or_none, short_repr
 from ..errors import InvalidOption
 from .job_batches import has_batches, scan_parents
-from .views import COUNTS, ESCAPED_BACKSLASH, TASK_CHARS, Row, StepTimeout, Views, json_pattern
+from .views import (
+    COUNTS,
+    ESCAPED_BACKSLASH,
+    TASK_CHARS,
+    Row,
+    StepTimeout,
+    Views,
+    is_in_queue,
+    json_pattern,
+)
 
 CONDITIONS = (*COUNTS, "live")
 _MAX_CHARS = 1000
@@ -51,7 +60,7 @@ class JobFilter:
     Text is literal and case-sensitive. Raises InvalidOption for a value that is not valid.
     """
 
-    queue: str | None = None
+    queue: str | None = None  # includes the queue's tenants
     condition: str | None = None  # one of CONDITIONS; "live" is any condition but dead
     task: str | None = None  # the exact task name in the payload
     key: str | None = None  # the exact unique_key or serial_key
@@ -234,7 +243,7 @@ def _matches(filter: JobFilter, job: Row) -> bool:
     """Apply the criteria that the queries only approximate."""
     conditions = (job["condition"], "dead" if job["state"] == "dead" else "live")
     return (
-        filter.queue in (None, job["queue"])
+        is_in_queue(job["queue"], filter.queue)
         and filter.matches_task(job["task"])
         and filter.condition in (None, *conditions)
     )
@@ -382,6 +391,7 @@ class JobOrder:
 
     def __init__(self, views: Views, filter: JobFilter) -> None:
         self._views, self._queue = views, filter.queue
+        self._tenants = views.in_tenants(filter.queue or "")
         self._criteria = text_criteria(views, filter)
         self._live = _live_stages(filter.condition, views)
         self._stages = [*self._live]
@@ -412,7 +422,7 @@ class JobOrder:
         if not (
             fits("due_at", position.as_of)
             and fits("queue", position.queue)
-            and self._queue in (None, position.queue)
+            and is_in_queue(position.queue, self._queue)
             and type(position.stage) is int
             and position.stage in range(len(self._stages))
         ):
@@ -430,6 +440,8 @@ class JobOrder:
         stage = self._stages[position.stage]
         if stage is _PARENTS:
             return self._read_parents(position, size, limit)
+        if stage.view == "queue_death" and _first_queue(self._views, [stage.view], self._tenants):
+            stage = stage._replace(view="death")  # no index orders the tenants' jobs together
         # Given two conditions on a column, a scan might start at the less selective one.
         has_equality = len(position.key) > 1 and not self._views.is_postgres
         if has_equality or (position.key and ">" in stage.bound):
@@ -475,8 +487,9 @@ class JobOrder:
             overdue = f"{select}due WHERE {where} AND {self._range(self._live[0], position)}"
             window = f"SELECT * FROM ({window}) c UNION ALL {overdue} ORDER BY {order} LIMIT {size}"
         matches = "keep"
-        if self._criteria:
-            criteria = [self.state_sql(position), *self._criteria]
+        in_queue = [views.in_queue(self._queue)] if stage.view == "death" and self._queue else []
+        if self._criteria or in_queue:
+            criteria = [self.state_sql(position), *in_queue, *self._criteria]
             if not views.is_router:
                 ids = views.in_query_sql.format("SELECT job_id FROM examined WHERE keep")
                 criteria.insert(0, f"job_id {ids}")
@@ -544,15 +557,14 @@ class JobOrder:
         """Return the start of the next queue's live jobs, or else that of the stage after them."""
         if not self._live:
             queue = None
-        elif self._queue is not None:
-            queue = None if previous else self._queue
+        elif self._queue is not None and not previous:
+            queue = self._queue
         else:
-            later = f"WHERE {self._compare('queue', '>', previous)} ORDER BY queue LIMIT 1"
-            firsts = " UNION ALL ".join(
-                f"SELECT * FROM (SELECT queue FROM alkstore._jobs_by_{view} {later}) f"
-                for view in sorted({stage.view for stage in self._live})
-            )
-            queue = self._value(f"SELECT min(queue) FROM ({firsts}) firsts")
+            later = self._compare("queue", ">", previous)
+            if self._queue is not None:
+                after = None if previous == self._queue else previous
+                later = self._views.in_tenants(self._queue, after=after)
+            queue = _first_queue(self._views, {stage.view for stage in self._live}, later)
         if queue is None:
             rest = Position(as_of, self._queue or "", len(self._live))
             return rest if rest.stage < len(self._stages) else None
@@ -587,6 +599,26 @@ class JobOrder:
     def _value(self, sql: str) -> Any:
         rows = [*self._views.rows(sql, ())]
         return rows[0][0] if rows else None
+
+
+def has_tenants(views: Views, queue: str) -> bool:
+    """Return whether a tenant of the queue has a live or dead job, other than a waiting parent."""
+    indexes = ("claim", "due", "serial_key", "expiry", "queue_death")
+    with views.search_step(None):
+        return _first_queue(views, indexes, views.in_tenants(queue)) is not None
+
+
+def _first_queue(views: Views, indexes: Iterable[str], where: str) -> str | None:
+    """Return the first queue in these _jobs_by_* views that meets an SQL condition."""
+    if where == "FALSE":
+        return None
+    firsts = " UNION ALL ".join(
+        f"""SELECT * FROM (
+              SELECT queue FROM alkstore._jobs_by_{view} WHERE {where} ORDER BY queue LIMIT 1) f"""
+        for view in sorted(indexes)
+    )
+    [(queue,)] = views.rows(f"SELECT min(queue) FROM ({firsts}) firsts", ())
+    return None if queue is None else str(queue)
 
 
 def fits(column: str, value: object) -> bool:

@@ -6,6 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from copy import copy
 from itertools import accumulate, zip_longest
+from operator import add
 from typing import Any
 
 from prometheus_client.core import (
@@ -16,7 +17,7 @@ from prometheus_client.core import (
 )
 from prometheus_client.registry import Collector
 
-from .views import COUNTS, EMPTY_STATS, Row, Views
+from .views import COUNTS, EMPTY_STATS, Row, Views, base_queue
 
 # The upper bounds of the histogram buckets, as exponents n of 2^n ms. They are fixed, because
 # quantiles over time would be wrong if the buckets changed between scrapes.
@@ -93,6 +94,12 @@ def _queue_gauges(now: int, stats: dict[str, Row], workers: Sequence[Row]) -> It
         ((queue, int(row["paused"])) for queue, row in stats.items()),
     )
     yield _gauge(
+        "alkstore_queue_tenants",
+        "Number of the queue's tenants that have jobs or are paused.",
+        ("queue",),
+        ((queue, row["tenants"]) for queue, row in _with_tenants(stats).items()),
+    )
+    yield _gauge(
         "alkstore_workers",
         "Number of workers that checked in recently.",
         ("queue",),
@@ -102,10 +109,20 @@ def _queue_gauges(now: int, stats: dict[str, Row], workers: Sequence[Row]) -> It
         ("handlers", "alkstore_handlers", "Number of jobs the workers can run concurrently."),
         ("busy", "alkstore_handlers_busy", "Number of jobs the workers are running."),
     ):
-        sums = dict.fromkeys(stats, 0)
+        # A worker that checks in for several tenants reports the same handlers for each.
+        combine: Callable[[int, int], int] = max if column == "handlers" else add
+        by_worker = Counter[tuple[str, str]]()
         for worker in workers:
-            sums[worker["queue"]] += worker[column]
+            key = base_queue(worker["queue"]), worker["worker_id"]
+            by_worker[key] = combine(by_worker[key], worker[column])
+        sums = dict.fromkeys(stats, 0)
+        for (queue, _), count in by_worker.items():
+            sums[queue] += count
         yield _gauge(name, help_text, ("queue",), sums.items())
+
+
+def _with_tenants(stats: dict[str, Row]) -> dict[str, Row]:
+    return {queue: row for queue, row in stats.items() if row["tenants"] or row["per_tenant"]}
 
 
 def _limit_gauges(stats: dict[str, Row]) -> Iterator[Metric]:
@@ -127,6 +144,25 @@ def _limit_gauges(stats: dict[str, Row]) -> Iterator[Metric]:
         "Number of the queue's jobs that may be claimed per second.",
         ("queue",),
         ((queue, row["rate"] / row["per_s"]) for queue, row in stats.items() if row["rate"]),
+    )
+    yield _gauge(
+        "alkstore_queue_held_tenants",
+        "Number of the queue's tenants whose limit holds back their jobs.",
+        ("queue",),
+        ((queue, row["held_tenants"]) for queue, row in _with_tenants(stats).items()),
+    )
+    limits = [(queue, row["per_tenant"]) for queue, row in stats.items() if row["per_tenant"]]
+    yield _gauge(
+        "alkstore_tenant_concurrency_limit",
+        "Number of jobs that may run at once for each tenant without limits of its own.",
+        ("queue",),
+        ((queue, row["concurrency"]) for queue, row in limits if row["concurrency"]),
+    )
+    yield _gauge(
+        "alkstore_tenant_rate_limit",
+        "Number of jobs that may be claimed per second for each tenant without limits of its own.",
+        ("queue",),
+        ((queue, row["rate"] / row["per_s"]) for queue, row in limits if row["rate"]),
     )
 
 

@@ -5,11 +5,13 @@ from __future__ import annotations
 import json
 import re
 from abc import ABC, abstractmethod
+from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, suppress
 from functools import cached_property
 from typing import Any, TypeAlias
 
+from ..calls.arguments import may_have_tenants, split_tenant, tenant_prefix
 from ..calls.rows import ATTEMPT_COLUMNS
 from ..engines.installers import SCHEMA_VERSION, parse_version
 from ..errors import Busy
@@ -18,6 +20,8 @@ from .dead_jobs import Query, id_ranges, largest_groups, retrying
 Row: TypeAlias = dict[str, Any]
 
 COUNTS = ("ready", "delayed", "waiting", "processing", "lapsed", "expired", "dead")
+
+_STATS_COLUMNS = (*COUNTS, "oldest_ready_at", "paused")
 
 LIMIT_COLUMNS = ("concurrency", "rate", "per_s")
 
@@ -30,6 +34,9 @@ EMPTY_STATS: Row = {
     "done_per_minute": 0,
     **dict.fromkeys(LIMIT_COLUMNS),
     "held": False,
+    "tenants": 0,
+    "held_tenants": 0,
+    "per_tenant": None,
 }
 
 # The columns of the jobs view, in the order of docs/contract.md.
@@ -127,6 +134,28 @@ class Views(ABC):
     def snapshot(self) -> AbstractContextManager[None]:
         """Run the queries in the block in one snapshot. Nested blocks share the outer one."""
 
+    def in_queue(self, queue: str | None) -> str:
+        """Return a condition that selects a queue with its tenants, or all queues for None.
+
+        It uses no index. The concatenation keeps the planner from reading the whole queue.
+        """
+        if queue is None:
+            return "TRUE"
+        own = f"queue || '' = {self.literal(queue)}"
+        return f"({own} OR {self.in_tenants(queue, by_index=False)})"
+
+    def in_tenants(self, queue: str, *, after: str | None = None, by_index: bool = True) -> str:
+        """Return a condition that selects a queue's tenants, or those that sort after one."""
+        if not (queue and may_have_tenants(queue)):
+            return "FALSE"
+        prefix = tenant_prefix(queue)
+        # There is only one lower bound, because a scan might start at the wrong one of two.
+        start = f">= {self.literal(prefix)}" if after is None else f"> {self.literal(after)}"
+        if by_index and not self.is_router:  # a router may sort names in another collation
+            return f"queue {start} AND queue < {self.literal(prefix[:-1] + '>')}"
+        found = f"{self.find_function}(queue, {self.literal(prefix)}) = 1"
+        return found if after is None else f"{found} AND queue {start}"
+
     def now(self) -> int:
         [(now,)] = self.rows(
             f"SELECT {self.to_unix_sql.format('now')} FROM ({self.clock_sql}) clock", ()
@@ -149,7 +178,7 @@ class Views(ABC):
         return self._select(columns, "alkstore.workers ORDER BY worker_id, queue")
 
     def activity(self, minutes: int | None = None) -> tuple[int, list[Row]]:
-        """Return the finished attempts per minute and queue. SQL: activity.
+        """Return the finished attempts per minute and base queue. SQL: activity.
 
         `minutes` limits the result to that many recent minutes, including the current one. Without
         it, activity older than a day is summed up under minute 0. `waited` and `took` are
@@ -163,38 +192,73 @@ class Views(ABC):
         now, rows = self._select(columns, source, values)
         for row in rows:
             row |= {name: _parse_histogram(row[name]) for name in ("waited", "took")}
+            row["queue"] = base_queue(row["queue"])  # a custom worker may check in for a tenant
         return now, rows
 
     def stats(self) -> tuple[int, list[Row]]:
         """Return one row per queue that has jobs, workers, limits or recent activity, by name.
 
-        `done_per_minute` refers to the last full minute. `held` is true if the queue's limit holds
-        back its jobs. SQL: queue_stats, workers, activity, limits, _held_queues.
+        A row includes the queue's tenants. `tenants` counts those that have jobs or are paused, and
+        `per_tenant` has their default limits. `done_per_minute` refers to the last full minute.
+        `held` is true if limits hold back all claimable jobs, and `held_tenants` counts the tenants
+        whose limit does. `oldest_ready_at` leaves out those tenants and paused ones, so that they
+        raise no alert. SQL: queue_stats, workers, activity, limits, _held_queues.
         """
-        columns = ("queue", *COUNTS, "oldest_ready_at", "paused")
         with self.snapshot():
-            now, counts = self._select(columns, "alkstore.queue_stats")
+            # queue_totals has the same sums, but `held` would need a second count of all jobs.
+            now, counts = self._select(("queue", *_STATS_COLUMNS), "alkstore.queue_stats")
             _, workers = self.workers()
             _, activity = self.activity(2)
-            # A role that was granted the other views by hand gets its stats without limits.
-            limits = self.limits()[1] if self.can_read("limits") else []
-            held = set()
-            if limits and self.can_read("_held_queues"):
-                held = {
-                    name for (name,) in self.rows("SELECT queue FROM alkstore._held_queues", ())
-                }
-        queues = {
-            row["queue"]: {**EMPTY_STATS, **row, "paused": bool(row["paused"])} for row in counts
-        }
-        for worker in workers:
-            queues.setdefault(worker["queue"], dict(EMPTY_STATS))["workers"] += 1
+            limits, held = self._limits_and_held()
+        parts = defaultdict[str, list[Row]](list)
+        for row in counts:
+            parts[base_queue(row["queue"])].append(row)
+        queues = defaultdict[str, Row](EMPTY_STATS.copy)
+        queues |= {name: _total(name, rows, held) for name, rows in parts.items()}
+        for name, _ in {(base_queue(row["queue"]), row["worker_id"]) for row in workers}:
+            queues[name]["workers"] += 1
         for row in activity:
             if row["minute"] == now // 60 * 60 - 60:
-                queues.setdefault(row["queue"], dict(EMPTY_STATS))["done_per_minute"] = row["done"]
-        for limit in limits:
-            name = limit["queue"]
-            queues.setdefault(name, dict(EMPTY_STATS)).update(limit, held=name in held)
+                queues[row["queue"]]["done_per_minute"] += row["done"]
+        for name, limit in limits.items():
+            if (base := base_queue(name)) == name:
+                queues[name].update(limit)
+            elif name == tenant_prefix(base):
+                queues[base]["per_tenant"] = limit
         return now, [{"queue": name, **queues[name]} for name in sorted(queues)]
+
+    def tenant_stats(self, queue: str, limit: int) -> tuple[int, list[Row]]:
+        """Return the `limit` tenants of a queue that have the most ready jobs.
+
+        For a tenant's queue, the result is that tenant, even if it has no jobs. `paused` is the
+        tenant's own pause. The limits are its own or, if `inherited`, those for each tenant.
+        SQL: tenant_stats, limits, _held_queues.
+        """
+        base, tenant = split_tenant(queue)
+        column = "queue" if tenant is None else "tenant_queue"
+        source = f"""alkstore.tenant_stats WHERE {column} = {self.literal(queue)}
+            ORDER BY ready DESC, {" + ".join(COUNTS)} DESC, tenant LIMIT {limit:d}"""
+        with self.snapshot():
+            now, rows = self._select(("tenant_queue", "tenant", *_STATS_COLUMNS), source)
+            limits, held = self._limits_and_held()
+        if tenant is not None and not rows:
+            empty = {name: EMPTY_STATS[name] for name in _STATS_COLUMNS}
+            rows = [{"tenant_queue": queue, "tenant": tenant, **empty}]
+        default = limits.get(tenant_prefix(base))
+        for row in rows:
+            name = row["queue"] = row.pop("tenant_queue")
+            row |= limits.get(name) or default or dict.fromkeys(LIMIT_COLUMNS)
+            row["inherited"] = default is not None and name not in limits
+            row |= {"paused": bool(row["paused"]), "held": name in held}
+        return now, rows
+
+    def _limits_and_held(self) -> tuple[dict[str, Row], set[str]]:
+        """A role that was granted the other views by hand gets no limits."""
+        rows = self.limits()[1] if self.can_read("limits") else []
+        held = set()
+        if rows and self.can_read("_held_queues"):
+            held = {name for (name,) in self.rows("SELECT queue FROM alkstore._held_queues", ())}
+        return {row.pop("queue"): row for row in rows}, held
 
     def limits(self) -> tuple[int, list[Row]]:
         """Return one row per limited queue, sorted by name. SQL: limits."""
@@ -286,6 +350,7 @@ class Views(ABC):
     def dead_errors(self, queue: str | None, limit: int) -> tuple[int, list[Row]]:
         """Group the dead jobs of one queue, or of all queues, by similar error, largest first.
 
+        The groups of a base queue include its tenants' jobs.
         `error` is the text that a group has in common. `last_error` and `payload` are shortened as
         in job lists, and belong to `job_id`, the newest job of the group.
         SQL: _jobs_by_error, dead_jobs.
@@ -294,16 +359,19 @@ class Views(ABC):
             SELECT queue, {self.error_group_sql}, count(*),
               {self.to_unix_sql.format("min(died_at)")},
               {self.to_unix_sql.format("max(died_at)")}, max(job_id)
-            FROM alkstore._jobs_by_error WHERE {_IN_RANGE} AND (queue = %s OR %s) GROUP BY 1, 2"""
+            FROM alkstore._jobs_by_error
+            WHERE {_IN_RANGE} AND {self.in_queue(queue)} GROUP BY 1, 2"""
         with self.snapshot():
-            groups = largest_groups(self._scan_dead(self.rows, sql, queue, queue is None), limit)
+            parts = self._scan_dead(self.rows, sql)
+            groups = largest_groups(((queue or base_queue(q), *rest) for q, *rest in parts), limit)
             sql = f"""
                 SELECT queue, job_id, {self._column_sql("last_error", whole=False)},
                   substr(CAST(payload AS text), 1, {PREVIEW_CHARS})
                 FROM alkstore.dead_jobs
-                WHERE job_id IN ({", ".join(str(group.job_id) for group in groups) or "NULL"})"""
+                WHERE job_id IN ({", ".join(str(group.job_id) for group in groups) or "NULL"})
+                  AND {self.in_queue(queue)}"""
             newest = {
-                (name, job_id): {"last_error": last_error, "payload": payload}
+                (queue or base_queue(name), job_id): {"last_error": last_error, "payload": payload}
                 for name, job_id, last_error, payload in self.rows(sql, ())
             }
             return self.now(), [g._asdict() | newest[g.queue, g.job_id] for g in groups]
@@ -315,19 +383,21 @@ class Views(ABC):
         """
         sql = f"""
             SELECT job_id FROM alkstore.dead_jobs
-            WHERE {_IN_RANGE} AND queue = %s AND {self.find_function}(last_error, %s) > 0
+            WHERE {_IN_RANGE} AND {self.in_queue(queue)}
+              AND {self.find_function}(last_error, %s) > 0
               AND {self.to_unix_sql.format("died_at")} < %s
             ORDER BY job_id"""
         before = _MAX_BIGINT if before is None else before
-        found = self._scan_dead(retrying(self.rows), sql, queue, error, before)
+        found = self._scan_dead(retrying(self.rows), sql, error, before)
         return (job_id for (job_id,) in found)
 
-    def error_group(self, queue: str, error: str) -> Iterator[tuple[int, int]]:
-        """Yield died_at and the ID of each job in a group from dead_errors, in the order of IDs."""
+    def error_group(self, queue: str, error: str) -> Iterator[tuple[int, int, str]]:
+        """Yield died_at, the ID and the queue of each job in a group from dead_errors, by ID."""
         sql = f"""
-            SELECT {self.to_unix_sql.format("died_at")}, job_id FROM alkstore._jobs_by_error
-            WHERE {_IN_RANGE} AND queue = %s AND {self.error_group_sql} = %s ORDER BY job_id"""
-        return self._scan_dead(retrying(self.rows), sql, queue, error)
+            SELECT {self.to_unix_sql.format("died_at")}, job_id, queue FROM alkstore._jobs_by_error
+            WHERE {_IN_RANGE} AND {self.in_queue(queue)} AND {self.error_group_sql} = %s
+            ORDER BY job_id"""
+        return self._scan_dead(retrying(self.rows), sql, error)
 
     def _scan_dead(self, query: Query, sql: str, *values: Any) -> Iterator[tuple[Any, ...]]:
         """Run a query for each range of dead jobs. Its first two parameters are the range."""
@@ -336,9 +406,8 @@ class Views(ABC):
             yield from [*query(sql, (*id_range, *values))]
 
     def job(self, queue: str | None, job_id: int) -> Row | None:
-        """Return a live or dead job of a queue, or of any queue, or else None. SQL: jobs."""
-        where = "TRUE" if queue is None else f"queue = {self.literal(queue)}"
-        jobs = self.jobs([job_id], where, whole=True)
+        """Return a live or dead job of a queue or its tenants, or of any queue. SQL: jobs."""
+        jobs = self.jobs([job_id], self.in_queue(queue), whole=True)
         return jobs[0] if jobs else None
 
     def jobs(self, job_ids: Sequence[int], where: str, *, whole: bool) -> list[Row]:
@@ -369,6 +438,34 @@ class Views(ABC):
         if whole or column not in ("retry_error", "last_error"):
             return column
         return f"substr({self.first_line_sql.format(column)}, 1, {PREVIEW_CHARS})"
+
+
+def base_queue(queue: str) -> str:
+    """Return the queue under which a tenant's queue is shown, and any other name unchanged."""
+    base, _ = split_tenant(queue)
+    return base if base and may_have_tenants(base) else queue
+
+
+def is_in_queue(name: str, queue: str | None) -> bool:
+    """The same test as Views.in_queue."""
+    return queue in (None, name, base_queue(name))
+
+
+def _total(queue: str, rows: Sequence[Row], held: set[str]) -> Row:
+    """Add up the rows of queue_stats that belong to a queue and its tenants."""
+    own = [row for row in rows if row["queue"] == queue]
+    backlogs = [row for row in rows if row["ready"] + row["lapsed"] and not row["paused"]]
+    free = [row for row in backlogs if row["queue"] not in held]
+    waits = (row["oldest_ready_at"] for row in free or own)
+    return {
+        **EMPTY_STATS,
+        **{count: sum(row[count] for row in rows) for count in COUNTS},
+        "oldest_ready_at": min((at for at in waits if at is not None), default=None),
+        "paused": any(row["paused"] for row in own),
+        "held": bool(backlogs) and not free,
+        "tenants": len(rows) - len(own),
+        "held_tenants": sum(row["queue"] in held for row in rows if row["queue"] != queue),
+    }
 
 
 def _version_mismatch(schema: str, install: str) -> Iterator[Row]:

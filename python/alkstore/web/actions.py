@@ -16,8 +16,8 @@ from ..calls.arguments import at_least, integer, short_repr
 from ..errors import AlkstoreError
 from ..ops import bulk
 from ..ops.connections import connect_views, open_existing_store
-from ..ops.job_search import JobFilter, find_jobs
-from ..ops.views import Row, Views
+from ..ops.job_search import JobFilter, find_jobs, has_tenants
+from ..ops.views import LIMIT_COLUMNS, Row, Views
 from ..store import Store
 from ..target import Target
 from .pages import PAGE_SIZE, CachedViews, Context, bad_request, parse_filter, parse_id
@@ -33,6 +33,7 @@ ACTIONS = {
     "sweep": "queue",
     "pause": "queue",
     "resume": "queue",
+    "limit": "queue",
     "fire": "schedules",
     "trigger": "schedules",
 }
@@ -87,6 +88,11 @@ def _batches(
             yield from bulk.cancel_batch(store, views, queue, integer("id", int(params["id"])))
     elif action in ("pause", "resume"):
         yield getattr(jobs, action)()
+    elif action == "limit":
+        concurrency, rate, per_s = (
+            int(params[name]) if params[name].strip() else None for name in LIMIT_COLUMNS
+        )
+        yield jobs.set_limit(concurrency=concurrency, rate=rate, per_s=per_s)
     elif "error" in params and action in ("revive", "discard"):
         # All jobs that died of the error, up to the last one that was shown. More may have died in
         # that same second, so `limit` caps a discard at the number that the user confirmed.
@@ -94,7 +100,7 @@ def _batches(
         limit = at_least(0, "limit", int(params["limit"])) if "limit" in params else None
         with connect_views(target, schema) as views:
             group = views.error_group(queue, params["error"])
-            shown = ((queue, job_id) for died_at, job_id in group if died_at <= until)
+            shown = ((name, job_id) for died_at, job_id, name in group if died_at <= until)
             yield from bulk.apply_to(store, action, islice(shown, limit))
     elif "id" in params:
         yield from bulk.apply_to(store, action, [(queue, int(params["id"]))])
@@ -128,6 +134,7 @@ def confirm_page(
         if form is None:
             count = partial(bulk.preview, time_limit_s=_COUNT_TIME_LIMIT_S)
             preview = cache.search(count, action, job_filter)
+            context["has_tenants"] = cache.search(has_tenants, job_filter.queue or "")
             return context | {"count": preview.count, "preview": preview}
         selection = _selection(form)
         now, found = cache.search(_read_jobs, selection)

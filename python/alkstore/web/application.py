@@ -39,7 +39,7 @@ def app(
 
     By default the dashboard uses read-only connections. With `write=True` it has buttons to retry,
     discard and cancel jobs and batches, to run delayed jobs now, to sweep, pause and resume queues,
-    and to run schedules.
+    to limit tenants, and to run schedules.
 
     `payloads=False` hides job payloads, including task names and arguments, and refuses to search
     them. `links` maps labels to URLs that every page shows in its header, such as
@@ -82,10 +82,12 @@ def app(
             cache.clear()  # a failed action may also have changed some jobs
         return RedirectResponse(url, 303)
 
-    def handle_action(action: str, request: Request) -> Response:
-        params = request.query_params
+    async def handle_action(action: str, request: Request) -> Response:
+        params = dict(request.query_params)
+        if action == "limit":
+            params = dict(await read_form(request)) | params
         try:
-            affected = perform_action(target, schema, action, params)
+            affected = await run_in_threadpool(perform_action, target, schema, action, params)
         except KeyError as error:
             raise HTTPException(
                 400, f"Cannot {action}: the parameter {error} is missing."

@@ -17,7 +17,7 @@ from typing import Any, NamedTuple, TypeAlias, TypeVar, TypeVarTuple
 from starlette.datastructures import QueryParams
 from starlette.exceptions import HTTPException
 
-from ..calls.arguments import short_repr
+from ..calls.arguments import short_repr, tenant_queue_name
 from ..calls.batches import timed_out
 from ..errors import Busy, InvalidName, InvalidOption
 from ..ops.cache import QueryCache
@@ -27,7 +27,7 @@ from ..ops.job_batches import describe_batch, list_children
 from ..ops.job_samples import Count, count_jobs, suggest_names
 from ..ops.job_search import JobFilter, JobPage, find_jobs
 from ..ops.schedules import describe_schedules
-from ..ops.views import COUNTS, EMPTY_STATS, Row, StepTimeout, Views
+from ..ops.views import COUNTS, EMPTY_STATS, Row, StepTimeout, Views, base_queue, is_in_queue
 from ..target import Target
 
 Args = TypeVarTuple("Args")
@@ -41,6 +41,7 @@ Context: TypeAlias = dict[str, Any]  # the variables of a template
 
 MAX_JOBS = 100  # per page
 _MAX_ERROR_GROUPS = 50
+_MAX_TENANTS = 20
 # A job's page truncates the payload to this length.
 _MAX_PAYLOAD_CHARS = 100_000
 _MAX_ATTEMPTS = 100  # in a job's timeline
@@ -148,6 +149,9 @@ def _read_overview(views: Views) -> Overview:
             "page": _FINDING_PAGES.get(
                 row["finding"], "queue" if row["subject"] in queues else None
             ),
+            # Resuming the queue would not resume a tenant that was paused by itself.
+            "has_action": row["finding"] != "paused"
+            or queues.get(row["subject"], EMPTY_STATS)["paused"],
         }
         for row in views.findings()[1]
     ]
@@ -188,19 +192,29 @@ def _queue_page(cache: CachedViews, params: QueryParams) -> Context:
     name = params.get("queue", "")
     try:
         with bad_request():
-            page, overview = cache.job_list(_read_live_jobs, name), cache(_read_overview)
+            if "tenant" in params:
+                name = tenant_queue_name(name, params["tenant"])
+            base, overview = base_queue(name), cache(_read_overview)
+            empty_queue = {"queue": base, **EMPTY_STATS, "hour": HourlyActivity()}
+            total = overview.queues.get(base, empty_queue)
+            if base == name and total["tenants"]:  # their jobs have no common claim order
+                (now, tenants), jobs = cache(Views.tenant_stats, name, _MAX_TENANTS), []
+            else:
+                now, jobs, *_ = cache.job_list(_read_live_jobs, name)
+                tenants = [] if base == name else cache(Views.tenant_stats, name, 1)[1]
     except Busy as error:
         if not timed_out(error):
             raise
         # The actions must stay available, because a sweep may be what shrinks the backlog.
         return {"queue": {"queue": name, "paused": None}, "jobs": None}
-    empty_queue = {"queue": name, **EMPTY_STATS, "hour": HourlyActivity()}
     return {
-        "now": page.now,
-        "queue": overview.queues.get(name, empty_queue),
+        "now": now,
+        "queue": total if base == name else tenants[0],
+        "base": None if base == name else total,
+        "tenants": tenants if base == name else [],
         "counts": COUNTS,
         "findings": _group_findings(row for row in overview.findings if row["subject"] == name),
-        "jobs": page.jobs,
+        "jobs": jobs,
     }
 
 
@@ -210,8 +224,8 @@ def _dead_page(cache: CachedViews, params: QueryParams) -> Context:
 
 
 def _read_error_group(views: Views, queue: str, error: str) -> tuple[int, list[Row]]:
-    newest = [job_id for _, job_id in nlargest(MAX_JOBS, views.error_group(queue, error))]
-    jobs = views.jobs(newest, "state = 'dead'", whole=False)
+    newest = [job_id for _, job_id, _ in nlargest(MAX_JOBS, views.error_group(queue, error))]
+    jobs = views.jobs(newest, f"state = 'dead' AND {views.in_queue(queue)}", whole=False)
     return views.now(), sorted(jobs, key=itemgetter("died_at", "job_id"), reverse=True)
 
 
@@ -226,7 +240,7 @@ def _error_group_page(cache: CachedViews, params: QueryParams) -> Context:
 def _read_job(views: Views, queue: str | None, job_id: int) -> Context | None:
     """Read a job and its attempts. Both are cut short, to limit the page's and the cache's size."""
     job = views.job(queue, job_id)
-    attempts = [row for row in views.attempts(job_id) if queue in (None, row["queue"])]
+    attempts = [row for row in views.attempts(job_id) if is_in_queue(row["queue"], queue)]
     for attempt, following in zip_longest(attempts, attempts[1:]):
         attempt["revived_at"] = _revived_at(attempt, following, job)
     if job is None and attempts:
@@ -388,7 +402,9 @@ def _read_tabs(views: Views, queue: str | None, payloads: bool) -> Context:
     has_history = None  # unknown
     if views.can_read("queue_settings"):
         recorded = {name for name, row in views.settings().items() if row["history_s"]}
-        has_history = bool(recorded) if queue is None else queue in recorded
+        has_history = any(
+            is_in_queue(name, queue) or name == base_queue(queue or "") for name in recorded
+        )
     return {"counts": counts, "queues": queues, "tasks": tasks, "has_history": has_history}
 
 
@@ -412,7 +428,7 @@ def jobs_page(cache: CachedViews, params: QueryParams, *, payloads: bool) -> Con
         "criteria": criteria,
         # Only a queue narrows the counts, so they would be wrong next to other criteria.
         "counts": {} if criteria.keys() - {"queue", "condition"} else tabs["counts"],
-        "queues": sorted(tabs["queues"] | {job["queue"] for job in page.jobs}),
+        "queues": sorted(tabs["queues"] | {base_queue(job["queue"]) for job in page.jobs}),
         "tasks": sorted(tabs["tasks"] | {job["task"] for job in page.jobs if job["task"]}),
         "has_history": tabs["has_history"],
         "job_by_id": by_id and by_id["job"],

@@ -6,17 +6,23 @@
 -- - A rate can stay used up long after the last worker has stopped, so it counts only with a worker or a running job. If no worker
 --   has ever checked in, the claims that used it up are the only sign of a worker, and they suffice. The test for a running job
 --   comes last, because it counts all jobs.
+-- - Workers check in for the base queue, and its tenants share their handlers. A tenant can use only the idle ones besides its own.
 --
 -- It reads only public views, because front.sql copies its definition to the router. There it sees a worker's handlers on all shards.
 CREATE OR REPLACE VIEW alkstore._held_queues AS
-SELECT l.queue, l.concurrency, l.rate, l.per_s
-FROM alkstore.limits l JOIN alkstore.limit_usage u ON u.queue = l.queue
-LEFT JOIN (
-  SELECT w.queue, sum(greatest(w.handlers, 0)) AS handlers
-  FROM (SELECT w.queue, w.handlers + w.busy - sum(w.busy) OVER (PARTITION BY w.worker_id) AS handlers FROM alkstore.workers w) w
-  GROUP BY w.queue) w ON w.queue = l.queue
-WHERE u.has_backlog AND (
-  u.held_by = 'concurrency' OR w.handlers >= l.concurrency
+WITH staff AS (
+  SELECT w.queue, sum(greatest(w.idle + w.busy, 0)) AS handlers, sum(greatest(w.idle, 0)) AS idle
+  FROM (SELECT w.queue, w.busy, w.handlers - sum(w.busy) OVER (PARTITION BY w.worker_id) AS idle FROM alkstore.workers w) w
+  GROUP BY w.queue)
+SELECT u.queue, l.concurrency, l.rate, l.per_s
+FROM (
+  SELECT u.*, split_part(u.queue, ':tenant=', 1) AS base,
+    CASE WHEN u.queue IN (SELECT o.queue FROM alkstore.limits o) THEN u.queue ELSE split_part(u.queue, ':tenant=', 1) || ':tenant=' END AS source
+  FROM alkstore.limit_usage u WHERE u.has_backlog) u
+JOIN alkstore.limits l ON l.queue = u.source
+LEFT JOIN staff w ON w.queue = u.queue
+LEFT JOIN staff b ON b.queue = u.base AND u.base <> u.queue
+WHERE u.held_by = 'concurrency' OR w.handlers >= l.concurrency OR b.idle + u.slots_in_use >= l.concurrency
   OR u.held_by = 'rate' AND (
-    w.queue IS NOT NULL OR l.queue NOT IN (SELECT a.queue FROM alkstore.activity a)
-    OR l.queue IN (SELECT s.queue FROM alkstore.queue_stats s WHERE s.processing > 0)));
+    w.queue IS NOT NULL OR b.queue IS NOT NULL OR u.base NOT IN (SELECT split_part(a.queue, ':tenant=', 1) FROM alkstore.activity a)
+    OR u.queue IN (SELECT s.queue FROM alkstore.queue_stats s WHERE s.processing > 0));

@@ -19,7 +19,7 @@
 --   lease has expired at least twice. A single expired lease is not reported, because replacing the workers can cause it.
 -- - `command` is the command that serves each queue, judging by one of its jobs. `alkstore work` would ack a task's job without
 --   running the task. Its text is split at the colon, which migration tools would read as a placeholder.
--- - `behind` counts the claimable jobs of each queue, and names the finding that applies if they have waited too long.
+-- - `backlog` and `behind` count the claimable jobs of each queue, and name the finding that applies if they have waited too long.
 -- - `errors` groups the dead jobs by the first line of their error. `is_over` marks those that are more than a minute past
 --   their retention period.
 -- - `dead` merges the errors of each group. Finding a job's group is slow, so it is done for only one job of each row of `errors`.
@@ -31,13 +31,17 @@
 -- replaces %quoted with the subject as a SQL literal, and %command with the arguments of `alkstore work` for that queue.
 -- substr(..., 19) removes the prefix __alkstore_outbox_ from a queue name.
 --
+-- Tenants are reported under their base queue, so that the number of findings does not grow with them. Most checks add up the
+-- tenants' jobs. Those whose remedy applies to one tenant return the worst tenant's queue as the subject. The remedy then has that
+-- name, and the final SELECT moves the tenant from the subject to the detail.
+--
 -- `needs_escapes` marks names with control or invisible characters, which do not survive copying and pasting and are written in
 -- hexadecimal. Its GLOB character class is built from code points, in which 45 is the hyphen that forms a range.
 CREATE VIEW IF NOT EXISTS alkstore_doctor(severity, finding, subject, detail, remedy) AS
 WITH
 work AS MATERIALIZED (
   SELECT
-    queue, condition, worker_id, count(*) AS jobs, job_id,
+    queue, substr(queue, 1, instr(queue || ':tenant=', ':tenant=') - 1) AS base, condition, worker_id, count(*) AS jobs, job_id,
     min(CASE condition WHEN 'processing' THEN claimed_at WHEN 'lapsed' THEN claim_expires_at WHEN 'expired' THEN expires_at ELSE due_at END)
       AS since,
     CASE
@@ -57,29 +61,42 @@ held AS MATERIALIZED (SELECT * FROM __alkstore_held_queues),
 command AS NOT MATERIALIZED (
   SELECT queue, iif(
     (SELECT substr(j.payload, 1, 1000) GLOB '{*"task":*' FROM alkstore_jobs j WHERE j.job_id = w.job_id),
-    'alkstore worker MODULE:' || 'APP  (in Django: manage.py alkstore_worker)', 'alkstore work %command') AS line
-  FROM (SELECT queue, max(job_id) AS job_id FROM work GROUP BY queue) w
+    'alkstore worker MODULE:' || 'APP  (in Django: manage.py alkstore_worker)',
+    iif(has_tenants, 'alkstore work --tenants %command', 'alkstore work %command')) AS line
+  FROM (SELECT base AS queue, max(job_id) AS job_id, max(queue <> base) AS has_tenants FROM work GROUP BY base) w
+),
+backlog AS (
+  SELECT
+    queue, base, since, jobs,
+    CASE
+      WHEN base IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused'
+      WHEN queue IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused tenant'
+      WHEN queue IN (SELECT queue FROM held) THEN 'held by limit'
+      WHEN base IN (SELECT base FROM work WHERE condition = 'processing')
+        OR base IN (SELECT queue FROM alkstore_workers) OR queue IN (SELECT queue FROM alkstore_workers) THEN 'falls behind'
+      ELSE 'no worker'
+    END AS state
+  FROM work WHERE condition IN ('ready', 'lapsed')
 ),
 behind AS MATERIALIZED (
-  SELECT
-    queue, min(since) FILTER (WHERE condition IN ('ready', 'lapsed')) AS since,
-    sum(jobs) FILTER (WHERE condition IN ('ready', 'lapsed')) AS jobs,
-    CASE
-      WHEN queue IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused'
-      WHEN queue IN (SELECT queue FROM held) THEN 'held by limit'
-      WHEN max(condition = 'processing') OR queue IN (SELECT queue FROM alkstore_workers) THEN 'falls behind'
-      ELSE 'no worker'
-    END AS finding
-  FROM work GROUP BY queue
+  SELECT subject AS queue, min(since) AS since, jobs, has_tenants, replace(state, ' tenant', '') AS finding
+  FROM (
+    SELECT
+      base, state, iif(state IN ('paused tenant', 'held by limit'), queue, base) AS subject, min(since) AS since, sum(jobs) AS jobs,
+      max(queue <> base) AS has_tenants
+    FROM backlog GROUP BY 1, 2, 3)
+  GROUP BY base, state
 ),
 errors AS (
   SELECT
-    d.queue, coalesce(d.prune_at < c.now - 60, false) AS is_over,
-    substr(d.last_error, 1, min(4000, instr(d.last_error || char(10), char(10)) - 1)) AS line, count(*) AS jobs, max(d.id) AS job_id
-  FROM __alkstore_clock c CROSS JOIN __alkstore_dead_job d GROUP BY d.queue, is_over, line
+    substr(d.queue, 1, instr(d.queue || ':tenant=', ':tenant=') - 1) AS queue, coalesce(d.prune_at < c.now - 60, false) AS is_over,
+    substr(d.last_error, 1, min(4000, instr(d.last_error || char(10), char(10)) - 1)) AS line, count(*) AS jobs, max(d.id) AS job_id,
+    sum(instr(d.queue, ':tenant=') > 0) AS of_tenants
+  FROM __alkstore_clock c CROSS JOIN __alkstore_dead_job d GROUP BY 1, is_over, line
 ),
 dead AS MATERIALIZED (
-  SELECT queue, is_over, min(substr(line, 1, 100)) AS error, max(substr(line, 1, 100)) AS other_error, sum(jobs) AS jobs
+  SELECT queue, is_over, min(substr(line, 1, 100)) AS error, max(substr(line, 1, 100)) AS other_error, sum(jobs) AS jobs,
+    sum(of_tenants) AS of_tenants
   FROM errors
   GROUP BY queue, is_over, (SELECT g.error_group FROM __alkstore_jobs_by_error g WHERE g.job_id = errors.job_id)
 ),
@@ -109,6 +126,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
   SELECT
     'warning', finding, queue, since, 'behind: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
     'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster'
+      || iif(has_tenants, '; to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants', '')
   FROM behind, __alkstore_clock WHERE finding = 'falls behind' AND since < now - 300
   UNION ALL
   SELECT
@@ -117,10 +135,10 @@ found(severity, finding, subject, since, detail, remedy) AS (
       || coalesce(rate || ' per ' || CASE per_s
         WHEN 1 THEN 'second' WHEN 60 THEN 'minute' WHEN 3600 THEN 'hour' WHEN 86400 THEN 'day' ELSE per_s || ' seconds' END, '')
       || ': ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
-    'SELECT * FROM alkstore_limits WHERE queue = %quoted;  -- to raise the limit, for example: '
+    'SELECT * FROM ' || iif(has_tenants, 'alkstore_limit_usage', 'alkstore_limits') || ' WHERE queue = %quoted;  -- to raise the limit, for example: '
       || 'INSERT INTO alkstore_set_limit(queue, concurrency, rate, per_s) VALUES (%quoted, '
       || quote(min(2 * concurrency, 1000)) || ', ' || quote(min(2 * rate, 1000000)) || ', ' || quote(per_s) || ');'
-  FROM behind JOIN held USING (queue), __alkstore_clock WHERE since < now - 300
+  FROM behind JOIN held USING (queue), __alkstore_clock WHERE finding = 'held by limit' AND since < now - 300
   UNION ALL
   SELECT
     'notice', finding, queue, since, 'waiting in a paused queue: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
@@ -132,10 +150,10 @@ found(severity, finding, subject, since, detail, remedy) AS (
     'INSERT INTO alkstore_sweep_expired'
       || iif(queue GLOB '__alkstore_outbox_*', '(outbox) VALUES (substr(%quoted, 19));', '(queue) VALUES (%quoted);')
   FROM (
-    SELECT 'warning' AS severity, 'unswept' AS finding, queue,
+    SELECT 'warning' AS severity, 'unswept' AS finding, base AS queue,
       sum(jobs) || iif(sum(jobs) = 1, ' expired job has', ' expired jobs have') || ' not been moved to the dead-letter queue' AS detail
     FROM work, __alkstore_clock WHERE condition = 'expired'
-    GROUP BY queue HAVING min(since) < now - 60  -- allows for a sweep once a minute
+    GROUP BY base HAVING min(since) < now - 60  -- allows for a sweep once a minute
     UNION ALL
     SELECT 'notice', 'unpruned', queue, sum(jobs) || iif(sum(jobs) = 1, ' dead job is', ' dead jobs are') || ' past the retention period'
     FROM dead WHERE is_over GROUP BY queue)
@@ -146,8 +164,10 @@ found(severity, finding, subject, since, detail, remedy) AS (
       || iif(queue GLOB '__alkstore_outbox_*', '(outbox) VALUES (substr(%quoted, 19));', '(queue) VALUES (%quoted);')
       || '  -- then sweep the queue regularly'
   FROM (
-    SELECT queue, (SELECT min(a.prune_at) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue = r.queue) AS since
-    FROM recorded r), __alkstore_clock
+    SELECT
+      substr(r.queue, 1, instr(r.queue || ':tenant=', ':tenant=') - 1) AS queue,
+      min((SELECT min(a.prune_at) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue = r.queue)) AS since
+    FROM recorded r GROUP BY 1), __alkstore_clock
   WHERE since < now - 600
   UNION ALL
   SELECT
@@ -161,26 +181,32 @@ found(severity, finding, subject, since, detail, remedy) AS (
     FROM (SELECT parent_id, count(*) AS children, min(id) AS child_id FROM __alkstore_child WHERE outcome IS NULL GROUP BY parent_id) c
     CROSS JOIN __alkstore_job_2 p ON p.id = c.parent_id
     WHERE p.created_at < (SELECT now FROM __alkstore_clock) - 3600
-    GROUP BY p.queue)
+    GROUP BY substr(p.queue, 1, instr(p.queue || ':tenant=', ':tenant=') - 1))
   UNION ALL
   SELECT
     'warning', 'dead letters', queue, NULL,
     sum(jobs) || iif(sum(jobs) = 1, ' dead job,', ' dead jobs, ' || max(jobs))
       || iif(error = other_error, ' with the error: ', ' with an error like: ') || error,
-    'SELECT job_id, substr(last_error, 1, instr(last_error || char(10), char(10)) - 1) AS error '
-      || 'FROM alkstore_dead_jobs WHERE queue = %quoted;  -- to retry them (or use alkstore_discard to delete '
-      || 'them): INSERT INTO alkstore_revive(queue, job_id) SELECT queue, job_id FROM alkstore_dead_jobs WHERE queue = %quoted;'
+    replace(
+      'SELECT job_id, substr(last_error, 1, instr(last_error || char(10), char(10)) - 1) AS error '
+        || 'FROM alkstore_dead_jobs WHERE queue = %quoted;  -- to retry them (or use alkstore_discard to delete '
+        || 'them): INSERT INTO alkstore_revive(queue, job_id) SELECT queue, job_id FROM alkstore_dead_jobs WHERE queue = %quoted;',
+      'WHERE queue', iif(sum(of_tenants), 'WHERE substr(queue, 1, instr(queue || '':tenant='', '':tenant='') - 1)', 'WHERE queue'))
   FROM dead WHERE NOT is_over GROUP BY queue
   UNION ALL
   SELECT
     'warning', 'lost workers', queue, min(since),
     'since a lease expired: ' || group_concat(worker_id, ', ') || ' did not finish ' || sum(jobs) || iif(sum(jobs) = 1, ' job', ' jobs'),
-    iif(queue IN (SELECT queue FROM held),
-      'SELECT * FROM alkstore_limits WHERE queue = %quoted;  -- these jobs will be claimed again when the limit allows it',
+    iif(sum(unheld) = 0,
+      'SELECT * FROM alkstore_limits WHERE '
+        || iif(sum(of_tenants), 'substr(queue, 1, instr(queue || '':tenant='', '':tenant='') - 1)', 'queue')
+        || ' = %quoted;  -- these jobs will be claimed again when the limit allows it',
       '-- start a worker, which will claim these jobs again:  ' || (SELECT m.line FROM command m WHERE m.queue = lost.queue))
   FROM (
-    SELECT queue, worker_id, sum(jobs) AS jobs, min(since) AS since
-    FROM work WHERE condition = 'lapsed' GROUP BY queue, worker_id ORDER BY queue, worker_id) lost
+    SELECT
+      base AS queue, worker_id, sum(jobs) AS jobs, min(since) AS since, sum(work.queue NOT IN (SELECT queue FROM held)) AS unheld,
+      sum(work.queue <> base) AS of_tenants
+    FROM work WHERE condition = 'lapsed' GROUP BY base, worker_id ORDER BY base, worker_id) lost
   GROUP BY queue
   UNION ALL
   -- These two checks report only the worst job of each queue.
@@ -194,10 +220,10 @@ found(severity, finding, subject, since, detail, remedy) AS (
       'warning' AS severity, 'deadly job' AS finding, queue, job_id, NULL AS since,
       'job ' || job_id || ' was claimed ' || max(silent) || ' times with no result and may be crashing its worker (last claimed by '
         || worker_id || ')' AS detail
-    FROM work WHERE silent GROUP BY queue
+    FROM work WHERE silent GROUP BY base
     UNION ALL
     SELECT 'notice', 'long job', queue, job_id, min(since), 'running: job ' || job_id || ' is still being processed by ' || worker_id
-    FROM work, __alkstore_clock WHERE condition = 'processing' AND since < now - 3600 GROUP BY queue)
+    FROM work, __alkstore_clock WHERE condition = 'processing' AND since < now - 3600 GROUP BY base)
   UNION ALL
   SELECT
     'critical', 'overdue schedule', s.name, s.next_run_at,
@@ -240,14 +266,14 @@ found(severity, finding, subject, since, detail, remedy) AS (
   WHERE since < now - 3600 GROUP BY stream
 )
 SELECT
-  severity, finding, subject,
+  severity, finding, iif(tenant_at, substr(subject, 1, tenant_at - 1), subject),
   CASE
     WHEN since IS NULL THEN ''
     WHEN ago < 120 THEN ago || iif(ago = 1, ' second ', ' seconds ')
     WHEN ago < 7200 THEN (ago / 60) || ' minutes '
     WHEN ago < 172800 THEN (ago / 3600) || ' hours '
     ELSE (ago / 86400) || ' days '
-  END || detail,
+  END || detail || iif(tenant_at, ' (tenant ' || substr(subject, tenant_at + 8) || ')', ''),
   -- Only one replacement is made, because the name may itself contain %command or %quoted.
   CASE WHEN instr(remedy, '%command') THEN
     replace(remedy, '%command',
@@ -271,6 +297,7 @@ SELECT
 FROM (
   SELECT
     f.*, c.now - f.since AS ago, iif(f.subject GLOB '__alkstore_outbox_*', substr(f.subject, 19), f.subject) AS name,
+    iif(f.finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch'), instr(f.subject, ':tenant='), 0) AS tenant_at,
     f.subject GLOB '*[' || char(
       1, 45, 31, 127, 45, 160, 173, 1564, 6158, 8192, 45, 8207, 8232, 45, 8239, 8287, 45, 8303, 12288, 65279, 65529, 45, 65531,
       917505, 45, 917631) || ']*' AS needs_escapes

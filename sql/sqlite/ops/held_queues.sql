@@ -6,15 +6,20 @@
 -- - A rate can stay used up long after the last worker has stopped, so it counts only with a worker or a running job. If no worker
 --   has ever checked in, the claims that used it up are the only sign of a worker, and they suffice. The test for a running job
 --   comes last, because it counts all jobs.
+-- - Workers check in for the base queue, and its tenants share their handlers. A tenant can use only the idle ones besides its own.
 CREATE VIEW IF NOT EXISTS __alkstore_held_queues AS
-SELECT l.queue, l.concurrency, l.rate, l.per_s
-FROM alkstore_limits l JOIN alkstore_limit_usage u ON u.queue = l.queue
-LEFT JOIN (
-  SELECT queue, sum(max(handlers, 0)) AS handlers
-  FROM (SELECT queue, handlers + busy - sum(busy) OVER (PARTITION BY worker_id) AS handlers FROM alkstore_workers)
-  GROUP BY queue) w ON w.queue = l.queue
+WITH staff AS (
+  SELECT queue, sum(max(idle + busy, 0)) AS handlers, sum(max(idle, 0)) AS idle
+  FROM (SELECT queue, busy, handlers - sum(busy) OVER (PARTITION BY worker_id) AS idle FROM alkstore_workers)
+  GROUP BY queue)
+SELECT u.queue, l.concurrency, l.rate, l.per_s
+FROM (SELECT *, substr(queue, 1, instr(queue || ':tenant=', ':tenant=') - 1) AS base FROM alkstore_limit_usage) u
+CROSS JOIN alkstore_limits l ON l.queue = iif(u.queue IN (SELECT queue FROM alkstore_limits), u.queue, u.base || ':tenant=')
+LEFT JOIN staff w ON w.queue = u.queue
+LEFT JOIN staff b ON b.queue = u.base AND u.base <> u.queue
 WHERE u.has_backlog AND (
-  u.held_by = 'concurrency' OR w.handlers >= l.concurrency
+  u.held_by = 'concurrency' OR w.handlers >= l.concurrency OR b.idle + u.slots_in_use >= l.concurrency
   OR u.held_by = 'rate' AND (
-    w.queue IS NOT NULL OR l.queue NOT IN (SELECT queue FROM alkstore_activity)
-    OR l.queue IN (SELECT queue FROM alkstore_queue_stats WHERE processing > 0)));
+    w.queue IS NOT NULL OR b.queue IS NOT NULL
+    OR u.base NOT IN (SELECT substr(queue, 1, instr(queue || ':tenant=', ':tenant=') - 1) FROM alkstore_activity)
+    OR u.queue IN (SELECT queue FROM alkstore_queue_stats WHERE processing > 0)));

@@ -150,6 +150,21 @@ def test_limits_are_kept_and_a_rate_keeps_its_pace(capsys, sqlite_path, pg_url):
         assert len(paced.claim_batch("w", 5)) == 1
 
 
+def test_tenants_keep_their_jobs_and_inherited_limits_stay_inherited(capsys, sqlite_path, pg_url):
+    with alkstore.open(sqlite_path) as file, alkstore.open(pg_url) as server:
+        old, new = file.queue("q"), server.queue("q")
+        old.set_limit(concurrency=1, per_tenant=True)
+        old.tenant("own").set_limit(concurrency=2)
+        for tenant in ("own", "heir"):
+            old.tenant(tenant).enqueue_batch(range(5))
+            assert old.tenant(tenant).claim_one("w").ack()
+        assert run(capsys, "move", str(sqlite_path), pg_url)[0] == 0
+        assert new.get_limit(per_tenant=True) == (1, None, None)
+        assert new.tenant("heir").get_limit() is None
+        new.set_limit(concurrency=3, per_tenant=True)
+        assert [len(new.tenant(name).claim_batch("w", 5)) for name in ("own", "heir")] == [2, 3]
+
+
 def test_history_and_settings_are_kept_and_job_ids_are_not_reused(capsys, sqlite_path, pg_url):
     with alkstore.open(sqlite_path) as file, alkstore.open(pg_url) as server:
         _, there = Clock(str(sqlite_path)), Clock(pg_url)

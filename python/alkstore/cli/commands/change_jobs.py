@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator
 from ...calls.arguments import (
     integer,
     integer_or_none,
+    may_have_tenants,
     name_text,
     unix_seconds,
     whole_seconds_or_none,
@@ -19,7 +20,7 @@ from ...ops.bulk import id_spool
 from ...ops.durations import duration
 from ...ops.formatting import json_line, printable
 from ...ops.job_batches import describe_batch
-from ...ops.job_search import CONDITIONS
+from ...ops.job_search import CONDITIONS, has_tenants
 from ...store import Store
 from ..arguments import (
     Subparsers,
@@ -237,7 +238,7 @@ def _cancel(options: argparse.Namespace) -> Iterable[str]:
         if options.batch:
             changed = _cancel_batch(store, options)
         else:
-            changed = sum(bulk.apply_to(store, "cancel", [(queue_name(options), options.job_id)]))
+            changed = sum(bulk.apply_to(store, "cancel", _locate(options, [options.job_id])))
     if not changed:
         raise NotFoundError(
             f"no pending or running job {options.job_id} in {describe_queue(options)}"
@@ -266,7 +267,7 @@ def _cancel_batch(store: Store, options: argparse.Namespace) -> int:
     progress = Progress("jobs cancelled", commits=False)
     try:
         with open_views(options) as views, progress:
-            for count in bulk.cancel_batch(store, views, queue, job_id):
+            for count in bulk.cancel_batch(store, views, job["queue"], job_id):
                 progress.add(count)
     except KeyboardInterrupt:
         if progress.done:
@@ -305,13 +306,24 @@ def _reschedule(options: argparse.Namespace) -> Iterable[str]:
     return _report(options, count)
 
 
+def _locate(options: argparse.Namespace, job_ids: list[int]) -> list[bulk.Job]:
+    """Pair each ID with the queue that the command names, or with that of the job's tenant."""
+    queue, tenants = queue_name(options), {}
+    if may_have_tenants(queue):
+        with open_views(options) as views:
+            if views.can_read("jobs"):  # otherwise the role must name the tenant
+                found = views.jobs(job_ids, views.in_tenants(queue, by_index=False), whole=False)
+                tenants = {job["job_id"]: job["queue"] for job in found}
+    return [(tenants.get(job_id, queue), job_id) for job_id in job_ids]
+
+
 def _apply_to_ids(
     store: Store, options: argparse.Namespace, timing: bulk.Timing = bulk.RUN_NOW
 ) -> int:
     """Change the jobs given by ID, all or none, in one transaction."""
     queue_or_outbox(store, options)  # checks the name before the question
-    _confirm(options, len(options.job_ids))
-    jobs = [(queue_name(options), job_id) for job_id in options.job_ids]
+    jobs = _locate(options, options.job_ids)
+    _confirm(options, len(jobs), any(queue != queue_name(options) for queue, _ in jobs))
     with store.transaction() as tx:
         found = bulk.apply_in(tx, store, options.operation, jobs, timing)
         if missing := sorted(set(options.job_ids).difference(found)):
@@ -349,10 +361,11 @@ def _apply_to_matches(
                 found = bulk.dead_ids(views, filter, error, before)
             job_ids.extend(bulk.in_order(action, progress.counted(found)))
             found_at = views.now()
+            with_tenants = not options.yes and has_tenants(views, filter.queue or "")
         if not job_ids and not is_live and not options.all_queues:
             # A missing privilege is reported even if no job matches.
             getattr(queue_or_outbox(store, options), action)([])
-        _confirm(options, len(job_ids))
+        _confirm(options, len(job_ids), with_tenants)
         with (
             open_views(options) as views,
             Progress(f"{_NOUNS[options.operation]} {_PAST[action]}", len(job_ids)) as progress,
@@ -369,7 +382,7 @@ def _apply_to_matches(
     return progress.done
 
 
-def _confirm(options: argparse.Namespace, count: int) -> None:
+def _confirm(options: argparse.Namespace, count: int, with_tenants: bool) -> None:
     if options.yes or not count:
         return
     question = _QUESTIONS[options.operation].format(
@@ -378,7 +391,7 @@ def _confirm(options: argparse.Namespace, count: int) -> None:
         if options.condition in (None, "live")
         else options.condition,
         jobs="job" if count == 1 else "jobs",
-        scope=describe_scope(options),
+        scope=describe_scope(options) + " and its tenants" * with_tenants,
     )
     _ask(options, question)
 

@@ -17,7 +17,7 @@ from ...ops.formatting import (
     with_iso_times,
 )
 from ...ops.job_batches import describe_batch
-from ...ops.views import JOB_COLUMNS, Row, Views, task_name
+from ...ops.views import JOB_COLUMNS, Row, Views, base_queue, is_in_queue, task_name
 from ..arguments import (
     Subparsers,
     add_command,
@@ -55,14 +55,20 @@ def register(commands: Subparsers) -> None:
 
 def _get(options: argparse.Namespace) -> Iterable[str]:
     if options.job_id is None:  # argparse assigns a single argument to QUEUE
-        if options.outbox or not re.fullmatch("-?[0-9]{1,99}", options.queue or ""):
+        if (
+            options.outbox
+            or options.tenant is not None
+            or not re.fullmatch("-?[0-9]{1,99}", options.queue or "")
+        ):
             options.usage_error("the following arguments are required: ID")
         options.queue, options.job_id = None, int(options.queue)
     queue = None if options.queue is None else queue_name(options)
     with open_views(options) as views, views.snapshot():
         job = views.job(queue, integer("job_id", options.job_id))
         queue = job["queue"] if job else queue
-        attempts = [row for row in views.attempts(options.job_id) if queue in (None, row["queue"])]
+        attempts = [
+            row for row in views.attempts(options.job_id) if is_in_queue(row["queue"], queue)
+        ]
         if job is None and not attempts:
             scope = "any queue" if queue is None else describe_queue(options)
             hint = _history_hint(views, options, queue)
@@ -85,8 +91,8 @@ def _history_hint(views: Views, options: argparse.Namespace, queue: str | None) 
     if not views.can_read("job_history", "queue_settings"):
         return "; this role may not read the history of finished jobs"
     kept = {name: row["history_s"] for name, row in views.settings().items() if row["history_s"]}
-    if queue in kept:
-        return f", or in its history of the last {format_duration(kept[queue])}"
+    if queue is not None and (kept_s := kept.get(queue) or kept.get(base_queue(queue))):
+        return f", or in its history of the last {format_duration(kept_s)}"
     if queue is None and kept:
         return "; history is off except for the queues that `alkstore history` lists"
     name = "QUEUE" if queue is None else shlex.quote(options.queue) + " --outbox" * options.outbox

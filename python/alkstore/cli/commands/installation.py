@@ -48,6 +48,7 @@ _JOB_STATE_COLUMNS = {
         EXISTS ({_CHILDREN} WHERE c.parent_id = t.id)
         OR EXISTS (SELECT 1 FROM __alkstore_child c WHERE c.id = t.id), 0)""",
 }
+_IS_INHERITED = "queue IN (SELECT queue FROM __alkstore_inherited_limit)"
 _EVENTS = "(SELECT *, event_offset AS batch_id, 1 AS position FROM __alkstore_event)"
 _ACTIVITY = """(
     SELECT *, '' AS worker_id, NULL AS seen_at, NULL AS handlers, NULL AS busy
@@ -67,7 +68,7 @@ _TABLES: dict[str, tuple[str, dict[str, str]]] = {
     ),
     "_paused_queue": ("__alkstore_paused_queue", {}),
     # No job is in flight, so none holds a slot. next_tick is copied, so a rate keeps its pace.
-    "_queue_limit": ("__alkstore_queue_limit", {"held": "'[]'"}),
+    "_queue_limit": ("__alkstore_queue_limit", {"held": "'[]'", "inherited": _IS_INHERITED}),
     "_queue_setting": ("__alkstore_queue_setting", {}),
     "_attempt": ("__alkstore_attempt", {}),
     "_schedule": ("__alkstore_schedule_2", {}),

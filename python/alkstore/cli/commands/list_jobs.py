@@ -11,6 +11,7 @@ from shutil import get_terminal_size
 from tempfile import SpooledTemporaryFile
 from typing import TypeAlias
 
+from ...calls.arguments import split_tenant
 from ...ops.durations import duration
 from ...ops.formatting import (
     Column,
@@ -30,6 +31,7 @@ from ..arguments import (
     add_json,
     add_url,
     open_views,
+    parse_limit,
     queue_as_arguments,
 )
 from ..errors import UsageError
@@ -72,7 +74,8 @@ def register(commands: Subparsers) -> None:
         grant="viewer",
         details="Jobs that can be claimed now come first, in claim order. Delayed and running jobs "
         "follow in the order in which they become due, then waiting jobs by serial key, "
-        "expired jobs, and parents that wait for their children.",
+        "expired jobs, and parents that wait for their children. The jobs of the queue's tenants "
+        "are included, one tenant after another.",
     )
     command.set_defaults(listed="live")
     add_queue_and_filters(command, (*CONDITIONS, "any"))
@@ -99,7 +102,7 @@ def _add_list_arguments(command: argparse.ArgumentParser) -> None:
     count = command.add_mutually_exclusive_group()
     count.add_argument(
         "--limit",
-        type=_parse_limit,
+        type=parse_limit,
         default=_DEFAULT_LIMIT,
         metavar="N",
         help=f"list at most N jobs (default: {_DEFAULT_LIMIT})",
@@ -116,14 +119,6 @@ def _add_list_arguments(command: argparse.ArgumentParser) -> None:
     )
     add_json(command, "one line per job")
     add_url(command)
-
-
-def _parse_limit(text: str) -> int:
-    if text.isdecimal() and 0 < int(text) < 2**31:
-        return int(text)
-    raise argparse.ArgumentTypeError(
-        f"invalid limit {text!r}: expected a whole number from 1 to {2**31 - 1}"
-    )
 
 
 def _list(options: argparse.Namespace) -> Iterator[str]:
@@ -192,6 +187,10 @@ def _read(views: Views, options: argparse.Namespace, is_search: bool, end: _End)
         end.note = "more jobs are not shown; use --limit N or --all"
 
 
+def _tenant(job: Row) -> str:
+    return split_tenant(job["queue"])[1] or ""
+
+
 def _when(job: Row) -> str:
     column = "claim_expires_at" if job["state"] == "processing" else "run_at"
     column = {"expired": "expires_at", "dead": "died_at"}.get(job["condition"], column)
@@ -230,6 +229,8 @@ def tables(jobs: Iterator[Row], details: Layout, *, with_queue: bool) -> Iterato
         layout: Layout = {Column("ID", right=True): lambda job: str(job["job_id"])}
         if with_queue:
             layout[Column("QUEUE")] = lambda job: queue_as_arguments(job["queue"])
+        elif any(map(_tenant, block)):
+            layout[Column("TENANT", truncate=truncate_middle)] = _tenant
         if any(job["task"] for job in block):
             layout[Column("TASK", truncate=truncate_middle)] = lambda job: job["task"] or ""
         layout |= details

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import argparse
 from collections.abc import Iterable
+from contextlib import suppress
 from typing import Any
 
-from ...calls.arguments import whole_seconds_or_none
+from ...calls.arguments import tenant_prefix, whole_seconds_or_none
 from ...ops import bulk
 from ...ops.durations import duration
 from ...ops.formatting import Column, format_duration, json_line, printable, truncate_middle
-from ...ops.views import LIMIT_COLUMNS, Row, describe_limit
+from ...ops.job_search import has_tenants
+from ...ops.views import LIMIT_COLUMNS, Row, base_queue, describe_limit
 from ..arguments import (
     Subparsers,
     add_command,
@@ -24,7 +26,7 @@ from ..arguments import (
     queue_name,
     queue_or_outbox,
 )
-from ..errors import UsageError
+from ..errors import UsageError, expected_errors
 from ..output import Progress, format_listing
 from ..typos import is_interactive, warn_if_unknown_queue
 
@@ -117,6 +119,8 @@ def _register_limit(commands: Subparsers) -> None:
         [
             "alkstore limit emails --concurrency 3 --rate 10",
             "alkstore limit reports --rate 100 --per 1h",
+            "alkstore limit webhooks --per-tenant --concurrency 3",
+            "alkstore limit webhooks --tenant acme --concurrency 10",
             "alkstore limit emails --remove",
             "alkstore limit emails",
             "alkstore limit",
@@ -127,6 +131,11 @@ def _register_limit(commands: Subparsers) -> None:
         "which a viewer may also do.",
     )
     add_queue(command, required=False)
+    command.add_argument(
+        "--per-tenant",
+        action="store_true",
+        help="show or set the limits of each tenant of QUEUE that has none of its own",
+    )
     command.add_argument(
         "--concurrency", type=int, metavar="N", help="run at most N jobs at once (1 to 1000)"
     )
@@ -169,8 +178,10 @@ def _parse_period(text: str) -> int:
 
 def _limit(options: argparse.Namespace) -> Iterable[str]:
     sets = any(getattr(options, name) is not None for name in LIMIT_COLUMNS)
-    if options.queue is None and (sets or options.remove or options.outbox):
+    if options.queue is None and (sets or options.remove or options.outbox or options.per_tenant):
         raise UsageError("no queue given: pass its name, as in `alkstore limit emails --rate 10`")
+    if options.per_tenant and (options.outbox or options.tenant is not None):
+        raise UsageError("--per-tenant cannot be combined with --tenant or --outbox")
     if sets and options.remove:
         raise UsageError(
             "--remove cannot be combined with --concurrency, --rate or --per: "
@@ -187,9 +198,12 @@ def _limit(options: argparse.Namespace) -> Iterable[str]:
 def _change(options: argparse.Namespace) -> str:
     with open_store(options) as store:
         queue = queue_or_outbox(store, options)
-        previous = queue.get_limit()
+        previous = queue.get_limit(per_tenant=options.per_tenant)
         changed = queue.set_limit(
-            concurrency=options.concurrency, rate=options.rate, per_s=options.per_s
+            concurrency=options.concurrency,
+            rate=options.rate,
+            per_s=options.per_s,
+            per_tenant=options.per_tenant,
         )
     if not (options.remove and changed):
         warn_if_unknown_queue(options, always=True)
@@ -202,24 +216,56 @@ def _change(options: argparse.Namespace) -> str:
     # An option that is left out removes its limit, which must not go unnoticed.
     if changed and previous is not None and not options.json:
         text += f" (was {describe_limit(previous._asdict())})"
-    return text
+    return text + _tenant_note(options, limit)
 
 
 def _show(options: argparse.Namespace) -> str:
-    name = queue_name(options)
+    name = _limit_name(options)
     with open_views(options) as views:
         limits = {row["queue"]: row for row in views.limits()[1]}
     if name not in limits:
         warn_if_unknown_queue(options)
-    return _format_limit(options, limits.get(name, _NO_LIMIT))
+    limit = limits.get(name, _NO_LIMIT)
+    return _format_limit(options, limit) + _tenant_note(options, limit)
+
+
+def _limit_name(options: argparse.Namespace) -> str:
+    return tenant_prefix(queue_name(options)) if options.per_tenant else queue_name(options)
 
 
 def _format_limit(options: argparse.Namespace, limit: Row) -> str:
     if options.json:
-        return json_line({"queue": queue_name(options), **limit})
+        return json_line({"queue": _limit_name(options), **limit})
+    subject, name = describe_queue(options), queue_name(options)
+    if options.per_tenant:
+        subject = f"by default, each tenant of {subject}"
+    none = "has no limit" if base_queue(name) == name else "has no limit of its own"
     phrase = describe_limit(limit)
-    state = f"is limited to {phrase}" if phrase else "has no limit"
-    return f"{printable(describe_queue(options))} {state}"
+    return f"{printable(subject)} {f'is limited to {phrase}' if phrase else none}"
+
+
+def _tenant_note(options: argparse.Namespace, limit: Row) -> str:
+    """Return a further line if the limit does not say what applies to tenants."""
+    if options.json or options.per_tenant:
+        return ""
+    name = queue_name(options)
+    # A role may be allowed to set limits but not to read the views, and an outbox has no prefix.
+    with suppress(*expected_errors()), open_views(options) as views:
+        prefix = tenant_prefix(base_queue(name))
+        default = next((row for row in views.limits()[1] if row["queue"] == prefix), _NO_LIMIT)
+        inherited = describe_limit(default)
+        if base_queue(name) != name:
+            if inherited and not describe_limit(limit):
+                return f"\nthe limit for each tenant applies: {inherited}"
+        elif inherited or has_tenants(views, name):
+            each = (
+                f"each tenant is limited to {inherited}" if inherited else "tenants have no limit"
+            )
+            return (
+                "\nthis applies only to jobs without a tenant; "
+                f"by default, {each} (see --per-tenant)"
+            )
+    return ""
 
 
 def _list(options: argparse.Namespace) -> Iterable[str]:
@@ -230,8 +276,14 @@ def _list(options: argparse.Namespace) -> Iterable[str]:
         limits,
         "no queue has a limit",
         (Column("QUEUE", truncate=truncate_middle), Column("LIMIT")),
-        lambda row: [queue_as_arguments(row["queue"]), describe_limit(row)],
+        lambda row: [_limit_arguments(row["queue"]), describe_limit(row)],
     )
+
+
+def _limit_arguments(name: str) -> str:
+    base = base_queue(name)
+    is_prefix = base != name and name == tenant_prefix(base)
+    return f"{base} --per-tenant" if is_prefix else queue_as_arguments(name)
 
 
 def _register_settings(commands: Subparsers) -> None:
@@ -307,7 +359,12 @@ def _setting(options: argparse.Namespace) -> Iterable[str]:
         warn_if_unknown_queue(options, always=changes)
     if options.json:
         return [json_line({"queue": queue_name(options), column: value})]
-    return [printable(f"{describe_queue(options)} {_describe_setting(column, value)}")]
+    base = base_queue(queue_name(options))
+    inherited = None if value or base == queue_name(options) else values.get(base)
+    setting = _describe_setting(column, value or inherited) + ", as its queue does" * bool(
+        inherited
+    )
+    return [printable(f"{describe_queue(options)} {setting}")]
 
 
 def _describe_setting(column: str, value: Any) -> str:

@@ -23,6 +23,7 @@ from ...ops.views import Row
 from ...runner.periodic import maintaining, run_scheduler, stored_schedules
 from ...stop import StopToken
 from ..arguments import (
+    TENANT_HELP,
     Subparsers,
     add_command,
     add_json,
@@ -64,6 +65,7 @@ def register(commands: Subparsers) -> None:
         help="the interval, such as '@every 30s', '@every 90m', '@every 36h' or '@every 7d'",
     )
     command.add_argument("queue", metavar="QUEUE", help="the queue that receives the jobs")
+    command.add_argument("--tenant", metavar="NAME", help=TENANT_HELP)
     add_payload_and_options(
         command,
         *("start_at", "priority", "expires_s", "max_attempts", "unique_key", "serial_key"),
@@ -132,8 +134,11 @@ def register(commands: Subparsers) -> None:
 def _schedule(options: argparse.Namespace) -> Iterable[str]:
     with open_store(options) as store:
         payload = read_payload(options.payload, store, offers_lines=False)
+        queue = options.queue
+        if options.tenant is not None:
+            queue = store.queue(queue).tenant(options.tenant).name
         next_run_at = store.schedule(
-            options.name, options.spec, options.queue, payload, **job_options(options)
+            options.name, options.spec, queue, payload, **job_options(options)
         )
     at = int(next_run_at.timestamp())
     if options.json:

@@ -30,17 +30,23 @@ from ...ops.formatting import (
     truncate,
     truncate_middle,
 )
-from ...ops.views import COUNTS, Row, describe_limit
+from ...ops.views import COUNTS, Row, Views, describe_limit
 from ...target import is_postgres
 from ..arguments import (
+    TENANT_HELP,
     Subparsers,
     add_command,
     add_json,
+    add_positional,
     add_url,
+    describe_queue,
     open_views,
+    parse_limit,
     queue_as_arguments,
+    queue_name,
     resolve_target,
 )
+from ..errors import UsageError
 from ..output import format_listing
 
 _INDENT = "  "
@@ -49,6 +55,8 @@ _STATEMENT_AND_COMMENT = re.compile(r"""(?!--)((?:[^'"]|'[^']*'|"[^"]*")*?;)  (-
 
 # These counts get a column only if at least one queue has such jobs.
 _OPTIONAL_COUNTS = ("waiting", "lapsed", "expired", "dead")
+
+_DEFAULT_TENANTS = 20
 
 # ANSI escape sequences.
 _CURSOR_HOME, _ERASE_LINE_END, _ERASE_BELOW = "\x1b[H", "\x1b[K", "\x1b[J"
@@ -142,14 +150,26 @@ def _register_stats(commands: Subparsers) -> None:
         [
             "alkstore stats",
             "alkstore stats --watch 10",
+            "alkstore stats webhooks --limit 5",
             "alkstore stats --json | jq '.queues[] | select(.lapsed > 0)'",
         ],
         grant="viewer",
         details=f"Jobs are counted as {', '.join(COUNTS)}. A lapsed job is one whose lease has "
         "expired. A waiting job waits for its children, or for an earlier job with the same "
         "serial key. "
-        'LIMIT starts with "held" if the limit holds back jobs, so more workers would not help.',
+        'LIMIT starts with "held" if the limit holds back jobs, so more workers would not help. '
+        "A queue's row includes its tenants. With QUEUE, the command lists the tenants of that "
+        "queue that have the most ready jobs.",
     )
+    add_positional(command, "queue", False, metavar="QUEUE", help="list the tenants of this queue")
+    command.add_argument("--tenant", metavar="NAME", help=TENANT_HELP)
+    command.add_argument(
+        "--limit",
+        type=parse_limit,
+        metavar="N",
+        help=f"list at most N tenants (default: {_DEFAULT_TENANTS})",
+    )
+    command.set_defaults(outbox=False)
     command.add_argument(
         "--watch",
         type=_parse_interval,
@@ -171,11 +191,23 @@ def _parse_interval(text: str) -> float:
 
 
 def _stats(options: argparse.Namespace) -> Iterable[str]:
+    if options.limit is not None and options.queue is None:
+        raise UsageError("--limit needs QUEUE: it limits the list of that queue's tenants")
     if options.watch is not None:
         return _watch(options)
     with open_views(options) as views:
-        now, queues = views.stats()
-    return [_as_json(now, queues) if options.json else "\n".join(_table_lines(now, queues))]
+        now, rows = _read_stats(views, options)
+    return [
+        _as_json(options, now, rows)
+        if options.json
+        else "\n".join(_table_lines(options, now, rows))
+    ]
+
+
+def _read_stats(views: Views, options: argparse.Namespace) -> tuple[int, list[Row]]:
+    if options.queue is None:
+        return views.stats()
+    return views.tenant_stats(queue_name(options), options.limit or _DEFAULT_TENANTS)
 
 
 def _watch(options: argparse.Namespace) -> Iterator[str]:
@@ -186,11 +218,11 @@ def _watch(options: argparse.Namespace) -> Iterator[str]:
         try:
             with open_views(options) as views:
                 while True:
-                    now, queues = views.stats()
+                    now, queues = _read_stats(views, options)
                     title = f"{format_utc(now)}, every {options.watch:g} s"
-                    lines = [title, "", *_table_lines(now, queues, truncate_names=redraws)]
+                    lines = [title, "", *_table_lines(options, now, queues, truncate_names=redraws)]
                     if options.json:
-                        yield _as_json(now, queues)
+                        yield _as_json(options, now, queues)
                     else:
                         yield _redraw(lines) if redraws else "\n".join([*lines, ""])
                     _flush_and_sleep(options.watch)
@@ -225,37 +257,60 @@ def _redraw(lines: list[str]) -> str:
     )
 
 
-def _as_json(now: int, queues: list[Row]) -> str:
+def _as_json(options: argparse.Namespace, now: int, queues: list[Row]) -> str:
     rows = [{**row, "oldest_ready_at": format_iso(row["oldest_ready_at"])} for row in queues]
-    return json.dumps({"at": format_iso(now), "queues": rows})
+    return json.dumps(
+        {"at": format_iso(now), "queues" if options.queue is None else "tenants": rows}
+    )
 
 
-def _table_lines(now: int, queues: list[Row], *, truncate_names: bool = False) -> Iterator[str]:
+def _table_lines(
+    options: argparse.Namespace, now: int, queues: list[Row], *, truncate_names: bool = False
+) -> Iterator[str]:
     """Yield the lines of the table. Zeros are shown as dashes, so that other counts stand out.
 
     truncate_names: shorten long queue names to keep the counts on the screen.
     """
+    of_tenants = options.queue is not None
     if not queues:
-        yield "no jobs in any queue"
+        scope = f"tenant of {describe_queue(options)}" if of_tenants else "queue"
+        yield printable(f"no jobs in any {scope}")
         return
-    optional = [count for count in _OPTIONAL_COUNTS if any(row[count] for row in queues)]
-    counts = ("ready", "delayed", "processing", "workers", "done_per_minute", *optional)
-    titles = ("READY", "OLDEST", "DELAYED", "PROCESSING", "WORKERS", "DONE/MIN")
+    titles = {"delayed": "DELAYED", "processing": "PROCESSING"}
+    if not of_tenants:
+        titles |= {"workers": "WORKERS", "done_per_minute": "DONE/MIN"}
+    for count in (*_OPTIONAL_COUNTS, "tenants"):
+        if any(row.get(count) for row in queues):
+            titles[count] = count.upper()
     cells = []
     for row in queues:
         since = row["oldest_ready_at"]
         oldest = "-" if since is None else relative_time(since, now).removesuffix(" ago")
         if row["paused"]:
             oldest = "paused"
-        ready, *others = (str(row[count] or "-") for count in counts)
-        cells.append([queue_as_arguments(row["queue"]), ready, oldest, *others])
-    name = Column("QUEUE", truncate=truncate_middle if truncate_names else None)
-    columns = (name, *(Column(title, right=True) for title in (*titles, *map(str.upper, optional))))
-    if any(map(describe_limit, queues)):
-        columns = (*columns, Column("LIMIT"))
-        for line, row in zip(cells, queues, strict=True):
-            line.append(("held: " if row["held"] else "") + (describe_limit(row) or "-"))
+        ready, *others = (str(row[count] or "-") for count in ("ready", *titles))
+        name = row["tenant"] if of_tenants else queue_as_arguments(row["queue"])
+        cells.append([name, ready, oldest, *others])
+    columns = [
+        Column(
+            "TENANT" if of_tenants else "QUEUE", False, truncate_middle if truncate_names else None
+        ),
+        *(Column(title, right=True) for title in ("READY", "OLDEST", *titles.values())),
+    ]
+    if any(limits := [*map(_limit_cell, queues)]):
+        columns.append(Column("LIMIT"))
+        for line, limit in zip(cells, limits, strict=True):
+            line.append(limit or "-")
     yield from table(columns, cells, get_terminal_size().columns).split("\n")
+
+
+def _limit_cell(row: Row) -> str:
+    parts = [describe_limit(row)]
+    if row.get("per_tenant"):
+        parts.append(f"each tenant {describe_limit(row['per_tenant'])}")
+    if row.get("held_tenants"):
+        parts.append(f"{row['held_tenants']} of {row['tenants']} tenants held")
+    return ("held: " if row["held"] else "") + "; ".join(filter(None, parts))
 
 
 def _register_locks(commands: Subparsers) -> None:

@@ -15,7 +15,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import IO
 
-from ...calls.arguments import seconds
+from ...calls.arguments import may_have_tenants, seconds
 from ...job import JobHandle
 from ...ops.durations import duration
 from ...runner.termination import fork_if_process_1
@@ -29,9 +29,10 @@ from ..arguments import (
     add_url,
     open_store,
     queue_kind,
+    queue_name,
     queue_or_outbox,
 )
-from ..errors import WORKER_COMMANDS
+from ..errors import WORKER_COMMANDS, UsageError
 from ..typos import is_interactive, warn_if_unknown_queue
 
 # How much of standard error is kept. It is below the length limit of a job's error, which would
@@ -56,14 +57,19 @@ def register(commands: Subparsers) -> None:
         ],
         grant="worker",
         details="The command receives the payload on standard input, and ALKSTORE_QUEUE, "
-        "ALKSTORE_JOB_ID, ALKSTORE_ATTEMPT and ALKSTORE_COUNTED_ATTEMPT in its environment. "
-        "Exit status 0 acks the job. Any "
+        "ALKSTORE_TENANT, ALKSTORE_JOB_ID, ALKSTORE_ATTEMPT and ALKSTORE_COUNTED_ATTEMPT in its "
+        "environment. Exit status 0 acks the job. Any "
         "other status retries it, and the status and standard error are stored as the job's "
         "error. SIGTERM, SIGINT or SIGHUP starts a graceful shutdown. "
         f"{WORKER_COMMANDS}",
     )
     command.set_defaults(usage_hint=WORKER_COMMANDS)
     add_queue(command)
+    command.add_argument(
+        "--tenants",
+        action="store_true",
+        help="also run the jobs of all tenants of QUEUE, which take turns",
+    )
     command.add_argument(
         "--exec",
         type=_parse_command,
@@ -124,6 +130,8 @@ def _parse_command(text: str) -> str:
 
 
 def _work(options: argparse.Namespace) -> Iterable[str]:
+    if options.tenants and not may_have_tenants(queue_name(options)):
+        raise UsageError("--tenants needs a queue that can have tenants, not a tenant or an outbox")
     fork_if_process_1()
     handler = ShellHandler(options.exec, options.timeout_s)
     with open_store(options) as store:
@@ -135,14 +143,14 @@ def _work(options: argparse.Namespace) -> Iterable[str]:
             drain_s=options.drain_s,
             worker_id=options.worker_id,
             sweep_s=options.sweep_s,
+            tenants=options.tenants,
         )
         stop_on_signals(worker.stop, exits=True)
         if is_interactive():
             warn_if_unknown_queue(options)
         logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
-        logging.info(
-            "worker %s: processing %s %r", worker.worker_id, queue_kind(options), options.queue
-        )
+        name = options.queue if options.outbox else queue_name(options)
+        logging.info("worker %s: processing %s %r", worker.worker_id, queue_kind(options), name)
         try:
             worker.run()
         finally:
@@ -191,6 +199,7 @@ class ShellHandler:
     def _start(self, job: JobHandle, payload: IO[bytes]) -> subprocess.Popen[bytes]:
         environment = {
             "ALKSTORE_QUEUE": job.queue,
+            "ALKSTORE_TENANT": job.tenant or "",
             "ALKSTORE_JOB_ID": str(job.id),
             "ALKSTORE_ATTEMPT": str(job.attempt),
             "ALKSTORE_COUNTED_ATTEMPT": str(job.counted_attempt),

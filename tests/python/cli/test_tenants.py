@@ -1,0 +1,182 @@
+"""Tenants in the commands, doctor and the metrics."""
+
+from __future__ import annotations
+
+import io
+
+import pytest
+
+from alkstore.cli.main import parser
+from tests.python.cli.test_doctor_remedies import shell_command, typed
+from tests.python.cli.test_metrics import samples
+from tests.python.helpers.check_ins import check_in
+from tests.python.helpers.commands import objects
+from tests.python.helpers.waiting import until
+from tests.python.helpers.workers import execute
+
+ODD = "a/b.'\"\n<i>:tenant=%s"
+
+
+def findings(command):
+    rows = objects(command("doctor", "--json")[1])
+    assert [row["subject"] for row in rows] == ["q"] * len(rows)
+    by_name = {row["finding"]: row for row in rows}
+    assert len(by_name) == len(rows)
+    return by_name
+
+
+def test_stats_and_metrics_have_one_row_for_a_queue_and_its_tenants(command, store, clock):
+    queue = store.queue("q")
+    queue.set_limit(concurrency=1, per_tenant=True)
+    queue.tenant("big").enqueue_batch(range(5))
+    queue.tenant("big").claim_one("w")
+    queue.tenant("off").enqueue_batch(range(2))
+    queue.tenant("off").pause()
+    queue.tenant("idle").set_limit(rate=5)
+    clock.advance(90)
+    queue.tenant("new").enqueue(1)
+    clock.advance(5)
+    assert command("stats")[1].splitlines() == [
+        "QUEUE  READY  OLDEST  DELAYED  PROCESSING  WORKERS  DONE/MIN  TENANTS  LIMIT",
+        "q          7      5s        -           1        -         -        3  "
+        "each tenant 1 at once; 1 of 3 tenants held",
+    ]
+    assert command("stats", "q", "--limit", "2")[1].splitlines() == [
+        "TENANT  READY  OLDEST  DELAYED  PROCESSING  LIMIT",
+        "big         4  1m 35s        -           1  held: 1 at once",
+        "off         2  paused        -           -  1 at once",
+    ]
+    [idle] = objects(command("stats", "q", "--tenant", "idle", "--json")[1])[0]["tenants"]
+    assert (idle["queue"], idle["rate"], idle["inherited"]) == ("q:tenant=idle", 5, False)
+    queue.tenant("new").claim_one("w").ack()
+    metrics = samples(command("metrics")[1])
+    assert metrics["alkstore_queue_held"] == metrics["alkstore_queue_held_tenants"] == {("q",): 1}
+    assert metrics["alkstore_oldest_ready_age_seconds"] == {("q",): 0}
+    assert metrics["alkstore_queue_tenants"] == {("q",): 2}
+    assert metrics["alkstore_tenant_concurrency_limit"] == {("q",): 1}
+
+
+def test_commands_on_a_queue_include_its_tenants(command, store, monkeypatch):
+    def ids(*arguments):
+        return [job["job_id"] for job in objects(command(*arguments, "--json")[1])]
+
+    queue = store.queue("q")
+    own, first = queue.enqueue(0), int(command("enqueue", "q", "1", "--tenant", ODD)[1])
+    second, third = queue.tenant("b").enqueue_batch([2, 3])
+    others = [store.queue(name) for name in ("q:tenant", "q:tenant>", "qq:tenant=b")]
+    for other in others:
+        other.enqueue_batch([1, 2])
+        other.claim_one("w").fail("no")
+    assert ids("jobs", "q") == [own, first, second, third]
+    assert ids("jobs", "q", "--tenant", ODD) == ids("jobs", f"q:tenant={ODD}") == [first]
+    assert ids("get", "q", str(first)) == [first]
+    assert command("get", "q", str(first), "--tenant", "b")[0] == 3
+    assert command("jobs", "q")[1].split()[:2] == ["ID", "TENANT"]
+    for part in (queue, queue.tenant(ODD), queue.tenant("b")):
+        part.claim_one("w").fail("no")
+    assert ids("dead", "q") == [second, first, own]
+    assert command("revive", "q", str(first))[1] == "dead jobs revived: 1\n"
+    assert command("cancel", "q", str(first))[0] == 0
+    monkeypatch.setattr("sys.stdin", io.StringIO("y\ny\n"))
+    _, output, question = command("discard", "q", "--all")
+    assert question == "Permanently delete 2 dead jobs from queue q and its tenants? [y/N] "
+    assert output == "dead jobs discarded: 2\n"
+    assert command("cancel", "q", "--all")[1] == "jobs cancelled: 1\n"
+    assert len(ids("jobs", "--all-queues", "--condition", "any")) == 2 * len(others)
+
+
+def test_limits_of_a_queue_of_each_tenant_and_of_one_tenant(command, store):
+    def limit(*arguments):
+        return command("limit", *arguments)[1].splitlines()
+
+    store.queue("q").tenant("a").enqueue(1)
+    note = "this applies only to jobs without a tenant; by default, {} (see --per-tenant)"
+    assert command("limit", "q", "--rate", "9") == (
+        0,
+        f"queue q is limited to 9 per second\n{note.format('tenants have no limit')}\n",
+        "",
+    )
+    assert limit("q", "--per-tenant", "--concurrency", "3") == [
+        "by default, each tenant of queue q is limited to 3 at once"
+    ]
+    assert limit("q")[1] == note.format("each tenant is limited to 3 at once")
+    assert limit("q", "--tenant", "a") == [
+        "tenant a of queue q has no limit of its own",
+        "the limit for each tenant applies: 3 at once",
+    ]
+    assert limit("q", "--tenant", "a", "--concurrency", "5") == [
+        "tenant a of queue q is limited to 5 at once"
+    ]
+    assert limit()[2:] == ["q --per-tenant  3 at once", "q:tenant=a      5 at once"]
+    assert command("pause", "q", "--tenant", "a") == (0, "paused tenant a of queue q\n", "")
+    assert store.queue("q").tenant("a").claim_one("w") is None
+
+
+def test_tenant_options_are_never_ignored(command, store):
+    for line in (
+        "limit --tenant a",
+        "limit --per-tenant",
+        "limit q --tenant a --per-tenant",
+        "jobs --all-queues --tenant a",
+        "stats --limit 3",
+        "work q --tenant a --tenants --exec true",
+    ):
+        assert command(*line.split())[0] == 2, line
+    assert "tenant must be 1 to" in command("cancel", "q", "--all", "--tenant", "")[2]
+
+
+def test_doctor_reports_tenants_under_their_queue(command, store, clock):
+    clock.hide()
+    queue = store.queue("q", visibility_timeout_s=10)
+    for name in (ODD, "b"):
+        tenant = queue.tenant(name)
+        tenant.enqueue_batch([1, 2, 3])
+        tenant.enqueue(4, expires_s=1)
+        tenant.claim_batch("w", 2)[0].fail("no")
+    clock.advance(400)
+    found = findings(command)
+    assert {name: row["detail"] for name, row in found.items()} == {
+        "no worker": "6 minutes without a worker: 4 jobs are ready to run",
+        "lost workers": "6 minutes since a lease expired: w did not finish 2 jobs",
+        "dead letters": "2 dead jobs, 2 with the error: no",
+        "unswept": "2 expired jobs have not been moved to the dead-letter queue",
+    }
+    assert parser().parse_args(shell_command(found["no worker"]["remedy"]).split()[1:]).tenants
+    assert len(execute(store, found["dead letters"]["remedy"])) == 2
+    execute(store, found["unswept"]["remedy"])
+    check_in(store, "w", "q", 1)
+    assert set(findings(command)) == {"falls behind", "lost workers", "dead letters"}
+
+
+def test_doctor_names_the_worst_held_and_paused_tenant(command, store, clock):
+    clock.hide()
+    queue = store.queue("q")
+    queue.set_limit(concurrency=1, per_tenant=True)
+    queue.tenant("own").set_limit(concurrency=2)
+    for name in (ODD, "heir", "off", "own"):
+        queue.tenant(name).enqueue_batch([1, 2, 3])
+        clock.advance(1)
+    for name in (ODD, "off"):
+        queue.tenant(name).pause()
+    clock.advance(3700)
+    queue.tenant("heir").claim_one("w").ack()  # between two jobs
+    queue.tenant("own").claim_batch("w", 2)
+    check_in(store, "w", "q", 4, busy=2)
+    found = findings(command)
+    assert {name: row["detail"].partition("minutes ")[2] for name, row in found.items()} == {
+        "held by limit": "held by its limit of 1 at once: 2 jobs are ready to run (tenant heir)",
+        "paused": f"waiting in a paused queue: 3 jobs are ready to run (tenant {ODD})",
+    }
+    execute(store, found["paused"]["remedy"])
+    assert not queue.tenant(ODD).resume()
+    queue.pause()
+    [paused] = findings(command).values()
+    assert paused["detail"].endswith("in a paused queue: 9 jobs are ready to run")
+
+
+@pytest.mark.slow
+def test_work_serves_tenants(store, target, tmp_path):
+    store.queue("q").tenant("acme").enqueue(1)
+    seen = tmp_path / "seen"
+    with typed(target, f":  alkstore work q --tenants --exec 'echo $ALKSTORE_TENANT > {seen}'"):
+        until(lambda: seen.exists() and seen.read_text() == "acme\n")

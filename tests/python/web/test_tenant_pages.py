@@ -1,0 +1,70 @@
+"""Tenants on the dashboard."""
+
+from alkstore import web
+from alkstore.web.rendering import page_url
+from tests.python.helpers.html import SAME_ORIGIN_HEADERS, Page, client
+from tests.python.web.test_pages import seen
+
+ODD = "a/../b'\"\n<script>"
+
+
+def test_a_queue_leads_to_its_largest_tenants_and_their_jobs(target, store, clock):
+    queue = store.queue("q")
+    queue.set_limit(concurrency=3, per_tenant=True)
+    queue.tenant(ODD).enqueue_batch([1, 2, 3])
+    for n in range(21):
+        queue.tenant(f"t{n}").enqueue(n)
+    [_, row] = seen(target, "/").rows
+    assert row[0] == "q each tenant is limited to 3 at once 22 tenants"
+    page = seen(target, "/queue?queue=q")
+    assert "the 20 largest backlogs of 22" in page.text
+    assert page.rows[1] == ["a/../b'\" <script> limited to 3 at once, the default", "0s", "3"]
+    link = page_url("queue", queue.tenant(ODD).name)
+    assert link in page.links
+    assert len(seen(target, f"/{link}").rows) == 1 + 3
+    assert len(seen(target, "/queue?queue=q&tenant=t9").rows) == 1 + 1
+    jobs = seen(target, "/jobs?queue=q&condition=ready")
+    assert (len(jobs.rows), "Ready 24" in jobs.text) == (1 + 24, True)
+    html = client(web.app(target, write=True)).get("/queue?queue=q").text
+    assert "<script>" not in html
+    html = client(web.app(target)).get("/jobs").text
+    assert html.count("<option") == 1
+
+
+def test_pause_and_limit_a_tenant(target, store):
+    def post(url, **form):
+        return browser.post(f"/{url}", data=form, headers=SAME_ORIGIN_HEADERS).status_code
+
+    tenant = store.queue("q").tenant(ODD)
+    browser = client(web.app(target, write=True))
+    pause, _, limit = Page(browser.get(page_url("/queue", "q", tenant=ODD)).text).forms
+    assert post(pause) == post(limit, concurrency="2", rate="", per_s="") == 303
+    assert (tenant.resume(), tenant.get_limit()) == (True, (2, None, None))
+    for bad in ("x", "0", "9" * 30):
+        assert post(limit, concurrency=bad, rate="", per_s="") == 400
+    assert post(limit) == 400
+    assert post(limit, concurrency="", rate="", per_s="") == 303
+    assert tenant.get_limit() is None
+
+
+def test_dead_and_completed_jobs_include_tenants(target, store, clock):
+    queue = store.queue("q")
+    queue.set_history(60)
+    done = []
+    for part in (queue.tenant("b"), queue, store.queue("r").tenant("b"), queue.tenant(ODD)):
+        part.enqueue_batch([1, 2])
+        first, second = part.claim_batch("w", 2)
+        assert first.ack()
+        second.fail("no")
+        done += [str(first.id)] * part.name.startswith("q")
+    rows = seen(target, "/jobs?queue=q&condition=completed").rows
+    assert [row[0] for row in rows[1:]] == done[::-1]
+    assert "History is off" not in seen(target, "/jobs?queue=q:tenant=b&condition=completed").text
+    assert len(seen(target, "/alike?queue=q&error=no").rows) == 1 + 3
+    confirmation = seen(target, "/confirm?action=revive&queue=q", write=True).text
+    assert (
+        "Retry 3 jobs? This applies to the dead jobs in the queue q and its tenants" in confirmation
+    )
+    revive = seen(target, "/dead", write=True).forms[0]
+    answer = client(web.app(target, write=True)).post(f"/{revive}", headers=SAME_ORIGIN_HEADERS)
+    assert answer.headers["location"].endswith("queue=q&did=revive&took=3")
