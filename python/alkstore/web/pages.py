@@ -190,6 +190,7 @@ def _read_live_jobs(views: Views, queue: str) -> JobPage:
 
 def _queue_page(cache: CachedViews, params: QueryParams) -> Context:
     name = params.get("queue", "")
+    jobs: list[Row] = []
     try:
         with bad_request():
             if "tenant" in params:
@@ -198,7 +199,7 @@ def _queue_page(cache: CachedViews, params: QueryParams) -> Context:
             empty_queue = {"queue": base, **EMPTY_STATS, "hour": HourlyActivity()}
             total = overview.queues.get(base, empty_queue)
             if base == name and total["tenants"]:  # their jobs have no common claim order
-                (now, tenants), jobs = cache(Views.tenant_stats, name, _MAX_TENANTS), []
+                now, tenants = cache(Views.tenant_stats, name, _MAX_TENANTS)
             else:
                 now, jobs, *_ = cache.job_list(_read_live_jobs, name)
                 tenants = [] if base == name else cache(Views.tenant_stats, name, 1)[1]

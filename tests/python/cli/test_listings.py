@@ -100,7 +100,9 @@ def test_stats_as_json(command: Command, store: alkstore.Store, clock: Clock) ->
                     "done_per_minute": 12,
                     **dict.fromkeys(("concurrency", "rate", "per_s")),
                     "held": False,
-                    **{"tenants": 0, "held_tenants": 0, "per_tenant": None},
+                    "tenants": 0,
+                    "held_tenants": 0,
+                    "per_tenant": None,
                 },
                 {
                     "queue": "reports",
@@ -111,7 +113,9 @@ def test_stats_as_json(command: Command, store: alkstore.Store, clock: Clock) ->
                     "done_per_minute": 0,
                     **dict.fromkeys(("concurrency", "rate", "per_s")),
                     "held": False,
-                    **{"tenants": 0, "held_tenants": 0, "per_tenant": None},
+                    "tenants": 0,
+                    "held_tenants": 0,
+                    "per_tenant": None,
                 },
             ],
         }

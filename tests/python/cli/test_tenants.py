@@ -119,6 +119,7 @@ def test_tenant_options_are_never_ignored(command, store):
         "limit q --tenant a --per-tenant",
         "jobs --all-queues --tenant a",
         "stats --limit 3",
+        "stats postgresql://",
         "work q --tenant a --tenants --exec true",
     ):
         assert command(*line.split())[0] == 2, line

@@ -191,6 +191,8 @@ def _parse_interval(text: str) -> float:
 
 
 def _stats(options: argparse.Namespace) -> Iterable[str]:
+    if options.queue is not None and "://" in options.queue:  # it could contain a password
+        raise UsageError("QUEUE looks like a database URL: pass the database with --url")
     if options.limit is not None and options.queue is None:
         raise UsageError("--limit needs QUEUE: it limits the list of that queue's tenants")
     if options.watch is not None:
