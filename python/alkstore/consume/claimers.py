@@ -32,8 +32,8 @@ _UNLIMITED = 2**31
 _MAX_UNPOLLED = 4
 _LATE_REPLY_S = 0.5  # after this long, the jobs of an unanswered claim get heartbeats
 
-# Tenants' queues send no wake-up notifications, so they are listed at this interval, and twice as
-# often while any has had jobs recently. A slow listing is repeated less often.
+# Tenants' queues send no wake-up notifications, so they are listed at this interval. A slow
+# listing is repeated less often.
 _FIND_TENANTS_S = 1.0
 _MAX_LISTING_SHARE = 0.05  # of the time
 _FORGET_TENANT_S = 60.0  # after its last claim
@@ -256,9 +256,8 @@ class Claimers:
                 self._tenants.remove(claimer)
                 self._timers.pop(claimer, None)
                 del self.by_queue[claimer.queue]
-        interval_s = _FIND_TENANTS_S / 2 if self._tenants else _FIND_TENANTS_S
         slow_s = min((now - started_at) / _MAX_LISTING_SHARE, self._poll_s)
-        self._find_tenants_at = started_at + max(interval_s, slow_s)
+        self._find_tenants_at = started_at + max(_FIND_TENANTS_S, slow_s)
 
     def _claimer(self, queue: str) -> Claimer:
         """Return a queue's claimer, and create it for a tenant that has none."""

@@ -76,7 +76,11 @@ class AppWorker(Worker[Any]):
         defaults = {"tracebacks": True, "stop_cancelled": True, "lifespan": application.lifespan}
         handlers = dict.fromkeys(queues, lookup)
         swept = application.settings.swept(application.queues, handlers)
-        options = defaults | {"tenants": True, "sweep_s": _SWEEP_S if swept else None} | options
+        # Only a sweep deletes the limit state of idle tenants.
+        needs_sweeps = swept or any(split_tenant(name)[1] == "" for name in application.limits)
+        options = (
+            defaults | {"tenants": True, "sweep_s": _SWEEP_S if needs_sweeps else None} | options
+        )
         super().__init__(application.store, handlers, **options)
         self._also_swept = swept
         self._application = application

@@ -13,20 +13,17 @@ FROM __alkstore_queues q
 WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = q.queue);
 
 -- The queues that have a job that is not blocked. The recursive CTE seeks from one name to the next in the indexes, because DISTINCT
--- would read every job.
+-- would read every job. The empty blob sorts after all text, and marks the end of an index.
 CREATE VIEW IF NOT EXISTS __alkstore_queues(queue) AS
 WITH RECURSIVE each(queue) AS (
   SELECT ''
   UNION ALL
-  SELECT
-    (SELECT min(queue) FROM (
-      SELECT (SELECT min(j.queue) FROM __alkstore_job_2 j WHERE j.ready = 1 AND j.queue > e.queue) AS queue
-      UNION ALL
-      SELECT (SELECT min(j.queue) FROM __alkstore_job_2 j WHERE j.ready = 0 AND j.queue > e.queue)
-      UNION ALL
-      SELECT (SELECT min(j.queue) FROM __alkstore_job_2 j WHERE j.expires_at IS NOT NULL AND j.queue > e.queue)))
-  FROM each e WHERE e.queue IS NOT NULL)
-SELECT e.queue FROM each e WHERE e.queue <> '';
+  SELECT min(
+    coalesce((SELECT j.queue FROM __alkstore_job_2 j WHERE j.ready = 1 AND j.queue > e.queue ORDER BY j.queue LIMIT 1), x''),
+    coalesce((SELECT j.queue FROM __alkstore_job_2 j WHERE j.ready = 0 AND j.queue > e.queue ORDER BY j.queue LIMIT 1), x''),
+    coalesce((SELECT j.queue FROM __alkstore_job_2 j WHERE j.expires_at IS NOT NULL AND j.queue > e.queue ORDER BY j.queue LIMIT 1), x''))
+  FROM each e WHERE e.queue < x'')
+SELECT e.queue FROM each e WHERE e.queue NOT IN ('', x'');
 
 -- Computes next_due for given queues, without listing all others. A query must have the condition `queues = ` followed by a
 -- JSON array of names, which SQLite passes to json_each as its argument. The Python package reads this view.
