@@ -204,7 +204,7 @@ SELECT pg_get_functiondef(p.oid) || ';'
 FROM pg_catalog.pg_proc p
 WHERE p.pronamespace = 'alkstore'::regnamespace AND (p.proname ~ '^grant_' OR p.proname = ANY ('{
   version, _now, wake_channel, mute, _wake, _wake_key, _notify, _channel, notify, _check_public_name, _refuse_name, _check_payload,
-  _notify_if_always, notify_default, set_notify_default, revoke_all, _grant, _revoke_defaults, _rights}'))
+  _notify_if_always, notify_default, set_notify_default, revoke_all, _grant, _grant_tables, _revoke_defaults, _rights}'))
 ORDER BY p.proname;
 
 -- Create the composite types, and a row type for each view. Attributes are added one by one, since an existing router has some.

@@ -135,6 +135,9 @@ SET LOCAL client_min_messages = warning;
 \ir ops/check_in.sql
 \ir ops/check_out.sql
 
+-- On Citus, new job tables must be moved before the views read them.
+\ir citus.sql
+
 -- Repairs of the tables above
 \ir core/repair.sql
 
@@ -166,6 +169,7 @@ SET LOCAL client_min_messages = warning;
 
 -- These come last because they refer to all of the objects above.
 \ir core/privileges.sql
+\ir citus.sql
 \ir core/upgraded.sql
 
 \endif

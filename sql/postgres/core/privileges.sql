@@ -1,6 +1,6 @@
 -- The grant_* functions give a role the privileges of a producer, worker, scheduler, viewer or operator, as listed in
--- core/rights.sql, and revoke_all takes them away. No role gets privileges on tables. These functions are not SECURITY DEFINER,
--- so they can grant only what the caller could grant by hand.
+-- core/rights.sql, and revoke_all takes them away. No role gets privileges on tables, except on Citus. These functions are not
+-- SECURITY DEFINER, so they can grant only what the caller could grant by hand.
 --
 -- Changes: privileges in the system catalogs; none of alkstore's tables.
 -- Locks: only those that GRANT and REVOKE take.
@@ -29,6 +29,7 @@ BEGIN
   LOOP
     EXECUTE format('GRANT SELECT ON %s TO %s', ops_view, grantee);
   END LOOP;
+  PERFORM alkstore._grant_tables();
 END $$;
 
 -- A restore without privileges leaves PostgreSQL's defaults: PUBLIC may execute every function, and ALTER DEFAULT PRIVILEGES applies.

@@ -15,6 +15,7 @@ DECLARE
   making text;
   obstacles text;
 BEGIN
+  PERFORM set_config('alkstore.installing', '', true);
   IF current_setting('alkstore.upgrade_from') = '' THEN
     RETURN;
   END IF;
@@ -163,6 +164,7 @@ BEGIN
   LOOP
     PERFORM alkstore._grant(given.role, given.kind);
   END LOOP;
+  PERFORM alkstore._grant_tables();
 
   -- DROP TABLE silently removes a table's triggers, policies, publication entries, extended statistics and indexes. Fail if an
   -- old table has any of these, other than the indexes that its replacement also has.

@@ -25,7 +25,10 @@ CREATE TABLE IF NOT EXISTS alkstore._child (
 )
 WITH (autovacuum_vacuum_scale_factor = 0.01);
 -- The ID is negated so that the primary key cannot supply this order. A scan of that would pass the children of other parents.
-CREATE INDEX IF NOT EXISTS _child_parent ON alkstore._child (parent_id, outcome, (-job_id));
+DO $$
+BEGIN
+  CREATE INDEX IF NOT EXISTS _child_parent ON alkstore._child (parent_id, outcome, (-job_id));
+END $$;
 
 CREATE OR REPLACE VIEW alkstore.child_jobs AS
 SELECT c.parent_id, c.job_id, c.queue, nullif(c.outcome, 'live') AS outcome FROM alkstore._child c;

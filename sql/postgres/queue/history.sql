@@ -19,9 +19,12 @@ CREATE TABLE IF NOT EXISTS alkstore._attempt (
   payload    json,
   PRIMARY KEY (job_id, attempt)
 );
-CREATE INDEX IF NOT EXISTS _attempt_prune ON alkstore._attempt (queue, prune_at);
--- Lists a queue's completed jobs, newest first. The order of prune_at differs from that after keep_s has changed.
-CREATE INDEX IF NOT EXISTS _attempt_done ON alkstore._attempt (queue, ended_at, job_id) WHERE outcome = 'done';
+DO $$
+BEGIN
+  CREATE INDEX IF NOT EXISTS _attempt_prune ON alkstore._attempt (queue, prune_at);
+  -- Lists a queue's completed jobs, newest first. The order of prune_at differs from that after keep_s has changed.
+  CREATE INDEX IF NOT EXISTS _attempt_done ON alkstore._attempt (queue, ended_at, job_id) WHERE outcome = 'done';
+END $$;
 
 -- Returns the keep_s of the queue or else of its base queue, or NULL without history. Check _has_settings first.
 CREATE OR REPLACE FUNCTION alkstore._history_s(queue text) RETURNS bigint

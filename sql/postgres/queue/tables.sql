@@ -60,9 +60,14 @@ WITH (autovacuum_vacuum_scale_factor = 0.01);
 -- The ready index lists jobs in claim order. The priority is negated so that all columns ascend, which lets a row comparison
 -- start a scan at any position (see the mark in walk.sql). Deduplication is off, as in the primary key, because the keys are
 -- distinct and searching a full page for duplicates would be wasted work.
-CREATE INDEX IF NOT EXISTS _job_ready ON alkstore._job (queue, (-priority), run_at, id) WITH (deduplicate_items = off) WHERE ready;
-CREATE INDEX IF NOT EXISTS _job_due ON alkstore._job (queue, due_at) WHERE NOT ready;
-CREATE INDEX IF NOT EXISTS _job_expires ON alkstore._job (queue, expires_at) WHERE expires_at IS NOT NULL;
+--
+-- The indexes of job tables are created in DO blocks. Otherwise Citus would send the whole one-file installer to its node.
+DO $$
+BEGIN
+  CREATE INDEX IF NOT EXISTS _job_ready ON alkstore._job (queue, (-priority), run_at, id) WITH (deduplicate_items = off) WHERE ready;
+  CREATE INDEX IF NOT EXISTS _job_due ON alkstore._job (queue, due_at) WHERE NOT ready;
+  CREATE INDEX IF NOT EXISTS _job_expires ON alkstore._job (queue, expires_at) WHERE expires_at IS NOT NULL;
+END $$;
 
 CREATE TABLE IF NOT EXISTS alkstore._dead_job (
   id                      bigint PRIMARY KEY,
@@ -89,8 +94,11 @@ CREATE TABLE IF NOT EXISTS alkstore._dead_job (
   serial_key              text COLLATE "C"
 );
 
-CREATE INDEX IF NOT EXISTS _dead_job_prune ON alkstore._dead_job (queue, prune_at) WHERE prune_at IS NOT NULL;
--- These two list the most recent dead jobs (ops/job_order.sql). Their conditions are always true. They reserve each index for
--- the view that repeats the condition, because a query that pages by ID would read a whole queue if it chose one of them.
-CREATE INDEX IF NOT EXISTS _dead_job_died ON alkstore._dead_job (died_at, id) WHERE attempts >= 0;
-CREATE INDEX IF NOT EXISTS _dead_job_queue_died ON alkstore._dead_job (queue, died_at, id) WHERE max_attempts >= 0;
+DO $$
+BEGIN
+  CREATE INDEX IF NOT EXISTS _dead_job_prune ON alkstore._dead_job (queue, prune_at) WHERE prune_at IS NOT NULL;
+  -- These two list the most recent dead jobs (ops/job_order.sql). Their conditions are always true. They reserve each index for
+  -- the view that repeats the condition, because a query that pages by ID would read a whole queue if it chose one of them.
+  CREATE INDEX IF NOT EXISTS _dead_job_died ON alkstore._dead_job (died_at, id) WHERE attempts >= 0;
+  CREATE INDEX IF NOT EXISTS _dead_job_queue_died ON alkstore._dead_job (queue, died_at, id) WHERE max_attempts >= 0;
+END $$;

@@ -11,5 +11,9 @@ BEGIN
     LOOP
       EXECUTE format('ALTER FUNCTION %s RENAME TO %I', old.signature, '_old_' || old.name);
     END LOOP;
+    -- Citus has copied these views to its nodes, and refuses their new definitions, which name a table of the coordinator.
+    IF to_regclass('pg_catalog.pg_dist_partition') IS NOT NULL THEN
+      DROP VIEW IF EXISTS alkstore.doctor, alkstore._doctor_server, alkstore._doctor_past, alkstore._doctor_rights;
+    END IF;
   END IF;
 END $$;
