@@ -17,7 +17,7 @@ export PIP_DISABLE_PIP_VERSION_CHECK := 1
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help demo test test-quick test-all lint build install uninstall clean venv test-sql-sqlite test-sql-postgres \
-	test-python test-postgres test-front test-clients coverage matrix test-docker docs torture \
+	test-python test-postgres test-front test-citus test-clients coverage matrix test-docker docs torture \
 	test-packages test-slow test-sqlite-configurations torture-sqlite torture-postgres torture-network \
 	torture-pgbouncer test-newest-python test-oldest-libraries compare sustained instructions
 
@@ -151,6 +151,11 @@ test-front: venv
 	$(PY) $(INSTALL_PACKAGES) plproxy
 	$(PYTEST) --front $(addprefix tests/python/,front binding calls target consume worker ops cli web) $(SKIP) \
 		--ignore tests/python/web/test_browser.py
+
+# The checks for Citus, on an existing cluster. They create and drop schemas and roles of their own.
+test-citus: venv
+	@test -n '$(URL)' || { echo 'usage: make test-citus URL=postgresql://SUPERUSER@COORDINATOR/DATABASE' >&2; exit 2; }
+	ALKSTORE_CITUS_URL='$(URL)' $(PY) -m pytest tests/python/sql/postgres/test_citus_cluster.py
 
 # Where npm has to compile better-sqlite3, -O0 makes that several times faster.
 CLIENTS_READY := build/clients/.ready

@@ -3,18 +3,21 @@
 Citus sends a query on those tables to the other node as text, and rejects anything that might
 behave differently there. A function called in such a query must not use tables or take a table's
 row, because the row type has a different name on that node. A view that reads the system catalogs
-must not read a moved table, and must name a table that stays on the coordinator.
+must not read a moved table, and must name a table that stays on the coordinator. Citus reads the
+tables of a view with the caller's rights, so `_grant_tables` must list those of the granted views.
 
 Run by `python -m tests.lint`.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
 from pglast import ast, parse_sql
+from pglast.enums import CTEMaterialize
 from pglast.visitors import Ancestor, Visitor
 
 from tests.lint.postgres import SCHEMA, Statement, parse, queries
@@ -35,19 +38,19 @@ def check(files: Mapping[str, str]) -> list[str]:
     found: list[tuple[Statement, Any]] = []
     functions: dict[str, Function] = {}
     views: dict[str, Statement] = {}
-    for file, text in files.items():
-        for statement in parse(file, text):
-            planned = list(query_trees(statement.node, statement.text))
-            found += [(statement, tree) for tree in planned]
-            if isinstance(statement.node, ast.ViewStmt):
-                views[statement.node.view.relname] = statement
-            if isinstance(statement.node, ast.CreateFunctionStmt):
-                volatility = options(statement.node).get("volatility")
-                functions[statement.node.funcname[-1].sval] = Function(
-                    immutable=volatility is not None and volatility.sval == "immutable",
-                    uses_tables=any(tables(tree) for tree in planned),
-                    calls={name for tree in planned for name, _ in calls(tree)},
-                )
+    statements = [statement for file, text in files.items() for statement in parse(file, text)]
+    for statement in statements:
+        planned = list(query_trees(statement.node, statement.text))
+        found += [(statement, tree) for tree in planned]
+        if isinstance(statement.node, ast.ViewStmt):
+            views[statement.node.view.relname] = statement
+        if isinstance(statement.node, ast.CreateFunctionStmt):
+            volatility = options(statement.node).get("volatility")
+            functions[statement.node.funcname[-1].sval] = Function(
+                immutable=volatility is not None and volatility.sval == "immutable",
+                uses_tables=any(tables(tree) for tree in planned),
+                calls={name for tree in planned for name, _ in calls(tree)},
+            )
     # Propagate uses_tables to callers. No call chain is longer than the number of functions.
     for _ in functions:
         for function in functions.values():
@@ -63,7 +66,29 @@ def check(files: Mapping[str, str]) -> list[str]:
         for view in views.values()
         for text in view_problems(view.node, views)
     ]
+    problems += [
+        statement.format_problem("an index on a job table is created outside a DO block")
+        for statement in statements
+        if isinstance(statement.node, ast.IndexStmt) and statement.node.relation.relname in MOVED
+    ]
+    problems += grant_problems(statements, views)
     return list(dict.fromkeys(problems))
+
+
+def grant_problems(statements: list[Statement], views: Mapping[str, Statement]) -> Iterator[str]:
+    """Report the tables that a kind of role reads beside jobs, and is not granted on Citus."""
+    lists: dict[str, dict[str, set[str]]] = {"_rights": {}, "_grant_tables": {}}
+    for statement in statements:
+        if isinstance(statement.node, ast.CreateFunctionStmt):
+            pairs = re.findall(r"\('(\w+)', '\{([^}]*)\}'", statement.text)
+            named = {key: set(re.findall(r"\w+", names)) for key, names in pairs}
+            lists[statement.node.funcname[-1].sval] = named
+    for kind, names in lists["_rights"].items():
+        granted = {table for name in names for table in lists["_grant_tables"].get(name, ())}
+        for name in sorted(names & views.keys()):
+            read = relations_read(views[name].node.query, views)
+            if read & MOVED and (missing := ", ".join(sorted(read - granted))):
+                yield views[name].format_problem(f"_grant_tables does not give a {kind} {missing}")
 
 
 def query_trees(node: Any, text: str) -> Iterator[Any]:
@@ -133,6 +158,12 @@ def query_problems(
         and (any(changes(tree)) or find_nodes(tree, ast.LockingClause))
     ):
         yield "rows are changed or locked in a query on tables of two servers"
+    if relations_read(tree, views) & MOVED and has_local_lateral_call(tree, views):
+        yield "a view such as activity is read beside jobs, and is not materialized"
+    for insert in find_nodes(tree, ast.InsertStmt):
+        is_fed = insert.withClause and any(changes(insert.withClause))
+        if is_fed and relations_read(insert.selectStmt, views) & MOVED:
+            yield "an INSERT selects from both a data-modifying CTE and a job table"
     for select in find_nodes(tree, ast.SelectStmt):
         if is_correlated_across_servers(select, views):
             yield "a subquery on jobs refers to a table of the coordinator"
@@ -148,6 +179,27 @@ def query_problems(
                 and any(dot and source in sources for source, dot, _ in columns)
             ):
                 yield "an interval and a column are added in a data-modifying statement"
+
+
+def has_local_lateral_call(tree: Any, views: Mapping[str, Statement]) -> bool:
+    """Whether a query inlines a view on the coordinator's tables that joins two functions."""
+    ctes = find_nodes(tree, ast.CommonTableExpr)
+    apart = {
+        id(node)
+        for cte in ctes
+        if cte.ctematerialized == CTEMaterialize.CTEMaterializeAlways
+        and not relations_read(cte, views) & MOVED
+        for node in find_nodes(cte, ast.RangeVar)
+    }
+    for node in find_nodes(tree, ast.RangeVar):
+        if node.schemaname == SCHEMA and node.relname in views and id(node) not in apart:
+            query = views[node.relname].node.query
+            if not relations_read(query, views) & MOVED and any(
+                sum(isinstance(item, ast.RangeFunction) for item in select.fromClause or ()) > 1
+                for select in find_nodes(query, ast.SelectStmt)
+            ):
+                return True
+    return False
 
 
 def is_correlated_across_servers(select: Any, views: Mapping[str, Statement]) -> bool:

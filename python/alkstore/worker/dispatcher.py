@@ -13,15 +13,17 @@ from contextlib import ExitStack, contextmanager
 from functools import partial
 from math import ceil, inf
 from operator import attrgetter
+from typing import TypeVar
 
-from ..calls import FETCH_BYTES, run_script
+from ..calls import FETCH_BYTES, Call, Round, RoundResult, run_script
 from ..consume.claimed_job import ClaimedJob, UnreadablePayload, fetch_payload, send_heartbeats
 from ..consume.claimers import Claimer, Claimers, Reply
 from ..consume.maintenance import Maintenance
+from ..engines.adapters import sqlstate
 from ..engines.interface import Session
 from ..engines.retries import is_permanent
 from ..engines.wakeup import Wakeup
-from ..errors import Busy, StoreClosed, Unavailable, WorkerStalled
+from ..errors import Busy, Unavailable, WorkerStalled
 from .completer import Completer
 from .executors import Executor, start_executors
 from .forks import default_signals_in_children
@@ -33,7 +35,9 @@ from .state import Caller, Settings, Shutdown
 from .time_limits import TimeLimits
 
 log = logging.getLogger("alkstore")
+T = TypeVar("T")
 
+_INSUFFICIENT_PRIVILEGE = "42501"
 _MAX_SLEEP_S = 1.0  # limits how late a handler timeout is noticed, which sends no wake-up
 _CANCEL_CHECK_S = 5.0  # the longest time between heartbeats with `stop_cancelled`
 _LAST_FLUSH_S = 2.0  # how long a shutdown keeps sending outcomes that fail or meet a locked row
@@ -143,7 +147,7 @@ class Dispatcher:
                     is_stuck=self._health.problem,
                 )
                 stack.enter_context(maintenance)
-            yield session
+            yield _BurstSession(session, self._shutdown) if settings.burst else session
 
     def _run_round(self, session: Session) -> None:
         """Claim from every queue that is due, if there is capacity. Otherwise flush or sleep."""
@@ -332,11 +336,37 @@ class Burst:
         calls = [session.calls.limited_backlogs(), *([parents] if parents else [])]
         try:
             return bool(queues) and any(queues & session.execute(call) for call in calls)
-        except StoreClosed:
-            raise
+        except (Busy, Unavailable):
+            return True
+
+
+class _BurstSession(Session):
+    """Stops a burst worker at a missing privilege. Other workers wait for it to be granted."""
+
+    def __init__(self, session: Session, shutdown: Shutdown) -> None:
+        self.calls = session.calls
+        self._session = session
+        self._shutdown = shutdown
+
+    def execute(self, call: Call[T]) -> T:
+        with self._stopping_if_refused():
+            return self._session.execute(call)
+
+    def run_round(self, work: Round) -> RoundResult:
+        with self._stopping_if_refused():
+            return self._session.run_round(work)
+
+    def close(self) -> None:
+        self._session.close()
+
+    @contextmanager
+    def _stopping_if_refused(self) -> Iterator[None]:
+        try:
+            yield
         except Exception as error:
-            # Other errors would recur, as for a role that was not granted the view.
-            return isinstance(error, Busy | Unavailable)
+            if sqlstate(error) == _INSUFFICIENT_PRIVILEGE:
+                self._shutdown.fail(error)
+            raise
 
 
 # A round of the dispatcher: all pending outcomes and the claims of all queues, in one commit.

@@ -9,6 +9,8 @@
 --
 -- It reads only public views, because front.sql copies its definition to the router. There it sees a worker's handlers on all shards.
 CREATE OR REPLACE VIEW alkstore._held_queues AS
+-- Citus cannot plan activity beside a job table, unless it is materialized.
+WITH checked_in AS MATERIALIZED (SELECT DISTINCT a.queue FROM alkstore.activity a)
 SELECT l.queue, l.concurrency, l.rate, l.per_s
 FROM alkstore.limits l JOIN alkstore.limit_usage u ON u.queue = l.queue
 LEFT JOIN (
@@ -18,5 +20,5 @@ LEFT JOIN (
 WHERE u.has_backlog AND (
   u.held_by = 'concurrency' OR w.handlers >= l.concurrency
   OR u.held_by = 'rate' AND (
-    w.queue IS NOT NULL OR l.queue NOT IN (SELECT a.queue FROM alkstore.activity a)
+    w.queue IS NOT NULL OR l.queue NOT IN (TABLE checked_in)
     OR l.queue IN (SELECT s.queue FROM alkstore.queue_stats s WHERE s.processing > 0)));

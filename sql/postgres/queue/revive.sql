@@ -22,16 +22,18 @@ BEGIN
   -- Attempt numbers must not be reused, so `attempts` is kept. Setting `released` to the same value restores all max_attempts.
   INSERT INTO alkstore._job (
     id, queue, payload, priority, attempts, released, max_attempts, visibility_timeout_s, backoff_base_s,
-    dead_letter_retention_s, created_at, run_at, retry_error, ready, due_at, serial_key, tracked)
+    dead_letter_retention_s, created_at, run_at, retry_error, ready, due_at, serial_key)
   SELECT
     r.id, r.queue, r.payload, r.priority, r.attempts, r.attempts, r.max_attempts, r.visibility_timeout_s,
-    r.backoff_base_s, r.dead_letter_retention_s, r.created_at, moment, r.last_error, true, '-infinity', r.serial_key,
-    -- The ack of a parent must delete the rows of its children (children.sql).
-    (SELECT true FROM alkstore._child c WHERE c.parent_id = r.id ORDER BY c.outcome, -c.job_id LIMIT 1)
+    r.backoff_base_s, r.dead_letter_retention_s, r.created_at, moment, r.last_error, true, '-infinity', r.serial_key
   FROM risen r
   RETURNING _job.serial_key INTO key;
   IF NOT FOUND THEN
     RETURN false;
+  END IF;
+  -- The ack of a parent must delete the rows of its children (children.sql). Citus refuses this subquery in the INSERT.
+  IF (SELECT true FROM alkstore._child c WHERE c.parent_id = revive.job_id ORDER BY c.outcome, -c.job_id LIMIT 1) THEN
+    UPDATE alkstore._job j SET tracked = true WHERE j.id = revive.job_id;
   END IF;
   IF key IS NOT NULL THEN
     PERFORM alkstore._rejoin(revive.queue, key, revive.job_id);

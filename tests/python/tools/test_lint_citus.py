@@ -62,6 +62,11 @@ AS $$ DECLARE ids bigint[]; moment timestamptz; BEGIN {body} END $$;"""
             "rows are changed or locked in a query on tables of two servers",
         ),
         (
+            "WITH g AS (DELETE FROM alkstore._dead_job d RETURNING d.id) INSERT INTO alkstore._job"
+            " SELECT g.id, (SELECT 1 FROM alkstore._child c WHERE c.job_id = g.id) FROM g;",
+            "an INSERT selects from both a data-modifying CTE and a job table",
+        ),
+        (
             "PERFORM (SELECT count(*) FROM alkstore._job j WHERE j.id = ANY (l.held))"
             " FROM alkstore._queue_limit l;",
             "a subquery on jobs refers to a table of the coordinator",
@@ -95,6 +100,47 @@ def test_views_over_system_catalogs_are_checked(rest, expected):
         "v.sql": f"CREATE VIEW alkstore.v AS SELECT 1 FROM pg_catalog.pg_locks{rest};",
     }
     assert citus.check(files) == [f"v.sql:1: a view {text}" for text in expected]
+
+
+def test_a_view_that_joins_functions_must_be_materialized_beside_jobs():
+    schema = SCHEMA + (
+        "CREATE VIEW alkstore.activity AS SELECT ARRAY(SELECT n FROM unnest(array_agg(a)) t,"
+        " unnest(t.waited) n) FROM alkstore._activity a;"
+    )
+
+    def problems(kind):
+        view = (
+            f"CREATE VIEW alkstore.v AS WITH a AS {kind} (TABLE alkstore.activity)"
+            " SELECT 1 FROM a, alkstore._job;"
+        )
+        return citus.check({"schema.sql": schema, "v.sql": view})
+
+    assert problems("MATERIALIZED") == []
+    assert problems("") == [
+        "v.sql:1: a view such as activity is read beside jobs, and is not materialized"
+    ]
+
+
+def test_an_index_on_a_job_table_needs_a_do_block():
+    index = "CREATE INDEX i ON alkstore._job (due_at);"
+    assert citus.check({"a.sql": SCHEMA, "i.sql": f"DO $$ BEGIN {index} END $$;"}) == []
+    assert citus.check({"a.sql": SCHEMA, "i.sql": index}) == [
+        "i.sql:1: an index on a job table is created outside a DO block"
+    ]
+
+
+def test_the_tables_of_a_granted_view_on_jobs_must_be_granted():
+    def listing(name, row):
+        return (
+            f"CREATE FUNCTION alkstore.{name}() RETURNS record LANGUAGE sql AS $$ VALUES {row} $$;"
+        )
+
+    files = {
+        "v.sql": "CREATE VIEW alkstore.v AS SELECT 1 FROM alkstore._job, alkstore._paused_queue;",
+        "r.sql": listing("_rights", "('viewer', '{v}')")
+        + listing("_grant_tables", "('v', '{_job}')"),
+    }
+    assert citus.check(files) == ["v.sql:1: _grant_tables does not give a viewer _paused_queue"]
 
 
 def test_statements_that_citus_accepts_pass() -> None:

@@ -440,3 +440,27 @@ def test_acks_are_sent_in_job_id_order() -> None:
     acks = [(*claim, "ack", None, None) for claim in [(10, 1), (9, 2), (11, 3)]]
     [batch] = calls._settle_batches("q", acks)
     assert batch == {"queue": "q", "job_ids": "{9,10,11}", "attempts": "{2,1,3}"}
+
+
+@pytest.mark.parametrize(
+    "privilege",
+    [
+        "SELECT ON alkstore.limit_usage",
+        "SELECT ON alkstore._postponed_parents",
+        "EXECUTE ON FUNCTION alkstore.claim_with_capacity",
+        "EXECUTE ON FUNCTION alkstore.settle_batch",
+        "EXECUTE ON FUNCTION alkstore.next_due",
+        "EXECUTE ON FUNCTION alkstore.active_tenants",
+    ],
+)
+def test_a_burst_worker_raises_a_permission_error(pg_url, roles, privilege):
+    with alkstore.open(pg_url) as owner:
+        owner.queue("q").enqueue("ready")
+        owner.queue("q").enqueue("delayed", delay_s=600)
+    url = roles.create("worker")
+    role = psycopg.conninfo.conninfo_to_dict(url)["user"]
+    roles.owner.execute(f'REVOKE {privilege} FROM "{role}"')
+    with alkstore.open(url) as store:
+        worker = alkstore.Worker(store, {"q": lambda job: None}, burst=True, tenants=True)
+        with pytest.raises(psycopg.errors.InsufficientPrivilege, match=privilege.split(".")[1]):
+            worker.run()

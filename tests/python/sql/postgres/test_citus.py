@@ -9,20 +9,10 @@ import alkstore
 from tests.harness.server import Server
 from tests.lint.citus import MOVED
 from tests.python.documents.test_readme import ROOT, blocks, run
+from tests.python.helpers.citus import CITUS
 from tests.python.helpers.every_call import make_every_call
 
 PAGE = (ROOT / "docs/operations/citus.md").read_text()
-CITUS = """
-    SET allow_system_table_mods = on;
-    CREATE TABLE pg_catalog.pg_dist_partition (logicalrelid regclass, key text, beside text);
-    CREATE FUNCTION pg_catalog.create_distributed_table(regclass, text, colocate_with text)
-    RETURNS void LANGUAGE sql AS 'INSERT INTO pg_dist_partition VALUES ($1, $2, $3)';
-    CREATE FUNCTION pg_catalog.truncate_local_data_after_distributing_table(regclass)
-    RETURNS void LANGUAGE sql AS '';
-    CREATE TABLE delegated (function regprocedure, key text, beside text, forced boolean);
-    CREATE FUNCTION pg_catalog.create_distributed_function(
-      regprocedure, text, colocate_with text, force_delegation boolean)
-    RETURNS void LANGUAGE sql AS 'INSERT INTO public.delegated VALUES ($1, $2, $3, $4)'"""
 
 
 def example(language, containing):
@@ -127,3 +117,9 @@ def test_a_routed_enqueue_passes_on_every_option(cluster, when):
         )
         connection.rollback()
     assert routed == plain
+
+
+def test_the_script_refuses_a_database_without_citus(pg_url):
+    refused = pytest.raises(psycopg.Error, match="does not have the extension citus")
+    with psycopg.connect(pg_url) as connection, refused:
+        connection.execute((ROOT / "sql/postgres/citus.sql").read_bytes())

@@ -1,0 +1,358 @@
+"""alkstore with its jobs on a node of the Citus cluster that `make test-citus` names.
+
+Without a cluster, the tests use stand-ins. That checks only the scripts and the tests themselves.
+"""
+
+import os
+import secrets
+import subprocess
+import sys
+from contextlib import closing, contextmanager
+from datetime import UTC, datetime, timedelta
+from itertools import count
+from urllib.parse import urlsplit
+
+import psycopg
+import pytest
+
+import alkstore
+from alkstore import web
+from alkstore.tasks import App, Cron
+from tests.harness import releases
+from tests.harness.releases import ROOT
+from tests.harness.server import Server
+from tests.lint.citus import MOVED
+from tests.python.helpers.citus import CITUS
+from tests.python.helpers.commands import run
+from tests.python.helpers.every_call import make_every_call
+from tests.python.helpers.html import SAME_ORIGIN_HEADERS, client
+from tests.python.helpers.roles import KINDS, PASSWORD
+from tests.python.helpers.waiting import until
+from tests.python.helpers.workers import is_gone, record, running, until_heartbeat
+
+pytestmark = pytest.mark.slow
+_numbers = count()
+
+
+class Cluster:
+    """Creates roles and schemas whose names start with a random prefix."""
+
+    def __init__(self, url):
+        self.url = url
+        self.prefix = f"alkstore_test_{secrets.token_hex(3)}"
+        self.admin = psycopg.connect(url, autocommit=True)
+        for role in ("owner", *KINDS):
+            self.admin.execute(f"CREATE ROLE {self.prefix}_{role} LOGIN PASSWORD '{PASSWORD}'")
+        database = self.admin.info.dbname
+        self.admin.execute(f'GRANT CREATE ON DATABASE "{database}" TO {self.prefix}_owner')
+
+    def login(self, role):
+        parts = urlsplit(self.url)
+        host = parts.netloc.rpartition("@")[2]
+        return parts._replace(netloc=f"{self.prefix}_{role}:{PASSWORD}@{host}").geturl()
+
+    @contextmanager
+    def installed(self, version=None):
+        """Install a release or else this version, move the jobs, and call each grant function."""
+        # Before 0.5.0, only a superuser could install on Citus.
+        owner = self.url if version == "0.4.1" else self.login("owner")
+        site = Site(self, f"{self.prefix}_{next(_numbers)}", owner)
+        try:
+            with psycopg.connect(owner, autocommit=True) as connection:
+                connection.execute(f"SET alkstore.schema = {site.schema}")
+                if version:
+                    connection.execute(releases.installer(version, "postgres").encode())
+                else:
+                    alkstore.install(owner, schema=site.schema)
+                sql = releases.unpacked(version) / "alkstore/sql" if version else ROOT / "sql"
+                # One role is granted before the move, and the others after it.
+                connection.execute(f"SELECT {site.schema}.grant_viewer('{self.prefix}_viewer')")
+                connection.execute((sql / "postgres/citus.sql").read_bytes())
+                for kind in sorted(set(KINDS) - {"viewer"}):
+                    connection.execute(f"SELECT {site.schema}.grant_{kind}('{self.prefix}_{kind}')")
+            yield site
+        finally:
+            self.admin.execute(f"DROP SCHEMA IF EXISTS {site.schema} CASCADE")
+
+    def close(self):
+        database = self.admin.info.dbname
+        self.admin.execute(f'REVOKE CREATE ON DATABASE "{database}" FROM {self.prefix}_owner')
+        for role in ("owner", *KINDS):
+            self.admin.execute(f"DROP ROLE {self.prefix}_{role}")
+        self.admin.close()
+
+
+class Site:
+    """One installation in the cluster."""
+
+    def __init__(self, cluster, schema, owner):
+        self.cluster, self.schema, self.owner = cluster, schema, owner
+
+    def url(self, role):
+        return self.owner if role == "owner" else self.cluster.login(role)
+
+    def open(self, role):
+        return alkstore.open(self.url(role), schema=self.schema)
+
+    def sql(self, statement, role="owner"):
+        with psycopg.connect(self.url(role)) as connection:
+            cursor = connection.execute(statement.replace("alkstore.", f"{self.schema}."))
+            return cursor.fetchall() if cursor.description else []
+
+    def command(self, capsys, role, line):
+        options = ("--url", self.url(role), "--schema", self.schema)
+        status, output, error = run(capsys, *options, *line.split())
+        assert status == 0 or (line, error) == ("doctor", ""), (line, error)
+        return output
+
+    def burst(self, handlers, **options):
+        with self.open("worker") as store:
+            alkstore.Worker(store, handlers, burst=True, tenants=True, **options).run()
+
+    def moved_tables(self):
+        names = "SELECT logicalrelid::text FROM pg_dist_partition"
+        tables = [name.partition(".") for (name,) in self.cluster.admin.execute(names)]
+        return {table for schema, _, table in tables if schema == self.schema}
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    if url := os.environ.get("ALKSTORE_CITUS_URL"):
+        with closing(Cluster(url)) as cluster:
+            yield cluster
+        return
+    with Server() as server, closing(Cluster(server.url)) as cluster:
+        cluster.admin.execute(CITUS)
+        cluster.admin.execute("GRANT ALL ON pg_dist_partition TO PUBLIC")
+        cluster.admin.execute(
+            f"ALTER ROLE {cluster.prefix}_owner SUPERUSER"
+        )  # for citus.* settings
+        yield cluster
+
+
+@pytest.fixture(scope="module")
+def site(cluster):
+    """An installation whose owner is not a superuser. Each test uses queues of its own."""
+    with cluster.installed() as site:
+        yield site
+
+
+@pytest.fixture
+def operator(site):
+    with site.open("operator") as store:
+        yield store
+
+
+def test_every_call_works_and_the_installation_can_be_removed(cluster):
+    with cluster.installed() as site, psycopg.connect(site.owner, autocommit=True) as connection:
+        assert site.moved_tables() == MOVED
+        make_every_call(connection, site.schema)
+        site.sql(f"SELECT alkstore.revoke_all('{cluster.prefix}_viewer')")
+        may_read = f"has_table_privilege('{cluster.prefix}_viewer', 'alkstore._job', 'SELECT')"
+        assert site.sql(f"SELECT {may_read}") == [(False,)]
+        connection.execute(f"SET alkstore.schema = {site.schema}")
+        connection.execute("SET alkstore.uninstall = 'with jobs'")
+        connection.execute((ROOT / "sql/postgres/uninstall.sql").read_bytes())
+        assert site.sql(f"SELECT to_regnamespace('{site.schema}')") == [(None,)]
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_each_role_can_read_the_views_that_it_was_granted(site, kind):
+    granted = f"""
+        SELECT relname FROM pg_class WHERE relname = ANY (alkstore._rights('{kind}'))
+        AND relkind = 'v' AND relnamespace = '{site.schema}'::regnamespace"""
+    views = site.sql(granted)
+    assert views
+    for (view,) in views:
+        site.sql(f"TABLE alkstore.{view}", kind)
+
+
+@pytest.mark.parametrize("kind", ["producer", "scheduler"])
+def test_a_role_without_views_on_jobs_cannot_read_their_table(site, kind):
+    with pytest.raises(psycopg.errors.InsufficientPrivilege):
+        site.sql("TABLE alkstore._job", kind)
+
+
+@pytest.mark.parametrize("call", ["ack", "cancel"])
+def test_a_locked_row_delays_only_its_own_job(site, operator, gate, call):
+    locked, other = (operator.queue(f"{call} {name}", visibility_timeout_s=6) for name in "ab")
+    locked_id, other_id = locked.enqueue(1, serial_key="k"), other.enqueue(1)
+    quick, done = operator.queue(f"{call} c"), []
+    handlers = {locked.name: gate, other.name: gate, quick.name: done.append}
+    with site.open("worker") as store, running(store, handlers, concurrency=3):
+        until(lambda: len(gate.begun) == 2)
+        with operator.transaction() as tx:
+            attempt = ", 1" if call == "ack" else ""
+            tx.connection.execute(f"SELECT {site.schema}.{call}('{call} a', {locked_id}{attempt})")
+            until_heartbeat(other, other_id)
+            assert record(other, other_id).attempts == 1
+            gate.open()
+            job_ids = quick.enqueue_batch(range(20))
+            until(lambda: is_gone(quick, *job_ids) and is_gone(other, other_id))
+    assert (sorted(gate.begun), len(done)) == ([locked_id, other_id], 20)
+
+
+def test_a_burst_worker_runs_all_limited_jobs_and_those_of_tenants(site, operator):
+    queue, done = operator.queue("limited"), []
+    queue.set_limit(rate=4)
+    queue.set_limit(concurrency=1, rate=2, per_tenant=True)
+    job_ids = queue.enqueue_batch(range(8)) + queue.tenant("acme").enqueue_batch(range(4))
+    assert len(queue.tenant("acme").claim_batch("w", 4)) == 1
+    assert queue.tenant("acme").cancel(job_ids.pop(8))
+    site.burst({"limited": lambda job: done.append(job.id)}, concurrency=4)
+    assert sorted(done) == job_ids
+
+
+def test_keys_retries_and_snoozes_work_in_a_worker(site, operator):
+    queue, seen = operator.queue("keys"), []
+    queue.enqueue_batch(["retry", "snooze", "plain"], serial_key="k")
+    assert queue.enqueue("old", unique_key="u", priority=-1, delay_s=600)
+    assert queue.replace_job("u", "new", delay_s=0)
+
+    def handle(job):
+        seen.append(job.payload)
+        if job.attempt == 1 and job.payload in ("retry", "snooze"):
+            raise alkstore.Retry("again", 0) if job.payload == "retry" else alkstore.Snooze(0)
+
+    site.burst({"keys": handle}, concurrency=2)
+    assert seen.count("new") == 1
+    assert [each for each in seen if each != "new"] == ["retry"] * 2 + ["snooze"] * 2 + ["plain"]
+
+
+def test_history_notices_revives_and_sweeps_cover_a_tenant(site, operator):
+    queue, notices = operator.queue("failing"), []
+    queue.set_history(600)
+    queue.set_dead_notice("notices")
+    tenant = queue.tenant("acme")
+    job_id, expiring = tenant.enqueue(1), tenant.enqueue(2, delay_s=600, expires_s=1)
+
+    def handle(job):
+        if job.attempt == 1:
+            raise alkstore.Fail("no")
+
+    handlers = {"failing": handle, "notices": lambda job: notices.append(job.payload["job_id"])}
+    site.burst(handlers)
+    assert tenant.revive([job_id]) == [job_id]
+    until(lambda: queue.sweep_expired().expired)
+    site.burst(handlers)
+    assert [attempt.outcome for attempt in tenant.get_history(job_id)] == ["dead", "done"]
+    assert notices == [job_id, expiring]
+
+
+def test_a_batch_runs_its_parent_last_and_a_revived_parent_keeps_its_children(site, operator):
+    with site.open("producer") as store, store.transaction() as tx:
+        parent = store.queue("batch").enqueue("parent", priority=1, tx=tx)
+        children = store.queue("batch").enqueue_batch(["good", "bad"], tx=tx)
+        assert store.queue("batch").add_children(parent, "batch", children, tx=tx)
+        assert store.queue("batch").get_progress(parent, tx=tx) == (2, 0, 0)
+    seen = []
+
+    def handle(job):
+        seen.append([child.job_id for child in job.children()] or job.payload)
+        if job.payload != "good" and job.attempt == 1:
+            raise alkstore.Fail("no")
+
+    site.burst({"batch": handle})
+    assert operator.queue("batch").revive([parent]) == [parent]
+    site.burst({"batch": handle})
+    assert seen == ["good", "bad", children[1:], children[1:]]
+    assert operator.queue("batch").get_children(parent) == []
+
+
+def test_a_scheduler_fires_a_calendar_with_keys(site, operator):
+    soon = datetime.now(UTC) + timedelta(seconds=2)
+    site.sql(
+        f"""SELECT alkstore.set_schedule('report', 'twice', 'reports', '1', catch_up => 'all',
+        run_times => ARRAY['{soon}', '{soon + timedelta(days=1)}']::timestamptz[],
+        serial_key => 'k')""",
+        "scheduler",
+    )
+    until(lambda: site.sql("SELECT job_id FROM alkstore.fire_schedules('report')", "scheduler"))
+    assert operator.queue("reports").claim_one("w").serial_key == "k"
+
+
+def test_an_app_runs_tasks_with_limits_and_a_cron_schedule(site):
+    app, done = App(site.url("operator"), schema=site.schema), []
+    app.limit("app", per_tenant=True, concurrency=1)
+
+    @app.task(queue="app", name="deliver")
+    def deliver(number: int) -> None:
+        done.append(number)
+
+    @app.periodic(Cron("0 0 1 1 *"), queue="app", name="yearly")
+    def yearly() -> None:
+        done.append("yearly")
+
+    with closing(app):
+        deliver.using(tenant="acme").enqueue(1)
+        app.worker(burst=True).run()
+    assert done == [1]
+
+
+@pytest.mark.parametrize("role", ["owner", "viewer"])
+def test_commands_and_pages_show_jobs_and_limits(site, operator, capsys, role):
+    queue = operator.queue(f"shown_{role}")
+    queue.set_limit(concurrency=1)
+    queue.set_limit(concurrency=1, per_tenant=True)
+    queue.set_history(600)
+    dead, _, waiting = queue.enqueue_batch([{"task": "send"}] * 3, serial_key="k")
+    assert queue.claim_one("w").fail("boom")
+    assert queue.claim_one("w")
+    queue.tenant("acme").enqueue_batch([1, 2])
+    assert queue.tenant("acme").claim_one("w")
+    for line in ("stats", "stats --json", "metrics", "dead", f"get {dead}"):
+        assert queue.name in site.command(
+            capsys, role, line.replace("dead", f"dead {queue.name} --json")
+        )
+    for search in ("--key k", "--task send", "--payload send", "--condition waiting"):
+        assert str(waiting) in site.command(capsys, role, f"jobs {queue.name} {search}")
+    assert "dead letters" in site.command(capsys, role, "doctor")
+    pages = client(web.create_app(site.url(role), schema=site.schema))
+    for path in (
+        "",
+        "jobs",
+        "dead",
+        f"queue?name={queue.name}",
+        f"job?queue={queue.name}&id={dead}",
+    ):
+        page = pages.get(f"/{path}")
+        assert (page.status_code, queue.name in page.text) == (200, True), path
+    for path in ("workers", "schedules", "streams"):
+        assert pages.get(f"/{path}").status_code == 200
+
+
+def test_an_operator_changes_the_jobs_that_match_a_filter(site, operator, capsys):
+    queue = operator.queue("changed")
+    first, second = queue.enqueue_batch([1, 2])
+    for job in queue.claim_batch("w", 2):
+        job.fail(f"boom {job.payload}")
+    assert site.command(capsys, "operator", "revive changed --error 1") == "dead jobs revived: 1\n"
+    pages = client(web.create_app(site.url("operator"), schema=site.schema, read_only=False))
+    pages.post(f"/revive?queue=changed&id={second}", headers=SAME_ORIGIN_HEADERS)
+    assert queue.dead_jobs() == []
+    site.command(capsys, "operator", "cancel changed --payload 1")
+    assert [is_gone(queue, job_id) for job_id in (first, second)] == [True, False]
+
+
+@pytest.mark.parametrize("version", ["0.4.1", "0.8.1"])
+def test_alkstore_install_upgrades_a_release_without_further_steps(cluster, capsys, version):
+    with cluster.installed(version) as site:
+        site.sql("SELECT alkstore.enqueue('q', '1', serial_key => 'k') FROM generate_series(1, 2)")
+        install = [sys.executable, "-m", "alkstore", "install", "--schema", site.schema, site.owner]
+        subprocess.run(install, check=True, capture_output=True)
+        assert site.moved_tables() == MOVED
+        assert "q " in site.command(capsys, "viewer", "stats")
+        assert site.sql("TABLE alkstore.doctor", "viewer") == site.sql("TABLE alkstore.doctor")
+        done = []
+        site.burst({"q": lambda job: done.append(job.id)})
+        assert done == [1, 2]
+        with psycopg.connect(site.owner, autocommit=True) as connection:
+            make_every_call(connection, site.schema)
+
+
+def test_alkstore_install_recreates_the_indexes_of_job_tables(site):
+    indexes = ["_job_due", "_dead_job_died", "_keyed_job_line", "_attempt_done", "_child_parent"]
+    for index in indexes:
+        site.sql(f"DROP INDEX alkstore.{index}")
+    alkstore.install(site.owner, schema=site.schema)
+    assert site.sql("SELECT 1 FROM alkstore.doctor WHERE finding = 'missing objects'") == []
