@@ -279,7 +279,7 @@ def test_an_app_runs_tasks_with_limits_and_a_cron_schedule(site):
     def deliver(number: int) -> None:
         done.append(number)
 
-    @app.periodic(Cron("0 0 1 1 *"), queue="app", name="yearly")
+    @app.task(schedule=Cron("0 0 1 1 *"), queue="app", name="yearly")
     def yearly() -> None:
         done.append("yearly")
 
@@ -312,7 +312,7 @@ def test_commands_and_pages_show_jobs_and_limits(site, operator, capsys, role):
         "",
         "jobs",
         "dead",
-        f"queue?name={queue.name}",
+        f"queue?queue={queue.name}",
         f"job?queue={queue.name}&id={dead}",
     ):
         page = pages.get(f"/{path}")
@@ -327,7 +327,7 @@ def test_an_operator_changes_the_jobs_that_match_a_filter(site, operator, capsys
     for job in queue.claim_batch("w", 2):
         job.fail(f"boom {job.payload}")
     assert site.command(capsys, "operator", "revive changed --error 1") == "dead jobs revived: 1\n"
-    pages = client(web.create_app(site.url("operator"), schema=site.schema, read_only=False))
+    pages = client(web.create_app(site.url("operator"), schema=site.schema, write=True))
     pages.post(f"/revive?queue=changed&id={second}", headers=SAME_ORIGIN_HEADERS)
     assert queue.dead_jobs() == []
     site.command(capsys, "operator", "cancel changed --payload 1")
