@@ -13,7 +13,9 @@ CREATE OR REPLACE VIEW alkstore._held_queues AS
 WITH staff AS (
   SELECT w.queue, sum(greatest(w.idle + w.busy, 0)) AS handlers, sum(greatest(w.idle, 0)) AS idle
   FROM (SELECT w.queue, w.busy, w.handlers - sum(w.busy) OVER (PARTITION BY w.worker_id) AS idle FROM alkstore.workers w) w
-  GROUP BY w.queue)
+  GROUP BY w.queue),
+-- Citus cannot plan activity beside a job table, unless it is materialized.
+checked_in AS MATERIALIZED (SELECT DISTINCT split_part(a.queue, ':tenant=', 1) FROM alkstore.activity a)
 SELECT u.queue, l.concurrency, l.rate, l.per_s
 FROM (
   SELECT u.*, split_part(u.queue, ':tenant=', 1) AS base,
@@ -24,5 +26,5 @@ LEFT JOIN staff w ON w.queue = u.queue
 LEFT JOIN staff b ON b.queue = u.base AND u.base <> u.queue
 WHERE u.held_by = 'concurrency' OR w.handlers >= l.concurrency OR b.idle + u.slots_in_use >= l.concurrency
   OR u.held_by = 'rate' AND (
-    w.queue IS NOT NULL OR b.queue IS NOT NULL OR u.base NOT IN (SELECT split_part(a.queue, ':tenant=', 1) FROM alkstore.activity a)
+    w.queue IS NOT NULL OR b.queue IS NOT NULL OR u.base NOT IN (TABLE checked_in)
     OR u.queue IN (SELECT s.queue FROM alkstore.queue_stats s WHERE s.processing > 0));
