@@ -203,7 +203,8 @@ CREATE FUNCTION alkstore._admit(queue text, INOUT wanted bigint, OUT moment time
     LANGUAGE plpgsql
     AS $$
 BEGIN
-  SELECT a.wanted, a.moment, a.held INTO wanted, moment, held FROM alkstore._admit(queue, NULL, _admit.wanted, NULL) a;
+  SELECT a.wanted, a.moment, a.held INTO wanted, moment, held
+  FROM alkstore._admit(queue, NULL, _admit.wanted, (SELECT l.ctid FROM alkstore._queue_limit l WHERE l.queue = _admit.queue)) a;
 END $$;
 
 CREATE FUNCTION alkstore._admit(queue text, capacity bigint, INOUT wanted bigint, INOUT limit_row tid, OUT moment timestamp with time zone, OUT held bigint[], OUT reason text) RETURNS record
@@ -211,6 +212,9 @@ CREATE FUNCTION alkstore._admit(queue text, capacity bigint, INOUT wanted bigint
     AS $$
 DECLARE
   l alkstore._queue_limit%ROWTYPE;
+  of_prefix alkstore._queue_limit%ROWTYPE;
+  is_tenant boolean := strpos(queue, ':tenant=') > 0;
+  is_outdated boolean;  -- the queue has to inherit other limits than those in its row
   has_lapsed boolean;
   tick bigint;
   allowance bigint;
@@ -218,13 +222,24 @@ BEGIN
   -- This finds nothing if a claim has just replaced the row. The check is only a shortcut, and is made again under the lock.
   SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
   moment := alkstore._now();
-  IF capacity = 0 OR l.queue = _admit.queue AND alkstore._opens_at(l) > moment THEN
+  IF is_tenant THEN
+    SELECT * INTO of_prefix FROM alkstore._queue_limit q WHERE q.queue = alkstore._base_queue(_admit.queue) || ':tenant=';
+    IF limit_row IS NULL AND of_prefix.queue IS NULL THEN
+      RETURN;
+    END IF;
+    is_outdated := alkstore._is_outdated(l, of_prefix);
+  END IF;
+  IF is_outdated THEN
+    IF NOT alkstore._has_backlog(queue, moment) THEN
+      wanted := 0::bigint;
+      RETURN;
+    END IF;
+  ELSIF capacity = 0 OR l.queue = _admit.queue AND alkstore._opens_at(l) > moment THEN
     reason := CASE capacity WHEN 0 THEN 'capacity' ELSE 'limit' END;
     wanted := 0::bigint;
     RETURN;
-  END IF;
   -- The probe reads the ready index backward, because dead entries collect at its front (walk.sql).
-  IF (SELECT j.id FROM alkstore._job j WHERE j.queue = _admit.queue AND j.ready
+  ELSIF (SELECT j.id FROM alkstore._job j WHERE j.queue = _admit.queue AND j.ready
       ORDER BY -j.priority DESC, j.run_at DESC, j.id DESC LIMIT 1) IS NULL
     AND NOT EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _admit.queue AND NOT j.ready AND j.due_at <= moment)
   THEN
@@ -243,6 +258,15 @@ BEGIN
   IF l.queue IS DISTINCT FROM _admit.queue THEN  -- the row was replaced, and its place may even have been reused
     limit_row := (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _admit.queue);
     SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
+  END IF;
+  IF is_tenant AND alkstore._is_outdated(l, of_prefix) THEN
+    -- The prefix is read again under the lock. Otherwise this claim could undo a change that another claim has just copied.
+    SELECT * INTO of_prefix FROM alkstore._queue_limit q WHERE q.queue = alkstore._base_queue(_admit.queue) || ':tenant=';
+    IF alkstore._is_outdated(l, of_prefix) THEN
+      PERFORM alkstore._store_limit(queue, of_prefix.concurrency, of_prefix.rate, of_prefix.per_s, true, l);
+      limit_row := (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _admit.queue);
+      SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
+    END IF;
   END IF;
   moment := alkstore._now();
   IF limit_row IS NULL THEN
@@ -368,6 +392,10 @@ BEGIN
   RETURN low + floor(random() * (cap - low + 1))::bigint;
 END $$;
 
+CREATE FUNCTION alkstore._base_queue(queue text) RETURNS text
+    LANGUAGE sql IMMUTABLE
+    AS $$ SELECT split_part(queue, ':tenant=', 1) $$;
+
 CREATE FUNCTION alkstore._begin(job_ids bigint[]) RETURNS bigint[]
     LANGUAGE plpgsql
     SET lock_timeout TO '1ms'
@@ -414,7 +442,10 @@ BEGIN
   END IF;
   IF alkstore._has_settings() THEN
     queue_name := (SELECT j.queue FROM alkstore._job j WHERE j.id = ids[1]);
-    SELECT s.history_s, s.notice_queue INTO keep_s, notice_queue FROM alkstore._queue_setting s WHERE s.queue = queue_name;
+    keep_s := alkstore._history_s(queue_name);
+    notice_queue := coalesce(
+      (SELECT s.notice_queue FROM alkstore._queue_setting s WHERE s.queue = queue_name),
+      (SELECT s.notice_queue FROM alkstore._queue_setting s WHERE s.queue = alkstore._base_queue(queue_name)));
     IF keep_s IS NOT NULL THEN
       PERFORM alkstore._record_attempts(ids, 'dead', last_error, moment, CASE WHEN NOT is_valid THEN moment END, keep_s);
     END IF;
@@ -893,13 +924,13 @@ BEGIN
   END IF;
   -- The size checks are explained in pause.sql. The conditions are nested so that the common case evaluates no subquery.
   IF wanted <= 0 OR pg_relation_size('alkstore._paused_queue'::regclass, 'main') > 0 THEN
-    IF wanted <= 0 OR EXISTS (SELECT FROM alkstore._paused_queue p WHERE p.queue = _claim.queue) THEN
+    IF wanted <= 0 OR EXISTS (SELECT FROM alkstore._paused_queue p WHERE p.queue IN (_claim.queue, alkstore._base_queue(_claim.queue))) THEN
       RETURN;
     END IF;
   END IF;
   IF pg_relation_size('alkstore._queue_limit'::regclass, 'main') > 0 THEN
     SELECT l.ctid INTO limit_row FROM alkstore._queue_limit l WHERE l.queue = _claim.queue;
-    IF limit_row IS NOT NULL THEN
+    IF limit_row IS NOT NULL OR strpos(queue, ':tenant=') > 0 THEN  -- a tenant may inherit limits
       SELECT a.wanted, a.limit_row, a.moment, a.held, a.reason INTO wanted, limit_row, moment, held, reason
       FROM alkstore._admit(_claim.queue, capacity, wanted, limit_row) a;
       IF wanted <= 0 THEN
@@ -1280,6 +1311,45 @@ BEGIN
   LOOP
     EXECUTE format('GRANT SELECT ON %s TO %s', ops_view, grantee);
   END LOOP;
+  PERFORM alkstore._grant_tables();
+END $$;
+
+CREATE FUNCTION alkstore._grant_tables() RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+  statement text;
+BEGIN
+  FOR statement IN
+    SELECT DISTINCT format(
+      'GRANT SELECT ON %s.%I TO %s', v.relnamespace::regnamespace, t.name, CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END)
+    FROM (VALUES
+      ('child_jobs', '{_child}'::text[]), ('job_history', '{_attempt}'), ('dead_jobs', '{_dead_job}'), ('_postponed_parents', '{_job}'),
+      ('jobs', '{_job,_dead_job,_keyed_job,_child}'), ('queue_stats', '{_job,_dead_job,_child,_paused_queue}'),
+      ('limit_usage', '{_job,_queue_limit,_paused_queue}'), ('_held_queues', '{_activity}')) r (name, tables)
+    JOIN pg_catalog.pg_class v ON v.relname = r.name
+    JOIN pg_catalog.pg_proc p ON p.pronamespace = v.relnamespace AND p.proname = '_begin'
+    CROSS JOIN aclexplode(v.relacl) a, unnest(r.tables) t (name)
+    WHERE v.relnamespace = (SELECT s.relnamespace FROM pg_catalog.pg_class s WHERE s.oid = 'alkstore._setting'::regclass)
+      AND 'citus.propagate_set_commands=local' = ANY (p.proconfig) AND a.privilege_type = 'SELECT' AND a.grantee <> v.relowner
+  LOOP
+    EXECUTE statement;
+  END LOOP;
+END $$;
+
+CREATE FUNCTION alkstore._has_backlog(queue text, moment timestamp with time zone) RETURNS boolean
+    LANGUAGE plpgsql STABLE
+    AS $$
+BEGIN
+  RETURN coalesce(
+    (SELECT true FROM alkstore._job j
+     WHERE j.queue = _has_backlog.queue AND j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
+     ORDER BY -j.priority, j.run_at, j.id LIMIT 1),
+    (SELECT true FROM alkstore._job j
+     WHERE j.queue = _has_backlog.queue AND NOT j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
+     ORDER BY j.due_at LIMIT 1),
+    false);
 END $$;
 
 CREATE FUNCTION alkstore._has_settings() RETURNS boolean
@@ -1290,7 +1360,12 @@ CREATE FUNCTION alkstore._history_s(queue text) RETURNS bigint
     LANGUAGE plpgsql STABLE
     AS $$
 BEGIN
-  RETURN (SELECT s.history_s FROM alkstore._queue_setting s WHERE s.queue = _history_s.queue);
+  IF strpos(queue, ':tenant=') = 0 THEN
+    RETURN (SELECT s.history_s FROM alkstore._queue_setting s WHERE s.queue = _history_s.queue);
+  END IF;
+  RETURN coalesce(
+    (SELECT s.history_s FROM alkstore._queue_setting s WHERE s.queue = _history_s.queue),
+    (SELECT s.history_s FROM alkstore._queue_setting s WHERE s.queue = alkstore._base_queue(_history_s.queue)));
 END $$;
 
 CREATE FUNCTION alkstore._hold_parents(parent_ids bigint[], moment timestamp with time zone) RETURNS bigint[]
@@ -1345,6 +1420,23 @@ BEGIN
               'For other calendars, pass run_times to set_schedule.'
           END;
 END $_$;
+
+CREATE TABLE alkstore._queue_limit (
+    queue text NOT NULL COLLATE pg_catalog."C",
+    concurrency bigint,
+    rate bigint,
+    per_s bigint NOT NULL,
+    next_tick bigint NOT NULL,
+    held bigint[] NOT NULL,
+    reopens_at bigint DEFAULT 0 NOT NULL,
+    inherited boolean DEFAULT false NOT NULL
+);
+
+CREATE FUNCTION alkstore._is_outdated(l alkstore._queue_limit, of_prefix alkstore._queue_limit) RETURNS boolean
+    LANGUAGE sql IMMUTABLE
+    AS $$
+  SELECT l.inherited IS NOT FALSE AND (l.concurrency, l.rate, l.per_s) IS DISTINCT FROM (of_prefix.concurrency, of_prefix.rate, of_prefix.per_s)
+$$;
 
 CREATE FUNCTION alkstore._is_unchecked(sequence regclass) RETURNS boolean
     LANGUAGE sql
@@ -1618,16 +1710,6 @@ END $$;
 CREATE FUNCTION alkstore._now() RETURNS timestamp with time zone
     LANGUAGE sql
     AS $$ SELECT pg_catalog.date_trunc('second', pg_catalog.clock_timestamp()) $$;
-
-CREATE TABLE alkstore._queue_limit (
-    queue text NOT NULL COLLATE pg_catalog."C",
-    concurrency bigint,
-    rate bigint,
-    per_s bigint NOT NULL,
-    next_tick bigint NOT NULL,
-    held bigint[] NOT NULL,
-    reopens_at bigint DEFAULT 0 NOT NULL
-);
 
 CREATE FUNCTION alkstore._opens_at(l alkstore._queue_limit) RETURNS timestamp with time zone
     LANGUAGE plpgsql STABLE
@@ -1913,6 +1995,34 @@ BEGIN
     END IF;
   END IF;
   written := alkstore._pages_read() - pages_before;
+END $$;
+
+CREATE FUNCTION alkstore._prune_inherited_limits(queue text, moment timestamp with time zone) RETURNS void
+    LANGUAGE plpgsql
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+  prefix text := queue || ':tenant=';
+  bound text := queue || ':tenant>';
+  name text;
+  claims bigint[];
+  limit_row tid;
+  locks int := 0;
+BEGIN
+  FOR name, claims, limit_row IN
+    SELECT l.queue, l.held, l.ctid FROM alkstore._queue_limit l
+    WHERE l.queue > prefix AND l.queue < bound AND l.inherited
+      AND (l.rate IS NULL OR l.next_tick <= date_part('epoch', moment)::bigint * l.rate)
+    ORDER BY l.queue
+  LOOP
+    CONTINUE WHEN EXISTS (SELECT FROM alkstore._job j WHERE j.id = ANY (claims) AND j.claim_expires_at IS NOT NULL);
+    EXIT WHEN locks = 500 OR NOT pg_try_advisory_xact_lock(alkstore._limit_key(prefix));
+    CONTINUE WHEN NOT pg_try_advisory_xact_lock(alkstore._limit_key(name));
+    locks := locks + 1;
+    -- This finds nothing if a claim or set_limit has replaced the row since the loop's snapshot.
+    DELETE FROM alkstore._queue_limit l WHERE l.ctid = limit_row;
+  END LOOP;
 END $$;
 
 CREATE FUNCTION alkstore._prune_locks() RETURNS trigger
@@ -2233,7 +2343,7 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
       outbox_enqueue,publish,publish_batch,notify,payload_limit}'::text[]),
     ('worker', '{claim,ack,ack_batch,retry,release,fail,heartbeat,get_job,next_due,wake_channel,mute,sweep_expired,
       claim_with_capacity,outbox_claim_with_capacity,settle_batch,find_claims,get_history,queue_settings,child_jobs,_postponed_parents,
-      outbox_claim,outbox_get_job,outbox_sweep_expired,acquire_lock,renew_lock,release_lock,
+      active_tenants,outbox_claim,outbox_get_job,outbox_sweep_expired,acquire_lock,renew_lock,release_lock,
       subscribe,read_stream,last_offset,save_offset,trim_stream,check_in,check_out,limits,limit_usage,_now}'),
     -- A scheduler reads schedules and locks to sleep until the next run is due or the leader's lock expires. Functions that a
     -- view calls, such as _now, run with the privileges of the role that reads the view, so they must be granted too.
@@ -2242,7 +2352,7 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
     ('viewer', '{jobs,dead_jobs,queue_stats,schedules,locks,streams,consumers,workers,activity,doctor,_now,_rights,_doctor_jobs,
       _jobs_by_claim,_jobs_by_death,_jobs_by_due,_jobs_by_expiry,_jobs_by_id,_jobs_by_queue_death,_jobs_by_serial_key,
       _jobs_by_error,_held_queues,limits,limit_usage,schedule_details,planned_runs,job_history,queue_settings,child_jobs,
-      _postponed_parents}'),
+      _postponed_parents,queue_totals,tenant_stats}'),
     ('operator', '{cancel,outbox_cancel,revive,discard,pause,resume,set_limit,unsubscribe,set_payload_limit,
       notify_default,set_notify_default,reschedule,set_history,set_dead_notice}'),
     (_rights.kind, '{version}')) r (kind, names), unnest(r.names) name
@@ -2421,6 +2531,38 @@ CREATE FUNCTION alkstore._stop_row(queue text, reason text) RETURNS alkstore.cla
     LANGUAGE sql STABLE
     AS $$ SELECT json_populate_record(NULL::alkstore.claim_result, json_build_object('queue', queue, 'stopped_by', reason)) $$;
 
+CREATE FUNCTION alkstore._store_limit(queue text, concurrency bigint, rate bigint, per_s bigint, inherited boolean, old alkstore._queue_limit) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  claims bigint[] := '{}'::bigint[];
+  tick bigint := 0::bigint;
+BEGIN
+  IF concurrency IS NOT NULL THEN  -- the claims that are held now count too
+    claims := ARRAY(
+      SELECT j.id FROM alkstore._job j WHERE j.queue = _store_limit.queue AND NOT j.ready AND j.claim_expires_at IS NOT NULL);
+    UPDATE alkstore._job j SET slot = true
+    WHERE j.id = ANY (ARRAY(
+      SELECT o.id FROM alkstore._job o WHERE o.id = ANY (claims) AND o.slot IS NULL FOR NO KEY UPDATE SKIP LOCKED));
+  END IF;
+  IF (old.rate, old.per_s) = (rate, per_s) THEN
+    tick := old.next_tick;
+  ELSIF old.rate IS NOT NULL AND rate IS NOT NULL THEN  -- the old rate may have used this second already
+    tick := (date_part('epoch', alkstore._now())::bigint + 1) * rate;
+  END IF;
+  IF concurrency IS NULL AND rate IS NULL THEN
+    DELETE FROM alkstore._queue_limit l WHERE l.queue = _store_limit.queue;
+  ELSE
+    INSERT INTO alkstore._queue_limit AS l (queue, concurrency, rate, per_s, next_tick, held, inherited)
+    VALUES (_store_limit.queue, _store_limit.concurrency, _store_limit.rate, _store_limit.per_s, tick, claims, _store_limit.inherited)
+    ON CONFLICT ON CONSTRAINT _queue_limit_pkey DO UPDATE SET
+      concurrency = excluded.concurrency, rate = excluded.rate, per_s = excluded.per_s, next_tick = excluded.next_tick,
+      held = excluded.held, inherited = excluded.inherited,
+      reopens_at = CASE WHEN (l.rate, l.per_s) = (excluded.rate, excluded.per_s) THEN l.reopens_at
+        ELSE coalesce(tick / excluded.rate, 0) END;
+  END IF;
+END $$;
+
 CREATE FUNCTION alkstore._successor(queue text, serial_key text) RETURNS bigint
     LANGUAGE plpgsql STABLE
     AS $$
@@ -2480,23 +2622,41 @@ CREATE FUNCTION alkstore._sweep_expired(queue text, OUT expired bigint, OUT prun
 
 CREATE FUNCTION alkstore._sweep_expired(queue text, n bigint, OUT expired bigint, OUT pruned bigint) RETURNS record
     LANGUAGE plpgsql
+    AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  name text;
+BEGIN
+  n := alkstore._check_option('n', n, 1);
+  SELECT s.expired, s.pruned INTO expired, pruned FROM alkstore._sweep_queue(queue, n, n, moment) s;
+  IF queue <> alkstore._base_queue(queue) THEN  -- a tenant has no tenants
+    RETURN;
+  END IF;
+  FOREACH name IN ARRAY alkstore._unswept_tenants(queue, moment) LOOP
+    EXIT WHEN least(expired, pruned) = n;
+    SELECT _sweep_expired.expired + s.expired, _sweep_expired.pruned + s.pruned INTO expired, pruned
+    FROM alkstore._sweep_queue(name, n - expired, n - pruned, moment) s;
+  END LOOP;
+  PERFORM alkstore._prune_inherited_limits(queue, moment);
+END $$;
+
+CREATE FUNCTION alkstore._sweep_queue(queue text, max_expired bigint, max_pruned bigint, moment timestamp with time zone, OUT expired bigint, OUT pruned bigint) RETURNS record
+    LANGUAGE plpgsql
     SET enable_seqscan TO 'off'
     SET enable_bitmapscan TO 'off'
     SET enable_sort TO 'off'
     SET jit TO 'off'
     AS $$
 DECLARE
-  moment timestamptz := alkstore._now();
   ids bigint[];
   related bigint[];
 BEGIN
-  n := alkstore._check_option('n', n, 1);
   SELECT coalesce(array_agg(l.id), '{}'), array_agg(l.id) FILTER (WHERE l.tracked) INTO ids, related
   FROM (
     SELECT j.id, j.tracked FROM alkstore._job j
-    WHERE j.queue = _sweep_expired.queue AND j.expires_at < moment
+    WHERE j.queue = _sweep_queue.queue AND j.expires_at < moment
     ORDER BY j.expires_at
-    LIMIT n
+    LIMIT max_expired
     FOR UPDATE SKIP LOCKED) l;
   IF related IS NOT NULL THEN
     related := alkstore._lock_tracked(related, true);
@@ -2505,9 +2665,9 @@ BEGIN
   expired := alkstore._bury(ids, 'expired', moment);
   ids := ARRAY(
     SELECT p.id FROM alkstore._dead_job p
-    WHERE p.queue = _sweep_expired.queue AND p.prune_at < moment
+    WHERE p.queue = _sweep_queue.queue AND p.prune_at < moment
     ORDER BY p.prune_at
-    LIMIT n
+    LIMIT max_pruned
     FOR UPDATE SKIP LOCKED);
   pruned := cardinality(ids)::bigint;
   IF pruned > 0 THEN
@@ -2518,13 +2678,49 @@ BEGIN
     DELETE FROM alkstore._attempt a
     WHERE a.ctid = ANY (ARRAY(
       SELECT p.ctid FROM alkstore._attempt p
-      WHERE p.queue = _sweep_expired.queue AND p.prune_at < moment
+      WHERE p.queue = _sweep_queue.queue AND p.prune_at < moment
       ORDER BY p.prune_at
-      LIMIT n - pruned
+      LIMIT max_pruned - pruned
       FOR UPDATE SKIP LOCKED))
     RETURNING 1
   )
   SELECT pruned + count(*) INTO pruned FROM forgotten;
+END $$;
+
+CREATE FUNCTION alkstore._unswept_tenants(queue text, moment timestamp with time zone) RETURNS text[]
+    LANGUAGE plpgsql STABLE
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+  first text := queue || ':tenant=';
+  bound text := queue || ':tenant>';
+BEGIN
+  RETURN ARRAY(
+    WITH RECURSIVE expiring (name, due) AS (
+      (SELECT j.queue, j.expires_at FROM alkstore._job j WHERE j.expires_at IS NOT NULL AND j.queue >= first AND j.queue < bound
+       ORDER BY j.queue, j.expires_at LIMIT 1)
+      UNION ALL
+      SELECT f.queue, f.expires_at FROM expiring e, LATERAL (
+        SELECT j.queue, j.expires_at FROM alkstore._job j WHERE j.expires_at IS NOT NULL AND j.queue > e.name AND j.queue < bound
+        ORDER BY j.queue, j.expires_at LIMIT 1) f
+    ), dead (name, due) AS (
+      (SELECT d.queue, d.prune_at FROM alkstore._dead_job d WHERE d.prune_at IS NOT NULL AND d.queue >= first AND d.queue < bound
+       ORDER BY d.queue, d.prune_at LIMIT 1)
+      UNION ALL
+      SELECT f.queue, f.prune_at FROM dead e, LATERAL (
+        SELECT d.queue, d.prune_at FROM alkstore._dead_job d WHERE d.prune_at IS NOT NULL AND d.queue > e.name AND d.queue < bound
+        ORDER BY d.queue, d.prune_at LIMIT 1) f
+    ), history (name, due) AS (
+      (SELECT a.queue, a.prune_at FROM alkstore._attempt a WHERE a.queue >= first AND a.queue < bound
+       ORDER BY a.queue, a.prune_at LIMIT 1)
+      UNION ALL
+      SELECT f.queue, f.prune_at FROM history e, LATERAL (
+        SELECT a.queue, a.prune_at FROM alkstore._attempt a WHERE a.queue > e.name AND a.queue < bound
+        ORDER BY a.queue, a.prune_at LIMIT 1) f
+    )
+    SELECT DISTINCT t.name FROM (TABLE expiring UNION ALL TABLE dead UNION ALL TABLE history) t WHERE t.due < moment ORDER BY 1);
 END $$;
 
 CREATE FUNCTION alkstore._wait_for_turn(queue text) RETURNS boolean
@@ -2585,6 +2781,9 @@ BEGIN
   IF alkstore._has_settings() THEN
     -- This repeats _history_s, because the call would make the acks of all other queues slower.
     SELECT s.history_s INTO keep_s FROM alkstore._queue_setting s WHERE s.queue = ack.queue;
+    IF strpos(queue, ':tenant=') > 0 THEN
+      keep_s := alkstore._history_s(queue);
+    END IF;
     IF keep_s IS NOT NULL THEN
       recorded := ARRAY(
         SELECT j.id FROM alkstore._job j
@@ -2749,6 +2948,75 @@ Errors: AK001 invalid_name, AK003 invalid_option.
 
 Example:
   SELECT alkstore.acquire_lock(''nightly'', ''host-1'', 60);';
+
+CREATE FUNCTION alkstore.active_tenants(queue text, after text DEFAULT NULL::text, n bigint DEFAULT NULL::bigint) RETURNS SETOF text
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  -- No name contains NUL, so the next possible name after another ends in the character 1.
+  first text := greatest(queue || ':tenant=' COLLATE "C", after || chr(1));
+  bound text := queue || ':tenant>';
+  paused text[] := '{}'::text[];
+BEGIN
+  queue := alkstore._check_public_name('queue', queue);
+  n := alkstore._check_option('n', n, 1);
+  IF queue <> alkstore._base_queue(queue) THEN  -- a tenant has no tenants
+    RETURN;
+  END IF;
+  IF pg_relation_size('alkstore._paused_queue'::regclass, 'main') > 0 THEN  -- pause.sql explains the size check
+    paused := ARRAY(SELECT p.queue FROM alkstore._paused_queue p WHERE p.queue >= active_tenants.queue AND p.queue < bound);
+    IF queue = ANY (paused) THEN
+      RETURN;
+    END IF;
+  END IF;
+  -- Each index has its own scan. In a merged one, every name of one index would pass the same dead entries of the other.
+  RETURN QUERY
+  WITH RECURSIVE ready (name) AS (
+    (SELECT j.queue FROM alkstore._job j
+     WHERE j.ready AND j.queue >= first AND j.queue < bound AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
+     ORDER BY j.queue LIMIT 1)
+    UNION ALL
+    SELECT f.queue FROM ready r, LATERAL (
+      SELECT j.queue FROM alkstore._job j
+      WHERE j.ready AND j.queue > r.name AND j.queue < bound AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
+      ORDER BY j.queue LIMIT 1) f
+  ), due (name, due_at) AS (
+    (SELECT j.queue, j.due_at FROM alkstore._job j WHERE NOT j.ready AND j.queue >= first AND j.queue < bound
+     ORDER BY j.queue, j.due_at LIMIT 1)
+    UNION ALL
+    SELECT f.queue, f.due_at FROM due d, LATERAL (
+      SELECT j.queue, j.due_at FROM alkstore._job j WHERE NOT j.ready AND j.queue > d.name AND j.queue < bound
+      ORDER BY j.queue, j.due_at LIMIT 1) f
+  )
+  (SELECT r.name FROM ready r WHERE r.name <> ALL (paused) LIMIT n)
+  UNION
+  (SELECT d.name FROM due d
+   WHERE d.due_at <= moment AND d.name <> ALL (paused) AND (
+     SELECT true FROM alkstore._job j
+     WHERE j.queue = d.name AND NOT j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
+     ORDER BY j.due_at LIMIT 1)
+   LIMIT n)
+  ORDER BY 1 LIMIT n;
+END $$;
+
+COMMENT ON FUNCTION alkstore.active_tenants(queue text, after text, n bigint) IS 'Lists the tenants'' queues of `queue` in which a claim would find a job if they had no limit. A tenant''s queue is named
+`<queue>:tenant=<tenant>`. A worker calls this about once a second, and claims from the queues in turn.
+
+- `after`: list only the names that sort after this one. Pass the last name of a page to get the next page.
+- `n`: the maximum number of names. Default: no limit.
+
+Returns the queue names in byte order. Paused queues are left out.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT * FROM alkstore.active_tenants(''emails'', n => 100);';
 
 CREATE FUNCTION alkstore.add_children(queue text, job_id bigint, child_queue text, child_ids bigint[]) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -3765,10 +4033,11 @@ DECLARE
   moment timestamptz := alkstore._now();
   ready_since timestamptz;
   due timestamptz;
+  l alkstore._queue_limit%ROWTYPE;
 BEGIN
   -- The size check is explained in pause.sql.
   IF pg_relation_size('alkstore._paused_queue'::regclass, 'main') > 0 THEN
-    IF EXISTS (SELECT FROM alkstore._paused_queue p WHERE p.queue = next_due.queue) THEN
+    IF EXISTS (SELECT FROM alkstore._paused_queue p WHERE p.queue IN (next_due.queue, alkstore._base_queue(next_due.queue))) THEN
       RETURN NULL;
     END IF;
   END IF;
@@ -3794,7 +4063,8 @@ BEGIN
   IF due IS NULL OR pg_relation_size('alkstore._queue_limit'::regclass, 'main') = 0 THEN
     RETURN due;
   END IF;
-  RETURN greatest(due, (SELECT alkstore._opens_at(l) FROM alkstore._queue_limit l WHERE l.queue = next_due.queue));
+  SELECT * INTO l FROM alkstore._current_limits c WHERE c.queue = next_due.queue;
+  RETURN CASE WHEN FOUND THEN greatest(due, alkstore._opens_at(l)) ELSE due END;
 END $$;
 
 COMMENT ON FUNCTION alkstore.next_due(queue text) IS 'Returns the earliest time at which a claim on `queue` would find a job. A worker can use it to decide how long to
@@ -4000,7 +4270,7 @@ BEGIN
 END $$;
 
 COMMENT ON FUNCTION alkstore.pause(queue text) IS 'Pauses `queue`, so that claims return no jobs until `resume` is called. Enqueuing, schedules and jobs that are in
-flight are not affected.
+flight are not affected. The pause also applies to the queue''s tenants.
 
 Returns true if the call paused the queue, and false if it was already paused.
 
@@ -4394,16 +4664,18 @@ BEGIN
   -- Attempt numbers must not be reused, so `attempts` is kept. Setting `released` to the same value restores all max_attempts.
   INSERT INTO alkstore._job (
     id, queue, payload, priority, attempts, released, max_attempts, visibility_timeout_s, backoff_base_s,
-    dead_letter_retention_s, created_at, run_at, retry_error, ready, due_at, serial_key, tracked)
+    dead_letter_retention_s, created_at, run_at, retry_error, ready, due_at, serial_key)
   SELECT
     r.id, r.queue, r.payload, r.priority, r.attempts, r.attempts, r.max_attempts, r.visibility_timeout_s,
-    r.backoff_base_s, r.dead_letter_retention_s, r.created_at, moment, r.last_error, true, '-infinity', r.serial_key,
-    -- The ack of a parent must delete the rows of its children (children.sql).
-    (SELECT true FROM alkstore._child c WHERE c.parent_id = r.id ORDER BY c.outcome, -c.job_id LIMIT 1)
+    r.backoff_base_s, r.dead_letter_retention_s, r.created_at, moment, r.last_error, true, '-infinity', r.serial_key
   FROM risen r
   RETURNING _job.serial_key INTO key;
   IF NOT FOUND THEN
     RETURN false;
+  END IF;
+  -- The ack of a parent must delete the rows of its children (children.sql). Citus refuses this subquery in the INSERT.
+  IF (SELECT true FROM alkstore._child c WHERE c.parent_id = revive.job_id ORDER BY c.outcome, -c.job_id LIMIT 1) THEN
+    UPDATE alkstore._job j SET tracked = true WHERE j.id = revive.job_id;
   END IF;
   IF key IS NOT NULL THEN
     PERFORM alkstore._rejoin(revive.queue, key, revive.job_id);
@@ -4590,8 +4862,6 @@ CREATE FUNCTION alkstore.set_limit(queue text, concurrency bigint DEFAULT NULL::
     AS $$
 DECLARE
   old alkstore._queue_limit%ROWTYPE;
-  claims bigint[] := '{}'::bigint[];
-  tick bigint := 0::bigint;
 BEGIN
   queue := alkstore._check_name('queue', queue);
   -- Each claim reads the rows of the claims that are held, which is why the concurrency is bounded.
@@ -4610,35 +4880,14 @@ BEGIN
   -- The first comparison takes no lock, so that processes that repeat the call at startup do not hold up claims.
   FOR is_locked IN 0..1 LOOP
     SELECT * INTO old FROM alkstore._queue_limit l WHERE l.queue = set_limit.queue;
-    IF (old.concurrency, old.rate, coalesce(old.per_s, 1)) IS NOT DISTINCT FROM (concurrency, rate, per_s) THEN
+    IF (CASE WHEN old.inherited THEN coalesce(concurrency, rate) IS NULL
+      ELSE (old.concurrency, old.rate, coalesce(old.per_s, 1)) IS NOT DISTINCT FROM (concurrency, rate, per_s) END)
+    THEN
       RETURN false;
     END IF;
     PERFORM pg_advisory_xact_lock(alkstore._limit_key(set_limit.queue)) WHERE is_locked = 0;
   END LOOP;
-
-  IF concurrency IS NOT NULL THEN  -- the claims that are held now count too
-    claims := ARRAY(
-      SELECT j.id FROM alkstore._job j WHERE j.queue = set_limit.queue AND NOT j.ready AND j.claim_expires_at IS NOT NULL);
-    UPDATE alkstore._job j SET slot = true
-    WHERE j.id = ANY (ARRAY(
-      SELECT o.id FROM alkstore._job o WHERE o.id = ANY (claims) AND o.slot IS NULL FOR NO KEY UPDATE SKIP LOCKED));
-  END IF;
-  IF (old.rate, old.per_s) = (rate, per_s) THEN
-    tick := old.next_tick;
-  ELSIF old.rate IS NOT NULL AND rate IS NOT NULL THEN  -- the old rate may have used this second already
-    tick := (date_part('epoch', alkstore._now())::bigint + 1) * rate;
-  END IF;
-  IF concurrency IS NULL AND rate IS NULL THEN
-    DELETE FROM alkstore._queue_limit l WHERE l.queue = set_limit.queue;
-  ELSE
-    INSERT INTO alkstore._queue_limit AS l (queue, concurrency, rate, per_s, next_tick, held)
-    VALUES (set_limit.queue, set_limit.concurrency, set_limit.rate, set_limit.per_s, tick, claims)
-    ON CONFLICT ON CONSTRAINT _queue_limit_pkey DO UPDATE SET
-      concurrency = excluded.concurrency, rate = excluded.rate, per_s = excluded.per_s, next_tick = excluded.next_tick,
-      held = excluded.held,
-      reopens_at = CASE WHEN (l.rate, l.per_s) = (excluded.rate, excluded.per_s) THEN l.reopens_at
-        ELSE coalesce(tick / excluded.rate, 0) END;
-  END IF;
+  PERFORM alkstore._store_limit(queue, concurrency, rate, per_s, false, old);
   queue := alkstore._wake(queue);
   RETURN true;
 END $$;
@@ -4646,7 +4895,7 @@ END $$;
 COMMENT ON FUNCTION alkstore.set_limit(queue text, concurrency bigint, rate bigint, per_s bigint) IS 'Replaces the limits of a queue. Claims enforce them, so they apply to all workers together. NULL (the default) means
 no limit, so a call with only `queue` removes both.
 
-- `queue`: the queue name.
+- `queue`: the queue name. The prefix `<queue>:tenant=` sets the limits of each tenant of a queue that has none of its own.
 - `concurrency`: the maximum number of valid claims at one time, from 1 to 1000.
 - `rate`: the maximum number of jobs claimed in `per_s` seconds, from 1 to 1000000. They are spread evenly.
 - `per_s`: the period of `rate`, in seconds. Default: 1.
@@ -4974,7 +5223,7 @@ CREATE FUNCTION alkstore.sweep_expired(queue text, OUT expired bigint, OUT prune
 
 COMMENT ON FUNCTION alkstore.sweep_expired(queue text, OUT expired bigint, OUT pruned bigint) IS 'Moves the pending and processing jobs of `queue` that are past their `expires_at` to the dead-letter queue, with the
 `last_error` `expired`. Also deletes dead jobs that are older than their `dead_letter_retention_s`, and history
-records that are older than their `keep_s`.
+records that are older than their `keep_s`. The sweep also covers the queue''s tenants.
 
 Returns the number of jobs moved as `expired` and the number deleted as `pruned`. Concurrent calls are safe. Jobs that
 another transaction has locked are left for the next call.
@@ -5129,7 +5378,7 @@ Example:
 CREATE FUNCTION alkstore.version() RETURNS text
     LANGUAGE sql IMMUTABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
-    AS $$ SELECT '0.11.0' $$;
+    AS $$ SELECT '0.12.0' $$;
 
 COMMENT ON FUNCTION alkstore.version() IS 'Returns the version of the installed alkstore schema, as text.
 
@@ -5181,6 +5430,20 @@ CREATE TABLE alkstore._consumer (
 )
 WITH (fillfactor='50', autovacuum_vacuum_scale_factor='0.01');
 
+CREATE VIEW alkstore._current_limits AS
+ SELECT queue,
+    concurrency,
+    rate,
+    per_s,
+    next_tick,
+    held,
+    reopens_at,
+    inherited
+   FROM alkstore._queue_limit l
+  WHERE ((NOT inherited) OR ( SELECT (NOT (((concurrency IS DISTINCT FROM concurrency) OR (rate IS DISTINCT FROM rate)) OR (per_s IS DISTINCT FROM per_s)))
+           FROM alkstore._queue_limit p
+          WHERE (queue = (split_part(queue, ':tenant='::text, 1) || ':tenant='::text))));
+
 CREATE VIEW alkstore._doctor_batches AS
  SELECT 'notice'::text AS severity,
     'long batch'::text AS finding,
@@ -5195,7 +5458,7 @@ CREATE VIEW alkstore._doctor_batches AS
           WHERE (job_id = child_id)
          LIMIT 1)) AS detail,
     (('SELECT j.* FROM %1$child_jobs c JOIN %1$jobs j USING (job_id) WHERE parent_id = '::text || id) || ' AND outcome IS NULL LIMIT 100;'::text) AS remedy
-   FROM ( SELECT DISTINCT ON (queue) queue,
+   FROM ( SELECT DISTINCT ON ((split_part(queue, ':tenant='::text, 1))) queue,
             id,
             created_at,
             children,
@@ -5209,13 +5472,14 @@ CREATE VIEW alkstore._doctor_batches AS
              JOIN alkstore._job p ON ((id = parent_id))),
             ( SELECT alkstore._now() AS now) clock
           WHERE (created_at < (clock.now - '01:00:00'::interval))
-          ORDER BY queue, id) w;
+          ORDER BY (split_part(queue, ':tenant='::text, 1)), id) w;
 
 CREATE VIEW alkstore._doctor_claims AS
  WITH clock AS (
          SELECT alkstore._now() AS now
         ), claim AS MATERIALIZED (
          SELECT queue,
+            split_part(queue, ':tenant='::text, 1) AS base,
             job_id,
             worker_id,
             condition,
@@ -5235,7 +5499,7 @@ CREATE VIEW alkstore._doctor_claims AS
             WHEN starts_with(queue, '__alkstore_outbox_'::text) THEN 'outbox_cancel(substr(%2$s, 19), '::text
             ELSE 'cancel(%2$s, '::text
         END) || job_id) || ');'::text) AS remedy
-   FROM (( SELECT DISTINCT ON (queue) 'warning'::text AS severity,
+   FROM (( SELECT DISTINCT ON (base) 'warning'::text AS severity,
             'deadly job'::text AS finding,
             queue,
             job_id,
@@ -5249,9 +5513,9 @@ CREATE VIEW alkstore._doctor_claims AS
                 END) AND ( SELECT lapsed
                    FROM alkstore._job j
                   WHERE (id = job_id)))
-          ORDER BY queue, times DESC, job_id)
+          ORDER BY base, times DESC, job_id)
         UNION ALL
-        ( SELECT DISTINCT ON (queue) 'notice'::text,
+        ( SELECT DISTINCT ON (base) 'notice'::text,
             'long job'::text,
             queue,
             job_id,
@@ -5260,7 +5524,7 @@ CREATE VIEW alkstore._doctor_claims AS
            FROM claim c,
             clock
           WHERE ((condition = 'processing'::text) AND (claimed_at < (clock.now - '01:00:00'::interval)))
-          ORDER BY queue, claimed_at, job_id)) w;
+          ORDER BY base, claimed_at, job_id)) w;
 
 CREATE VIEW alkstore._doctor_history AS
  WITH RECURSIVE oldest(queue, prune_at) AS (
@@ -5290,14 +5554,17 @@ CREATE VIEW alkstore._doctor_history AS
             WHEN starts_with(queue, '__alkstore_outbox_'::text) THEN 'SELECT * FROM %1$outbox_sweep_expired(substr(%2$s, 19));'::text
             ELSE 'SELECT * FROM %1$sweep_expired(%2$s);'::text
         END || '  -- then sweep the queue regularly'::text) AS remedy
-   FROM oldest o,
+   FROM ( SELECT split_part(o_1.queue, ':tenant='::text, 1) AS queue,
+            min(o_1.prune_at) AS prune_at
+           FROM oldest o_1
+          GROUP BY (split_part(o_1.queue, ':tenant='::text, 1))) o,
     ( SELECT alkstore._now() AS now) clock
   WHERE (prune_at < (clock.now - '00:10:00'::interval));
 
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_attempt","_child","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","settled_job","stream_event"], "view" : ["_doctor_batches","_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","activity","child_jobs","consumers","dead_jobs","doctor","job_history","jobs","limit_usage","limits","locks","planned_runs","queue_settings","queue_stats","schedule_details","schedules","streams","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_calendar","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_end_tracked","_enqueue","_enqueue_keyed","_fire","_fire_keyed","_forget_children","_grant","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_to_end","_lock_to_end","_lock_tracked","_make_way","_mark_key","_mark_scope","_move_to","_next_planned","_notify","_notify_if_always","_now","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_place_batch","_plan","_prepare_publishing","_promote","_prune_locks","_prune_receipts","_publish","_put_aside","_record_admitted","_record_attempts","_refuse_name","_rejoin","_release","_release_lock","_request_lock_pruning","_retry","_revoke_defaults","_rights","_rows_read","_save_schedule","_send_notices","_set_mark","_settled_offset","_shorten_walk","_stop_row","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_wait_for_turn","_wake","_wake_key","_write_receipt","ack","ack_batch","acquire_lock","add_children","cancel","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","extend_calendar","fail","find_claims","fire_schedules","get_history","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_schedule","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_attempt","_child","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","settled_job","stream_event"], "view" : ["_current_limits","_doctor_batches","_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","activity","child_jobs","consumers","dead_jobs","doctor","job_history","jobs","limit_usage","limits","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedules","streams","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_calendar","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_end_tracked","_enqueue","_enqueue_keyed","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_outdated","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_to_end","_lock_to_end","_lock_tracked","_make_way","_mark_key","_mark_scope","_move_to","_next_planned","_notify","_notify_if_always","_now","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_place_batch","_plan","_prepare_publishing","_promote","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_put_aside","_record_admitted","_record_attempts","_refuse_name","_rejoin","_release","_release_lock","_request_lock_pruning","_retry","_revoke_defaults","_rights","_rows_read","_save_schedule","_send_notices","_set_mark","_settled_offset","_shorten_walk","_stop_row","_store_limit","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_sweep_queue","_unswept_tenants","_wait_for_turn","_wake","_wake_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","extend_calendar","fail","find_claims","fire_schedules","get_history","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_schedule","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -5347,7 +5614,7 @@ CREATE VIEW alkstore._doctor_objects AS
            FROM found) e
   GROUP BY kind;
 
-COMMENT ON VIEW alkstore._doctor_objects IS '0.11.0';
+COMMENT ON VIEW alkstore._doctor_objects IS '0.12.0';
 
 CREATE TABLE alkstore._event (
     batch_id bigint NOT NULL,
@@ -5668,9 +5935,11 @@ CREATE VIEW alkstore.limit_usage AS
             next_tick,
             held,
             reopens_at,
-            (queue IN ( SELECT queue
-                   FROM alkstore._paused_queue p)) AS is_paused
-           FROM alkstore._queue_limit q
+            inherited,
+            ((queue IN ( SELECT queue
+                   FROM alkstore._paused_queue p)) OR (split_part(queue, ':tenant='::text, 1) IN ( SELECT queue
+                   FROM alkstore._paused_queue p))) AS is_paused
+           FROM alkstore._current_limits q
          OFFSET 0) l,
     ( SELECT alkstore._now() AS now) clock,
     LATERAL ( SELECT
@@ -5691,7 +5960,8 @@ CREATE VIEW alkstore.limit_usage AS
                  LIMIT 1), false)) AS has_backlog
          OFFSET 0) u;
 
-COMMENT ON VIEW alkstore.limit_usage IS 'Shows, for each queue that has a limit, whether the limit is holding jobs back.
+COMMENT ON VIEW alkstore.limit_usage IS 'Shows, for each queue that has a limit, whether the limit is holding jobs back. A tenant that has the limits of its
+prefix is listed from its first claim until a sweep finds it idle.
 
 - `queue`: the queue name.
 - `slots_in_use`: the number of valid claims that count toward `concurrency`. NULL without a concurrency limit.
@@ -5710,11 +5980,12 @@ CREATE VIEW alkstore.limits AS
             WHEN (rate IS NOT NULL) THEN per_s
             ELSE NULL::bigint
         END AS per_s
-   FROM alkstore._queue_limit l;
+   FROM alkstore._queue_limit l
+  WHERE (NOT inherited);
 
 COMMENT ON VIEW alkstore.limits IS 'Lists the queues that have a limit; see `set_limit`.
 
-- `queue`: the queue name.
+- `queue`: the queue name, or the prefix `<queue>:tenant=` for the limits of each tenant.
 - `concurrency`: the maximum number of valid claims at one time, or NULL.
 - `rate`, `per_s`: at most `rate` jobs are claimed in `per_s` seconds. Both are NULL without a rate limit.
 
@@ -5755,22 +6026,42 @@ Example:
   SELECT queue, ready, processing, dead FROM alkstore.queue_stats;';
 
 CREATE VIEW alkstore._held_queues AS
+ WITH staff AS (
+         SELECT w_1.queue,
+            sum(GREATEST((w_1.idle + (w_1.busy)::numeric), (0)::numeric)) AS handlers,
+            sum(GREATEST(w_1.idle, (0)::numeric)) AS idle
+           FROM ( SELECT w_2.queue,
+                    w_2.busy,
+                    ((w_2.handlers)::numeric - sum(w_2.busy) OVER (PARTITION BY w_2.worker_id)) AS idle
+                   FROM alkstore.workers w_2) w_1
+          GROUP BY w_1.queue
+        ), checked_in AS MATERIALIZED (
+         SELECT DISTINCT split_part(queue, ':tenant='::text, 1) AS split_part
+           FROM alkstore.activity a
+        )
  SELECT queue,
     concurrency,
     rate,
     per_s
-   FROM ((alkstore.limits l
-     JOIN alkstore.limit_usage u ON ((queue = queue)))
-     LEFT JOIN ( SELECT w_1.queue,
-            sum(GREATEST(w_1.handlers, (0)::numeric)) AS handlers
-           FROM ( SELECT w_2.queue,
-                    (((w_2.handlers + w_2.busy))::numeric - sum(w_2.busy) OVER (PARTITION BY w_2.worker_id)) AS handlers
-                   FROM alkstore.workers w_2) w_1
-          GROUP BY w_1.queue) w ON ((queue = queue)))
-  WHERE (has_backlog AND ((held_by = 'concurrency'::text) OR (handlers >= (concurrency)::numeric) OR ((held_by = 'rate'::text) AND ((queue IS NOT NULL) OR (NOT (queue IN ( SELECT queue
-           FROM alkstore.activity a))) OR (queue IN ( SELECT queue
+   FROM (((( SELECT u_1.queue,
+            u_1.slots_in_use,
+            u_1.has_backlog,
+            u_1.held_by,
+            split_part(u_1.queue, ':tenant='::text, 1) AS base,
+                CASE
+                    WHEN (u_1.queue IN ( SELECT queue
+                       FROM alkstore.limits o)) THEN u_1.queue
+                    ELSE (split_part(u_1.queue, ':tenant='::text, 1) || ':tenant='::text)
+                END AS source
+           FROM alkstore.limit_usage u_1
+          WHERE u_1.has_backlog) u
+     JOIN alkstore.limits l ON ((queue = source)))
+     LEFT JOIN staff w ON ((queue = queue)))
+     LEFT JOIN staff b ON (((queue = base) AND (base <> queue))))
+  WHERE ((held_by = 'concurrency'::text) OR (handlers >= (concurrency)::numeric) OR ((idle + (slots_in_use)::numeric) >= (concurrency)::numeric) OR ((held_by = 'rate'::text) AND ((queue IS NOT NULL) OR (queue IS NOT NULL) OR (NOT (base IN ( SELECT checked_in.split_part
+           FROM checked_in))) OR (queue IN ( SELECT queue
            FROM alkstore.queue_stats s
-          WHERE (processing > 0)))))));
+          WHERE (processing > 0))))));
 
 CREATE VIEW alkstore._jobs_by_error AS
  SELECT queue,
@@ -5790,6 +6081,7 @@ CREATE VIEW alkstore._doctor_queues AS
          SELECT alkstore._now() AS now
         ), work AS MATERIALIZED (
          SELECT queue,
+            split_part(queue, ':tenant='::text, 1) AS base,
                 CASE condition
                     WHEN 'lapsed'::text THEN worker_id
                     ELSE NULL::text
@@ -5814,67 +6106,101 @@ CREATE VIEW alkstore._doctor_queues AS
                 END
         ), live AS (
          SELECT queue,
+            base,
             sum(claimable) AS claimable,
             min(since) AS since,
             sum(processing) AS processing,
             sum(expired) AS expired,
             min(expires_at) AS expires_at
            FROM work w
-          GROUP BY queue
+          GROUP BY queue, base
         ), command AS NOT MATERIALIZED (
          SELECT queue,
                 CASE
                     WHEN ( SELECT ("left"((payload)::text, 1000) ~~ '{%"task":%'::text)
                        FROM alkstore._job j
                       WHERE (id = job_id)) THEN ('alkstore worker MODULE:'::text || 'APP  (in Django: manage.py alkstore_worker)'::text)
+                    WHEN has_tenants THEN 'alkstore work --tenants %3$s'::text
                     ELSE 'alkstore work %3$s'::text
                 END AS text
-           FROM ( SELECT w_1.queue,
-                    max(w_1.job_id) AS job_id
+           FROM ( SELECT w_1.base AS queue,
+                    max(w_1.job_id) AS job_id,
+                    bool_or((w_1.queue <> w_1.base)) AS has_tenants
                    FROM work w_1
-                  GROUP BY w_1.queue) w
+                  GROUP BY w_1.base) w
         ), held AS MATERIALIZED (
          SELECT _held_queues.queue,
             _held_queues.concurrency,
             _held_queues.rate,
             _held_queues.per_s
            FROM alkstore._held_queues
-        ), behind AS (
+        ), backlog AS (
          SELECT queue,
+            base,
+            since,
+            claimable,
+                CASE
+                    WHEN (base IN ( SELECT queue
+                       FROM alkstore._paused_queue p)) THEN 'paused'::text
+                    WHEN (queue IN ( SELECT queue
+                       FROM alkstore._paused_queue p)) THEN 'paused tenant'::text
+                    WHEN (queue IN ( SELECT queue
+                       FROM held h)) THEN 'held by limit'::text
+                    WHEN ((base IN ( SELECT base
+                       FROM work w
+                      WHERE (processing > 0))) OR (base IN ( SELECT queue
+                       FROM alkstore.workers w)) OR (queue IN ( SELECT queue
+                       FROM alkstore.workers w))) THEN 'falls behind'::text
+                    ELSE 'no worker'::text
+                END AS state
+           FROM live l
+          WHERE (claimable > (0)::numeric)
+        ), behind AS (
+         SELECT DISTINCT ON (base, state) queue,
             since,
             (now - since) AS waits,
+            has_tenants,
+            replace(state, ' tenant'::text, ''::text) AS finding,
             ((claimable ||
                 CASE claimable
                     WHEN 1 THEN ' job is'::text
                     ELSE ' jobs are'::text
-                END) || ' ready to run'::text) AS detail,
-                CASE
-                    WHEN (queue IN ( SELECT queue
-                       FROM alkstore._paused_queue p)) THEN 'paused'::text
-                    WHEN (queue IN ( SELECT queue
-                       FROM held h)) THEN 'held by limit'::text
-                    WHEN ((processing > (0)::numeric) OR (queue IN ( SELECT queue
-                       FROM alkstore.workers w))) THEN 'falls behind'::text
-                    ELSE 'no worker'::text
-                END AS finding
-           FROM live l,
+                END) || ' ready to run'::text) AS detail
+           FROM ( SELECT b_1.base,
+                    b_1.state,
+                        CASE
+                            WHEN (b_1.state = ANY (ARRAY['paused tenant'::text, 'held by limit'::text])) THEN b_1.queue
+                            ELSE b_1.base
+                        END AS queue,
+                    min(b_1.since) AS since,
+                    sum(b_1.claimable) AS claimable,
+                    bool_or((b_1.queue <> b_1.base)) AS has_tenants
+                   FROM backlog b_1
+                  GROUP BY b_1.base, b_1.state,
+                        CASE
+                            WHEN (b_1.state = ANY (ARRAY['paused tenant'::text, 'held by limit'::text])) THEN b_1.queue
+                            ELSE b_1.base
+                        END) b,
             clock c
           WHERE (since < (now - '00:01:00'::interval))
+          ORDER BY base, state, since, queue
         ), errors AS (
-         SELECT queue,
+         SELECT split_part(queue, ':tenant='::text, 1) AS queue,
             (prune_at < (now - '00:01:00'::interval)) AS is_over,
             ("left"(split_part(last_error, chr(10), 1), 4000) COLLATE "C") AS line,
             count(*) AS jobs,
-            max(id) AS job_id
+            max(id) AS job_id,
+            bool_or((strpos(queue, ':tenant='::text) > 0)) AS has_tenants
            FROM alkstore._dead_job d,
             clock c
-          GROUP BY queue, (prune_at < (now - '00:01:00'::interval)), ("left"(split_part(last_error, chr(10), 1), 4000) COLLATE "C")
+          GROUP BY (split_part(queue, ':tenant='::text, 1)), (prune_at < (now - '00:01:00'::interval)), ("left"(split_part(last_error, chr(10), 1), 4000) COLLATE "C")
         ), dead AS MATERIALIZED (
          SELECT queue,
             is_over,
             min("left"(line, 100)) AS error,
             max("left"(line, 100)) AS other_error,
-            sum(jobs) AS jobs
+            sum(jobs) AS jobs,
+            bool_or(has_tenants) AS has_tenants
            FROM (errors e
              JOIN alkstore._jobs_by_error g ON ((job_id = job_id)))
           GROUP BY queue, is_over, error_group
@@ -5900,7 +6226,11 @@ UNION ALL
     queue AS subject,
     since,
     ('behind: '::text || detail) AS detail,
-    'SELECT * FROM %1$activity WHERE queue = %2$s ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster'::text AS remedy
+    ('SELECT * FROM %1$activity WHERE queue = %2$s ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster'::text ||
+        CASE
+            WHEN has_tenants THEN '; to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants'::text
+            ELSE ''::text
+        END) AS remedy
    FROM behind b
   WHERE ((finding = 'falls behind'::text) AND (waits > '00:05:00'::interval))
 UNION ALL
@@ -5916,7 +6246,11 @@ UNION ALL
             WHEN 86400 THEN 'day'::text
             ELSE (per_s || ' seconds'::text)
         END))) || ': '::text) || detail) AS detail,
-    ((('SELECT * FROM %1$limits WHERE queue = %2$s;  -- to raise the limit, for example: SELECT %1$set_limit(%2$s'::text ||
+    ((((('SELECT * FROM %1$s.'::text ||
+        CASE
+            WHEN has_tenants THEN 'limit_usage'::text
+            ELSE 'limits'::text
+        END) || ' WHERE queue = %2$s;  -- to raise the limit, for example: SELECT %1$set_limit(%2$s'::text) ||
         CASE
             WHEN (concurrency IS NULL) THEN ''::text
             ELSE (', concurrency => '::text || LEAST((2 * concurrency), (1000)::bigint))
@@ -5927,7 +6261,7 @@ UNION ALL
         END) || ');'::text) AS remedy
    FROM (behind b
      JOIN held h ON ((queue = queue)))
-  WHERE (waits > '00:05:00'::interval)
+  WHERE ((finding = 'held by limit'::text) AND (waits > '00:05:00'::interval))
 UNION ALL
  SELECT 'notice'::text AS severity,
     finding,
@@ -5948,14 +6282,25 @@ UNION ALL
             ELSE ' jobs'::text
         END)) AS detail,
         CASE
-            WHEN (queue IN ( SELECT queue
-               FROM held h)) THEN 'SELECT * FROM %1$limits WHERE queue = %2$s;  -- these jobs will be claimed again when the limit allows it'::text
+            WHEN bool_and(is_held) THEN (('SELECT * FROM %1$limits WHERE '::text ||
+            CASE
+                WHEN bool_or(has_tenants) THEN 'split_part(queue, '':tenant='', 1)'::text
+                ELSE 'queue'::text
+            END) || ' = %2$s;  -- these jobs will be claimed again when the limit allows it'::text)
             ELSE ('-- start a worker, which will claim these jobs again:  '::text || ( SELECT text
                FROM command m
               WHERE (queue = queue)))
         END AS remedy
-   FROM work w
-  WHERE (lost_worker IS NOT NULL)
+   FROM ( SELECT w_1.base AS queue,
+            w_1.lost_worker,
+            min(w_1.since) AS since,
+            sum(w_1.claimable) AS claimable,
+            bool_and((w_1.queue IN ( SELECT queue
+                   FROM held h))) AS is_held,
+            bool_or((w_1.queue <> w_1.base)) AS has_tenants
+           FROM work w_1
+          WHERE (w_1.lost_worker IS NOT NULL)
+          GROUP BY w_1.base, w_1.lost_worker) w
   GROUP BY queue
 UNION ALL
  SELECT severity,
@@ -5975,7 +6320,11 @@ UNION ALL
                     WHEN 1 THEN ' expired job has'::text
                     ELSE ' expired jobs have'::text
                 END) || ' not been moved to the dead-letter queue'::text) AS detail
-           FROM live l,
+           FROM ( SELECT l_1.base AS queue,
+                    sum(l_1.expired) AS expired,
+                    min(l_1.expires_at) AS expires_at
+                   FROM live l_1
+                  GROUP BY l_1.base) l,
             clock c
           WHERE (expires_at < (now - '00:01:00'::interval))
         UNION ALL
@@ -6004,7 +6353,11 @@ UNION ALL
             WHEN other_error THEN 'the error: '::text
             ELSE 'an error like: '::text
         END || error) ORDER BY jobs DESC, error))[1]) AS detail,
-    'SELECT job_id, split_part(last_error, chr(10), 1) AS error FROM %1$dead_jobs WHERE queue = %2$s;  -- to retry them (or use discard to delete them): DO $revive$ DECLARE d record; BEGIN FOR d IN SELECT queue, job_id FROM %1$dead_jobs WHERE queue = %2$s LOOP PERFORM %1$revive(queue, job_id); END LOOP; END $revive$;'::text AS remedy
+    replace('SELECT job_id, split_part(last_error, chr(10), 1) AS error FROM %1$dead_jobs WHERE queue = %2$s;  -- to retry them (or use discard to delete them): DO $revive$ DECLARE d record; BEGIN FOR d IN SELECT queue, job_id FROM %1$dead_jobs WHERE queue = %2$s LOOP PERFORM %1$revive(queue, job_id); END LOOP; END $revive$;'::text, 'WHERE queue'::text,
+        CASE
+            WHEN bool_or(has_tenants) THEN 'WHERE split_part(queue, '':tenant='', 1)'::text
+            ELSE 'WHERE queue'::text
+        END) AS remedy
    FROM dead d
   WHERE (is_over IS NOT TRUE)
   GROUP BY queue;
@@ -6571,8 +6924,11 @@ Example:
 CREATE VIEW alkstore.doctor AS
  SELECT severity,
     finding,
-    subject,
-    (
+        CASE
+            WHEN (tenant_at > 0) THEN "left"(subject, (tenant_at - 1))
+            ELSE subject
+        END AS subject,
+    ((
         CASE
             WHEN (since IS NULL) THEN ''::text
             WHEN (ago < 120) THEN (ago ||
@@ -6583,7 +6939,11 @@ CREATE VIEW alkstore.doctor AS
             WHEN (ago < 7200) THEN ((ago / 60) || ' minutes '::text)
             WHEN (ago < 172800) THEN ((ago / 3600) || ' hours '::text)
             ELSE ((ago / 86400) || ' days '::text)
-        END || detail) AS detail,
+        END || detail) ||
+        CASE
+            WHEN (tenant_at > 0) THEN ((' (tenant '::text || substr(subject, (tenant_at + 8))) || ')'::text)
+            ELSE ''::text
+        END) AS detail,
     format(remedy, ( SELECT (relnamespace)::regnamespace AS relnamespace
            FROM pg_class c
           WHERE (oid = ('alkstore._job'::regclass)::oid)),
@@ -6653,6 +7013,10 @@ CREATE VIEW alkstore.doctor AS
            FROM alkstore._doctor_objects) f
      CROSS JOIN ( SELECT alkstore._now() AS now) clock)
      CROSS JOIN LATERAL ( SELECT (EXTRACT(epoch FROM (clock.now - since)))::bigint AS ago,
+                CASE
+                    WHEN (finding = ANY (ARRAY['held by limit'::text, 'paused'::text, 'deadly job'::text, 'long job'::text, 'long batch'::text])) THEN strpos(subject, ':tenant='::text)
+                    ELSE NULL::integer
+                END AS tenant_at,
                 CASE
                     WHEN starts_with(subject, '__alkstore_outbox_'::text) THEN substr(subject, 19)
                     ELSE subject
@@ -6724,6 +7088,43 @@ COMMENT ON VIEW alkstore.queue_settings IS 'Lists the queues that record history
 Example:
   SELECT queue, history_s, notice_queue FROM alkstore.queue_settings;';
 
+CREATE VIEW alkstore.queue_totals AS
+ SELECT base AS queue,
+    (sum(ready))::bigint AS ready,
+    (sum(delayed))::bigint AS delayed,
+    (sum(processing))::bigint AS processing,
+    (sum(lapsed))::bigint AS lapsed,
+    (sum(expired))::bigint AS expired,
+    (sum(dead))::bigint AS dead,
+    min(oldest_ready_at) AS oldest_ready_at,
+    (sum(waiting))::bigint AS waiting,
+    bool_or((paused AND (queue = base))) AS paused,
+    count(*) FILTER (WHERE (queue <> base)) AS tenants
+   FROM ( SELECT queue,
+            ready,
+            delayed,
+            processing,
+            lapsed,
+            expired,
+            dead,
+            oldest_ready_at,
+            waiting,
+            paused,
+            split_part(queue, ':tenant='::text, 1) AS base
+           FROM alkstore.queue_stats q) s
+  GROUP BY base;
+
+COMMENT ON VIEW alkstore.queue_totals IS 'Counts the jobs of each queue together with those of its tenants.
+
+- `queue`: the name of the base queue.
+- `ready`, `delayed`, `waiting`, `processing`, `lapsed`, `expired`, `dead`, `oldest_ready_at`: the same as in
+  `queue_stats`, for the queue and all its tenants.
+- `paused`: true if the base queue is paused, otherwise false.
+- `tenants`: the number of tenants that have jobs or are paused.
+
+Example:
+  SELECT queue, tenants, ready FROM alkstore.queue_totals;';
+
 CREATE VIEW alkstore.schedules AS
  SELECT name,
     spec,
@@ -6749,6 +7150,31 @@ COMMENT ON VIEW alkstore.schedules IS 'Lists the schedules.
 
 Example:
   SELECT name, spec, next_run_at, last_error FROM alkstore.schedules;';
+
+CREATE VIEW alkstore.tenant_stats AS
+ SELECT split_part(queue, ':tenant='::text, 1) AS queue,
+    substr(queue, (strpos(queue, ':tenant='::text) + 8)) AS tenant,
+    queue AS tenant_queue,
+    ready,
+    delayed,
+    processing,
+    lapsed,
+    expired,
+    dead,
+    oldest_ready_at,
+    waiting,
+    paused
+   FROM alkstore.queue_stats s
+  WHERE (strpos(queue, ':tenant='::text) > 0);
+
+COMMENT ON VIEW alkstore.tenant_stats IS 'Counts the jobs of each tenant that has jobs or is paused.
+
+- `queue`, `tenant`: the base queue and the tenant. The tenant''s own queue is `tenant_queue`.
+- `ready`, `delayed`, `waiting`, `processing`, `lapsed`, `expired`, `dead`, `oldest_ready_at`, `paused`: the same as in
+  `queue_stats`, for the tenant''s queue.
+
+Example:
+  SELECT tenant, ready FROM alkstore.tenant_stats WHERE queue = ''emails'' ORDER BY ready DESC LIMIT 10;';
 
 ALTER TABLE ONLY alkstore._activity
     ADD CONSTRAINT _activity_pkey PRIMARY KEY (worker_id, minute, queue);
@@ -6868,6 +7294,8 @@ REVOKE ALL ON FUNCTION alkstore._alone(j alkstore._job) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._backoff_s(base bigint, attempt bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._base_queue(queue text) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._begin(job_ids bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._bury(ids bigint[], last_error text, moment timestamp with time zone, error text, is_valid boolean) FROM PUBLIC;
@@ -6930,6 +7358,10 @@ REVOKE ALL ON FUNCTION alkstore._forget_children(parent_ids bigint[]) FROM PUBLI
 
 REVOKE ALL ON FUNCTION alkstore._grant(role text, kind text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._grant_tables() FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._has_backlog(queue text, moment timestamp with time zone) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._has_settings() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._history_s(queue text) FROM PUBLIC;
@@ -6939,6 +7371,8 @@ REVOKE ALL ON FUNCTION alkstore._hold_parents(parent_ids bigint[], moment timest
 REVOKE ALL ON FUNCTION alkstore._in_step(boundary timestamp with time zone, start_at timestamp with time zone, interval_s bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._interval_s(spec text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._is_outdated(l alkstore._queue_limit, of_prefix alkstore._queue_limit) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._is_unchecked(sequence regclass) FROM PUBLIC;
 
@@ -6994,6 +7428,8 @@ REVOKE ALL ON FUNCTION alkstore._prepare_publishing(moment timestamp with time z
 
 REVOKE ALL ON FUNCTION alkstore._promote(queue text, moment timestamp with time zone, few bigint, OUT due bigint[], OUT written bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._prune_inherited_limits(queue text, moment timestamp with time zone) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._prune_locks() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._prune_receipts(moment timestamp with time zone) FROM PUBLIC;
@@ -7036,6 +7472,8 @@ REVOKE ALL ON FUNCTION alkstore._shorten_walk(queue text, moment timestamp with 
 
 REVOKE ALL ON FUNCTION alkstore._stop_row(queue text, reason text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._store_limit(queue text, concurrency bigint, rate bigint, per_s bigint, inherited boolean, old alkstore._queue_limit) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._successor(queue text, serial_key text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._sum_up_activity(moment timestamp with time zone) FROM PUBLIC;
@@ -7043,6 +7481,10 @@ REVOKE ALL ON FUNCTION alkstore._sum_up_activity(moment timestamp with time zone
 REVOKE ALL ON FUNCTION alkstore._sweep_expired(queue text, OUT expired bigint, OUT pruned bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._sweep_expired(queue text, n bigint, OUT expired bigint, OUT pruned bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._sweep_queue(queue text, max_expired bigint, max_pruned bigint, moment timestamp with time zone, OUT expired bigint, OUT pruned bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._unswept_tenants(queue text, moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._wait_for_turn(queue text) FROM PUBLIC;
 
@@ -7057,6 +7499,8 @@ REVOKE ALL ON FUNCTION alkstore.ack(queue text, job_id bigint, attempt bigint) F
 REVOKE ALL ON FUNCTION alkstore.ack_batch(queue text, job_ids bigint[], attempts bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.acquire_lock(name text, owner text, ttl_s bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.active_tenants(queue text, after text, n bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.add_children(queue text, job_id bigint, child_queue text, child_ids bigint[]) FROM PUBLIC;
 

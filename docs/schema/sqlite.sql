@@ -354,7 +354,10 @@ BEGIN
     j.id, j.attempts, j.queue, iif(j.claim_expires_at < c.now, 'lapsed', NEW.outcome), j.worker_id, j.run_at, j.claimed_at,
     min(j.claim_expires_at, c.now), c.now + s.history_s, NEW.error,
     iif(NEW.outcome IN ('done', 'cancelled'), coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)), NULL)
-  FROM __alkstore_job_2 j CROSS JOIN __alkstore_queue_setting s ON s.queue = j.queue CROSS JOIN __alkstore_clock c
+  FROM __alkstore_job_2 j CROSS JOIN __alkstore_queue_setting s ON s.queue = coalesce(
+    (SELECT o.queue FROM __alkstore_queue_setting o WHERE o.queue = j.queue AND o.history_s IS NOT NULL),
+    substr(j.queue, 1, instr(j.queue, ':' || 'tenant=') - 1))
+  CROSS JOIN __alkstore_clock c
   WHERE j.id = NEW.id AND j.claim_expires_at IS NOT NULL AND s.history_s IS NOT NULL;
 END;
 
@@ -467,7 +470,9 @@ WHEN EXISTS (SELECT 1 FROM __alkstore_queue_setting)
 BEGIN
   INSERT INTO alkstore_enqueue(queue, payload)
   SELECT s.notice_queue, json_object('queue', d.queue, 'job_id', d.id, 'last_error', d.last_error, 'died_at', d.died_at)
-  FROM __alkstore_dead_job d CROSS JOIN __alkstore_queue_setting s ON s.queue = d.queue
+  FROM __alkstore_dead_job d CROSS JOIN __alkstore_queue_setting s ON s.queue = coalesce(
+    (SELECT o.queue FROM __alkstore_queue_setting o WHERE o.queue = d.queue AND o.notice_queue IS NOT NULL),
+    substr(d.queue, 1, instr(d.queue, ':' || 'tenant=') - 1))
   WHERE d.id = NEW.id AND s.notice_queue IS NOT NULL
     AND coalesce(d.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = d.id))
       NOT GLOB '{"queue":"*","job_id":*,"last_error":"*","died_at":*}';
@@ -507,6 +512,15 @@ CREATE TABLE __alkstore_queue_limit (
   reopens_at  INTEGER NOT NULL DEFAULT 0 -- for limit_usage: the second after the latest one whose rate allowance was used up
 ) WITHOUT ROWID;
 
+CREATE TABLE __alkstore_inherited_limit (queue TEXT PRIMARY KEY) WITHOUT ROWID;
+
+CREATE VIEW __alkstore_current_limits AS
+SELECT queue, concurrency, rate, per_s, next_tick, held, reopens_at FROM __alkstore_queue_limit l
+WHERE NOT EXISTS (SELECT 1 FROM __alkstore_inherited_limit i WHERE i.queue = l.queue) OR EXISTS (
+  SELECT 1 FROM __alkstore_queue_limit prefix
+  WHERE prefix.queue = substr(l.queue, 1, instr(l.queue, ':' || 'tenant=') + 7)
+    AND (prefix.concurrency, prefix.rate, prefix.per_s) IS (l.concurrency, l.rate, l.per_s));
+
 CREATE VIEW alkstore_set_limit(queue, concurrency, rate, per_s) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_set_limit_call INSTEAD OF INSERT ON alkstore_set_limit
@@ -518,10 +532,17 @@ BEGIN
   SELECT RAISE(ABORT, 'AK003 invalid_option: per_s requires a rate') WHERE NEW.per_s IS NOT NULL AND NEW.rate IS NULL;
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('per_s', NEW.per_s, 1, 2147483647);
 
-  SELECT RAISE(IGNORE) FROM (SELECT 1) LEFT JOIN __alkstore_queue_limit l ON l.queue = NEW.queue
+  SELECT RAISE(IGNORE) FROM (SELECT 1) LEFT JOIN __alkstore_queue_limit l
+    ON l.queue = NEW.queue AND l.queue NOT IN (SELECT queue FROM __alkstore_inherited_limit)
   WHERE l.concurrency IS CAST(NEW.concurrency AS INTEGER) AND l.rate IS CAST(NEW.rate AS INTEGER)
     AND coalesce(l.per_s, 1) = coalesce(CAST(NEW.per_s AS INTEGER), 1);
+  INSERT INTO __alkstore_store_limit(queue, concurrency, rate, per_s) VALUES (NEW.queue, NEW.concurrency, NEW.rate, NEW.per_s);
+END;
 
+CREATE VIEW __alkstore_store_limit(queue, concurrency, rate, per_s, inherited) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_store_limit_call INSTEAD OF INSERT ON __alkstore_store_limit
+BEGIN
   -- The claims that are held now count too. A changed rate starts in the next second, because the old one may have used this one.
   INSERT INTO __alkstore_queue_limit(queue, concurrency, rate, per_s, next_tick, held)
   VALUES (NEW.queue, NEW.concurrency, NEW.rate, coalesce(NEW.per_s, 1), 0, (
@@ -540,6 +561,8 @@ BEGIN
       ELSE (SELECT now FROM __alkstore_clock) + 1
     END;
   DELETE FROM __alkstore_queue_limit WHERE queue = NEW.queue AND concurrency IS NULL AND rate IS NULL;
+  DELETE FROM __alkstore_inherited_limit WHERE queue = NEW.queue;
+  INSERT INTO __alkstore_inherited_limit(queue) SELECT queue FROM __alkstore_queue_limit WHERE queue = NEW.queue AND NEW.inherited;
 END;
 
 CREATE TABLE alkstore_enqueue (
@@ -760,7 +783,7 @@ CREATE VIEW __alkstore_claim(queue, worker_id, n, now, admitted) AS SELECT NULL,
 
 CREATE TRIGGER __alkstore_claim_call INSTEAD OF INSERT ON __alkstore_claim
 WHEN NEW.n > 0 AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue)
-  AND (NEW.admitted OR NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
+  AND (NEW.admitted OR NOT instr(NEW.queue, ':' || 'tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
 BEGIN
   INSERT INTO __alkstore_promote(queue, now) VALUES (NEW.queue, NEW.now);
 
@@ -787,6 +810,18 @@ BEGIN
     NEW.n);
 END;
 
+CREATE VIEW __alkstore_inherit_limit(queue, n) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_inherit_limit_call INSTEAD OF INSERT ON __alkstore_inherit_limit
+WHEN NEW.n > 0 AND instr(NEW.queue, ':' || 'tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue)
+BEGIN
+  INSERT INTO __alkstore_store_limit(queue, concurrency, rate, per_s, inherited)
+  SELECT NEW.queue, prefix.concurrency, prefix.rate, prefix.per_s, 1
+  FROM (SELECT 1) LEFT JOIN __alkstore_queue_limit prefix ON prefix.queue = substr(NEW.queue, 1, instr(NEW.queue, ':' || 'tenant=') + 7)
+  WHERE (prefix.queue IS NOT NULL OR EXISTS (SELECT 1 FROM __alkstore_inherited_limit WHERE queue = NEW.queue))
+    AND (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(NEW.queue));
+END;
+
 CREATE VIEW __alkstore_allowance(queue, jobs) AS
 SELECT l.queue, min(
   coalesce(l.concurrency - (
@@ -798,9 +833,19 @@ FROM __alkstore_queue_limit l, (SELECT (SELECT now FROM __alkstore_clock) AS now
 CREATE VIEW __alkstore_admit(queue, worker_id, n, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_admit_call INSTEAD OF INSERT ON __alkstore_admit
+WHEN NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, ':' || 'tenant=') - 1))
 BEGIN
+  INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.queue, NEW.n);
   INSERT INTO __alkstore_claim(queue, worker_id, n, now, admitted)
-  VALUES (NEW.queue, NEW.worker_id, (SELECT min(NEW.n, jobs) FROM __alkstore_allowance WHERE queue = NEW.queue), NEW.now, 1);
+  VALUES (
+    NEW.queue, NEW.worker_id,
+    CASE
+      WHEN instr(NEW.queue, ':' || 'tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue) AND EXISTS (
+        SELECT 1 FROM __alkstore_queue_limit WHERE queue IN (NEW.queue, substr(NEW.queue, 1, instr(NEW.queue, ':' || 'tenant=') + 7)))
+      THEN 0
+      ELSE coalesce((SELECT min(NEW.n, jobs) FROM __alkstore_allowance WHERE queue = NEW.queue), NEW.n)
+    END,
+    NEW.now, 1);
   INSERT INTO __alkstore_record_admitted(queue, now) VALUES (NEW.queue, NEW.now);
 END;
 
@@ -822,7 +867,7 @@ BEGIN
 END;
 
 CREATE TRIGGER __alkstore_claim_limited INSTEAD OF INSERT ON __alkstore_claim
-WHEN NEW.admitted IS NULL AND EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue)
+WHEN NEW.admitted IS NULL AND (instr(NEW.queue, ':' || 'tenant=') OR EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
 BEGIN
   INSERT INTO __alkstore_admit(queue, worker_id, n, now) VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.now);
 END;
@@ -932,9 +977,19 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 CREATE TRIGGER __alkstore_offer_call INSTEAD OF INSERT ON __alkstore_offer
 WHEN coalesce(NEW.instance, NEW.request) IS NULL
 BEGIN
+  INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.queue, NEW.n);
   INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, allowed, capacity, idle, now)
   VALUES (
-    NEW.queue, NEW.worker_id, iif(EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue), 0, NEW.n),
+    NEW.queue, NEW.worker_id,
+    CASE
+      WHEN EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue) THEN 0
+      WHEN NOT instr(NEW.queue, ':' || 'tenant=') THEN NEW.n
+      WHEN EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, ':' || 'tenant=') - 1)) THEN 0
+      WHEN NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue) AND EXISTS (  -- as in __alkstore_admit
+        SELECT 1 FROM __alkstore_queue_limit WHERE queue IN (NEW.queue, substr(NEW.queue, 1, instr(NEW.queue, ':' || 'tenant=') + 7)))
+      THEN 0
+      ELSE NEW.n
+    END,
     (SELECT max(0, min(NEW.n, NEW.capacity, jobs)) FROM __alkstore_allowance WHERE queue = NEW.queue),
     NEW.capacity, NEW.idle, (SELECT now FROM __alkstore_clock));
 END;
@@ -1055,7 +1110,7 @@ CREATE VIEW __alkstore_before_ack(queue, job_id, attempt) AS SELECT NULL, NULL, 
 
 CREATE TRIGGER __alkstore_before_ack_call INSTEAD OF INSERT ON __alkstore_before_ack
 WHEN typeof(NEW.queue) <> 'text' OR length(CAST(NEW.queue AS BLOB)) NOT BETWEEN 1 AND 255 OR instr(CAST(NEW.queue AS BLOB), x'00') > 0
-  OR (SELECT history_s FROM __alkstore_queue_setting WHERE queue = NEW.queue) IS NOT NULL
+  OR instr(NEW.queue, ':' || 'tenant=') OR (SELECT history_s FROM __alkstore_queue_setting WHERE queue = NEW.queue) IS NOT NULL
 BEGIN
   INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
   INSERT INTO __alkstore_record_attempt(id, outcome)
@@ -1388,11 +1443,16 @@ CREATE TRIGGER __alkstore_sweep_expired_check INSTEAD OF INSERT ON alkstore_swee
 BEGIN
   INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('batch size', NEW.n, 1, 2147483647);
-  INSERT INTO __alkstore_sweep_expired(queue, n, now)
-  SELECT coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue), coalesce(CAST(NEW.n AS INTEGER), -1), now FROM __alkstore_clock;
+  INSERT INTO __alkstore_sweep_expired(queues, n, now)
+  SELECT
+    (SELECT swept FROM __alkstore_swept_with WHERE queues = json_array(coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue))),
+    coalesce(CAST(NEW.n AS INTEGER), -1), now
+  FROM __alkstore_clock;
+  INSERT INTO __alkstore_prune_inherited_limits(queue, now)
+  SELECT coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue), now FROM __alkstore_clock;
 END;
 
-CREATE VIEW __alkstore_sweep_expired(queue, n, now) AS SELECT NULL, NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_sweep_expired(queues, n, now) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_sweep_expired_call INSTEAD OF INSERT ON __alkstore_sweep_expired
 BEGIN
@@ -1402,13 +1462,13 @@ BEGIN
     SELECT
       (SELECT count(*) FROM (
         SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
-        WHERE queue = NEW.queue AND ready IN (-1, 0, 1) AND expires_at < NEW.now LIMIT NEW.n)) AS expired,
+        WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND ready IN (-1, 0, 1) AND expires_at < NEW.now LIMIT NEW.n)) AS expired,
       (SELECT count(*) FROM (
         SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune
-        WHERE queue = NEW.queue AND prune_at < NEW.now
+        WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND prune_at < NEW.now
         UNION ALL
         SELECT 1 FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
-        WHERE queue = NEW.queue AND prune_at < NEW.now LIMIT NEW.n)) AS pruned
+        WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND prune_at < NEW.now LIMIT NEW.n)) AS pruned
     LIMIT 1) s  -- the LIMIT keeps SQLite from copying the counts into the WHERE
   WHERE (s.expired, s.pruned) <> (SELECT expired, pruned FROM alkstore_swept)
   ON CONFLICT (id) DO UPDATE SET expired = excluded.expired, pruned = excluded.pruned;
@@ -1417,40 +1477,41 @@ BEGIN
   INSERT INTO __alkstore_forget_attempt(id)
   SELECT rowid
   FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
-  WHERE queue = NEW.queue AND prune_at < NEW.now
-  ORDER BY prune_at
+  WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND prune_at < NEW.now
+  ORDER BY queue, prune_at
   LIMIT (SELECT pruned FROM alkstore_swept) - (
     SELECT count(*) FROM (
-      SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune WHERE queue = NEW.queue AND prune_at < NEW.now LIMIT NEW.n));
+      SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune
+      WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND prune_at < NEW.now LIMIT NEW.n));
 
   INSERT INTO __alkstore_discard(id)
   SELECT id
   FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune
-  WHERE queue = NEW.queue AND prune_at < NEW.now
+  WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND prune_at < NEW.now
   LIMIT NEW.n;
 
   INSERT INTO __alkstore_bury(id, last_error, died_at)
   SELECT id, 'expired', NEW.now
   FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
-  WHERE queue = NEW.queue AND ready IN (-1, 0, 1) AND expires_at < NEW.now
+  WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND ready IN (-1, 0, 1) AND expires_at < NEW.now
   LIMIT NEW.n;
 END;
 
 CREATE VIEW alkstore_next_due(queue, next_due) AS
+SELECT q.queue, (SELECT d.next_due FROM __alkstore_next_due_of d WHERE d.queues = json_array(q.queue))
+FROM __alkstore_queues q
+WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = q.queue);
+
+CREATE VIEW __alkstore_queues(queue) AS
 WITH RECURSIVE each(queue) AS (
   SELECT ''
   UNION ALL
-  SELECT
-    (SELECT min(queue) FROM (
-      SELECT (SELECT min(j.queue) FROM __alkstore_job_2 j WHERE j.ready = 1 AND j.queue > e.queue) AS queue
-      UNION ALL
-      SELECT (SELECT min(j.queue) FROM __alkstore_job_2 j WHERE j.ready = 0 AND j.queue > e.queue)
-      UNION ALL
-      SELECT (SELECT min(j.queue) FROM __alkstore_job_2 j WHERE j.expires_at IS NOT NULL AND j.queue > e.queue)))
-  FROM each e WHERE e.queue IS NOT NULL)
-SELECT e.queue, (SELECT d.next_due FROM __alkstore_next_due_of d WHERE d.queues = json_array(e.queue))
-FROM each e
-WHERE e.queue <> '' AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.queue);
+  SELECT min(
+    coalesce((SELECT j.queue FROM __alkstore_job_2 j WHERE j.ready = 1 AND j.queue > e.queue ORDER BY j.queue LIMIT 1), x''),
+    coalesce((SELECT j.queue FROM __alkstore_job_2 j WHERE j.ready = 0 AND j.queue > e.queue ORDER BY j.queue LIMIT 1), x''),
+    coalesce((SELECT j.queue FROM __alkstore_job_2 j WHERE j.expires_at IS NOT NULL AND j.queue > e.queue ORDER BY j.queue LIMIT 1), x''))
+  FROM each e WHERE e.queue < x'')
+SELECT e.queue FROM each e WHERE e.queue NOT IN ('', x'');
 
 CREATE VIEW __alkstore_next_due_of(queues, queue, next_due) AS
 SELECT e.json, e.value, max((
@@ -1480,9 +1541,78 @@ SELECT e.json, e.value, max((
         SELECT deadline, row_number() OVER (ORDER BY deadline DESC) AS position FROM (
           SELECT (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) AS deadline FROM json_each(l.held) h))
       WHERE position = l.concurrency), NULL), -99999999999))
-    FROM __alkstore_queue_limit l WHERE l.queue = e.value), -99999999999))
+    FROM __alkstore_current_limits l WHERE l.queue = e.value), -99999999999))
 FROM json_each e
-WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.value);
+WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.value)
+  AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = substr(e.value, 1, instr(e.value, ':' || 'tenant=') - 1));
+
+CREATE VIEW alkstore_active_tenants(queue, tenant_queue) AS
+SELECT substr(q.queue, 1, instr(q.queue, ':' || 'tenant=') - 1), q.queue FROM __alkstore_queues q
+WHERE instr(q.queue, ':' || 'tenant=') AND (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(q.queue));
+
+CREATE VIEW __alkstore_backlog_of(queues, has_backlog) AS
+SELECT e.json,
+  NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = e.value)
+  AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(e.value, 1, instr(e.value, ':' || 'tenant=') - 1))
+  AND (
+    EXISTS (
+      SELECT 1 FROM __alkstore_job_2 j
+      WHERE j.queue = e.value AND j.ready = 1 AND j.due_at <= (SELECT now FROM __alkstore_clock)
+        AND (j.expires_at IS NULL OR j.expires_at >= (SELECT now FROM __alkstore_clock)))
+    OR EXISTS (
+      SELECT 1 FROM __alkstore_job_2 j
+      WHERE j.queue = e.value AND j.ready = 0 AND j.due_at <= (SELECT now FROM __alkstore_clock)
+        AND (j.expires_at IS NULL OR j.expires_at >= (SELECT now FROM __alkstore_clock)))
+    OR EXISTS (
+      SELECT 1 FROM __alkstore_job_2 j
+      WHERE j.queue = e.value AND j.ready = -1 AND j.due_at <= (SELECT now FROM __alkstore_clock)
+        AND j.expires_at >= (SELECT now FROM __alkstore_clock)))
+FROM json_each e;
+
+CREATE VIEW __alkstore_swept_with(queues, swept) AS
+SELECT e.json, (
+  WITH RECURSIVE
+  expiring(queue) AS (
+    SELECT (
+      SELECT min(t.queue) FROM __alkstore_job_2 t INDEXED BY __alkstore_job_2_expires
+      WHERE t.expires_at IS NOT NULL AND t.queue >= e.value || ':' || 'tenant=' AND t.queue < e.value || ':' || 'tenant>')
+    UNION ALL
+    SELECT (
+      SELECT min(t.queue) FROM __alkstore_job_2 t INDEXED BY __alkstore_job_2_expires
+      WHERE t.expires_at IS NOT NULL AND t.queue > prev.queue AND t.queue < e.value || ':' || 'tenant>')
+    FROM expiring prev WHERE prev.queue IS NOT NULL),
+  dead(queue) AS (
+    SELECT (
+      SELECT min(t.queue) FROM __alkstore_dead_job t INDEXED BY __alkstore_dead_job_prune
+      WHERE t.prune_at IS NOT NULL AND t.queue >= e.value || ':' || 'tenant=' AND t.queue < e.value || ':' || 'tenant>')
+    UNION ALL
+    SELECT (
+      SELECT min(t.queue) FROM __alkstore_dead_job t INDEXED BY __alkstore_dead_job_prune
+      WHERE t.prune_at IS NOT NULL AND t.queue > prev.queue AND t.queue < e.value || ':' || 'tenant>')
+    FROM dead prev WHERE prev.queue IS NOT NULL),
+  history(queue) AS (
+    SELECT (
+      SELECT min(t.queue) FROM __alkstore_attempt t INDEXED BY __alkstore_attempt_prune
+      WHERE t.queue >= e.value || ':' || 'tenant=' AND t.queue < e.value || ':' || 'tenant>')
+    UNION ALL
+    SELECT (
+      SELECT min(t.queue) FROM __alkstore_attempt t INDEXED BY __alkstore_attempt_prune
+      WHERE t.queue > prev.queue AND t.queue < e.value || ':' || 'tenant>')
+    FROM history prev WHERE prev.queue IS NOT NULL)
+  SELECT json_group_array(queue) FROM (SELECT e.value AS queue UNION SELECT * FROM expiring UNION SELECT * FROM dead UNION SELECT * FROM history)
+  WHERE queue = e.value OR queue IS NOT NULL AND NOT instr(e.value, ':' || 'tenant='))
+FROM json_each e;
+
+CREATE VIEW __alkstore_prune_inherited_limits(queue, now) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_prune_inherited_limits_call INSTEAD OF INSERT ON __alkstore_prune_inherited_limits
+WHEN NOT instr(NEW.queue, ':' || 'tenant=')
+BEGIN
+  INSERT INTO __alkstore_store_limit(queue)
+  SELECT l.queue FROM __alkstore_inherited_limit i CROSS JOIN __alkstore_queue_limit l ON l.queue = i.queue
+  WHERE i.queue > NEW.queue || ':' || 'tenant=' AND i.queue < NEW.queue || ':' || 'tenant>' AND (l.rate IS NULL OR l.next_tick <= NEW.now * l.rate)
+    AND NOT EXISTS (SELECT 1 FROM json_each(l.held) h WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) IS NOT NULL);
+END;
 
 CREATE TABLE __alkstore_lock (
   name        TEXT PRIMARY KEY,
@@ -2443,7 +2573,8 @@ FROM (
 GROUP BY queue;
 
 CREATE VIEW alkstore_limits AS
-SELECT queue, concurrency, rate, iif(rate IS NULL, NULL, per_s) AS per_s FROM __alkstore_queue_limit;
+SELECT queue, concurrency, rate, iif(rate IS NULL, NULL, per_s) AS per_s FROM __alkstore_queue_limit
+WHERE queue NOT IN (SELECT queue FROM __alkstore_inherited_limit);
 
 CREATE VIEW alkstore_limit_usage AS
 SELECT
@@ -2455,17 +2586,22 @@ FROM (
     iif(l.concurrency IS NULL, NULL, (
       SELECT count(*) FROM json_each(l.held) h
       WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= c.now)) AS slots_in_use,
-    NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = l.queue) AND (
-      EXISTS (
-        SELECT 1 FROM __alkstore_job_2 j
-        WHERE j.queue = l.queue AND j.ready = 1 AND j.due_at <= c.now AND (j.expires_at IS NULL OR j.expires_at >= c.now))
-      OR EXISTS (
-        SELECT 1 FROM __alkstore_job_2 j
-        WHERE j.queue = l.queue AND j.ready = 0 AND j.due_at <= c.now AND (j.expires_at IS NULL OR j.expires_at >= c.now))
-      OR EXISTS (
-        SELECT 1 FROM __alkstore_job_2 j
-        WHERE j.queue = l.queue AND j.ready = -1 AND j.due_at <= c.now AND j.expires_at >= c.now)) AS has_backlog
-  FROM __alkstore_queue_limit l, __alkstore_clock c);
+    (SELECT b.has_backlog FROM __alkstore_backlog_of b WHERE b.queues = json_array(l.queue)) AS has_backlog
+  FROM __alkstore_current_limits l, __alkstore_clock c);
+
+CREATE VIEW alkstore_queue_totals AS
+SELECT
+  base AS queue, sum(ready) AS ready, sum(delayed) AS delayed, sum(processing) AS processing, sum(lapsed) AS lapsed,
+  sum(expired) AS expired, sum(dead) AS dead, min(oldest_ready_at) AS oldest_ready_at, sum(waiting) AS waiting,
+  max(paused AND queue = base) AS paused, sum(queue <> base) AS tenants
+FROM (SELECT *, substr(queue, 1, instr(queue || ':' || 'tenant=', ':' || 'tenant=') - 1) AS base FROM alkstore_queue_stats)
+GROUP BY base;
+
+CREATE VIEW alkstore_tenant_stats AS
+SELECT
+  substr(s.queue, 1, instr(s.queue, ':' || 'tenant=') - 1) AS queue, substr(s.queue, instr(s.queue, ':' || 'tenant=') + 8) AS tenant,
+  s.queue AS tenant_queue, ready, delayed, processing, lapsed, expired, dead, oldest_ready_at, waiting, paused
+FROM alkstore_queue_stats s WHERE instr(s.queue, ':' || 'tenant=');
 
 CREATE VIEW alkstore_schedules AS
 SELECT name, spec, queue, payload, priority, max_attempts, expires_s, next_run_at, last_error, created_at, unique_key, serial_key
@@ -2521,26 +2657,30 @@ CREATE VIEW alkstore_activity AS
 SELECT minute, queue, workers, done, retried, failed, waited, took FROM __alkstore_activity;
 
 CREATE VIEW __alkstore_held_queues AS
-SELECT l.queue, l.concurrency, l.rate, l.per_s
-FROM alkstore_limits l JOIN alkstore_limit_usage u ON u.queue = l.queue
-LEFT JOIN (
-  SELECT queue, sum(max(handlers, 0)) AS handlers
-  FROM (SELECT queue, handlers + busy - sum(busy) OVER (PARTITION BY worker_id) AS handlers FROM alkstore_workers)
-  GROUP BY queue) w ON w.queue = l.queue
+WITH staff AS (
+  SELECT queue, sum(max(idle + busy, 0)) AS handlers, sum(max(idle, 0)) AS idle
+  FROM (SELECT queue, busy, handlers - sum(busy) OVER (PARTITION BY worker_id) AS idle FROM alkstore_workers)
+  GROUP BY queue)
+SELECT u.queue, l.concurrency, l.rate, l.per_s
+FROM (SELECT *, substr(queue, 1, instr(queue || ':' || 'tenant=', ':' || 'tenant=') - 1) AS base FROM alkstore_limit_usage) u
+CROSS JOIN alkstore_limits l ON l.queue = iif(u.queue IN (SELECT queue FROM alkstore_limits), u.queue, u.base || ':' || 'tenant=')
+LEFT JOIN staff w ON w.queue = u.queue
+LEFT JOIN staff b ON b.queue = u.base AND u.base <> u.queue
 WHERE u.has_backlog AND (
-  u.held_by = 'concurrency' OR w.handlers >= l.concurrency
+  u.held_by = 'concurrency' OR w.handlers >= l.concurrency OR b.idle + u.slots_in_use >= l.concurrency
   OR u.held_by = 'rate' AND (
-    w.queue IS NOT NULL OR l.queue NOT IN (SELECT queue FROM alkstore_activity)
-    OR l.queue IN (SELECT queue FROM alkstore_queue_stats WHERE processing > 0)));
+    w.queue IS NOT NULL OR b.queue IS NOT NULL
+    OR u.base NOT IN (SELECT substr(queue, 1, instr(queue || ':' || 'tenant=', ':' || 'tenant=') - 1) FROM alkstore_activity)
+    OR u.queue IN (SELECT queue FROM alkstore_queue_stats WHERE processing > 0)));
 
 CREATE VIEW __alkstore_missing(kind, name) AS
 SELECT kind.key, name.value
 FROM json_each('{
   "table": [
     "__alkstore_activity", "__alkstore_attempt", "__alkstore_child", "__alkstore_claim_stop", "__alkstore_claimed",
-    "__alkstore_consumer", "__alkstore_dead_job", "__alkstore_event", "__alkstore_fired", "__alkstore_job_2", "__alkstore_key",
-    "__alkstore_lock", "__alkstore_message", "__alkstore_paused_queue", "__alkstore_payload", "__alkstore_planned_run",
-    "__alkstore_queue_limit", "__alkstore_queue_setting", "__alkstore_receipt", "__alkstore_schedule_2",
+    "__alkstore_consumer", "__alkstore_dead_job", "__alkstore_event", "__alkstore_fired", "__alkstore_inherited_limit",
+    "__alkstore_job_2", "__alkstore_key", "__alkstore_lock", "__alkstore_message", "__alkstore_paused_queue", "__alkstore_payload",
+    "__alkstore_planned_run", "__alkstore_queue_limit", "__alkstore_queue_setting", "__alkstore_receipt", "__alkstore_schedule_2",
     "__alkstore_schedule_detail", "__alkstore_setting", "__alkstore_swept", "__alkstore_trimmed", "__alkstore_worker",
     "alkstore_enqueue"],
   "index": [
@@ -2550,35 +2690,37 @@ FROM json_each('{
     "__alkstore_key_unique", "__alkstore_lock_expires", "__alkstore_receipt_kept", "__alkstore_receipt_request"],
   "view": [
     "__alkstore_acquire_lock", "__alkstore_add_activity", "__alkstore_add_keys", "__alkstore_add_receipt", "__alkstore_admit",
-    "__alkstore_allowance", "__alkstore_before_ack", "__alkstore_bury", "__alkstore_check_calendar", "__alkstore_check_consumer",
-    "__alkstore_check_count", "__alkstore_check_histogram", "__alkstore_check_interval", "__alkstore_check_keys",
-    "__alkstore_check_name", "__alkstore_check_option", "__alkstore_check_options", "__alkstore_check_outcome",
-    "__alkstore_check_payload", "__alkstore_check_public_name", "__alkstore_check_request", "__alkstore_check_stream_name",
-    "__alkstore_check_target", "__alkstore_claim", "__alkstore_claim_fitting", "__alkstore_claimable", "__alkstore_clock",
-    "__alkstore_delete_receipt", "__alkstore_discard", "__alkstore_end_child", "__alkstore_fire", "__alkstore_fire_latest",
-    "__alkstore_fire_schedule", "__alkstore_forget_attempt", "__alkstore_forget_child", "__alkstore_forget_event",
-    "__alkstore_held", "__alkstore_held_queues", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
-    "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_serial_key",
-    "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_next_due_of", "__alkstore_offer",
-    "__alkstore_offer_once", "__alkstore_past_activity", "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote",
-    "__alkstore_prune_check_ins", "__alkstore_prune_locks", "__alkstore_record_admitted", "__alkstore_record_attempt",
-    "__alkstore_refuse_payload", "__alkstore_release", "__alkstore_replace_job", "__alkstore_save_schedule",
-    "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_send_notice", "__alkstore_set_claim_stop",
-    "__alkstore_settle", "__alkstore_sweep_expired", "__alkstore_take", "__alkstore_take_over", "__alkstore_trim_stream",
-    "alkstore_ack", "alkstore_ack_batch", "alkstore_acquire_lock", "alkstore_activity", "alkstore_add_children", "alkstore_cancel",
+    "__alkstore_allowance", "__alkstore_backlog_of", "__alkstore_before_ack", "__alkstore_bury", "__alkstore_check_calendar",
+    "__alkstore_check_consumer", "__alkstore_check_count", "__alkstore_check_histogram", "__alkstore_check_interval",
+    "__alkstore_check_keys", "__alkstore_check_name", "__alkstore_check_option", "__alkstore_check_options",
+    "__alkstore_check_outcome", "__alkstore_check_payload", "__alkstore_check_public_name", "__alkstore_check_request",
+    "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_claim", "__alkstore_claim_fitting",
+    "__alkstore_claimable", "__alkstore_clock", "__alkstore_current_limits", "__alkstore_delete_receipt", "__alkstore_discard",
+    "__alkstore_end_child", "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule", "__alkstore_forget_attempt",
+    "__alkstore_forget_child", "__alkstore_forget_event", "__alkstore_held", "__alkstore_held_queues", "__alkstore_inherit_limit",
+    "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due", "__alkstore_jobs_by_error",
+    "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_serial_key", "__alkstore_missing",
+    "__alkstore_move", "__alkstore_move_to", "__alkstore_next_due_of", "__alkstore_offer", "__alkstore_offer_once",
+    "__alkstore_past_activity", "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins",
+    "__alkstore_prune_inherited_limits", "__alkstore_prune_locks", "__alkstore_queues", "__alkstore_record_admitted",
+    "__alkstore_record_attempt", "__alkstore_refuse_payload", "__alkstore_release", "__alkstore_replace_job",
+    "__alkstore_save_schedule", "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_send_notice",
+    "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_store_limit", "__alkstore_sweep_expired", "__alkstore_swept_with",
+    "__alkstore_take", "__alkstore_take_over", "__alkstore_trim_stream", "alkstore_ack", "alkstore_ack_batch",
+    "alkstore_acquire_lock", "alkstore_active_tenants", "alkstore_activity", "alkstore_add_children", "alkstore_cancel",
     "alkstore_check_in", "alkstore_check_out", "alkstore_child_jobs", "alkstore_claim", "alkstore_claim_stop",
     "alkstore_claim_with_capacity", "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers",
     "alkstore_dead_jobs", "alkstore_discard", "alkstore_doctor", "alkstore_events", "alkstore_extend_calendar", "alkstore_fail",
     "alkstore_find_claims", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_job_history",
     "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits", "alkstore_locks", "alkstore_messages",
     "alkstore_next_due", "alkstore_notify", "alkstore_pause", "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish",
-    "alkstore_queue_settings", "alkstore_queue_stats", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock",
-    "alkstore_replace_job", "alkstore_reschedule", "alkstore_resign_schedules", "alkstore_resume", "alkstore_retry",
-    "alkstore_revive", "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details", "alkstore_schedules",
-    "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit", "alkstore_set_payload_limit", "alkstore_set_schedule",
-    "alkstore_settle_batch", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired", "alkstore_swept",
-    "alkstore_trigger_schedule", "alkstore_trim_stream", "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule",
-    "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
+    "alkstore_queue_settings", "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_release", "alkstore_release_lock",
+    "alkstore_renew_lock", "alkstore_replace_job", "alkstore_reschedule", "alkstore_resign_schedules", "alkstore_resume",
+    "alkstore_retry", "alkstore_revive", "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details",
+    "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit", "alkstore_set_payload_limit",
+    "alkstore_set_schedule", "alkstore_settle_batch", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired",
+    "alkstore_swept", "alkstore_tenant_stats", "alkstore_trigger_schedule", "alkstore_trim_stream", "alkstore_trimmed",
+    "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
   "trigger": [
     "__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check",
     "__alkstore_add_activity_call", "__alkstore_add_children_call", "__alkstore_add_keys_call", "__alkstore_add_receipt_call",
@@ -2593,22 +2735,23 @@ FROM json_each('{
     "__alkstore_enqueue_call", "__alkstore_enqueue_check", "__alkstore_extend_calendar_call", "__alkstore_fail_call",
     "__alkstore_find_claims_call", "__alkstore_fire_call", "__alkstore_fire_latest_call", "__alkstore_fire_schedule_call",
     "__alkstore_fire_schedules_call", "__alkstore_forget_attempt_call", "__alkstore_forget_child_call",
-    "__alkstore_forget_event_call", "__alkstore_heartbeat_call", "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new",
-    "__alkstore_key_related", "__alkstore_lead_schedules_call", "__alkstore_move_call", "__alkstore_move_to_call",
-    "__alkstore_notify_call", "__alkstore_offer_call", "__alkstore_offer_named", "__alkstore_offer_once_call",
-    "__alkstore_pause_call", "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call",
-    "__alkstore_prune_check_ins_call", "__alkstore_prune_locks_call", "__alkstore_publish_call", "__alkstore_record_admitted_call",
-    "__alkstore_record_attempt_call", "__alkstore_refuse_payload_call", "__alkstore_release_call", "__alkstore_release_job",
-    "__alkstore_release_lock_call", "__alkstore_renew_lock_call", "__alkstore_replace_job_call", "__alkstore_replace_job_check",
-    "__alkstore_reschedule_call", "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_retry_call",
-    "__alkstore_revive_call", "__alkstore_save_offset_call", "__alkstore_save_schedule_call", "__alkstore_schedule_check",
-    "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call", "__alkstore_send_notice_call",
-    "__alkstore_set_claim_stop_call", "__alkstore_set_dead_notice_call", "__alkstore_set_history_call", "__alkstore_set_limit_call",
+    "__alkstore_forget_event_call", "__alkstore_heartbeat_call", "__alkstore_inherit_limit_call", "__alkstore_key_dead",
+    "__alkstore_key_gone", "__alkstore_key_new", "__alkstore_key_related", "__alkstore_lead_schedules_call", "__alkstore_move_call",
+    "__alkstore_move_to_call", "__alkstore_notify_call", "__alkstore_offer_call", "__alkstore_offer_named",
+    "__alkstore_offer_once_call", "__alkstore_pause_call", "__alkstore_plan_call", "__alkstore_postpone_call",
+    "__alkstore_promote_call", "__alkstore_prune_check_ins_call", "__alkstore_prune_inherited_limits_call",
+    "__alkstore_prune_locks_call", "__alkstore_publish_call", "__alkstore_record_admitted_call", "__alkstore_record_attempt_call",
+    "__alkstore_refuse_payload_call", "__alkstore_release_call", "__alkstore_release_job", "__alkstore_release_lock_call",
+    "__alkstore_renew_lock_call", "__alkstore_replace_job_call", "__alkstore_replace_job_check", "__alkstore_reschedule_call",
+    "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_retry_call", "__alkstore_revive_call",
+    "__alkstore_save_offset_call", "__alkstore_save_schedule_call", "__alkstore_schedule_check", "__alkstore_schedule_failed_call",
+    "__alkstore_schedule_set_call", "__alkstore_send_notice_call", "__alkstore_set_claim_stop_call",
+    "__alkstore_set_dead_notice_call", "__alkstore_set_history_call", "__alkstore_set_limit_call",
     "__alkstore_set_payload_limit_call", "__alkstore_set_schedule_call", "__alkstore_settle_batch_ack",
     "__alkstore_settle_batch_call", "__alkstore_settle_fail", "__alkstore_settle_heartbeat", "__alkstore_settle_release",
-    "__alkstore_settle_retry", "__alkstore_subscribe_call", "__alkstore_sweep_expired_call", "__alkstore_sweep_expired_check",
-    "__alkstore_take_call", "__alkstore_take_over_call", "__alkstore_trigger_schedule_call", "__alkstore_trim_stream_call",
-    "__alkstore_trim_stream_check", "__alkstore_unschedule_call", "__alkstore_unsubscribe_call"]
+    "__alkstore_settle_retry", "__alkstore_store_limit_call", "__alkstore_subscribe_call", "__alkstore_sweep_expired_call",
+    "__alkstore_sweep_expired_check", "__alkstore_take_call", "__alkstore_take_over_call", "__alkstore_trigger_schedule_call",
+    "__alkstore_trim_stream_call", "__alkstore_trim_stream_check", "__alkstore_unschedule_call", "__alkstore_unsubscribe_call"]
 }') kind, json_each(kind.value) name
 WHERE (kind.key, name.value) NOT IN (
   SELECT s.type, s.name FROM sqlite_schema s
@@ -2619,7 +2762,7 @@ CREATE VIEW alkstore_doctor(severity, finding, subject, detail, remedy) AS
 WITH
 work AS MATERIALIZED (
   SELECT
-    queue, condition, worker_id, count(*) AS jobs, job_id,
+    queue, substr(queue, 1, instr(queue || ':' || 'tenant=', ':' || 'tenant=') - 1) AS base, condition, worker_id, count(*) AS jobs, job_id,
     min(CASE condition WHEN 'processing' THEN claimed_at WHEN 'lapsed' THEN claim_expires_at WHEN 'expired' THEN expires_at ELSE due_at END)
       AS since,
     CASE
@@ -2639,29 +2782,42 @@ held AS MATERIALIZED (SELECT * FROM __alkstore_held_queues),
 command AS NOT MATERIALIZED (
   SELECT queue, iif(
     (SELECT substr(j.payload, 1, 1000) GLOB '{*"task":*' FROM alkstore_jobs j WHERE j.job_id = w.job_id),
-    'alkstore worker MODULE:' || 'APP  (in Django: manage.py alkstore_worker)', 'alkstore work %command') AS line
-  FROM (SELECT queue, max(job_id) AS job_id FROM work GROUP BY queue) w
+    'alkstore worker MODULE:' || 'APP  (in Django: manage.py alkstore_worker)',
+    iif(has_tenants, 'alkstore work --tenants %command', 'alkstore work %command')) AS line
+  FROM (SELECT base AS queue, max(job_id) AS job_id, max(queue <> base) AS has_tenants FROM work GROUP BY base) w
+),
+backlog AS (
+  SELECT
+    queue, base, since, jobs,
+    CASE
+      WHEN base IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused'
+      WHEN queue IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused tenant'
+      WHEN queue IN (SELECT queue FROM held) THEN 'held by limit'
+      WHEN base IN (SELECT base FROM work WHERE condition = 'processing')
+        OR base IN (SELECT queue FROM alkstore_workers) OR queue IN (SELECT queue FROM alkstore_workers) THEN 'falls behind'
+      ELSE 'no worker'
+    END AS state
+  FROM work WHERE condition IN ('ready', 'lapsed')
 ),
 behind AS MATERIALIZED (
-  SELECT
-    queue, min(since) FILTER (WHERE condition IN ('ready', 'lapsed')) AS since,
-    sum(jobs) FILTER (WHERE condition IN ('ready', 'lapsed')) AS jobs,
-    CASE
-      WHEN queue IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused'
-      WHEN queue IN (SELECT queue FROM held) THEN 'held by limit'
-      WHEN max(condition = 'processing') OR queue IN (SELECT queue FROM alkstore_workers) THEN 'falls behind'
-      ELSE 'no worker'
-    END AS finding
-  FROM work GROUP BY queue
+  SELECT subject AS queue, min(since) AS since, jobs, has_tenants, replace(state, ' tenant', '') AS finding
+  FROM (
+    SELECT
+      base, state, iif(state IN ('paused tenant', 'held by limit'), queue, base) AS subject, min(since) AS since, sum(jobs) AS jobs,
+      max(queue <> base) AS has_tenants
+    FROM backlog GROUP BY 1, 2, 3)
+  GROUP BY base, state
 ),
 errors AS (
   SELECT
-    d.queue, coalesce(d.prune_at < c.now - 60, false) AS is_over,
-    substr(d.last_error, 1, min(4000, instr(d.last_error || char(10), char(10)) - 1)) AS line, count(*) AS jobs, max(d.id) AS job_id
-  FROM __alkstore_clock c CROSS JOIN __alkstore_dead_job d GROUP BY d.queue, is_over, line
+    substr(d.queue, 1, instr(d.queue || ':' || 'tenant=', ':' || 'tenant=') - 1) AS queue, coalesce(d.prune_at < c.now - 60, false) AS is_over,
+    substr(d.last_error, 1, min(4000, instr(d.last_error || char(10), char(10)) - 1)) AS line, count(*) AS jobs, max(d.id) AS job_id,
+    sum(instr(d.queue, ':' || 'tenant=') > 0) AS of_tenants
+  FROM __alkstore_clock c CROSS JOIN __alkstore_dead_job d GROUP BY 1, is_over, line
 ),
 dead AS MATERIALIZED (
-  SELECT queue, is_over, min(substr(line, 1, 100)) AS error, max(substr(line, 1, 100)) AS other_error, sum(jobs) AS jobs
+  SELECT queue, is_over, min(substr(line, 1, 100)) AS error, max(substr(line, 1, 100)) AS other_error, sum(jobs) AS jobs,
+    sum(of_tenants) AS of_tenants
   FROM errors
   GROUP BY queue, is_over, (SELECT g.error_group FROM __alkstore_jobs_by_error g WHERE g.job_id = errors.job_id)
 ),
@@ -2691,6 +2847,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
   SELECT
     'warning', finding, queue, since, 'behind: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
     'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster'
+      || iif(has_tenants, '; to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants', '')
   FROM behind, __alkstore_clock WHERE finding = 'falls behind' AND since < now - 300
   UNION ALL
   SELECT
@@ -2699,10 +2856,10 @@ found(severity, finding, subject, since, detail, remedy) AS (
       || coalesce(rate || ' per ' || CASE per_s
         WHEN 1 THEN 'second' WHEN 60 THEN 'minute' WHEN 3600 THEN 'hour' WHEN 86400 THEN 'day' ELSE per_s || ' seconds' END, '')
       || ': ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
-    'SELECT * FROM alkstore_limits WHERE queue = %quoted;  -- to raise the limit, for example: '
+    'SELECT * FROM ' || iif(has_tenants, 'alkstore_limit_usage', 'alkstore_limits') || ' WHERE queue = %quoted;  -- to raise the limit, for example: '
       || 'INSERT INTO alkstore_set_limit(queue, concurrency, rate, per_s) VALUES (%quoted, '
       || quote(min(2 * concurrency, 1000)) || ', ' || quote(min(2 * rate, 1000000)) || ', ' || quote(per_s) || ');'
-  FROM behind JOIN held USING (queue), __alkstore_clock WHERE since < now - 300
+  FROM behind JOIN held USING (queue), __alkstore_clock WHERE finding = 'held by limit' AND since < now - 300
   UNION ALL
   SELECT
     'notice', finding, queue, since, 'waiting in a paused queue: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
@@ -2714,10 +2871,10 @@ found(severity, finding, subject, since, detail, remedy) AS (
     'INSERT INTO alkstore_sweep_expired'
       || iif(queue GLOB '__alkstore_outbox_*', '(outbox) VALUES (substr(%quoted, 19));', '(queue) VALUES (%quoted);')
   FROM (
-    SELECT 'warning' AS severity, 'unswept' AS finding, queue,
+    SELECT 'warning' AS severity, 'unswept' AS finding, base AS queue,
       sum(jobs) || iif(sum(jobs) = 1, ' expired job has', ' expired jobs have') || ' not been moved to the dead-letter queue' AS detail
     FROM work, __alkstore_clock WHERE condition = 'expired'
-    GROUP BY queue HAVING min(since) < now - 60  -- allows for a sweep once a minute
+    GROUP BY base HAVING min(since) < now - 60  -- allows for a sweep once a minute
     UNION ALL
     SELECT 'notice', 'unpruned', queue, sum(jobs) || iif(sum(jobs) = 1, ' dead job is', ' dead jobs are') || ' past the retention period'
     FROM dead WHERE is_over GROUP BY queue)
@@ -2728,8 +2885,10 @@ found(severity, finding, subject, since, detail, remedy) AS (
       || iif(queue GLOB '__alkstore_outbox_*', '(outbox) VALUES (substr(%quoted, 19));', '(queue) VALUES (%quoted);')
       || '  -- then sweep the queue regularly'
   FROM (
-    SELECT queue, (SELECT min(a.prune_at) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue = r.queue) AS since
-    FROM recorded r), __alkstore_clock
+    SELECT
+      substr(r.queue, 1, instr(r.queue || ':' || 'tenant=', ':' || 'tenant=') - 1) AS queue,
+      min((SELECT min(a.prune_at) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue = r.queue)) AS since
+    FROM recorded r GROUP BY 1), __alkstore_clock
   WHERE since < now - 600
   UNION ALL
   SELECT
@@ -2743,26 +2902,32 @@ found(severity, finding, subject, since, detail, remedy) AS (
     FROM (SELECT parent_id, count(*) AS children, min(id) AS child_id FROM __alkstore_child WHERE outcome IS NULL GROUP BY parent_id) c
     CROSS JOIN __alkstore_job_2 p ON p.id = c.parent_id
     WHERE p.created_at < (SELECT now FROM __alkstore_clock) - 3600
-    GROUP BY p.queue)
+    GROUP BY substr(p.queue, 1, instr(p.queue || ':' || 'tenant=', ':' || 'tenant=') - 1))
   UNION ALL
   SELECT
     'warning', 'dead letters', queue, NULL,
     sum(jobs) || iif(sum(jobs) = 1, ' dead job,', ' dead jobs, ' || max(jobs))
       || iif(error = other_error, ' with the error: ', ' with an error like: ') || error,
-    'SELECT job_id, substr(last_error, 1, instr(last_error || char(10), char(10)) - 1) AS error '
-      || 'FROM alkstore_dead_jobs WHERE queue = %quoted;  -- to retry them (or use alkstore_discard to delete '
-      || 'them): INSERT INTO alkstore_revive(queue, job_id) SELECT queue, job_id FROM alkstore_dead_jobs WHERE queue = %quoted;'
+    replace(
+      'SELECT job_id, substr(last_error, 1, instr(last_error || char(10), char(10)) - 1) AS error '
+        || 'FROM alkstore_dead_jobs WHERE queue = %quoted;  -- to retry them (or use alkstore_discard to delete '
+        || 'them): INSERT INTO alkstore_revive(queue, job_id) SELECT queue, job_id FROM alkstore_dead_jobs WHERE queue = %quoted;',
+      'WHERE queue', iif(sum(of_tenants), 'WHERE substr(queue, 1, instr(queue || '':' || 'tenant='', '':' || 'tenant='') - 1)', 'WHERE queue'))
   FROM dead WHERE NOT is_over GROUP BY queue
   UNION ALL
   SELECT
     'warning', 'lost workers', queue, min(since),
     'since a lease expired: ' || group_concat(worker_id, ', ') || ' did not finish ' || sum(jobs) || iif(sum(jobs) = 1, ' job', ' jobs'),
-    iif(queue IN (SELECT queue FROM held),
-      'SELECT * FROM alkstore_limits WHERE queue = %quoted;  -- these jobs will be claimed again when the limit allows it',
+    iif(sum(unheld) = 0,
+      'SELECT * FROM alkstore_limits WHERE '
+        || iif(sum(of_tenants), 'substr(queue, 1, instr(queue || '':' || 'tenant='', '':' || 'tenant='') - 1)', 'queue')
+        || ' = %quoted;  -- these jobs will be claimed again when the limit allows it',
       '-- start a worker, which will claim these jobs again:  ' || (SELECT m.line FROM command m WHERE m.queue = lost.queue))
   FROM (
-    SELECT queue, worker_id, sum(jobs) AS jobs, min(since) AS since
-    FROM work WHERE condition = 'lapsed' GROUP BY queue, worker_id ORDER BY queue, worker_id) lost
+    SELECT
+      base AS queue, worker_id, sum(jobs) AS jobs, min(since) AS since, sum(work.queue NOT IN (SELECT queue FROM held)) AS unheld,
+      sum(work.queue <> base) AS of_tenants
+    FROM work WHERE condition = 'lapsed' GROUP BY base, worker_id ORDER BY base, worker_id) lost
   GROUP BY queue
   UNION ALL
   -- These two checks report only the worst job of each queue.
@@ -2776,10 +2941,10 @@ found(severity, finding, subject, since, detail, remedy) AS (
       'warning' AS severity, 'deadly job' AS finding, queue, job_id, NULL AS since,
       'job ' || job_id || ' was claimed ' || max(silent) || ' times with no result and may be crashing its worker (last claimed by '
         || worker_id || ')' AS detail
-    FROM work WHERE silent GROUP BY queue
+    FROM work WHERE silent GROUP BY base
     UNION ALL
     SELECT 'notice', 'long job', queue, job_id, min(since), 'running: job ' || job_id || ' is still being processed by ' || worker_id
-    FROM work, __alkstore_clock WHERE condition = 'processing' AND since < now - 3600 GROUP BY queue)
+    FROM work, __alkstore_clock WHERE condition = 'processing' AND since < now - 3600 GROUP BY base)
   UNION ALL
   SELECT
     'critical', 'overdue schedule', s.name, s.next_run_at,
@@ -2822,14 +2987,14 @@ found(severity, finding, subject, since, detail, remedy) AS (
   WHERE since < now - 3600 GROUP BY stream
 )
 SELECT
-  severity, finding, subject,
+  severity, finding, iif(tenant_at, substr(subject, 1, tenant_at - 1), subject),
   CASE
     WHEN since IS NULL THEN ''
     WHEN ago < 120 THEN ago || iif(ago = 1, ' second ', ' seconds ')
     WHEN ago < 7200 THEN (ago / 60) || ' minutes '
     WHEN ago < 172800 THEN (ago / 3600) || ' hours '
     ELSE (ago / 86400) || ' days '
-  END || detail,
+  END || detail || iif(tenant_at, ' (tenant ' || substr(subject, tenant_at + 8) || ')', ''),
   -- Only one replacement is made, because the name may itself contain %command or %quoted.
   CASE WHEN instr(remedy, '%command') THEN
     replace(remedy, '%command',
@@ -2853,10 +3018,11 @@ SELECT
 FROM (
   SELECT
     f.*, c.now - f.since AS ago, iif(f.subject GLOB '__alkstore_outbox_*', substr(f.subject, 19), f.subject) AS name,
+    iif(f.finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch'), instr(f.subject, ':' || 'tenant='), 0) AS tenant_at,
     f.subject GLOB '*[' || char(
       1, 45, 31, 127, 45, 160, 173, 1564, 6158, 8192, 45, 8207, 8232, 45, 8239, 8287, 45, 8303, 12288, 65279, 65529, 45, 65531,
       917505, 45, 917631) || ']*' AS needs_escapes
   FROM found f, __alkstore_clock c)
 ORDER BY finding NOT IN ('missing objects', 'wrong clock'), instr('critical warning notice', severity), finding, subject;
 
-CREATE VIEW alkstore_version(version) AS SELECT '0.11.0';
+CREATE VIEW alkstore_version(version) AS SELECT '0.12.0';

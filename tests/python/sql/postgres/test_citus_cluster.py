@@ -240,11 +240,12 @@ def test_history_notices_revives_and_sweeps_cover_a_tenant(site, operator):
 
 
 def test_a_batch_runs_its_parent_last_and_a_revived_parent_keeps_its_children(site, operator):
-    with site.open("producer") as store, store.transaction() as tx:
-        parent = store.queue("batch").enqueue("parent", priority=1, tx=tx)
-        children = store.queue("batch").enqueue_batch(["good", "bad"], tx=tx)
-        assert store.queue("batch").add_children(parent, "batch", children, tx=tx)
-        assert store.queue("batch").get_progress(parent, tx=tx) == (2, 0, 0)
+    with site.open("producer") as store:
+        with store.transaction() as tx:
+            parent = store.queue("batch").enqueue("parent", priority=1, tx=tx)
+            children = store.queue("batch").enqueue_batch(["good", "bad"], tx=tx)
+            assert store.queue("batch").add_children(parent, "batch", children, tx=tx)
+        assert store.queue("batch").get_progress(parent) == (2, 0, 0)
     seen = []
 
     def handle(job):
@@ -271,22 +272,24 @@ def test_a_scheduler_fires_a_calendar_with_keys(site, operator):
     assert operator.queue("reports").claim_one("w").serial_key == "k"
 
 
-def test_an_app_runs_tasks_with_limits_and_a_cron_schedule(site):
+def test_an_app_runs_a_batch_with_limits_and_a_cron_schedule(site):
     app, done = App(site.url("operator"), schema=site.schema), []
     app.limit("app", per_tenant=True, concurrency=1)
 
     @app.task(queue="app", name="deliver")
     def deliver(number: int) -> None:
         done.append(number)
+        if number == 1:
+            app.continue_with([deliver.prepare(2)])
 
     @app.task(schedule=Cron("0 0 1 1 *"), queue="app", name="yearly")
     def yearly() -> None:
         done.append("yearly")
 
     with closing(app):
-        deliver.using(tenant="acme").enqueue(1)
+        deliver.after([deliver.using(tenant="acme").prepare(1)]).enqueue(3)
         app.worker(burst=True).run()
-    assert done == [1]
+    assert done == [1, 2, 3]
 
 
 @pytest.mark.parametrize("role", ["owner", "viewer"])
@@ -330,8 +333,14 @@ def test_an_operator_changes_the_jobs_that_match_a_filter(site, operator, capsys
     pages = client(web.app(site.url("operator"), schema=site.schema, write=True))
     pages.post(f"/revive?queue=changed&id={second}", headers=SAME_ORIGIN_HEADERS)
     assert queue.dead_jobs() == []
-    site.command(capsys, "operator", "cancel changed --payload 1")
+    site.command(capsys, "operator", "cancel changed --payload 1 --yes")
     assert [is_gone(queue, job_id) for job_id in (first, second)] == [True, False]
+    delayed = queue.enqueue("delayed", delay_s=600)
+    site.command(capsys, "operator", "reschedule changed --payload delayed --now --yes")
+    assert record(queue, delayed).run_at <= datetime.now(UTC)
+    assert queue.add_children(delayed, "changed", children := queue.enqueue_batch([3, 4]))
+    site.command(capsys, "operator", f"cancel changed {delayed} --batch --yes")
+    assert is_gone(queue, delayed, *children)
 
 
 @pytest.mark.parametrize("version", ["0.4.1", "0.8.1"])
@@ -342,7 +351,7 @@ def test_alkstore_install_upgrades_a_release_without_further_steps(cluster, caps
         subprocess.run(install, check=True, capture_output=True)
         assert site.moved_tables() == MOVED
         assert "q " in site.command(capsys, "viewer", "stats")
-        assert site.sql("TABLE alkstore.doctor", "viewer") == site.sql("TABLE alkstore.doctor")
+        assert site.sql("SELECT finding FROM alkstore.doctor", "viewer") == [("short sight",)]
         done = []
         site.burst({"q": lambda job: done.append(job.id)})
         assert done == [1, 2]

@@ -1,6 +1,6 @@
 -- privileges: what each role may do, and that nobody else may do anything
 BEGIN;
-SELECT plan(32);
+SELECT plan(33);
 
 -- Every right of a grantee on anything in the schema; with no grantee, of everybody but the owner. PUBLIC is 0.
 CREATE FUNCTION pg_temp.rights(grantee oid DEFAULT NULL) RETURNS SETOF text
@@ -259,6 +259,14 @@ SELECT pg_temp.tried('stranger', s) FROM unnest(ARRAY[
 SELECT is(
   pg_temp.calls('producer'), '{add_children,enqueue,enqueue_batch,notify,outbox_enqueue,payload_limit,publish,publish_batch,replace_job,version}',
   '[privileges] a caller who does not own the schema changes nothing by granting and revoking');
+
+-- citus.sql gives _begin this setting.
+ALTER FUNCTION alkstore._begin SET citus.propagate_set_commands = local;
+SELECT alkstore.grant_producer('producer');
+SELECT is(
+  ARRAY(SELECT r FROM pg_temp.rights('producer'::regrole) r WHERE r ~ ' relation ' ORDER BY 1),
+  '{producer SELECT relation _child,producer SELECT relation child_jobs}',
+  '[privileges] on Citus, a role also gets the job tables of its views');
 
 SELECT * FROM finish();
 ROLLBACK;
