@@ -8,6 +8,8 @@ from contextlib import contextmanager
 
 import psycopg
 
+from tests.python.helpers.waiting import until
+
 
 @contextmanager
 def outage(target: str) -> Iterator[None]:
@@ -20,8 +22,8 @@ def outage(target: str) -> Iterator[None]:
     server, _, name = target.rpartition("/")
     with psycopg.connect(f"{server}/postgres", autocommit=True) as connection:
         connection.execute(f'ALTER DATABASE "{name}" ALLOW_CONNECTIONS false')
-        connection.execute(
-            "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = %s", (name,)
-        )
+        sessions = "FROM pg_stat_activity WHERE datname = %s"
+        connection.execute(f"SELECT pg_terminate_backend(pid) {sessions}", (name,))
+        until(lambda: not connection.execute(f"SELECT 1 {sessions}", (name,)).fetchall())
         yield
         connection.execute(f'ALTER DATABASE "{name}" ALLOW_CONNECTIONS true')

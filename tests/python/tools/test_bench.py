@@ -61,7 +61,8 @@ def test_rounds_alternate_and_ratios_stay_within_a_round() -> None:
 
 
 @pytest.mark.parametrize(
-    "name", ["compare", "sustained", "workloads", "limits", "tenants", "overhead", "batches"]
+    "name",
+    ["compare", "sustained", "workloads", "network", "limits", "tenants", "overhead", "batches"],
 )
 def test_a_result_replaces_only_its_own_part_of_the_page(
     name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -22,9 +22,10 @@ from .errors import add_grant_advice, errors_by_code, raise_by_code, server_mess
 from .notifier import PostgresNotifier
 from .pool import Pool
 
-# A session reuses a connection without a ping for this long. Its background threads retry failed
-# calls, so they can save the round trip that the application's calls pay.
-_SKIP_PING_S = 1.0
+# A connection is reused without a ping for this long. A closed socket shows without one, and a
+# firewall does not drop a connection that was used so recently.
+_SKIP_PING_S = 0.5
+_SESSION_SKIP_PING_S = 1.0  # background threads repeat a call that fails
 
 T = TypeVar("T")
 
@@ -66,7 +67,7 @@ class PostgresEngine(_PooledSession, Engine):
         self._url = url
         self.is_router = state.is_router
         self._sessions: WeakSet[PostgresSession] = WeakSet()  # closed with the store
-        self._pool = Pool(lambda: pg.connect(pg.parameters(url)), pool_size)
+        self._pool = Pool(lambda: pg.connect(pg.parameters(url)), pool_size, _SKIP_PING_S)
         self.log_throttled = LogThrottle()
         self.notifier = PostgresNotifier(
             self._connect, pg.schema_prefix(schema), self.log_throttled
@@ -157,7 +158,7 @@ class PostgresEngine(_PooledSession, Engine):
             return pg.connect_background(pg.with_worker_id(pg.parameters(self._url), worker_id))
 
         # The second connection is only opened if a call arrives while the first is in use.
-        pool = Pool(connect, 2, _SKIP_PING_S)
+        pool = Pool(connect, 2, _SESSION_SKIP_PING_S)
         with closing(PostgresSession(pool, self._schema)) as session:
             self._sessions.add(session)
             # Checked after the session is registered, so that a concurrent close() cannot miss it.

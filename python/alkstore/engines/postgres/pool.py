@@ -38,9 +38,7 @@ class Pool:
     and sending it again on a new connection could enqueue a job twice.
     """
 
-    def __init__(
-        self, connect: Callable[[], pg.Connection], size: int, skip_ping_s: float = 0.0
-    ) -> None:
+    def __init__(self, connect: Callable[[], pg.Connection], size: int, skip_ping_s: float) -> None:
         self.closed = False
         self._connect = connect
         self._size = size

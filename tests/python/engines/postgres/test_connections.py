@@ -16,6 +16,7 @@ import pytest
 import alkstore
 from alkstore import Busy, Store, StoreClosed, Unavailable
 from alkstore.engines.postgres import pool
+from alkstore.engines.postgres.connections import has_pending_input
 from tests.harness.proxy import Proxy
 from tests.harness.server import Server
 from tests.python.helpers.waiting import until
@@ -91,15 +92,30 @@ def test_lost_connections_are_replaced_without_failing_a_call(
             fill(store, size)
             if how == "silent":
                 proxy.silence()
+                for connection in store._engine._pool._idle:
+                    connection.used_at -= 1
             else:
                 watcher.execute(
                     """
-                    SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+                    SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity
                     WHERE datname = current_database() AND pid <> pg_backend_pid()"""
                 )
+                until(lambda: all(map(has_pending_input, store._engine._pool._idle)))
             answers, took_s = at_once(callers, queue.next_due)
             assert answers == [None] * callers
             assert took_s < SOON_S
+
+
+def test_an_enqueue_takes_one_round_trip_unless_the_connection_was_idle(pg_url, proxy, monkeypatch):
+    monkeypatch.setattr("alkstore.engines.postgres.engine._SKIP_PING_S", 600)
+    pings, ping = [], pool.pg.ping
+    monkeypatch.setattr(pool.pg, "ping", lambda *arguments: pings.append(ping(*arguments)))
+    with alkstore.open(through(proxy, pg_url)) as store:
+        assert [store.queue("q").enqueue(1) for _ in range(3)] == [1, 2, 3]
+        assert len(pings) == 0
+        store._engine._pool._idle[0].used_at -= 600
+        assert store.queue("q").enqueue(1) == 4
+        assert len(pings) == 1
 
 
 def test_a_connection_closed_by_the_application_is_replaced(pg_url: str) -> None:
