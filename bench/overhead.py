@@ -27,7 +27,7 @@ PAYLOAD = '{"n": 1, "to": "somebody@example.org"}'
 CASES = {
     BASELINE: None,
     "No queue has settings": None,
-    "Another queue has tenant limits": ("set_limit", "'other:tenant=', 3, 10, 1"),
+    "Another queue has tenant limits": ("set_limit", "'other/tenant=', 3, 10, 1"),
     "Another queue has history": ("set_history", "'other', 60"),
     "This queue has history": ("set_history", "'q', 60"),
 }

@@ -213,7 +213,7 @@ CREATE FUNCTION alkstore._admit(queue text, capacity bigint, INOUT wanted bigint
 DECLARE
   l alkstore._queue_limit%ROWTYPE;
   of_prefix alkstore._queue_limit%ROWTYPE;
-  is_tenant boolean := strpos(queue, ':tenant=') > 0;
+  is_tenant boolean := strpos(queue, '/tenant=') > 0;
   is_outdated boolean;  -- the queue has to inherit other limits than those in its row
   has_lapsed boolean;
   tick bigint;
@@ -223,7 +223,7 @@ BEGIN
   SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
   moment := alkstore._now();
   IF is_tenant THEN
-    SELECT * INTO of_prefix FROM alkstore._queue_limit q WHERE q.queue = alkstore._base_queue(_admit.queue) || ':tenant=';
+    SELECT * INTO of_prefix FROM alkstore._queue_limit q WHERE q.queue = alkstore._base_queue(_admit.queue) || '/tenant=';
     IF limit_row IS NULL AND of_prefix.queue IS NULL THEN
       RETURN;
     END IF;
@@ -261,7 +261,7 @@ BEGIN
   END IF;
   IF is_tenant AND alkstore._is_outdated(l, of_prefix) THEN
     -- The prefix is read again under the lock. Otherwise this claim could undo a change that another claim has just copied.
-    SELECT * INTO of_prefix FROM alkstore._queue_limit q WHERE q.queue = alkstore._base_queue(_admit.queue) || ':tenant=';
+    SELECT * INTO of_prefix FROM alkstore._queue_limit q WHERE q.queue = alkstore._base_queue(_admit.queue) || '/tenant=';
     IF alkstore._is_outdated(l, of_prefix) THEN
       PERFORM alkstore._store_limit(queue, of_prefix.concurrency, of_prefix.rate, of_prefix.per_s, true, l);
       limit_row := (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _admit.queue);
@@ -394,7 +394,7 @@ END $$;
 
 CREATE FUNCTION alkstore._base_queue(queue text) RETURNS text
     LANGUAGE sql IMMUTABLE
-    AS $$ SELECT split_part(queue, ':tenant=', 1) $$;
+    AS $$ SELECT split_part(queue, '/tenant=', 1) $$;
 
 CREATE FUNCTION alkstore._begin(job_ids bigint[]) RETURNS bigint[]
     LANGUAGE plpgsql
@@ -930,7 +930,7 @@ BEGIN
   END IF;
   IF pg_relation_size('alkstore._queue_limit'::regclass, 'main') > 0 THEN
     SELECT l.ctid INTO limit_row FROM alkstore._queue_limit l WHERE l.queue = _claim.queue;
-    IF limit_row IS NOT NULL OR strpos(queue, ':tenant=') > 0 THEN  -- a tenant may inherit limits
+    IF limit_row IS NOT NULL OR strpos(queue, '/tenant=') > 0 THEN  -- a tenant may inherit limits
       SELECT a.wanted, a.limit_row, a.moment, a.held, a.reason INTO wanted, limit_row, moment, held, reason
       FROM alkstore._admit(_claim.queue, capacity, wanted, limit_row) a;
       IF wanted <= 0 THEN
@@ -1360,7 +1360,7 @@ CREATE FUNCTION alkstore._history_s(queue text) RETURNS bigint
     LANGUAGE plpgsql STABLE
     AS $$
 BEGIN
-  IF strpos(queue, ':tenant=') = 0 THEN
+  IF strpos(queue, '/tenant=') = 0 THEN
     RETURN (SELECT s.history_s FROM alkstore._queue_setting s WHERE s.queue = _history_s.queue);
   END IF;
   RETURN coalesce(
@@ -2003,8 +2003,8 @@ CREATE FUNCTION alkstore._prune_inherited_limits(queue text, moment timestamp wi
     SET jit TO 'off'
     AS $$
 DECLARE
-  prefix text := queue || ':tenant=';
-  bound text := queue || ':tenant>';
+  prefix text := queue || '/tenant=';
+  bound text := queue || '/tenant>';
   name text;
   claims bigint[];
   limit_row tid;
@@ -2694,8 +2694,8 @@ CREATE FUNCTION alkstore._unswept_tenants(queue text, moment timestamp with time
     SET jit TO 'off'
     AS $$
 DECLARE
-  first text := queue || ':tenant=';
-  bound text := queue || ':tenant>';
+  first text := queue || '/tenant=';
+  bound text := queue || '/tenant>';
 BEGIN
   RETURN ARRAY(
     WITH RECURSIVE expiring (name, due) AS (
@@ -2781,7 +2781,7 @@ BEGIN
   IF alkstore._has_settings() THEN
     -- This repeats _history_s, because the call would make the acks of all other queues slower.
     SELECT s.history_s INTO keep_s FROM alkstore._queue_setting s WHERE s.queue = ack.queue;
-    IF strpos(queue, ':tenant=') > 0 THEN
+    IF strpos(queue, '/tenant=') > 0 THEN
       keep_s := alkstore._history_s(queue);
     END IF;
     IF keep_s IS NOT NULL THEN
@@ -2960,8 +2960,8 @@ CREATE FUNCTION alkstore.active_tenants(queue text, after text DEFAULT NULL::tex
 DECLARE
   moment timestamptz := alkstore._now();
   -- No name contains NUL, so the next possible name after another ends in the character 1.
-  first text := greatest(queue || ':tenant=' COLLATE "C", after || chr(1));
-  bound text := queue || ':tenant>';
+  first text := greatest(queue || '/tenant=' COLLATE "C", after || chr(1));
+  bound text := queue || '/tenant>';
   paused text[] := '{}'::text[];
 BEGIN
   queue := alkstore._check_public_name('queue', queue);
@@ -3006,7 +3006,7 @@ BEGIN
 END $$;
 
 COMMENT ON FUNCTION alkstore.active_tenants(queue text, after text, n bigint) IS 'Lists the tenants'' queues of `queue` in which a claim would find a job if they had no limit. A tenant''s queue is named
-`<queue>:tenant=<tenant>`. A worker calls this about once a second, and claims from the queues in turn.
+`<queue>/tenant=<tenant>`. A worker calls this about once a second, and claims from the queues in turn.
 
 - `after`: list only the names that sort after this one. Pass the last name of a page to get the next page.
 - `n`: the maximum number of names. Default: no limit.
@@ -4895,7 +4895,7 @@ END $$;
 COMMENT ON FUNCTION alkstore.set_limit(queue text, concurrency bigint, rate bigint, per_s bigint) IS 'Replaces the limits of a queue. Claims enforce them, so they apply to all workers together. NULL (the default) means
 no limit, so a call with only `queue` removes both.
 
-- `queue`: the queue name. The prefix `<queue>:tenant=` sets the limits of each tenant of a queue that has none of its own.
+- `queue`: the queue name. The prefix `<queue>/tenant=` sets the limits of each tenant of a queue that has none of its own.
 - `concurrency`: the maximum number of valid claims at one time, from 1 to 1000.
 - `rate`: the maximum number of jobs claimed in `per_s` seconds, from 1 to 1000000. They are spread evenly.
 - `per_s`: the period of `rate`, in seconds. Default: 1.
@@ -5442,7 +5442,7 @@ CREATE VIEW alkstore._current_limits AS
    FROM alkstore._queue_limit l
   WHERE ((NOT inherited) OR ( SELECT (NOT (((concurrency IS DISTINCT FROM concurrency) OR (rate IS DISTINCT FROM rate)) OR (per_s IS DISTINCT FROM per_s)))
            FROM alkstore._queue_limit p
-          WHERE (queue = (split_part(queue, ':tenant='::text, 1) || ':tenant='::text))));
+          WHERE (queue = (split_part(queue, '/tenant='::text, 1) || '/tenant='::text))));
 
 CREATE VIEW alkstore._doctor_batches AS
  SELECT 'notice'::text AS severity,
@@ -5458,7 +5458,7 @@ CREATE VIEW alkstore._doctor_batches AS
           WHERE (job_id = child_id)
          LIMIT 1)) AS detail,
     (('SELECT j.* FROM %1$child_jobs c JOIN %1$jobs j USING (job_id) WHERE parent_id = '::text || id) || ' AND outcome IS NULL LIMIT 100;'::text) AS remedy
-   FROM ( SELECT DISTINCT ON ((split_part(queue, ':tenant='::text, 1))) queue,
+   FROM ( SELECT DISTINCT ON ((split_part(queue, '/tenant='::text, 1))) queue,
             id,
             created_at,
             children,
@@ -5472,14 +5472,14 @@ CREATE VIEW alkstore._doctor_batches AS
              JOIN alkstore._job p ON ((id = parent_id))),
             ( SELECT alkstore._now() AS now) clock
           WHERE (created_at < (clock.now - '01:00:00'::interval))
-          ORDER BY (split_part(queue, ':tenant='::text, 1)), id) w;
+          ORDER BY (split_part(queue, '/tenant='::text, 1)), id) w;
 
 CREATE VIEW alkstore._doctor_claims AS
  WITH clock AS (
          SELECT alkstore._now() AS now
         ), claim AS MATERIALIZED (
          SELECT queue,
-            split_part(queue, ':tenant='::text, 1) AS base,
+            split_part(queue, '/tenant='::text, 1) AS base,
             job_id,
             worker_id,
             condition,
@@ -5554,10 +5554,10 @@ CREATE VIEW alkstore._doctor_history AS
             WHEN starts_with(queue, '__alkstore_outbox_'::text) THEN 'SELECT * FROM %1$outbox_sweep_expired(substr(%2$s, 19));'::text
             ELSE 'SELECT * FROM %1$sweep_expired(%2$s);'::text
         END || '  -- then sweep the queue regularly'::text) AS remedy
-   FROM ( SELECT split_part(o_1.queue, ':tenant='::text, 1) AS queue,
+   FROM ( SELECT split_part(o_1.queue, '/tenant='::text, 1) AS queue,
             min(o_1.prune_at) AS prune_at
            FROM oldest o_1
-          GROUP BY (split_part(o_1.queue, ':tenant='::text, 1))) o,
+          GROUP BY (split_part(o_1.queue, '/tenant='::text, 1))) o,
     ( SELECT alkstore._now() AS now) clock
   WHERE (prune_at < (clock.now - '00:10:00'::interval));
 
@@ -5937,7 +5937,7 @@ CREATE VIEW alkstore.limit_usage AS
             reopens_at,
             inherited,
             ((queue IN ( SELECT queue
-                   FROM alkstore._paused_queue p)) OR (split_part(queue, ':tenant='::text, 1) IN ( SELECT queue
+                   FROM alkstore._paused_queue p)) OR (split_part(queue, '/tenant='::text, 1) IN ( SELECT queue
                    FROM alkstore._paused_queue p))) AS is_paused
            FROM alkstore._current_limits q
          OFFSET 0) l,
@@ -5985,7 +5985,7 @@ CREATE VIEW alkstore.limits AS
 
 COMMENT ON VIEW alkstore.limits IS 'Lists the queues that have a limit; see `set_limit`.
 
-- `queue`: the queue name, or the prefix `<queue>:tenant=` for the limits of each tenant.
+- `queue`: the queue name, or the prefix `<queue>/tenant=` for the limits of each tenant.
 - `concurrency`: the maximum number of valid claims at one time, or NULL.
 - `rate`, `per_s`: at most `rate` jobs are claimed in `per_s` seconds. Both are NULL without a rate limit.
 
@@ -6036,7 +6036,7 @@ CREATE VIEW alkstore._held_queues AS
                    FROM alkstore.workers w_2) w_1
           GROUP BY w_1.queue
         ), checked_in AS MATERIALIZED (
-         SELECT DISTINCT split_part(queue, ':tenant='::text, 1) AS split_part
+         SELECT DISTINCT split_part(queue, '/tenant='::text, 1) AS split_part
            FROM alkstore.activity a
         )
  SELECT queue,
@@ -6047,11 +6047,11 @@ CREATE VIEW alkstore._held_queues AS
             u_1.slots_in_use,
             u_1.has_backlog,
             u_1.held_by,
-            split_part(u_1.queue, ':tenant='::text, 1) AS base,
+            split_part(u_1.queue, '/tenant='::text, 1) AS base,
                 CASE
                     WHEN (u_1.queue IN ( SELECT queue
                        FROM alkstore.limits o)) THEN u_1.queue
-                    ELSE (split_part(u_1.queue, ':tenant='::text, 1) || ':tenant='::text)
+                    ELSE (split_part(u_1.queue, '/tenant='::text, 1) || '/tenant='::text)
                 END AS source
            FROM alkstore.limit_usage u_1
           WHERE u_1.has_backlog) u
@@ -6081,7 +6081,7 @@ CREATE VIEW alkstore._doctor_queues AS
          SELECT alkstore._now() AS now
         ), work AS MATERIALIZED (
          SELECT queue,
-            split_part(queue, ':tenant='::text, 1) AS base,
+            split_part(queue, '/tenant='::text, 1) AS base,
                 CASE condition
                     WHEN 'lapsed'::text THEN worker_id
                     ELSE NULL::text
@@ -6185,15 +6185,15 @@ CREATE VIEW alkstore._doctor_queues AS
           WHERE (since < (now - '00:01:00'::interval))
           ORDER BY base, state, since, queue
         ), errors AS (
-         SELECT split_part(queue, ':tenant='::text, 1) AS queue,
+         SELECT split_part(queue, '/tenant='::text, 1) AS queue,
             (prune_at < (now - '00:01:00'::interval)) AS is_over,
             ("left"(split_part(last_error, chr(10), 1), 4000) COLLATE "C") AS line,
             count(*) AS jobs,
             max(id) AS job_id,
-            bool_or((strpos(queue, ':tenant='::text) > 0)) AS has_tenants
+            bool_or((strpos(queue, '/tenant='::text) > 0)) AS has_tenants
            FROM alkstore._dead_job d,
             clock c
-          GROUP BY (split_part(queue, ':tenant='::text, 1)), (prune_at < (now - '00:01:00'::interval)), ("left"(split_part(last_error, chr(10), 1), 4000) COLLATE "C")
+          GROUP BY (split_part(queue, '/tenant='::text, 1)), (prune_at < (now - '00:01:00'::interval)), ("left"(split_part(last_error, chr(10), 1), 4000) COLLATE "C")
         ), dead AS MATERIALIZED (
          SELECT queue,
             is_over,
@@ -6284,7 +6284,7 @@ UNION ALL
         CASE
             WHEN bool_and(is_held) THEN (('SELECT * FROM %1$limits WHERE '::text ||
             CASE
-                WHEN bool_or(has_tenants) THEN 'split_part(queue, '':tenant='', 1)'::text
+                WHEN bool_or(has_tenants) THEN 'split_part(queue, ''/tenant='', 1)'::text
                 ELSE 'queue'::text
             END) || ' = %2$s;  -- these jobs will be claimed again when the limit allows it'::text)
             ELSE ('-- start a worker, which will claim these jobs again:  '::text || ( SELECT text
@@ -6355,7 +6355,7 @@ UNION ALL
         END || error) ORDER BY jobs DESC, error))[1]) AS detail,
     replace('SELECT job_id, split_part(last_error, chr(10), 1) AS error FROM %1$dead_jobs WHERE queue = %2$s;  -- to retry them (or use discard to delete them): DO $revive$ DECLARE d record; BEGIN FOR d IN SELECT queue, job_id FROM %1$dead_jobs WHERE queue = %2$s LOOP PERFORM %1$revive(queue, job_id); END LOOP; END $revive$;'::text, 'WHERE queue'::text,
         CASE
-            WHEN bool_or(has_tenants) THEN 'WHERE split_part(queue, '':tenant='', 1)'::text
+            WHEN bool_or(has_tenants) THEN 'WHERE split_part(queue, ''/tenant='', 1)'::text
             ELSE 'WHERE queue'::text
         END) AS remedy
    FROM dead d
@@ -7014,7 +7014,7 @@ CREATE VIEW alkstore.doctor AS
      CROSS JOIN ( SELECT alkstore._now() AS now) clock)
      CROSS JOIN LATERAL ( SELECT (EXTRACT(epoch FROM (clock.now - since)))::bigint AS ago,
                 CASE
-                    WHEN (finding = ANY (ARRAY['held by limit'::text, 'paused'::text, 'deadly job'::text, 'long job'::text, 'long batch'::text])) THEN strpos(subject, ':tenant='::text)
+                    WHEN (finding = ANY (ARRAY['held by limit'::text, 'paused'::text, 'deadly job'::text, 'long job'::text, 'long batch'::text])) THEN strpos(subject, '/tenant='::text)
                     ELSE NULL::integer
                 END AS tenant_at,
                 CASE
@@ -7110,7 +7110,7 @@ CREATE VIEW alkstore.queue_totals AS
             oldest_ready_at,
             waiting,
             paused,
-            split_part(queue, ':tenant='::text, 1) AS base
+            split_part(queue, '/tenant='::text, 1) AS base
            FROM alkstore.queue_stats q) s
   GROUP BY base;
 
@@ -7152,8 +7152,8 @@ Example:
   SELECT name, spec, next_run_at, last_error FROM alkstore.schedules;';
 
 CREATE VIEW alkstore.tenant_stats AS
- SELECT split_part(queue, ':tenant='::text, 1) AS queue,
-    substr(queue, (strpos(queue, ':tenant='::text) + 8)) AS tenant,
+ SELECT split_part(queue, '/tenant='::text, 1) AS queue,
+    substr(queue, (strpos(queue, '/tenant='::text) + 8)) AS tenant,
     queue AS tenant_queue,
     ready,
     delayed,
@@ -7165,7 +7165,7 @@ CREATE VIEW alkstore.tenant_stats AS
     waiting,
     paused
    FROM alkstore.queue_stats s
-  WHERE (strpos(queue, ':tenant='::text) > 0);
+  WHERE (strpos(queue, '/tenant='::text) > 0);
 
 COMMENT ON VIEW alkstore.tenant_stats IS 'Counts the jobs of each tenant that has jobs or is paused.
 

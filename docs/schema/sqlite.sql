@@ -356,7 +356,7 @@ BEGIN
     iif(NEW.outcome IN ('done', 'cancelled'), coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)), NULL)
   FROM __alkstore_job_2 j CROSS JOIN __alkstore_queue_setting s ON s.queue = coalesce(
     (SELECT o.queue FROM __alkstore_queue_setting o WHERE o.queue = j.queue AND o.history_s IS NOT NULL),
-    substr(j.queue, 1, instr(j.queue, ':' || 'tenant=') - 1))
+    substr(j.queue, 1, instr(j.queue, '/tenant=') - 1))
   CROSS JOIN __alkstore_clock c
   WHERE j.id = NEW.id AND j.claim_expires_at IS NOT NULL AND s.history_s IS NOT NULL;
 END;
@@ -472,7 +472,7 @@ BEGIN
   SELECT s.notice_queue, json_object('queue', d.queue, 'job_id', d.id, 'last_error', d.last_error, 'died_at', d.died_at)
   FROM __alkstore_dead_job d CROSS JOIN __alkstore_queue_setting s ON s.queue = coalesce(
     (SELECT o.queue FROM __alkstore_queue_setting o WHERE o.queue = d.queue AND o.notice_queue IS NOT NULL),
-    substr(d.queue, 1, instr(d.queue, ':' || 'tenant=') - 1))
+    substr(d.queue, 1, instr(d.queue, '/tenant=') - 1))
   WHERE d.id = NEW.id AND s.notice_queue IS NOT NULL
     AND coalesce(d.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = d.id))
       NOT GLOB '{"queue":"*","job_id":*,"last_error":"*","died_at":*}';
@@ -518,7 +518,7 @@ CREATE VIEW __alkstore_current_limits AS
 SELECT queue, concurrency, rate, per_s, next_tick, held, reopens_at FROM __alkstore_queue_limit l
 WHERE NOT EXISTS (SELECT 1 FROM __alkstore_inherited_limit i WHERE i.queue = l.queue) OR EXISTS (
   SELECT 1 FROM __alkstore_queue_limit prefix
-  WHERE prefix.queue = substr(l.queue, 1, instr(l.queue, ':' || 'tenant=') + 7)
+  WHERE prefix.queue = substr(l.queue, 1, instr(l.queue, '/tenant=') + 7)
     AND (prefix.concurrency, prefix.rate, prefix.per_s) IS (l.concurrency, l.rate, l.per_s));
 
 CREATE VIEW alkstore_set_limit(queue, concurrency, rate, per_s) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
@@ -783,7 +783,7 @@ CREATE VIEW __alkstore_claim(queue, worker_id, n, now, admitted) AS SELECT NULL,
 
 CREATE TRIGGER __alkstore_claim_call INSTEAD OF INSERT ON __alkstore_claim
 WHEN NEW.n > 0 AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue)
-  AND (NEW.admitted OR NOT instr(NEW.queue, ':' || 'tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
+  AND (NEW.admitted OR NOT instr(NEW.queue, '/tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
 BEGIN
   INSERT INTO __alkstore_promote(queue, now) VALUES (NEW.queue, NEW.now);
 
@@ -813,11 +813,11 @@ END;
 CREATE VIEW __alkstore_inherit_limit(queue, n) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_inherit_limit_call INSTEAD OF INSERT ON __alkstore_inherit_limit
-WHEN NEW.n > 0 AND instr(NEW.queue, ':' || 'tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue)
+WHEN NEW.n > 0 AND instr(NEW.queue, '/tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue)
 BEGIN
   INSERT INTO __alkstore_store_limit(queue, concurrency, rate, per_s, inherited)
   SELECT NEW.queue, prefix.concurrency, prefix.rate, prefix.per_s, 1
-  FROM (SELECT 1) LEFT JOIN __alkstore_queue_limit prefix ON prefix.queue = substr(NEW.queue, 1, instr(NEW.queue, ':' || 'tenant=') + 7)
+  FROM (SELECT 1) LEFT JOIN __alkstore_queue_limit prefix ON prefix.queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') + 7)
   WHERE (prefix.queue IS NOT NULL OR EXISTS (SELECT 1 FROM __alkstore_inherited_limit WHERE queue = NEW.queue))
     AND (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(NEW.queue));
 END;
@@ -833,15 +833,15 @@ FROM __alkstore_queue_limit l, (SELECT (SELECT now FROM __alkstore_clock) AS now
 CREATE VIEW __alkstore_admit(queue, worker_id, n, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_admit_call INSTEAD OF INSERT ON __alkstore_admit
-WHEN NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, ':' || 'tenant=') - 1))
+WHEN NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1))
 BEGIN
   INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.queue, NEW.n);
   INSERT INTO __alkstore_claim(queue, worker_id, n, now, admitted)
   VALUES (
     NEW.queue, NEW.worker_id,
     CASE
-      WHEN instr(NEW.queue, ':' || 'tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue) AND EXISTS (
-        SELECT 1 FROM __alkstore_queue_limit WHERE queue IN (NEW.queue, substr(NEW.queue, 1, instr(NEW.queue, ':' || 'tenant=') + 7)))
+      WHEN instr(NEW.queue, '/tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue) AND EXISTS (
+        SELECT 1 FROM __alkstore_queue_limit WHERE queue IN (NEW.queue, substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') + 7)))
       THEN 0
       ELSE coalesce((SELECT min(NEW.n, jobs) FROM __alkstore_allowance WHERE queue = NEW.queue), NEW.n)
     END,
@@ -867,7 +867,7 @@ BEGIN
 END;
 
 CREATE TRIGGER __alkstore_claim_limited INSTEAD OF INSERT ON __alkstore_claim
-WHEN NEW.admitted IS NULL AND (instr(NEW.queue, ':' || 'tenant=') OR EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
+WHEN NEW.admitted IS NULL AND (instr(NEW.queue, '/tenant=') OR EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
 BEGIN
   INSERT INTO __alkstore_admit(queue, worker_id, n, now) VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.now);
 END;
@@ -983,10 +983,10 @@ BEGIN
     NEW.queue, NEW.worker_id,
     CASE
       WHEN EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue) THEN 0
-      WHEN NOT instr(NEW.queue, ':' || 'tenant=') THEN NEW.n
-      WHEN EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, ':' || 'tenant=') - 1)) THEN 0
+      WHEN NOT instr(NEW.queue, '/tenant=') THEN NEW.n
+      WHEN EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1)) THEN 0
       WHEN NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue) AND EXISTS (  -- as in __alkstore_admit
-        SELECT 1 FROM __alkstore_queue_limit WHERE queue IN (NEW.queue, substr(NEW.queue, 1, instr(NEW.queue, ':' || 'tenant=') + 7)))
+        SELECT 1 FROM __alkstore_queue_limit WHERE queue IN (NEW.queue, substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') + 7)))
       THEN 0
       ELSE NEW.n
     END,
@@ -1110,7 +1110,7 @@ CREATE VIEW __alkstore_before_ack(queue, job_id, attempt) AS SELECT NULL, NULL, 
 
 CREATE TRIGGER __alkstore_before_ack_call INSTEAD OF INSERT ON __alkstore_before_ack
 WHEN typeof(NEW.queue) <> 'text' OR length(CAST(NEW.queue AS BLOB)) NOT BETWEEN 1 AND 255 OR instr(CAST(NEW.queue AS BLOB), x'00') > 0
-  OR instr(NEW.queue, ':' || 'tenant=') OR (SELECT history_s FROM __alkstore_queue_setting WHERE queue = NEW.queue) IS NOT NULL
+  OR instr(NEW.queue, '/tenant=') OR (SELECT history_s FROM __alkstore_queue_setting WHERE queue = NEW.queue) IS NOT NULL
 BEGIN
   INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
   INSERT INTO __alkstore_record_attempt(id, outcome)
@@ -1544,16 +1544,16 @@ SELECT e.json, e.value, max((
     FROM __alkstore_current_limits l WHERE l.queue = e.value), -99999999999))
 FROM json_each e
 WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.value)
-  AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = substr(e.value, 1, instr(e.value, ':' || 'tenant=') - 1));
+  AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = substr(e.value, 1, instr(e.value, '/tenant=') - 1));
 
 CREATE VIEW alkstore_active_tenants(queue, tenant_queue) AS
-SELECT substr(q.queue, 1, instr(q.queue, ':' || 'tenant=') - 1), q.queue FROM __alkstore_queues q
-WHERE instr(q.queue, ':' || 'tenant=') AND (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(q.queue));
+SELECT substr(q.queue, 1, instr(q.queue, '/tenant=') - 1), q.queue FROM __alkstore_queues q
+WHERE instr(q.queue, '/tenant=') AND (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(q.queue));
 
 CREATE VIEW __alkstore_backlog_of(queues, has_backlog) AS
 SELECT e.json,
   NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = e.value)
-  AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(e.value, 1, instr(e.value, ':' || 'tenant=') - 1))
+  AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(e.value, 1, instr(e.value, '/tenant=') - 1))
   AND (
     EXISTS (
       SELECT 1 FROM __alkstore_job_2 j
@@ -1575,42 +1575,42 @@ SELECT e.json, (
   expiring(queue) AS (
     SELECT (
       SELECT min(t.queue) FROM __alkstore_job_2 t INDEXED BY __alkstore_job_2_expires
-      WHERE t.expires_at IS NOT NULL AND t.queue >= e.value || ':' || 'tenant=' AND t.queue < e.value || ':' || 'tenant>')
+      WHERE t.expires_at IS NOT NULL AND t.queue >= e.value || '/tenant=' AND t.queue < e.value || '/tenant>')
     UNION ALL
     SELECT (
       SELECT min(t.queue) FROM __alkstore_job_2 t INDEXED BY __alkstore_job_2_expires
-      WHERE t.expires_at IS NOT NULL AND t.queue > prev.queue AND t.queue < e.value || ':' || 'tenant>')
+      WHERE t.expires_at IS NOT NULL AND t.queue > prev.queue AND t.queue < e.value || '/tenant>')
     FROM expiring prev WHERE prev.queue IS NOT NULL),
   dead(queue) AS (
     SELECT (
       SELECT min(t.queue) FROM __alkstore_dead_job t INDEXED BY __alkstore_dead_job_prune
-      WHERE t.prune_at IS NOT NULL AND t.queue >= e.value || ':' || 'tenant=' AND t.queue < e.value || ':' || 'tenant>')
+      WHERE t.prune_at IS NOT NULL AND t.queue >= e.value || '/tenant=' AND t.queue < e.value || '/tenant>')
     UNION ALL
     SELECT (
       SELECT min(t.queue) FROM __alkstore_dead_job t INDEXED BY __alkstore_dead_job_prune
-      WHERE t.prune_at IS NOT NULL AND t.queue > prev.queue AND t.queue < e.value || ':' || 'tenant>')
+      WHERE t.prune_at IS NOT NULL AND t.queue > prev.queue AND t.queue < e.value || '/tenant>')
     FROM dead prev WHERE prev.queue IS NOT NULL),
   history(queue) AS (
     SELECT (
       SELECT min(t.queue) FROM __alkstore_attempt t INDEXED BY __alkstore_attempt_prune
-      WHERE t.queue >= e.value || ':' || 'tenant=' AND t.queue < e.value || ':' || 'tenant>')
+      WHERE t.queue >= e.value || '/tenant=' AND t.queue < e.value || '/tenant>')
     UNION ALL
     SELECT (
       SELECT min(t.queue) FROM __alkstore_attempt t INDEXED BY __alkstore_attempt_prune
-      WHERE t.queue > prev.queue AND t.queue < e.value || ':' || 'tenant>')
+      WHERE t.queue > prev.queue AND t.queue < e.value || '/tenant>')
     FROM history prev WHERE prev.queue IS NOT NULL)
   SELECT json_group_array(queue) FROM (SELECT e.value AS queue UNION SELECT * FROM expiring UNION SELECT * FROM dead UNION SELECT * FROM history)
-  WHERE queue = e.value OR queue IS NOT NULL AND NOT instr(e.value, ':' || 'tenant='))
+  WHERE queue = e.value OR queue IS NOT NULL AND NOT instr(e.value, '/tenant='))
 FROM json_each e;
 
 CREATE VIEW __alkstore_prune_inherited_limits(queue, now) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_prune_inherited_limits_call INSTEAD OF INSERT ON __alkstore_prune_inherited_limits
-WHEN NOT instr(NEW.queue, ':' || 'tenant=')
+WHEN NOT instr(NEW.queue, '/tenant=')
 BEGIN
   INSERT INTO __alkstore_store_limit(queue)
   SELECT l.queue FROM __alkstore_inherited_limit i CROSS JOIN __alkstore_queue_limit l ON l.queue = i.queue
-  WHERE i.queue > NEW.queue || ':' || 'tenant=' AND i.queue < NEW.queue || ':' || 'tenant>' AND (l.rate IS NULL OR l.next_tick <= NEW.now * l.rate)
+  WHERE i.queue > NEW.queue || '/tenant=' AND i.queue < NEW.queue || '/tenant>' AND (l.rate IS NULL OR l.next_tick <= NEW.now * l.rate)
     AND NOT EXISTS (SELECT 1 FROM json_each(l.held) h WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) IS NOT NULL);
 END;
 
@@ -2594,14 +2594,14 @@ SELECT
   base AS queue, sum(ready) AS ready, sum(delayed) AS delayed, sum(processing) AS processing, sum(lapsed) AS lapsed,
   sum(expired) AS expired, sum(dead) AS dead, min(oldest_ready_at) AS oldest_ready_at, sum(waiting) AS waiting,
   max(paused AND queue = base) AS paused, sum(queue <> base) AS tenants
-FROM (SELECT *, substr(queue, 1, instr(queue || ':' || 'tenant=', ':' || 'tenant=') - 1) AS base FROM alkstore_queue_stats)
+FROM (SELECT *, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base FROM alkstore_queue_stats)
 GROUP BY base;
 
 CREATE VIEW alkstore_tenant_stats AS
 SELECT
-  substr(s.queue, 1, instr(s.queue, ':' || 'tenant=') - 1) AS queue, substr(s.queue, instr(s.queue, ':' || 'tenant=') + 8) AS tenant,
+  substr(s.queue, 1, instr(s.queue, '/tenant=') - 1) AS queue, substr(s.queue, instr(s.queue, '/tenant=') + 8) AS tenant,
   s.queue AS tenant_queue, ready, delayed, processing, lapsed, expired, dead, oldest_ready_at, waiting, paused
-FROM alkstore_queue_stats s WHERE instr(s.queue, ':' || 'tenant=');
+FROM alkstore_queue_stats s WHERE instr(s.queue, '/tenant=');
 
 CREATE VIEW alkstore_schedules AS
 SELECT name, spec, queue, payload, priority, max_attempts, expires_s, next_run_at, last_error, created_at, unique_key, serial_key
@@ -2662,15 +2662,15 @@ WITH staff AS (
   FROM (SELECT queue, busy, handlers - sum(busy) OVER (PARTITION BY worker_id) AS idle FROM alkstore_workers)
   GROUP BY queue)
 SELECT u.queue, l.concurrency, l.rate, l.per_s
-FROM (SELECT *, substr(queue, 1, instr(queue || ':' || 'tenant=', ':' || 'tenant=') - 1) AS base FROM alkstore_limit_usage) u
-CROSS JOIN alkstore_limits l ON l.queue = iif(u.queue IN (SELECT queue FROM alkstore_limits), u.queue, u.base || ':' || 'tenant=')
+FROM (SELECT *, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base FROM alkstore_limit_usage) u
+CROSS JOIN alkstore_limits l ON l.queue = iif(u.queue IN (SELECT queue FROM alkstore_limits), u.queue, u.base || '/tenant=')
 LEFT JOIN staff w ON w.queue = u.queue
 LEFT JOIN staff b ON b.queue = u.base AND u.base <> u.queue
 WHERE u.has_backlog AND (
   u.held_by = 'concurrency' OR w.handlers >= l.concurrency OR b.idle + u.slots_in_use >= l.concurrency
   OR u.held_by = 'rate' AND (
     w.queue IS NOT NULL OR b.queue IS NOT NULL
-    OR u.base NOT IN (SELECT substr(queue, 1, instr(queue || ':' || 'tenant=', ':' || 'tenant=') - 1) FROM alkstore_activity)
+    OR u.base NOT IN (SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) FROM alkstore_activity)
     OR u.queue IN (SELECT queue FROM alkstore_queue_stats WHERE processing > 0)));
 
 CREATE VIEW __alkstore_missing(kind, name) AS
@@ -2762,7 +2762,7 @@ CREATE VIEW alkstore_doctor(severity, finding, subject, detail, remedy) AS
 WITH
 work AS MATERIALIZED (
   SELECT
-    queue, substr(queue, 1, instr(queue || ':' || 'tenant=', ':' || 'tenant=') - 1) AS base, condition, worker_id, count(*) AS jobs, job_id,
+    queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base, condition, worker_id, count(*) AS jobs, job_id,
     min(CASE condition WHEN 'processing' THEN claimed_at WHEN 'lapsed' THEN claim_expires_at WHEN 'expired' THEN expires_at ELSE due_at END)
       AS since,
     CASE
@@ -2810,9 +2810,9 @@ behind AS MATERIALIZED (
 ),
 errors AS (
   SELECT
-    substr(d.queue, 1, instr(d.queue || ':' || 'tenant=', ':' || 'tenant=') - 1) AS queue, coalesce(d.prune_at < c.now - 60, false) AS is_over,
+    substr(d.queue, 1, instr(d.queue || '/tenant=', '/tenant=') - 1) AS queue, coalesce(d.prune_at < c.now - 60, false) AS is_over,
     substr(d.last_error, 1, min(4000, instr(d.last_error || char(10), char(10)) - 1)) AS line, count(*) AS jobs, max(d.id) AS job_id,
-    sum(instr(d.queue, ':' || 'tenant=') > 0) AS of_tenants
+    sum(instr(d.queue, '/tenant=') > 0) AS of_tenants
   FROM __alkstore_clock c CROSS JOIN __alkstore_dead_job d GROUP BY 1, is_over, line
 ),
 dead AS MATERIALIZED (
@@ -2886,7 +2886,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
       || '  -- then sweep the queue regularly'
   FROM (
     SELECT
-      substr(r.queue, 1, instr(r.queue || ':' || 'tenant=', ':' || 'tenant=') - 1) AS queue,
+      substr(r.queue, 1, instr(r.queue || '/tenant=', '/tenant=') - 1) AS queue,
       min((SELECT min(a.prune_at) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue = r.queue)) AS since
     FROM recorded r GROUP BY 1), __alkstore_clock
   WHERE since < now - 600
@@ -2902,7 +2902,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
     FROM (SELECT parent_id, count(*) AS children, min(id) AS child_id FROM __alkstore_child WHERE outcome IS NULL GROUP BY parent_id) c
     CROSS JOIN __alkstore_job_2 p ON p.id = c.parent_id
     WHERE p.created_at < (SELECT now FROM __alkstore_clock) - 3600
-    GROUP BY substr(p.queue, 1, instr(p.queue || ':' || 'tenant=', ':' || 'tenant=') - 1))
+    GROUP BY substr(p.queue, 1, instr(p.queue || '/tenant=', '/tenant=') - 1))
   UNION ALL
   SELECT
     'warning', 'dead letters', queue, NULL,
@@ -2912,7 +2912,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
       'SELECT job_id, substr(last_error, 1, instr(last_error || char(10), char(10)) - 1) AS error '
         || 'FROM alkstore_dead_jobs WHERE queue = %quoted;  -- to retry them (or use alkstore_discard to delete '
         || 'them): INSERT INTO alkstore_revive(queue, job_id) SELECT queue, job_id FROM alkstore_dead_jobs WHERE queue = %quoted;',
-      'WHERE queue', iif(sum(of_tenants), 'WHERE substr(queue, 1, instr(queue || '':' || 'tenant='', '':' || 'tenant='') - 1)', 'WHERE queue'))
+      'WHERE queue', iif(sum(of_tenants), 'WHERE substr(queue, 1, instr(queue || ''/tenant='', ''/tenant='') - 1)', 'WHERE queue'))
   FROM dead WHERE NOT is_over GROUP BY queue
   UNION ALL
   SELECT
@@ -2920,7 +2920,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
     'since a lease expired: ' || group_concat(worker_id, ', ') || ' did not finish ' || sum(jobs) || iif(sum(jobs) = 1, ' job', ' jobs'),
     iif(sum(unheld) = 0,
       'SELECT * FROM alkstore_limits WHERE '
-        || iif(sum(of_tenants), 'substr(queue, 1, instr(queue || '':' || 'tenant='', '':' || 'tenant='') - 1)', 'queue')
+        || iif(sum(of_tenants), 'substr(queue, 1, instr(queue || ''/tenant='', ''/tenant='') - 1)', 'queue')
         || ' = %quoted;  -- these jobs will be claimed again when the limit allows it',
       '-- start a worker, which will claim these jobs again:  ' || (SELECT m.line FROM command m WHERE m.queue = lost.queue))
   FROM (
@@ -3018,7 +3018,7 @@ SELECT
 FROM (
   SELECT
     f.*, c.now - f.since AS ago, iif(f.subject GLOB '__alkstore_outbox_*', substr(f.subject, 19), f.subject) AS name,
-    iif(f.finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch'), instr(f.subject, ':' || 'tenant='), 0) AS tenant_at,
+    iif(f.finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch'), instr(f.subject, '/tenant='), 0) AS tenant_at,
     f.subject GLOB '*[' || char(
       1, 45, 31, 127, 45, 160, 173, 1564, 6158, 8192, 45, 8207, 8232, 45, 8239, 8287, 45, 8303, 12288, 65279, 65529, 45, 65531,
       917505, 45, 917631) || ']*' AS needs_escapes

@@ -60,7 +60,7 @@ DROP FUNCTION IF EXISTS alkstore_front.names(integer);
 CREATE FUNCTION alkstore_front.names(shard integer, OUT name text, OUT route text) RETURNS SETOF record LANGUAGE plproxy
 AS $$
   CLUSTER 'alkstore'; RUN ON $1;
-  SELECT q.queue AS name, split_part(q.queue, ':tenant=', 1) AS route FROM (
+  SELECT q.queue AS name, split_part(q.queue, '/tenant=', 1) AS route FROM (
     SELECT queue FROM alkstore.queue_stats UNION SELECT queue FROM alkstore.schedules UNION SELECT queue FROM alkstore.limits
     UNION SELECT queue FROM alkstore.queue_settings) q
   UNION SELECT stream, stream FROM alkstore.streams;
@@ -175,7 +175,7 @@ $$;
 
 CREATE OR REPLACE FUNCTION alkstore_front.check_calendar(text, text, timestamptz[], text) RETURNS boolean LANGUAGE plproxy
 AS $$
-  CLUSTER 'alkstore'; RUN ON alkstore_front.checked_shard(coalesce(split_part($1, ':tenant=', 1), ''));
+  CLUSTER 'alkstore'; RUN ON alkstore_front.checked_shard(coalesce(split_part($1, '/tenant=', 1), ''));
   SELECT alkstore._check_calendar($2, $3, $4) IS NULL;
 $$;
 
@@ -195,8 +195,8 @@ DECLARE
 BEGIN
   IF run_times IS NULL OR start_at IS NOT NULL OR NOT EXISTS (
     SELECT FROM alkstore.schedules s
-    WHERE s.name = move_calendar.name AND alkstore_front.shard(split_part(s.queue, ':tenant=', 1))
-      IS DISTINCT FROM alkstore_front.shard(split_part(move_calendar.queue, ':tenant=', 1)))
+    WHERE s.name = move_calendar.name AND alkstore_front.shard(split_part(s.queue, '/tenant=', 1))
+      IS DISTINCT FROM alkstore_front.shard(split_part(move_calendar.queue, '/tenant=', 1)))
   THEN
     RETURN run_times;
   END IF;
@@ -292,10 +292,10 @@ WITH call AS (
     CASE
       WHEN p.proname IN (
         'unschedule', 'extend_calendar', 'fire_schedules', 'trigger_schedule', 'check_out', 'payload_limit', 'set_payload_limit') THEN NULL
-      WHEN p.proname IN ('schedule', 'set_schedule', 'check_in') THEN 'split_part(queue, '':tenant='', 1)'
+      WHEN p.proname IN ('schedule', 'set_schedule', 'check_in') THEN 'split_part(queue, ''/tenant='', 1)'
       WHEN p.proname IN ('lead_schedules', 'resign_schedules') THEN '''__alkstore_scheduler'''
-      WHEN p.proargnames[1] = 'outbox' THEN '''__alkstore_outbox_'' || split_part($1, '':tenant='', 1)'
-      WHEN p.proargnames[1] = 'queue' THEN 'split_part($1, '':tenant='', 1)'
+      WHEN p.proargnames[1] = 'outbox' THEN '''__alkstore_outbox_'' || split_part($1, ''/tenant='', 1)'
+      WHEN p.proargnames[1] = 'queue' THEN 'split_part($1, ''/tenant='', 1)'
       ELSE '$1'
     END AS route,
     -- The queue to notify. Listeners connect to the router and do not receive the shards' notifications. Calls that end a job
@@ -353,8 +353,8 @@ SELECT
   ORDER BY min(f.boundary) OVER (PARTITION BY f.name), f.name COLLATE "C", f.boundary$$
           -- A notice is enqueued on the shard of its dead job, where no worker would look for a queue of another shard.
           WHEN c.name = 'set_dead_notice' THEN $$IF notice_queue IS NOT NULL
-    AND alkstore_front.shard(split_part(alkstore._check_public_name('notice_queue', notice_queue), ':tenant=', 1))
-      <> alkstore_front.shard(split_part(queue, ':tenant=', 1))
+    AND alkstore_front.shard(split_part(alkstore._check_public_name('notice_queue', notice_queue), '/tenant=', 1))
+      <> alkstore_front.shard(split_part(queue, '/tenant=', 1))
   THEN
     RAISE EXCEPTION 'invalid_option: notice_queue must be on the same shard as queue'
       USING ERRCODE = 'AK003', HINT = 'Use the queue itself, or route both names to one shard in alkstore_front.shard.';

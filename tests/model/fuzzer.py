@@ -29,10 +29,10 @@ NOW = 1_000_000_000
 # Valid values by argument name. "{n}" stands for the timestamp of n Unix seconds.
 VALID_VALUES: dict[str, tuple[str, ...]] = {
     "queue": (
-        *("'q'",) * 6, "'other'", "'other'", "'Grüße 日本 😀'", "'q:tenant='", "'q:tenant=t'",
-        "'q:tenant=t'", "'q:tenant=t:tenant=é'",
+        *("'q'",) * 6, "'other'", "'other'", "'Grüße 日本 😀'", "'q/tenant='", "'q/tenant=t'",
+        "'q/tenant=t'", "'q/tenant=t/tenant=é'",
     ),
-    "after": ("NULL", "'q:tenant='", "'q:tenant=t'"),
+    "after": ("NULL", "'q/tenant='", "'q/tenant=t'"),
     "outbox": ("'o'", "NULL"),
     "notice_queue": ("'q'", "'notices'", "NULL"),
     "child_queue": ("'q'", "'q'", "'other'"),
@@ -103,7 +103,7 @@ TEXTS = (
     "'* * * * *'", "'q''; DROP TABLE x; --'", "'a\tb\nc'", "'%s %'", "'\u202e'", "'2001-01-01'",
     "'[]'", "'[null, 1]'", "'[1.5, 1e99]'", "'[[1], {}]'", "'[253370764800, 1]'", "'{NULL,NULL}'",
     "'{infinity,epoch}'", "'{9999-01-01,epoch}'", "'{{2030-01-01},{2031-01-01}}'",
-    "':tenant='", "':tenant=t'", "'q:tenant>'", "'q:TENANT=t'", "'__alkstore_outbox_o:tenant='",
+    "'/tenant='", "'/tenant=t'", "'q/tenant>'", "'q:TENANT=t'", "'__alkstore_outbox_o/tenant='",
 )  # fmt: skip
 POSTGRES_VALUES = (
     "NULL", "NULL::integer", "NULL::text", "NULL::jsonb", "NULL::bytea", "true", "1::smallint",
@@ -560,10 +560,10 @@ def prepare(driver: Postgres | Sqlite) -> None:
         driver.run("INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'w', 1000)")
     parent, child, _ = driver.enqueue_batch("q", ["10", "11", "12"], options)
     driver.add_children("q", parent, "q", [child])
-    driver.set_limit("q:tenant=", 2, None, None)
-    driver.enqueue_batch("q:tenant=t", ["13", "14"], options)
-    driver.claim("q:tenant=t", "w", 1)
-    driver.enqueue("q:tenant=t:tenant=é", "15", options)
+    driver.set_limit("q/tenant=", 2, None, None)
+    driver.enqueue_batch("q/tenant=t", ["13", "14"], options)
+    driver.claim("q/tenant=t", "w", 1)
+    driver.enqueue("q/tenant=t/tenant=é", "15", options)
     runs = {"run_times": [NOW + 5, NOW + 60], "payloads": None}
     driver.set_schedule("c", "monthly", "q", "10", **runs, catch_up="latest")
     driver.set_dead_notice("q", "notices")

@@ -15,8 +15,8 @@ START = 1_000_000_000
 OUTBOX_QUEUE = OUTBOX + "a"  # An outbox with the same name as a queue, to detect mix-ups.
 QUEUES = ("a", "B", OUTBOX_QUEUE)
 # One tenant contains the mark, and the last name, which is no tenant's, sorts right after them.
-TENANT_QUEUES = ("a:tenant=x", "a:tenant=x:tenant=é", "B:tenant=x", "a:tenant>")
-PREFIXES = ("a:tenant=", "B:tenant=")
+TENANT_QUEUES = ("a/tenant=x", "a/tenant=x/tenant=é", "B/tenant=x", "a/tenant>")
+PREFIXES = ("a/tenant=", "B/tenant=")
 KEYS = ("k", "l")
 MAX_LIVE = 5  # With few jobs, each one goes through more state changes.
 

@@ -1,8 +1,8 @@
-"""The names of tenants' queues, which are `<queue>:tenant=<tenant>`. The first mark splits one."""
+"""The names of tenants' queues, which are `<queue>/tenant=<tenant>`. The first mark splits one."""
 
 from __future__ import annotations
 
-MARK = ":tenant="
+MARK = "/tenant="
 
 
 def is_tenant(queue: str) -> bool:

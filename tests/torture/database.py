@@ -47,12 +47,12 @@ JOBS_VIEW = {"postgres": "alkstore.jobs", "sqlite": "alkstore_jobs"}
 DEAD_JOBS_VIEW = {"postgres": "alkstore.dead_jobs", "sqlite": "alkstore_dead_jobs"}
 
 # Served by the SQL workload.
-QUEUES = ("a", "b", "c", "d", "slots", "paced", "slots:tenant=x", "paced:tenant=x")
+QUEUES = ("a", "b", "c", "d", "slots", "paced", "slots/tenant=x", "paced/tenant=x")
 OUTBOX_QUEUE = OUTBOX + "sent"
 PROCESS_QUEUE = "spawned"  # Served by a Worker with child processes.
 BINDING_QUEUES = (
-    "served", "busy", "consumed", "commanded", PROCESS_QUEUE, OUTBOX_QUEUE, "served:tenant=x",
-    "served:tenant=y",
+    "served", "busy", "consumed", "commanded", PROCESS_QUEUE, OUTBOX_QUEUE, "served/tenant=x",
+    "served/tenant=y",
 )  # fmt: skip
 DEBOUNCED_QUEUE = "debounced"  # Has its own workload and audit.
 BATCH_QUEUES = ("batch_a", "batch_b")  # So do these. Each has both parents and children.
@@ -68,10 +68,10 @@ LIMITS = {
     "slots": alkstore.Limit(concurrency=3, rate=None, per_s=None),
     "paced": alkstore.Limit(concurrency=None, rate=7, per_s=3),
     "busy": alkstore.Limit(concurrency=3, rate=20, per_s=1),
-    "slots:tenant=x": alkstore.Limit(concurrency=2, rate=None, per_s=None),
-    "paced:tenant=x": alkstore.Limit(concurrency=None, rate=3, per_s=2),
-    "served:tenant=x": alkstore.Limit(concurrency=3, rate=4, per_s=1),
-    "served:tenant=y": alkstore.Limit(concurrency=3, rate=4, per_s=1),
+    "slots/tenant=x": alkstore.Limit(concurrency=2, rate=None, per_s=None),
+    "paced/tenant=x": alkstore.Limit(concurrency=None, rate=3, per_s=2),
+    "served/tenant=x": alkstore.Limit(concurrency=3, rate=4, per_s=1),
+    "served/tenant=y": alkstore.Limit(concurrency=3, rate=4, per_s=1),
 }
 
 Driver = Postgres | Sqlite

@@ -327,7 +327,7 @@ class Contender(Worker, Producer, Janitor):
             if self.rng.random() < 0.6:
                 self.sweep(base_queue(queue))
             else:
-                self.set_limit(self.rng.choice((queue, queue, "served:tenant=x")))
+                self.set_limit(self.rng.choice((queue, queue, "served/tenant=x")))
             self.claim(queue, 2)
         self.pause(0.2)
         while self.handles:

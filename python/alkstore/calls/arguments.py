@@ -26,7 +26,7 @@ T = TypeVar("T")
 
 _OUTBOX_PREFIX = "__alkstore_outbox_"
 STREAM_PREFIX = "__alkstore_stream_"
-_TENANT_MARK = ":tenant="
+_TENANT_MARK = "/tenant="
 _MAX_ERROR_CHARACTERS = 65536  # both engines truncate error texts to this length
 # json.dumps with options would build a new encoder on every call.
 _encode_json = json.JSONEncoder(allow_nan=False).encode

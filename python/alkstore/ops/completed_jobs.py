@@ -68,7 +68,7 @@ def find_completed(
 
 def queues_in(views: Views, source: str, order: str, limit: int) -> list[str]:
     """Return the queues in an index, with only the first tenant of each. `order` is its columns."""
-    mark = f"{views.find_function}(name, ':tenant=')"
+    mark = f"{views.find_function}(name, '/tenant=')"
     last = f"CASE WHEN {mark} > 0 THEN substr(name, 1, {mark}) || 'tenant>' ELSE name END"
     sql = (
         f"{_names(source, order, 'queue > ' + views.literal(''), f'queue > {last}')} LIMIT {limit}"
@@ -120,7 +120,7 @@ def _newest(views: Views, queue: str | None, before: str, size: int) -> list[tup
     first, following = "queue > ''", "queue > name"
     if queue is not None:
         first = views.in_tenants(queue)
-        following += f" AND queue < {views.literal(f'{queue}:tenant>')}"
+        following += f" AND queue < {views.literal(f'{queue}/tenant>')}"
     # Only the `size` queues with the most recent jobs can contribute.
     newest = f"FROM {COMPLETED} WHERE queue = name AND {before} {_NEWEST_FIRST} LIMIT 1"
     sql = f"""{_names(COMPLETED, "queue, ended_at", first, following)}

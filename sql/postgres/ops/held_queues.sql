@@ -15,11 +15,11 @@ WITH staff AS (
   FROM (SELECT w.queue, w.busy, w.handlers - sum(w.busy) OVER (PARTITION BY w.worker_id) AS idle FROM alkstore.workers w) w
   GROUP BY w.queue),
 -- Citus cannot plan activity beside a job table, unless it is materialized.
-checked_in AS MATERIALIZED (SELECT DISTINCT split_part(a.queue, ':tenant=', 1) FROM alkstore.activity a)
+checked_in AS MATERIALIZED (SELECT DISTINCT split_part(a.queue, '/tenant=', 1) FROM alkstore.activity a)
 SELECT u.queue, l.concurrency, l.rate, l.per_s
 FROM (
-  SELECT u.*, split_part(u.queue, ':tenant=', 1) AS base,
-    CASE WHEN u.queue IN (SELECT o.queue FROM alkstore.limits o) THEN u.queue ELSE split_part(u.queue, ':tenant=', 1) || ':tenant=' END AS source
+  SELECT u.*, split_part(u.queue, '/tenant=', 1) AS base,
+    CASE WHEN u.queue IN (SELECT o.queue FROM alkstore.limits o) THEN u.queue ELSE split_part(u.queue, '/tenant=', 1) || '/tenant=' END AS source
   FROM alkstore.limit_usage u WHERE u.has_backlog) u
 JOIN alkstore.limits l ON l.queue = u.source
 LEFT JOIN staff w ON w.queue = u.queue

@@ -5,7 +5,7 @@ FROM alkstore._queue_limit l WHERE NOT l.inherited;
 COMMENT ON VIEW alkstore.limits IS
 'Lists the queues that have a limit; see `set_limit`.
 
-- `queue`: the queue name, or the prefix `<queue>:tenant=` for the limits of each tenant.
+- `queue`: the queue name, or the prefix `<queue>/tenant=` for the limits of each tenant.
 - `concurrency`: the maximum number of valid claims at one time, or NULL.
 - `rate`, `per_s`: at most `rate` jobs are claimed in `per_s` seconds. Both are NULL without a rate limit.
 
@@ -25,7 +25,7 @@ SELECT
 FROM (
   -- A separate subquery, because Citus cannot correlate the coordinator's tables with the jobs on another node.
   SELECT q.*, q.queue IN (SELECT p.queue FROM alkstore._paused_queue p)
-    OR split_part(q.queue, ':tenant=', 1) IN (SELECT p.queue FROM alkstore._paused_queue p) AS is_paused
+    OR split_part(q.queue, '/tenant=', 1) IN (SELECT p.queue FROM alkstore._paused_queue p) AS is_paused
   FROM alkstore._current_limits q OFFSET 0
 ) l, (SELECT alkstore._now() AS now) clock, LATERAL (
   SELECT

@@ -19,7 +19,7 @@ BEGIN
   IF alkstore._has_settings() THEN
     -- This repeats _history_s, because the call would make the acks of all other queues slower.
     SELECT s.history_s INTO keep_s FROM alkstore._queue_setting s WHERE s.queue = ack.queue;
-    IF strpos(queue, ':tenant=') > 0 THEN
+    IF strpos(queue, '/tenant=') > 0 THEN
       keep_s := alkstore._history_s(queue);
     END IF;
     IF keep_s IS NOT NULL THEN

@@ -31,7 +31,7 @@ CREATE OR REPLACE FUNCTION alkstore._history_s(queue text) RETURNS bigint
 LANGUAGE plpgsql STABLE
 AS $$
 BEGIN
-  IF strpos(queue, ':tenant=') = 0 THEN
+  IF strpos(queue, '/tenant=') = 0 THEN
     RETURN (SELECT s.history_s FROM alkstore._queue_setting s WHERE s.queue = _history_s.queue);
   END IF;
   RETURN coalesce(

@@ -24,7 +24,7 @@ CREATE OR REPLACE VIEW alkstore._current_limits AS
 SELECT l.queue, l.concurrency, l.rate, l.per_s, l.next_tick, l.held, l.reopens_at, l.inherited FROM alkstore._queue_limit l
 WHERE NOT l.inherited OR (
   SELECT (p.concurrency, p.rate, p.per_s) IS NOT DISTINCT FROM (l.concurrency, l.rate, l.per_s)
-  FROM alkstore._queue_limit p WHERE p.queue = split_part(l.queue, ':tenant=', 1) || ':tenant=');
+  FROM alkstore._queue_limit p WHERE p.queue = split_part(l.queue, '/tenant=', 1) || '/tenant=');
 
 -- The key of the advisory lock that serializes a limited queue's claims. The table's OID separates installations in one database.
 CREATE OR REPLACE FUNCTION alkstore._limit_key(queue text) RETURNS bigint
@@ -107,7 +107,7 @@ COMMENT ON FUNCTION alkstore.set_limit(text, bigint, bigint, bigint) IS
 'Replaces the limits of a queue. Claims enforce them, so they apply to all workers together. NULL (the default) means
 no limit, so a call with only `queue` removes both.
 
-- `queue`: the queue name. The prefix `<queue>:tenant=` sets the limits of each tenant of a queue that has none of its own.
+- `queue`: the queue name. The prefix `<queue>/tenant=` sets the limits of each tenant of a queue that has none of its own.
 - `concurrency`: the maximum number of valid claims at one time, from 1 to 1000.
 - `rate`: the maximum number of jobs claimed in `per_s` seconds, from 1 to 1000000. They are spread evenly.
 - `per_s`: the period of `rate`, in seconds. Default: 1.

@@ -1,10 +1,10 @@
--- Each tenant of a queue has a queue of its own, named `<queue>:tenant=<tenant>`. Claims need no algorithm for fairness, because
+-- Each tenant of a queue has a queue of its own, named `<queue>/tenant=<tenant>`. Claims need no algorithm for fairness, because
 -- a worker lets its queues take turns, and active_tenants tells it which there are.
 --
 -- A tenant's queue inherits the pause (pause.sql) and the settings (settings.sql) of its base queue, and the limits that were set
--- for the prefix `<queue>:tenant=` (admit.sql). A sweep of the base queue covers it (sweep_expired.sql).
+-- for the prefix `<queue>/tenant=` (admit.sql). A sweep of the base queue covers it (sweep_expired.sql).
 --
--- The names of a queue's tenants sort from `<queue>:tenant=` to below `<queue>:tenant>`. The recursive queries are skip scans of
+-- The names of a queue's tenants sort from `<queue>/tenant=` to below `<queue>/tenant>`. The recursive queries are skip scans of
 -- that range: they seek from one name to the next, so their cost depends on the number of tenants and not on their backlogs.
 --
 -- Changes: _prune_inherited_limits deletes rows of _queue_limit. The other functions change nothing.
@@ -13,7 +13,7 @@
 -- Returns the base queue of a tenant's queue, and any other name unchanged.
 CREATE OR REPLACE FUNCTION alkstore._base_queue(queue text) RETURNS text
 LANGUAGE sql IMMUTABLE
-AS $$ SELECT split_part(queue, ':tenant=', 1) $$;
+AS $$ SELECT split_part(queue, '/tenant=', 1) $$;
 
 CREATE OR REPLACE FUNCTION alkstore.active_tenants(queue text, after text DEFAULT NULL, n bigint DEFAULT NULL) RETURNS SETOF text
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -23,8 +23,8 @@ AS $$
 DECLARE
   moment timestamptz := alkstore._now();
   -- No name contains NUL, so the next possible name after another ends in the character 1.
-  first text := greatest(queue || ':tenant=' COLLATE "C", after || chr(1));
-  bound text := queue || ':tenant>';
+  first text := greatest(queue || '/tenant=' COLLATE "C", after || chr(1));
+  bound text := queue || '/tenant>';
   paused text[] := '{}'::text[];
 BEGIN
   queue := alkstore._check_public_name('queue', queue);
@@ -69,7 +69,7 @@ BEGIN
 END $$;
 COMMENT ON FUNCTION alkstore.active_tenants(text, text, bigint) IS
 'Lists the tenants'' queues of `queue` in which a claim would find a job if they had no limit. A tenant''s queue is named
-`<queue>:tenant=<tenant>`. A worker calls this about once a second, and claims from the queues in turn.
+`<queue>/tenant=<tenant>`. A worker calls this about once a second, and claims from the queues in turn.
 
 - `after`: list only the names that sort after this one. Pass the last name of a page to get the next page.
 - `n`: the maximum number of names. Default: no limit.
@@ -87,8 +87,8 @@ LANGUAGE plpgsql STABLE
 SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
 DECLARE
-  first text := queue || ':tenant=';
-  bound text := queue || ':tenant>';
+  first text := queue || '/tenant=';
+  bound text := queue || '/tenant>';
 BEGIN
   RETURN ARRAY(
     WITH RECURSIVE expiring (name, due) AS (
@@ -138,8 +138,8 @@ LANGUAGE plpgsql VOLATILE
 SET enable_seqscan = off SET jit = off
 AS $$
 DECLARE
-  prefix text := queue || ':tenant=';
-  bound text := queue || ':tenant>';
+  prefix text := queue || '/tenant=';
+  bound text := queue || '/tenant>';
   name text;
   claims bigint[];
   limit_row tid;

@@ -34,7 +34,6 @@
 -- Tenants are reported under their base queue, so that the number of findings does not grow with them. Most checks add up the
 -- tenants' jobs. Those whose remedy applies to one tenant return the worst tenant's queue as the subject. The remedy then has that
 -- name, and the final SELECT moves the tenant from the subject to the detail.
--- The text that marks a tenant is split at the colon, like that of `command`.
 --
 -- `needs_escapes` marks names with control or invisible characters, which do not survive copying and pasting and are written in
 -- hexadecimal. Its GLOB character class is built from code points, in which 45 is the hyphen that forms a range.
@@ -42,7 +41,7 @@ CREATE VIEW IF NOT EXISTS alkstore_doctor(severity, finding, subject, detail, re
 WITH
 work AS MATERIALIZED (
   SELECT
-    queue, substr(queue, 1, instr(queue || ':' || 'tenant=', ':' || 'tenant=') - 1) AS base, condition, worker_id, count(*) AS jobs, job_id,
+    queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base, condition, worker_id, count(*) AS jobs, job_id,
     min(CASE condition WHEN 'processing' THEN claimed_at WHEN 'lapsed' THEN claim_expires_at WHEN 'expired' THEN expires_at ELSE due_at END)
       AS since,
     CASE
@@ -90,9 +89,9 @@ behind AS MATERIALIZED (
 ),
 errors AS (
   SELECT
-    substr(d.queue, 1, instr(d.queue || ':' || 'tenant=', ':' || 'tenant=') - 1) AS queue, coalesce(d.prune_at < c.now - 60, false) AS is_over,
+    substr(d.queue, 1, instr(d.queue || '/tenant=', '/tenant=') - 1) AS queue, coalesce(d.prune_at < c.now - 60, false) AS is_over,
     substr(d.last_error, 1, min(4000, instr(d.last_error || char(10), char(10)) - 1)) AS line, count(*) AS jobs, max(d.id) AS job_id,
-    sum(instr(d.queue, ':' || 'tenant=') > 0) AS of_tenants
+    sum(instr(d.queue, '/tenant=') > 0) AS of_tenants
   FROM __alkstore_clock c CROSS JOIN __alkstore_dead_job d GROUP BY 1, is_over, line
 ),
 dead AS MATERIALIZED (
@@ -166,7 +165,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
       || '  -- then sweep the queue regularly'
   FROM (
     SELECT
-      substr(r.queue, 1, instr(r.queue || ':' || 'tenant=', ':' || 'tenant=') - 1) AS queue,
+      substr(r.queue, 1, instr(r.queue || '/tenant=', '/tenant=') - 1) AS queue,
       min((SELECT min(a.prune_at) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue = r.queue)) AS since
     FROM recorded r GROUP BY 1), __alkstore_clock
   WHERE since < now - 600
@@ -182,7 +181,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
     FROM (SELECT parent_id, count(*) AS children, min(id) AS child_id FROM __alkstore_child WHERE outcome IS NULL GROUP BY parent_id) c
     CROSS JOIN __alkstore_job_2 p ON p.id = c.parent_id
     WHERE p.created_at < (SELECT now FROM __alkstore_clock) - 3600
-    GROUP BY substr(p.queue, 1, instr(p.queue || ':' || 'tenant=', ':' || 'tenant=') - 1))
+    GROUP BY substr(p.queue, 1, instr(p.queue || '/tenant=', '/tenant=') - 1))
   UNION ALL
   SELECT
     'warning', 'dead letters', queue, NULL,
@@ -192,7 +191,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
       'SELECT job_id, substr(last_error, 1, instr(last_error || char(10), char(10)) - 1) AS error '
         || 'FROM alkstore_dead_jobs WHERE queue = %quoted;  -- to retry them (or use alkstore_discard to delete '
         || 'them): INSERT INTO alkstore_revive(queue, job_id) SELECT queue, job_id FROM alkstore_dead_jobs WHERE queue = %quoted;',
-      'WHERE queue', iif(sum(of_tenants), 'WHERE substr(queue, 1, instr(queue || '':' || 'tenant='', '':' || 'tenant='') - 1)', 'WHERE queue'))
+      'WHERE queue', iif(sum(of_tenants), 'WHERE substr(queue, 1, instr(queue || ''/tenant='', ''/tenant='') - 1)', 'WHERE queue'))
   FROM dead WHERE NOT is_over GROUP BY queue
   UNION ALL
   SELECT
@@ -200,7 +199,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
     'since a lease expired: ' || group_concat(worker_id, ', ') || ' did not finish ' || sum(jobs) || iif(sum(jobs) = 1, ' job', ' jobs'),
     iif(sum(unheld) = 0,
       'SELECT * FROM alkstore_limits WHERE '
-        || iif(sum(of_tenants), 'substr(queue, 1, instr(queue || '':' || 'tenant='', '':' || 'tenant='') - 1)', 'queue')
+        || iif(sum(of_tenants), 'substr(queue, 1, instr(queue || ''/tenant='', ''/tenant='') - 1)', 'queue')
         || ' = %quoted;  -- these jobs will be claimed again when the limit allows it',
       '-- start a worker, which will claim these jobs again:  ' || (SELECT m.line FROM command m WHERE m.queue = lost.queue))
   FROM (
@@ -298,7 +297,7 @@ SELECT
 FROM (
   SELECT
     f.*, c.now - f.since AS ago, iif(f.subject GLOB '__alkstore_outbox_*', substr(f.subject, 19), f.subject) AS name,
-    iif(f.finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch'), instr(f.subject, ':' || 'tenant='), 0) AS tenant_at,
+    iif(f.finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch'), instr(f.subject, '/tenant='), 0) AS tenant_at,
     f.subject GLOB '*[' || char(
       1, 45, 31, 127, 45, 160, 173, 1564, 6158, 8192, 45, 8207, 8232, 45, 8239, 8287, 45, 8303, 12288, 65279, 65529, 45, 65531,
       917505, 45, 917631) || ']*' AS needs_escapes

@@ -13,13 +13,13 @@ WITH staff AS (
   FROM (SELECT queue, busy, handlers - sum(busy) OVER (PARTITION BY worker_id) AS idle FROM alkstore_workers)
   GROUP BY queue)
 SELECT u.queue, l.concurrency, l.rate, l.per_s
-FROM (SELECT *, substr(queue, 1, instr(queue || ':' || 'tenant=', ':' || 'tenant=') - 1) AS base FROM alkstore_limit_usage) u
-CROSS JOIN alkstore_limits l ON l.queue = iif(u.queue IN (SELECT queue FROM alkstore_limits), u.queue, u.base || ':' || 'tenant=')
+FROM (SELECT *, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base FROM alkstore_limit_usage) u
+CROSS JOIN alkstore_limits l ON l.queue = iif(u.queue IN (SELECT queue FROM alkstore_limits), u.queue, u.base || '/tenant=')
 LEFT JOIN staff w ON w.queue = u.queue
 LEFT JOIN staff b ON b.queue = u.base AND u.base <> u.queue
 WHERE u.has_backlog AND (
   u.held_by = 'concurrency' OR w.handlers >= l.concurrency OR b.idle + u.slots_in_use >= l.concurrency
   OR u.held_by = 'rate' AND (
     w.queue IS NOT NULL OR b.queue IS NOT NULL
-    OR u.base NOT IN (SELECT substr(queue, 1, instr(queue || ':' || 'tenant=', ':' || 'tenant=') - 1) FROM alkstore_activity)
+    OR u.base NOT IN (SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) FROM alkstore_activity)
     OR u.queue IN (SELECT queue FROM alkstore_queue_stats WHERE processing > 0)));

@@ -1,6 +1,6 @@
 -- alkstore_limits: Lists the queues that have a limit; see `alkstore_set_limit`.
 --
--- - `queue`: the queue name, or the prefix `<queue>:tenant=` for the limits of each tenant.
+-- - `queue`: the queue name, or the prefix `<queue>/tenant=` for the limits of each tenant.
 -- - `concurrency`: the maximum number of valid claims at one time, or NULL.
 -- - `rate`, `per_s`: at most `rate` jobs are claimed in `per_s` seconds. Both are NULL without a rate limit.
 --

@@ -44,7 +44,7 @@ BEGIN
   SELECT s.notice_queue, json_object('queue', d.queue, 'job_id', d.id, 'last_error', d.last_error, 'died_at', d.died_at)
   FROM __alkstore_dead_job d CROSS JOIN __alkstore_queue_setting s ON s.queue = coalesce(
     (SELECT o.queue FROM __alkstore_queue_setting o WHERE o.queue = d.queue AND o.notice_queue IS NOT NULL),
-    substr(d.queue, 1, instr(d.queue, ':' || 'tenant=') - 1))
+    substr(d.queue, 1, instr(d.queue, '/tenant=') - 1))
   WHERE d.id = NEW.id AND s.notice_queue IS NOT NULL
     AND coalesce(d.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = d.id))
       NOT GLOB '{"queue":"*","job_id":*,"last_error":"*","died_at":*}';

@@ -168,7 +168,7 @@ CREATE VIEW IF NOT EXISTS __alkstore_claim(queue, worker_id, n, now, admitted) A
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_claim_call INSTEAD OF INSERT ON __alkstore_claim
 WHEN NEW.n > 0 AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue)
-  AND (NEW.admitted OR NOT instr(NEW.queue, ':' || 'tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
+  AND (NEW.admitted OR NOT instr(NEW.queue, '/tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
 BEGIN
   INSERT INTO __alkstore_promote(queue, now) VALUES (NEW.queue, NEW.now);
 

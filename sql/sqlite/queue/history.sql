@@ -35,7 +35,7 @@ BEGIN
     iif(NEW.outcome IN ('done', 'cancelled'), coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)), NULL)
   FROM __alkstore_job_2 j CROSS JOIN __alkstore_queue_setting s ON s.queue = coalesce(
     (SELECT o.queue FROM __alkstore_queue_setting o WHERE o.queue = j.queue AND o.history_s IS NOT NULL),
-    substr(j.queue, 1, instr(j.queue, ':' || 'tenant=') - 1))
+    substr(j.queue, 1, instr(j.queue, '/tenant=') - 1))
   CROSS JOIN __alkstore_clock c
   WHERE j.id = NEW.id AND j.claim_expires_at IS NOT NULL AND s.history_s IS NOT NULL;
 END;

@@ -67,4 +67,4 @@ SELECT e.json, e.value, max((
     FROM __alkstore_current_limits l WHERE l.queue = e.value), -99999999999))
 FROM json_each e
 WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.value)
-  AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = substr(e.value, 1, instr(e.value, ':' || 'tenant=') - 1));
+  AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = substr(e.value, 1, instr(e.value, '/tenant=') - 1));

@@ -1,7 +1,7 @@
 -- alkstore_set_limit: Replaces the limits of a queue. Claims enforce them, so they apply to all workers together. NULL
 -- (the default) means no limit, so a call with only `queue` removes both.
 --
--- - `queue`: the queue name. The prefix `<queue>:tenant=` sets the limits of each tenant of a queue that has none of its own.
+-- - `queue`: the queue name. The prefix `<queue>/tenant=` sets the limits of each tenant of a queue that has none of its own.
 -- - `concurrency`: the maximum number of valid claims at one time, from 1 to 1000.
 -- - `rate`: the maximum number of jobs claimed in `per_s` seconds, from 1 to 1000000. They are spread evenly.
 -- - `per_s`: the period of `rate`, in seconds. Default: 1.
@@ -35,7 +35,7 @@ CREATE VIEW IF NOT EXISTS __alkstore_current_limits AS
 SELECT queue, concurrency, rate, per_s, next_tick, held, reopens_at FROM __alkstore_queue_limit l
 WHERE NOT EXISTS (SELECT 1 FROM __alkstore_inherited_limit i WHERE i.queue = l.queue) OR EXISTS (
   SELECT 1 FROM __alkstore_queue_limit prefix
-  WHERE prefix.queue = substr(l.queue, 1, instr(l.queue, ':' || 'tenant=') + 7)
+  WHERE prefix.queue = substr(l.queue, 1, instr(l.queue, '/tenant=') + 7)
     AND (prefix.concurrency, prefix.rate, prefix.per_s) IS (l.concurrency, l.rate, l.per_s));
 
 CREATE VIEW IF NOT EXISTS alkstore_set_limit(queue, concurrency, rate, per_s) AS SELECT NULL, NULL, NULL, NULL WHERE 0;

@@ -18,13 +18,13 @@ def test_a_tenant_has_the_options_of_its_queue(store: Store) -> None:
     acme.enqueue(1)
     queue.enqueue(2)
     job = acme.claim_one("w")
-    assert (job.queue, job.tenant, job.max_attempts) == ("q:tenant=acme", "acme", 7)
+    assert (job.queue, job.tenant, job.max_attempts) == ("q/tenant=acme", "acme", 7)
     assert job.ack()
     assert queue.claim_one("w").tenant is None
 
 
 def test_any_text_is_a_tenant(store: Store) -> None:
-    tenants = [" ", '"\\', "%", "'; --", "1", "B", "a:tenant=b", "x" * 246, "{a,b}", "é", "😀"]
+    tenants = [" ", '"\\', "%", "'; --", "1", "B", "a/tenant=b", "x" * 246, "{a,b}", "é", "😀"]
     queue = store.queue("q")
     for tenant in reversed(tenants):
         queue.tenant(tenant).enqueue(1)

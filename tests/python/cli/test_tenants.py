@@ -14,7 +14,7 @@ from tests.python.helpers.commands import objects
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import execute
 
-ODD = "a/b.'\"\n<i>:tenant=%s"
+ODD = "a/b.'\"\n<i>/tenant=%s"
 
 
 def findings(command):
@@ -47,7 +47,7 @@ def test_stats_and_metrics_have_one_row_for_a_queue_and_its_tenants(command, sto
         "off         2  paused        -           -  1 at once",
     ]
     [idle] = objects(command("stats", "q", "--tenant", "idle", "--json")[1])[0]["tenants"]
-    assert (idle["queue"], idle["rate"], idle["inherited"]) == ("q:tenant=idle", 5, False)
+    assert (idle["queue"], idle["rate"], idle["inherited"]) == ("q/tenant=idle", 5, False)
     queue.tenant("new").claim_one("w").ack()
     metrics = samples(command("metrics")[1])
     assert metrics["alkstore_queue_held"] == metrics["alkstore_queue_held_tenants"] == {("q",): 1}
@@ -63,12 +63,12 @@ def test_commands_on_a_queue_include_its_tenants(command, store, monkeypatch):
     queue = store.queue("q")
     own, first = queue.enqueue(0), int(command("enqueue", "q", "1", "--tenant", ODD)[1])
     second, third = queue.tenant("b").enqueue_batch([2, 3])
-    others = [store.queue(name) for name in ("q:tenant", "q:tenant>", "qq:tenant=b")]
+    others = [store.queue(name) for name in ("q/tenant", "q/tenant>", "qq/tenant=b")]
     for other in others:
         other.enqueue_batch([1, 2])
         other.claim_one("w").fail("no")
     assert ids("jobs", "q") == [own, first, second, third]
-    assert ids("jobs", "q", "--tenant", ODD) == ids("jobs", f"q:tenant={ODD}") == [first]
+    assert ids("jobs", "q", "--tenant", ODD) == ids("jobs", f"q/tenant={ODD}") == [first]
     assert ids("get", "q", str(first)) == [first]
     assert command("get", "q", str(first), "--tenant", "b")[0] == 3
     assert command("jobs", "q")[1].split()[:2] == ["ID", "TENANT"]
@@ -107,7 +107,7 @@ def test_limits_of_a_queue_of_each_tenant_and_of_one_tenant(command, store):
     assert limit("q", "--tenant", "a", "--concurrency", "5") == [
         "tenant a of queue q is limited to 5 at once"
     ]
-    assert limit()[2:] == ["q --per-tenant  3 at once", "q:tenant=a      5 at once"]
+    assert limit()[2:] == ["q --per-tenant  3 at once", "q/tenant=a      5 at once"]
     assert command("pause", "q", "--tenant", "a") == (0, "paused tenant a of queue q\n", "")
     assert store.queue("q").tenant("a").claim_one("w") is None
 

@@ -29,7 +29,7 @@ def test_the_sql_limits_enqueues_and_lists_a_tenant(store: alkstore.Store, engin
     for statement in changes:
         execute(store, statement)
     with store.transaction() as tx:
-        assert tx.connection.execute(listing).fetchall() == [("webhooks:tenant=acme",)]
+        assert tx.connection.execute(listing).fetchall() == [("webhooks/tenant=acme",)]
     assert store.queue("webhooks").get_limit(per_tenant=True) == (3, 10, 1)
     assert enqueued(store, "webhooks") == [{"task": "deliver", "args": [7]}]
 

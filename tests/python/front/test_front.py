@@ -363,7 +363,7 @@ def test_a_notice_queue_must_be_on_the_shard_of_its_queue(pg_url: str, shards: l
 
 def test_a_tenant_is_routed_with_its_base_queue(pg_url: str, shards: list[str]) -> None:
     tenants = list("abcdefgh")
-    by_name = f"SELECT alkstore_front.shard('a:tenant=' || t) FROM unnest(ARRAY{tenants}) t"
+    by_name = f"SELECT alkstore_front.shard('a/tenant=' || t) FROM unnest(ARRAY{tenants}) t"
     assert set(rows(pg_url, by_name)) == {(0,), (1,)}
     with alkstore.open(pg_url) as store:
         queue = store.queue("a")
@@ -374,7 +374,7 @@ def test_a_tenant_is_routed_with_its_base_queue(pg_url: str, shards: list[str]) 
             assert own.set_dead_notice("d")
             assert queue.set_dead_notice(own.name)
             with pytest.raises(alkstore.InvalidOption, match="must be on the same shard"):
-                queue.set_dead_notice(f"b:tenant={tenant}")
+                queue.set_dead_notice(f"b/tenant={tenant}")
         assert queue.active_tenants() == tenants
     counts = """
         SELECT (SELECT count(*) FROM alkstore.jobs), (SELECT count(*) FROM alkstore.schedules)"""
@@ -391,7 +391,7 @@ def test_streams_and_locks_are_routed_by_their_whole_name(pg_url: str, shards: l
 
 def name_apart_from_its_base(router: str) -> str:
     """Return a tenant's queue of "a", which is on shard 1, whose whole name selects shard 0."""
-    names = "SELECT 'a:tenant=' || i AS name FROM generate_series(1, 20) i"
+    names = "SELECT 'a/tenant=' || i AS name FROM generate_series(1, 20) i"
     return str(
         rows(router, f"SELECT * FROM ({names}) n WHERE alkstore_front.shard(name) = 0")[0][0]
     )

@@ -103,7 +103,7 @@ def make_every_call(connection: psycopg.Connection, schema: str = "alkstore") ->
     assert call("ack", queue, waiting, 1) is True
     assert call("cancel", queue, snoozed) is True
     assert call("set_limit", queue) is True
-    prefix, tenant = f"{queue}:tenant=", f"{queue}:tenant=every tenant"
+    prefix, tenant = f"{queue}/tenant=", f"{queue}/tenant=every tenant"
     assert call("set_limit", prefix, concurrency=1) is True
     of_tenant = call("enqueue", tenant, payload)
     assert call("active_tenants", queue) == tenant

@@ -40,7 +40,7 @@ def burst(app, queues=None):
     ("tenant", "text"),
     [
         ("acme", "acme"),
-        ("o'Neil %_* é:tenant=x\n", "o'Neil %_* é:tenant=x\n"),
+        ("o'Neil %_* é/tenant=x\n", "o'Neil %_* é/tenant=x\n"),
         ("x" * 239, "x" * 239),
         (0, "0"),
         (Plan.FREE, "1"),
@@ -50,7 +50,7 @@ def burst(app, queues=None):
 def test_a_tenant_reaches_the_task_as_text(engine_app, tenant, text):
     deliver, runs = declare(engine_app)
     task = deliver.using(tenant=tenant)
-    assert (task.queue, task.tenant) == (f"webhooks:tenant={text}", text)
+    assert (task.queue, task.tenant) == (f"webhooks/tenant={text}", text)
     task.enqueue(7)
     burst(engine_app)
     assert runs == [(text, 7)]
@@ -73,12 +73,12 @@ def test_an_invalid_tenant_is_refused(app, tenant, message):
 def test_using_changes_the_queue_and_the_tenant_independently(app):
     deliver, _ = declare(app)
     acme = deliver.using(tenant="acme")
-    assert acme.using(tenant=None, priority=1).queue == "webhooks:tenant=acme"
-    assert acme.using(tenant="globex").queue == "webhooks:tenant=globex"
-    assert acme.using(queue="slow").queue == "slow:tenant=acme"
+    assert acme.using(tenant=None, priority=1).queue == "webhooks/tenant=acme"
+    assert acme.using(tenant="globex").queue == "webhooks/tenant=globex"
+    assert acme.using(queue="slow").queue == "slow/tenant=acme"
     assert (deliver.queue, deliver.tenant) == ("webhooks", None)
     with pytest.raises(InvalidOption, match="cannot have tenants"):
-        acme.using(queue="slow:tenant=globex")
+        acme.using(queue="slow/tenant=globex")
 
 
 def test_no_queue_is_kept_for_a_tenant(app):
@@ -86,7 +86,7 @@ def test_no_queue_is_kept_for_a_tenant(app):
     deliver.using(tenant="temporary").enqueue()
     gc.collect()
     names = [each.name for each in gc.get_objects() if type(each) is Queue]
-    assert "webhooks:tenant=temporary" not in names
+    assert "webhooks/tenant=temporary" not in names
 
 
 def test_options_and_keys_apply_within_a_tenant(engine_app):
@@ -126,7 +126,7 @@ def test_an_invalid_declaration_is_refused(app):
     with pytest.raises(InvalidOption, match="per_tenant must be True or False, not 3"):
         app.limit("webhooks", per_tenant=3)
     with pytest.raises(InvalidOption, match="cannot have tenants"):
-        app.limit("webhooks:tenant=acme", per_tenant=True, rate=1)
+        app.limit("webhooks/tenant=acme", per_tenant=True, rate=1)
     with pytest.raises(InvalidName, match="1 to 246 bytes"):
         app.limit("x" * 247, per_tenant=True, rate=1)
     app.limit("webhooks", per_tenant=True, rate=1)
@@ -161,7 +161,7 @@ def test_a_worker_role_needs_the_limit_to_be_stored(roles):
         _, runs = declare(app)
         app.limit("webhooks", per_tenant=True, rate=10)
         declare(owner)[0].using(tenant="acme").enqueue()
-        for queues in (None, ["webhooks:tenant=acme"]):
+        for queues in (None, ["webhooks/tenant=acme"]):
             with pytest.raises(AlkstoreError, match="each tenant of queue 'webhooks'") as refused:
                 burst(app, queues)
         roles.owner.execute(str(refused.value).partition("as an operator: ")[2])
@@ -197,7 +197,7 @@ def test_history_and_on_dead_cover_tenants(engine_app, run):
 
     job_id = deliver.using(tenant="acme").enqueue(7)
     run(app)
-    assert deaths == [("webhooks:tenant=acme", "acme", {"event": 7})]
+    assert deaths == [("webhooks/tenant=acme", "acme", {"event": 7})]
     [attempt] = app.store.queue("webhooks").tenant("acme").get_history(job_id)
     assert attempt.outcome == "dead"
 
@@ -207,7 +207,7 @@ def test_a_worker_for_one_tenant_gives_it_no_settings_of_its_own(app):
     app.history(keep_s=60)
     app.on_dead(lambda dead: None)
     deliver.enqueue_batch(deliver.using(tenant=name).prepare() for name in ("acme", "globex"))
-    burst(app, ["webhooks:tenant=acme"])
+    burst(app, ["webhooks/tenant=acme"])
     assert runs == [("acme", 0)]
     assert app.store._execute(app.store._calls.queue_settings) == [["webhooks", 60, "webhooks"]]
 
@@ -245,7 +245,7 @@ def test_spans_have_the_base_queue_and_the_tenant(app):
 
 def test_enqueued_includes_tenants_unless_one_is_named(engine_app):
     deliver, _ = declare(engine_app)
-    for event, tenant in enumerate(["acme", None, "acme:tenant=x"]):
+    for event, tenant in enumerate(["acme", None, "acme/tenant=x"]):
         deliver.using(tenant=tenant).enqueue(event)
     acme = deliver.using(tenant="acme")
     acme.using(queue="webhooks2").enqueue(3)

@@ -113,24 +113,24 @@ def test_claims_in_consecutive_seconds(
 
 def test_a_tenant_above_its_inherited_concurrency_is_found(scenario: Scenario) -> None:
     claim_new_jobs(scenario, 3)  # These use the base queue's own slots.
-    claim_new_jobs(scenario, 3, "slots:tenant=x")
+    claim_new_jobs(scenario, 3, "slots/tenant=x")
     assert cancel_all(scenario) == [
-        f"jobs [4, 5, 6] of queue slots:tenant=x were claimed at once, at {NOW + 7.25}"
+        f"jobs [4, 5, 6] of queue slots/tenant=x were claimed at once, at {NOW + 7.25}"
     ]
 
 
 def test_each_tenant_has_its_own_rate(scenario: Scenario) -> None:
-    for queue, count in (("served:tenant=x", 4), ("served:tenant=y", 5)):
+    for queue, count in (("served/tenant=x", 4), ("served/tenant=y", 5)):
         ids = [scenario.enqueue(queue=queue) for _ in range(count)]
         scenario.claim(*map(scenario.claimed, ids), n=count, queue=queue)
     assert [text for text in cancel_all(scenario) if "within" in text] == [
-        f"5 jobs of queue served:tenant=y were claimed within 1 s from {NOW + 10}"
+        f"5 jobs of queue served/tenant=y were claimed within 1 s from {NOW + 10}"
     ]
 
 
 def test_a_tenants_claim_while_its_base_queue_is_paused_is_found(scenario: Scenario) -> None:
     scenario.call("janitor", "pause", [NOW, NOW + 10], queue="slots")
-    claim_new_jobs(scenario, 1, "slots:tenant=x")
+    claim_new_jobs(scenario, 1, "slots/tenant=x")
     assert cancel_all(scenario) == ["a claim by worker got jobs of queue slots, which was paused"]
 
 
@@ -138,7 +138,7 @@ def test_a_tenants_claim_while_its_base_queue_is_paused_is_found(scenario: Scena
 def test_a_sweep_of_the_base_queue_explains_a_tenants_pruned_job(
     scenario: Scenario, swept: str, findings: int
 ) -> None:
-    scenario.enqueue(queue="slots:tenant=x", expires_s=1, dead_letter_retention_s=0)
+    scenario.enqueue(queue="slots/tenant=x", expires_s=1, dead_letter_retention_s=0)
     scenario.call("janitor", "sweep_expired", [0, 1], queue=swept)
     assert scenario.findings() == ["1 jobs of queue slots are gone, and 0 were pruned"] * findings
 

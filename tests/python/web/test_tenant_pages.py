@@ -59,7 +59,7 @@ def test_dead_and_completed_jobs_include_tenants(target, store, clock):
         done += [str(first.id)] * part.name.startswith("q")
     rows = seen(target, "/jobs?queue=q&condition=completed").rows
     assert [row[0] for row in rows[1:]] == done[::-1]
-    assert "History is off" not in seen(target, "/jobs?queue=q:tenant=b&condition=completed").text
+    assert "History is off" not in seen(target, "/jobs?queue=q/tenant=b&condition=completed").text
     assert len(seen(target, "/alike?queue=q&error=no").rows) == 1 + 3
     confirmation = seen(target, "/confirm?action=revive&queue=q", write=True).text
     assert (

@@ -45,13 +45,13 @@ def test_a_starting_worker_shares_its_handlers_among_the_tenants(store, gate):
 
 def test_a_worker_serves_only_the_tenants_of_its_own_queues_and_only_if_asked(store):
     served = []
-    others = ["q:other", "q*", "q:tenant", "q:tenant>a", "qq:tenant=a", "r:tenant=a"]
-    for name in [*others, "q:tenant=a", "q:tenant=b:tenant=é"]:
+    others = ["q:other", "q*", "q/tenant", "q/tenant>a", "qq/tenant=a", "r/tenant=a"]
+    for name in [*others, "q/tenant=a", "q/tenant=b/tenant=é"]:
         store.queue(name).enqueue(1)
     Worker(store, {"q": served.append}, burst=True).run()
     assert served == []
     burst(store, {"q": served.append, store.outbox("o"): served.append})
-    assert sorted(job.tenant for job in served) == ["a", "b:tenant=é"]
+    assert sorted(job.tenant for job in served) == ["a", "b/tenant=é"]
 
 
 def test_a_tenant_can_have_its_own_handler(store):
@@ -184,7 +184,7 @@ def test_an_open_claim_on_one_tenant_does_not_hold_up_the_others(store, target):
     for tenant in "aab":
         queue.tenant(tenant).enqueue(1)
     with psycopg.connect(target) as other:
-        other.execute("SELECT * FROM alkstore.claim('q:tenant=a', 'other')")
+        other.execute("SELECT * FROM alkstore.claim('q/tenant=a', 'other')")
         with running(store, {queue: lambda job: served.append(job.tenant)}, tenants=True):
             until(lambda: "b" in served)
             other.commit()

@@ -1,29 +1,29 @@
 # [tenant-limit] Inherited limits while other sessions claim, set limits or sweep. Each tenant may have two claims, and one has five jobs.
 
 setup { CALL reset(); }
-setup { DO $$ BEGIN PERFORM alkstore.enqueue_batch('q:tenant=a', '[1, 2, 3, 4, 5]'), alkstore.set_limit('q:tenant=', 2); END $$; }
+setup { DO $$ BEGIN PERFORM alkstore.enqueue_batch('q/tenant=a', '[1, 2, 3, 4, 5]'), alkstore.set_limit('q/tenant=', 2); END $$; }
 
 session first
 step begin      { BEGIN; }
-step claim_one  { SELECT job_id, limited FROM alkstore.claim('q:tenant=a', 'w'); }
-step ack        { SELECT alkstore.ack('q:tenant=a', 1, 1); }
-step own_3      { SELECT alkstore.set_limit('q:tenant=a', 3); }
-step remove_own { SELECT alkstore.set_limit('q:tenant=a'); }
+step claim_one  { SELECT job_id, limited FROM alkstore.claim('q/tenant=a', 'w'); }
+step ack        { SELECT alkstore.ack('q/tenant=a', 1, 1); }
+step own_3      { SELECT alkstore.set_limit('q/tenant=a', 3); }
+step remove_own { SELECT alkstore.set_limit('q/tenant=a'); }
 step sweep      { SELECT * FROM alkstore.sweep_expired('q'); }
 step commit     { COMMIT; }
 step rollback   { ROLLBACK; }
 
 session second
 step rr         { BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM alkstore.limits; }
-step claim      { SELECT job_id, limited FROM alkstore.claim('q:tenant=a', 'w', 9); }
-step try        { SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q:tenant=a', 'w', 9, 9); }
+step claim      { SELECT job_id, limited FROM alkstore.claim('q/tenant=a', 'w', 9); }
+step try        { SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q/tenant=a', 'w', 9, 9); }
 step commit2    { COMMIT; }
 
 session operator
-step each_1     { SELECT alkstore.set_limit('q:tenant=', 1); }
-step own_2      { SELECT alkstore.set_limit('q:tenant=a', 2); }
+step each_1     { SELECT alkstore.set_limit('q/tenant=', 1); }
+step own_2      { SELECT alkstore.set_limit('q/tenant=a', 2); }
 step sweep3     { SELECT * FROM alkstore.sweep_expired('q'); }
-step usage      { SELECT queue, slots_in_use FROM alkstore.limit_usage WHERE queue = 'q:tenant=a'; }
+step usage      { SELECT queue, slots_in_use FROM alkstore.limit_usage WHERE queue = 'q/tenant=a'; }
 
 # The first claims of a tenant take turns, and share one copy of the limits.
 permutation begin claim_one try claim commit usage

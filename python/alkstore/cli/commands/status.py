@@ -161,7 +161,14 @@ def _register_stats(commands: Subparsers) -> None:
         "A queue's row includes its tenants. With QUEUE, the command lists the tenants of that "
         "queue that have the most ready jobs.",
     )
-    add_positional(command, "queue", False, metavar="QUEUE", help="list the tenants of this queue")
+    add_positional(
+        command,
+        "queue",
+        False,
+        type=_base_queue,
+        metavar="QUEUE",
+        help="list the tenants of this queue",
+    )
     command.add_argument("--tenant", metavar="NAME", help=TENANT_HELP)
     command.add_argument(
         "--limit",
@@ -190,9 +197,13 @@ def _parse_interval(text: str) -> float:
     )
 
 
+def _base_queue(text: str) -> str:
+    if "://" in text or re.search(r"password\s*=", text):  # the parser's error hides the password
+        raise argparse.ArgumentTypeError(f"expected a queue; use --url for the database {text}")
+    return text
+
+
 def _stats(options: argparse.Namespace) -> Iterable[str]:
-    if options.queue is not None and "://" in options.queue:  # it could contain a password
-        raise UsageError("QUEUE looks like a database URL: pass the database with --url")
     if options.limit is not None and options.queue is None:
         raise UsageError("--limit needs QUEUE: it limits the list of that queue's tenants")
     if options.watch is not None:

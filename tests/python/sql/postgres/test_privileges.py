@@ -118,7 +118,7 @@ WORK = """
     SELECT alkstore.replace_job('keyed', 'u', '2', 1, 600);
     SELECT alkstore.add_children('batch', alkstore.enqueue('batch', '1'), 'batch', ARRAY[alkstore.enqueue('batch', '2')]);
     SELECT alkstore.cancel(queue, job_id) FROM alkstore.child_jobs; SELECT alkstore.claim('batch', 'w');
-    SELECT alkstore.set_limit('q:tenant=', 1), alkstore.enqueue('q:tenant=a', '1');
+    SELECT alkstore.set_limit('q/tenant=', 1), alkstore.enqueue('q/tenant=a', '1');
     SELECT alkstore.claim(name, 'w') FROM alkstore.active_tenants('q') name;
     SELECT * FROM alkstore.queue_totals; SELECT * FROM alkstore.tenant_stats;
     SELECT * FROM alkstore.sweep_expired('q');

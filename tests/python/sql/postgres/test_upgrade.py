@@ -434,15 +434,15 @@ def assert_roles_of_0_11_0_can_serve_tenants(url: str, upgrade: Callable[[], obj
     with closing(Roles(url)) as roles:
         worker, viewer = roles.create("worker"), roles.create("viewer")
         roles.owner.execute("""
-            SELECT alkstore.set_limit('q', 5), alkstore.enqueue_batch('q:tenant=a', '[1, 2, 3]');
-            SELECT alkstore.claim('q:tenant=a', 'w')""")
+            SELECT alkstore.set_limit('q', 5), alkstore.enqueue_batch('q/tenant=a', '[1, 2, 3]');
+            SELECT alkstore.claim('q/tenant=a', 'w')""")
         upgrade()
-        roles.owner.execute("SELECT alkstore.set_limit('q:tenant=', 2)")
+        roles.owner.execute("SELECT alkstore.set_limit('q/tenant=', 2)")
         with psycopg.connect(worker, autocommit=True) as connection:
             claim = "SELECT payload FROM alkstore.active_tenants('q') t, alkstore.claim(t, 'w', 9)"
             assert connection.execute(claim).fetchall() == [(2,)]
             limits = "SELECT queue, concurrency FROM alkstore.limits ORDER BY queue"
-            assert connection.execute(limits).fetchall() == [("q", 5), ("q:tenant=", 2)]
+            assert connection.execute(limits).fetchall() == [("q", 5), ("q/tenant=", 2)]
         with psycopg.connect(viewer, autocommit=True) as connection:
             stats = """
                 SELECT tenants, tenant, t.processing

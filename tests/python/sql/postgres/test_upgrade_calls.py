@@ -239,14 +239,14 @@ def test_calls_on_limited_queues_resume(empty_pg_url: str, version: str, used: b
     setup = """
         SELECT alkstore.set_limit(q, 2), alkstore.enqueue_batch(q, '[1]'),
           alkstore.enqueue(q, '2'), alkstore.enqueue(q, '3')
-        FROM unnest('{slots, q:tenant=a, look, changed}'::text[]) q;
+        FROM unnest('{slots, q/tenant=a, look, changed}'::text[]) q;
         SELECT alkstore.enqueue('sweep', '1', expires_s => 30);
         SELECT alkstore.claim('look', 'w', 2);
         CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz LANGUAGE sql VOLATILE
         RETURN date_trunc('second', clock_timestamp())"""
     expected: dict[str, list[object]] = {
         "SELECT count(*) FROM alkstore.claim('slots', 'w', 3)": [2],
-        "SELECT count(*) FROM alkstore.claim('q:tenant=a', 'w', 3)": [2],
+        "SELECT count(*) FROM alkstore.claim('q/tenant=a', 'w', 3)": [2],
         "SELECT alkstore.next_due('look') > now()": [True],
         "SELECT alkstore.set_limit('changed', 3)": [True],
         "SELECT expired FROM alkstore.sweep_expired('sweep', 10)": [1],

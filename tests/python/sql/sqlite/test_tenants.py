@@ -17,24 +17,24 @@ from tests.python.sql.sqlite.test_plans import DELAYED, READY, Database
 def test_calls_cost_the_same_behind_any_backlog() -> None:
     """[active-tenants] [plans]"""
     claim = """
-        INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q:tenant=a', 'w')
+        INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q/tenant=a', 'w')
         RETURNING (SELECT count(*) FROM alkstore_claimed)"""
     sweep = "INSERT INTO alkstore_sweep_expired(queue) VALUES ('q')"
     active = "SELECT tenant_queue FROM alkstore_active_tenants WHERE queue = 'q'"
     calls: dict[str, tuple[str, list[Any]]] = {
-        "active_tenants": (active, [("q:tenant=a",)]),
+        "active_tenants": (active, [("q/tenant=a",)]),
         "first claim": (claim, [(1,)]),
         "second claim": (claim, [(1,)]),
         "sweep": (sweep, []),
     }
     database = Database()
-    database.connection.execute("INSERT INTO alkstore_set_limit VALUES ('q:tenant=', 8, 8, 1)")
+    database.connection.execute("INSERT INTO alkstore_set_limit VALUES ('q/tenant=', 8, 8, 1)")
     costs = []
     for count in (100, 20_000):
         for kind, tenant in ((READY, "a"), (DELAYED, "b")):
             database.store(kind, count, expires_at="2000000000")
             database.connection.execute(
-                "UPDATE __alkstore_job_2 SET queue = ? WHERE queue = 'q'", [f"q:tenant={tenant}"]
+                "UPDATE __alkstore_job_2 SET queue = ? WHERE queue = 'q'", [f"q/tenant={tenant}"]
             )
         costs.append(database.costs(calls))
     assert costs[0] == costs[1]
@@ -71,10 +71,10 @@ def test_a_queue_inherits_limits_after_an_upgrade_from_0_11_0(tmp_path: Path) ->
     with closing(sqlite3.connect(path)) as database:
         database.executescript(releases.installer("0.11.0", "sqlite"))
         database.executescript("""
-            INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q:tenant=own', 3);
-            INSERT INTO alkstore_enqueue(queue, payload) SELECT 'q:tenant=a', value
+            INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q/tenant=own', 3);
+            INSERT INTO alkstore_enqueue(queue, payload) SELECT 'q/tenant=a', value
             FROM json_each('["1", "2", "3"]');
-            INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q:tenant=a', 'w')""")
+            INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q/tenant=a', 'w')""")
     alkstore.install(path)
     with alkstore.open(path) as store:
         queue = store.queue("q")

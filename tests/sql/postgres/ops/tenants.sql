@@ -6,24 +6,24 @@ SELECT plan(2);
 \ir ../_steps.sql
 
 SELECT pg_temp.fresh();
-SELECT alkstore.enqueue('q:tenant=a', '1', expires_s => 5);
-SELECT alkstore.enqueue('q:tenant=a', '1', visibility_timeout_s => 2, priority => 1);
-SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q:tenant=a', 'w', 1) $$, '1');
-SELECT alkstore.enqueue('q:tenant=b', '1') FROM generate_series(1, 3);
-SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q:tenant=b', 'w', 2) $$, '2');
-SELECT pg_temp.expect($$ SELECT alkstore.fail('q:tenant=b', job_id => 3, attempt => 1) $$, 'true');
+SELECT alkstore.enqueue('q/tenant=a', '1', expires_s => 5);
+SELECT alkstore.enqueue('q/tenant=a', '1', visibility_timeout_s => 2, priority => 1);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q/tenant=a', 'w', 1) $$, '1');
+SELECT alkstore.enqueue('q/tenant=b', '1') FROM generate_series(1, 3);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q/tenant=b', 'w', 2) $$, '2');
+SELECT pg_temp.expect($$ SELECT alkstore.fail('q/tenant=b', job_id => 3, attempt => 1) $$, 'true');
 SELECT pg_temp.advance(6);
 SELECT alkstore.enqueue('q', '1');
-SELECT alkstore.enqueue('q:tenant=a', '1', delay_s => 60);
+SELECT alkstore.enqueue('q/tenant=a', '1', delay_s => 60);
 SELECT alkstore.enqueue('r', '1');
 SELECT pg_temp.expect($$ SELECT * FROM alkstore.queue_totals ORDER BY queue $$, 'q|2|1|1|1|1|1|1000000000|0|false|2', 'r|1|0|0|0|0|0|1000000006|0|false|0');
-SELECT pg_temp.expect($$ SELECT * FROM alkstore.tenant_stats WHERE tenant = 'b' $$, 'q|b|q:tenant=b|1|0|1|0|0|1|1000000000|0|false');
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.tenant_stats WHERE tenant = 'b' $$, 'q|b|q/tenant=b|1|0|1|0|0|1|1000000000|0|false');
 SELECT pg_temp.expect($$ SELECT tenant, delayed, lapsed, expired FROM alkstore.tenant_stats ORDER BY tenant $$, 'a|1|1|1', 'b|0|0|0');
 SELECT pg_temp.verdict('[tenant-stats] the views group the counts by base queue and by tenant');
 
 SELECT pg_temp.fresh();
-SELECT alkstore.pause('q:tenant=a');
-SELECT alkstore.enqueue('q:tenant=b', '1');
+SELECT alkstore.pause('q/tenant=a');
+SELECT alkstore.enqueue('q/tenant=b', '1');
 SELECT pg_temp.expect($$ SELECT queue, ready, paused, tenants FROM alkstore.queue_totals $$, 'q|1|false|2');
 SELECT alkstore.pause('q');
 SELECT pg_temp.expect($$ SELECT queue, ready, paused, tenants FROM alkstore.queue_totals $$, 'q|1|true|2');
