@@ -47,6 +47,7 @@ def fail_over(pair: Pair, silent: bool, parameters: str) -> tuple[float, float]:
         with alkstore.open(url + parameters) as store:
             until(enqueue)
             if silent:
+                time.sleep(1)  # the pool does not check a connection that was just used
                 proxy.swallows = True
             else:
                 pair.crash()

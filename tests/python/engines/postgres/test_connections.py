@@ -62,6 +62,12 @@ def fill(store: Store, size: int) -> None:
         list(threads.map(use, range(size)))
 
 
+def leave_idle(store: Store) -> None:
+    """Age the pool's connections, so that each is pinged before its next use."""
+    for connection in store._engine._pool._idle:
+        connection.used_at -= 1
+
+
 def at_once(callers: int, call: Callable[[], object]) -> tuple[list[object], float]:
     """Return each caller's result or error, and how long the slowest caller waited."""
 
@@ -92,8 +98,7 @@ def test_lost_connections_are_replaced_without_failing_a_call(
             fill(store, size)
             if how == "silent":
                 proxy.silence()
-                for connection in store._engine._pool._idle:
-                    connection.used_at -= 1
+                leave_idle(store)
             else:
                 watcher.execute(
                     """
@@ -194,6 +199,7 @@ def test_a_stopped_server_raises_unavailable_at_once() -> None:
 def test_waiting_threads_share_one_connect_timeout(pg_url: str, proxy: Proxy) -> None:
     with alkstore.open(through(proxy, pg_url, connect_timeout=2), pool_size=1) as store:
         fill(store, 1)
+        leave_idle(store)
         proxy.swallows = True
         answers, took_s = at_once(30, store.queue("q").next_due)
         assert took_s < SOON_S

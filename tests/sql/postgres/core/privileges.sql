@@ -177,7 +177,7 @@ SELECT is(
     SELECT p.proname::text FROM pg_proc p
     WHERE p.pronamespace = 'alkstore'::regnamespace AND (p.prosrc ~* '\mexecute\M' OR p.prosrc ~* '\m(dblink|query_to_xml|xpath_table)')
     ORDER BY 1),
-  '{_grant,_revoke_defaults,revoke_all}',
+  '{_grant,_grant_tables,_revoke_defaults,revoke_all}',
   '[privileges] only granting and revoking makes SQL at run time');
 
 -- Twice, and back.
