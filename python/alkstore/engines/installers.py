@@ -49,7 +49,7 @@ BREAKPOINT = "--> statement-breakpoint"
 
 _LEADING_COMMENTS = re.compile(r"\A(?:\s|--[^\n]*|/\*.*?\*/)*", re.DOTALL)
 _DO_BLOCK = re.compile(r"DO (\$\w*\$)(.*)\1;\s*", re.DOTALL)
-_SCHEMA_SETTING = "current_setting('alkstore.schema', true)"
+_SCHEMA_SETTING = re.compile(r"(pg_catalog\.)?current_setting\('alkstore\.schema', true\)")
 
 # Characters that a tool or driver may rewrite even inside a string literal.
 _UNSAFE = re.compile(
@@ -214,7 +214,7 @@ def _postgres_statement(script: str, schema: str | None) -> str:
         if "\0" in schema or not 1 <= len(schema.encode()) <= 63:
             raise ValueError(f"invalid schema name {schema!r}: use 1 to 63 bytes, without NUL")
         # A SET would also apply to later migrations in the same transaction.
-        code = code.replace(_SCHEMA_SETTING, _escape_string(schema))
+        code = _SCHEMA_SETTING.sub(lambda _: _escape_string(schema), code)
     return f"DO {_escape_string(code)}"
 
 

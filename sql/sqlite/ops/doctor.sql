@@ -264,9 +264,19 @@ found(severity, finding, subject, since, detail, remedy) AS (
     SELECT stream, consumer, lag, max(saved_at, oldest_unread_at) AS since
     FROM alkstore_consumers ORDER BY stream, since), __alkstore_clock
   WHERE since < now - 3600 GROUP BY stream
+),
+marked AS MATERIALIZED (
+  SELECT *, iif(finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch'), instr(subject, '/tenant='), 0) AS tenant_at
+  FROM found
+),
+-- This is a union, because an expression would lose the column's declared type, which comes from the last part.
+shown AS (
+  SELECT *, CAST(substr(subject, 1, tenant_at - 1) AS TEXT) AS shown_subject FROM marked WHERE tenant_at
+  UNION ALL
+  SELECT *, subject FROM marked WHERE NOT tenant_at
 )
 SELECT
-  severity, finding, iif(tenant_at, substr(subject, 1, tenant_at - 1), subject),
+  severity, finding, shown_subject,
   CASE
     WHEN since IS NULL THEN ''
     WHEN ago < 120 THEN ago || iif(ago = 1, ' second ', ' seconds ')
@@ -297,9 +307,8 @@ SELECT
 FROM (
   SELECT
     f.*, c.now - f.since AS ago, iif(f.subject GLOB '__alkstore_outbox_*', substr(f.subject, 19), f.subject) AS name,
-    iif(f.finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch'), instr(f.subject, '/tenant='), 0) AS tenant_at,
     f.subject GLOB '*[' || char(
       1, 45, 31, 127, 45, 160, 173, 1564, 6158, 8192, 45, 8207, 8232, 45, 8239, 8287, 45, 8303, 12288, 65279, 65529, 45, 65531,
       917505, 45, 917631) || ']*' AS needs_escapes
-  FROM found f, __alkstore_clock c)
+  FROM shown f, __alkstore_clock c)
 ORDER BY finding NOT IN ('missing objects', 'wrong clock'), instr('critical warning notice', severity), finding, subject;

@@ -47,7 +47,8 @@ def _argparse(command: str, parser: argparse.ArgumentParser) -> Surface:
             labels = action.option_strings
         else:
             position = positionals.index(action)
-            signature.append(Parameter(None, position, action.nargs not in ("?", "*")))
+            required = action.required and action.nargs not in ("?", "*")
+            signature.append(Parameter(None, position, required))
             labels = [f"argument {position + 1}"]
         if isinstance(action, argparse._SubParsersAction):
             for name, subparser in action.choices.items():
