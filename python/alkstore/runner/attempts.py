@@ -20,7 +20,7 @@ _current_job: ContextVar[JobHandle[Any]] = ContextVar("alkstore.tasks.current_jo
 _UNKNOWN_TASK_DELAY_S = 60
 _UNKNOWN_TASK_LAST_DELAY_S = 600
 
-_OPTIONAL_KEYS = {"args": (list, "array"), "kwargs": (dict, "object"), "metadata": (dict, "object")}
+_OPTIONAL_KEYS = (("args", list, "array"), ("kwargs", dict, "object"), ("metadata", dict, "object"))
 
 
 def current_job() -> JobHandle[Any]:
@@ -55,11 +55,11 @@ def name_in(payload: Any) -> str:
             "invalid_payload: the payload must be a JSON object with the task's name as "
             f'"task", not {short_repr(payload)}'
         )
-    for key, (kind, json_kind) in _OPTIONAL_KEYS.items():
-        if payload.get(key) is not None and not isinstance(payload[key], kind):
+    for key, kind, json_kind in _OPTIONAL_KEYS:
+        if (value := payload.get(key)) is not None and not isinstance(value, kind):
             raise InvalidPayload(
                 f'invalid_payload: "{key}" of task {short_repr(payload["task"])} must be a JSON '
-                f"{json_kind}, not {short_repr(payload[key])}"
+                f"{json_kind}, not {short_repr(value)}"
             )
     return str(payload["task"])
 
@@ -90,19 +90,22 @@ class attempt:
     ) -> None:
         if retry_on is not None:
             job._retry_only(retry_on)
-        self._job = job
-        self._attempt = (name, job.id, job.counted_attempt)
+        self._name, self._job = name, job
 
     def __enter__(self) -> None:
         self._token = _current_job.set(self._job)
-        log.info("task %s (job %d, attempt %d) started", *self._attempt)
+        self._logs_success = log.isEnabledFor(logging.INFO)
+        if self._logs_success:
+            log.info("task %s (job %d, attempt %d) started", *self._attempt())
         self._started_at = time.monotonic()
 
     def __exit__(self, kind: type[BaseException] | None, error: object, traceback: object) -> None:
         _current_job.reset(self._token)
-        attempt, duration_s = self._attempt, time.monotonic() - self._started_at
         if self._job._timeout:  # whether the task was cancelled, returned or raised
             kind = TimeoutError
+        if kind is None and not self._logs_success:
+            return
+        attempt, duration_s = self._attempt(), time.monotonic() - self._started_at
         if kind is None:
             log.info("task %s (job %d, attempt %d) succeeded in %.3f s", *attempt, duration_s)
         elif issubclass(kind, Snooze):
@@ -112,3 +115,6 @@ class attempt:
             level = logging.INFO if issubclass(kind, Retry) else logging.WARNING
             message = "task %s (job %d, attempt %d) failed with %s after %.3f s"
             log.log(level, message, *attempt, kind.__name__, duration_s)
+
+    def _attempt(self) -> tuple[str, int, int]:
+        return self._name, self._job.id, self._job.counted_attempt

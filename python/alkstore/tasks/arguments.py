@@ -175,6 +175,8 @@ class _Codec:
         """Return the JSON form of a value, after checking that it restores to the same value."""
         if type(value) is UUID and UUID in self.scalar_types:
             return str(value)
+        if self._is_whole_float(value):
+            return float(value)
         try:
             [value] = self._adapter.validate_python((value,), strict=True, by_name=True)
         except ValidationError as error:
@@ -205,11 +207,18 @@ class _Codec:
         return encoded
 
     def restore(self, path: str, encoded: Any) -> Any:
+        if self._is_whole_float(encoded):
+            return float(encoded)
         text = f"[{self._to_json(encoded)}]"
         try:
             return self._adapter.validate_json(text, by_name=True)[0]
         except ValidationError as error:
             raise InvalidPayload(_explain(path, error)) from None
+
+    def _is_whole_float(self, value: Any) -> bool:
+        """True for an integer in place of a float, if the conversion is exact."""
+        types = self.scalar_types
+        return type(value) is int and float in types and int not in types and abs(value) <= 2**53
 
     def _number(self, number: Decimal) -> str | float:
         # pydantic reads JSON numbers as floats, so a Decimal keeps all digits only as a string.

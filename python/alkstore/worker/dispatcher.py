@@ -47,7 +47,7 @@ _LAST_FLUSH_PAUSE_S = 0.1
 # are short enough to be prefetched, queues with a backlog therefore take turns at claims of at
 # least this size, instead of all getting a few jobs in every round. The turns are shorter if the
 # handlers would otherwise need more than _ROTATION_S to get to every queue.
-_MIN_BATCH = 55
+_MIN_BATCH = 110
 _ROTATION_S = 1.0
 _MAX_CHAIN_S = 0.1  # after this long, the dispatcher attends to time limits and polls
 _ALONE_WAIT_S = 10.0  # how long to wait for other jobs to finish before running an `alone` job
@@ -396,6 +396,7 @@ class Rounds:
         self._shutdown = shutdown
         self._on_claimed = on_claimed
         self._undelivered: Reply | None = None
+        self._settled: list[Outcome] = []  # freed at delivery, when the server may be working
         self._delivery_error: Exception | None = None
         self._stragglers: set[ClaimedJob] = set()  # still in flight after _ALONE_WAIT_S
         self.paused: set[str] = set()  # queues whose jobs an executor cannot start for now
@@ -461,7 +462,7 @@ class Rounds:
         else:
             deliver()  # in case the engine has not called it
             self._completer.sent(batch, reply.unsettled)
-            self._undelivered = reply
+            self._undelivered, self._settled = reply, batch
 
     def _chain(self, session: Session) -> None:
         """Deliver the last round's jobs. If they are very short, send further rounds first.
@@ -495,7 +496,7 @@ class Rounds:
             self._delivery_error = error
 
     def _deliver(self, session: Session) -> None:
-        reply, self._undelivered = self._undelivered, None
+        reply, self._undelivered, self._settled = self._undelivered, None, []
         if reply is not None:
             # SQLite runs in this process, so handlers gain nothing by working during a claim.
             waited_s = 0.0 if session.calls.SINGLE_WRITER else reply.took_s

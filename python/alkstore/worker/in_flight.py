@@ -225,7 +225,7 @@ class InFlight:
                 not self._prefetched
                 and self._max_jobs == inf
                 and self._concurrency < jobs <= self._concurrency + self._prefetch_target()
-                and 3 * jobs <= 4 * self._overlap()  # which already has a margin of two
+                and jobs <= self._overlap()
                 and 4 * payload_bytes <= FETCH_BYTES - self._payload_bytes
             )
 
@@ -253,7 +253,7 @@ class InFlight:
         self._payload_bytes -= claimed.size
 
     def _overlap(self) -> int:
-        """Return how many prefetched jobs can be counted on to start while a claim is under way."""
+        """Return how many prefetched jobs are likely to start while a claim is under way."""
         return self._pace.starts_per_round() if self._prefetch >= _MIN_PREFETCH_TO_OVERLAP else 0
 
     def _prefetch_target(self) -> int:
@@ -304,8 +304,8 @@ class Pace:
         self._waiting, self._s_per_job = 0, None
 
     def starts_per_round(self) -> int:
-        """Return half of the jobs that are expected to start during a claim, for a safe margin."""
-        return int(self._round_s / self._s_per_job / 2) if self._s_per_job else 0
+        """Return how many jobs are expected to start during a claim."""
+        return int(self._round_s / self._s_per_job) if self._s_per_job else 0
 
     def _sample(self, still_waiting: int) -> None:
         if self._waiting:

@@ -49,7 +49,8 @@ ANNOTATIONS = [
     *(Decimal, list[float], list[Decimal], dict[str, Any], Item),
 ]
 VALUES = [
-    *(None, True, False, 0, 1, -1, 2**53 + 1, 2**63, -(2**63) - 1, 2**64 - 1, 2**64, 10**400),
+    *(None, True, False, 0, 1, -1, 2**53, -(2**53), 2**53 + 1, 2**63, -(2**63) - 1, 2**64 - 1),
+    *(2**64, 10**400),
     *(0.0, -0.0, 1.0, 0.1, 1 / 3, 1e15, 1e16, 1e22, 1e23, 1e-7, 5e-324, 2.2250738585072011e-308),
     *(sys.float_info.max, math.inf, -math.inf, math.nan),
     *("", "a", " a ", "1", "1.5", "true", "null", "NaN", "book", str(ID), ID.hex, "a" * 5000),
@@ -102,6 +103,8 @@ def test_ordinary_arguments_bypass_pydantic():
         del codec._adapter
     args = [1, "ü", 1.5, True, ID, None]
     assert parameters.encode(args, {}) == ([1, "ü", 1.5, True, str(ID), None], {})
+    assert repr(parameters.encode([1, "", 2, True, None, None], {})[0][2]) == "2.0"
+    assert repr(parameters.restore('{"args": [1, "", 2, true, null, null]}')[0][2]) == "2.0"
 
 
 @pytest.mark.parametrize(

@@ -61,11 +61,11 @@ def test_a_flooded_queue_does_not_starve_another(store: Store, prefetch: int) ->
     with running(store, {"flooded": handle, other: handle}, prefetch=prefetch, poll_s=600):
         until(lambda: is_gone(other, last))
         until(lambda: len(done) == 410)
-    # While both queues have jobs, each gets at most half of a round.
+    # While both queues have jobs, they take turns at rounds.
     assert [n for n, queue in enumerate(done) if queue == "other"][-1] < 250
 
 
-def test_queues_share_each_round_of_claims(store: Store) -> None:
+def test_queues_with_short_jobs_take_turns_at_whole_rounds(store: Store) -> None:
     queues = [store.queue("a"), store.queue("b")]
     for queue in queues:
         queue.enqueue_batch(range(400))
@@ -73,7 +73,7 @@ def test_queues_share_each_round_of_claims(store: Store) -> None:
     with running(store, {queue: lambda job: done.append(job.queue) for queue in queues}):
         until(lambda: len(done) == 800)
     in_a_row = [len(list(jobs)) for _, jobs in groupby(done[:400])]  # while both have jobs
-    assert max(in_a_row) <= 55  # about half of a round, which has up to 101 jobs
+    assert max(in_a_row) <= 101  # one handler and the prefetched jobs
 
 
 def test_a_queue_whose_claims_fail_recovers_and_blocks_no_other(

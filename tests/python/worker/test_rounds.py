@@ -282,7 +282,7 @@ def test_the_pace_is_measured_only_while_jobs_are_waiting(monkeypatch):
     estimate.all_started()
     now += 60  # idle time does not count
     estimate.claimed(2**-8, 0, 0)
-    assert estimate.starts_per_round() == 128  # half of 2**-8 s at 2**16 jobs/s
+    assert estimate.starts_per_round() == 256  # 2**-8 s at 2**16 jobs/s
     estimate.forget()
     assert estimate.starts_per_round() == 0
 

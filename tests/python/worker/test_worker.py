@@ -39,6 +39,19 @@ def test_a_job_is_acked_when_its_handler_returns(
     assert warnings(caplog) == []
 
 
+def test_every_thread_gets_a_job_while_the_other_handlers_are_blocked(store: Store) -> None:
+    """Threads wake one another, so a lost wake-up would leave a group incomplete."""
+    store.queue("q", max_attempts=2).enqueue_batch(["meet", "pass", "pass"] * 8 * 40)
+    group, met = threading.Barrier(8), []
+
+    def handle(job: JobHandle) -> None:
+        if job.payload == "meet":
+            met.append(group.wait(timeout=60))
+
+    Worker(store, {"q": handle}, concurrency=8, burst=True).run()
+    assert sorted(met) == sorted([*range(8)] * 40)
+
+
 def test_an_exception_retries_the_job_and_stores_the_error(
     store: Store, caplog: pytest.LogCaptureFixture
 ) -> None:

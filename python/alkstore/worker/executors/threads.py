@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 import threading
+from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from queue import SimpleQueue
@@ -22,6 +23,9 @@ class ThreadExecutor(InProcessExecutor):
 
     `concurrent.futures` would join its threads at exit, so a hung handler would keep the process
     alive after a shutdown.
+
+    Waking a thread costs as much as a short job. So only one is woken at a time, and it wakes the
+    next before it runs a handler if more jobs are waiting.
     """
 
     def __init__(
@@ -34,7 +38,9 @@ class ThreadExecutor(InProcessExecutor):
         super().__init__(settings, shutdown, caller, on_outcome)
         self._size = 0
         self._thread_ids: dict[ClaimedJob, int] = {}
-        self._jobs: SimpleQueue[tuple[ClaimedJob, Route] | None] = SimpleQueue()  # None ends one
+        self._jobs: deque[tuple[ClaimedJob, Route]] = deque()
+        self._wakeups: SimpleQueue[bool] = SimpleQueue()  # False ends a thread
+        self._is_waking = False  # True means that some thread will still look at `_jobs`
 
     @contextmanager
     def running(self) -> Iterator[None]:
@@ -43,10 +49,12 @@ class ThreadExecutor(InProcessExecutor):
             yield
         finally:
             for _ in range(self._size):
-                self._jobs.put(None)
+                self._wakeups.put(False)
 
     def submit(self, claimed: ClaimedJob, route: Route) -> None:
-        self._jobs.put((claimed, route))
+        self._jobs.append((claimed, route))
+        if not self._is_waking:
+            self._wake_thread()
 
     def frame(self, claimed: ClaimedJob) -> FrameType | None:
         return sys._current_frames().get(self._thread_ids.get(claimed, 0))
@@ -67,13 +75,27 @@ class ThreadExecutor(InProcessExecutor):
     def _grow(self, size: int) -> None:
         while self._size < size:
             name = f"handler {self._size + 1}"
-            threading.Thread(target=self._run, name=name, daemon=True).start()
+            threading.Thread(target=self._serve, name=name, daemon=True).start()
             self._size += 1
 
-    def _run(self) -> None:
+    def _wake_thread(self) -> None:
+        self._is_waking = True
+        self._wakeups.put(True)
+
+    def _serve(self) -> None:
+        while self._wakeups.get():
+            self._is_waking = False
+            self._run_waiting_jobs()
+
+    def _run_waiting_jobs(self) -> None:
         thread_id = threading.get_ident()
-        while (submitted := self._jobs.get()) is not None:
-            claimed, route = submitted
+        while True:
+            try:
+                claimed, route = self._jobs.popleft()
+            except IndexError:
+                return
+            if self._jobs and not self._is_waking:
+                self._wake_thread()
             self._thread_ids[claimed] = thread_id
             try:
                 check_result(self._context.copy().run(route.handler, claimed.job))
