@@ -1,12 +1,13 @@
 """Compares alkstore with other job queues on this machine.
 
-    make compare                                # 18 minutes
+    make compare                                # 25 minutes
     python -m bench compare --minutes 3 pgmq    # only alkstore and pgmq
     python -m bench compare --quick             # a smoke test
 
 It installs the peers into build/peers and starts a PostgreSQL server (PG=18 selects a version).
-The contestants take turns at each exercise, for as many rounds as there is time. The results are
-saved after every round, and those of a run with all peers also go into docs/performance.md.
+The contestants take turns at each exercise. After three rounds, only alkstore and its close rivals
+continue, for as many rounds as there is time. The results are saved after every round, and those of
+a run with all peers also go into docs/performance.md.
 It needs Linux, 10 GB of disk space and an idle machine.
 """
 
@@ -21,17 +22,19 @@ from contextlib import contextmanager
 from itertools import count
 
 from bench import enqueue_batch
-from bench.comparison import installation, page
+from bench.comparison import installation, page, rivals
 from bench.comparison.chart import chart
-from bench.comparison.contestant import EXERCISES, Contestant, Size
-from bench.comparison.metrics import Metric, Results
+from bench.comparison.contestant import EXERCISES, Contestant, Exercise, Size
+from bench.comparison.metrics import CLAIMED, MEMORY, Metric, Results
 from bench.harness import options, report
 from bench.harness.databases import Database, temporary_databases
-from bench.harness.rounds import Figures, in_order
+from bench.harness.rounds import in_order
 from bench.peers import PEERS, Peer
 
 FULL = Size(seconds=1, jobs=50_000, large_backlog=1_000_000, wake_ups=7)
 QUICK = Size(seconds=0.2, jobs=10_000, large_backlog=10_000, wake_ups=1)
+ROUNDS_OF_ALL = 3
+STEADY = {MEMORY, CLAIMED}  # these hardly vary, so they need no further rounds
 
 
 class Comparison:
@@ -39,7 +42,8 @@ class Comparison:
 
     def __init__(self, databases: list[Database], packages: set[str], size: Size) -> None:
         self._databases = {database.engine: database for database in databases}
-        self._values: dict[tuple[Peer, Metric], list[float]] = defaultdict(list)
+        self._results: dict[str, Results] = {engine: {} for engine in self._databases}
+        self._metrics: dict[Exercise, set[Metric]] = defaultdict(set)
         self._notes: list[str] = []
         self._versions: dict[str, str] = {}
         self._sql_section = ""
@@ -78,18 +82,32 @@ class Comparison:
             database.checkpoint()  # so that none starts during the round
         for exercise in EXERCISES:
             report.progress(f"round {number + 1}: {exercise.__name__}")
-            for contestant in in_order(self._contestants, number):
-                if contestant.takes_part(exercise, number):
-                    with self._noting_errors(f"{contestant.peer} failed in {exercise.__name__}"):
-                        for metric, value in exercise(contestant):
-                            self._values[contestant.peer, metric].append(value)
+            for contestant in in_order(self._entrants(exercise, number), number):
+                peer = contestant.peer
+                with self._noting_errors(f"{peer} failed in {exercise.__name__}"):
+                    for metric, value in exercise(contestant):
+                        self._metrics[exercise].add(metric)
+                        samples = self._results[peer.engine].setdefault(metric, {})
+                        samples.setdefault(peer, {})[number] = value
 
-    def publish(self, rounds: int, *, to_page: bool) -> str:
-        engines: dict[str, Results] = {}
-        for (peer, metric), values in self._values.items():
-            results = engines.setdefault(self._databases[peer.engine].title, {})
-            results.setdefault(metric, {})[peer] = Figures(values)
-        parts = [page.markdown(engines, rounds, self._versions)]
+    def is_decided(self, number: int) -> bool:
+        """True if the round with this number would measure nothing."""
+        return not any(self._entrants(exercise, number) for exercise in EXERCISES)
+
+    def _entrants(self, exercise: Exercise, number: int) -> list[Contestant]:
+        if number < ROUNDS_OF_ALL:
+            return [each for each in self._contestants if each.takes_part(exercise, number)]
+        peers = {
+            peer
+            for results in self._results.values()
+            for metric in self._metrics[exercise] - STEADY
+            for peer in rivals.undecided(metric, results.get(metric, {}))
+        }
+        return [each for each in self._contestants if each.peer in peers]
+
+    def publish(self, *, to_page: bool) -> str:
+        engines = {self._databases[name].title: each for name, each in self._results.items()}
+        parts = [page.markdown(engines, self._versions)]
         if self._notes:
             parts += ["Notes on this run:", "\n".join(f"- {note}" for note in self._notes)]
         if self._sql_section:
@@ -107,7 +125,7 @@ def main() -> None:
     parser = options.parser(__doc__, engine=True)
     parser.add_argument("packages", nargs="*", help="compare alkstore with only these")
     parser.add_argument(
-        "--minutes", type=float, default=18, help="start no round that would end later (18)"
+        "--minutes", type=float, default=25, help="start no round that would end later (25)"
     )
     parser.add_argument(
         "--min-rounds", type=options.positive(int), default=3, help="even if time runs out (3)"
@@ -126,9 +144,10 @@ def main() -> None:
         for rounds in count(1):
             started_at = time.monotonic()
             comparison.run_round(rounds - 1)
-            text = comparison.publish(rounds, to_page=complete)
+            text = comparison.publish(to_page=complete)
             round_s = time.monotonic() - started_at
             report.progress(f"round {rounds} took {round_s:.0f} s; its results are saved")
-            if args.quick or (rounds >= args.min_rounds and time.monotonic() + round_s > deadline):
+            is_late = rounds >= args.min_rounds and time.monotonic() + round_s > deadline
+            if args.quick or is_late or comparison.is_decided(rounds):
                 break
     print(text)

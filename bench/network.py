@@ -8,27 +8,20 @@ A run rewrites the table in docs/performance.md.
 from __future__ import annotations
 
 import asyncio
-import multiprocessing
-import signal
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from functools import partial
-from multiprocessing.queues import SimpleQueue
 from statistics import median
 from typing import Any
-from urllib.parse import urlsplit
 
 import psycopg
 
 import alkstore
 from bench.harness import options, report
 from bench.harness.databases import Database, temporary_databases
+from bench.harness.latency import HANDLERS, JOB_S, distant
 from bench.harness.rounds import interleave, ratio
-from tests.harness.proxy import Proxy
 
-ROUND_TRIP_S = 0.005
-HANDLERS, JOB_S = 50, 0.05
 WARM_UP_S, MEASURED_S = 1, 3
 
 # The options of a job, by its number.
@@ -37,26 +30,6 @@ CASES: dict[str, Callable[[int], dict[str, Any]]] = {
     "`max_attempts=1`": lambda number: {"max_attempts": 1},
     "500 serial keys": lambda number: {"serial_key": f"key {number % 500}"},
 }
-
-
-def forward(url: str, result: SimpleQueue[str]) -> None:
-    port = urlsplit(url).port or 0
-    with Proxy("127.0.0.1", port, latency_s=lambda: ROUND_TRIP_S / 2) as proxy:
-        result.put(proxy.url(url))
-        signal.pause()
-
-
-@contextmanager
-def distant(url: str) -> Iterator[str]:
-    """Yield the URL through a proxy, whose own process keeps it from competing for the GIL."""
-    context = multiprocessing.get_context("fork")
-    result = context.SimpleQueue()
-    process = context.Process(target=forward, args=(url, result), daemon=True)
-    process.start()
-    try:
-        yield result.get()
-    finally:
-        process.kill()
 
 
 def median_s(call: Callable[[], object]) -> float:
@@ -107,7 +80,7 @@ def main() -> None:
         shares = interleave(CASES, partial(busy_share, database, url), args.rounds)
         rows = [["Time of an enqueue without `tx`, to one `INSERT`", round_trips(url, args.rounds)]]
         for case, values in shares.items():
-            rows.append([f"Share of handlers busy: {case}", ratio(values, [1] * len(values))])
+            rows.append([f"Share of handlers busy: {case}", ratio(values)])
         table = report.table(["", database.title], rows)
     print(text := f"{report.conditions()}. Medians of {args.rounds} rounds.\n\n{table}")
     report.publish("network", text, to_page=True)

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from html import escape
 
-from bench.comparison.metrics import BASICS, WORKLOADS, Metric, Results
+from bench.comparison.metrics import RANKED, Metric, Results
+from bench.comparison.rivals import Samples
 from bench.harness.report import short
 from bench.harness.rounds import Figures
-from bench.peers import Peer
 
 WIDTH, GAP, NAME, VALUE, LINE = 300, 24, 100, 46, 17
 STYLE = """
@@ -32,7 +32,7 @@ def chart(databases: dict[str, Results]) -> str:
         y += 22
         parts.append(f'<text class="title" x="0" y="{y}" style="font-size: 15px">{database}</text>')
         y += 10
-        panels = [(metric, results[metric]) for metric in BASICS + WORKLOADS if metric in results]
+        panels = [(metric, results[metric]) for metric in RANKED if metric in results]
         for first in range(0, len(panels), 3):
             row = panels[first : first + 3]
             for number, (metric, by_peer) in enumerate(row):
@@ -53,7 +53,8 @@ def chart(databases: dict[str, Results]) -> str:
     )
 
 
-def panel(metric: Metric, by_peer: dict[Peer, Figures]) -> Iterator[str]:
+def panel(metric: Metric, samples: Samples) -> Iterator[str]:
+    by_peer = {peer: Figures(list(values.values())) for peer, values in samples.items()}
     hint = " (lower is better)" if metric.lower_is_better else ""
     yield f'<text class="title" x="0" y="14">{metric.title}, {metric.unit}{hint}</text>'
     scale = (WIDTH - NAME - VALUE) / (max(max(each.rounds) for each in by_peer.values()) or 1)

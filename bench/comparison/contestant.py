@@ -11,6 +11,7 @@ from typing import NamedTuple
 from bench.comparison import metrics
 from bench.comparison.program import PeerError, Program, request_all
 from bench.harness.databases import Database, Sqlite
+from bench.harness.latency import HANDLERS, distant
 from bench.peers import Peer
 
 WORKER_TIMEOUT_S = 20
@@ -33,6 +34,12 @@ class Size(NamedTuple):
     jobs: int  # in the normal backlog
     large_backlog: int
     wake_ups: int
+
+
+class Work(NamedTuple):
+    rate: float  # jobs per second
+    cpu_us: float  # for each job
+    memory_mb: float  # the peak of the first worker
 
 
 def wait_for(workers: list[Program], jobs: float, at_most_s: float) -> tuple[float, int]:
@@ -100,13 +107,15 @@ class Contestant:
             columns = ", ".join(f'"{column}"' for (column,) in found)
             connection.execute(sql.format(table=table, columns=columns, rows=rows))
 
-    def _work(
-        self, name: str, workload: str = "plain", processes: int = 1, skip: int = 0
-    ) -> tuple[float, float]:
-        """Return the jobs per second and the CPU microseconds per job, after `skip` jobs."""
+    def _work(self, name: str, workload: str = "plain", processes: int = 1, skip: int = 0) -> Work:
+        """Measure workers after they have run `skip` jobs."""
         jobs, seconds = self._size.jobs, self._size.seconds
         with ExitStack() as stack:
-            workers = [stack.enter_context(self._program(name, workload)) for _ in range(processes)]
+            url = self._database.url(name)
+            if workload == "waiting":
+                url = stack.enter_context(distant(url))
+            programs = (Program(self.peer, url, workload) for _ in range(processes))
+            workers = [stack.enter_context(program) for program in programs]
 
             def cpu_s() -> float:
                 return sum(worker.cpu_s() for worker in workers) + self._database.cpu_s()
@@ -126,10 +135,11 @@ class Contestant:
             ended_at, last = wait_for(workers, skip + jobs * 0.9, seconds)
             if last == first:
                 ended_at, last = wait_for(workers, first + 1, WORKER_TIMEOUT_S)
-            used_s = cpu_s() - cpu_before_s
+            used_s, memory_mb = cpu_s() - cpu_before_s, workers[0].peak_memory_mb()
         if last == first:
             raise PeerError(f"no job ran in {ended_at - started_at:.1f} s, after {first} jobs")
-        return (last - first) / (ended_at - started_at), 1e6 * used_s / (last - first)
+        done = last - first
+        return Work(done / (ended_at - started_at), 1e6 * used_s / done, memory_mb)
 
     # -- exercises --------------------------------------------------------------------------------
 
@@ -141,9 +151,24 @@ class Contestant:
                 yield metrics.BATCH, producer.request("enqueue_batches", self._size.seconds / 2)
 
     def throughput(self) -> Measurements:
-        rate, cpu_us = self._work(self._copy(self._backlog))
-        yield metrics.THROUGHPUT, rate
-        yield metrics.CPU, cpu_us
+        work = self._work(self._copy(self._backlog))
+        yield metrics.THROUGHPUT, work.rate
+        yield metrics.CPU, work.cpu_us
+        yield metrics.MEMORY, work.memory_mb
+
+    def distant_enqueue(self) -> Measurements:
+        if isinstance(self._database, Sqlite):
+            return
+        direct = self._database.url(self._copy(self._one_job))
+        with distant(direct) as url, Program(self.peer, url) as producer:
+            producer.request("connect")
+            yield metrics.DISTANT_ENQUEUE, producer.request("enqueue_singly", self._size.seconds)
+
+    def distant_worker(self) -> Measurements:
+        """The first jobs are skipped, because a worker may still be opening connections."""
+        if "waiting" in self.peer.workloads and not isinstance(self._database, Sqlite):
+            work = self._work(self._copy(self._backlog), "waiting", skip=4 * HANDLERS)
+            yield metrics.DISTANT_WORKER, work.rate
 
     def claimed_jobs(self) -> Measurements:
         """Repeat the throughput run without timing it, because sampling slows the worker down."""
@@ -160,19 +185,19 @@ class Contestant:
         yield metrics.CLAIMED, peak
 
     def two_workers(self) -> Measurements:
-        yield metrics.TWO_WORKERS, self._work(self._copy(self._backlog), processes=2)[0]
+        yield metrics.TWO_WORKERS, self._work(self._copy(self._backlog), processes=2).rate
 
     def many_queues(self) -> Measurements:
         if "queues" in self.peer.workloads:
-            yield metrics.QUEUES, self._work(self._copy(self._queues), "queues")[0]
+            yield metrics.QUEUES, self._work(self._copy(self._queues), "queues").rate
 
     def retries(self) -> Measurements:
         if "retries" in self.peer.workloads:
-            yield metrics.RETRIES, self._work(self._copy(self._backlog), "retries")[0]
+            yield metrics.RETRIES, self._work(self._copy(self._backlog), "retries").rate
 
     def large_backlog(self) -> Measurements:
         if self.peer.large_backlog:
-            yield metrics.BACKLOG, self._work(self._large)[0]
+            yield metrics.BACKLOG, self._work(self._large).rate
 
     def held_snapshot(self) -> Measurements:
         """Another session holds a snapshot from before a whole backlog of jobs was finished."""
@@ -185,10 +210,10 @@ class Contestant:
             if self.peer.table:
                 self._execute(name, REPLACE_JOBS)
                 self._database.vacuum(name)
-                yield metrics.SNAPSHOT, self._work(name)[0]
+                yield metrics.SNAPSHOT, self._work(name).rate
             else:  # the peer's own worker has to create the dead rows, for up to ten seconds
                 self._add_jobs(name, self._size.jobs)
-                yield metrics.SNAPSHOT, self._work(name, skip=self._size.jobs)[0]
+                yield metrics.SNAPSHOT, self._work(name, skip=self._size.jobs).rate
 
     def wake_up(self) -> Measurements:
         """Measure from the start of the enqueue call to the start of the handler."""
@@ -214,4 +239,6 @@ EXERCISES: list[Exercise] = [
     Contestant.held_snapshot,
     Contestant.large_backlog,
     Contestant.wake_up,
+    Contestant.distant_enqueue,
+    Contestant.distant_worker,
 ]

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from bench.harness.rounds import Figures
 from bench.peers import Peer
 
 
@@ -24,9 +23,14 @@ QUEUES = Metric("20 queues", "jobs/s")
 RETRIES = Metric("10% retried", "jobs/s")
 SNAPSHOT = Metric("held snapshot", "jobs/s")
 BACKLOG = Metric("large backlog", "jobs/s")
+MEMORY = Metric("worker's memory", "MB", lower_is_better=True)
+DISTANT_ENQUEUE = Metric("single enqueue at 5 ms", "jobs/s")
+DISTANT_WORKER = Metric("50 handlers at 5 ms", "jobs/s")
 CLAIMED = Metric("measured peak", "jobs")
 
-BASICS = [SINGLE, BATCH, THROUGHPUT, WAKE_UP, CPU]
+BASICS = [SINGLE, BATCH, THROUGHPUT, WAKE_UP, CPU, MEMORY]
 WORKLOADS = [TWO_WORKERS, QUEUES, RETRIES, SNAPSHOT, BACKLOG]
+NETWORK = [DISTANT_ENQUEUE, DISTANT_WORKER]
+RANKED = BASICS + WORKLOADS + NETWORK
 
-Results = dict[Metric, dict[Peer, Figures]]  # of one engine
+Results = dict[Metric, dict[Peer, dict[int, float]]]  # of one engine, by round

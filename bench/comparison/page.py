@@ -5,27 +5,35 @@ from __future__ import annotations
 import inspect
 
 import alkstore
-from bench.comparison.metrics import BASICS, CLAIMED, WORKLOADS, Metric, Results
+from bench.comparison.metrics import BASICS, CLAIMED, NETWORK, RANKED, WORKLOADS, Metric, Results
+from bench.comparison.rivals import Rounds, advantages, best_rivals
 from bench.harness.report import conditions, short, table
-from bench.harness.rounds import Figures
+from bench.harness.rounds import Figures, ratio
 from bench.peers import Peer
 
 
-def markdown(engines: dict[str, Results], rounds: int, versions: dict[str, str]) -> str:
+def markdown(engines: dict[str, Results], versions: dict[str, str]) -> str:
     parts = [
-        f"{conditions()}.\nMedians of {rounds} rounds; the second line of a cell is the range. "
-        "A cell without one was measured once.",
+        f"{conditions()}.\nA cell shows the median of its rounds and their range. "
+        "One without a range was measured once.",
         "![Bar charts of the tables below](performance.svg)",
     ]
     for title, results in engines.items():
         peers = list({peer: None for by_peer in results.values() for peer in by_peer})
         parts.append(f"## On {title}")
-        for group in (BASICS, WORKLOADS):
+        if rows := ratio_rows(results):
+            header = [
+                "Above 1 is better",
+                "rival",
+                "alkstore",
+                "alkstore tasks",
+                "rounds",
+            ]
+            parts.append(table(header, rows))
+        for group in (BASICS, WORKLOADS, NETWORK):
             if metrics := [metric for metric in group if metric in results]:
                 parts.append(figures_table(results, metrics, peers, versions))
         parts.append(held_jobs_table(results, peers))
-        if lines := losses(results):
-            parts += ["Where alkstore loses, and by what factor:", "\n".join(lines)]
     return "\n\n".join(parts)
 
 
@@ -39,9 +47,10 @@ def figures_table(
     return table(["", *(f"{metric.title}, {metric.unit}" for metric in metrics)], rows)
 
 
-def cell(figures: Figures | None) -> str:
-    if figures is None:
+def cell(values: Rounds | None) -> str:
+    if not values:
         return "-"
+    figures = Figures(list(values.values()))
     return short(figures.median) + (f"<br>{figures.range}" if len(figures.rounds) > 1 else "")
 
 
@@ -54,22 +63,17 @@ def held_jobs_table(results: Results, peers: list[Peer]) -> str:
     return table(["Jobs held by a worker", "configured", CLAIMED.title], rows)
 
 
-def losses(results: Results) -> list[str]:
-    """List the peers with a better median. The tasks layer is compared with other task layers."""
-    lines = []
-    for name in ("alkstore", "alkstore tasks"):
-        for metric in BASICS + WORKLOADS:
-            medians = {peer: figures.median for peer, figures in results.get(metric, {}).items()}
-            ours = next((peer for peer in medians if peer.name == name), None)
-            if ours is None:
-                continue
-            winners = []
-            for peer, value in medians.items():
-                if peer.package == "alkstore" or (ours.has_tasks and not peer.has_tasks):
-                    continue
-                high, low = (medians[ours], value)[:: 1 if metric.lower_is_better else -1]
-                if low and round(high / low, 2) > 1:
-                    winners.append(f"{peer.name} {high / low:.2f}")
-            if winners:
-                lines.append(f"- {name}, {metric.title}: {', '.join(winners)}")
-    return lines
+def ratio_rows(results: Results) -> list[list[object]]:
+    """Compare alkstore and its tasks layer with the best rivals in each metric, round by round."""
+    rows: list[list[object]] = []
+    for metric in RANKED:
+        samples = results.get(metric, {})
+        by_name = {peer.name: values for peer, values in samples.items()}
+        for rival in best_rivals(metric, samples):
+            both = [
+                advantages(metric, by_name.get(name, {}), samples[rival])
+                for name in ("alkstore", "alkstore tasks")
+            ]
+            cells = [ratio(each) if each else "-" for each in both]
+            rows.append([metric.title, rival.name, *cells, len(both[0])])
+    return rows

@@ -63,6 +63,10 @@ class Program:
     def cpu_s(self) -> float:
         return process_cpu_s(Path(f"/proc/{self._process.pid}"))
 
+    def peak_memory_mb(self) -> float:
+        status = Path(f"/proc/{self._process.pid}/status").read_text()
+        return int(status.partition("VmHWM:")[2].split()[0]) / 1024
+
     def __enter__(self) -> Self:
         return self
 

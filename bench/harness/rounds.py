@@ -45,7 +45,8 @@ class Figures(NamedTuple):
         return f"{short(self.median)} ({self.range})"
 
 
-def ratio(values: Sequence[float], baselines: Sequence[float]) -> str:
-    """Divide each value by the baseline of its own round. Return the median and the range."""
+def ratio(values: Sequence[float], baselines: Sequence[float] | None = None) -> str:
+    """Divide each value by the baseline of its own round, if any. Return the median and range."""
+    baselines = [1] * len(values) if baselines is None else baselines
     ratios = [value / baseline for value, baseline in zip(values, baselines, strict=True)]
     return f"{median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})"

@@ -19,8 +19,7 @@ class Peer(NamedTuple):
     # a backlog in seconds. Other peers enqueue theirs.
     table: str | None = None
     claimed: str | None = None  # what follows FROM in a query for the claimed jobs
-    workloads: tuple[str, ...] = ("queues", "retries")  # supported besides "plain"
-    has_tasks: bool = True  # whether it dispatches jobs to registered functions
+    workloads: tuple[str, ...] = ("queues", "retries", "waiting")  # supported besides "plain"
     slow: bool = False  # runs most exercises in the first round only
     large_backlog: bool = False
     requirements: tuple[str, ...] = ()  # for pip, if the package name is not enough
@@ -41,7 +40,6 @@ ALKSTORE = Peer(
     f"{CONCURRENCY} running and {{prefetch}} prefetched, plus unsent acks and the next claim",
     table="alkstore._job",
     claimed="alkstore._job WHERE claim_expires_at IS NOT NULL",
-    has_tasks=False,
     large_backlog=True,
     requirements=("--editable", ".[postgres,tasks]"),
     version="__import__('alkstore').__version__",  # an editable install's metadata gets outdated
@@ -55,7 +53,6 @@ ALKSTORE_SQLITE = ALKSTORE._replace(
 TASKS = {
     "name": "alkstore tasks",
     "program": "alkstore_tasks.py",
-    "has_tasks": True,
     "large_backlog": False,
 }
 HUEY = Peer(
@@ -64,7 +61,7 @@ HUEY = Peer(
     "PostgreSQL",
     "10 running; a claim deletes the job",
     table="huey_task",
-    workloads=("retries",),
+    workloads=("retries", "waiting"),
     slow=True,
     requirements=("huey", "psycopg[binary]"),
 )
@@ -79,7 +76,7 @@ PEERS = [
         "one batch of 100",
         table="pgmq.q_q",
         claimed="pgmq.q_q WHERE read_ct > 0",
-        has_tasks=False,
+        workloads=("queues", "retries"),
         large_backlog=True,
         version="__import__('pgmq').get_embedded_sql_version()",
     ),
@@ -140,7 +137,6 @@ PEERS = [
         "one batch of 100",
         table="_honker_live",
         workloads=(),
-        has_tasks=False,
         large_backlog=True,
     ),
     HUEY._replace(engine="SQLite", table="task"),
@@ -151,7 +147,6 @@ PEERS = [
         "1 running",
         claimed="Queue WHERE status = 1",
         workloads=(),
-        has_tasks=False,
         slow=True,
     ),
 ]

@@ -1,9 +1,11 @@
 """alkstore's Queue and Worker, on either engine."""
 
+import asyncio
+
 import alkstore
 
 from . import CONCURRENCY
-from .protocol import PAYLOAD, QUEUES, RETRY_DELAY_S, serve
+from .protocol import HANDLERS, PAYLOAD, QUEUES, RETRY_DELAY_S, WAIT_S, serve
 
 # The durability that the other SQLite queues have by default.
 OPTIONS = {"synchronous": "normal"}
@@ -22,8 +24,13 @@ def work(url, handle):
         if handle(job.payload["at"]):
             raise alkstore.Retry("later", delay_s=RETRY_DELAY_S)
 
+    async def waiting(job):
+        await asyncio.sleep(WAIT_S)
+        handler(job)
+
     with alkstore.open(url, **OPTIONS) as store:
-        alkstore.Worker(store, dict.fromkeys(QUEUES, handler), concurrency=CONCURRENCY).run()
+        handlers = dict.fromkeys(QUEUES, waiting if WAIT_S else handler)
+        alkstore.Worker(store, handlers, concurrency=HANDLERS or CONCURRENCY).run()
 
 
 serve(alkstore.install, producer, work)

@@ -1,21 +1,26 @@
 """alkstore's tasks layer, which validates typed arguments, on either engine."""
 
+import asyncio
+
 import alkstore
 from alkstore.tasks import App
 
 from . import CONCURRENCY
-from .protocol import QUEUES, RETRY_DELAY_S, serve
+from .protocol import HANDLERS, QUEUES, RETRY_DELAY_S, WAIT_S, serve
 
 
 def create_app(url, queue, handle=None):
     app = App(url, name="bench", synchronous="normal")
 
-    @app.task(name="job", queue=queue)
     def job(at: float) -> None:
         if handle(at):
             raise alkstore.Retry("later", delay_s=RETRY_DELAY_S)
 
-    return app, job
+    async def waiting(at: float) -> None:
+        await asyncio.sleep(WAIT_S)
+        job(at)
+
+    return app, app.task(name="job", queue=queue)(waiting if WAIT_S else job)
 
 
 def producer(url, queue):
@@ -25,7 +30,7 @@ def producer(url, queue):
 
 def work(url, handle):
     app, _ = create_app(url, QUEUES[0], handle)
-    app.worker(QUEUES, concurrency=CONCURRENCY).run()
+    app.worker(QUEUES, concurrency=HANDLERS or CONCURRENCY).run()
 
 
 serve(alkstore.install, producer, work)

@@ -5,7 +5,7 @@ from dataclasses import make_dataclass
 
 import awa
 
-from .protocol import QUEUES, RETRY_DELAY_S, serve
+from .protocol import HANDLERS, QUEUES, RETRY_DELAY_S, WAIT_S, serve
 
 # awa binds each job type to one queue.
 JOB_TYPES = {queue: make_dataclass(f"Job{n}", [("at", float)]) for n, queue in enumerate(QUEUES)}
@@ -29,11 +29,13 @@ async def work(url, handle):
     client = awa.AsyncClient(url, max_connections=24)
 
     async def job(job):
+        if WAIT_S:
+            await asyncio.sleep(WAIT_S)
         return awa.RetryAfter(RETRY_DELAY_S) if handle(job.args.at) else None
 
     for queue in QUEUES:
         client.task(JOB_TYPES[queue], queue=queue)(job)
-    await client.start([(queue, 100) for queue in QUEUES])
+    await client.start([(queue, HANDLERS or 100) for queue in QUEUES])
     await asyncio.Event().wait()
 
 

@@ -1,7 +1,7 @@
 // graphile-worker with the batching that its documentation advises for many short jobs.
 // Its named queues run jobs serially, so task identifiers take the place of queues.
 const { Logger, makeWorkerUtils, run, runMigrations } = require("graphile-worker");
-const { QUEUES, serve } = require("./protocol.js");
+const { HANDLERS, QUEUES, WAIT_S, serve, sleep } = require("./protocol.js");
 
 const logger = new Logger(() => () => {});
 
@@ -18,8 +18,8 @@ serve({
     const preset = {
       worker: {
         connectionString,
-        concurrentJobs: 24,
-        maxPoolSize: 25,
+        concurrentJobs: HANDLERS || 24,
+        maxPoolSize: (HANDLERS || 24) + 1,
         localQueue: { size: 100 },
         completeJobBatchDelay: 0,
         failJobBatchDelay: 0,
@@ -28,7 +28,8 @@ serve({
     const task = ({ at }) => {
       if (handle(at)) throw new Error("later");
     };
-    const taskList = Object.fromEntries(QUEUES.map((identifier) => [identifier, task]));
+    const waiting = (payload) => sleep(WAIT_S).then(() => task(payload));
+    const taskList = Object.fromEntries(QUEUES.map((name) => [name, WAIT_S ? waiting : task]));
     await run({ preset, logger, noHandleSignals: true, taskList });
   },
 });

@@ -1,9 +1,11 @@
 """Huey on either engine, with ten threads and no results. A killed worker loses its jobs."""
 
+import time
+
 import huey
 from huey.storage import PostgresStorage, SqliteStorage
 
-from .protocol import RETRY_DELAY_S, serve
+from .protocol import HANDLERS, RETRY_DELAY_S, WAIT_S, serve
 
 
 class NormalSqliteStorage(SqliteStorage):
@@ -24,6 +26,8 @@ def create_huey(url, handle=None):
 
     @queue.task()
     def job(at):
+        if WAIT_S:
+            time.sleep(WAIT_S)
         if handle(at):
             raise huey.RetryTask(delay=RETRY_DELAY_S)
 
@@ -35,7 +39,7 @@ def producer(url, _queue):
 
 
 def work(url, handle):
-    consumer = create_huey(url, handle)[0].create_consumer(workers=10, periodic=False)
+    consumer = create_huey(url, handle)[0].create_consumer(workers=HANDLERS or 10, periodic=False)
     consumer._set_signal_handlers = lambda: None  # they need the main thread
     consumer.run()
 

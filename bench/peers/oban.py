@@ -6,7 +6,7 @@ import uvloop
 from oban import Oban, worker
 from oban.schema import install as install_schema
 
-from .protocol import QUEUES, serve
+from .protocol import HANDLERS, QUEUES, WAIT_S, serve
 
 handlers = []
 
@@ -14,6 +14,8 @@ handlers = []
 @worker(queue="q")
 class Job:
     async def process(self, job):
+        if WAIT_S:
+            await asyncio.sleep(WAIT_S)
         if handlers[0](job.args["at"]):
             raise RuntimeError("later")
 
@@ -32,7 +34,8 @@ async def producer(url, queue):
 
 async def work(url, handle):
     handlers.append(handle)
-    async with Oban(pool=await Oban.create_pool(url), queues=dict.fromkeys(QUEUES, 100)):
+    queues = dict.fromkeys(QUEUES, HANDLERS or 100)
+    async with Oban(pool=await Oban.create_pool(url), queues=queues):
         await asyncio.Event().wait()
 
 

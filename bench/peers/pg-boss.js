@@ -1,6 +1,6 @@
 // pg-boss with NOTIFY. It fetches batches of 100 without a pause while they are full.
 const { PgBoss } = require("pg-boss");
-const { QUEUES, serve } = require("./protocol.js");
+const { HANDLERS, QUEUES, WAIT_S, serve, sleep } = require("./protocol.js");
 
 async function start(url) {
   const boss = new PgBoss({ connectionString: url, useListenNotify: true });
@@ -22,8 +22,10 @@ serve({
   },
   work: async (url, handle) => {
     const boss = await start(url);
+    const options = { batchSize: HANDLERS || 100, burstWhenBatchFull: true };
     for (const queue of QUEUES) {
-      await boss.work(queue, { batchSize: 100, burstWhenBatchFull: true }, async (jobs) => {
+      await boss.work(queue, options, async (jobs) => {
+        if (WAIT_S) await sleep(WAIT_S); // all jobs of the batch wait at the same time
         const failed = jobs.filter((job) => handle(job.data.at)).map((job) => job.id);
         if (failed.length) await boss.fail(queue, failed);
       });

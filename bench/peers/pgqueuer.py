@@ -3,6 +3,7 @@
 Entrypoints take the place of queues.
 """
 
+import asyncio
 import json
 from datetime import timedelta
 
@@ -12,7 +13,7 @@ from pgqueuer import PgQueuer, Queries
 from pgqueuer.db import AsyncpgDriver
 from pgqueuer.errors import RetryRequested
 
-from .protocol import QUEUES, RETRY_DELAY_S, serve
+from .protocol import HANDLERS, QUEUES, RETRY_DELAY_S, WAIT_S, serve
 
 
 async def driver(url):
@@ -37,12 +38,15 @@ async def work(url, handle):
     worker = PgQueuer(await driver(url))
 
     async def job(job):
+        if WAIT_S:
+            await asyncio.sleep(WAIT_S)
         if handle(json.loads(job.payload)["at"]):
             raise RetryRequested(timedelta(seconds=RETRY_DELAY_S))
 
     for queue in QUEUES:
         worker.entrypoint(queue)(job)
-    await worker.run(batch_size=100)
+    # A limit on the running jobs must be at least twice the batch size.
+    await worker.run(batch_size=HANDLERS // 2 or 100, max_concurrent_tasks=HANDLERS or None)
 
 
 serve(install, producer, work, run=uvloop.run)

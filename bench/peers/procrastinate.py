@@ -1,8 +1,10 @@
 """procrastinate with 100 concurrent jobs, configured to delete successful jobs."""
 
+import asyncio
+
 import procrastinate
 
-from .protocol import RETRY_DELAY_S, serve
+from .protocol import HANDLERS, RETRY_DELAY_S, WAIT_S, serve
 
 
 async def open_app(url):
@@ -28,11 +30,13 @@ async def work(url, handle):
 
     @app.task(name="job", retry=procrastinate.RetryStrategy(wait=RETRY_DELAY_S))
     async def job(at):
+        if WAIT_S:
+            await asyncio.sleep(WAIT_S)
         if handle(at):
             raise RuntimeError("later")
 
     await app.run_worker_async(
-        concurrency=100, delete_jobs="successful", install_signal_handlers=False
+        concurrency=HANDLERS or 100, delete_jobs="successful", install_signal_handlers=False
     )
 
 

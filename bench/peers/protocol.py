@@ -8,8 +8,9 @@ A peer provides three functions, sync or async:
     work(url, handle)     runs a worker for QUEUES until the process is killed
 
 A job's payload has `at`, the time at which it was enqueued. The handler calls `handle(at)`, and
-has the job retried later if that returns true. Peers in the sustained run also accept
-`many(jobs, payload)`. `protocol.js` is the equivalent for Node.js.
+has the job retried later if that returns true. If `WAIT_S` is set, it first waits that long, and
+the worker has `HANDLERS` handlers. Peers in the sustained run also accept `many(jobs, payload)`.
+`protocol.js` is the equivalent for Node.js.
 """
 
 from __future__ import annotations
@@ -27,11 +28,14 @@ from collections import Counter
 from collections.abc import Callable
 from typing import Any
 
+from bench.harness import latency
+
 URL, WORKLOAD = sys.argv[1:]
 QUEUES = [f"q{number}" for number in range(20)] if WORKLOAD == "queues" else ["q"]
 BATCH = 100
 PAYLOAD = {"at": 0}
 RETRY_DELAY_S = 3600
+WAIT_S, HANDLERS = (latency.JOB_S, latency.HANDLERS) if WORKLOAD == "waiting" else (0, 0)
 
 
 async def call(function: Callable[..., Any], *arguments: object) -> Any:
