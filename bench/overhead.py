@@ -1,9 +1,10 @@
 """What history, batches and tenants add to a claim and an ack, in CPU instructions.
 
-    python -m bench overhead    # needs valgrind; about two minutes
+    python -m bench overhead                     # needs valgrind; about two minutes
+    python -m bench overhead --against 0.10.0    # ratios to a release
 
-The baseline is the last release without those features. Each call is a prepared statement in its
-own transaction. A run on both engines rewrites the table in docs/performance.md.
+The baseline is a database in which no queue has settings. Each call is a prepared statement in its
+own transaction. A run without options rewrites the table in docs/performance.md.
 """
 
 from __future__ import annotations
@@ -18,14 +19,12 @@ from bench.harness import callgrind, options, report
 from tests.harness import releases
 from tests.harness.server import Server
 
-BASELINE = "0.10.0"
 WARM_UP, SINGLES, BATCHES = 6, 36, 10  # the warm-up lasts until PostgreSQL uses cached plans
 JOBS = SINGLES + 100 * BATCHES
 PAYLOAD = '{"n": 1, "to": "somebody@example.org"}'
 
-# The call that sets up each case, and its arguments.
-CASES = {
-    BASELINE: None,
+Cases = dict[str, tuple[str, str] | None]  # the call that sets up each case, and its arguments
+CASES: Cases = {
     "No queue has settings": None,
     "Another queue has tenant limits": ("set_limit", "'other/tenant=', 3, 10, 1"),
     "Another queue has history": ("set_history", "'other', 60"),
@@ -61,33 +60,33 @@ CALLS: list[tuple[Sequence[int], str, str]] = [
 
 
 def install_sql(case: str, engine: str) -> str:
-    return releases.installer(case, engine) if case == BASELINE else installer(engine)
+    return installer(engine) if case in CASES else releases.installer(case, engine)
 
 
-def postgres() -> Iterator[list[float]]:
+def postgres(cases: Cases) -> Iterator[list[float]]:
     script = []
     for values, sql, _ in CALLS:
         run = [f"EXECUTE call ({value})" for value in values]
         script += [f"PREPARE call (int) AS SELECT {sql}", *run[:WARM_UP], callgrind.MARK]
         script += [*run[WARM_UP:], callgrind.MARK, "DEALLOCATE call"]
     with Server(own_files=True, settings={"autovacuum": "off"}) as server:
-        for number, (case, call) in enumerate(CASES.items()):
+        for number, (case, call) in enumerate(cases.items()):
             setup = f"SELECT alkstore.enqueue('q', '{PAYLOAD}') FROM generate_series(1, {JOBS});"
             setup += "SELECT alkstore.{}({})".format(*call) if call else ""
             server.psql(f"CREATE DATABASE case{number}")
             server.psql(install_sql(case, "postgres"), database=f"case{number}")
             server.psql(setup, database=f"case{number}")
         server.stop()
-        for number in range(len(CASES)):
+        for number in range(len(cases)):
             yield callgrind.postgres(server, f"case{number}", script)
 
 
-def sqlite() -> Iterator[list[float]]:
+def sqlite(cases: Cases) -> Iterator[list[float]]:
     script: list[Sequence[object]] = []
     for values, _, sql in CALLS:
         run = [(f"INSERT INTO alkstore_{sql}", value) for value in values]
         script += [*run[:WARM_UP], [callgrind.MARK], *run[WARM_UP:], [callgrind.MARK]]
-    for case, call in CASES.items():
+    for case, call in cases.items():
         with TemporaryDirectory() as folder:
             with closing(sqlite3.connect(file := f"{folder}/jobs.db")) as connection:
                 connection.executescript(
@@ -107,14 +106,18 @@ def sums(counts: list[float]) -> list[float]:
 
 
 def main() -> None:
-    args = options.parser(__doc__, engine=True).parse_args()
+    parser = options.parser(__doc__, engine=True)
+    parser.add_argument("--against", choices=releases.releases(), help="compare with a release")
+    args = parser.parse_args()
+    cases: Cases = {args.against: None, **CASES} if args.against else CASES
     rows = []
     for title, measure in (("PostgreSQL", postgres), ("SQLite", sqlite)):
         if args.engine in (None, measure.__name__):
-            baseline, *others = map(sums, measure())
-            for case, own in zip(list(CASES)[1:], others, strict=True):
+            baseline, *others = map(sums, measure(cases))
+            for case, own in zip(list(cases)[1:], others, strict=True):
                 ratios = (f"{a / b:.3f}" for a, b in zip(own, baseline, strict=True))
                 rows.append([f"{title}: {case.lower()}", *ratios])
-    header = [f"Ratio to {BASELINE}", "`ack`", "`claim` and `ack`", "100 claimed and settled"]
+    title = f"Ratio to {args.against or 'no settings'}"
+    header = [title, "`ack`", "`claim` and `ack`", "100 claimed and settled"]
     print(text := report.table(header, rows))
-    report.publish("overhead", text, to_page=not args.engine)
+    report.publish("overhead", text, to_page=not (args.engine or args.against))
