@@ -15,10 +15,9 @@ import pytest
 
 from bench import sustained
 from bench.__main__ import BENCHMARKS, main
-from bench.comparison import installation, metrics, page, rivals
+from bench.comparison import installation
 from bench.harness import latency, report
 from bench.harness.rounds import interleave, ratio
-from bench.peers import PEERS
 
 
 def run(monkeypatch: pytest.MonkeyPatch, *arguments: str) -> None:
@@ -62,28 +61,6 @@ def test_rounds_alternate_and_ratios_stay_within_a_round() -> None:
     results = interleave("ab", lambda _: next(values), 3)
     assert results == {"a": [2, 30, 400], "b": [1, 10, 100]}
     assert ratio(results["a"], results["b"]) == "3.00 (2.00 to 4.00)"
-
-
-def samples(**values):
-    peers = {peer.name.replace(" ", "_"): peer for peer in PEERS if peer.engine == "PostgreSQL"}
-    return {peers[name]: dict(enumerate(rounds)) for name, rounds in values.items()}
-
-
-def test_only_close_rivals_get_further_rounds() -> None:
-    close = samples(alkstore=[10, 20], alkstore_tasks=[8, 16], pgmq=[30, 9], oban=[9], huey=[8])
-    names = {peer.name for peer in rivals.undecided(metrics.THROUGHPUT, close)}
-    assert names == {"alkstore", "alkstore tasks", "oban", "huey"}
-    assert not rivals.undecided(metrics.THROUGHPUT, samples(alkstore=[10], pgmq=[6]))
-
-
-def test_the_comparison_pairs_the_values_of_the_same_round() -> None:
-    rates = samples(alkstore=[10, 40, 90], alkstore_tasks=[5, 20, 45], pgmq=[10, 0, 30], huey=[1])
-    del rates[PEERS[2]][1]  # pgmq failed in that round
-    delays = samples(alkstore=[2], pgmq=[8], huey=[1])
-    assert page.ratio_rows({metrics.THROUGHPUT: rates, metrics.WAKE_UP: delays}) == [
-        ["throughput", "pgmq", "2.00 (1.00 to 3.00)", "1.00 (0.50 to 1.50)", 2],
-        ["wake-up latency", "huey", "0.50 (0.50 to 0.50)", "-", 1],
-    ]
 
 
 def test_the_network_proxy_delays_both_directions_and_passes_on_the_end() -> None:

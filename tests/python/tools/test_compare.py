@@ -8,12 +8,11 @@ from xml.etree import ElementTree
 
 import pytest
 
-from bench.comparison import installation, metrics, page
+from bench.comparison import installation, metrics, page, rivals
 from bench.comparison.chart import chart
 from bench.comparison.contestant import EXERCISES, Contestant, Size
 from bench.comparison.program import PeerError, Program
 from bench.harness.databases import Postgres, Sqlite
-from bench.harness.rounds import Figures
 from bench.peers import PEERS
 from tests.harness.server import Server
 
@@ -23,13 +22,13 @@ ALKSTORE, TASKS, HUEY, LITEQUEUE = (
 )
 RESULTS = {
     metrics.SINGLE: {
-        ALKSTORE: Figures([12345, 9000, 20000]),
-        TASKS: Figures([10000]),
-        HUEY: Figures([20000]),
-        LITEQUEUE: Figures([11000]),
+        ALKSTORE: {0: 12345, 1: 9000, 2: 20000},
+        TASKS: {0: 10000},
+        HUEY: {0: 20000},
+        LITEQUEUE: {0: 11000},
     },
-    metrics.WAKE_UP: {ALKSTORE: Figures([3]), HUEY: Figures([4]), LITEQUEUE: Figures([2])},
-    metrics.CLAIMED: {LITEQUEUE: Figures([1])},
+    metrics.WAKE_UP: {ALKSTORE: {0: 3}, HUEY: {0: 4}, LITEQUEUE: {0: 2}},
+    metrics.CLAIMED: {LITEQUEUE: {0: 1}},
 }
 
 
@@ -42,12 +41,13 @@ def use_this_interpreter(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_every_metric_is_measured(engine: str, tmp_path: Path) -> None:
     [peer] = [peer for peer in PEERS if (peer.name, peer.engine) == ("alkstore", engine)]
     size = Size(seconds=0.1, jobs=20_000, large_backlog=20_000, wake_ups=1)
-    expected = {*metrics.BASICS, *metrics.WORKLOADS, metrics.CLAIMED}
+    expected = {*metrics.RANKED, metrics.CLAIMED}
     with Server() as server:
         database = Postgres(server) if engine == "PostgreSQL" else Sqlite(tmp_path)
         contestant = Contestant(peer, database, size)
         values = dict(value for exercise in EXERCISES for value in exercise(contestant))
-    assert set(values) == expected - ({metrics.SNAPSHOT} if engine == "SQLite" else set())
+    needs_server = {metrics.SNAPSHOT, *metrics.NETWORK}
+    assert set(values) == expected - (needs_server if engine == "SQLite" else set())
     del values[metrics.CLAIMED], values[metrics.CPU]  # so short a sample can be 0
     assert min(values.values()) > 0
 
@@ -60,18 +60,33 @@ def test_a_peers_error_is_reported(tmp_path: Path) -> None:
 
 def test_the_tables_show_medians_ranges_and_held_jobs() -> None:
     versions = {"alkstore": "0.2.0", "huey": "3.5.5", "litequeue": "0.14"}
-    lines = page.markdown({"SQLite 3.53.0": RESULTS}, 3, versions).splitlines()
+    lines = page.markdown({"SQLite 3.53.0": RESULTS}, versions).splitlines()
     assert "| | single enqueue, jobs/s | wake-up latency, ms |" in lines
     assert "| alkstore 0.2.0 | 12,300<br>9,000 to 20,000 | 3 |" in lines
     assert "| alkstore tasks 0.2.0 | 10,000 | - |" in lines
     assert "| litequeue | 1 running | 1 |" in lines
+    assert "| single enqueue | huey | 0.62 (0.62 to 0.62) | 0.50 (0.50 to 0.50) | 1 |" in lines
 
 
-def test_losses_compare_tasks_only_with_other_task_layers() -> None:
-    assert page.losses(RESULTS) == [
-        "- alkstore, single enqueue: huey 1.62",
-        "- alkstore, wake-up latency: litequeue 1.50",
-        "- alkstore tasks, single enqueue: huey 2.00",
+def samples(**values):
+    peers = {peer.name.replace(" ", "_"): peer for peer in PEERS if peer.engine == "PostgreSQL"}
+    return {peers[name]: dict(enumerate(rounds)) for name, rounds in values.items()}
+
+
+def test_only_close_rivals_get_further_rounds() -> None:
+    close = samples(alkstore=[10, 20], alkstore_tasks=[8, 16], pgmq=[30, 9], oban=[9], huey=[8])
+    names = {peer.name for peer in rivals.undecided(metrics.THROUGHPUT, close)}
+    assert names == {"alkstore", "alkstore tasks", "oban", "huey"}
+    assert not rivals.undecided(metrics.THROUGHPUT, samples(alkstore=[10], pgmq=[6]))
+
+
+def test_the_comparison_pairs_the_values_of_the_same_round() -> None:
+    rates = samples(alkstore=[10, 40, 90], alkstore_tasks=[5, 20, 45], pgmq=[10, 0, 30], huey=[1])
+    del rates[PEERS[2]][1]  # pgmq failed in that round
+    delays = samples(alkstore=[2], pgmq=[8], huey=[1])
+    assert page.ratio_rows({metrics.THROUGHPUT: rates, metrics.WAKE_UP: delays}) == [
+        ["throughput", "pgmq", "2.00 (1.00 to 3.00)", "1.00 (0.50 to 1.50)", 2],
+        ["wake-up latency", "huey", "0.50 (0.50 to 0.50)", "-", 1],
     ]
 
 
