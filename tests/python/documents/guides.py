@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
 from threading import Barrier
 from types import ModuleType
 from typing import Any
+from urllib.parse import unquote, urlsplit
 
 import pytest
+from psycopg import sql
+from sqlalchemy import Engine
 
 import alkstore
+from alkstore.tasks import App
 from tests.python.documents.test_readme import (
     BLOCK,
     blocks,
@@ -23,7 +28,7 @@ from tests.python.documents.test_readme import (
     sessions,
 )
 from tests.python.helpers.clock import Clock
-from tests.python.helpers.workers import execute
+from tests.python.helpers.roles import KINDS, Roles
 
 DOCS = Path(__file__).parents[3] / "docs"
 AT_ONCE = 8
@@ -39,21 +44,38 @@ def read(name: str, *kinds: str) -> str:
 
 
 @contextmanager
+def granted(text: str, target: str) -> Iterator[str]:
+    """Yield a target for a role that can create tables and has the grants that `text` names."""
+    kinds = set(re.findall(rf"grant_({'|'.join(KINDS)})", text))
+    assert kinds, "the text does not say which grants its examples need"
+    if not target.startswith("postgresql:"):
+        yield target
+        return
+    with closing(Roles(target)) as roles:
+        url = roles.create()
+        name = unquote(urlsplit(url).username or "")
+        for kind in kinds:
+            roles.owner.execute(f"SELECT alkstore.grant_{kind}(%s)", (name,))
+        grant = sql.SQL("GRANT CREATE ON SCHEMA public TO {}")
+        roles.owner.execute(grant.format(sql.Identifier(name)))
+        yield url
+
+
+@contextmanager
 def loaded(text: str, target: str) -> Iterator[ModuleType]:
-    """Run the SQL and Python blocks of `text` as one program, and yield it as a module."""
-    page = ModuleType("page")
-    try:
-        for kind, block in BLOCK.findall(text):
-            if kind == "sql":
-                for statement in block.split(";\n")[:-1]:
-                    execute(page.store, statement)
-            elif kind == "python":
-                code = block.replace("?", "%s") if target.startswith("postgresql:") else block
-                run_python(code, target, vars(page))
-        yield page
-    finally:
-        if hasattr(page, "store"):
-            page.store.close()
+    """Run the Python blocks of `text` as the module `shop`, with the grants that `text` names."""
+    page = ModuleType("shop")
+    with granted(text, target) as url:
+        try:
+            for block in blocks(text, "python"):
+                run_python(block, url, vars(page))
+            yield page
+        finally:
+            for value in list(vars(page).values()):
+                if isinstance(value, App | alkstore.Store):
+                    value.close()
+                elif isinstance(value, Engine):
+                    value.dispose()
 
 
 def assert_transcripts(text: str) -> None:

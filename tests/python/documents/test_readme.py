@@ -154,11 +154,18 @@ def test_the_readme_example_runs_a_task(engine: str, empty_pg_url: str) -> None:
     assert run_with_log(commands).splitlines() == expected
 
 
+def on_target(code: str, target: str) -> str:
+    """Replace the database's path or SQLAlchemy URL, which is all that a reader has to change."""
+    is_postgres = target.startswith("postgresql:")
+    url = target.replace(":", "+psycopg:", 1) if is_postgres else f"sqlite:///{target}"
+    return code.replace('"app.db"', repr(target)).replace('"sqlite:///app.db"', repr(url))
+
+
 def run_python(block: str, target: str = "app.db", names: dict[str, Any] | None = None) -> None:
     """Run a block on `target`, with `names` as its globals. It must print what its comments say."""
     expected = re.findall(r"print\(.*\)  # (.*)", block)
     assert len(expected) == block.count("print(")
-    code = block.replace('"app.db"', repr(target))
+    code = on_target(block, target)
     output = io.StringIO()
     with contextlib.redirect_stdout(output):
         exec(compile(code, "a block", "exec"), {} if names is None else names)  # noqa: S102

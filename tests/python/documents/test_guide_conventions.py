@@ -1,0 +1,42 @@
+"""Every Python example of a guide can be copied with its imports, and runs on both engines."""
+
+import ast
+import builtins
+import re
+
+import pytest
+
+from tests.python.documents.guides import DOCS
+from tests.python.documents.test_readme import blocks
+
+GUIDES = sorted(DOCS.glob("guides/*.md"))
+
+
+def names(block):
+    """Return the names that a block imports, those that it defines, and those that it uses."""
+    imported, defined, used = set(), set(), set()
+    for node in ast.walk(ast.parse(block)):
+        if isinstance(node, ast.alias):
+            imported.add(node.asname or node.name.partition(".")[0])
+        elif isinstance(node, ast.Name):
+            (used if isinstance(node.ctx, ast.Load) else defined).add(node.id)
+        elif isinstance(node, ast.arg):
+            defined.add(node.arg)
+        elif name := getattr(node, "name", None):
+            defined.add(name)
+    return imported, defined, used
+
+
+@pytest.mark.parametrize("guide", GUIDES, ids=lambda path: path.stem)
+def test_an_example_imports_what_it_uses(guide):
+    known = {*dir(builtins), "__file__"}
+    for block in blocks(guide.read_text(), "python"):
+        imported, defined, used = names(block)
+        known |= defined  # a block may continue the program of the earlier ones
+        assert used - imported - known == set(), block
+
+
+@pytest.mark.parametrize("guide", GUIDES, ids=lambda path: path.stem)
+def test_no_example_has_the_placeholders_of_one_driver(guide):
+    for block in blocks(guide.read_text(), "python"):
+        assert not re.search(r"(VALUES \(|= )(\?|%s)", block), block
