@@ -16,9 +16,10 @@ The type parameter `Tx` tells a type checker which of the two happens. `JobHandl
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Generator
 from functools import cache, partial, wraps
 from inspect import iscoroutinefunction
+from types import CoroutineType
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
 
 from . import Call, Calls, Operation
@@ -71,8 +72,37 @@ def call_method(describe: Callable[Concatenate[Any, P], Operation[T]]) -> CallMe
             return caller._store._execute(bound)
         return execute_in_tx(caller._store, bound)
 
+    @wraps(describe)
+    def call_for_bool(caller: HasStore[Any], *args: P.args, **kwargs: P.kwargs) -> Any:
+        result = call(caller, *args, **kwargs)
+        return PendingBool(result, describe.__name__) if type(result) is CoroutineType else result
+
+    returns_bool = describe.__annotations__["return"] == "Call[bool]"
     # The cast adds the overloads that distinguish sync callers from async ones.
-    return cast(CallMethod[P, T], call)
+    return cast(CallMethod[P, T], call_for_bool if returns_bool else call)
+
+
+class PendingBool:
+    """A proxy for a coroutine that returns a bool, which refuses to be used as a condition.
+
+    A coroutine is always true, so `if job.ack(tx=tx)` would commit the work without the ack.
+    """
+
+    def __init__(self, coroutine: Coroutine[Any, Any, bool], method: str) -> None:
+        self._coroutine, self._method = coroutine, method
+
+    def __await__(self) -> Generator[Any, None, bool]:
+        return self._coroutine.__await__()
+
+    def __bool__(self) -> bool:
+        self._coroutine.close()  # avoids the "never awaited" warning
+        raise TypeError(f"{self._method}() is async here: await it before you test its result")
+
+    def __getattribute__(self, name: str) -> Any:
+        # This includes __class__, so that callers which use inspect.iscoroutine() still await it.
+        if name in ("_coroutine", "_method"):
+            return object.__getattribute__(self, name)
+        return getattr(self._coroutine, name)
 
 
 def execute_in_tx(store: CallExecutor[Any], describe: Callable[[], Operation[Any]]) -> Any:
