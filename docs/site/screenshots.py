@@ -13,7 +13,7 @@ from pathlib import Path
 import alkstore
 from tests.python.helpers.browser import browsing, served
 from tests.python.helpers.clock import Clock
-from tests.python.helpers.sample_data import create_sample_data
+from tests.python.helpers.sample_data import create_sample_data, task
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -24,6 +24,11 @@ def main() -> None:
         with alkstore.open(target) as store:
             clock = Clock(target)
             create_sample_data(store, clock)
+            webhooks = store.queue("webhooks")
+            webhooks.set_limit(per_tenant=True, concurrency=3, rate=10)
+            for tenant, jobs in {"acme": 240, "globex": 12, "initech": 3}.items():
+                calls = [task("notify", "order.paid", order=8000 + n) for n in range(jobs)]
+                webhooks.tenant(tenant).enqueue_batch(calls)
             clock.hide()
         with served(target, "--write") as link, browsing() as browser:
             page = browser.new_page(viewport={"width": 1140, "height": 720})
