@@ -3,59 +3,59 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import closing
 from types import ModuleType
 from typing import Any
 
 import pytest
 
-from alkstore.testing import drain
-from tests.python.documents.guides import (
-    AT_ONCE,
-    at_once,
-    loaded,
-    payloads,
-    read,
-    run_twice,
-)
+from alkstore import Store
+from tests.python.documents.guides import AT_ONCE, at_once, loaded, read
+from tests.python.documents.pages import create_table, for_engine, run_sql
+from tests.python.documents.test_readme import blocks
 from tests.python.helpers.clock import Clock
-from tests.python.helpers.workers import execute
 
 PAGE = read("guides/deduplication", "python", "sql")
 
 
 @pytest.fixture
-def page(target: str) -> Iterator[ModuleType]:
+def page(store: Store, target: str) -> Iterator[ModuleType]:
     with loaded(PAGE, target) as page:
+        assert claim(store, "index") == [[1]]
         yield page
 
 
-def test_an_idempotent_handler_takes_effect_once(page: ModuleType, target: str) -> None:
-    run_twice(page, Clock(target), page.book, 100)
-    page.store.queue("bookings").enqueue(200)
-    assert drain(page.store, {"bookings": page.book}) == 1
-    assert execute(page.store, "SELECT amount FROM booking ORDER BY 1") == [(100,), (200,)]
+def claim(store: Store, queue: str) -> list[Any]:
+    return [job.payload["args"] for job in store.queue(queue).claim_batch("a test", 100)]
 
 
-def test_a_burst_of_changes_runs_one_job(page: ModuleType, target: str) -> None:
+def test_sql_adds_one_job_for_a_key(store: Store, engine: str, target: str) -> None:
+    [block] = blocks(PAGE, "sql")
+    run_sql(PAGE, target, 2 * for_engine(engine, block))
+    assert claim(store, "index") == [[2]]
+
+
+def test_a_burst_of_changes_runs_one_job(page: ModuleType, store: Store, target: str) -> None:
     clock = Clock(target)
-    with closing(page.app):
-        at_once(page.change, [(7, f"text {number}") for number in range(24)])
-        page.change(7, "last")
+    at_once(page.change, [(7, f"text {number}") for number in range(24)])
+    page.change(7, "last")
     clock.advance(29)
-    assert payloads(page, "index") == []
+    assert claim(store, "index") == []
     clock.advance(1)
-    assert [payload["args"] for payload in payloads(page, "index")] == [[7, "last"]]
+    assert claim(store, "index") == [[7, "last"]]
 
 
-def test_a_digest_is_enqueued_once_a_day(page: ModuleType) -> None:
-    assert payloads(page, "digests") == [{"user": 7}]
+def test_a_digest_is_enqueued_once_a_day(page: ModuleType, store: Store, engine: str) -> None:
+    create_table(PAGE, store, engine)
     days = ["2027-03-01"] * AT_ONCE + ["2027-03-02"] * AT_ONCE
-    assert sum(at_once(page.send_digest, [(8, day) for day in days])) == 2
-    assert payloads(page, "digests") == [{"user": 8}] * 2
+    at_once(page.send_digest, [(8, day) for day in days])
+    assert claim(store, "digests") == [[8]] * 2
+    page.send_digest(8, "2027-03-01")
+    assert claim(store, "digests") == []
 
 
-def test_concurrent_transactions_with_several_unique_keys_add_each_job_once(page: Any) -> None:
-    keys = list("abcdefgh")
-    at_once(page.reindex, [(keys[n:] + keys[:n],) for n in range(AT_ONCE)])
-    assert [job.payload for job in page.store.queue("reindex").claim_batch("w", 99)] == keys
+def test_concurrent_transactions_with_several_unique_keys_add_each_job_once(
+    page: ModuleType, store: Store
+) -> None:
+    documents = list(range(AT_ONCE))
+    at_once(page.reindex, [(documents[n:] + documents[:n],) for n in range(AT_ONCE)])
+    assert claim(store, "index") == [[document] for document in documents]

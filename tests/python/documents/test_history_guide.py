@@ -1,11 +1,29 @@
-"""The example of docs/guides/history.md does what the page says."""
+"""The examples of docs/guides/history.md do what the page says."""
 
 from __future__ import annotations
 
-from tests.python.documents.guides import read
-from tests.python.documents.test_readme import blocks, run_python
+import json
+
+import pytest
+
+from alkstore.cli.main import main
+from tests.python.documents.guides import granted, loaded, read
+from tests.python.documents.pages import for_engine, run_sql
+from tests.python.documents.test_readme import blocks
+
+PAGE = read("guides/history", "python", "sql")
 
 
-def test_the_example_shows_a_finished_job(target: str) -> None:
-    [example] = blocks(read("guides/history", "python"), "python")
-    run_python(example, target)
+def test_the_examples_show_that_job_123_ran(
+    engine: str, target: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    query = for_engine(engine, *blocks(PAGE, "sql"))
+    with loaded(PAGE, target) as page:
+        assert page.send.enqueue_batch(page.send.prepare("bob") for _ in range(122))[-1] == 123
+        assert run_sql("grant_viewer", target, query) == []
+        page.app.worker(burst=True).run()
+    assert run_sql("grant_viewer", target, query) == ["1|done|"]
+    with granted("grant_viewer", target) as url:
+        assert main(["get", "123", "--json", "--url", url]) == 0
+    [attempt] = json.loads(capsys.readouterr().out)["history"]
+    assert attempt["outcome"] == "done"

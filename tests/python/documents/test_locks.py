@@ -4,29 +4,28 @@ from __future__ import annotations
 
 import pytest
 
-import alkstore
-from tests.python.documents.guides import (
-    assert_transcripts,
-    read,
-)
-from tests.python.documents.test_readme import (
-    blocks,
-    checkout,
-    run_python,
-)
+from alkstore import Snooze, Store
+from tests.python.documents.guides import loaded, read
+from tests.python.documents.pages import for_engine, run_sql
+from tests.python.documents.test_readme import blocks
 
-__all__ = ["checkout"]  # the fixture
-
-PAGE = read("guides/locks", "console", "python")
+PAGE = read("guides/locks", "python", "sql")
 
 
-@pytest.mark.usefixtures("checkout")
-def test_the_console_examples_print_what_is_shown(empty_pg_url: str) -> None:
-    alkstore.install(empty_pg_url)
-    alkstore.install("app.db")
-    assert_transcripts(PAGE)
+def test_the_task_snoozes_while_the_lock_is_held(store: Store, target: str) -> None:
+    with loaded(PAGE, target) as page:
+        with store.lock("nightly", ttl_s=60) as lock:
+            assert lock.held
+            with pytest.raises(Snooze):
+                page.rebuild()
+        page.rebuild()
+    assert store.acquire_lock("nightly", "a test", 60)
 
 
-def test_the_python_example_prints_what_is_shown(target: str) -> None:
-    [example] = blocks(PAGE, "python")
-    run_python(example, target)
+def test_the_sql_calls_succeed_unless_the_lock_is_held(
+    store: Store, engine: str, target: str
+) -> None:
+    script = for_engine(engine, *blocks(PAGE, "sql"))
+    assert run_sql(PAGE, target, script) == 3 * ["nightly" if engine == "sqlite" else "t"]
+    assert store.acquire_lock("nightly", "host-2", 60)
+    assert run_sql(PAGE, target, script) == ([] if engine == "sqlite" else 3 * ["f"])

@@ -2,20 +2,23 @@
 
 from __future__ import annotations
 
-from tests.python.documents.guides import (
-    loaded,
-    payloads,
-    read,
-)
-from tests.python.helpers.workers import JOBS, execute
+from datetime import UTC, datetime, timedelta
 
-PAGE = read("guides/ordering", "python")
+from alkstore import Store
+from tests.python.documents.guides import loaded, read
+from tests.python.documents.pages import for_engine, run_sql
+from tests.python.documents.test_readme import blocks
+
+PAGE = read("guides/ordering", "python", "sql")
 
 
-def test_the_next_job_of_a_key_waits_for_the_ack(engine: str, target: str) -> None:
+def test_the_jobs_are_claimed_in_the_stated_order(store: Store, engine: str, target: str) -> None:
     with loaded(PAGE, target) as page:
-        assert payloads(page, "orders") == []
-        first = f"SELECT min(job_id) FROM {JOBS[engine]} WHERE queue = 'orders'"
-        [(job_id,)] = execute(page.store, first)
-        assert page.orders.ack_batch([job_id]) == 1
-        assert payloads(page, "orders") == ["ship 1"]
+        page.send.using(run_at=datetime.now(UTC) - timedelta(minutes=11)).enqueue("old")
+    run_sql(PAGE, target, for_engine(engine, *blocks(PAGE, "sql")))
+    queue = store.queue("default")
+    jobs = {job.payload["args"][0]: job for job in queue.claim_batch("a test", 100)}
+    assert list(jobs) == ["alert", "password", "old", "urgent", "newsletter", "paid 1", "paid 2"]
+    assert queue.claim_one("a test") is None
+    assert jobs["paid 1"].ack()
+    assert [job.payload["args"] for job in queue.claim_batch("a test", 100)] == [["shipped 1"]]

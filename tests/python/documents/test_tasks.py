@@ -1,45 +1,64 @@
 """The examples of docs/guides/tasks.md do what the page says."""
 
-import re
-from contextlib import closing
-from types import ModuleType
+from concurrent.futures import ThreadPoolExecutor
+from http.server import BaseHTTPRequestHandler, HTTPServer
 
-from alkstore import Limit
+import pytest
+
 from alkstore.testing import drain, enqueued
-from tests.python.documents.guides import read
-from tests.python.documents.test_readme import blocks, run_python
-from tests.python.helpers.workers import execute
+from tests.python.documents.guides import loaded, read
+from tests.python.documents.pages import for_engine, run_sql
+from tests.python.documents.test_readme import blocks
 
 PAGE = read("guides/tasks", "python", "sql")
 
 
-def test_the_examples_run_as_one_program(engine, target):
-    page = ModuleType("shop")
-    *examples, worker = blocks(PAGE, "python")
-    for example in examples:
-        run_python(example, target, vars(page))
-    with closing(page.app) as app:
-        assert page.welcome.name == "shop.welcome"
-        assert len(enqueued(page.welcome)) == 3 + 99 + 3
-        run_python(worker, target, vars(page))
-        delayed = enqueued(page.welcome)
-        assert (len(delayed), delayed[0]) == (3, {"user_id": page.user_id, "joined": page.now})
-        assert app.store.queue("sms").get_limit() == Limit(3, 10, 1)
+@pytest.fixture
+def page(target):
+    with loaded(PAGE, target) as page:
+        yield page
 
-        [sql] = blocks(PAGE, "sql")
-        execute(app.store, sql if engine == "sqlite" else re.search("SELECT .*", sql)[0])
-        assert enqueued(page.charge) == [{"order_id": 7}]
 
-        request_ids = []
-        record = app.task(lambda: request_ids.append(page.request_id.get()))
-        token = page.request_id.set("r7")
-        record.enqueue()
-        page.request_id.reset(token)
-        record.enqueue()
-        assert drain(app) == 3
-        assert request_ids == ["r7", None]
-        assert app.store.queue("default").dead_jobs() == []
+def test_the_examples_enqueue_jobs_that_a_worker_runs(page):
+    assert page.welcome.name == "shop.welcome"
+    assert len(enqueued(page.welcome)) == 3 + 99
+    page.app.worker(concurrency=8, burst=True).run()
+    assert enqueued(page.welcome) == [{"user_id": page.user_id, "joined": page.now}]
+    assert page.app.store.queue("emails").dead_jobs() == []
 
-        job_id = page.import_file.enqueue("no such file")
-        assert drain(app) == 1
-        assert app.store.queue("imports").get_job(job_id).state == "pending"
+
+def test_sql_enqueues_a_task(page, engine, target):
+    [block] = blocks(PAGE, "sql")
+    run_sql("grant_producer", target, for_engine(engine, block))
+    assert enqueued(page.notify) == [{"url": "https://example.com"}]
+
+
+def test_the_middleware_passes_the_request_id(page):
+    request_ids = []
+    record = page.app.task(lambda: request_ids.append(page.request_id.get()))
+    token = page.request_id.set("r7")
+    record.enqueue()
+    page.request_id.reset(token)
+    record.enqueue()
+    assert drain(page.app, queues=["default"]) == 2
+    assert request_ids == ["r7", None]
+
+
+def test_the_lifespan_opens_and_closes_the_client(page, monkeypatch):
+    paths = []
+
+    class Receiver(BaseHTTPRequestHandler):
+        def do_POST(self):
+            paths.append(self.path)
+            self.send_response(204)
+            self.end_headers()
+
+    monkeypatch.setenv("no_proxy", "127.0.0.1")
+    with HTTPServer(("127.0.0.1", 0), Receiver) as server, ThreadPoolExecutor(1) as pool:
+        server.timeout = 60
+        pool.submit(server.handle_request)
+        job_id = page.notify.enqueue(f"http://127.0.0.1:{server.server_port}/hook")
+        page.app.worker(queues=["default"], burst=True).run()
+    assert paths == ["/hook"]
+    assert page.app.store.queue("default").get_job(job_id) is None
+    assert page.state.client.is_closed

@@ -2,72 +2,79 @@
 
 from __future__ import annotations
 
-from contextlib import closing
-from pathlib import Path
-from typing import Any
+import asyncio
+from collections.abc import Iterator
+from types import ModuleType
 
 import pytest
+from sqlalchemy.exc import IntegrityError
 
 import alkstore
-from tests.python.documents.test_readme import (
-    BLOCK,
-    ROOT,
-    blocks,
-    lines,
-    run,
-    run_python,
-    sessions,
-)
+from alkstore.testing import enqueued
+from tests.python.documents.guides import loaded, read
+from tests.python.documents.pages import create_table, for_engine, run_sql
+from tests.python.documents.test_readme import blocks
+from tests.python.helpers.workers import execute
 
-PAGE = (ROOT / "docs/guides/transactions.md").read_text()
-CREATE_TABLE = "CREATE TABLE " + PAGE.partition("the table `")[2].partition("`")[0]
+PAGE = read("guides/transactions", "python", "sql")
+ACCOUNTS = "SELECT id, name FROM account ORDER BY id"
 
 
-@pytest.fixture(autouse=True)
-def account_table(store: alkstore.Store) -> None:
-    query(store, CREATE_TABLE)
+@pytest.fixture
+def page(store: alkstore.Store, engine: str, target: str) -> Iterator[ModuleType]:
+    create_table(PAGE, store, engine)
+    # loaded() replaces the sync URL with that of psycopg, which is also an async driver.
+    url = f"sqlite+aiosqlite:///{target}" if engine == "sqlite" else "sqlite:///app.db"
+    with loaded(PAGE.replace("sqlite+aiosqlite:///app.db", url), target) as page:
+        yield page
 
 
-def query(store: alkstore.Store, statement: str) -> list[Any]:
-    with store.transaction() as tx, closing(tx.connection.execute(statement)) as cursor:
-        return cursor.fetchall() if cursor.description else []
+def work(page: ModuleType) -> None:
+    async def run() -> None:
+        await page.app.worker(queues=["default"], burst=True).arun()
+        await page.async_engine.dispose()
+
+    asyncio.run(run())
 
 
-def recipients(store: alkstore.Store) -> list[int]:
-    return [job.payload["to"] for job in store.queue("emails").claim_batch("test", 10)]
-
-
-def test_the_sql_examples_commit_a_job_with_its_row(
-    store: alkstore.Store, engine: str, target: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+def test_the_examples_commit_jobs_with_their_rows(
+    page: ModuleType, store: alkstore.Store, engine: str, target: str
 ) -> None:
-    assert {kind for kind, _ in BLOCK.findall(PAGE)} == {"console", "python", "sql"}
-    monkeypatch.setenv("HOME", str(tmp_path))  # no .psqlrc or .sqliterc
-    in_psql, in_sqlite3 = blocks(PAGE, "console")
-    shell, block = ("sqlite3", in_sqlite3) if engine == "sqlite" else ("psql", in_psql)
-    [session] = sessions(block)
-    printed = run(f"{shell} '{target}'", "\n".join(session.typed) + "\n")
-    assert lines(printed) == lines("\n".join(session.prints))
-    assert query(store, "SELECT id, name FROM account") == [(7, "Ada")]
-    if engine == "sqlite":
-        assert recipients(store) == [7]
-    else:
-        assert lines(run(f"psql -At '{target}'", *blocks(PAGE, "sql"))) == ["1|1|7", "7|Ada"]
+    enqueue, claim = blocks(PAGE, "sql")
+    run_sql(PAGE, target, for_engine(engine, enqueue))
+    assert execute(store, ACCOUNTS) == [(7, "Ada"), (8, "Bob")]
+    calls = [(payload["task"], payload["args"]) for payload in enqueued(store, "emails")]
+    assert calls == [("welcome", [8]), ("welcome", [7])]
+    if engine == "postgres":
+        assert sorted(run_sql(PAGE, target, claim)) == ["1|1|8", "2|1|7", "7|Ada", "8|Bob"]
 
 
-def test_the_python_examples_commit_jobs_with_their_rows(
-    store: alkstore.Store, engine: str, target: str
+@pytest.mark.parametrize("name", ["register", "aregister"])
+def test_a_task_commits_its_ack_and_its_row_together(
+    page: ModuleType, store: alkstore.Store, name: str
 ) -> None:
-    for example in blocks(PAGE, "python"):
-        if engine == "sqlite":
-            code = example.replace("sqlite:///app.db", f"sqlite:///{target}")
-        else:
-            url = target.replace("postgresql:", "postgresql+psycopg:")
-            code = example.replace("sqlite:///app.db", url).replace("= ?", "= %s")
-        names: dict[str, Any] = {}
-        run_python(code, target, names)
-        if "engine" in names:
-            names["engine"].dispose()
-    accounts = query(store, "SELECT id, name FROM account ORDER BY id")
-    assert accounts == [(8, "BOB"), (9, "Eve"), (10, "Kim")]
-    assert store.queue("emails").get_job(1) is None
-    assert recipients(store) == [9, 10]
+    task = getattr(page, name)
+    done, duplicate = task.enqueue(9, "Eve"), task.using(max_attempts=1).enqueue(8, "Kim")
+    work(page)
+    assert execute(store, ACCOUNTS) == [(8, "Bob"), (9, "Eve")]
+    assert store.queue("default").get_job(done) is None
+    [dead] = store.queue("default").dead_jobs()  # its ack was rolled back
+    assert dead.id == duplicate
+    assert IntegrityError.__name__ in dead.last_error
+
+
+@pytest.mark.parametrize("name", ["register", "aregister"])
+def test_a_task_that_lost_its_claim_writes_nothing(
+    page: ModuleType, store: alkstore.Store, name: str
+) -> None:
+    job_id = getattr(page, name).enqueue(9, "Eve")
+    cancelled, current_job = [], page.current_job
+
+    def cancel_first() -> alkstore.JobHandle:
+        cancelled.append(store.queue("default").cancel(job_id))
+        return current_job()
+
+    page.current_job = cancel_first
+    work(page)
+    assert cancelled == [True]
+    assert execute(store, ACCOUNTS) == [(8, "Bob")]

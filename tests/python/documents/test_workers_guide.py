@@ -2,62 +2,60 @@
 
 from __future__ import annotations
 
-import asyncio
 import shlex
 import subprocess
 import sys
-from typing import Any
+from pathlib import Path
 
 import pytest
 
-import alkstore
-from alkstore.cli import main as cli
-from tests.python.documents.guides import (
-    read,
-    stop_after_first_job,
-)
-from tests.python.documents.test_readme import (
-    blocks,
-    run_python,
-)
+from alkstore import Store
+from tests.python.documents.guides import granted, read
+from tests.python.documents.test_readme import blocks, on_target
 from tests.python.helpers.waiting import until
 
 PAGE = read("guides/workers", "python", "sh")
-THREADS, PROCESSES, ASYNCIO, LIFESPAN, CONSUME = blocks(PAGE, "python")
+[HANDLER] = blocks(PAGE, "python")
+COMMANDS = "".join(blocks(PAGE, "sh")).splitlines()
+SHOP = blocks(read("guides/tasks", "python", "sql"), "python")[0]
+WELCOME = {"task": "shop.welcome", "args": ["0" * 32, "2027-03-01T00:00:00Z"]}
 
 
-def test_each_program_runs_and_acks_its_job(
-    store: alkstore.Store, target: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    stop_after_first_job(monkeypatch)
-    for example in (THREADS, ASYNCIO, CONSUME):
-        run_python(example, target)
-        assert store.queue("emails").next_due() is None
+def run_one_job(store: Store, payload: object, arguments: list[str], directory: Path) -> str:
+    """Run Python until the job has been acked, stop it with SIGTERM, and return its output."""
+    emails = store.queue("emails")
+    job_id = emails.enqueue(payload)
+    command = [sys.executable, *arguments]
+    with subprocess.Popen(command, cwd=directory, stdout=subprocess.PIPE, text=True) as worker:
+        try:
+            until(lambda: worker.poll() is not None or emails.get_job(job_id) is None)
+        finally:
+            worker.terminate()
+        printed, _ = worker.communicate()
+    assert (worker.returncode, emails.get_job(job_id)) == (0, None)
+    return printed
 
 
-def test_the_program_with_processes_runs_and_acks_its_job(tmp_path) -> None:
-    (tmp_path / "sums.py").write_text(PROCESSES)
-    command = [sys.executable, "sums.py"]
-    with subprocess.Popen(command, cwd=tmp_path, stdout=subprocess.PIPE, text=True) as worker:
-        printed = worker.stdout.readline()
-        worker.terminate()
-    assert (printed, worker.returncode) == ("sum: 499500\n", 0)
-    with alkstore.open(tmp_path / "app.db") as store:
-        assert store.queue("sums").next_due() is None
+@pytest.mark.parametrize("command", COMMANDS)
+def test_each_command_runs_a_job(store: Store, target: str, tmp_path: Path, command: str) -> None:
+    (tmp_path / "send.sh").write_text("#!/bin/sh\ncat > /dev/null\n")
+    (tmp_path / "send.sh").chmod(0o755)
+    with granted(PAGE, target) as url:
+        (tmp_path / "shop.py").write_text(on_target(SHOP, url))
+        arguments = [url if word == "app.db" else word for word in shlex.split(command)]
+        run_one_job(store, WELCOME, ["-m", *arguments], tmp_path)
 
 
-def test_the_lifespan_runs_a_worker(store: alkstore.Store, target: str) -> None:
-    names: dict[str, Any] = {}
-    run_python(LIFESPAN, target, names)
-
-    async def serve() -> None:
-        async with names["lifespan"](None) as state:
-            job_id = await state["emails"].enqueue({"to": 7})
-            await asyncio.to_thread(until, lambda: store.queue("emails").get_job(job_id) is None)
-
-    asyncio.run(serve())
-
-
-def test_the_command_is_valid() -> None:
-    [command] = blocks(PAGE, "sh")
-    assert cli.parser().parse_args(shlex.split(command)[1:]).concurrency == 8
+@pytest.mark.parametrize(
+    "program",
+    [
+        HANDLER,
+        HANDLER.replace("concurrency=8", "processes=2"),
+        HANDLER.replace("def send", "async def send"),
+    ],
+    ids=["threads", "processes", "async"],
+)
+def test_the_handler_runs_a_job(store: Store, target: str, tmp_path: Path, program: str) -> None:
+    with granted(PAGE, target) as url:
+        (tmp_path / "shop.py").write_text(on_target(program, url))
+        assert run_one_job(store, {"to": 7}, ["shop.py"], tmp_path) == "sending to 7\n"

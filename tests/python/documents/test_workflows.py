@@ -7,8 +7,10 @@ from types import ModuleType
 
 import pytest
 
+from alkstore import Store
 from alkstore.testing import drain, enqueued
-from tests.python.documents.guides import loaded, payloads, read, run_twice
+from tests.python.documents.guides import loaded, read
+from tests.python.documents.pages import create_table, for_engine, run_sql
 from tests.python.documents.test_readme import blocks
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.workers import execute
@@ -18,28 +20,35 @@ PAGE = read("guides/workflows", "python", "sql")
 
 @pytest.fixture
 def page(target: str) -> Iterator[ModuleType]:
-    with loaded(PAGE.replace("```sql", "```text"), target) as page:
+    with loaded(PAGE, target) as page:
         yield page
 
 
-def test_a_result_is_written_once(page: ModuleType, target: str) -> None:
-    job_id = run_twice(page, Clock(target), page.add, [3, 4])
-    results = execute(page.store, "SELECT job_id, total FROM result ORDER BY total")
-    assert results == [(page.job_id, 3), (job_id, 7)]
+def test_a_result_is_written_once(page: ModuleType, store: Store, engine: str, target: str) -> None:
+    create_table(PAGE, store, engine)
+    clock, job_id = Clock(target), page.add.enqueue([3, 4])
+    slow = page.app.store.queue("sums").claim_one("slow")
+    clock.advance(301)
+    assert drain(page.app, queues=["sums"]) == 1
+    page.current_job = lambda: slow
+    page.add([3, 4])
+    assert execute(store, "SELECT job_id, total FROM result") == [(job_id, 7)]
 
 
-def test_each_parent_runs_after_its_children(page: ModuleType) -> None:
+def test_each_parent_runs_after_its_children(page: ModuleType, store: Store) -> None:
     assert drain(page.app, queues=["default"]) == 1  # import_file
-    assert [call["row"] for call in enqueued(page.import_row)] == ["a", "b", "e", "c", "d"]
-    assert drain(page.app, queues=["rows"]) == 5
+    assert [payload["args"][0] for payload in enqueued(store, "rows")] == list(range(203))
+    page.app.worker(queues=["rows"], burst=True).run()
+    assert page.finish.get_progress(page.job_id).remaining == 0
     assert drain(page.app) == 4
 
 
-def test_the_store_and_sql_create_batches(page: ModuleType, engine: str) -> None:
-    expected = [{"import": 7}]
-    if engine == "postgres":
-        execute(page.store, *blocks(PAGE, "sql"))
-        expected.append({"import": 8})
-    assert payloads(page, "reports") == []
-    assert drain(page.store, {"parts": lambda job: None}) == 2 * len(expected)
-    assert payloads(page, "reports") == expected
+def test_sql_creates_a_batch(store: Store, engine: str, target: str) -> None:
+    reports = store.queue("reports")
+    if engine == "sqlite":
+        assert reports.enqueue({"import": 8}) == 1
+        assert store.queue("parts").enqueue_batch([3, 4]) == [2, 3]
+    run_sql(PAGE, target, for_engine(engine, *blocks(PAGE, "sql")))
+    assert reports.claim_one("a test") is None
+    assert drain(store, {"parts": lambda job: None}) == 2
+    assert reports.claim_one("a test").payload == {"import": 8}

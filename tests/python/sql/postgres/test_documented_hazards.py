@@ -23,8 +23,8 @@ SHOP = """
     AS 'SELECT pg_advisory_lock_shared(1); SELECT name'"""
 ORDER = """
     INSERT INTO account VALUES (7);
-    SELECT alkstore.enqueue('emails', '{"to": 7}');
-    SELECT alkstore.publish('emails', '{"to": 7}')"""
+    SELECT alkstore.enqueue('emails', '{"args": [7]}');
+    SELECT alkstore.publish('emails', '{"args": [7]}')"""
 CLAIM = "alkstore.claim('emails', 'worker-1', 10)"
 SOURCES = [CLAIM, "alkstore.read_stream('emails', after => 0)"]
 
@@ -60,7 +60,8 @@ def test_a_join_misses_a_row_that_commits_during_the_statement(
     sessions: tuple[Connection, Connection], source: str
 ) -> None:
     """[tx-enqueue]"""
-    join = f"SELECT o.id FROM {source} LEFT JOIN account o ON o.id = (payload ->> 'to')::int"
+    account_id = "(payload #>> '{args,0}')::int"
+    join = f"SELECT o.id FROM {source} LEFT JOIN account o ON o.id = {account_id}"
     assert during_an_order(*sessions, join) == [(None,)]
 
 
