@@ -202,7 +202,8 @@ class App:
         Args:
             queue: The name of the queue.
             concurrency: The most jobs that run at once, from 1 to 1000.
-            rate: The most jobs that start in `per_s` seconds, from 1 to 1,000,000.
+            rate: How many jobs may start per `per_s` seconds, from 1 to 1,000,000. The database
+                counts whole seconds, so a sliding second can see up to twice the rate.
             per_s: The period of `rate`. The default is one second.
             per_tenant: Give each tenant of the queue this limit. A queue can have both kinds: the
                 other kind covers only its jobs without a tenant.

@@ -3,25 +3,21 @@
 from __future__ import annotations
 
 import shlex
-from contextlib import closing
 
 import alkstore
 from alkstore.cli import main as cli
 from alkstore.testing import enqueued
-from tests.python.documents.guides import read
-from tests.python.documents.test_readme import blocks, run_python
+from tests.python.documents.guides import loaded, read
+from tests.python.documents.test_readme import blocks
 from tests.python.helpers.workers import execute
 
 PAGE = read("guides/fairness", "python", "sh", "sql")
 
 
 def test_the_python_examples_print_what_is_shown(target: str) -> None:
-    page: dict = {"__name__": "page"}
-    for block in blocks(PAGE, "python"):
-        run_python(block, target, page)
-    with closing(page["app"]), page["store"] as store:
-        assert sorted(page["served"]) == ["acme"] * 5 + ["globex"]
-        assert store.queue("webhooks").get_limit(per_tenant=True) == (3, 10, 1)
+    with loaded(PAGE, target) as page:
+        assert sorted(page.served) == ["acme"] * 5 + ["globex"]
+        assert page.store.queue("webhooks").get_limit(per_tenant=True) == (3, 10, 1)
 
 
 def test_the_sql_limits_enqueues_and_lists_a_tenant(store: alkstore.Store, engine: str) -> None:

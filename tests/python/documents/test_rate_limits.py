@@ -7,7 +7,6 @@ import shlex
 import threading
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, HTTPServer
-from pathlib import Path
 from urllib.error import HTTPError
 
 import pytest
@@ -15,19 +14,28 @@ import pytest
 import alkstore
 from alkstore.cli import main as cli
 from alkstore.testing import drain
-from tests.python.documents.guides import assert_transcripts, loaded, read
-from tests.python.documents.test_readme import blocks, checkout
+from tests.python.documents.guides import loaded, read
+from tests.python.documents.test_readme import blocks
 from tests.python.helpers.clock import Clock, after
+from tests.python.helpers.workers import execute
 
-__all__ = ["checkout"]  # the fixture
-
-PAGE = read("guides/rate-limits", "python", "sh", "console")
+PAGE = read("guides/rate-limits", "python", "sh", "sql")
 
 
-def test_the_console_examples_print_what_is_shown(checkout: Path, empty_pg_url: str) -> None:
-    alkstore.install(empty_pg_url)
-    alkstore.install("app.db")
-    assert_transcripts(PAGE)
+def test_a_worker_stores_changes_and_removes_the_declared_limit(target: str) -> None:
+    [line] = re.findall(r"^app\.limit.*", PAGE, re.MULTILINE)
+    [removal] = re.findall(r"`(app\.limit.*?)`", PAGE)
+    changed = line.replace("rate=10", "rate=20")
+    deploys = {line: (3, 10, 1), changed: (3, 20, 1), "": (3, 20, 1), removal: None}
+    for declaration, limit in deploys.items():
+        with loaded(PAGE.replace(line, declaration), target) as page:
+            page.app.worker(burst=True).run()
+            assert page.app.store.queue("sms").get_limit() == limit
+
+
+def test_the_sql_sets_a_limit(store: alkstore.Store, engine: str) -> None:
+    execute(store, blocks(PAGE, "sql")[engine == "sqlite"])
+    assert store.queue("sms").get_limit() == (5, 100, 60)
 
 
 def test_the_command_sets_a_limit(store: alkstore.Store, target: str) -> None:
@@ -37,11 +45,11 @@ def test_the_command_sets_a_limit(store: alkstore.Store, target: str) -> None:
 
 
 class Refusal(BaseHTTPRequestHandler):
-    """Answers with the status and the Retry-After header that the job's payload names."""
+    """Answers with the status and the Retry-After header that the request's body names."""
 
     def do_POST(self) -> None:
         body = self.rfile.read(int(self.headers["Content-Length"])).decode()
-        status, _, retry_after = body.strip('"').partition(" ")
+        status, _, retry_after = body.partition(" ")
         self.send_response(int(status))
         if retry_after:
             self.send_header("Retry-After", retry_after)
@@ -63,11 +71,11 @@ def server_url(monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
 def test_only_429_snoozes_a_job(target: str, server_url: str) -> None:
     delays = {"429 30": 30, "429 0": 1, "429": 60, "429 Fri, 31 Dec 2100 23:59:59 GMT": 60}
     with loaded(PAGE.replace("http://localhost:8000", server_url), target) as page:
+        queue, post = page.app.store.queue("posts"), page.post.using(max_attempts=1)
         Clock(target)
-        queue = page.store.queue("replies", max_attempts=1)
-        sent, *snoozed, failed = queue.enqueue_batch(["204", *delays, "500"])
+        sent, *snoozed, failed = map(post.enqueue, ["204", *delays, "500"])
         with pytest.raises(HTTPError, match="500"):
-            drain(page.store, {"replies": page.send_sms})
+            drain(page.app)
         assert queue.get_job(sent) is None
         assert queue.get_job(failed).state == "dead"
         jobs = [queue.get_job(job_id) for job_id in snoozed]

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Iterator
-from contextlib import closing
 from datetime import timedelta
 from types import ModuleType
 from typing import Any
@@ -15,18 +14,9 @@ import pytest
 import alkstore
 from alkstore import Retry
 from alkstore.cli import main as cli
-from alkstore.testing import drain
-from tests.python.documents.guides import (
-    after_opening,
-    loaded,
-    payloads,
-    read,
-    stop_after_first_job,
-)
-from tests.python.documents.test_readme import (
-    blocks,
-    run_python,
-)
+from alkstore.testing import drain, enqueued
+from tests.python.documents.guides import loaded, read
+from tests.python.documents.test_readme import blocks
 from tests.python.helpers.clock import START, Clock
 
 PAGE = read("guides/retries", "python", "sh")
@@ -34,15 +24,19 @@ PAGE = read("guides/retries", "python", "sh")
 
 @pytest.fixture
 def page(target: str) -> Iterator[ModuleType]:
-    with loaded(after_opening(PAGE), target) as page:
+    with loaded(PAGE, target) as page:
         yield page
 
 
-def test_the_opening_example_succeeds_on_its_second_attempt(
-    target: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    stop_after_first_job(monkeypatch)
-    run_python(blocks(PAGE, "python")[0], target)
+def test_retry_on_retries_only_the_listed_exceptions(target: str) -> None:
+    declaration = "def fetch(url: str) -> None:"
+    text = PAGE.replace(f"{declaration} ...", f"{declaration} raise errors[url]")
+    with loaded(text, target) as page:
+        page.errors = {"a": ConnectionResetError(), "b": Retry("later"), "c": KeyError()}
+        ids = [page.fetch.enqueue(url) for url in page.errors]
+        page.app.worker(["default"], burst=True).run()
+        jobs = map(page.app.store.queue("default").get_job, ids)
+        assert [job.state for job in jobs] == ["pending", "pending", "dead"]
 
 
 def test_only_the_retry_options_of_the_producer_apply(store: alkstore.Store) -> None:
@@ -61,11 +55,12 @@ def test_the_defaults_are_as_listed(store: alkstore.Store) -> None:
     assert len(listed) == 4
 
 
-def test_the_handler_fails_or_retries_a_job_as_described(page: ModuleType, target: str) -> None:
+def test_the_task_fails_or_retries_a_job_as_described(page: ModuleType, target: str) -> None:
     Clock(target)
-    queue = page.store.queue("templates")
-    ids = queue.enqueue_batch([{"template": name} for name in ("deleted", "draft", "published")])
-    assert drain(page.store, {queue: page.render}) == 3
+    queue = page.app.store.queue("templates")
+    render = page.render.using(queue="templates")
+    ids = [render.enqueue(name) for name in ("deleted", "draft", "published")]
+    assert drain(page.app, queues=["templates"]) == 3 + 1  # and the hook
     deleted, draft, published = map(queue.get_job, ids)
     assert (deleted.state, deleted.last_error) == ("dead", "no such template")
     assert (draft.retry_error, draft.run_at) == ("not published yet", START + timedelta(minutes=5))
@@ -80,7 +75,7 @@ def test_the_commands_list_and_revive_a_dead_job(
     for command in commands.splitlines():
         assert cli.main(shlex.split(command.replace("app.db", shlex.quote(target)))[1:]) == 0
     assert "no such template" in capsys.readouterr().out
-    assert payloads(page, "pages") == [{"template": "deleted"}]
+    assert enqueued(page.render) == [{"template": "deleted"}]
 
 
 def test_the_hook_reports_a_dead_job(page: ModuleType, caplog: pytest.LogCaptureFixture) -> None:
@@ -88,7 +83,6 @@ def test_the_hook_reports_a_dead_job(page: ModuleType, caplog: pytest.LogCapture
     def charge(order: int) -> None:
         raise alkstore.Fail("no credit")
 
-    with closing(page.app):
-        job_id = charge.enqueue(7)
-        assert drain(page.app) == 2
+    job_id = charge.enqueue(7)
+    assert drain(page.app, queues=["default"]) == 2
     assert caplog.messages[-1] == f"job {job_id}, charge({{'order': 7}}), is dead: no credit"

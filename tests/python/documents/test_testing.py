@@ -2,22 +2,21 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 import pytest
 
-from tests.python.documents.test_readme import BLOCK, run_python
+from tests.python.documents.guides import loaded, read
+from tests.python.documents.test_readme import blocks
 
-GUIDES = Path(__file__).parents[3] / "docs/guides"
-EXAMPLE, TEST, TASK_TEST = BLOCK.findall((GUIDES / "testing.md").read_text())
-
-
-def test_the_python_example_prints_what_is_shown(target: str) -> None:
-    run_python(EXAMPLE[1], target)
+PAGE = read("guides/testing", "python")
 
 
-def test_pytest_runs_the_tests(pytester: pytest.Pytester) -> None:
-    _, shop = BLOCK.findall((GUIDES / "tasks.md").read_text())[0]
-    pytester.makepyfile(test_store=TEST[1], test_tasks=TASK_TEST[1], shop=shop)
-    pytester.runpytest_subprocess().assert_outcomes(passed=2)
+def test_the_examples_run_with_the_named_grants(target: str) -> None:
+    with loaded(PAGE, target) as page:
+        page.test_welcome()
+        assert [job.payload for job in page.sent] == [{"to": "ada"}]
+
+
+def test_pytest_runs_the_test_in_a_database_of_its_own(pytester: pytest.Pytester) -> None:
+    pytester.makepyfile(shop=blocks(PAGE, "python")[0])
+    pytester.runpytest_subprocess("shop.py").assert_outcomes(passed=1)
     assert not (pytester.path / "app.db").exists()

@@ -2,24 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from contextlib import closing
+from collections.abc import Iterator
 from types import ModuleType
 from typing import Any
 
 import pytest
 import sentry_sdk
+from opentelemetry import trace
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 from sentry_sdk.transport import Transport
 
 from alkstore import Retry, Snooze
+from alkstore.tasks import current_job
 from alkstore.testing import drain
-from tests.python.documents.guides import (
-    loaded,
-    read,
-)
+from tests.python.documents.guides import loaded, read
 
 PAGE = read("guides/tracing", "python")
 
@@ -30,47 +28,59 @@ def page(target: str) -> Iterator[ModuleType]:
         yield page
 
 
-def run_attempts(page: ModuleType, handler: Callable[[Any], object]) -> None:
-    """Run a job that first fails, then snoozes, and then succeeds."""
-
-    def send(job: Any) -> None:
-        if job.attempt == 1:
-            raise Retry("no route", delay_s=0)
-        if job.attempt == 2:
-            raise Snooze(0)
-
-    assert [drain(page.store, {"welcome": handler(send)}) for _ in range(2)] == [2, 1]
+def send() -> None:
+    """Fail, then snooze, and then succeed."""
+    if current_job().attempt == 1:
+        raise Retry("no route", delay_s=0)
+    if current_job().attempt == 2:
+        raise Snooze(0)
 
 
-def test_opentelemetry_sees_request_and_attempts_as_one_trace(page: ModuleType) -> None:
+async def send_async() -> None:
+    send()
+
+
+def run_attempts(page: ModuleType) -> None:
+    assert [drain(page.app) for _ in range(2)] == [2, 1]
+
+
+def test_opentelemetry_sees_request_and_attempts_as_one_trace(
+    target: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     exporter = InMemorySpanExporter()
     provider = TracerProvider()
     provider.add_span_processor(SimpleSpanProcessor(exporter))
-    page.tracer = provider.get_tracer("a test")
-    with page.tracer.start_as_current_span("request"):
-        page.welcome("ada")
-    run_attempts(page, page.traced)
-    request, *attempts = exporter.get_finished_spans()
-    assert [span.name for span in (request, *attempts)] == ["request", *["process welcome"] * 3]
-    assert [span.attributes["attempt"] for span in attempts] == [1, 2, 2]
-    assert [span.parent.span_id for span in attempts] == [request.context.span_id] * 3
+    monkeypatch.setattr(trace, "get_tracer_provider", lambda: provider)
+    with loaded(PAGE, target) as page:
+        with provider.get_tracer("a test").start_as_current_span("request"):
+            page.app.task(send, name="welcome").enqueue()
+        run_attempts(page)
+    sent, request, *attempts = exporter.get_finished_spans()
+    assert [span.name for span in (sent, *attempts)] == ["send welcome", *["process welcome"] * 3]
+    assert sent.parent.span_id == request.context.span_id
+    assert [span.attributes["alkstore.attempt"] for span in attempts] == [1, 2, 2]
+    assert [span.parent.span_id for span in attempts] == [sent.context.span_id] * 3
     assert [span.status.is_ok for span in attempts] == [False, True, True]
 
 
-def test_the_app_of_the_tasks_example_runs_tasks_without_a_configured_sdk(page: ModuleType) -> None:
-    with closing(page.app):
-        page.app.task(lambda: None).enqueue()
-        assert drain(page.app) == 1
+def test_tasks_run_without_a_configured_sdk_or_trace_headers(page: ModuleType) -> None:
+    page.app.task(lambda: None, name="welcome").enqueue()
+    page.app.store.queue("default").enqueue({"task": "welcome"})
+    assert drain(page.app) == 2
 
 
-def test_sentry_sees_request_and_attempts_as_one_trace(page: ModuleType) -> None:
+@pytest.mark.parametrize("function", [send, send_async])
+def test_sentry_sees_request_and_attempts_as_one_trace(page: ModuleType, function: Any) -> None:
     spans: list[dict[str, Any]] = []
+    errors: list[str] = []
 
     class ConsumerSpy(Transport):
         def capture_envelope(self, envelope: Any) -> None:
             for item in envelope.items:
                 if item.headers["type"] == "span":
                     spans.extend(item.payload.json["items"])
+                elif item.headers["type"] == "event":
+                    errors.append(item.payload.json["exception"]["values"][-1]["type"])
 
     with sentry_sdk.isolation_scope(), sentry_sdk.new_scope():
         sentry_sdk.init(
@@ -81,9 +91,8 @@ def test_sentry_sees_request_and_attempts_as_one_trace(page: ModuleType) -> None
             auto_enabling_integrations=False,
         )
         with sentry_sdk.start_span(name="request"):
-            headers = page.sentry_headers()
-            page.store.queue("welcome").enqueue({"trace": headers})
-        run_attempts(page, page.reported)
+            page.app.task(function, name="welcome").enqueue()
+        run_attempts(page)
         sentry_sdk.flush()
         sentry_sdk.init(None)
     assert [(span["name"], span["status"]) for span in spans] == [
@@ -91,3 +100,4 @@ def test_sentry_sees_request_and_attempts_as_one_trace(page: ModuleType) -> None
         *[("process welcome", "ok")] * 2,
     ]
     assert len({span["trace_id"] for span in spans}) == 1
+    assert errors == ["Retry"]

@@ -18,7 +18,7 @@ from tests.python.helpers.schedules import boundaries
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import execute
 
-WATCH, CRON = blocks(PAGE, "sql")
+WATCH, CRON = blocks(PAGE, "sql")[-2:]
 
 
 def count(store: alkstore.Store) -> int:
