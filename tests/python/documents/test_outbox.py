@@ -1,34 +1,28 @@
-"""The commands and Python examples of docs/guides/outbox.md do what the page says."""
+"""The examples of docs/guides/outbox.md do what the page says."""
 
 from __future__ import annotations
 
+import json
+import sqlite3
 import threading
 from collections.abc import Iterator
+from contextlib import closing
 from http.server import BaseHTTPRequestHandler, HTTPServer
-from pathlib import Path
+from types import ModuleType
 from typing import Any
 
+import psycopg
 import pytest
+from sqlalchemy import event
 
 import alkstore
-from tests.python.documents.guides import assert_transcripts, read
-from tests.python.documents.test_readme import (
-    blocks,
-    checkout,
-    run_python,
-    stop_when,
-)
+from alkstore.testing import drain
+from tests.python.documents.guides import granted, loaded, read
+from tests.python.documents.test_readme import ACCOUNT, blocks, run_python, stop_when
 
-__all__ = ["checkout"]  # the fixture
-
-PAGE = read("guides/outbox", "console", "python")
+PAGE = read("guides/outbox", "python", "sql")
 RECEIVER = "http://localhost:8000"
-
-
-def test_the_console_examples_print_what_is_shown(checkout: Path, empty_pg_url: str) -> None:
-    alkstore.install(empty_pg_url)
-    alkstore.install("app.db")
-    assert_transcripts(PAGE)
+QUEUE = "__alkstore_outbox_mail"
 
 
 @pytest.fixture
@@ -55,26 +49,79 @@ def receiver() -> Iterator[HTTPServer]:
         thread.join()
 
 
-def test_the_python_examples_print_what_is_shown(
-    engine: str,
-    checkout: Path,
-    empty_pg_url: str,
-    receiver: HTTPServer,
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    target = "app.db" if engine == "sqlite" else empty_pg_url
-    alkstore.install(target)
+@pytest.fixture
+def page(
+    store: alkstore.Store, target: str, receiver: Any, monkeypatch: pytest.MonkeyPatch
+) -> Iterator[ModuleType]:
     monkeypatch.setenv("no_proxy", "*")
-    monkeypatch.setattr(
-        alkstore.StopToken, "on_signals", lambda: stop_when_delivered(target, receiver)
-    )
-    for block in blocks(PAGE, "python"):
-        run_python(block.replace(RECEIVER, f"http://127.0.0.1:{receiver.server_port}"), target)
-    assert receiver.arrived == [("/mails", '"shop-1"', b'{"to": 7}')] * 2  # type: ignore[attr-defined]
+    text = PAGE.replace(RECEIVER, f"http://127.0.0.1:{receiver.server_port}")
+    with loaded(text.replace("grant_viewer", ""), target) as page:  # only the SQL needs it
+        with page.engine.begin() as connection:
+            connection.exec_driver_sql(ACCOUNT)
+        yield page
 
 
-def stop_when_delivered(target: str, receiver: Any) -> alkstore.StopToken:
-    """Return a stop token that is set once the page's message has been delivered."""
-    return stop_when(
-        target, lambda store: bool(receiver.arrived) and store.outbox("mail").get_job(1) is None
+def test_a_task_is_sent_again_with_the_same_key(
+    page: ModuleType, store: alkstore.Store, receiver: Any
+) -> None:
+    page.sign_up(7)
+    page.app.worker(burst=True).run()
+    store.queue("default").reschedule(1, delay_s=0)  # skips the backoff
+    page.app.worker(burst=True).run()
+    assert receiver.arrived == [("/mails", '"shop-1"', b'{"to": 7}')] * 2
+
+
+def test_nothing_is_sent_if_the_transaction_does_not_commit(page: ModuleType) -> None:
+    def crash(connection: Any) -> None:
+        connection.connection.rollback()
+        raise ConnectionError
+
+    event.listen(page.engine, "commit", crash)
+    with pytest.raises(ConnectionError):
+        page.sign_up(7)
+    assert drain(page.app) == 0
+
+
+def test_a_named_outbox_is_delivered(
+    page: ModuleType, target: str, receiver: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def delivered(store: alkstore.Store) -> bool:
+        return bool(receiver.arrived) and store.outbox("mail").get_job(1) is None
+
+    monkeypatch.setattr(alkstore.StopToken, "on_signals", lambda: stop_when(target, delivered))
+    run_python(blocks(PAGE, "python")[-1], target, vars(page) | {"__name__": "__main__"})
+    assert receiver.arrived == [("/mails", '"shop-1"', b'{"to": 8}')] * 2
+
+
+def run_sql(text: str, engine: str, target: str) -> list[list[Any]]:
+    """Run one engine's SQL blocks with the grants that `text` names, and return each one's rows."""
+    assert all(
+        block.startswith(("-- PostgreSQL\n", "-- SQLite\n")) for block in blocks(text, "sql")
     )
+    label = "-- SQLite" if engine == "sqlite" else "-- PostgreSQL"
+    with granted(text, target) as url:
+        connection: Any = (
+            sqlite3.connect(url, isolation_level=None)
+            if engine == "sqlite"
+            else psycopg.connect(url, autocommit=True)
+        )
+        with closing(connection):
+            return [
+                [row for sql in block.strip().split(";\n") for row in connection.execute(sql)]
+                for block in blocks(text, "sql")
+                if block.startswith(label)
+            ]
+
+
+def test_sql_claims_a_message_and_retries_it_after_a_crash(
+    store: alkstore.Store, engine: str, target: str
+) -> None:
+    claimed, retried = run_sql(PAGE, engine, target)
+    if engine == "postgres":
+        assert (claimed, retried) == ([(1,), (QUEUE, 1, 1, {"to": 7})], [(True,)])
+    else:
+        [job] = json.loads(claimed[0][0])
+        assert (job["queue"], job["job_id"], job["attempt"]) == (QUEUE, 1, 1)
+    attempts: list[int] = []
+    drain(store, {store.outbox("mail"): lambda message: attempts.append(message.attempt)})
+    assert attempts == [2]
