@@ -15,6 +15,7 @@ from django.db import IntegrityError, ProgrammingError, connection, transaction
 from django.test import TestCase, TransactionTestCase, override_settings
 from django.utils import timezone, translation
 from shop.models import Order
+from shop.tasks import confirm, report
 
 from alkstore import InvalidName, InvalidOption, InvalidSpec, Limit, Snooze
 from alkstore.django import store
@@ -551,3 +552,12 @@ class Batches(TestCase):
         assert run_tasks() == 3
         emails = Order.objects.order_by("pk").values_list("email", flat=True)
         assert list(emails) == ["ada", "bob", "summary"]
+
+    def test_a_parent_can_wait_for_the_tasks_of_another_queue(self):
+        for email in ["ada", "bob"]:
+            Order.objects.create(email=email)
+        with transaction.atomic():
+            parent_id = int(report.enqueue().id)
+            child_ids = [int(confirm.enqueue(order.pk).id) for order in Order.objects.all()]
+            store.queue("default").add_children(parent_id, "emails", child_ids)
+        assert [run_tasks(queue) for queue in ("default", "emails", "default")] == [0, 2, 1]
