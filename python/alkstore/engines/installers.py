@@ -72,13 +72,17 @@ def parse_version(version: str) -> tuple[int, ...]:
 def installer(engine: str, *, transaction: bool = True) -> str:
     """Return the SQL script that installs or upgrades alkstore, for use with any client.
 
-    For a migration tool, use `migration_statements` instead.
+    For a migration tool, use `migration_statements` instead. On SQLite, run the script with
+    `executescript`, which first commits any open transaction. After an error, roll back or close
+    the connection. If you commit instead, the old version number remains, and running the installer
+    again completes the work.
 
     Args:
         engine: "postgres" or "sqlite".
         transaction: Whether the SQLite script begins and commits its own transaction. Pass False
-            to manage the transaction yourself. The PostgreSQL script is a single statement, which
-            runs in your transaction if one is open.
+            to manage the transaction yourself; outside one, a savepoint keeps the script atomic.
+            The PostgreSQL script is a single statement, which runs in your transaction if one is
+            open.
 
     Raises:
         ValueError: The engine is unknown.
