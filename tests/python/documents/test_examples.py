@@ -2,68 +2,129 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shutil
 import subprocess
 import sys
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
-from urllib.error import URLError
-from urllib.request import urlopen
+from threading import Thread
+from typing import Any
 
+import httpx2
 import pytest
 
+import alkstore
 from tests.harness.server import URL_VARIABLE, free_port
 from tests.python.helpers.waiting import until
 
 EXAMPLES = Path(__file__).parents[3] / "examples"
 
 
-@pytest.fixture
-def folder(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+@pytest.fixture(autouse=True)
+def environment(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("PGDATABASE", raising=False)  # the Django example would migrate it
-    return shutil.copytree(EXAMPLES / name, tmp_path / name)
+    monkeypatch.delenv("ALKSTORE_TEST_URL", raising=False)
+    monkeypatch.setenv("PATH", str(Path(sys.executable).parent), prepend=":")
+    monkeypatch.setenv("no_proxy", "127.0.0.1")
 
 
-@pytest.mark.parametrize("name", ["fastapi", "flask", "photos"])
-def test_an_example_passes_its_own_tests(name: str, folder: Path) -> None:
-    server = {"ALKSTORE_TEST_URL": os.environ[URL_VARIABLE]} if name == "fastapi" else {}
-    pytest_ = [sys.executable, "-m", "pytest"]
-    subprocess.run(pytest_, cwd=folder, env=os.environ | server, check=True)
+@pytest.fixture
+def service(tmp_path: Path) -> Path:
+    return shutil.copytree(EXAMPLES / "service", tmp_path / "service")
 
 
-@pytest.mark.parametrize(
-    ("name", "path", "form", "line"),
-    [
-        ("django", "/order", "email=ada@example.com", "Sending confirmation to ada@example.com"),
-        ("fastapi", "/orders?email=ada@example.com", "", "Sending confirmation to ada@example.com"),
-        ("flask", "/", "email=ada@example.com", "Sending welcome email to ada@example.com"),
-    ],
-)
-def test_an_example_site_enqueues_a_job_that_its_worker_runs(
-    path: str, form: str, line: str, folder: Path, empty_pg_url: str
-) -> None:
-    port = free_port()
-    programs = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
-    database = dict.fromkeys(("DATABASE_URL", "ALKSTORE_URL"), empty_pg_url)
-    with subprocess.Popen(
-        [sys.executable, "-m", "honcho", "start", "--port", str(port)],
-        cwd=folder,
-        env=os.environ | {"PATH": programs} | database,
-        stdout=subprocess.PIPE,
-        text=True,
-    ) as process:
+@pytest.fixture
+def webhooks(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[Any]]:
+    """The events that the service has sent to a receiver on this machine."""
+    events = []
 
-        def posted() -> bool:
-            with suppress(URLError), urlopen(f"http://127.0.0.1:{port}{path}", form.encode()):
-                return True
+    class Receiver(BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            events.append(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
+            self.send_response(204)
+            self.end_headers()
+
+    with HTTPServer(("127.0.0.1", 0), Receiver) as server:
+        monkeypatch.setenv("WEBHOOK_URL", f"http://127.0.0.1:{server.server_port}")
+        Thread(target=server.serve_forever, args=(0.01,)).start()
+        yield events
+        server.shutdown()
+
+
+@contextmanager
+def running(folder: Path, *lines: str) -> Iterator[httpx2.Client]:
+    """Run a Procfile. After the block, wait for `lines`, and check that the worker stops well."""
+    port, log = free_port(), folder / "honcho.log"
+    command = ["honcho", "start", "--port", str(port)]
+    with (
+        log.open("w") as output,
+        subprocess.Popen(command, cwd=folder, stdout=output) as process,
+        httpx2.Client(base_url=f"http://127.0.0.1:{port}", timeout=60) as client,
+    ):
+
+        def listening() -> bool:
+            assert process.poll() is None
+            with suppress(httpx2.TransportError):
+                return bool(client.get("/"))
             return False
 
         try:
-            until(posted)
-            assert process.stdout
-            assert any(told.endswith(f"| {line}\n") for told in process.stdout)
+            until(listening)
+            yield client
+            until(lambda: all(f"| {line}\n" in log.read_text() for line in lines))
         finally:
             process.terminate()
-        output, _ = process.communicate()
-    assert "worker.1 stopped (rc=0)" in output
+            print(log.read_text())
+    assert "worker.1 stopped (rc=0)" in log.read_text()
+
+
+def test_the_service_passes_its_own_tests(engine: str, service: Path) -> None:
+    server = {} if engine == "sqlite" else {"ALKSTORE_TEST_URL": os.environ[URL_VARIABLE]}
+    command = [sys.executable, "-m", "pytest", "-Werror"]
+    subprocess.run(command, cwd=service, env=os.environ | server, check=True)
+
+
+def test_the_service_runs_with_a_real_worker(
+    engine: str,
+    service: Path,
+    webhooks: list[Any],
+    request: pytest.FixtureRequest,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    is_sqlite = engine == "sqlite"
+    url = f"sqlite:///{service}/app.db" if is_sqlite else request.getfixturevalue("empty_pg_url")
+    monkeypatch.setenv("ALKSTORE_URL", url)
+    subprocess.run([sys.executable, "service.py"], cwd=service, check=True)
+    lines = (
+        "Sending welcome email to ada@example.com",
+        "Indexing for tenant 1: bob@example.com kim@example.com",
+        "Sending report to ada@example.com: 2 contacts",
+    )
+    with running(service, *lines) as client, alkstore.open(url) as store:
+        key = client.post("/signup", json={"email": "ada@example.com"}).json()["key"]
+        client.headers["Authorization"] = f"Bearer {key}"
+        emails = ["bob@example.com", "eve", "kim@example.com"]
+        job_id = client.post("/imports", json=emails).json()["id"]
+        assert until(lambda: webhooks) == [
+            {"tenant": 1, "import": job_id, "imported": 2, "failed": 1}
+        ]
+        assert client.get(f"/imports/{job_id}").json() == {"state": "done"}
+        limit = store.queue("webhooks").get_limit(per_tenant=True)
+        assert (limit.concurrency, limit.rate) == (2, 5)
+        until(lambda: store.trigger_schedule("service:service.report"))
+        alert = "service.import_contact of tenant 1 is dead: 'eve' is not an email address"
+        until(lambda: alert in (service / "honcho.log").read_text())
+
+
+def test_the_django_site_enqueues_a_job_that_its_worker_runs(
+    tmp_path: Path, empty_pg_url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("DATABASE_URL", empty_pg_url)
+    monkeypatch.setenv("ALKSTORE_URL", empty_pg_url)
+    folder = shutil.copytree(EXAMPLES / "django", tmp_path / "django")
+    with running(folder, "Sending confirmation to ada@example.com") as client:
+        assert not client.post("/order", data={"email": "ada@example.com"}).is_error
