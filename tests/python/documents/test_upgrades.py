@@ -18,11 +18,12 @@ from tests.python.tools.test_public_surface import FROZEN, sql_surface
 PAGE = (releases.ROOT / "docs/operations/upgrades.md").read_text()
 VERSIONS = releases.releases()[: releases.releases().index(FROZEN[0]) + 1]
 PREVIOUS = {new: old for old, new in pairwise(VERSIONS)}
-ROW = r"^\| (\d[.\d]+) \| (.+) (arguments|overload|columns|types) \| (.+) \| (.+) \|$"
+ROW = r"^\| (.+) (arguments|overload|columns|types) \| (.+) \| (.+) \|$"
 # Each is a release, an engine, a kind of change, the name of an object, and arguments or columns.
 DOCUMENTED = {
     (version, engine, kind, name, tuple(re.findall(r"\w+", columns)))
-    for version, engines, kind, names, columns in re.findall(ROW, PAGE, re.MULTILINE)
+    for engines, kind, names, additions in re.findall(ROW, PAGE, re.MULTILINE)
+    for version, columns in (each.split(": ") for each in additions.split("; "))
     for engine in engines.split(" and ")
     for name in re.findall(r"\w+", names)
 }
