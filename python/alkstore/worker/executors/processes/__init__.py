@@ -6,4 +6,9 @@
 
 The worker exchanges messages with each child on a socket (messages.py). The watchdog
 reports the child's exit and kills its descendants, even if the worker itself has been killed.
+
+No pool library does this. In `concurrent.futures` and loky 3.7, one dead child fails the jobs of
+the whole pool. Pebble 5.2 kills a timed-out child but not its descendants, and billiard 4.3 kills
+them only if the child leads a process group and they stay in it. None of them stops a busy child
+and its descendants when the parent gets SIGKILL.
 """
