@@ -288,7 +288,8 @@ class QueueBase(Generic[Tx]):
         Args:
             concurrency: The maximum number of jobs that are claimed at one time, from 1 to 1000.
             rate: The maximum number of jobs that are claimed in `per_s` seconds, from 1 to
-                1,000,000. They are spread evenly over the period.
+                1,000,000. They are spread evenly over the period. The database counts whole
+                seconds, so a sliding second can see up to twice the rate.
             per_s: The period of `rate`, rounded up to whole seconds. The default is 1.
             per_tenant: Set the limits that each tenant of the queue has, unless it has its own.
                 The queue's other limits apply only to its jobs without a tenant.

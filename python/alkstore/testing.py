@@ -180,12 +180,26 @@ def drain(
         for job in jobs:
             count += 1
             route = routes.find(job)
+            if route._is_async and _loop_is_running():
+                job.release()
+                raise RuntimeError(
+                    "drain() cannot run an async handler inside a running event loop: use "
+                    "`await adrain(app)`, or await drain() with an async store"
+                )
             with jobs.settling(job):
                 if route._is_async:
                     runner.run(_await_handler(store, job, route), context=copy_context())
                 else:
                     check_result(copy_context().run(route.handler, job))
     return count
+
+
+def _loop_is_running() -> bool:
+    try:
+        asyncio.get_running_loop()
+    except RuntimeError:
+        return False
+    return True
 
 
 async def adrain(

@@ -7,13 +7,6 @@
 -- queue it notifies. The router must have a PL/Proxy foreign server named `alkstore`, whose options p0, p1 and so on are the
 -- shards. The printed script is one transaction, and must be run by a superuser. Run the pipeline again after adding a shard or
 -- upgrading the shards.
---
--- The shards' connection strings need DateStyle=ISO, because timestamps are misread in another style. Their keepalive options
--- detect a shard that has disappeared, and the router's client_connection_check_interval does the same for a client. PL/Proxy's
--- query_timeout does not end the wait for a shard that hangs.
---
--- set_payload_limit sets the limit on every shard, and payload_limit returns the lowest. The batch size of fire_schedules applies
--- to each shard. set_notify_default applies to the router only.
 \set QUIET on
 \set ON_ERROR_STOP on
 \pset format unaligned

@@ -164,7 +164,8 @@ def _unsupported_tx(tx: object, dialect: str, mode: str) -> TypeError:
     kind = type(tx)
     engine = "SQLite" if dialect == SQLITE else "PostgreSQL"
     return TypeError(
-        f"tx must be a Transaction or a connection to {engine}, and {mode} store needs {mode} one; "
+        f"tx must be a Transaction or a connection to {engine}, such as an SQLAlchemy session, and "
+        f"{mode} call needs {mode} one (for a task, enqueue() is sync and aenqueue() is async); "
         f"got {kind.__module__}.{kind.__qualname__}"
     )
 

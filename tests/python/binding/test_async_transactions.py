@@ -208,8 +208,9 @@ def test_an_async_store_rejects_a_sync_connection(sqlite_path: Path) -> None:
             ):
                 await store.queue("q").enqueue(1, tx=own)
         assert str(refused.value) == (
-            "tx must be a Transaction or a connection to SQLite, and an async store needs an async "
-            "one; got sqlite3.Connection"
+            "tx must be a Transaction or a connection to SQLite, such as an SQLAlchemy session, "
+            "and an async call needs an async one (for a task, enqueue() is sync and aenqueue() is "
+            "async); got sqlite3.Connection"
         )
 
     asyncio.run(main())
@@ -220,7 +221,8 @@ def test_a_sync_store_rejects_an_async_session(sqlite_path: Path) -> None:
     with alkstore.open(sqlite_path) as store, pytest.raises(TypeError) as refused:
         store.queue("q").enqueue(1, tx=session)
     assert str(refused.value) == (
-        "tx must be a Transaction or a connection to SQLite, and a sync store needs a sync one; "
+        "tx must be a Transaction or a connection to SQLite, such as an SQLAlchemy session, and a "
+        "sync call needs a sync one (for a task, enqueue() is sync and aenqueue() is async); "
         "got sqlalchemy.ext.asyncio.session.AsyncSession"
     )
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-import sys
+import shlex
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
@@ -13,7 +13,6 @@ from types import ModuleType
 from typing import Any
 from urllib.parse import unquote, urlsplit
 
-import pytest
 from psycopg import sql
 from sqlalchemy import Engine
 
@@ -25,10 +24,9 @@ from tests.python.documents.test_readme import (
     lines,
     run,
     run_python,
-    sessions,
 )
-from tests.python.helpers.clock import Clock
 from tests.python.helpers.roles import KINDS, Roles
+from tests.python.helpers.workers import execute
 
 DOCS = Path(__file__).parents[3] / "docs"
 AT_ONCE = 8
@@ -78,35 +76,6 @@ def loaded(text: str, target: str) -> Iterator[ModuleType]:
                     value.dispose()
 
 
-def assert_transcripts(text: str) -> None:
-    """Check the output of the page's console blocks. Needs the `checkout` fixture."""
-    for block in blocks(text, "console"):
-        for session in sessions(block):
-            printed = run(session.command, "\n".join(session.typed) + "\n")
-            assert lines(printed) == lines("\n".join(session.prints)), session
-
-
-def stop_after_first_job(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Stop an example once it has printed a line, where a reader would press Ctrl-C."""
-
-    def on_signals() -> alkstore.StopToken:
-        stop, write = alkstore.StopToken(), sys.stdout.write
-
-        def write_and_stop(text: str) -> int:
-            stop.set()
-            return write(text)
-
-        monkeypatch.setattr(sys.stdout, "write", write_and_stop)
-        return stop
-
-    monkeypatch.setattr(alkstore.StopToken, "on_signals", on_signals)
-
-
-def after_opening(text: str) -> str:
-    """Return the page without its first example, a program that runs until it is stopped."""
-    return "```python\nimport alkstore\n```\n" + BLOCK.sub("", text, count=1)
-
-
 def at_once(function: Callable[..., Any], calls: Iterable[tuple[Any, ...]]) -> list[Any]:
     """Make the calls in threads, starting AT_ONCE of them together, and return the results."""
     barrier = Barrier(AT_ONCE)
@@ -124,14 +93,22 @@ def payloads(page: ModuleType, queue: str) -> list[Any]:
     return [job.payload for job in page.store.queue(queue).claim_batch("a test", 100)]
 
 
-def run_twice(page: ModuleType, clock: Clock, handler: Callable[..., None], payload: Any) -> int:
-    """Run a job in a worker that has lost its lease and in the next worker; return its ID."""
-    queue = page.store.queue("run twice")
-    job_id: int = queue.enqueue(payload)
-    first = queue.claim_one("slow")
-    clock.advance(301)
-    second = queue.claim_one("next")
-    handler(first)
-    handler(second)
-    assert queue.get_job(job_id) is None
-    return job_id
+def for_engine(engine: str, block: str) -> str:
+    """Return the part of a block that follows the comment `-- PostgreSQL` or `-- SQLite`."""
+    _, postgres, sqlite = re.split(r"^-- (?:PostgreSQL|SQLite).*\n", block, flags=re.MULTILINE)
+    return sqlite if engine == "sqlite" else postgres
+
+
+def run_sql(text: str, target: str, script: str) -> list[str]:
+    """Run a script in psql or sqlite3 with the grants that `text` names, and return its rows."""
+    shell = "psql -XAtq" if target.startswith("postgresql:") else "sqlite3 -init /dev/null"
+    with granted(text, target) as url:
+        return lines(run(f"{shell} {shlex.quote(url)}", script))
+
+
+def create_table(text: str, store: alkstore.Store, engine: str) -> None:
+    """Create the table that `text` introduces with "the table `name (columns)`"."""
+    [(name, columns)] = re.findall(r"the table\s`(\w+) (\(.*?\))`", text)
+    execute(store, f"CREATE TABLE {name} {columns}")
+    if engine == "postgres":
+        execute(store, f"GRANT SELECT, INSERT ON {name} TO PUBLIC")

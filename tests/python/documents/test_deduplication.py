@@ -9,8 +9,15 @@ from typing import Any
 import pytest
 
 from alkstore import Store
-from tests.python.documents.guides import AT_ONCE, at_once, loaded, read
-from tests.python.documents.pages import create_table, for_engine, run_sql
+from tests.python.documents.guides import (
+    AT_ONCE,
+    at_once,
+    create_table,
+    for_engine,
+    loaded,
+    read,
+    run_sql,
+)
 from tests.python.documents.test_readme import blocks
 from tests.python.helpers.clock import Clock
 

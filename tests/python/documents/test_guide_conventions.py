@@ -30,6 +30,8 @@ def names(block):
 @pytest.mark.parametrize("guide", GUIDES, ids=lambda path: path.stem)
 def test_an_example_imports_what_it_uses(guide):
     known = {*dir(builtins), "__file__"}
+    if guide.stem == "migrations":  # one block is a part of Alembic's env.py, which defines these
+        known |= {"context", "connection", "target_metadata"}
     for block in blocks(guide.read_text(), "python"):
         imported, defined, used = names(block)
         known |= defined  # a block may continue the program of the earlier ones

@@ -7,8 +7,7 @@ import json
 import pytest
 
 from alkstore.cli.main import main
-from tests.python.documents.guides import granted, loaded, read
-from tests.python.documents.pages import for_engine, run_sql
+from tests.python.documents.guides import for_engine, granted, loaded, read, run_sql
 from tests.python.documents.test_readme import blocks
 
 PAGE = read("guides/history", "python", "sql")

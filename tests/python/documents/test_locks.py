@@ -5,8 +5,7 @@ from __future__ import annotations
 import pytest
 
 from alkstore import Snooze, Store
-from tests.python.documents.guides import loaded, read
-from tests.python.documents.pages import for_engine, run_sql
+from tests.python.documents.guides import for_engine, loaded, read, run_sql
 from tests.python.documents.test_readme import blocks
 
 PAGE = read("guides/locks", "python", "sql")

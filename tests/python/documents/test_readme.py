@@ -158,7 +158,11 @@ def on_target(code: str, target: str) -> str:
     """Replace the database's path or SQLAlchemy URL, which is all that a reader has to change."""
     is_postgres = target.startswith("postgresql:")
     url = target.replace(":", "+psycopg:", 1) if is_postgres else f"sqlite:///{target}"
-    return code.replace('"app.db"', repr(target)).replace('"sqlite:///app.db"', repr(url))
+    async_url = url.replace("sqlite:", "sqlite+aiosqlite:", 1)  # psycopg is an async driver too
+    urls = {"app.db": target, "sqlite:///app.db": url, "sqlite+aiosqlite:///app.db": async_url}
+    for printed, actual in urls.items():
+        code = code.replace(f'"{printed}"', repr(actual))
+    return code
 
 
 def run_python(block: str, target: str = "app.db", names: dict[str, Any] | None = None) -> None:

@@ -6,8 +6,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import pytest
 
 from alkstore.testing import drain, enqueued
-from tests.python.documents.guides import loaded, read
-from tests.python.documents.pages import for_engine, run_sql
+from tests.python.documents.guides import for_engine, loaded, read, run_sql
 from tests.python.documents.test_readme import blocks
 
 PAGE = read("guides/tasks", "python", "sql")

@@ -11,8 +11,7 @@ from sqlalchemy.exc import IntegrityError
 
 import alkstore
 from alkstore.testing import enqueued
-from tests.python.documents.guides import loaded, read
-from tests.python.documents.pages import create_table, for_engine, run_sql
+from tests.python.documents.guides import create_table, for_engine, loaded, read, run_sql
 from tests.python.documents.test_readme import blocks
 from tests.python.helpers.workers import execute
 
@@ -23,9 +22,7 @@ ACCOUNTS = "SELECT id, name FROM account ORDER BY id"
 @pytest.fixture
 def page(store: alkstore.Store, engine: str, target: str) -> Iterator[ModuleType]:
     create_table(PAGE, store, engine)
-    # loaded() replaces the sync URL with that of psycopg, which is also an async driver.
-    url = f"sqlite+aiosqlite:///{target}" if engine == "sqlite" else "sqlite:///app.db"
-    with loaded(PAGE.replace("sqlite+aiosqlite:///app.db", url), target) as page:
+    with loaded(PAGE, target) as page:
         yield page
 
 

@@ -9,8 +9,7 @@ import pytest
 
 from alkstore import Store
 from alkstore.testing import drain, enqueued
-from tests.python.documents.guides import loaded, read
-from tests.python.documents.pages import create_table, for_engine, run_sql
+from tests.python.documents.guides import create_table, for_engine, loaded, read, run_sql
 from tests.python.documents.test_readme import blocks
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.workers import execute

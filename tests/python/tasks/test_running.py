@@ -235,3 +235,16 @@ def test_adrain_runs_async_tasks_in_the_callers_loop(app):
         assert loops == [asyncio.get_running_loop()]
 
     asyncio.run(main())
+
+
+def test_drain_in_a_running_loop_names_adrain_and_uses_no_attempt(engine_app):
+    @engine_app.task(max_attempts=1)
+    async def welcome() -> None: ...
+
+    async def main():
+        welcome.enqueue()
+        with pytest.raises(RuntimeError, match=r"use `await adrain\(app\)`"):
+            drain(engine_app)
+        assert await adrain(engine_app) == 1
+
+    asyncio.run(main())
