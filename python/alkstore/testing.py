@@ -46,7 +46,7 @@ from .worker.executors.coroutines import as_async_store
 from .worker.handlers import HandlerLookup, Route, Routes
 from .worker.lifespan import entered
 from .worker.outcomes import Fail, Retry, Snooze, outcome_of
-from .worker.worker import queue_name
+from .worker.worker import queue_name, running_loop
 
 if TYPE_CHECKING:  # tasks need pydantic, and this module does not
     from .tasks import App, Task
@@ -180,7 +180,7 @@ def drain(
         for job in jobs:
             count += 1
             route = routes.find(job)
-            if route._is_async and _loop_is_running():
+            if route._is_async and running_loop():
                 job.release()
                 raise RuntimeError(
                     "drain() cannot run an async handler inside a running event loop: use "
@@ -192,14 +192,6 @@ def drain(
                 else:
                     check_result(copy_context().run(route.handler, job))
     return count
-
-
-def _loop_is_running() -> bool:
-    try:
-        asyncio.get_running_loop()
-    except RuntimeError:
-        return False
-    return True
 
 
 async def adrain(

@@ -143,7 +143,7 @@ def _register_limit(commands: Subparsers) -> None:
         "--rate",
         type=_parse_rate,
         metavar="N",
-        help="start at most N jobs per period (1 to 1000000)",
+        help="start N jobs per period on average (1 to 1000000)",
     )
     command.add_argument(
         "--per",
