@@ -214,15 +214,15 @@ async def start_import(
 
 
 @app.get("/imports/{job_id}")
-def get_import(tenant_id: TenantId, job_id: Annotated[int, Path(gt=0, lt=2**63)]) -> dict[str, Any]:
-    """Return an import's progress. The endpoint is not async, because `tasks.store` is sync."""
+async def get_import(
+    tenant_id: TenantId, job_id: Annotated[int, Path(gt=0, lt=2**63)]
+) -> dict[str, Any]:
     task = finish_import.using(tenant=tenant_id)
-    queue = tasks.store.queue(task.queue)  # has no job of another tenant
-    progress = task.get_progress(job_id)
-    if job := queue.get_job(job_id):
+    progress = await task.aget_progress(job_id)
+    if job := await task.aget_job(job_id):  # finds no job of another tenant
         state = "failed" if job.state == "dead" else "running"
         return {"state": state, "remaining": progress.remaining, "failed": progress.dead}
-    if any(attempt.outcome == "done" for attempt in queue.get_history(job_id)):
+    if any(attempt.outcome == "done" for attempt in await task.aget_history(job_id)):
         return {"state": "done"}
     raise HTTPException(404)
 

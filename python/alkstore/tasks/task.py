@@ -25,7 +25,7 @@ from ..calls.methods import execute_in_tx
 from ..calls.payloads import check_batch_size
 from ..calls.transaction import AsyncTx, SyncTx, Tx
 from ..errors import InvalidOption, InvalidPayload
-from ..job import Limit, Progress
+from ..job import Attempt, JobRecord, Limit, Progress
 from ..queue import Queue
 from ..runner import debounce
 from ..runner.declarations import check_expiry, check_tenant_limit, queue_of
@@ -219,10 +219,29 @@ class Task(Generic[P, R, JobId]):
         """
         return Batch(self, children)
 
+    def get_job(self, job_id: int) -> JobRecord | None:
+        """Return the job with this ID in the task's queue or tenant, or None if it is gone."""
+        return self._store().queue(self.queue).get_job(job_id, tx=self._options.get("tx"))
+
+    async def aget_job(self, job_id: int) -> JobRecord | None:
+        """The async version of `Task.get_job()`."""
+        store = await self._async_store()
+        return await store.queue(self.queue).get_job(job_id, tx=self._options.get("tx"))
+
+    def get_history(self, job_id: int) -> list[Attempt]:
+        """Return the recorded attempts of a job in the task's queue or tenant, oldest first."""
+        return self._store().queue(self.queue).get_history(job_id, tx=self._options.get("tx"))
+
+    async def aget_history(self, job_id: int) -> list[Attempt]:
+        """The async version of `Task.get_history()`."""
+        store = await self._async_store()
+        return await store.queue(self.queue).get_history(job_id, tx=self._options.get("tx"))
+
     def get_progress(self, job_id: int) -> Progress:
         """Count the remaining, dead and cancelled children of the parent with this job ID.
 
-        All counts are 0 once the parent has been acked or cancelled.
+        All counts are 0 once the parent has been acked or cancelled. The ID can be that of any
+        queue or tenant, so check with `get_job()` whose job it is.
         """
         return self._store().queue(self.queue).get_progress(job_id, tx=self._options.get("tx"))
 

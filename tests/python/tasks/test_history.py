@@ -1,5 +1,6 @@
 """`App.history` declares history, and the app's worker stores the setting and prunes."""
 
+import asyncio
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from datetime import timedelta
@@ -114,3 +115,24 @@ def test_a_role_that_cannot_read_the_settings_is_told_what_to_grant(roles):
         app.history(keep_s=60)
         with pytest.raises(AlkstoreError, match=r"cannot read the queue settings.*grant_worker"):
             app.worker(burst=True).run()
+
+
+def test_a_task_looks_up_the_job_and_history_of_its_tenant(engine_app):
+    engine_app.history(keep_s=60)
+    task = engine_app.task(lambda: None, name="send")
+    acme, globex = task.using(tenant="acme"), task.using(tenant="globex")
+
+    async def look_up_async(task):
+        return await task.aget_job(job_id), await task.aget_history(job_id)
+
+    def look_up(task):
+        job, history = task.get_job(job_id), task.get_history(job_id)
+        assert asyncio.run(look_up_async(task)) == (job, history)
+        return job and job.state, [attempt.outcome for attempt in history]
+
+    with engine_app.store.transaction() as tx:
+        job_id = acme.using(tx=tx).enqueue()
+        assert acme.using(tx=tx).get_job(job_id).id == job_id
+    assert (look_up(acme), look_up(globex)) == (("pending", []), (None, []))
+    assert drain(engine_app) == 1
+    assert (look_up(acme), look_up(globex)) == ((None, ["done"]), (None, []))
