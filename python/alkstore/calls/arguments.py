@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from datetime import date, datetime, timedelta
 from numbers import Real
 from typing import Any, TypeAlias, TypeVar
+from uuid import UUID
 
 from ..errors import InvalidName, InvalidOption, InvalidPayload
 from . import Call
@@ -167,8 +168,17 @@ def tenant_prefix(queue: str) -> str:
     return queue + _TENANT_MARK
 
 
-def tenant_queue_name(queue: str, tenant: str) -> str:
+def tenant_queue_name(queue: str, tenant: str | int | UUID) -> str:
     """Return the name of a tenant's queue, and check that the tenant fits into it."""
+    if isinstance(tenant, bool) or not isinstance(tenant, str | int | UUID):
+        raise InvalidName(
+            "invalid_name: tenant must be a string, an integer or a UUID, not "
+            f"{short_repr(tenant)}: pass the tenant's ID"
+        )
+    if isinstance(tenant, int):
+        tenant = str(int(tenant))  # the text of an enum's member may be its name
+    elif isinstance(tenant, UUID):
+        tenant = str(tenant)
     prefix = tenant_prefix(queue)
     return prefix + sized_name("tenant", tenant, max(0, 255 - len(prefix.encode())))
 

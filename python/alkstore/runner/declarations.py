@@ -24,7 +24,7 @@ from ..calls.arguments import (
     whole_seconds,
     whole_seconds_or_none,
 )
-from ..errors import InvalidName, InvalidOption
+from ..errors import InvalidOption
 from ..job import Limit
 from .calendars import Schedule
 
@@ -148,16 +148,7 @@ def describe_limited(name: str) -> str:
 
 def queue_of(queue: str, tenant: str | int | UUID | None) -> str:
     """Return the name of the queue that receives the jobs of a task with this queue and tenant."""
-    if tenant is None:
-        return queue
-    if isinstance(tenant, bool) or not isinstance(tenant, str | int | UUID):
-        raise InvalidName(
-            "invalid_name: tenant must be a string, an integer or a UUID, not "
-            f"{short_repr(tenant)}: pass the tenant's ID"
-        )
-    if isinstance(tenant, int):
-        tenant = int(tenant)  # the text of an enum's member may be its name
-    return tenant_queue_name(queue, tenant if isinstance(tenant, str) else str(tenant))
+    return queue if tenant is None else tenant_queue_name(queue, tenant)
 
 
 def check_tenant_limit(limits: Mapping[str, Limit], tenant_queue: str, remedy: str) -> None:

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
+from http import HTTPStatus
 from typing import Any
+from uuid import UUID
 
 import pytest
 
@@ -33,7 +35,16 @@ def test_any_text_is_a_tenant(store: Store) -> None:
     assert queue.active_tenants() == []
 
 
-@pytest.mark.parametrize("tenant", ["", None, 42, b"a", "a\0", "\ud800", "x" * 247, "é" * 124])
+def test_an_integer_or_a_uuid_names_the_tenant_with_its_text(store: Store) -> None:
+    queue = store.queue("q")
+    for tenant in (0, HTTPStatus.OK, UUID(int=1)):
+        queue.tenant(tenant).enqueue(1)
+    assert queue.active_tenants() == ["0", "00000000-0000-0000-0000-000000000001", "200"]
+
+
+@pytest.mark.parametrize(
+    "tenant", ["", None, True, 4.0, b"a", "a\0", "\ud800", "x" * 247, "é" * 124]
+)
 def test_an_invalid_tenant_is_refused(store: Store, tenant: Any) -> None:
     with pytest.raises(InvalidName, match="tenant"):
         store.queue("q").tenant(tenant)
