@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import re
+import signal
 import subprocess
 import sys
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
-from threading import Event
 from types import ModuleType
+from urllib.parse import urlsplit
 
+import psycopg
 import pytest
 from fastapi import FastAPI
 from fastapi.testclient import TestClient
@@ -16,8 +20,8 @@ from sqlalchemy import Engine, create_engine, text
 from sqlalchemy.exc import IntegrityError
 
 import alkstore
-from alkstore.tasks import App
-from alkstore.testing import enqueued
+from alkstore.testing import adrain, enqueued
+from tests.harness import pgbouncer
 from tests.python.documents.guides import granted, read
 from tests.python.documents.test_readme import blocks, run_python
 from tests.python.helpers.waiting import until
@@ -86,16 +90,27 @@ def test_the_web_process_runs_a_worker(shop: ModuleType, database: Engine) -> No
         until(lambda: orders(database) == [(7, "confirmed")])
 
 
-def test_a_worker_that_fails_to_start_raises_at_shutdown(shop: ModuleType) -> None:
-    shop.tasks = App()
-    shop.tasks.task(name="confirm")(lambda: None)
-    entered = Event()
+def test_a_worker_that_fails_to_start_stops_the_server(database: Engine, tmp_path: Path) -> None:
+    program = PROGRAM.replace("    yield\n    await engine.dispose()", "    yield 1 / 0")
+    (tmp_path / "shop.py").write_text(f"{program}\napi = FastAPI(lifespan=run_worker)")
+    command = [sys.executable, "-m", "uvicorn", "shop:api", "--port", "0"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=120)
+    assert done.returncode == -signal.SIGTERM
+    assert "ZeroDivisionError" in done.stderr
 
-    @shop.tasks.lifespan
-    def broken() -> None:
-        entered.set()
-        raise ZeroDivisionError
 
-    with pytest.raises(ZeroDivisionError), TestClient(FastAPI(lifespan=shop.run_worker)):
-        entered.wait(60)
-    shop.tasks.close()
+@pytest.mark.skipif(not pgbouncer.program(), reason="PgBouncer is not installed")
+def test_the_example_works_behind_pgbouncer(pg_url: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    [option] = re.findall(r"`(connect_args=.*?)`", PAGE)
+    with psycopg.connect(pg_url) as connection:
+        connection.execute(f"CREATE TABLE {TABLE}")
+    server, shop = urlsplit(pg_url), ModuleType("shop")
+    with pgbouncer.PgBouncer(server.port) as pooler:
+        url = pooler.url(server.path[1:])
+        monkeypatch.setenv("ALKSTORE_URL", url.replace("postgresql:", "postgresql+psycopg:"))
+        run_python(PROGRAM.replace('_URL"])', f'_URL"], {option})'), names=vars(shop))
+        with TestClient(shop.api) as client, closing(shop.tasks):
+            for order in range(20):  # psycopg would prepare a statement after five executions
+                client.post(f"/orders/{order}")
+            assert client.portal.call(adrain, shop.tasks) == 20
+            client.portal.call(shop.engine.dispose)
