@@ -13,6 +13,9 @@
 
     python -m pytest  # set ALKSTORE_TEST_URL=postgresql://localhost/postgres for PostgreSQL
 
+On PostgreSQL, a role other than the owner needs grants. The web server needs `grant_producer`, and
+`grant_worker` to look up jobs. The worker needs `grant_operator`, because it stores the settings.
+
 To get webhooks, set WEBHOOK_URL to the address of your receiver. No request can set that address,
 because anyone can sign up and could then make the worker call your internal network.
 

@@ -3,7 +3,7 @@
 import shutil
 import signal
 import subprocess
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -12,6 +12,7 @@ import pytest
 
 from alkstore import RawJson
 from tests.python.helpers.languages import ENVIRONMENT, GUIDE, ROOT, Receiver, output, snippet
+from tests.python.helpers.roles import Roles
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import execute
 
@@ -127,8 +128,19 @@ def receiver():
 
 
 @pytest.fixture
-def start(language, target, store, receiver, node_project, request):
+def worker_target(engine, target, store):
+    """The database, on PostgreSQL for a role that has only the grant that the guide names."""
+    if engine == "sqlite":
+        yield target
+        return
+    with closing(Roles(target)) as roles:
+        yield roles.create("worker")
+
+
+@pytest.fixture
+def start(language, worker_target, receiver, node_project, request):
     """A function that starts a worker process."""
+    target = worker_target
     for name in ("clients/node", "typescript"):
         shutil.copytree(EXAMPLES / name, node_project / name)
     match language:

@@ -25,6 +25,7 @@ from alkstore.testing import enqueued
 from tests.harness.pythons import ROOT, environment
 from tests.harness.releases import installer, releases
 from tests.harness.server import free_port
+from tests.python.helpers.roles import PASSWORD, Roles
 from tests.python.helpers.shared_sqlite import connect
 from tests.python.helpers.waiting import until
 
@@ -103,7 +104,27 @@ def running(command: list[str]) -> Iterator[subprocess.Popen[str]]:
             process.kill()
 
 
-def test_the_worker_runs_tasks_and_schedules_and_reconnects(manage: Manage, database: str) -> None:
+@pytest.fixture
+def manage_as(manage: Manage, database: str) -> Iterator[Manage]:
+    """Like `manage`, but on PostgreSQL it logs in with only the grant that it is given first."""
+    if "://" not in database:
+        yield lambda kind, *arguments: manage(*arguments)
+        return
+
+    def command(kind: str, *arguments: str) -> list[str]:
+        user = conninfo_to_dict(roles.create(kind))["user"]
+        roles.owner.execute("GRANT ALL ON ALL TABLES IN SCHEMA public TO PUBLIC")
+        return ["env", f"PGUSER={user}", f"PGPASSWORD={PASSWORD}", *manage(*arguments)]
+
+    with closing(Roles(database)) as roles:
+        yield command
+        roles.owner.close()
+        roles.owner = psycopg.connect(database, autocommit=True)  # `restart` may have ended it
+
+
+def test_the_worker_runs_tasks_and_schedules_and_reconnects(
+    manage: Manage, manage_as: Manage, database: str
+) -> None:
     port = free_port()
 
     def order(email: str) -> int | None:
@@ -115,8 +136,8 @@ def test_the_worker_runs_tasks_and_schedules_and_reconnects(manage: Manage, data
     output(manage("migrate"))
     with alkstore.open(database) as store:
         store.schedule("report", "@every 1s", "reports", "due")
-    shop = running(manage("runserver", "--noreload", str(port)))
-    with shop, running(manage("alkstore_worker")) as worker:
+    shop = running(manage_as("producer", "runserver", "--noreload", str(port)))
+    with shop, running(manage_as("operator", "alkstore_worker")) as worker:
         assert worker.stdout is not None
         assert worker.stdout.readline().endswith(" started; queues: default, emails\n")
         assert until(lambda: order("ada@example.org")) == 1

@@ -50,10 +50,8 @@ def granted(text: str, target: str) -> Iterator[str]:
         yield target
         return
     with closing(Roles(target)) as roles:
-        url = roles.create()
+        url = roles.create(*sorted(kinds))
         name = unquote(urlsplit(url).username or "")
-        for kind in kinds:
-            roles.owner.execute(f"SELECT alkstore.grant_{kind}(%s)", (name,))
         grant = sql.SQL("GRANT CREATE ON SCHEMA public TO {}")
         roles.owner.execute(grant.format(sql.Identifier(name)))
         yield url

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from threading import Thread
@@ -19,6 +20,7 @@ import pytest
 
 import alkstore
 from tests.harness.server import URL_VARIABLE, free_port
+from tests.python.helpers.roles import Roles
 from tests.python.helpers.waiting import until
 
 EXAMPLES = Path(__file__).parents[3] / "examples"
@@ -82,6 +84,24 @@ def running(folder: Path, *lines: str) -> Iterator[httpx2.Client]:
     assert "worker.1 stopped (rc=0)" in log.read_text()
 
 
+@pytest.fixture
+def roles(empty_pg_url: str) -> Iterator[Roles]:
+    with closing(Roles(empty_pg_url)) as roles:
+        yield roles
+
+
+def use_the_named_grants(service: Path, roles: Roles) -> None:
+    """Make each process of the Procfile log in with the grants that the example names for it."""
+    header = (service / "service.py").read_text().split('"""')[1]
+    procfile = (service / "Procfile").read_text()
+    for process, subject in (("web", "web server"), ("worker", "worker")):
+        [sentence] = re.findall(rf"The {subject} needs [^.]*", header)
+        url = roles.create(*re.findall(r"grant_(\w+)", sentence))
+        procfile = procfile.replace(f"{process}: ", f"{process}: ALKSTORE_URL='{url}' ")
+    (service / "Procfile").write_text(procfile)
+    roles.owner.execute("GRANT ALL ON tenant, contact, tenant_id_seq, contact_id_seq TO PUBLIC")
+
+
 def test_the_service_passes_its_own_tests(engine: str, service: Path) -> None:
     server = {} if engine == "sqlite" else {"ALKSTORE_TEST_URL": os.environ[URL_VARIABLE]}
     command = [sys.executable, "-m", "pytest", "-Werror"]
@@ -104,6 +124,8 @@ def test_the_service_runs_with_a_real_worker(
         "Indexing for tenant 1: bob@example.com kim@example.com",
         "Sending report to ada@example.com: 2 contacts",
     )
+    if not is_sqlite:
+        use_the_named_grants(service, request.getfixturevalue("roles"))
     with running(service, *lines) as client, alkstore.open(url) as store:
         key = client.post("/signup", json={"email": "ada@example.com"}).json()["key"]
         client.headers["Authorization"] = f"Bearer {key}"

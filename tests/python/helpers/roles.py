@@ -23,14 +23,15 @@ class Roles:
         self.owner = psycopg.connect(pg_url, autocommit=True)
         self._made: list[str] = []
 
-    def create(self, kind: str = "stranger") -> str:
-        """Create a role and return its login URL. It gets privileges only if `kind` is in KINDS."""
+    def create(self, kind: str = "stranger", *more: str) -> str:
+        """Create a role and return its login URL. It gets the grants of its kinds in KINDS."""
         name = f"alkstore {kind} {os.getpid()} {next(_numbers)}"
         create = sql.SQL("CREATE ROLE {} LOGIN PASSWORD {}")
         self.owner.execute(create.format(sql.Identifier(name), PASSWORD))
         self._made.append(name)
-        if kind in KINDS:
-            self.owner.execute(f"SELECT alkstore.grant_{kind}(%s)", (name,))
+        for each in (kind, *more):
+            if each in KINDS:
+                self.owner.execute(f"SELECT alkstore.grant_{each}(%s)", (name,))
         host = urlsplit(self.pg_url).netloc.rpartition("@")[2]
         return urlsplit(self.pg_url)._replace(netloc=f"{quote(name)}:{PASSWORD}@{host}").geturl()
 
