@@ -22,6 +22,7 @@ ROOT = Path(__file__).resolve().parents[2]
 _UNPACKED = ROOT / "build/releases"
 
 # The first release is kept as a wheel. Every later one is a commit on main, oldest first.
+# If several commits were released with one schema, the last is listed, because it offers the most.
 _WHEEL_VERSION = "0.1.0"
 _COMMITS = {
     "0.2.0": "5fd8e4a8fd7ea02d3ac2c53e923e7861001e23be",
@@ -36,6 +37,7 @@ _COMMITS = {
     "0.9.0": "b8ec0186ce6c24645f0ace6649b7571e7818bfe4",
     "0.10.0": "0855e76cbcc981c49ae10347f59f5c77233d0076",
     "0.11.0": "7e7c9ec36b3194d64b7b694baefec5e8aa497d70",
+    "0.12.0": "63bf055c6f7f762598dd30254fe462bcfeedb47f",
 }
 
 
