@@ -62,7 +62,7 @@ TOPICS = {
     "Managing jobs and queues": {
         "cancel": "cancel",
         "reschedule": "reschedule",
-        "replace_job": "replace unique-key",
+        "replace_job": "replace debounce unique-key",
         "revive": "revive",
         "discard": "discard",
         "pause": "pause",

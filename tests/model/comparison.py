@@ -35,9 +35,10 @@ class Comparison(MachineBase):
             }
             jobs, requested = self.in_model_ids(driver, jobs), self.in_model_ids(driver, requested)
             for row in filter(self.is_unmarked_blocked, jobs if driver.blocks_lazily else ()):
-                seen[row[1]]["ready"] -= 1
+                seen[row[1]][row[CONDITION]] -= 1
                 seen[row[1]]["waiting"] += 1
-                if seen_due[row[1]] == self.model.opens_at(row[1]):
+                seems_due = (self.model.live[row[0]].unavailable_until or 0) + 1
+                if seen_due[row[1]] == max(seems_due, self.model.opens_at(row[1])):
                     seen_due[row[1]] = due[row[1]]
             if driver.blocks_lazily:
                 for q in self.queues_of_waiting_parents():
@@ -59,7 +60,7 @@ class Comparison(MachineBase):
         self.assert_agree(settings, lambda driver: driver.limits())
         for driver in self.drivers:
             jobs = self.in_model_ids(driver, driver.jobs()) if driver.blocks_lazily else []
-            seem_ready = {row[1] for row in jobs if self.is_unmarked_blocked(row)}
+            seem_ready = self.queues_that_seem_ready(jobs)
             actual = driver.limit_usage()
             if driver.blocks_lazily:
                 has_backlog = {queue for queue, _, backlog, _ in actual if backlog}
@@ -95,11 +96,11 @@ class Comparison(MachineBase):
         after, n = rng.choice((None, None, "", *self.queues)), rng.choice((None, 1, 2))
         for driver in self.drivers:
             jobs = self.in_model_ids(driver, driver.jobs()) if driver.blocks_lazily else []
-            unmarked = {row[0]: row[1] for row in jobs if self.is_unmarked_blocked(row)}
+            unmarked = {row[0]: row[CONDITION] for row in jobs if self.is_unmarked_blocked(row)}
             listed = driver.active_tenants(queue, None, None)
             active = set(self.model.active_tenants(queue))
             if driver.blocks_lazily:
-                seem_active = {*unmarked.values(), *self.queues_of_waiting_parents()}
+                seem_active = self.queues_that_seem_ready(jobs) | self.queues_of_waiting_parents()
                 active |= {q for q in listed if q in seem_active and not self.model.is_paused(q)}
             page = sorted(q for q in active if q > (after or ""))[:n]
             stats = self.model.queue_totals(unmarked), self.model.tenant_stats(unmarked)
@@ -114,10 +115,17 @@ class Comparison(MachineBase):
         """On PostgreSQL these may seem due, until a claim finds that the parent must still wait."""
         return {job.queue for job in self.model.live.values() if job.waits_for_children}
 
+    def queues_that_seem_ready(self, jobs: list[Row]) -> set[str]:
+        return {
+            row[1] for row in filter(self.is_unmarked_blocked, jobs) if row[CONDITION] == "ready"
+        }
+
     def is_unmarked_blocked(self, row: Row) -> bool:
-        """Return True for a blocked job that shows as ready because no claim has reached it."""
+        """Return True for a blocked job that shows as ready or delayed until a claim reaches it."""
         job = self.model.live.get(row[0])
-        return bool(job and job.blocked and job.serial_key) and row[CONDITION] == "ready"
+        if not (job and job.blocked and job.serial_key) or job.expired(self.model.now):
+            return False
+        return bool(row[CONDITION] == ("delayed" if job.unavailable(self.model.now) else "ready"))
 
     def normalize_blocked(self, row: Row) -> Row:
         """Show an unmarked blocked job as "waiting", as the model does."""

@@ -59,6 +59,10 @@ class Job:
         return self.blocked and self.serial_key is None
 
     @property
+    def is_debounced(self) -> bool:
+        return (self.serial_key or "").startswith("debounce=")
+
+    @property
     def attempts_used(self) -> int:
         return self.attempts - self.released
 

@@ -7,7 +7,7 @@ returns False and changes nothing.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from tests.model.history import NOTICE, Record, notice_payload
@@ -196,7 +196,8 @@ class Model(Streams):
             due = self.now + delay_s
             if max_delay_s is not None:
                 due = min(due, job.created_at + max_delay_s)
-            if due < self.now:
+            ahead = sum(other.id < job.id for other in self.same_serial_key(job))
+            if due < self.now and not (job.is_debounced and ahead > 1 and job.expires_at is None):
                 job.unique_key = None
                 return False
             self.move_to(job, due)
@@ -204,7 +205,8 @@ class Model(Streams):
         return True
 
     def move_to(self, job: Job, run_at: int) -> None:
-        if (job.serial_key is not None or job.waits_for_children) and run_at > self.now:
+        can_wait = job.is_debounced or (job.serial_key is None and not job.waits_for_children)
+        if run_at > self.now and not can_wait:
             raise InvalidOption
         job.run_at, job.immediate = run_at, run_at <= self.now
 
@@ -607,19 +609,19 @@ class Model(Streams):
         names = {job.queue for job in self.live.values() if base_queue(job.queue) == queue}
         return sorted(name for name in names if is_tenant(name) and self.has_backlog(name))
 
-    def tenant_stats(self, seem_ready: Collection[int]) -> list[tuple[Any, ...]]:
+    def tenant_stats(self, unmarked: Mapping[int, str]) -> list[tuple[Any, ...]]:
         return [
-            (*name.split(MARK, 1), name, *self.totals([name], seem_ready), name in self.paused)
+            (*name.split(MARK, 1), name, *self.totals([name], unmarked), name in self.paused)
             for name in self.listed_queues()
             if is_tenant(name)
         ]
 
-    def queue_totals(self, seem_ready: Collection[int]) -> list[tuple[Any, ...]]:
+    def queue_totals(self, unmarked: Mapping[int, str]) -> list[tuple[Any, ...]]:
         groups = defaultdict(list)
         for name in self.listed_queues():
             groups[base_queue(name)].append(name)
         return [
-            (base, *self.totals(names, seem_ready), base in self.paused, sum(map(is_tenant, names)))
+            (base, *self.totals(names, unmarked), base in self.paused, sum(map(is_tenant, names)))
             for base, names in sorted(groups.items())
         ]
 
@@ -627,15 +629,15 @@ class Model(Streams):
         """Return the queues that have jobs or are paused."""
         return sorted(self.paused | {job.queue for job in (self.live | self.dead).values()})
 
-    def totals(self, queues: list[str], seem_ready: Collection[int]) -> list[int | None]:
+    def totals(self, queues: list[str], unmarked: Mapping[int, str]) -> list[int | None]:
         """Return the number of jobs in each condition, followed by oldest_ready_at.
 
-        `seem_ready` has the IDs of blocked jobs that the engine still shows as ready.
+        `unmarked` has the conditions of the blocked jobs that the engine does not show as waiting.
         """
         run_times: dict[str, list[int]] = {condition: [] for condition in CONDITIONS}
         for job in (self.live | self.dead).values():
             if job.queue in queues:
-                condition = "ready" if job.id in seem_ready else job.condition(self.now)
+                condition = unmarked.get(job.id, job.condition(self.now))
                 run_times[condition].append(job.run_at)
         return [*map(len, run_times.values()), min(run_times["ready"], default=None)]
 

@@ -133,6 +133,8 @@ class StateMachine(
         if rng.random() < 0.4:
             options |= {"serial_key": rng.choice("kkkl"), "delay_s": None, "run_at": None}
             options["expires_s"] = None
+        elif rng.random() < 0.3:
+            options["serial_key"] = "debounce=k"
         return options if queue == OUTBOX_QUEUE else options | queue_options
 
     def enqueue(self, rng: Random, target: tuple[str, str] | None = None) -> None:

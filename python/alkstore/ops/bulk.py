@@ -286,8 +286,9 @@ def _still_matching(
     if action == "reschedule":
         source += f" AND condition IN ({', '.join(map(views.literal, _reschedulable(timing)))})"
         if timing.delay_s or (timing.run_at or 0) > found_at:
-            # Delaying a job with a serial key or a waiting parent would fail the whole batch.
-            source += " AND serial_key IS NULL AND condition <> 'waiting'"
+            # Delaying a job with a plain serial key or a waiting parent would fail the whole batch.
+            is_debounced = "substr(serial_key, 1, 9) = 'debounce='"
+            source += f" AND ({is_debounced} OR serial_key IS NULL AND condition <> 'waiting')"
     return _select(views, source, job_ids, criteria)
 
 

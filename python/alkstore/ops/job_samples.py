@@ -53,7 +53,7 @@ _KEYED = _Index(
     "alkstore._jobs_by_serial_key",
     "queue, serial_key",
     ("waiting",),
-    "CASE WHEN blocked THEN 'waiting' END",
+    "CASE WHEN expires_at < {now} THEN NULL WHEN blocked THEN 'waiting' END",
 )
 _EXPIRY = _Index(
     "alkstore._jobs_by_expiry",

@@ -358,7 +358,7 @@ _PARENTS = _Stage("parent", ("job_id",))  # read by scan_parents
 
 def _live_stages(condition: str | None, views: Views) -> list[_Stage]:
     is_postgres = views.is_postgres
-    keep = "coalesce(expires_at >= {as_of}, TRUE)"
+    keep = unexpired = "coalesce(expires_at >= {as_of}, TRUE)"
     if condition in ("ready", "delayed"):
         keep += " AND NOT claimed"
     elif condition in ("lapsed", "processing"):
@@ -369,10 +369,10 @@ def _live_stages(condition: str | None, views: Views) -> list[_Stage]:
     future = overdue._replace(bound="due_at > {as_of}")
     next_second = future._replace(part="due_at <= {as_of} + interval '1 s'")
     postponed = [next_second] if is_postgres and not views.is_router else []
-    waiting = _Stage("serial_key", ("serial_key", *turn, "job_id"), keep="blocked")
+    waiting = _Stage("serial_key", ("serial_key", *turn, "job_id"), keep=f"blocked AND {unexpired}")
     expiry = _Stage("expiry", ("expires_at", "job_id"), "expires_at < {as_of}")
     # On SQLite, claims move expired jobs only toward the end of this list, so none is skipped.
-    parts = ["TRUE"] if is_postgres else ["ready = 0", "ready = 1", "ready = -1"]
+    parts = ["TRUE"] if is_postgres else ["ready = 2", "ready = 0", "ready = 1", "ready = -1"]
     expired = [expiry._replace(part=part) for part in parts]
     stages: dict[str | None, list[_Stage]] = {
         "ready": [overdue, claim, *postponed],

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
+from hashlib import sha256
 from typing import Any
 
+from ..calls.arguments import name_text
 from ..errors import Busy, InvalidOption
 from ..queue import Queue
 from .declarations import check_expiry, in_range
@@ -50,11 +52,20 @@ def _steps(
     delay_s, max_delay_s = _delays(options)
     others = {name: value for name, value in options.items() if name not in DEBOUNCE_OPTIONS}
     key, tx = options["unique_key"], options.get("tx")
+    others |= {"delay_s": delay_s, "serial_key": _debounce_key(name_text("unique_key", key))}
     replace: Any = queue.replace_job
     for _ in range(_MAX_ROUNDS):
         yield partial(replace, key, payload, delay_s=delay_s, max_delay_s=max_delay_s, tx=tx)
-        yield partial(queue.enqueue, payload, **others | {"delay_s": delay_s})
+        yield partial(queue.enqueue, payload, **others)
     raise Busy(f"the job with unique_key {key!r} changed {_MAX_ROUNDS} times in a row: try again")
+
+
+def _debounce_key(unique_key: str) -> str:
+    """Return the `serial_key` that keeps the runs in order. A long key is hashed to fit."""
+    key = f"debounce={unique_key}"
+    return (
+        key if len(key.encode()) <= 255 else f"debounce={sha256(unique_key.encode()).hexdigest()}"
+    )
 
 
 def _delays(options: Mapping[str, Any]) -> tuple[int, int | None]:
@@ -68,13 +79,15 @@ def _delays(options: Mapping[str, Any]) -> tuple[int, int | None]:
     for name, reason in (
         ("delay_s", "both set when the job is due"),
         ("run_at", "both set when the job is due"),
-        ("serial_key", "a job with a serial_key cannot be delayed"),
+        ("serial_key", "debounced jobs with one unique_key already run one at a time"),
     ):
         if options.get(name) is not None:
             raise InvalidOption(
                 f"invalid_option: debounce_s cannot be combined with {name}: {reason}"
             )
     delay_s, max_delay_s = in_range("debounce_s", options["debounce_s"], 0), None
+    if delay_s:  # the database counts from the start of the current second, which may be ending
+        delay_s = min(delay_s + 1, 2**31 - 1)
     if "max_delay_s" in options:
         max_delay_s = in_range("max_delay_s", options["max_delay_s"], 0)
         delay_s = min(delay_s, max_delay_s)

@@ -146,8 +146,8 @@ class Task(Generic[P, R, JobId]):
             tenant: Use this tenant's queue, so that tenants take turns. An integer or a UUID is
                 converted to a string. `cancel()` needs the tenant that the job was enqueued with.
             debounce_s: Run the job this long after the last call with the same `unique_key`, with
-                that call's arguments. It cannot be combined with `delay_s`, `run_at` or
-                `serial_key`.
+                that call's arguments. The jobs of one key run one at a time, in order. It cannot be
+                combined with `delay_s`, `run_at` or `serial_key`.
             max_delay_s: With `debounce_s`, the longest time from the first call until the job is
                 due. The default is no limit.
 

@@ -56,7 +56,8 @@ BEGIN
     -- (started). Blocked jobs get turn 2, and the rest get turn 1 (not started).
     INSERT INTO alkstore._keyed_job (job_id, queue, unique_key, serial_key, turn)
     SELECT j.id, j.queue, CASE WHEN j.is_newest AND j.attempts = 0 THEN j.unique_key END, j.serial_key,
-      CASE WHEN j.serial_key IS NULL THEN 1 WHEN j.ready IS NULL THEN 2 WHEN j.is_first AND j.attempts > 0 THEN 0 ELSE 1 END
+      CASE WHEN j.serial_key IS NULL THEN 1 WHEN j.ready IS NULL AND NOT j.is_first THEN 2
+        WHEN j.is_first AND j.attempts > 0 THEN 0 ELSE 1 END
     FROM (
       SELECT k.id, k.queue, k.unique_key, k.serial_key, k.attempts, k.ready,
         row_number() OVER (PARTITION BY k.queue, k.unique_key ORDER BY k.id DESC) = 1 AS is_newest,

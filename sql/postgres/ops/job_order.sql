@@ -25,7 +25,9 @@ FROM alkstore._job j;
 
 -- By (queue, serial_key, turn, job_id).
 CREATE OR REPLACE VIEW alkstore._jobs_by_serial_key AS
-SELECT k.queue, k.job_id, k.serial_key, k.turn, k.turn = 2 AS blocked FROM alkstore._keyed_job k WHERE k.serial_key IS NOT NULL;
+SELECT k.queue, k.job_id, k.serial_key, k.turn, k.turn = 2 AS blocked,
+  CASE WHEN starts_with(k.serial_key, 'debounce=') THEN (SELECT j.expires_at FROM alkstore._job j WHERE j.id = k.job_id) END AS expires_at
+FROM alkstore._keyed_job k WHERE k.serial_key IS NOT NULL;
 
 -- Dead jobs, by (died_at, job_id) and by (queue, died_at, job_id). The conditions select the indexes (see queue/tables.sql).
 CREATE OR REPLACE VIEW alkstore._jobs_by_death AS

@@ -8,7 +8,7 @@ SELECT
   NULL::text AS last_error, NULL::timestamptz AS died_at, j.released,
   CASE
     -- ready is NULL for a job that claims must skip: it is blocked by its serial_key or its children, or it is expired.
-    WHEN j.ready IS NULL AND (j.serial_key IS NOT NULL OR j.gated) THEN 'waiting'
+    WHEN j.ready IS NULL AND (j.serial_key IS NOT NULL OR j.gated) AND (j.expires_at < clock.now) IS NOT TRUE THEN 'waiting'
     -- A parent is not parked between the end of its watched child and the next claim (children.sql).
     WHEN j.gated AND j.attempts = 0 AND (j.ready OR j.run_at <= clock.now) THEN CASE WHEN EXISTS (
       -- The planner charges this subquery to every job, which would trigger JIT compilation for a few thousand jobs. The first

@@ -122,12 +122,12 @@ BEGIN
       WHERE k.job_id = (SELECT h.job_id FROM alkstore._keyed_job h WHERE h.job_id = line.head FOR UPDATE SKIP LOCKED);
       CONTINUE WHEN NOT FOUND;
       -- Block the picked jobs, and as many further jobs of the key as the budget allows. If only the picked jobs were blocked,
-      -- every claim would meet the next ones. coalesce hides the predicate of the ready index, so that the primary key is used.
+      -- every claim would meet the next ones. A job with a debounce key may be in the due index.
       WITH waiting AS (
         UPDATE alkstore._job j SET ready = NULL
         WHERE j.id = ANY (ARRAY(
           SELECT o.id FROM alkstore._job o
-          WHERE coalesce(o.ready, false) AND o.id <> line.head AND o.id = ANY (ARRAY(
+          WHERE o.ready IS NOT NULL AND o.id <> line.head AND o.id = ANY (ARRAY(
             SELECT unnest(line.job_ids)
             UNION ALL (
               SELECT n.job_id FROM alkstore._keyed_job n

@@ -128,7 +128,7 @@ the commit. The options are stored with the job, and NULL selects an option''s d
 - `unique_key`: a deduplication key. While a job with this key is waiting for its first claim, no job is added and the
   function returns NULL.
 - `serial_key`: jobs with the same key run one at a time, in ID order. Cannot be combined with `delay_s`, `run_at` or
-  `expires_s`.
+  `expires_s`, unless it starts with `debounce=`.
 
 Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
 

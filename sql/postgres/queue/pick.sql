@@ -33,9 +33,9 @@ BEGIN
        ORDER BY -j.priority, j.run_at, j.id
        LIMIT max_rows)
       UNION ALL
-      -- IS NOT TRUE makes this branch use the primary key. With NOT ready, the planner could scan all of _job_due instead.
+      -- coalesce makes this branch use the primary key. With NOT ready, the planner could scan all of _job_due instead.
       (SELECT j.id, -j.priority, j.run_at, j.serial_key, j.expires_at FROM alkstore._job j
-       WHERE j.id = ANY (due) AND j.ready IS NOT TRUE
+       WHERE j.id = ANY (due) AND NOT coalesce(j.ready, true)
        ORDER BY -j.priority, j.run_at, j.id OFFSET 0)
       ORDER BY rank, run_at, id) m
     CROSS JOIN LATERAL (

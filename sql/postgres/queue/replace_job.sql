@@ -15,6 +15,7 @@ DECLARE
   job record;
   moment timestamptz;
   latest timestamptz;
+  is_overdue boolean;
 BEGIN
   queue := alkstore._check_public_name('queue', queue);
   unique_key := alkstore._check_name('unique_key', unique_key);
@@ -27,7 +28,8 @@ BEGIN
   twin := (
     SELECT k.job_id FROM alkstore._keyed_job k WHERE k.queue = replace_job.queue AND k.unique_key = replace_job.unique_key LIMIT 1);
   -- During the wait, the job may be claimed, or another call may find that it has reached its maximum delay.
-  SELECT j.created_at, j.expires_at, j.ready IS NULL AND j.expires_at IS NOT NULL AS is_set_aside INTO job
+  SELECT j.created_at, j.expires_at, j.serial_key, j.ready IS NULL AND j.expires_at IS NOT NULL AND j.serial_key IS NULL AS is_set_aside
+  INTO job
   FROM alkstore._job j WHERE j.id = twin AND j.attempts = 0 AND j.unique_key IS NOT NULL
   FOR NO KEY UPDATE;
   moment := alkstore._now();
@@ -36,7 +38,15 @@ BEGIN
   END IF;
   queue := alkstore._wake(queue);
   latest := job.created_at + make_interval(secs => max_delay_s);
-  IF latest < moment THEN
+  is_overdue := latest < moment;
+  -- The third job of a debounce key cannot run yet, and more jobs would pile up behind a slow one. The second is not exempt, because
+  -- the ack of the first needs its lock, which continuous replacements would hold.
+  IF is_overdue AND starts_with(job.serial_key, 'debounce=') AND job.expires_at IS NULL THEN
+    PERFORM FROM alkstore._keyed_job k WHERE k.queue = replace_job.queue AND k.serial_key = job.serial_key AND k.job_id < twin
+    OFFSET 1 LIMIT 1;
+    is_overdue := NOT FOUND;
+  END IF;
+  IF is_overdue THEN
     -- The job must be allowed to run, so the caller's next enqueue adds another one.
     UPDATE alkstore._job j SET unique_key = NULL WHERE j.id = twin;
     DELETE FROM alkstore._keyed_job k WHERE k.job_id = twin AND k.serial_key IS NULL;
@@ -51,7 +61,8 @@ BEGIN
 END $$;
 COMMENT ON FUNCTION alkstore.replace_job(text, text, anycompatible, bigint, bigint) IS
 'Replaces the payload of the job of `queue` that has `unique_key` and is waiting for its first claim. To debounce,
-repeat until one step succeeds: call this function and, if it returns false, `enqueue` with the key.
+repeat until one step succeeds: call this function and, if it returns false, `enqueue` with the key and a
+`serial_key` that starts with `debounce=`.
 
 - `payload`: the new JSON.
 - `delay_s`: seconds from now until the job is due. Default: its `run_at` does not change.

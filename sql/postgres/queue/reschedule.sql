@@ -11,7 +11,7 @@ DECLARE
   due timestamptz := CASE WHEN run_at > moment THEN run_at WHEN run_at <= moment THEN '-infinity' END;
 BEGIN
   IF run_at > moment THEN
-    IF (SELECT j.serial_key IS NOT NULL FROM alkstore._job j WHERE j.id = job_id) THEN
+    IF (SELECT NOT starts_with(j.serial_key, 'debounce=') FROM alkstore._job j WHERE j.id = job_id) THEN
       RAISE EXCEPTION 'invalid_option: a job with a serial_key cannot be delayed'
         USING ERRCODE = 'AK003', HINT = 'It would block the later jobs with the same serial_key.';
     END IF;
@@ -25,7 +25,7 @@ BEGIN
     priority = coalesce(_move_to.priority, j.priority),
     run_at = coalesce(_move_to.run_at, j.run_at),
     ready = CASE WHEN j.ready IS NOT NULL THEN coalesce(due <= moment, j.ready) END,
-    due_at = CASE WHEN j.ready IS NULL THEN j.due_at ELSE coalesce(due, j.due_at) END
+    due_at = CASE WHEN j.ready IS NULL AND j.gated THEN j.due_at ELSE coalesce(due, j.due_at) END
   WHERE j.id = job_id;
 END $$;
 
@@ -42,7 +42,8 @@ BEGIN
   queue := alkstore._check_name('queue', queue);
   PERFORM alkstore._check_options(moment, delay_s, run_at, priority, NULL, NULL, NULL, NULL, NULL);
   -- A job that a claim has set aside as expired (walk.sql) stays expired even if the clock is set back.
-  SELECT CASE WHEN j.ready IS NULL AND j.expires_at IS NOT NULL THEN '-infinity' ELSE j.expires_at END INTO expires_at
+  SELECT CASE WHEN j.ready IS NULL AND j.expires_at IS NOT NULL AND j.serial_key IS NULL THEN '-infinity' ELSE j.expires_at END
+  INTO expires_at
   FROM alkstore._job j WHERE j.id = job_id AND j.queue = reschedule.queue AND j.claim_expires_at IS NULL
   FOR NO KEY UPDATE;
   moment := alkstore._now();  -- the lock may have involved a wait, and the delay starts after it
@@ -58,8 +59,8 @@ COMMENT ON FUNCTION alkstore.reschedule(text, bigint, bigint, timestamptz, bigin
 
 - `delay_s`: seconds from now until the job is due. 0 means now, also during the backoff of a retry. Takes precedence
   over `run_at`.
-- `run_at`: the timestamp at which the job is due. It cannot be in the future if the job has a `serial_key` or waits
-  for children.
+- `run_at`: the timestamp at which the job is due. It cannot be in the future if the job waits for children, or has
+  a `serial_key` that does not start with `debounce=`.
 - `priority`: the new priority.
 
 Returns true if the job is pending, and false if it is missing, processing, expired or dead. In that case nothing

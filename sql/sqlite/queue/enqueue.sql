@@ -14,7 +14,7 @@
 -- - `unique_key`: a deduplication key. While a job with this key is waiting for its first claim, no job is added and no
 --   row is returned.
 -- - `serial_key`: jobs with the same key run one at a time, in ID order. Cannot be combined with `delay_s`, `run_at` or
---   `expires_s`.
+--   `expires_s`, unless it starts with `debounce=`.
 -- - `outbox`: the name of an outbox, given instead of `queue`. An outbox does not accept `visibility_timeout_s`,
 --   `backoff_base_s` or `dead_letter_retention_s`.
 -- - `job_id`: assigned automatically. Read it with `RETURNING`.
@@ -86,8 +86,8 @@ BEGIN
       AND attempts = 0 AND (expires_at IS NULL OR expires_at >= (SELECT now FROM __alkstore_clock)));
 END;
 
--- Stores the job. `ready` (see tables.sql) starts as 1 if the job is due and 0 if it is delayed. A job with a serial_key cannot
--- be delayed, and starts as 2 if another live job has that key.
+-- Stores the job. `ready` (see tables.sql) starts as 1 if the job is due and 0 if it is delayed. It starts as 2 if another live
+-- job has its serial_key.
 CREATE TRIGGER IF NOT EXISTS __alkstore_enqueue_call AFTER INSERT ON alkstore_enqueue
 BEGIN
   -- An explicit -1 passed the check above.
@@ -113,8 +113,8 @@ BEGIN
     coalesce(NEW.priority, 0), coalesce(NEW.max_attempts, 3), coalesce(NEW.visibility_timeout_s, 300),
     coalesce(NEW.backoff_base_s, 5), NEW.dead_letter_retention_s,
     t.now, t.due, t.now + NEW.expires_s,
-    iif(NEW.serial_key IS NULL, t.due <= t.now, 1 + EXISTS (
-      SELECT 1 FROM __alkstore_key k WHERE k.queue = t.queue AND k.serial_key = NEW.serial_key)),
+    iif(NEW.serial_key IS NOT NULL AND EXISTS (
+      SELECT 1 FROM __alkstore_key k WHERE k.queue = t.queue AND k.serial_key = NEW.serial_key), 2, t.due <= t.now),
     iif(t.due > t.now, t.due, 0)
   FROM (
     SELECT

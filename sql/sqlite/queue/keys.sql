@@ -6,6 +6,7 @@
 --
 -- serial_key: one live job per key is allowed to run. The others are blocked with ready = 2, which keeps them out of the
 -- indexes that a claim reads. When that job is deleted or dead-lettered, the remaining job with the lowest ID is unblocked.
+-- Only a job with a debounce key, which is a serial_key with the prefix `debounce=`, can have an initial delay or an expiry.
 --
 -- Changes: the triggers in this file change __alkstore_key, __alkstore_job_2 and __alkstore_dead_job.
 CREATE TABLE IF NOT EXISTS __alkstore_key (
@@ -19,15 +20,14 @@ CREATE INDEX IF NOT EXISTS __alkstore_key_unique ON __alkstore_key (queue, uniqu
 CREATE INDEX IF NOT EXISTS __alkstore_key_serial ON __alkstore_key (queue, serial_key) WHERE serial_key IS NOT NULL;
 
 -- These two triggers unblock the next job of a serial_key when a job is deleted or dead-lettered. A SQLite trigger handles only
--- one kind of event, so the body is repeated. The next job is ready at once, because a job with a serial_key has no initial
--- delay.
+-- one kind of event, so the body is repeated. A job that had a delay returns to the _due index, since it may not be due yet.
 --
 -- Nothing is unblocked if the departing job was itself blocked. That test reads the job's row, so callers must delete or update
 -- the key before they delete the job.
 CREATE TRIGGER IF NOT EXISTS __alkstore_key_gone AFTER DELETE ON __alkstore_key
 WHEN OLD.serial_key IS NOT NULL
 BEGIN
-  UPDATE __alkstore_job_2 SET ready = 1
+  UPDATE __alkstore_job_2 SET ready = (due_at = 0)
   WHERE id = (SELECT min(id) FROM __alkstore_key WHERE queue = OLD.queue AND serial_key = OLD.serial_key)
     AND (SELECT ready FROM __alkstore_job_2 WHERE id = OLD.id) < 2;
 END;
@@ -35,7 +35,7 @@ END;
 CREATE TRIGGER IF NOT EXISTS __alkstore_key_dead AFTER UPDATE OF queue ON __alkstore_key
 WHEN OLD.serial_key IS NOT NULL
 BEGIN
-  UPDATE __alkstore_job_2 SET ready = 1
+  UPDATE __alkstore_job_2 SET ready = (due_at = 0)
   WHERE id = (SELECT min(id) FROM __alkstore_key WHERE queue = OLD.queue AND serial_key = OLD.serial_key)
     AND (SELECT ready FROM __alkstore_job_2 WHERE id = OLD.id) < 2;
 END;
@@ -50,7 +50,7 @@ BEGIN
   INSERT INTO __alkstore_check_name(what, name) VALUES ('unique_key', coalesce(NEW.unique_key, 'none'));
   INSERT INTO __alkstore_check_name(what, name) VALUES ('serial_key', coalesce(NEW.serial_key, 'none'));
   SELECT RAISE(ABORT, 'AK003 invalid_option: serial_key cannot be combined with delay_s, run_at or expires_s')
-  WHERE NEW.serial_key IS NOT NULL AND NEW.timed IS NOT NULL;
+  WHERE NEW.serial_key NOT GLOB 'debounce=*' AND NEW.timed IS NOT NULL;
 END;
 
 -- Stores the keys of a new job. Every enqueue pays for the size of this trigger (see "Performance rules" in install.sql), so

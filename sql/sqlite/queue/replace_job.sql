@@ -1,5 +1,6 @@
 -- alkstore_replace_job: Replaces the payload of the job of `queue` that has `unique_key` and is waiting for its first
--- claim. To debounce, make this call and, if it returns no row, enqueue with the key in the same transaction.
+-- claim. To debounce, make this call and, if it returns no row, enqueue in the same transaction with the key and a
+-- `serial_key` that starts with `debounce=`.
 --
 -- - `payload`: the new JSON text.
 -- - `delay_s`: seconds from now until the job is due. Default: its `run_at` does not change.
@@ -28,11 +29,17 @@ BEGIN
   SELECT RAISE(ABORT, 'AK003 invalid_option: max_delay_s requires delay_s') WHERE NEW.max_delay_s IS NOT NULL AND NEW.delay_s IS NULL;
 
   -- A job that has reached its maximum delay must be allowed to run, so the caller's next enqueue adds another one.
+  -- The third job of a debounce key is exempt: it cannot run yet, and more jobs would pile up behind a slow one.
   UPDATE __alkstore_key SET unique_key = NULL
   WHERE id = (
     SELECT j.id FROM __alkstore_job_2 j, __alkstore_clock c
     WHERE j.id = (SELECT max(id) FROM __alkstore_key WHERE queue = NEW.queue AND unique_key = NEW.unique_key)
-      AND j.attempts = 0 AND (j.expires_at IS NULL OR j.expires_at >= c.now) AND j.created_at + CAST(NEW.max_delay_s AS INTEGER) < c.now);
+      AND j.attempts = 0 AND (j.expires_at IS NULL OR j.expires_at >= c.now) AND j.created_at + CAST(NEW.max_delay_s AS INTEGER) < c.now
+      AND (j.expires_at IS NOT NULL OR (
+        SELECT 1 FROM __alkstore_key o INDEXED BY __alkstore_key_serial
+        WHERE o.queue = NEW.queue AND o.id < j.id
+          AND o.serial_key = (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id AND k.serial_key GLOB 'debounce=*')
+        LIMIT 1 OFFSET 1) IS NULL));
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_job_2
     WHERE id = (SELECT max(id) FROM __alkstore_key WHERE queue = NEW.queue AND unique_key = NEW.unique_key)

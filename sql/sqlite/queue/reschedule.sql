@@ -3,8 +3,8 @@
 --
 -- - `delay_s`: seconds from now until the job is due. 0 means now, also during the backoff of a retry. Takes precedence
 --   over `run_at`.
--- - `run_at`: the Unix timestamp at which the job is due. It cannot be in the future if the job has a `serial_key` or
---   waits for children.
+-- - `run_at`: the Unix timestamp at which the job is due. It cannot be in the future if the job waits for children,
+--   or has a `serial_key` that does not start with `debounce=`.
 -- - `priority`: the new priority.
 --
 -- With `RETURNING`, the statement returns a row if the job is pending, and no row if it is missing, processing, expired
@@ -39,7 +39,7 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_move_to_call INSTEAD OF INSERT ON __alks
 WHEN NEW.run_at IS NOT NULL
 BEGIN
   SELECT RAISE(ABORT, 'AK003 invalid_option: a job with a serial_key cannot be delayed')
-  FROM __alkstore_key WHERE id = NEW.id AND serial_key IS NOT NULL AND NEW.run_at > NEW.now;
+  FROM __alkstore_key WHERE id = NEW.id AND serial_key NOT GLOB 'debounce=*' AND NEW.run_at > NEW.now;
   SELECT RAISE(ABORT, 'AK003 invalid_option: a job that waits for children cannot be delayed')
   FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id AND outcome IS NULL AND NEW.run_at > NEW.now;
   UPDATE __alkstore_job_2 SET

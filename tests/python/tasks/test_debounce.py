@@ -7,9 +7,9 @@ from datetime import timedelta
 import psycopg
 import pytest
 
-from alkstore import InvalidOption, Queue
+from alkstore import InvalidOption, Queue, Retry
 from alkstore.tasks import App
-from alkstore.testing import enqueued
+from alkstore.testing import drain, enqueued
 from tests.python.helpers.clock import START, Clock, after
 
 
@@ -29,13 +29,13 @@ def test_each_call_postpones_the_job_up_to_the_maximum(engine_app, installed_tar
     clock, queue = Clock(installed_target), engine_app.store.queue("default")
     index = declare(engine_app, debounce_s=30, max_delay_s=timedelta(minutes=1))
     job_id = enqueue("a")
-    assert queue.get_job(job_id).run_at == after(30)
-    for text, due_s in (("b", 50), ("c", 60)):
+    assert queue.get_job(job_id).run_at == after(31)
+    for text, due_s in (("b", 51), ("c", 60)):
         clock.advance(20)
         assert enqueue(text) is None
         assert (texts(index), queue.get_job(job_id).run_at) == ([text], after(due_s))
     clock.advance(21)
-    assert queue.get_job(enqueue("d")).run_at == after(91)
+    assert queue.get_job(enqueue("d")).run_at == after(92)
     assert texts(index) == ["c", "d"]
 
 
@@ -51,6 +51,36 @@ def test_a_running_job_is_not_replaced(engine_app):
     running = engine_app.store.queue("default").claim_one("w")
     index.enqueue("b")
     assert (running.ack(), texts(index)) == (True, ["b"])
+
+
+@pytest.mark.parametrize("key", ["k", "é" * 127], ids=["short key", "long key"])
+@pytest.mark.parametrize("options", [{}, {"tenant": 7, "expires_s": 600, "max_delay_s": 60}])
+def test_a_retried_job_runs_before_its_successor(engine_app, key, options):
+    ran = []
+
+    @engine_app.task(name="index")
+    def index(text: str):
+        ran.append(text)
+        if len(ran) == 1:
+            debounced.enqueue("second")
+            raise Retry("the index is down", delay_s=100)
+
+    debounced = index.using(unique_key=key, debounce_s=2, **options)
+    debounced.enqueue("first")
+    drain(engine_app, fast_forward=True)
+    assert ran == ["first", "first", "second"]
+
+
+@pytest.mark.parametrize("debounce_s", [0.5, 1])
+def test_the_start_of_the_next_second_does_not_end_a_short_wait(
+    engine_app, installed_target, debounce_s
+):
+    clock = Clock(installed_target)
+    declare(engine_app, debounce_s=debounce_s).enqueue("a")
+    clock.advance(1)
+    assert drain(engine_app) == 0
+    clock.advance(1)
+    assert drain(engine_app) == 1
 
 
 def test_a_rollback_restores_the_earlier_arguments(engine_app):
