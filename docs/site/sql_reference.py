@@ -75,7 +75,9 @@ TOPICS = {
         "set_history": "history",
         "get_history": "history",
         "job_history": "history",
-        "set_dead_notice": "dead-notice",
+        "set_dead_notice": "dead-notice notice-tenant",
+        "is_notice": "is-notice",
+        "notices": "is-notice",
         "queue_settings": "history dead-notice",
     },
     "Tenants": {

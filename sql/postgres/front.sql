@@ -322,7 +322,7 @@ SELECT
     concat_ws(
       E';\n  ',
       -- The router checks for a read-only transaction, because the shard runs the call in a transaction of its own.
-      CASE WHEN c.name !~ 'get_job|get_history|active_tenants|next_due|read_stream|last_offset|^payload_limit' THEN
+      CASE WHEN c.name !~ 'get_job|get_history|is_notice|active_tenants|next_due|read_stream|last_offset|^payload_limit' THEN
         $$IF current_setting('transaction_read_only')::boolean THEN
     RAISE read_only_sql_transaction USING MESSAGE = 'cannot make this call in a read-only transaction';
   END IF$$ END,
@@ -423,7 +423,8 @@ BEGIN
     FROM had JOIN (VALUES
       ('claim_with_capacity', '{claim}'::text[]), ('outbox_claim_with_capacity', '{outbox_claim}'),
       ('find_claims', '{claim,outbox_claim}'), ('settle_batch', '{ack,ack_batch}'),
-      ('set_schedule', '{schedule}'), ('extend_calendar', '{schedule}'), ('active_tenants', '{claim}')) n (name, held) ON had.names && n.held
+      ('set_schedule', '{schedule}'), ('extend_calendar', '{schedule}'), ('active_tenants', '{claim}'),
+      ('is_notice', '{get_job}')) n (name, held) ON had.names && n.held
     WHERE n.name <> ALL (known)
     UNION ALL
     -- A view calls its function with the reader's privileges. The function cannot be called directly, because no other role has

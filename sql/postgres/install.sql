@@ -62,6 +62,7 @@ SET LOCAL client_min_messages = warning;
 \ir upgrades/0.10.0.sql
 \ir upgrades/0.11.0.sql
 \ir upgrades/0.12.0.sql
+\ir upgrades/0.13.0.sql
 
 -- Shared helpers: the clock, argument validation, wake-up notifications
 \ir core/clock.sql
@@ -82,6 +83,7 @@ SET LOCAL client_min_messages = warning;
 \ir queue/history.sql
 \ir queue/tenants.sql
 \ir queue/children.sql
+\ir queue/notices.sql
 \ir queue/bury.sql
 \ir queue/keys.sql
 \ir queue/enqueue.sql

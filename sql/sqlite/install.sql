@@ -70,6 +70,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/queue/settings.sql
 .read sql/sqlite/queue/history.sql
 .read sql/sqlite/queue/children.sql
+.read sql/sqlite/queue/notices.sql
 .read sql/sqlite/queue/bury.sql
 .read sql/sqlite/queue/pause.sql
 .read sql/sqlite/queue/set_limit.sql
@@ -144,6 +145,7 @@ SAVEPOINT alkstore_install;
 -- Data migrations from earlier releases
 .read sql/sqlite/upgrades/0.2.0.sql
 .read sql/sqlite/upgrades/0.3.0.sql
+.read sql/sqlite/upgrades/0.13.0.sql
 
 -- Repairs, the version number and the final check
 .read sql/sqlite/core/repair.sql

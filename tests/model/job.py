@@ -40,6 +40,7 @@ class Job:
     last_error: str | None = None
     died_at: int | None = None
     has_lapsed: bool = False  # A claim lapsed and the job was claimed again.
+    is_notice: bool = False
     immediate: bool = False  # Has no delay, so it stays ready even if the clock goes back.
     blocked: bool = False  # Waits for its children, or for another job of its serial_key.
 

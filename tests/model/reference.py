@@ -444,7 +444,9 @@ class Model(Streams):
         job.died_at = self.now
         self.dead[job.id] = job
         if (notice_queue := self.notice_queue(job.queue)) and not NOTICE.match(job.payload):
-            self.enqueue(notice_queue, notice_payload(job))
+            retention_s = job.dead_letter_retention_s
+            self.enqueue(notice_queue, notice_payload(job), dead_letter_retention_s=retention_s)
+            self.live[self.last_id].is_notice = True
 
     def sweep_expired(self, queue: str) -> tuple[int, int]:
         """Sweep the queue and its tenants."""

@@ -78,7 +78,7 @@ BEGIN
           _wait_for_turn, _wake, _wake_key, _write_receipt, ack, ack_batch, acquire_lock, active_tenants, add_children, cancel,
           check_in, check_out, claim, claim_with_capacity, discard, enqueue, enqueue_batch, extend_calendar, fail, find_claims,
           fire_schedules, get_history, get_job, grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker,
-          heartbeat, last_offset, lead_schedules, mute, next_due, notify, notify_default, outbox_cancel, outbox_claim,
+          heartbeat, is_notice, last_offset, lead_schedules, mute, next_due, notify, notify_default, outbox_cancel, outbox_claim,
           outbox_claim_with_capacity, outbox_enqueue, outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause,
           payload_limit, publish, publish_batch, read_stream, release, release, release_lock, renew_lock, replace_job, reschedule,
           resign_schedules, resume, retry, revive, revoke_all, save_offset, schedule, set_dead_notice, set_history, set_limit,

@@ -124,7 +124,8 @@ AS $$ SELECT alkstore._revoke_defaults(grant_worker.role); SELECT alkstore._gran
 COMMENT ON FUNCTION alkstore.grant_worker(text) IS
 'Allows `role` to process jobs, use locks and consume streams. It grants `claim`, `claim_with_capacity`,
 `find_claims`, `heartbeat`, `ack`, `ack_batch`, `retry`, `release`, `fail`, `settle_batch`, `get_job`, `get_history`,
-`next_due`, `wake_channel`, `mute`, `sweep_expired`, `outbox_claim`, `outbox_claim_with_capacity`, `outbox_get_job`,
+`is_notice`, `active_tenants`, `next_due`, `wake_channel`, `mute`, `sweep_expired`,
+`outbox_claim`, `outbox_claim_with_capacity`, `outbox_get_job`,
 `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`, `last_offset`,
 `save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits`, `limit_usage`,
 `queue_settings` and `child_jobs`. Only the owner of the schema can call this function.

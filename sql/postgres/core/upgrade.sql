@@ -42,7 +42,7 @@ BEGIN
     (5, '_queue_limit', CASE WHEN earlier < '{0,12,0}' THEN 'ACCESS EXCLUSIVE' END),
     (6, '_job', 'ACCESS EXCLUSIVE'),
     (7, '_job_id_seq', CASE WHEN earlier < '{0,2,0}' THEN 'ACCESS EXCLUSIVE' END),
-    (8, '_dead_job', CASE WHEN earlier < '{0,3,0}' THEN 'ACCESS EXCLUSIVE' ELSE 'SHARE' END),
+    (8, '_dead_job', CASE WHEN earlier < '{0,13,0}' THEN 'ACCESS EXCLUSIVE' ELSE 'SHARE' END),
     (9, '_keyed_job', 'SHARE'),
     (10, '_attempt', 'SHARE'),
     (11, '_child', 'SHARE')

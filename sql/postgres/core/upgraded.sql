@@ -134,7 +134,8 @@ BEGIN
       ('{0,11,0}', 'SELECT ON', '_attempt', '{_job}'),
       ('{0,12,0}', 'EXECUTE ON FUNCTION', 'active_tenants', '{claim}'),
       ('{0,12,0}', 'SELECT ON', 'queue_totals', '{queue_stats}'),
-      ('{0,12,0}', 'SELECT ON', 'tenant_stats', '{queue_stats}')
+      ('{0,12,0}', 'SELECT ON', 'tenant_stats', '{queue_stats}'),
+      ('{0,13,0}', 'EXECUTE ON FUNCTION', 'is_notice', '{get_job}')
     ) n (since, privilege, item, held) ON g.name = ANY (n.held)
     WHERE g.privilege IN ('SELECT', 'EXECUTE') AND current_setting('alkstore.upgrade_from')::int[] < n.since
   LOOP

@@ -64,6 +64,7 @@ DECLARE
   l alkstore._queue_limit%ROWTYPE;
   of_prefix alkstore._queue_limit%ROWTYPE;
   is_tenant boolean := strpos(queue, '/tenant=') > 0;
+  prefix text;  -- NULL for the tenant for notices, which inherits no limits
   is_outdated boolean;  -- the queue has to inherit other limits than those in its row
   has_lapsed boolean;
   tick bigint;
@@ -73,7 +74,9 @@ BEGIN
   SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
   moment := alkstore._now();
   IF is_tenant THEN
-    SELECT * INTO of_prefix FROM alkstore._queue_limit q WHERE q.queue = alkstore._base_queue(_admit.queue) || '/tenant=';
+    prefix := alkstore._base_queue(queue) || '/tenant=';
+    prefix := CASE WHEN queue <> prefix || '__alkstore_notices' THEN prefix END;
+    SELECT * INTO of_prefix FROM alkstore._queue_limit q WHERE q.queue = prefix;
     IF limit_row IS NULL AND of_prefix.queue IS NULL THEN
       RETURN;
     END IF;
@@ -111,7 +114,7 @@ BEGIN
   END IF;
   IF is_tenant AND alkstore._is_outdated(l, of_prefix) THEN
     -- The prefix is read again under the lock. Otherwise this claim could undo a change that another claim has just copied.
-    SELECT * INTO of_prefix FROM alkstore._queue_limit q WHERE q.queue = alkstore._base_queue(_admit.queue) || '/tenant=';
+    SELECT * INTO of_prefix FROM alkstore._queue_limit q WHERE q.queue = prefix;
     IF alkstore._is_outdated(l, of_prefix) THEN
       PERFORM alkstore._store_limit(queue, of_prefix.concurrency, of_prefix.rate, of_prefix.per_s, true, l);
       limit_row := (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _admit.queue);

@@ -5,28 +5,6 @@
 -- Locks: the caller has already locked the rows in _job. _leave (keys.sql) then locks their rows in _keyed_job and the next job of
 --   each serial_key, and waits for them. So does _end_tracked (children.sql) for the row of a child in _child, and its parent.
 
--- Enqueues a notice for each of these dead jobs. A notice is recognized by the form of its payload, which needs no column and
--- survives a revive.
-CREATE OR REPLACE FUNCTION alkstore._send_notices(dead_ids bigint[], notice_queue text) RETURNS void
-LANGUAGE plpgsql VOLATILE
-AS $$
-DECLARE
-  notice text;
-BEGIN
-  PERFORM alkstore._advance_job_ids();  -- a sequence that is behind must not keep a job from dying (core/sequences.sql)
-  FOREACH notice IN ARRAY ARRAY(
-    SELECT format(
-      '{"queue":%s,"job_id":%s,"last_error":%s,"died_at":%s}',
-      to_json(d.queue), d.id, to_json(d.last_error), date_part('epoch', d.died_at)::bigint)
-    FROM alkstore._dead_job d
-    WHERE d.id = ANY ((SELECT dead_ids)::bigint[])
-      AND d.payload::text NOT LIKE '{"queue":"%","job!_id":%,"last!_error":"%","died!_at":%}' ESCAPE '!'
-    ORDER BY d.id)
-  LOOP
-    PERFORM alkstore._enqueue(notice_queue, notice::json, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL);
-  END LOOP;
-END $$;
-
 -- Returns the number of jobs moved. One statement deletes and inserts them, so a job is always in exactly one of the two tables.
 -- `last_error` is the reason that the job died. `error` is the message that was passed to retry, and is stored as retry_error.
 -- The jobs belong to one queue. `is_valid` is true if the caller has accepted their claims, which then cannot count as lapsed.
@@ -72,13 +50,13 @@ BEGIN
     INSERT INTO alkstore._dead_job (
       id, queue, payload, priority, attempts, released, max_attempts, visibility_timeout_s, backoff_base_s,
       dead_letter_retention_s, created_at, run_at, expires_at, worker_id, claimed_at, claim_expires_at,
-      retry_error, last_error, died_at, prune_at, unique_key, serial_key)
+      retry_error, last_error, died_at, prune_at, unique_key, serial_key, notice)
     SELECT
       coalesce(replacements[array_position(taken, g.id)], g.id),
       g.queue, g.payload, g.priority, g.attempts, g.released, g.max_attempts, g.visibility_timeout_s,
       g.backoff_base_s, g.dead_letter_retention_s, g.created_at, g.run_at, g.expires_at, g.worker_id, g.claimed_at,
       g.claim_expires_at, coalesce(_bury.error, g.retry_error), _bury.last_error, moment,
-      to_timestamp(date_part('epoch', moment) + g.dead_letter_retention_s), g.unique_key, g.serial_key
+      to_timestamp(date_part('epoch', moment) + g.dead_letter_retention_s), g.unique_key, g.serial_key, g.notice
     FROM gone g
   )
   SELECT count(*), array_agg(g.id) FILTER (WHERE coalesce(g.unique_key, g.serial_key) IS NOT NULL), min(g.queue) FILTER (WHERE g.slot),

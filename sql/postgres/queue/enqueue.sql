@@ -5,7 +5,7 @@
 --   job that already has it. _wake tests an advisory lock without waiting (core/wake.sql).
 --
 -- The defaults are priority 0, max_attempts 3, visibility_timeout_s 300 and backoff_base_s 5. They appear in each INSERT in this
--- file, and in _add_keyed.
+-- file, in _add_keyed and in _send_notices.
 
 -- Raises AK003 if an option is out of range. Otherwise returns run_at, due_at and expires_at for a job enqueued at `moment`.
 CREATE OR REPLACE FUNCTION alkstore._check_options(

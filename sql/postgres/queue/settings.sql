@@ -64,7 +64,7 @@ END $$;
 COMMENT ON FUNCTION alkstore.set_dead_notice(text, text) IS
 'Enqueues a notice for every job of `queue` that moves to the dead-letter queue, in the same transaction. A notice is an
 ordinary job, whose payload has the keys `queue`, `job_id`, `last_error` and `died_at` (in Unix seconds). A notice that
-dies causes no further notice.
+dies causes no further notice, and has the `dead_letter_retention_s` of the job that it reports.
 
 - `notice_queue`: the queue that receives the notices, which can be `queue` itself. NULL (the default) stops them.
 

@@ -51,7 +51,8 @@ CREATE TABLE IF NOT EXISTS alkstore._job (
   serial_key              text COLLATE "C",
   slot                    boolean,  -- whether the latest claim counts toward a concurrency limit (admit.sql)
   tracked                 boolean,  -- true for the parents and children of batches (children.sql)
-  gated                   boolean  -- true for parents
+  gated                   boolean,  -- true for parents
+  notice                  boolean  -- true for the notices of dead jobs (notices.sql)
 )
 -- Autovacuum starts at 1% dead rows instead of 20%, which halves the pages that a claim reads.
 -- The fillfactor keeps its default. Every update changes an index, so free space would not allow HOT updates.
@@ -91,7 +92,8 @@ CREATE TABLE IF NOT EXISTS alkstore._dead_job (
   died_at                 timestamptz NOT NULL,
   prune_at                timestamptz,  -- died_at plus the retention; NULL keeps the job forever
   unique_key              text COLLATE "C",
-  serial_key              text COLLATE "C"
+  serial_key              text COLLATE "C",
+  notice                  boolean
 );
 
 DO $$

@@ -5,6 +5,7 @@
 
 -- A tenant's queue (tenants.sql) without limits of its own has those of its prefix. Its first claim copies them into an inherited
 -- row, and the first claim after a change updates that row. set_limit therefore changes one row, however many tenants there are.
+-- The tenant for notices inherits no limits.
 CREATE VIEW IF NOT EXISTS __alkstore_inherit_limit(queue, n) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_inherit_limit_call INSTEAD OF INSERT ON __alkstore_inherit_limit
@@ -13,6 +14,7 @@ BEGIN
   INSERT INTO __alkstore_store_limit(queue, concurrency, rate, per_s, inherited)
   SELECT NEW.queue, prefix.concurrency, prefix.rate, prefix.per_s, 1
   FROM (SELECT 1) LEFT JOIN __alkstore_queue_limit prefix ON prefix.queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') + 7)
+    AND substr(NEW.queue, instr(NEW.queue, '/tenant=') + 8) <> '__alkstore_notices'
   WHERE (prefix.queue IS NOT NULL OR EXISTS (SELECT 1 FROM __alkstore_inherited_limit WHERE queue = NEW.queue))
     AND (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(NEW.queue));
 END;
@@ -41,6 +43,7 @@ BEGIN
     CASE
       WHEN instr(NEW.queue, '/tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue) AND EXISTS (
         SELECT 1 FROM __alkstore_queue_limit WHERE queue IN (NEW.queue, substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') + 7)))
+        AND substr(NEW.queue, instr(NEW.queue, '/tenant=') + 8) <> '__alkstore_notices'
       THEN 0
       ELSE coalesce((SELECT min(NEW.n, jobs) FROM __alkstore_allowance WHERE queue = NEW.queue), NEW.n)
     END,

@@ -29,27 +29,3 @@ BEGIN
   DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
   INSERT INTO __alkstore_send_notice(id) VALUES (NEW.id);
 END;
-
--- Enqueues a notice for the dead job `id`, if its queue sends notices. A notice is recognized by the form of its payload, which
--- needs no column and survives a revive.
---
--- Only an insert into alkstore_enqueue can draw a job ID. If an enqueue has caused the death and recursive_triggers is off, that
--- table's trigger does not fire again, and the row stays. The last two statements then do the trigger's work.
-CREATE VIEW IF NOT EXISTS __alkstore_send_notice(id) AS SELECT NULL WHERE 0;
-
-CREATE TRIGGER IF NOT EXISTS __alkstore_send_notice_call INSTEAD OF INSERT ON __alkstore_send_notice
-WHEN EXISTS (SELECT 1 FROM __alkstore_queue_setting)
-BEGIN
-  INSERT INTO alkstore_enqueue(queue, payload)
-  SELECT s.notice_queue, json_object('queue', d.queue, 'job_id', d.id, 'last_error', d.last_error, 'died_at', d.died_at)
-  FROM __alkstore_dead_job d CROSS JOIN __alkstore_queue_setting s ON s.queue = coalesce(
-    (SELECT o.queue FROM __alkstore_queue_setting o WHERE o.queue = d.queue AND o.notice_queue IS NOT NULL),
-    substr(d.queue, 1, instr(d.queue, '/tenant=') - 1))
-  WHERE d.id = NEW.id AND s.notice_queue IS NOT NULL
-    AND coalesce(d.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = d.id))
-      NOT GLOB '{"queue":"*","job_id":*,"last_error":"*","died_at":*}';
-  INSERT INTO __alkstore_job_2 (
-    id, queue, payload, priority, max_attempts, visibility_timeout_s, backoff_base_s, created_at, run_at, ready, due_at)
-  SELECT e.job_id, e.queue, e.payload, 0, 3, 300, 5, c.now, c.now, 1, 0 FROM alkstore_enqueue e, __alkstore_clock c;
-  DELETE FROM alkstore_enqueue WHERE job_id > 0;
-END;

@@ -84,6 +84,7 @@ BEGIN
       WHEN EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1)) THEN 0
       WHEN NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue) AND EXISTS (  -- as in __alkstore_admit
         SELECT 1 FROM __alkstore_queue_limit WHERE queue IN (NEW.queue, substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') + 7)))
+        AND substr(NEW.queue, instr(NEW.queue, '/tenant=') + 8) <> '__alkstore_notices'
       THEN 0
       ELSE NEW.n
     END,

@@ -33,7 +33,7 @@ END;
 
 -- alkstore_set_dead_notice: Enqueues a notice for every job of `queue` that moves to the dead-letter queue, in the same
 -- transaction. A notice is an ordinary job, whose payload has the keys `queue`, `job_id`, `last_error` and `died_at`. A
--- notice that dies causes no further notice.
+-- notice that dies causes no further notice, and has the `dead_letter_retention_s` of the job that it reports.
 --
 -- - `notice_queue`: the queue that receives the notices, which can be `queue` itself. NULL (the default) stops them.
 --

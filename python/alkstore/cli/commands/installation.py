@@ -29,6 +29,7 @@ _SIDE_TABLE_COLUMNS = {
     "payload": "coalesce(payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = t.id))",
     "unique_key": "(SELECT k.unique_key FROM __alkstore_key k WHERE k.id = t.id)",
     "serial_key": "(SELECT k.serial_key FROM __alkstore_key k WHERE k.id = t.id)",
+    "notice": "(SELECT 1 FROM __alkstore_notice n WHERE n.id = t.id)",
 }
 # The rows of PostgreSQL's _keyed_job. In both `ready` and `turn`, 2 means that the job is blocked
 # behind another job with its serial_key. Every other job gets turn 0, as if it had started.

@@ -1,6 +1,6 @@
 -- set_dead_notice
 BEGIN;
-SELECT plan(15);
+SELECT plan(21);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -205,6 +205,88 @@ SELECT pg_temp.expect(
   $$ SELECT payload::text FROM alkstore.jobs WHERE queue = 'n' ORDER BY job_id $$,
   '{"queue":"q","job_id":1,"last_error":"failed","died_at":1000000000}');
 SELECT pg_temp.verdict('[sequences] a notice does not reuse the ID of a live job');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_dead_notice('q', 'n');
+SELECT alkstore.enqueue('q', '{"queue":"q","job_id":1,"last_error":"e","died_at":1,"channel":"ops"}', expires_s => 1);
+SELECT alkstore.enqueue('q', '{"queue":"q","to":"ops","job_id":1,"last_error":"e","died_at":1}', expires_s => 1);
+SELECT alkstore.enqueue('q', '{"queue":"q","job_id":"1","last_error":"e","died_at":1}', expires_s => 1);
+SELECT alkstore.enqueue('q', '{"queue":"q","job_id":1,"last_error":"e","died_at":1.5}', expires_s => 1);
+SELECT alkstore.enqueue('q', '{"queue":"q","job_id": 1,"last_error":"e","died_at":1}', expires_s => 1);
+SELECT pg_temp.advance(2);
+SELECT alkstore.sweep_expired('q');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('n', 'w', 9) $$, '6', '7', '8', '9', '10');
+SELECT pg_temp.verdict('[dead-notice] a payload with other keys, types or spacing does not count as a notice');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_dead_notice('q', 'n');
+SELECT alkstore.enqueue('q', '1', dead_letter_retention_s => 5);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT alkstore.fail('q', 1, 1);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('n', 'w', 9) $$, '2');
+SELECT alkstore.fail('n', 2, 1);
+SELECT pg_temp.advance(5);
+SELECT alkstore.sweep_expired('n');
+SELECT pg_temp.expect($$ SELECT alkstore.is_notice('n', 2)::int $$, '1');
+SELECT pg_temp.advance(1);
+SELECT alkstore.sweep_expired('n');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.jobs $$, '1');
+SELECT pg_temp.verdict('[dead-notice] a dead notice is pruned after the retention period of the job that it reports');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_dead_notice('q', 'n');
+SELECT alkstore.enqueue('q', '1');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT alkstore.fail('q', 1, 1);
+SELECT pg_temp.expect($$ SELECT alkstore.is_notice('n', 2)::int $$, '1');
+SELECT pg_temp.expect($$ SELECT alkstore.is_notice('q', 2)::int $$, '0');
+SELECT pg_temp.expect($$ SELECT alkstore.is_notice('q', 1)::int $$, '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('n', 'w', 9) $$, '2');
+SELECT alkstore.fail('n', 2, 1);
+SELECT pg_temp.expect($$ SELECT alkstore.is_notice('n', 2)::int $$, '1');
+SELECT alkstore.revive('n', 2);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('n', 'w', 9) $$, '2');
+SELECT pg_temp.expect($$ SELECT alkstore.is_notice('n', 2)::int $$, '1');
+SELECT alkstore.ack('n', 2, 2);
+SELECT pg_temp.expect($$ SELECT alkstore.is_notice('n', 2)::int $$, '0');
+SELECT pg_temp.verdict('[is-notice] a notice is recognized in its own queue until it is acked, also after a revive');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_dead_notice('q', 'q');
+SELECT alkstore.enqueue('q', '{"queue":"q","job_id":1,"last_error":"e","died_at":1}');
+SELECT pg_temp.expect($$ SELECT alkstore.is_notice('q', 1)::int $$, '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT alkstore.fail('q', 1, 1);
+SELECT pg_temp.expect($$ SELECT alkstore.is_notice('q', 1)::int $$, '0');
+SELECT alkstore.revive('q', 1);
+SELECT pg_temp.expect($$ SELECT alkstore.is_notice('q', 1)::int $$, '0');
+SELECT pg_temp.verdict('[is-notice] a job that a client enqueued is never a notice');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_dead_notice('q', 'n');
+SELECT alkstore.enqueue('q', '1', unique_key => 'u', expires_s => 1, dead_letter_retention_s => 5);
+SELECT pg_temp.advance(2);
+SELECT alkstore.enqueue('q', '2', unique_key => 'u');
+SELECT pg_temp.expect($$ SELECT alkstore.is_notice('q', 2)::int $$, '0');
+SELECT pg_temp.expect($$ SELECT alkstore.is_notice('n', 3)::int $$, '1');
+SELECT pg_temp.expect($$ SELECT dead_letter_retention_s FROM alkstore.jobs WHERE queue = 'n' $$, '5');
+SELECT pg_temp.verdict('[is-notice] an enqueue that replaces an expired duplicate marks only the notice');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_limit('q', concurrency => 1);
+SELECT alkstore.set_limit('q/tenant=', concurrency => 1);
+SELECT alkstore.enqueue('q/tenant=__alkstore_notices', '1');
+SELECT alkstore.enqueue('q/tenant=__alkstore_notices', '2');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q/tenant=__alkstore_notices', 'w', 9) $$, '1', '2');
+SELECT alkstore.enqueue('q/tenant=__alkstore_notices', '3');
+SELECT pg_temp.expect(
+  $$ SELECT job_id FROM alkstore.claim_with_capacity('q/tenant=__alkstore_notices', 'w', 9) WHERE job_id > 0 $$,
+  '3');
+SELECT alkstore.set_limit('q/tenant=__alkstore_notices', concurrency => 4);
+SELECT alkstore.enqueue('q/tenant=__alkstore_notices', '4');
+SELECT alkstore.enqueue('q/tenant=__alkstore_notices', '5');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q/tenant=__alkstore_notices', 'w', 9) $$, '4');
+SELECT pg_temp.verdict('[notice-tenant] the tenant for notices inherits no limit, but can have its own');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -271,3 +271,116 @@ SELECT payload FROM alkstore_jobs WHERE queue = 'n' ORDER BY job_id;
 --> {"queue":"q","job_id":1,"last_error":"404","died_at":1000000000}
 --> {"queue":"q","job_id":2,"last_error":"ok","died_at":1000000000}
 --> {"queue":"q","job_id":3,"last_error":"ok","died_at":1000000000}
+
+-- [dead-notice] a payload with other keys, types or spacing does not count as a notice
+INSERT INTO alkstore_set_dead_notice(queue, notice_queue) VALUES ('q', 'n');
+INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES ('q', '{"queue":"q","job_id":1,"last_error":"e","died_at":1,"channel":"ops"}', 1);
+INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES ('q', '{"queue":"q","to":"ops","job_id":1,"last_error":"e","died_at":1}', 1);
+INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES ('q', '{"queue":"q","job_id":"1","last_error":"e","died_at":1}', 1);
+INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES ('q', '{"queue":"q","job_id":1,"last_error":"e","died_at":1.5}', 1);
+INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES ('q', '{"queue":"q","job_id": 1,"last_error":"e","died_at":1}', 1);
+UPDATE test_clock SET now = now + 2;
+INSERT INTO alkstore_sweep_expired(queue) VALUES ('q');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('n', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 6
+--> 7
+--> 8
+--> 9
+--> 10
+
+-- [dead-notice] a dead notice is pruned after the retention period of the job that it reports
+INSERT INTO alkstore_set_dead_notice(queue, notice_queue) VALUES ('q', 'n');
+INSERT INTO alkstore_enqueue(queue, payload, dead_letter_retention_s) VALUES ('q', '1', 5);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('q', 1, 1);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('n', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('n', 2, 1);
+UPDATE test_clock SET now = now + 5;
+INSERT INTO alkstore_sweep_expired(queue) VALUES ('n');
+SELECT count(*) FROM alkstore_notices WHERE queue = 'n' AND job_id = 2;
+--> 1
+UPDATE test_clock SET now = now + 1;
+INSERT INTO alkstore_sweep_expired(queue) VALUES ('n');
+SELECT job_id FROM alkstore_jobs;
+--> 1
+
+-- [is-notice] a notice is recognized in its own queue until it is acked, also after a revive
+INSERT INTO alkstore_set_dead_notice(queue, notice_queue) VALUES ('q', 'n');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('q', 1, 1);
+SELECT count(*) FROM alkstore_notices WHERE queue = 'n' AND job_id = 2;
+--> 1
+SELECT count(*) FROM alkstore_notices WHERE queue = 'q' AND job_id = 2;
+--> 0
+SELECT count(*) FROM alkstore_notices WHERE queue = 'q' AND job_id = 1;
+--> 0
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('n', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('n', 2, 1);
+SELECT count(*) FROM alkstore_notices WHERE queue = 'n' AND job_id = 2;
+--> 1
+INSERT INTO alkstore_revive(queue, job_id) VALUES ('n', 2);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('n', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+SELECT count(*) FROM alkstore_notices WHERE queue = 'n' AND job_id = 2;
+--> 1
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('n', 2, 2);
+SELECT count(*) FROM alkstore_notices WHERE queue = 'n' AND job_id = 2;
+--> 0
+
+-- [is-notice] a job that a client enqueued is never a notice
+INSERT INTO alkstore_set_dead_notice(queue, notice_queue) VALUES ('q', 'q');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '{"queue":"q","job_id":1,"last_error":"e","died_at":1}');
+SELECT count(*) FROM alkstore_notices WHERE queue = 'q' AND job_id = 1;
+--> 0
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('q', 1, 1);
+SELECT count(*) FROM alkstore_notices WHERE queue = 'q' AND job_id = 1;
+--> 0
+INSERT INTO alkstore_revive(queue, job_id) VALUES ('q', 1);
+SELECT count(*) FROM alkstore_notices WHERE queue = 'q' AND job_id = 1;
+--> 0
+
+-- [is-notice] an enqueue that replaces an expired duplicate marks only the notice
+INSERT INTO alkstore_set_dead_notice(queue, notice_queue) VALUES ('q', 'n');
+INSERT INTO alkstore_enqueue(queue, payload, unique_key, expires_s, dead_letter_retention_s) VALUES ('q', '1', 'u', 1, 5);
+UPDATE test_clock SET now = now + 2;
+INSERT INTO alkstore_enqueue(queue, payload, unique_key) VALUES ('q', '2', 'u');
+SELECT count(*) FROM alkstore_notices WHERE queue = 'q' AND job_id = 2;
+--> 0
+SELECT count(*) FROM alkstore_notices WHERE queue = 'n' AND job_id = 3;
+--> 1
+SELECT dead_letter_retention_s FROM alkstore_jobs WHERE queue = 'n';
+--> 5
+
+-- [notice-tenant] the tenant for notices inherits no limit, but can have its own
+INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q', 1);
+INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q/tenant=', 1);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=__alkstore_notices', '1');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=__alkstore_notices', '2');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=__alkstore_notices', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+--> 2
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=__alkstore_notices', '3');
+INSERT INTO alkstore_claim_with_capacity(queue, worker_id, n) VALUES ('q/tenant=__alkstore_notices', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 3
+INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q/tenant=__alkstore_notices', 4);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=__alkstore_notices', '4');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=__alkstore_notices', '5');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=__alkstore_notices', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 4
