@@ -12,8 +12,9 @@ The `alkstore_url` fixture gives each pytest test a new database:
 from __future__ import annotations
 
 import asyncio
+import logging
 from collections import deque
-from collections.abc import Coroutine, Iterable, Iterator, Mapping
+from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping
 from contextlib import (
     AbstractAsyncContextManager,
     AsyncExitStack,
@@ -38,18 +39,21 @@ from .calls.rows import decode_payload
 from .calls.transaction import AsyncTx, SyncTx
 from .consume.claimed_job import ClaimedJob, claim_jobs
 from .engines.interface import BaseStore
+from .errors import is_missing_privilege
 from .job import Handler, JobHandle, Limit, check_result
 from .queue_base import QueueBase
 from .store import Store
 from .target import Target
 from .worker.executors.coroutines import as_async_store
 from .worker.handlers import HandlerLookup, Route, Routes
-from .worker.lifespan import entered
+from .worker.lifespan import Lifespan, entered
 from .worker.outcomes import Fail, Retry, Snooze, outcome_of
 from .worker.worker import queue_name, running_loop
 
 if TYPE_CHECKING:  # tasks need pydantic, and this module does not
     from .tasks import App, Task
+
+log = logging.getLogger("alkstore")
 
 _SET_ASIDE_S = 86_400  # longer than any test
 _MAX_CALLS = 1000  # with fast_forward
@@ -146,7 +150,7 @@ def drain(
     `Fail` work as they do in a worker, except that one call never runs a snoozed job again. Any
     other exception from a handler counts as a failed attempt and then propagates to the caller.
     The tenants of each queue take turns. Rate and concurrency limits are ignored. An app's lifespan
-    surrounds the call, and its history and `on_dead` hook work as they do in a worker.
+    surrounds the call, and its sweeps, history and `on_dead` hook work as in a burst worker.
 
     Args:
         store: An `App`, a `Store`, or an `AsyncStore`, in which case you await the result.
@@ -162,16 +166,25 @@ def drain(
         TypeError: A handler is not a function or a coroutine function.
         RuntimeError: With `fast_forward`, jobs remain after 1,000 handler calls.
     """
-    lifespan = None
     if not isinstance(store, BaseStore) and handlers is None:
-        handlers, lifespan = _handlers_of(store, queues), store._lifespan
-        store, queues = store.store, None
+        handlers, sweep = _prepare(store, queues)
+        return _drain(store.store, handlers, fast_forward, sweep, store._lifespan)
     if not isinstance(store, BaseStore) or handlers is None or queues is not None:
         raise TypeError("call drain(store, handlers), drain(app) or drain(app, queues=[...])")
+    return _drain(store, handlers, fast_forward)
+
+
+def _drain(
+    store: BaseStore[Any],
+    handlers: Mapping[Any, Handler | HandlerLookup],
+    fast_forward: bool,
+    sweep: Callable[[], None] = lambda: None,
+    lifespan: Lifespan | None = None,
+) -> Any:
     by_queue = {queue_name(queue): handler for queue, handler in handlers.items()}
     routes = Routes(by_queue)
     sync_store = store._sync_store
-    jobs = _Jobs(sync_store, list(by_queue), fast_forward)
+    jobs = _Jobs(sync_store, list(by_queue), fast_forward, sweep)
     if store is not sync_store:
         return _drain_async(store, jobs, routes)
     count = 0
@@ -205,14 +218,31 @@ async def adrain(
             await stack.enter_async_context(lifespan)
         else:
             stack.enter_context(lifespan)
-        return await drain(store, _handlers_of(app, queues), fast_forward=fast_forward)
+        handlers, sweep = _prepare(app, queues)
+        count: int = await _drain(store, handlers, fast_forward, sweep)
+        return count
 
 
-def _handlers_of(app: App, queues: Iterable[str] | None) -> dict[str, HandlerLookup]:
-    """Store the app's queue settings, and return its handlers."""
-    served = app._served(queues)
-    app._settings.apply_for_test(app.store, app._served(None), served)
-    return dict.fromkeys(served, HandlerLookup(app._router()))
+def _prepare(
+    app: App, queues: Iterable[str] | None
+) -> tuple[dict[str, HandlerLookup], Callable[[], None]]:
+    """Store the app's queue settings. Return its handlers, and a function that sweeps."""
+    declared, served = app._served(None), app._served(queues)
+    app._settings.store_in(app.store, declared, served)
+    sweep = partial(_sweep, app.store, app._settings.swept(declared, served))
+    return dict.fromkeys(served, HandlerLookup(app._router())), sweep
+
+
+def _sweep(store: Store, queues: Iterable[str]) -> None:
+    """Sweep the queues. As in a worker, a role that may not do so only gets a warning."""
+    for queue in queues:
+        try:
+            store.queue(queue).sweep_expired()
+        except Exception as error:
+            if not is_missing_privilege(error.__cause__ or error):
+                raise
+            log.warning("queue %r: sweep failed: %s", queue, str(error).splitlines()[0])
+            return
 
 
 @contextmanager
@@ -255,17 +285,25 @@ async def _await_handler(store: BaseStore[Any], job: JobHandle[Any], route: Rout
 class _Jobs:
     """Claims and settles the jobs of one call of `drain`."""
 
-    def __init__(self, store: BaseStore[Any], queues: list[str], fast_forward: bool) -> None:
+    def __init__(
+        self,
+        store: BaseStore[Any],
+        queues: list[str],
+        fast_forward: bool,
+        sweep: Callable[[], None],
+    ) -> None:
         self._store = cast(Store, store)
         self._calls, self._execute = self._store._calls, self._store._execute
         self._queues = queues
         self._fast_forward = fast_forward
+        self._sweep = sweep
         self._skipped_s = 0.0  # how far the simulated time is ahead of the database's clock
         self._due_at: dict[tuple[int, int], float] = {}  # simulated, by job ID and attempt
         self._snoozed: set[tuple[str, int]] = set()
         self._set_aside: list[JobHandle[Any]] = []
 
     def __iter__(self) -> Iterator[JobHandle[Any]]:
+        self._sweep()
         for count, job in enumerate(self._all() if self._fast_forward else self._ready()):
             if self._fast_forward and count == _MAX_CALLS:
                 job.release()
@@ -307,9 +345,13 @@ class _Jobs:
 
     def _ready(self) -> Iterator[JobHandle[Any]]:
         """Claim one job at a time until all queues are empty, including jobs that handlers add."""
-        found = True
-        while found:
-            found = False
+        # An empty claim can dead-letter a job, as a sweep does. That may make a parent or a notice
+        # ready in a queue that the pass has already visited, so a second pass must be empty too.
+        empty_passes = 0
+        while empty_passes < 2:
+            if empty_passes:
+                self._sweep()
+            empty_passes += 1
             for queue in self._queues:
                 for job in self._in_turns(queue):
                     if (job.queue, job.id) in self._snoozed:
@@ -317,7 +359,7 @@ class _Jobs:
                         self._set_aside.append(job)
                         job.heartbeat(_SET_ASIDE_S)
                     else:
-                        found = True
+                        empty_passes = 0
                         yield job
 
     def _in_turns(self, queue: str) -> Iterator[JobHandle[Any]]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 import time
 from collections import Counter, deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from datetime import datetime, timedelta
 from math import inf
@@ -35,8 +35,7 @@ class Maintenance:
         handlers: The worker's concurrency, across all queues.
         activity: The counters of each queue that the worker serves.
         check_in: Whether to send check-ins.
-        sweep_s: The interval between sweeps, or None for no sweeps.
-        also_swept: Queues to sweep in addition to those that the worker serves.
+        sweep: Runs a batch of a sweep if one is due, and returns the monotonic time of the next.
         is_stuck: If this returns true, check-ins report no handlers, which doctor notices.
     """
 
@@ -49,8 +48,7 @@ class Maintenance:
         activity: dict[str, QueueActivity],
         *,
         check_in: bool = True,
-        sweep_s: float | None = None,
-        also_swept: Iterable[str] = (),
+        sweep: Callable[[Session], float] | None = None,
         is_stuck: Callable[[], object] = lambda: False,
     ) -> None:
         self._log_throttled = engine.log_throttled
@@ -63,8 +61,7 @@ class Maintenance:
             for counters in activity.values():
                 counters.enable()
         self._sends_check_ins = check_in
-        self._sweep_s = sweep_s
-        self._swept = list(dict.fromkeys([*activity, *also_swept]))
+        self._sweep = sweep
         self._has_checked_in = False
         self._failure_logged = False  # so that each outage is logged once
         self._wakeup = Wakeup()
@@ -86,9 +83,8 @@ class Maintenance:
     def _run(self) -> None:
         first_at = time.monotonic() + _INITIAL_DELAY_S
         check_in_at = first_at if self._sends_check_ins else inf
-        sweep_at = inf if self._sweep_s is None else first_at
+        sweep_at = inf if self._sweep is None else first_at
         aggregate_at = first_at
-        sweeps: deque[Iterator[object]] = deque()
         with suppress(StoreClosed), self._session.for_other_thread() as session:
             while not self._stopping:
                 now = time.monotonic()
@@ -97,15 +93,8 @@ class Maintenance:
                     self._aggregate()
                 if now >= check_in_at:
                     check_in_at = now + self._check_in(session)
-                if self._sweep_s is not None and now >= sweep_at and not sweeps:
-                    sweep_at = now + self._sweep_s
-                    sweeps.extend(self._sweep(session, queue) for queue in self._swept)
-                if sweeps:
-                    # One batch at a time, so that a large backlog does not delay check-ins, the
-                    # sweeps of other queues or a shutdown.
-                    sweep = sweeps.popleft()
-                    if next(sweep, None) is not None:
-                        sweeps.append(sweep)
+                if self._sweep and now >= sweep_at:
+                    sweep_at = self._sweep(session)
                 else:
                     self._wakeup.wait(min(check_in_at, sweep_at, aggregate_at) - time.monotonic())
             if self._sends_check_ins:
@@ -193,17 +182,6 @@ class Maintenance:
         if self._has_checked_in:
             with suppress(Exception):  # the view drops a worker that stops checking in
                 session.execute(session.calls.boolean("check_out", worker_id=self._worker_id))
-
-    def _sweep(self, session: Session, queue: str) -> Iterator[object]:
-        """Sweep the queue, yielding after each batch."""
-        try:
-            yield from batches.sweep(session.calls, session.execute, queue)
-        except StoreClosed:
-            raise
-        except Exception as error:
-            self._log_throttled(
-                "queue %r: sweep failed: %s; trying again at the next interval", queue, error
-            )
 
 
 class QueueActivity:

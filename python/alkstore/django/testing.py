@@ -12,7 +12,7 @@ from django.utils.module_loading import import_string
 from ..job import JobHandle
 from ..runner.dead_jobs import is_notice
 from ..runner.periodic import is_timer_job
-from ..testing import drain
+from ..testing import _drain, _sweep
 from . import store
 from .project import import_tasks_modules
 from .tasks import backends, queue_settings, queues, run
@@ -24,7 +24,7 @@ def run_tasks(*queue: str, fast_forward: bool = False) -> int:
     Tasks that `run_after` delays or that raise `Snooze` stay in the queue. If a task fails, it is
     scheduled for a retry and the exception propagates to the test. Each task starts with the
     default language and time zone, and the test keeps its own. Time limits, rate limits and
-    concurrency limits do not apply. `ALKSTORE_HISTORY` and the `on_dead` hook do.
+    concurrency limits do not apply. Sweeps, `ALKSTORE_HISTORY` and the `on_dead` hook do.
 
     Args:
         *queue: The queues to run, with their tenants. The default is all `QUEUES` in `TASKS`.
@@ -40,18 +40,31 @@ def run_tasks(*queue: str, fast_forward: bool = False) -> int:
     import_tasks_modules()  # one of them may declare the hook
     declared = queue_settings()
     served = queue or [*queues(), *declared.notice_queues()]
-    declared.apply_for_test(store, [name for each in backends() for name in each.queues], served)
-    return drain(store, dict.fromkeys(served, _run), fast_forward=fast_forward)
+    listed = [name for each in backends() for name in each.queues]
+    declared.store_in(store, listed, served)
+
+    def sweep() -> None:
+        with _savepoints():  # the role may lack the privilege
+            _sweep(store, declared.swept(listed, served))
+
+    count: int = _drain(store, dict.fromkeys(served, _run), fast_forward, sweep)
+    return count
 
 
 def _run(job: JobHandle[Any]) -> None:
     if not (is_timer_job(job) or is_notice(job)):
         import_string(job.payload["task"])  # a worker would only retry this, but a test should fail
+    with _savepoints():
+        run(job)
+
+
+@contextmanager
+def _savepoints() -> Iterator[None]:
     with ExitStack() as savepoints:
         for connection in connections.all(initialized_only=True):
             if connection.in_atomic_block:
                 savepoints.enter_context(_savepoint(connection))
-        run(job)
+        yield
 
 
 @contextmanager
@@ -63,6 +76,6 @@ def _savepoint(connection: Any) -> Iterator[None]:
         try:
             connection.savepoint_commit(savepoint)
         except DatabaseError:
-            # A statement of the task failed. Keep the test's transaction usable.
+            # A statement failed. Keep the test's transaction usable.
             transaction.set_rollback(False, using=connection.alias)
             connection.savepoint_rollback(savepoint)

@@ -9,7 +9,6 @@ from contextlib import contextmanager, nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 
-from ..calls import batches
 from ..calls.arguments import split_tenant
 from ..engines.retries import retry
 from ..errors import AlkstoreError, is_missing_privilege
@@ -30,7 +29,7 @@ log = logging.getLogger("alkstore")
 FindRoute: TypeAlias = Callable[[JobHandle[Any]], Route]
 
 _RESIGN_TIMEOUT_S = 5.0  # an unresponsive database must not hold up the shutdown
-_SWEEP_S = 60.0  # the default, if the application's settings need sweeps
+_SWEEP_S = 60.0
 
 
 class Application(NamedTuple):
@@ -75,14 +74,9 @@ class AppWorker(Worker[Any]):
         lookup = _Lookup(application.route, route_in_child)
         defaults = {"tracebacks": True, "stop_cancelled": True, "lifespan": application.lifespan}
         handlers = dict.fromkeys(queues, lookup)
-        swept = application.settings.swept(application.queues, handlers)
-        # Only a sweep deletes the limit state of idle tenants.
-        needs_sweeps = swept or any(split_tenant(name)[1] == "" for name in application.limits)
-        options = (
-            defaults | {"tenants": True, "sweep_s": _SWEEP_S if needs_sweeps else None} | options
-        )
+        options = defaults | {"tenants": True, "sweep_s": _SWEEP_S} | options
         super().__init__(application.store, handlers, **options)
-        self._also_swept = swept
+        self._also_swept = application.settings.swept(application.queues, handlers)
         self._application = application
         self._scheduler = scheduler
         self._owns_stop = owns_stop
@@ -96,9 +90,6 @@ class AppWorker(Worker[Any]):
                 return
             if not _apply_settings(application, self.handlers, stop):
                 return
-            if self.burst and self.sweep_s is not None:  # it may exit before its first sweep
-                sweep = partial(_sweep, application.store, self._also_swept, stop)
-                _retry(application, sweep, "cannot sweep the queues", stop)
             with (
                 nullcontext(stop) if self._owns_stop else stop._follower() as own,
                 _scheduling(application, own, self.burst) if self._scheduler else nullcontext(),
@@ -181,14 +172,6 @@ def _warn_if_unknown(
             declaration,
             ", ".join(application.queues),
         )
-
-
-def _sweep(store: Store, queues: Iterable[str], stop: StopToken) -> None:
-    for queue in queues:
-        with store._engine.session() as session:
-            for _ in batches.sweep(session.calls, session.execute, queue):
-                if stop.is_set():
-                    return
 
 
 def _apply_limit(store: Store, queue: str, limit: Limit, *, is_served: bool) -> None:

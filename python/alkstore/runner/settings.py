@@ -43,9 +43,8 @@ class QueueSettings:
         return (dict.fromkeys(queues, self.history[None]) if None in self.history else {}) | named
 
     def swept(self, queues: Iterable[str], served: Iterable[str]) -> list[str]:
-        """Return the queues to sweep. Only a sweep prunes history and dead-letters expired jobs."""
-        with_hook = served if self.hook and self.hook.function else ()
-        return list(dict.fromkeys([*self.history_of([*queues, *served]), *with_hook]))
+        """Return the queues to sweep: those that a worker serves, and any others with history."""
+        return list(dict.fromkeys([*served, *self.history_of([*queues, *served])]))
 
     def store_in(self, store: Store, queues: Iterable[str], served: Collection[str]) -> None:
         """Store the settings for the application's queues and for those that a worker serves.
@@ -72,14 +71,6 @@ class QueueSettings:
                 log.warning("%s", message)
                 return
             log.info("stored a queue setting: %s", change)
-
-    def apply_for_test(
-        self, store: Store, queues: Collection[str], served: Collection[str]
-    ) -> None:
-        """Store the settings and sweep, as a burst worker does before it claims a job."""
-        self.store_in(store, queues, served)
-        for queue in self.swept(queues, served):
-            store.queue(queue).sweep_expired()
 
     def _changes(self, store: Store, queues: list[str]) -> Iterator[_Change]:
         try:

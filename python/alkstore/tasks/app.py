@@ -342,9 +342,8 @@ class App:
                 declares.
             scheduler: Whether `run()` also registers the periodic tasks and runs the scheduler.
             **options: The settings of `Worker`. Here `tracebacks` and `stop_cancelled` are true by
-                default, and `sweep_s` is 60 if the app declares history, an `on_dead` hook or a
-                limit per tenant. With `processes`, the app must be a global variable, and its
-                tasks, middleware and hook must be added when their modules are imported.
+                default, and `sweep_s` is 60. With `processes`, the app must be a global variable,
+                and its tasks, middleware and hook must be added when their modules are imported.
 
         Raises:
             InvalidOption: The app has no tasks, or child processes cannot import it.

@@ -13,17 +13,16 @@ from contextlib import ExitStack, contextmanager
 from functools import partial
 from math import ceil, inf
 from operator import attrgetter
-from typing import TypeVar
 
-from ..calls import FETCH_BYTES, Call, Round, RoundResult, run_script
+from ..calls import FETCH_BYTES, run_script
 from ..consume.claimed_job import ClaimedJob, UnreadablePayload, fetch_payload, send_heartbeats
 from ..consume.claimers import Claimer, Claimers, Reply
 from ..consume.maintenance import Maintenance
-from ..engines.adapters import sqlstate
 from ..engines.interface import Session
 from ..engines.retries import is_permanent
 from ..engines.wakeup import Wakeup
-from ..errors import Busy, Unavailable, WorkerStalled
+from ..errors import WorkerStalled
+from .burst import Burst
 from .completer import Completer
 from .executors import Executor, start_executors
 from .forks import default_signals_in_children
@@ -32,12 +31,11 @@ from .heartbeats import Heartbeats
 from .in_flight import InFlight
 from .outcomes import Outcome, encode, outcome_of_failure
 from .state import Caller, Settings, Shutdown
+from .sweeper import Sweeper
 from .time_limits import TimeLimits
 
 log = logging.getLogger("alkstore")
-T = TypeVar("T")
 
-_INSUFFICIENT_PRIVILEGE = "42501"
 _MAX_SLEEP_S = 1.0  # limits how late a handler timeout is noticed, which sends no wake-up
 _CANCEL_CHECK_S = 5.0  # the longest time between heartbeats with `stop_cancelled`
 _LAST_FLUSH_S = 2.0  # how long a shutdown keeps sending outcomes that fail or meet a locked row
@@ -82,7 +80,8 @@ class Dispatcher:
         self._rounds = Rounds(
             self._claimers, self._in_flight, self._completer, shutdown, self._on_claimed
         )
-        self._burst = Burst(self._in_flight, self._claimers)
+        self._sweeper = None if settings.sweep_s is None else Sweeper(settings, settings.sweep_s)
+        self._burst = Burst(settings, shutdown, self._in_flight, self._claimers, self._sweeper)
 
     def run(self) -> None:
         """Process jobs, then shut down: drain the running handlers and release what is left."""
@@ -134,7 +133,7 @@ class Dispatcher:
             self._health.executors = set(self._executors.values())
             stack.callback(self._health.stop)
             stack.enter_context(self._claimers.subscribed())
-            if settings.check_in or settings.sweep_s is not None:
+            if settings.check_in or self._sweeper:
                 maintenance = Maintenance(
                     engine,
                     session,
@@ -142,17 +141,16 @@ class Dispatcher:
                     settings.concurrency,
                     {queue: each.activity for queue, each in self._claimers.by_queue.items()},
                     check_in=settings.check_in,
-                    sweep_s=settings.sweep_s,
-                    also_swept=settings._also_swept,
+                    sweep=self._sweeper.step if self._sweeper else None,
                     is_stuck=self._health.problem,
                 )
                 stack.enter_context(maintenance)
-            yield _BurstSession(session, self._shutdown) if settings.burst else session
+            yield self._burst.start(session) if settings.burst else session
 
     def _run_round(self, session: Session) -> None:
         """Claim from every queue that is due, if there is capacity. Otherwise flush or sleep."""
         self._enforce_time_limits()
-        if self._settings.burst and self._burst.is_done(session):
+        if self._settings.burst and self._burst.is_done():
             self._shutdown.request()
         if self._shutdown.is_requested():
             return
@@ -310,63 +308,6 @@ class Dispatcher:
                 return
             time.sleep(_LAST_FLUSH_PAUSE_S)
         self._completer.give_up()
-
-
-class Burst:
-    """Ends a worker with `burst=True` once every queue was found empty after its last job."""
-
-    def __init__(self, in_flight: InFlight, claimers: Claimers) -> None:
-        self._in_flight = in_flight
-        self._claimers = claimers
-        self.has_run_jobs = False  # since the queues were last checked
-
-    def is_done(self, session: Session) -> bool:
-        if self._in_flight.claims() or self._in_flight.running():
-            return False
-        if self.has_run_jobs:  # they may have enqueued or unblocked others
-            self.has_run_jobs = False
-            self._claimers.recheck_all()
-            return False
-        return self._claimers.found_all_empty() and not self._has_held_jobs(session)
-
-    def _has_held_jobs(self, session: Session) -> bool:
-        """True if a queue only looks empty because of its limit or a postponed parent."""
-        queues = {queue for queue, each in self._claimers.by_queue.items() if each.has_later_jobs}
-        parents = session.calls.postponed_parents(sorted(queues))
-        calls = [session.calls.limited_backlogs(), *([parents] if parents else [])]
-        try:
-            return bool(queues) and any(queues & session.execute(call) for call in calls)
-        except (Busy, Unavailable):
-            return True
-
-
-class _BurstSession(Session):
-    """Stops a burst worker at a missing privilege. Other workers wait for it to be granted."""
-
-    def __init__(self, session: Session, shutdown: Shutdown) -> None:
-        self.calls = session.calls
-        self._session = session
-        self._shutdown = shutdown
-
-    def execute(self, call: Call[T]) -> T:
-        with self._stopping_if_refused():
-            return self._session.execute(call)
-
-    def run_round(self, work: Round) -> RoundResult:
-        with self._stopping_if_refused():
-            return self._session.run_round(work)
-
-    def close(self) -> None:
-        self._session.close()
-
-    @contextmanager
-    def _stopping_if_refused(self) -> Iterator[None]:
-        try:
-            yield
-        except Exception as error:
-            if sqlstate(error) == _INSUFFICIENT_PRIVILEGE:
-                self._shutdown.fail(error)
-            raise
 
 
 # A round of the dispatcher: all pending outcomes and the claims of all queues, in one commit.

@@ -6,6 +6,7 @@ from asyncio import CancelledError
 from contextlib import contextmanager
 from datetime import datetime, timedelta
 from functools import partial, wraps
+from time import sleep
 from unittest import skipUnless
 from unittest.mock import patch
 
@@ -552,6 +553,14 @@ class Batches(TestCase):
         assert run_tasks() == 3
         emails = Order.objects.order_by("pk").values_list("email", flat=True)
         assert list(emails) == ["ada", "bob", "summary"]
+
+    def test_a_parent_runs_after_its_child_has_expired(self):
+        parent_id, emails = int(report.enqueue().id), store.queue("emails")
+        child_id = emails.enqueue({"task": send.module_path, "args": ["ada"]}, expires_s=1)
+        store.queue("default").add_children(parent_id, "emails", [child_id])
+        while emails.get_job(child_id).condition != "expired":
+            sleep(0.05)
+        assert (run_tasks(), sent()) == (1, [])
 
     def test_a_parent_can_wait_for_the_tasks_of_another_queue(self):
         for email in ["ada", "bob"]:

@@ -84,13 +84,6 @@ def test_a_worker_prunes_history_even_in_a_queue_that_it_does_not_serve(installe
         running.result(60)
 
 
-def test_a_worker_sweeps_by_default_only_if_the_app_needs_it(app):
-    declare(app, "a")
-    assert app.worker().sweep_s is None
-    app.history(keep_s=60)
-    assert (app.worker().sweep_s, app.worker(sweep_s=None).sweep_s) == (60, None)
-
-
 def test_a_worker_role_needs_the_settings_to_be_stored(roles, caplog):
     with closing(App(roles.create("worker"))) as app:
         declare(app, "ada's")

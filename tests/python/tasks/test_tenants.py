@@ -285,10 +285,3 @@ def test_adrain_fast_forwards_delayed_and_snoozed_tenants(engine_app):
     assert asyncio.run(adrain(engine_app)) == 1
     assert asyncio.run(adrain(engine_app, fast_forward=True)) == 2
     assert runs == ["acme", "globex", "acme"]
-
-
-def test_a_limit_per_tenant_makes_the_worker_sweep(app):
-    declare(app)
-    assert app.worker().sweep_s is None
-    app.limit("webhooks", per_tenant=True, concurrency=1)
-    assert app.worker().sweep_s == 60

@@ -30,6 +30,17 @@ def test_burst_runs_the_ready_jobs_and_logs_each_once(project):
     assert project.store.queue("emails").get_job(delayed).state == "pending"
 
 
+def test_burst_runs_the_parent_of_an_expired_child(project):
+    clock = Clock(project.target)
+    parent = project.enqueue("greet", "Ada", queue="emails")
+    child = project.enqueue("fail", expires_s=5)
+    project.store.queue("emails").add_children(parent, "default", [child])
+    clock.advance(6)
+    worker = project.start("--burst")
+    assert worker.status() == 0
+    assert "hello Ada" in worker.output
+
+
 def test_queues_selects_declared_and_undeclared_queues(project):
     for queue in ("emails", "urgent", "default"):
         project.enqueue("greet", queue, queue=queue)

@@ -1,0 +1,120 @@
+"""What a worker with `burst=True` does differently: when it exits, and which errors stop it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import TypeVar
+
+from ..calls import Call, Round, RoundResult
+from ..calls.arguments import may_have_tenants
+from ..consume.claimers import Claimers
+from ..engines.adapters import sqlstate
+from ..engines.interface import Session
+from ..errors import Busy, Unavailable
+from .in_flight import InFlight
+from .state import Settings, Shutdown
+from .sweeper import Sweeper
+
+T = TypeVar("T")
+
+_INSUFFICIENT_PRIVILEGE = "42501"
+
+
+class Burst:
+    """Ends a worker once every queue was found empty after its last job, claim and sweep."""
+
+    _session: Session  # not the _BurstSession, because sweeps may lack their privilege
+
+    def __init__(
+        self,
+        settings: Settings,
+        shutdown: Shutdown,
+        in_flight: InFlight,
+        claimers: Claimers,
+        sweeper: Sweeper | None,
+    ) -> None:
+        self._queues = list(settings.handlers)
+        self._bases = list(filter(may_have_tenants, self._queues)) if settings.tenants else []
+        self._shutdown = shutdown
+        self._in_flight = in_flight
+        self._claimers = claimers
+        self._sweeper = sweeper
+        self.has_run_jobs = False  # since the queues were last checked
+
+    def start(self, session: Session) -> Session:
+        """Run the first sweep, and return the session for the worker's other calls."""
+        self._session = session
+        self._sweep()
+        return _BurstSession(session, self._shutdown)
+
+    def is_done(self) -> bool:
+        if self._in_flight.claims() or self._in_flight.running():
+            return False
+        if not self.has_run_jobs:  # otherwise they may have enqueued or unblocked others
+            if not self._claimers.found_all_empty():
+                return False
+            later = {q for q, each in self._claimers.by_queue.items() if each.has_later_jobs}
+            try:
+                if self._has_held_jobs(later):
+                    return False
+                if self._sweep() and not self._has_ready_jobs():
+                    return True
+            except (Busy, Unavailable):
+                return False
+        self.has_run_jobs = False
+        self._claimers.recheck_all()
+        return False
+
+    def _sweep(self) -> bool:
+        return self._sweeper is None or self._sweeper.sweep_all(self._session, self._shutdown)
+
+    def _has_ready_jobs(self) -> bool:
+        """Look at all queues again, without changing them.
+
+        A sweep or an empty claim may have dead-lettered a job, and so made a parent or a notice
+        ready in a queue that was found empty before.
+        """
+        calls, execute = self._session.calls, self._session.execute
+        due_s = execute(calls.due_in_s(self._queues))
+        return (
+            any(each <= 0 for each in due_s.values())
+            or self._has_held_jobs(set(due_s))
+            or bool(self._bases and execute(calls.active_tenants(self._bases)))
+        )
+
+    def _has_held_jobs(self, queues: set[str]) -> bool:
+        """True if a queue only looks empty because of its limit or a postponed parent."""
+        session = self._session
+        parents = session.calls.postponed_parents(sorted(queues))
+        calls = [session.calls.limited_backlogs(), *([parents] if parents else [])]
+        return bool(queues) and any(queues & session.execute(call) for call in calls)
+
+
+class _BurstSession(Session):
+    """Stops a burst worker at a missing privilege. Other workers wait for it to be granted."""
+
+    def __init__(self, session: Session, shutdown: Shutdown) -> None:
+        self.calls = session.calls
+        self._session = session
+        self._shutdown = shutdown
+
+    def execute(self, call: Call[T]) -> T:
+        with self._stopping_if_refused():
+            return self._session.execute(call)
+
+    def run_round(self, work: Round) -> RoundResult:
+        with self._stopping_if_refused():
+            return self._session.run_round(work)
+
+    def close(self) -> None:
+        self._session.close()
+
+    @contextmanager
+    def _stopping_if_refused(self) -> Iterator[None]:
+        try:
+            yield
+        except Exception as error:
+            if sqlstate(error) == _INSUFFICIENT_PRIVILEGE:
+                self._shutdown.fail(error)
+            raise
