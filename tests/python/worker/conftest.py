@@ -1,5 +1,6 @@
 """Fixtures for the worker tests."""
 
+import asyncio
 import shutil
 
 import pytest
@@ -13,3 +14,13 @@ def local(tmp_path, sqlite_template):
     path = shutil.copyfile(sqlite_template, tmp_path / "local.db")
     with alkstore.open(path, synchronous="normal") as store:
         yield store
+
+
+@pytest.fixture(params=["asyncio", "uvloop"])
+def loop_kind(request, monkeypatch):
+    """Run the test on asyncio's event loop and on uvloop, which uvicorn selects if it can."""
+    if request.param == "uvloop":
+        new_loop = pytest.importorskip("uvloop").new_event_loop
+        for module in asyncio, asyncio.events:  # event loop policies are deprecated
+            monkeypatch.setattr(module, "new_event_loop", new_loop)
+    return request.param

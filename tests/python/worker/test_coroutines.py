@@ -30,6 +30,13 @@ from tests.python.helpers.workers import (
 )
 from tests.python.worker.test_worker import ENDINGS
 
+pytestmark = [
+    pytest.mark.usefixtures("loop_kind"),
+    pytest.mark.parametrize(
+        "loop_kind", ["asyncio", pytest.param("uvloop", marks=pytest.mark.slow)], indirect=True
+    ),
+]
+
 Either = Store | AsyncStore
 
 

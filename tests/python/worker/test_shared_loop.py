@@ -3,7 +3,7 @@
 import asyncio
 import sys
 import threading
-from contextvars import ContextVar, copy_context
+from contextvars import Context, ContextVar, copy_context
 from functools import partial
 
 import pytest
@@ -14,6 +14,8 @@ from alkstore.worker.executors import coroutines
 from alkstore.worker.state import Caller, Shutdown
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, Running, is_gone, record, running, warnings
+
+pytestmark = pytest.mark.usefixtures("loop_kind")
 
 TIMED_OUT = "TimeoutError: the handler took longer than 0.05 s"
 
@@ -99,6 +101,45 @@ def test_only_the_job_that_blocks_the_loop_times_out(local, gate, caplog, in_sub
     assert "in blocks\n    gate(job)" in failure.exc_text
 
 
+@pytest.mark.parametrize("place", ["gather", "nested task", "callback"])
+def test_a_job_that_blocks_the_callers_loop_times_out(local, gate, caplog, loop_kind, place):
+    if (loop_kind, place) == ("uvloop", "callback"):
+        pytest.skip("uvloop does not reveal the context of a running callback")
+
+    async def handle(job):
+        assert type(asyncio.get_running_loop()).__module__.startswith(loop_kind)
+        if place == "callback":
+            asyncio.get_running_loop().call_soon(gate, job)
+        else:
+            await asyncio.gather(blocking(gate, in_subtask=place == "nested task")(job))
+        await forever(job)
+
+    queue, awaited = local.queue("q", max_attempts=1), AsyncStore(local)
+    job_id = queue.enqueue(1)
+    with running(awaited, {"q": handle}, timeout_s=0.5):
+        try:
+            until(lambda: "the event loop is blocked" in caplog.text)
+            assert f"blocked by job {job_id} in" in caplog.text
+            until(lambda: is_dead(queue, job_id))
+        finally:
+            gate.open()
+    awaited._threads.shutdown()
+    assert record(queue, job_id).last_error == "TimeoutError: the handler took longer than 0.5 s"
+
+
+def test_a_job_is_not_blamed_for_an_outside_task_that_it_awaits(local, gate, caplog):
+    async def handle(job):
+        await asyncio.create_task(blocking(gate)(job), context=Context())
+
+    queue = local.queue("q", max_attempts=1)
+    job_id = queue.enqueue(1)
+    with running(local, {"q": handle}, timeout_s=1):
+        until(lambda: "the event loop is blocked" in caplog.text)
+        gate.open()
+        assert "blocked by code outside a job" in caplog.text
+        until(lambda: is_gone(queue, job_id))
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("limit", ["_ALL_BLOCKED_S", "_ANY_BLOCKED_S"])
 def test_a_loop_that_stays_blocked_stalls_the_worker(local, gate, monkeypatch, limit):
@@ -178,7 +219,8 @@ def test_in_thread_copies_the_context_and_allows_full_concurrency(local, is_call
     async def handle(job):
         variable.set(job.id)
         await coroutines.in_thread(meet)
-        assert (asyncio.get_running_loop()._default_executor is None) == is_callers_loop
+        default_thread = await asyncio.to_thread(threading.current_thread)
+        assert (default_thread.name != "blocking call") == is_callers_loop
 
     jobs, awaited = queue.enqueue_batch(range(50)), AsyncStore(local)
     with running(awaited if is_callers_loop else local, {"q": handle}, concurrency=50):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import logging
 import os
 import sys
@@ -12,7 +13,7 @@ from collections import Counter, deque
 from collections.abc import Callable, Collection, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import contextmanager, nullcontext, suppress
-from contextvars import ContextVar, copy_context
+from contextvars import Context, ContextVar, copy_context
 from functools import cache, partial
 from math import inf
 from queue import SimpleQueue
@@ -208,7 +209,10 @@ class CoroutineExecutor(InProcessExecutor):
         for claimed, task in self._tasks.copy().items():
             if task is current:
                 return claimed
-        # Subtasks and callbacks inherit the job's context, which only their handle reveals.
+        # Subtasks and callbacks inherit the job's context.
+        if current is not None and (context := _context_of(current)) is not None:
+            return context[owner][0] if owner in context else None
+        # Only its handle reveals the context of a callback. The handles of uvloop have no frame.
         for each, _ in walk_stack(frame) if frame else ():
             if each.f_code is asyncio.Handle._run.__code__:
                 found: ClaimedJob | None = each.f_locals["self"]._context.get(owner, [None])[0]
@@ -296,6 +300,14 @@ class CoroutineExecutor(InProcessExecutor):
         else:
             claimed.job._time_out(claimed.job._timeout or timeout_error(limit_s))
             self._tasks[claimed].cancel()
+
+
+def _context_of(task: asyncio.Task[Any]) -> Context | None:
+    if hasattr(task, "get_context"):
+        context: Context = task.get_context()
+        return context
+    # Python 3.11 has no accessor. A task lists its own context before those of its callbacks.
+    return next((each for each in gc.get_referents(task) if isinstance(each, Context)), None)
 
 
 @contextmanager
