@@ -25,6 +25,7 @@ Drivers, which give every implementation the same interface:
 The state machine:
 
     state_machine   chooses steps; enqueue, clock and transaction steps
+    mixed           the profile with every step, and the features that meet on one job
     machine_base    shared state, ID mapping and the step log
     claim_steps     claim, ack, retry, release, fail and heartbeat
     batch_steps     claim_with_capacity, find_claims and settle_batch

@@ -71,3 +71,17 @@ class ChildSteps(ClaimSteps):
         if not self.model.held(*job.claim):
             self.claim(rng, job.queue)
         rng.choice((self.ack, self.fail))(rng, job.claim)
+
+    def run_parent(self, rng: Random) -> None:
+        """End every child of a waiting parent, and then claim from the parent's queue."""
+        if not (parents := [job for job in self.model.live.values() if job.waits_for_children]):
+            return
+        parent = rng.choice(parents)
+        for parent_id, id, queue, outcome in self.model.child_jobs():
+            if parent_id == parent.id and outcome is None:
+                self.claim(rng, queue)
+                if (child := self.model.live.get(id)) and self.model.held(*child.claim):
+                    self.ack(rng, child.claim)
+                else:
+                    self.cancel_job(queue, id)
+        self.claim(rng, parent.queue)

@@ -41,7 +41,12 @@ class ScheduleSteps(MachineBase):
     def schedule(self, rng: Random) -> None:
         options = self.choose_schedule_options(rng)
         payload = rng.choice(PAYLOADS)
-        definition = (rng.choice(SCHEDULES), rng.choice(SPECS), rng.choice("aB"), payload)
+        definition = (
+            rng.choice(SCHEDULES),
+            rng.choice(SPECS),
+            self.choose_queue(rng, "aB"),
+            payload,
+        )
         arguments: Any = (*definition, *options.values())
         self.log_step(f"schedule {arguments}")
         expected = self.model.schedule(*arguments)
@@ -65,7 +70,12 @@ class ScheduleSteps(MachineBase):
             spec = rng.choice(CALENDAR_SPECS)
             options["run_times"], options["payloads"] = self.choose_runs(rng, self.model.now)
             options["start_at"] = None
-        definition = (rng.choice(SCHEDULES), spec, rng.choice("aaaaB"), rng.choice(PAYLOADS))
+        definition = (
+            rng.choice(SCHEDULES),
+            spec,
+            self.choose_queue(rng, "aaaaB"),
+            rng.choice(PAYLOADS),
+        )
         self.log_step(f"set_schedule {definition}, {options}")
         expected = self.model.set_schedule(*definition, **options)
         self.assert_agree(expected, lambda driver: driver.set_schedule(*definition, **options))

@@ -5,7 +5,9 @@ from __future__ import annotations
 import math
 import os
 import sqlite3
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
+from functools import partial
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -17,7 +19,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, rule, run_state_machine_as_test
 
 from alkstore.engines.installers import installer
-from tests.model import faults
+from tests.model import faults, mixed
 from tests.model.binding_driver import BindingDriver
 from tests.model.drivers import Postgres, Sqlite
 from tests.model.state_machine import (
@@ -154,6 +156,42 @@ def test_both_engines_match_the_model_through_raw_sql(
         steps,
         weights,
     )
+
+
+def test_both_engines_match_the_model_with_every_call_on_the_same_jobs(
+    empty_pg_url: str, auto_close: Any
+) -> None:
+    """Features need longer runs to meet than Hypothesis makes, so this test uses plain seeds."""
+    install(empty_pg_url, NEVER_COSTLY)
+    drivers = [
+        auto_close(postgres(empty_pg_url)),
+        auto_close(sqlite(":memory:", installer("sqlite"))),
+    ]
+    first = Random().randrange(10**9) if "STEPS" in os.environ else 0
+    pairs: Counter[tuple[str, str]] = Counter()
+    last = first + STEPS * 2 // 3 // mixed.STEPS_PER_RUN
+    for seed in range(first, last + 100):  # Continues until every pair of features has met.
+        if seed >= last and pairs.keys() >= mixed.PAIRS:
+            break
+        # The model adopts SQLite's backoff, so this makes the run repeatable.
+        drivers[1].connection.create_function("random", 0, partial(Random(seed).getrandbits, 62))
+        machine = mixed.MixedMachine(drivers)
+        machine.run(seed)
+        pairs += machine.pairs()
+    print(f"{seed - first} runs; rarest:", sorted((pairs[pair], pair) for pair in mixed.PAIRS)[:5])
+    assert mixed.PAIRS - pairs.keys() == set(), "no job had both of these features"
+
+
+def test_the_mixed_profile_has_every_step() -> None:
+    used = {name for name, weight in mixed.MIXED_WEIGHTS.items() if weight > 0}
+    assert used == mixed.step_names(StateMachine)
+
+
+def test_a_new_step_is_found_without_being_registered() -> None:
+    class Extended(StateMachine):
+        def new_call(self, rng: Random, queue: str | None = None) -> None: ...
+
+    assert mixed.step_names(Extended) - mixed.step_names(StateMachine) == {"new_call"}
 
 
 def test_streams_match_the_model_on_both_engines(empty_pg_url: str, auto_close: Any) -> None:
