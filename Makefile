@@ -19,7 +19,8 @@ unexport PYTHONDONTWRITEBYTECODE
 .PHONY: help demo test test-quick test-all lint build install uninstall clean venv test-sql-sqlite test-sql-postgres \
 	test-python test-postgres test-front test-citus test-clients coverage matrix test-docker docs torture \
 	test-packages test-slow test-sqlite-configurations torture-sqlite torture-postgres torture-network \
-	torture-pgbouncer test-newest-python test-oldest-libraries compare sustained instructions
+	torture-pgbouncer torture-app-sqlite torture-app-postgres \
+	test-newest-python test-oldest-libraries compare sustained instructions
 
 help:
 	@awk -F ':.*## ' '/^[a-z-]+:.*##/ { printf "make %-12s%s\n", $$1, $$2 }' Makefile
@@ -64,6 +65,7 @@ test-all: test ## Run `make test`, and then the slow tests
 test-slow:
 	$(MAKE) --no-print-directory test-python TIER=slow
 	$(MAKE) --no-print-directory --output-sync=recurse torture-sqlite torture-postgres
+	$(MAKE) --no-print-directory --output-sync=recurse torture-app-sqlite torture-app-postgres
 	$(MAKE) --no-print-directory --output-sync=recurse torture-network torture-pgbouncer
 
 # Prints a target's output when it ends, so that it is not mixed with pytest's.
@@ -236,6 +238,9 @@ torture: venv
 
 torture-sqlite torture-postgres: torture-%:
 	$(MAKE) --no-print-directory torture ENGINE=$*
+
+torture-app-sqlite torture-app-postgres: torture-app-%: venv
+	$(PY) -m tests.torture $* --app --minutes 0.5 $(OPTIONS)
 
 torture-network: venv
 	$(PY) -m tests.torture.network $(OPTIONS)

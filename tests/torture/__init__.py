@@ -13,7 +13,8 @@ in both cases.
 Running a round:
 
     __main__          command line; runs and audits the rounds
-    fault_injector    one round: injects the faults, then drains the queues
+    round             one round: injects the faults, then drains the queues
+    fault_injector    the faults
     supervisor        starts, kills and replaces the workload processes
     database          test tables, connections and error classification
     journal           writes and reads the journals
@@ -40,6 +41,18 @@ Audit:
     audit_order       claim order
     audit_records     the history of attempts, and notices of dead jobs
     audit_streams     event delivery and order
+
+The App round (--app) uses all features on the same jobs, with the same faults and journals:
+
+    app_round         starts the processes, paces the faults, and waits for the workers to finish
+    app_tasks         the App: its tasks, limits, schedule and on_dead hook
+    app_workload      the clients, and the three kinds of worker
+    app_changes       triggers that log each change of a job, because workers journal no claims
+    app_history       joins that log with the journals
+    audit_app         the checks, and the features that a round must exercise
+
+To add a call, give `Client` a method and a weight in `STEP_WEIGHTS`, or add a behavior to the
+tasks. Then add a check to `CHECKS`, and the name of what it counts to `REQUIRED`.
 
 The network scenario runs Workers on PostgreSQL behind proxies. It has its own workload and audit:
 

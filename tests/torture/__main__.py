@@ -1,11 +1,14 @@
 """Run the torture test in 30-second rounds, and audit each round.
 
-    python -m tests.torture sqlite|postgres [--minutes 1] [--seed TEXT]
+    python -m tests.torture sqlite|postgres [--app] [--minutes 1] [--seed TEXT]
     python -m tests.torture again FOLDER
 
 Every other round adds workers that use the Python binding. If a round has findings, they are
 printed, its journal folder is kept, and the exit status is 1. `again` repeats the audit on such a
 folder.
+
+With --app, the workload is an App and its workers. It runs as one round, which continues until the
+time is up and every feature has been exercised.
 """
 
 from __future__ import annotations
@@ -18,14 +21,16 @@ import sys
 import tempfile
 import time
 from collections import Counter
-from contextlib import ExitStack
+from contextlib import ExitStack, nullcontext
 from pathlib import Path
 
 from tests.harness.server import Server
+from tests.torture import audit_app
+from tests.torture.app_round import AppRound
 from tests.torture.audit import Report, audit
 from tests.torture.database import set_up
-from tests.torture.fault_injector import Round
 from tests.torture.journal import read
+from tests.torture.round import Round
 
 ROUND_S = 30
 
@@ -62,8 +67,24 @@ def torture(engine: str, minutes: float, seed: str, folder: Path) -> int:
     return len(totals.findings)
 
 
+def torture_app(engine: str, minutes: float, seed: str, folder: Path) -> int:
+    """Run the App's round, and return the number of findings."""
+    journals = folder / f"{seed}-app"
+    journals.mkdir()
+    with Server(durable=True) if engine == "postgres" else nullcontext() as server:
+        round = AppRound(engine, server.url if server else str(folder / "app.db"), server, journals)
+        (journals / "final.json").write_text(json.dumps(round.run(60 * minutes)))
+    report = audit_folder(journals)
+    for text in report.findings:
+        print(f"FOUND in {journals}: {text}")
+    stats = format_stats(report.stats + round.faults_injected)
+    print(f"{engine}, {journals.name}: {stats}; findings: {len(report.findings)}")
+    return len(report.findings)
+
+
 def audit_folder(journals: Path) -> Report:
-    return audit(read(journals), json.loads((journals / "final.json").read_text()))
+    final = json.loads((journals / "final.json").read_text())
+    return (audit_app.audit if "changes" in final else audit)(read(journals), final)
 
 
 def format_stats(stats: Counter[str]) -> str:
@@ -78,6 +99,7 @@ def main() -> int:
         help="the engine to test, or 'again' to repeat an audit",
     )
     parser.add_argument("folder", type=Path, nargs="?", help="the journals to audit again")
+    parser.add_argument("--app", action="store_true", help="run an App and its workers")
     parser.add_argument("--minutes", type=float, default=1, help="how long to run (default: 1)")
     parser.add_argument(
         "--seed", default=f"{random.randrange(10**6)}", help="seed for the workload and faults"
@@ -88,7 +110,8 @@ def main() -> int:
         print(*report.findings, format_stats(report.stats), sep="\n")
         return 1 if report.findings else 0
     folder = Path(tempfile.mkdtemp(prefix="alkstore-torture-"))
-    if torture(options.command, options.minutes, options.seed, folder):
+    run = torture_app if options.app else torture
+    if run(options.command, options.minutes, options.seed, folder):
         return 1
     shutil.rmtree(folder)
     return 0

@@ -66,22 +66,26 @@ def sigterm_times(history: History) -> dict[str, float]:
 
 
 def findings(history: History, final: dict[str, Any]) -> Iterator[str]:
-    for call in history.named("terminate"):
-        process, status = call.arguments["process"], call.result
-        if status is None:
-            yield f"{process} did not exit within {TIMEOUT_S} s of SIGTERM"
-        elif status not in (0, CRASHED):
-            yield f"{process} exited with status {status} after SIGTERM"
-    for call in history.named("ended"):
-        # During start-up, a process may exit with status 1 because the database is down.
-        if call.result != (CRASHED if call.arguments["started"] else 1):
-            yield f"{call.arguments['process']} exited unexpectedly with status {call.result}"
+    yield from check_processes(history.calls, final)
     for call in history.named("wait_for_workers"):
         for queue, jobs in (call.result or {}).items():
             yield f"{jobs} ready jobs of queue {queue} were never claimed"
     for token, times in Counter(token for token, _ in final["booked"]).items():
         if times > 1:
             yield f"job ({token}) committed its result {times} times"
+
+
+def check_processes(calls: list[Call], final: dict[str, Any]) -> Iterator[str]:
+    for call in (call for call in calls if call.name == "terminate"):
+        process, status = call.arguments["process"], call.result
+        if status is None:
+            yield f"{process} did not exit within {TIMEOUT_S} s of SIGTERM"
+        elif status not in (0, CRASHED):
+            yield f"{process} exited with status {status} after SIGTERM"
+    for call in (call for call in calls if call.name == "ended"):
+        # During start-up, a process may exit with status 1 because the database is down.
+        if call.result != (CRASHED if call.arguments["started"] else 1):
+            yield f"{call.arguments['process']} exited unexpectedly with status {call.result}"
     for child in final.get("survivors", []):
         yield f"the child process {child} outlived its worker"
     yield from final["thread_errors"]

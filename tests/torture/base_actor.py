@@ -52,7 +52,10 @@ class Actor(ABC):
     def step(self) -> None: ...
 
     def work(self, until: float) -> None:
-        while time.time() < until:
+        self.work_while(lambda: time.time() < until)
+
+    def work_while(self, condition: Callable[[], bool]) -> None:
+        while condition():
             try:
                 if self.driver is None:
                     self.driver = open_driver(self.url, self.engine)

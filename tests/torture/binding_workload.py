@@ -242,10 +242,15 @@ def expected_settlement(error: Exception) -> list[Any]:
     return ["retry", "".join(format_exception_only(error)).strip(), None]
 
 
-def run(role: str, url: str, folder: Path, name: str) -> None:
-    """Run one workload process until SIGTERM, with stderr redirected to its log file."""
+def set_up_process(folder: Path, name: str) -> None:
+    """Redirect stderr to the log file, and name the connections for the fault injector."""
     log = os.open(folder / f"{name}.log", os.O_WRONLY | os.O_APPEND | os.O_CREAT)
     os.dup2(log, sys.stderr.fileno())
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
     os.environ["PGAPPNAME"] = "torture"
+
+
+def run(role: str, url: str, folder: Path, name: str) -> None:
+    """Run one workload process until SIGTERM."""
+    set_up_process(folder, name)
     BindingProcess(url, folder, name).work(role)

@@ -77,10 +77,14 @@ LIMITS = {
 Driver = Postgres | Sqlite
 
 
-def set_up(url: str, engine: str) -> None:
-    driver = open_driver(url, engine)
+def install(driver: Driver, engine: str) -> None:
     driver.script(installer(engine))
     driver.script(SETUP[engine])
+
+
+def set_up(url: str, engine: str) -> None:
+    driver = open_driver(url, engine)
+    install(driver, engine)
     for queue, limit in LIMITS.items():
         driver.set_limit(limit_name(queue), *limit)
     for queue in HISTORY_QUEUES:

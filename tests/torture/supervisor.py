@@ -6,26 +6,29 @@ import multiprocessing
 import os
 import signal
 import time
+from collections.abc import Callable
 from contextlib import AbstractContextManager, suppress
 from pathlib import Path
 from random import Random
 from typing import Any, NamedTuple
 
-from tests.torture import binding_workload, sql_workload
+from tests.torture import binding_workload
 from tests.torture.audit_handlers import TIMEOUT_S
 from tests.torture.journal import Journal
 
-# The number of processes per role. SQL roles exit at the round's deadline, and binding roles run
-# until SIGTERM.
-SQL_ROLES = {
-    "producer": 2, "worker": 4, "contender": 2, "janitor": 1, "publisher": 2, "reader": 2,
-    "batcher": 3,
-}  # fmt: skip
-BINDING_ROLES = {"serve": 1, "spawn": 1, "send": 1, "consume": 1, "command": 1}
-
 # A plain fork of this process would share its connections.
 processes = multiprocessing.get_context("forkserver")
-processes.set_forkserver_preload(["tests.torture.sql_workload", "tests.torture.binding_workload"])
+processes.set_forkserver_preload(
+    [f"tests.torture.{name}_workload" for name in ("sql", "binding", "app")]
+)
+
+
+class Role(NamedTuple):
+    """A kind of process. A worker runs until SIGTERM, and a client exits when the faults end."""
+
+    run: Callable[[str], None]  # Takes the name of the process.
+    processes: int = 1
+    is_worker: bool = False
 
 
 class Child(NamedTuple):
@@ -44,46 +47,21 @@ class Terminating(NamedTuple):
 
 
 class Supervisor:
-    """Manages the processes of a round. `use_binding` adds the binding roles to the SQL roles."""
+    """Manages the processes of a round."""
 
-    def __init__(
-        self,
-        engine: str,
-        url: str,
-        folder: Path,
-        journal: Journal,
-        until: float,
-        *,
-        use_binding: bool,
-    ) -> None:
-        self.engine, self.url, self.folder = engine, url, folder
-        self.journal = journal
-        self.until = until
-        self.use_binding = use_binding
+    def __init__(self, folder: Path, journal: Journal, roles: dict[str, Role]) -> None:
+        self.folder, self.journal, self.roles = folder, journal, roles
         self.children: list[Child] = []
         self.terminating: list[Terminating] = []
         self._last_number = 0
-        for role, number in (SQL_ROLES | BINDING_ROLES if use_binding else SQL_ROLES).items():
-            for _ in range(number):
-                self.start(role)
+        for name, role in roles.items():
+            for _ in range(role.processes):
+                self.start(name)
 
     def start(self, role: str) -> None:
         self._last_number += 1
         name = f"{role}{self._last_number}"
-        run: Any = binding_workload.run
-        arguments: tuple[Any, ...] = (role, self.url, self.folder, name)
-        if role in SQL_ROLES:
-            run = sql_workload.run
-            arguments = (
-                role,
-                self.engine,
-                self.url,
-                self.folder,
-                name,
-                self.until,
-                self.use_binding,
-            )
-        process = processes.Process(target=run, args=arguments, daemon=True)
+        process = processes.Process(target=self.roles[role].run, args=[name], daemon=True)
         process.start()
         self.children.append(Child(role, name, process))
 
@@ -94,19 +72,22 @@ class Supervisor:
         child.process.join()
         self.start(child.role)
 
-    def join_sql_processes(self) -> None:
-        for child in [child for child in self.children if child.role in SQL_ROLES]:
+    def join_clients(self) -> None:
+        for child in [child for child in self.children if not self.roles[child.role].is_worker]:
             self.children.remove(child)
             child.process.join(timeout=30)
             if child.process.is_alive():
                 child.process.kill()
                 child.process.join()
 
-    # -- Processes that use the binding
+    # -- Workers
+
+    def workers(self) -> list[Child]:
+        return [child for child in self.children if self.roles[child.role].is_worker]
 
     def started(self) -> list[Child]:
-        """Return the binding processes that have started and can handle SIGTERM."""
-        return [c for c in self.children if c.role in BINDING_ROLES and self._has_started(c)]
+        """Return the workers that have started and can handle SIGTERM."""
+        return [c for c in self.workers() if self._has_started(c)]
 
     def _has_started(self, child: Child) -> bool:
         with suppress(FileNotFoundError):
@@ -130,7 +111,7 @@ class Supervisor:
                 terminating.call.__exit__(None, None, None)
                 process.kill()
                 process.join()
-        for child in [c for c in self.children if c.role in BINDING_ROLES]:
+        for child in self.workers():
             if not child.process.is_alive():
                 self.children.remove(child)
                 started = self._has_started(child)

@@ -1,0 +1,417 @@
+"""Tests the audit of the torture test's App round, with scripted histories."""
+
+from __future__ import annotations
+
+import json
+import math
+from collections import Counter
+from contextlib import closing
+from typing import Any
+
+import pytest
+
+import alkstore
+from tests.model.history import Record
+from tests.torture.app_changes import Change, mark, start_logging
+from tests.torture.app_tasks import TICK, Plan
+from tests.torture.audit_app import REQUIRED, audit, unexercised
+from tests.torture.database import open_driver
+from tests.torture.journal import Call
+
+DEBOUNCED = {"unique_key": "d", "debounce_s": 1}
+SERIAL = {"serial_key": "s"}
+
+
+def plan(token: str, *children: Plan, **options: Any) -> Plan:
+    return Plan(token, False, {"queue": "open"} | options, list(children))
+
+
+def payload(token: str) -> str:
+    return json.dumps({"task": TICK if token == TICK else "sync", "args": [token]})
+
+
+class Script:
+    """Builds the journaled calls and the final state. Job IDs count from 1."""
+
+    def __init__(self) -> None:
+        self.now = 100
+        self.calls: list[Call] = []
+        self.jobs: dict[int, Change] = {}
+        names = ("changes", "records", "dead", "child_jobs", "thread_errors")
+        self.final: dict[str, list[Any]] = {name: [] for name in names}
+
+    def call(self, name: str, result: Any = True, **arguments: Any) -> Call:
+        start = len(self.calls)
+        call = Call("loop1.7", name, arguments, start, start + 0.5, start + 0.5)
+        call.result, call.happened = result, True
+        self.calls.append(call)
+        return call
+
+    def log(self, kind: str, id: int, **values: Any) -> None:
+        values |= {"number": len(self.final["changes"]) + 1, "now": self.now, "kind": kind}
+        blank = Change._make([None] * len(Change._fields))
+        self.jobs[id] = self.jobs.get(id, blank)._replace(id=id, **values)
+        self.final["changes"].append(self.jobs[id])
+
+    def store(self, job: Plan) -> None:
+        values = {"queue": job.options["queue"], "payload": payload(job.token), "run_at": self.now}
+        self.log("added", max(self.jobs, default=0) + 1, attempt=0, attempts_left=3, **values)
+        for child in job.children:
+            self.store(child)
+
+    def enqueue(self, token: str, *children: Plan, stored: bool = True, **options: Any) -> Call:
+        job = plan(token, *children, **options)
+        if stored:
+            self.store(job)
+        return self.call("enqueue", plans=[job])
+
+    def claim(self, *ids: int) -> None:
+        for id in ids:
+            lease = {"claimed_at": self.now, "claim_expires_at": self.now + 6}
+            self.log("claimed", id, attempt=self.jobs[id].attempt + 1, **lease)
+
+    def run(self, id: int, behavior: str = "succeed", children: Any = ()) -> Call:
+        [token], attempt = json.loads(self.jobs[id].payload)["args"], self.jobs[id].attempt
+        return self.call("run", behavior, id=id, attempt=attempt, token=token, children=[*children])
+
+    def record(self, id: int, outcome: str, error: str | None = None) -> None:
+        job = self.jobs[id]
+        self.final["records"].append(
+            Record(id, job.queue, job.attempt, outcome, error, "w", 0, 0, 0, None)
+        )
+
+    def ack(self, id: int, behavior: str = "succeed", children: Any = ()) -> Call:
+        self.record(id, "done")
+        self.log("removed", id)
+        return self.run(id, behavior, children)
+
+    def complete(self, *ids: int) -> None:
+        for id in ids:
+            self.claim(id)
+            self.ack(id)
+
+    def retry(self, id: int, error: str = "planned retry") -> None:
+        self.claim(id)
+        self.record(id, "retried", error)
+        self.log("retried", id)
+
+    def fail(self, id: int, *, hooks: int = 1, behavior: str = "fail") -> None:
+        self.claim(id)
+        self.run(id, behavior)
+        self.record(id, "dead")
+        self.log("removed", id)
+        self.log("died", id, died_at=self.now, last_error="boom")
+        self.final["dead"].append(id)
+        for _ in range(hooks):
+            self.call("on_dead", id=id, queue="open", died_at=self.now)
+
+    def revive(self, id: int) -> Call:
+        self.log("added", id)
+        self.final["dead"].remove(id)
+        return self.call("revive", id=id)
+
+    def findings(self) -> list[str]:
+        return audit(self.calls, self.final).findings
+
+
+@pytest.fixture
+def script() -> Script:
+    return Script()
+
+
+def lose_reply(call: Call) -> None:
+    call.result, call.happened, call.done, call.end = None, None, math.inf, math.inf
+
+
+def test_the_triggers_log_each_committed_change(engine: str, target: str) -> None:
+    alkstore.install(target)
+    with closing(open_driver(target, engine)) as driver:
+        start_logging(driver, engine)
+        id = driver.enqueue("q", "1", {"priority": 0})
+        driver.run("BEGIN")
+        mark(driver, "a")
+        driver.cancel("q", id)
+        driver.run("ROLLBACK")
+        for attempt, (call, *more) in enumerate([["release"], ["retry", "", 0], ["fail", ""]], 1):
+            driver.claim("q", "w", 1)
+            driver.settle("heartbeat", "q", id, attempt, 9000)
+            driver.settle(call, "q", id, attempt, *more)
+        log = driver.run("SELECT kind FROM changes WHERE kind <> 'changed' ORDER BY number")
+    kinds, claim = [kind for (kind,) in log], ["claimed", "extended"]
+    assert kinds[:-2] == ["added", *claim, "released", *claim, "retried", *claim]
+    assert sorted(kinds[-2:]) == ["died", "removed"]
+
+
+# -- Single jobs
+
+
+def test_a_committed_job_must_be_stored_and_end(script: Script) -> None:
+    script.enqueue("a", stored=False)
+    assert script.findings() == ["a was committed to open, but stored in []"]
+    script.store(plan("a"))
+    assert script.findings() == ["job 1 (a) is stranded in open"]
+    script.complete(1)
+    assert script.findings() == []
+
+
+def test_a_job_needs_a_committed_enqueue(script: Script) -> None:
+    script.store(plan("a"))
+    script.complete(1)
+    assert script.findings() == ["a was stored, but never enqueued"]
+    script.enqueue("a", stored=False).happened = False
+    assert script.findings() == ["a was stored, but its enqueue did not commit"]
+
+
+def test_the_mark_decides_whether_an_unanswered_enqueue_committed(script: Script) -> None:
+    lose_reply(script.enqueue("a", stored=False))
+    assert script.findings() == []
+    script.log("mark", 0, payload="a")
+    assert script.findings() == ["a was committed to open, but stored in []"]
+
+
+def test_only_a_possible_cancel_explains_a_missing_job(script: Script) -> None:
+    script.enqueue("a")
+    script.log("removed", 1)
+    script.call("cancel", False, id=1)
+    script.call("cancel", id=1).happened = False
+    assert script.findings() == ["job 1 (a) was lost"]
+    lose_reply(script.call("cancel", id=1))
+    assert script.findings() == []
+
+
+def test_a_cancel_and_a_revive_take_effect_only_if_they_commit(script: Script) -> None:
+    script.enqueue("a")
+    script.fail(1)
+    script.revive(1).happened = False
+    script.call("cancel", id=1)
+    script.complete(1)
+    assert script.findings() == [
+        "job 1 (a) was cancelled, but is done",
+        "job 1 (a) was added 2 times, with 0 revives",
+    ]
+
+
+def test_an_ack_needs_a_successful_run_and_a_run_needs_a_claim(script: Script) -> None:
+    script.enqueue("a")
+    script.claim(1)
+    script.ack(1, "retry")
+    script.run(1, "retry")
+    assert script.findings() == [
+        "job 1 (a) was acked without a successful run",
+        "attempt 1 of job 1 (a) ran without a claim of its own",
+    ]
+
+
+def test_a_dead_job_needs_a_cause_and_must_be_kept(script: Script) -> None:
+    script.enqueue("a")
+    script.fail(1, behavior="retry")
+    script.final["dead"].clear()
+    assert script.findings() == [
+        "job 1 (a) is dead, but the dead-letter queue disagrees",
+        "job 1 (a) died with attempts left: boom",
+    ]
+
+
+def test_an_expired_job_must_not_be_claimed(script: Script) -> None:
+    for id, token in enumerate("ab", 1):
+        script.enqueue(token)
+        script.log("changed", id, expires_at=100)
+        script.complete(id)
+        script.now += 1
+    assert script.findings() == ["job 2 (b) was claimed after it expired"]
+
+
+def test_each_attempt_needs_a_record_unless_it_was_released(script: Script) -> None:
+    script.enqueue("a")
+    script.claim(1, 1)
+    script.log("released", 1)
+    script.complete(1)
+    assert script.findings() == ["job 1 (a) ended the attempts [1, 3], but has records of [3]"]
+
+
+# -- Batches
+
+
+@pytest.mark.parametrize(
+    ("order", "findings"),
+    [
+        ((3, 2, 1), []),
+        ((2, 3, 1), ["job 2 (b) was claimed before its child, job 3 (c), had ended"]),
+        ((3, 1, 2), ["job 1 (a) was claimed before its child, job 2 (b), had ended"]),
+    ],
+)
+def test_nested_parents_wait(script: Script, order: tuple[int, ...], findings: list[str]) -> None:
+    script.enqueue("a", plan("b", plan("c")))
+    script.complete(*order)
+    assert script.findings() == findings
+
+
+def test_a_continuation_commits_with_the_ack_and_joins_the_batch(script: Script) -> None:
+    script.enqueue("a", plan("b"))
+    script.claim(2)
+    script.ack(2, "continue")
+    script.call("continue_with", [], id=2, attempt=1, plans=[plan("c")])
+    script.complete(1)
+    assert script.findings() == ["c was committed to open, but stored in []"]
+    script.store(plan("c"))
+    script.complete(3)
+    assert script.findings() == ["job 1 (a) was claimed before its child, job 3 (c), had ended"]
+
+
+def test_a_continuation_without_its_ack_is_reported(script: Script) -> None:
+    script.enqueue("a")
+    script.retry(1)
+    lose_reply(script.call("continue_with", id=1, attempt=1, plans=[plan("b")]))
+    script.store(plan("b"))
+    script.complete(1, 2)
+    assert script.findings() == ["b was stored, but its continue_with did not commit"]
+
+
+def test_a_parent_sees_a_revived_child_as_dead(script: Script) -> None:
+    script.enqueue("a", plan("b"))
+    script.fail(2)
+    script.revive(2)
+    script.claim(1)
+    run = script.ack(1, children=[[2, "open", "dead"]])
+    script.complete(2)
+    assert script.findings() == []
+    run.arguments["children"] = []
+    script.final["child_jobs"].append([1, 2, "open", "dead"])
+    assert script.findings() == [
+        "job 1 (a) saw the children [] instead of [[2, 'open', 'dead']]",
+        "job 1 (a) is gone, but still has rows in child_jobs",
+    ]
+
+
+# -- Keys
+
+
+def test_a_duplicate_needs_a_waiting_job(script: Script) -> None:
+    script.enqueue("a", unique_key="u")
+    script.log("mark", 0, payload="b")
+    script.complete(1)
+    script.log("mark", 0, payload="c")
+    for token in "bc":
+        script.enqueue(token, stored=False, unique_key="u")
+    assert script.findings() == [
+        "c was dropped as a duplicate, but no job with its key was waiting"
+    ]
+
+
+@pytest.mark.parametrize(("kind", "options"), [("serial", SERIAL), ("debounced", DEBOUNCED)])
+class TestJobsOfOneKey:
+    def test_keep_their_order(self, script: Script, kind: str, options: Any) -> None:
+        first, second = (script.enqueue(token, **options) for token in "ab")
+        script.complete(2, 1)
+        assert script.findings() == [f"{kind} job 2 overtook job 1"]
+        first.end = second.end  # Concurrent calls have no order.
+        assert script.findings() == []
+
+    def test_wait_for_a_retry(self, script: Script, kind: str, options: Any) -> None:
+        for token in "ab":
+            lose_reply(script.enqueue(token, **options))
+        script.retry(1)
+        script.complete(2, 1)
+        assert script.findings() == [f"{kind} job 2 was claimed before jobs [1] had ended"]
+
+    def test_do_not_overlap(self, script: Script, kind: str, options: Any) -> None:
+        for token in "ab":
+            script.enqueue(token, **options)
+        script.complete(1, 2)
+        assert script.findings() == []
+        script.calls[-2].done = script.calls[-1].done
+        assert script.findings() == [f"{kind} jobs 1 and 2 ran at the same time"]
+
+
+def test_the_last_debounced_arguments_must_be_stored(script: Script) -> None:
+    script.enqueue("a", **DEBOUNCED)
+    script.enqueue("b", stored=False, **DEBOUNCED)
+    script.log("changed", 1, payload=payload("b"))
+    script.complete(1)
+    assert script.findings() == []
+    script.enqueue("c", stored=False, **DEBOUNCED)
+    assert script.findings() == ["c was committed to open, but stored in []"]
+
+
+def test_older_arguments_must_not_replace_newer_ones(script: Script) -> None:
+    script.enqueue("a", stored=False, **DEBOUNCED)
+    script.enqueue("b", **DEBOUNCED)
+    script.log("changed", 1, payload=payload("a"))
+    script.complete(1)
+    assert script.findings() == ["debounced job 1 (b) wrongly got the arguments a"]
+
+
+# -- Limits
+
+
+@pytest.mark.parametrize(("waited_s", "exceeded"), [(9, True), (10, False)])
+def test_a_claim_has_a_slot_until_it_lapses(script: Script, waited_s: int, exceeded: bool) -> None:
+    for token in "ab":
+        script.enqueue(token, queue="slots/tenant=x")
+    script.claim(1)
+    script.log("extended", 1, claim_expires_at=script.now + 9)
+    script.now += waited_s
+    script.complete(2)
+    script.record(1, "lapsed")
+    script.complete(1)
+    found = "jobs [1, 2] of queue slots/tenant=x were claimed at once"
+    assert script.findings() == [found] * exceeded
+
+
+def test_a_claim_beyond_the_rate_is_reported(script: Script) -> None:
+    for id, token in enumerate("abcde", 1):
+        assert script.findings() == []
+        script.enqueue(token, queue="paced")
+        script.complete(id)
+    assert script.findings() == ["5 jobs of queue paced were claimed within 1 s from 100"]
+
+
+# -- The hook, the schedule and the round
+
+
+@pytest.mark.parametrize("hooks", [0, 1, 2])
+def test_each_death_must_run_the_hook(script: Script, hooks: int) -> None:
+    script.enqueue("a")
+    script.fail(1)
+    script.revive(1)
+    script.fail(1, hooks=hooks)
+    found = "job 1 (a) died at 100, but the hook did not run"
+    assert script.findings() == ([] if hooks else [found])
+
+
+def test_the_hook_must_not_run_without_a_death(script: Script) -> None:
+    script.enqueue("a")
+    script.complete(1)
+    script.call("on_dead", id=1, queue="open", died_at=100)
+    assert script.findings() == ["the hook ran for job 1 of open, which did not die at 100"]
+
+
+def test_the_schedule_must_fire_once_for_each_time(script: Script) -> None:
+    for now in (100, 101, 101):
+        script.now = now
+        script.store(plan(TICK))
+    script.complete(1, 2, 3)
+    assert script.findings() == ["the schedule fired 2 times for 101"]
+
+
+def test_unexpected_errors_and_exits_are_reported(script: Script) -> None:
+    script.enqueue("a")
+    script.retry(1, "KeyError: 1")
+    script.complete(1)
+    for error in ("40001 could not serialize", "23505 duplicate key"):
+        script.call("cancel", False, id=1).error = error
+    script.call("ended", 1, process="loop1", started=True)
+    assert script.findings() == [
+        "cancel of loop1.7 failed: 23505 duplicate key",
+        "job 1 (a) raised KeyError: 1",
+        "loop1 exited unexpectedly with status 1",
+    ]
+
+
+def test_a_feature_that_was_not_exercised_is_reported(script: Script) -> None:
+    script.enqueue("a", plan("b"))
+    script.complete(2, 1)
+    missing = unexercised(audit(script.calls, script.final).stats, "sqlite")
+    assert set(REQUIRED) - set(missing) == {"runs in loop"}
+    script.final["unexercised"] = unexercised(Counter(REQUIRED), "postgres")
+    assert script.findings() == ["the round had no children at REPEATABLE READ"]

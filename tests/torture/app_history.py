@@ -1,0 +1,150 @@
+"""Joins the log of changes with the journals of the App round."""
+
+from __future__ import annotations
+
+import json
+import math
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Any
+
+from tests.model.history import Record
+from tests.model.tenants import MARK
+from tests.torture.app_changes import Change
+from tests.torture.app_tasks import TICK
+from tests.torture.journal import Call
+
+
+def token_in(payload: str | None) -> str | None:
+    """Return the token in the payload of a task, or None for a notice."""
+    values = json.loads(payload or "{}")
+    if "task" not in values:
+        return None
+    return TICK if values["task"] == TICK else values["args"][0]
+
+
+@dataclass
+class Request:
+    """One job that a call of enqueue() or continue_with() asked for."""
+
+    token: str
+    options: dict[str, Any]
+    call: Call
+    parent: Request | None  # Its parent in the same call.
+
+    @property
+    def queue(self) -> str:
+        return MARK.join(filter(None, (self.options["queue"], self.options.get("tenant"))))
+
+
+@dataclass(eq=False)
+class Job:
+    id: int
+    queue: str
+    token: str | None  # The first one, if the job was debounced.
+    request: Request | None
+    parent: Job | None = None
+    children: list[Job] = field(default_factory=list)
+    changes: list[Change] = field(default_factory=list)
+    records: list[Record] = field(default_factory=list)
+    calls: list[Call] = field(default_factory=list)  # Those with its ID as the argument `id`.
+
+    @property
+    def options(self) -> dict[str, Any]:
+        return self.request.options if self.request else {}
+
+    def logged(self, *kinds: str) -> list[Change]:
+        return [change for change in self.changes if change.kind in kinds]
+
+    def first(self, *kinds: str) -> float:
+        """Return the number of the first such change, or inf."""
+        return min((change.number for change in self.logged(*kinds)), default=math.inf)
+
+    def named(self, name: str) -> list[Call]:
+        return [call for call in self.calls if call.name == name]
+
+    def acked(self, name: str) -> Call | None:
+        """Return the call with this name that was made during the attempt that was acked."""
+        done = [record.attempt for record in self.records if record.outcome == "done"]
+        return next((call for call in self.named(name) if call.arguments["attempt"] in done), None)
+
+    @property
+    def state(self) -> str:
+        """live, dead, done or cancelled. Any other removal counts as cancelled too."""
+        lives = len(self.logged("added"))
+        if len(self.logged("removed")) < lives:
+            return "live"
+        if len(self.logged("died")) == lives:
+            return "dead"
+        return "done" if any(r.outcome == "done" for r in self.records) else "cancelled"
+
+    @property
+    def outcome(self) -> str:
+        """How the job ended for its parent, which a revive does not change."""
+        return "dead" if self.logged("died") else self.state
+
+    def __str__(self) -> str:
+        return f"job {self.id} ({self.token or 'a notice'})"
+
+
+class AppHistory:
+    def __init__(self, calls: list[Call], final: dict[str, Any]) -> None:
+        self.calls, self.final = calls, final
+        log = [Change(*row) for row in final["changes"]]
+        self.marks = {change.payload: change.number for change in log if change.kind == "mark"}
+        self.changes = [change for change in log if change.kind != "mark"]
+        self.requests: dict[str | None, Request] = {}
+        self.jobs: dict[int, Job] = {}
+        self.by_token: dict[str | None, list[Job]] = defaultdict(list)
+        for call in self.named("enqueue", "continue_with"):
+            self._collect_requests(call, call.arguments["plans"], None)
+        self._collect_jobs()
+        for job in self.jobs.values():  # A job comes after the one that it continues.
+            if parent := self._find_parent(job):
+                job.parent = parent
+                parent.children.append(job)
+
+    def named(self, *names: str) -> Iterator[Call]:
+        return (call for call in self.calls if call.name in names)
+
+    def committed(self, request: Request) -> bool:
+        """Return whether the call took effect. If it never returned, the database decides."""
+        call = request.call
+        if call.name == "continue_with":
+            job = self.jobs.get(call.arguments["id"])
+            return bool(call.result) or (job is not None and job.acked(call.name) is call)
+        if call.happened is not None:
+            return call.happened
+        first_token = call.arguments["plans"][0][0]
+        return first_token in self.marks or bool(self.by_token.get(first_token))
+
+    def _collect_requests(self, call: Call, plans: list[Any], parent: Request | None) -> None:
+        for token, _, options, children in plans:
+            self.requests[token] = Request(token, options, call, parent)
+            self._collect_requests(call, children, self.requests[token])
+
+    def _collect_jobs(self) -> None:
+        for change in self.changes:
+            token = token_in(change.payload)
+            if change.id not in self.jobs:
+                self.jobs[change.id] = Job(change.id, change.queue, token, self.requests.get(token))
+            job = self.jobs[change.id]
+            job.changes.append(change)
+            if token and job not in self.by_token[token]:
+                self.by_token[token].append(job)
+        for record in map(Record._make, self.final["records"]):
+            if record.job_id in self.jobs:
+                self.jobs[record.job_id].records.append(record)
+        for call in self.calls:
+            if call.arguments.get("id") in self.jobs:
+                self.jobs[call.arguments["id"]].calls.append(call)
+
+    def _find_parent(self, job: Job) -> Job | None:
+        if job.request is None:
+            return None
+        if job.request.parent:
+            return next(iter(self.by_token.get(job.request.parent.token, ())), None)
+        continued = self.jobs.get(job.request.call.arguments.get("id", 0))
+        # A revived child has left its batch.
+        return continued.parent if continued and continued.outcome != "dead" else None

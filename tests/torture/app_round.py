@@ -1,0 +1,171 @@
+"""The App round: injects faults into an App's clients and workers, and lets the workers finish."""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Callable
+from contextlib import closing
+from functools import partial
+from typing import Any, TypeVar
+
+from tests.model.drivers import JOB_COLUMNS
+from tests.torture import audit_app
+from tests.torture.app_changes import start_logging
+from tests.torture.app_history import token_in
+from tests.torture.app_tasks import DRAINING, TICK
+from tests.torture.app_workload import WORKER_ROLES, run_client, run_worker
+from tests.torture.database import Driver, install
+from tests.torture.fault_injector import FaultInjector
+from tests.torture.journal import read
+from tests.torture.supervisor import Role, Supervisor, processes
+
+T = TypeVar("T")
+
+COMMON_FAULTS = {
+    "kill_process": 3, "kill_worker": 2, "kill_parent": 1, "kill_child": 1, "stop_worker": 2,
+    "terminate_process": 2, "move_clock": 8, "jump_clock": 1, "hold_locks": 1, "hold_snapshot": 1,
+}  # fmt: skip
+FAULT_COUNTS = {
+    "postgres": COMMON_FAULTS | {"kill_backend": 3, "restart_server": 1},
+    "sqlite": COMMON_FAULTS,
+}
+# Waits are limited by a number of checks, not by a time, so they grow when the machine is starved.
+CHECK_S = 0.2
+CHECKS_WITHOUT_PROGRESS = 600
+CLAIMS_PER_FAULT, CHECKS_PER_FAULT = 20, 15
+MAX_EXTRA_FAULTS = 400  # After the time is up, while a feature has not been exercised.
+
+
+class AppRound(FaultInjector):
+    def run(self, seconds: float) -> dict[str, Any]:
+        """Run the round on an empty database, and return the final state."""
+        with closing(self.connect()) as driver:
+            install(driver, self.engine)
+            start_logging(driver, self.engine)
+        self.run_burst_worker()  # Stores the app's limits and settings before the first job.
+        roles = {"client": Role(partial(run_client, self.engine, self.url, self.folder), 2)}
+        for role in WORKER_ROLES:
+            roles[role] = Role(partial(run_worker, role, self.url, self.folder), is_worker=True)
+        self.supervisor = Supervisor(self.folder, self.journal, roles)
+        try:
+            unexercised = self.inject_faults(seconds)
+            (self.folder / DRAINING).touch()
+            self.release_snapshots(math.inf)
+            self.supervisor.join_clients()
+            has_drained = self.wait_for_workers()
+        finally:
+            self.supervisor.shutdown()
+        survivors = self.supervisor.survivors()
+        if self.engine == "postgres":
+            self.query(end_other_sessions)
+        for _ in range(10):  # The schedule added jobs until the shutdown.
+            if not has_drained or not self.query(unfinished_jobs):
+                break
+            self.query(lambda _: self.jump_clock())
+            self.run_burst_worker()
+        return self.state() | {"unexercised": unexercised, "survivors": survivors}
+
+    def run_burst_worker(self) -> None:
+        arguments = ("burst", self.url, self.folder, "burst")
+        process = processes.Process(target=run_worker, args=arguments, daemon=True)
+        process.start()
+        process.join(600)
+        assert process.exitcode == 0, f"the burst worker failed: see {self.folder}/burst.log"
+
+    def query(self, action: Callable[[Driver], T]) -> T:
+        """Run `action` on a new connection, and repeat it if a fault makes it fail."""
+        for _ in range(CHECKS_WITHOUT_PROGRESS):
+            with self.ignoring_errors(), closing(self.connect()) as driver:
+                return action(driver)
+            time.sleep(CHECK_S)
+        with closing(self.connect()) as driver:
+            return action(driver)
+
+    def state(self) -> dict[str, Any]:
+        def read_tables(driver: Driver) -> dict[str, Any]:
+            return {
+                "changes": driver.run("SELECT * FROM changes ORDER BY number"),
+                "records": driver.history(),
+                "dead": [job["job_id"] for job in all_jobs(driver) if job["state"] == "dead"],
+                "child_jobs": driver.child_jobs(),
+            }
+
+        return self.query(read_tables) | {"thread_errors": self.thread_errors()}
+
+    # -- Faults
+
+    def inject_faults(self, seconds: float) -> list[str]:
+        """Inject a whole deck of faults or more, and return what has still not been exercised."""
+        until, counts = time.time() + seconds, FAULT_COUNTS[self.engine]
+        injected = 0
+        while time.time() < until or injected < sum(counts.values()):
+            self.inject_fault(counts)
+            injected += 1
+        for _ in range(MAX_EXTRA_FAULTS // 4):
+            stats = audit_app.audit(read(self.folder), self.state()).stats
+            if not (missing := audit_app.unexercised(stats, self.engine)):
+                break
+            for _ in range(4):
+                self.inject_fault(counts)
+        return missing
+
+    def inject_fault(self, counts: dict[str, int]) -> None:
+        """First let the workers claim some jobs, or a slow machine would only restart them."""
+        sql = "SELECT count(*) FROM changes WHERE kind = 'claimed'"
+        with self.ignoring_errors(), closing(self.connect()) as driver:
+            [(before,)] = driver.run(sql)
+            for _ in range(CHECKS_PER_FAULT):
+                time.sleep(CHECK_S)
+                if driver.run(sql)[0][0] >= before + CLAIMS_PER_FAULT:
+                    break
+        super().inject_fault(counts)
+
+    def kill_worker(self) -> None:
+        self.supervisor.kill(self.rng, self.rng.choice(WORKER_ROLES))
+
+    def stop_worker(self) -> None:
+        """Suspend a worker while its claims lapse, so that it resumes with jobs that it lost."""
+        with self.suspended(self.rng.choice(self.supervisor.workers())):
+            self.move_clock(10)
+            time.sleep(self.rng.random() * 2)
+
+    # -- Draining
+
+    def wait_for_workers(self) -> bool:
+        """Wait for as long as jobs keep ending. Return True if only the schedule's jobs remain."""
+        fewest, checks = math.inf, 0
+        while checks < CHECKS_WITHOUT_PROGRESS:
+            self.supervisor.reap()
+            if not (left := sum(token != TICK for token in self.query(unfinished_jobs))):
+                return True
+            fewest, checks = min(fewest, left), 0 if left < fewest else checks + 1
+            # A killed worker's claims must lapse. The gaps grow, so that a slow worker's do not.
+            if checks in (8, 25, 75, 150, 300):
+                self.query(lambda _: self.jump_clock())
+            time.sleep(CHECK_S)
+        return False
+
+
+def end_other_sessions(driver: Driver) -> None:
+    """Keep the last statement of a killed process from committing after the state is read."""
+    driver.run(
+        "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity "
+        "WHERE application_name = 'torture' AND pid <> pg_backend_pid()"
+    )
+
+
+def all_jobs(driver: Driver) -> list[dict[str, Any]]:
+    return [dict(zip(JOB_COLUMNS, row, strict=True)) for row in driver.jobs()]
+
+
+def unfinished_jobs(driver: Driver) -> list[str | None]:
+    """Return the tokens of the live jobs. Revive the notices whose attempts the faults used up."""
+    tokens = []
+    for job in all_jobs(driver):
+        token = token_in(job["payload"])
+        if job["state"] == "dead" and token is None:
+            driver.revive_or_discard("revive", job["queue"], job["job_id"])
+        if job["state"] != "dead" or token is None:
+            tokens.append(token)
+    return tokens

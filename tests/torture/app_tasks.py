@@ -1,0 +1,184 @@
+"""The App of the torture test. Its tasks journal their runs, and behave at random.
+
+The only argument of a task is a token, which identifies the call that enqueued it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import os
+import sys
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from random import Random
+from typing import Any, NamedTuple
+
+import alkstore
+from alkstore.tasks import App, DeadJob, current_job
+from tests.model.tenants import base_queue, is_tenant
+from tests.torture.journal import Journal
+
+QUEUES = ("open", "slots", "paced")
+TENANTS = (None, "x", "y")
+LIMITS = {
+    "slots": alkstore.Limit(concurrency=2, rate=None, per_s=None),
+    "slots/tenant=": alkstore.Limit(concurrency=1, rate=None, per_s=None),
+    "paced": alkstore.Limit(concurrency=None, rate=4, per_s=1),
+    "paced/tenant=": alkstore.Limit(concurrency=2, rate=3, per_s=1),
+}
+BEHAVIOR_WEIGHTS = {"succeed": 60, "continue": 12, "retry": 12, "fail": 8, "snooze": 4}
+DRAINING = "draining"  # Once this file exists, the clients exit and every task succeeds.
+TICK = "tick"  # The periodic task's name, which is also the token of all its jobs.
+
+app = App(name="torture")
+app.history(keep_s=2**31 - 1)
+for name, limit in LIMITS.items():
+    app.limit(base_queue(name), per_tenant=is_tenant(name), **limit._asdict())
+
+
+class Plan(NamedTuple):
+    """A job to enqueue, in a form that can be journaled."""
+
+    token: str
+    is_async: bool
+    options: dict[str, Any]  # for using()
+    children: list[Plan]
+
+    def task(self, tx: Any = None) -> Any:
+        task = (async_task if self.is_async else sync_task).using(tx=tx, **self.options)
+        return task.after(child.prepare() for child in self.children) if self.children else task
+
+    def prepare(self) -> Any:
+        return self.task().prepare(self.token)
+
+
+class Planner:
+    """Chooses jobs and batches."""
+
+    def __init__(self, actor: str, rng: Random) -> None:
+        self.actor, self.rng = actor, rng
+        self.numbers = itertools.count(1)
+
+    def job(self, **options: Any) -> Plan:
+        defaults = {
+            "queue": self.rng.choice(QUEUES),
+            "tenant": self.rng.choice(TENANTS),
+            "priority": self.rng.choice((0, 0, 1)),
+            "max_attempts": self.rng.choice((1, 3, 3)),
+        }
+        token = f"{self.actor}-{next(self.numbers)}"
+        return Plan(token, self.rng.random() < 0.5, defaults | options, [])
+
+    def tree(self, depth: int) -> Plan:
+        """Return a single job if `depth` is 0, and otherwise a batch of at most that depth."""
+        if depth:
+            children = [self.tree(self.rng.randrange(depth)) for _ in range(self.rng.randint(1, 4))]
+            return self.job()._replace(children=children)
+        choices: list[dict[str, Any]] = [
+            {}, {"serial_key": "s"}, {"serial_key": "s", "queue": "open"}, {"delay_s": 1},
+            {"expires_s": 1}, {"delay_s": 1, "expires_s": 2},
+        ]  # fmt: skip
+        return self.job(**self.rng.choice(choices))
+
+
+class Process:
+    """The state of a process that runs tasks. Its journal is named WORKER.PID."""
+
+    current: Process
+
+    def __init__(self) -> None:
+        self.folder, self.worker = Path(os.environ["TORTURE_FOLDER"]), os.environ["TORTURE_WORKER"]
+        self.journal = Journal(self.folder, f"{self.worker}.{os.getpid()}")
+        self.rng = Random(f"{self.folder.name} {self.journal.actor}")
+        self.planner = Planner(self.journal.actor, self.rng)
+        self.has_started = False
+
+
+class Run:
+    """One run of a task, without the parts that differ between sync and async code."""
+
+    def __init__(self, token: str) -> None:
+        self.process, self.job, self.token = Process.current, current_job(), token
+        rng = self.process.rng
+        [self.behavior] = rng.choices(list(BEHAVIOR_WEIGHTS), list(BEHAVIOR_WEIGHTS.values()))
+        self.seconds = rng.choice((0, 0, 0.01, 0.05, 0.3))
+        if token == TICK and self.behavior == "succeed":  # A round has few scheduled jobs.
+            self.behavior = "continue"
+        if (self.process.folder / DRAINING).exists():
+            self.behavior, self.seconds = "succeed", 0
+
+    @contextmanager
+    def working(self, children: list[alkstore.Child]) -> Iterator[None]:
+        """Journal the block, and then raise the exception that the behavior calls for."""
+        if not self.process.has_started:  # The supervisor waits for this line.
+            self.process.has_started = True
+            print(f"worker {self.process.worker}: processing", file=sys.stderr, flush=True)
+        with self.call("run", token=self.token, children=children) as outcome:
+            yield
+            outcome["result"] = self.behavior
+        match self.behavior:
+            case "retry":
+                raise alkstore.Retry("planned retry", self.process.rng.choice((None, 0)))
+            case "fail":
+                raise alkstore.Fail("planned failure")
+            case "snooze":
+                raise alkstore.Snooze(1)
+
+    @contextmanager
+    def continuing(self) -> Iterator[tuple[list[Any], dict[str, Any]]]:
+        """Yield the calls for continue_with(), and the journal's place for its result."""
+        depths = self.process.rng.choice(([0], [0, 0], [1]))
+        plans = [self.process.planner.tree(depth) for depth in depths]
+        with self.call("continue_with", plans=plans) as outcome:
+            yield [plan.prepare() for plan in plans], outcome
+        if not outcome["result"]:
+            # A heartbeat that is still committing can make the claim valid again. If the task
+            # returned, the worker would then ack the job without its continuation.
+            raise alkstore.Retry("planned retry of a rejected continuation")
+
+    def call(self, name: str, **arguments: Any) -> Any:
+        return self.process.journal.call(
+            name, id=self.job.id, attempt=self.job.attempt, **arguments
+        )
+
+
+@app.lifespan
+@contextmanager
+def open_journal() -> Iterator[None]:
+    Process.current = Process()
+    yield
+
+
+@app.task(name="sync", queue="open", visibility_timeout_s=6, backoff_base_s=1)
+def sync_task(token: str) -> None:
+    run = Run(token)
+    with run.working(run.job.children()):
+        time.sleep(run.seconds)
+    if run.behavior == "continue":
+        with run.continuing() as (calls, outcome):
+            outcome["result"] = app.continue_with(calls)
+
+
+@app.task(name="async", queue="paced", visibility_timeout_s=6, backoff_base_s=1)
+async def async_task(token: str) -> None:
+    run = Run(token)
+    with run.working(await run.job.children()):
+        await asyncio.sleep(run.seconds)
+    if run.behavior == "continue":
+        with run.continuing() as (calls, outcome):
+            outcome["result"] = await app.acontinue_with(calls)
+
+
+@app.task(name=TICK, queue="slots", schedule="@every 1s", visibility_timeout_s=6, backoff_base_s=1)
+def tick() -> None:
+    sync_task(TICK)
+
+
+@app.on_dead
+def report(dead: DeadJob) -> None:
+    death = {"id": dead.id, "queue": dead.queue, "died_at": int(dead.died_at.timestamp())}
+    with Process.current.journal.call("on_dead", **death) as outcome:
+        outcome["result"] = True

@@ -1,0 +1,162 @@
+"""The processes of the App round: clients that enqueue and administer jobs, and the workers."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+import sys
+import traceback
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+from alkstore import StopToken
+from tests.torture.app_changes import mark
+from tests.torture.app_tasks import DRAINING, Plan, Planner, app
+from tests.torture.base_actor import Actor
+from tests.torture.binding_workload import DRAIN_S, set_up_process
+from tests.torture.database import JOB_TABLE, JOBS_VIEW, classify_errors
+
+# The relative frequency of each step. Keys are method names of Client.
+STEP_WEIGHTS = {
+    "enqueue_job": 2, "enqueue_batch": 5, "enqueue_unique": 2, "add_unique_child": 2, "debounce": 6,
+    "cancel": 2, "revive": 3,
+}  # fmt: skip
+MAX_LIVE_JOBS = 120  # Clients wait at this backlog, so a slow machine has no more to drain.
+DEBOUNCED = "debounced-"  # Starts the tokens of the jobs that are neither cancelled nor revived.
+
+WORKER_ROLES = ("threads", "loop", "spawn")
+# The options of `alkstore worker`. The role "loop" awaits Worker.arun() instead.
+WORKER_OPTIONS = {
+    "threads": ["--concurrency=4"],
+    "spawn": ["--processes=2"],
+    "burst": ["--concurrency=4", "--burst", "--no-scheduler"],
+}
+
+
+class Client(Actor):
+    """Makes each call on the app's connection, or in a transaction that may roll back."""
+
+    def __init__(self, engine: str, url: str, folder: Path, name: str) -> None:
+        super().__init__(engine, url, folder, name)
+        self.planner = Planner(name, self.rng)
+        self.isolation: str | None = None
+
+    @property
+    def tx(self) -> Any:
+        return self.driver.connection if self.journal.transaction else None
+
+    def step(self) -> None:
+        self.pause(0.1)
+        with classify_errors():
+            self.store = app.store  # Opening SQLite inside the transaction could wait for it.
+        if self.query(f"SELECT count(*) FROM {JOB_TABLE[self.engine]}")[0][0] >= MAX_LIVE_JOBS:
+            return
+        names = self.rng.choices(list(STEP_WEIGHTS), list(STEP_WEIGHTS.values()), k=2)
+        self.isolation = None
+        if self.rng.random() < 0.3:
+            getattr(self, names[0])()
+            return
+        with self.transaction():
+            if self.engine == "postgres":
+                self.isolation = self.rng.choice(("READ COMMITTED", "REPEATABLE READ"))
+                self.query(f"SET TRANSACTION ISOLATION LEVEL {self.isolation}")
+            for name in names:
+                getattr(self, name)()
+                if self.engine == "postgres":  # Lets the snapshot age while locks are held.
+                    self.pause(0.05)
+
+    def query(self, sql: str) -> list[Any]:
+        with classify_errors():
+            return self.driver.run(sql)
+
+    # -- Enqueuing
+
+    def enqueue(self, plan: Plan, action: Callable[[], int | None] | None = None) -> None:
+        if self.tx:
+            with classify_errors():
+                mark(self.driver, plan.token)
+        send = action or (lambda: plan.task(self.tx).enqueue(plan.token))
+        self.call("enqueue", lambda: [send()], plans=[plan], isolation=self.isolation)
+
+    def enqueue_job(self) -> None:
+        self.enqueue(self.planner.tree(0))
+
+    def enqueue_batch(self) -> None:
+        self.enqueue(self.planner.tree(self.rng.choice((1, 1, 2, 3))))
+
+    def enqueue_unique(self) -> None:
+        others = self.rng.choice(({"serial_key": "s"}, {"delay_s": 2}, {"expires_s": 1}))
+        self.enqueue(self.planner.job(queue="slots", unique_key="u", **others))
+
+    def add_unique_child(self) -> None:
+        """Use add_children(), because after() does not accept a unique_key."""
+        if not self.tx:
+            return
+        parent = self.planner.job(tenant=None)  # continue_with() does not search tenants for it.
+        child = self.planner.job(queue="slots", unique_key="u", delay_s=1)
+
+        def create() -> int:
+            id, child_id = (plan.task(self.tx).enqueue(plan.token) for plan in (parent, child))
+            if child_id is not None:
+                queue = self.store.queue(parent.task().queue)
+                assert queue.add_children(id, child.task().queue, [child_id], tx=self.tx)
+            return id
+
+        self.enqueue(parent._replace(children=[child]), create)
+
+    def debounce(self) -> None:
+        queue, tenant = self.rng.choice((("open", None), ("open", "x"), ("paced", "y")))
+        plan = self.planner.job(
+            queue=queue, tenant=tenant, max_attempts=9, unique_key="d",
+            debounce_s=self.rng.choice((0, 0, 1)), max_delay_s=self.rng.choice((None, 2)),
+        )  # fmt: skip
+        self.enqueue(plan._replace(token=DEBOUNCED + plan.token))
+
+    # -- Administration
+
+    def cancel(self) -> None:
+        state = self.rng.choice(("pending", "pending", "processing"))
+        self.on_some_job("cancel", state, lambda queue, id: queue.cancel(id, tx=self.tx))
+
+    def revive(self) -> None:
+        self.on_some_job("revive", "dead", lambda queue, id: bool(queue.revive([id], tx=self.tx)))
+
+    def on_some_job(self, name: str, state: str, action: Callable[[Any, int], bool]) -> None:
+        """Journal a call on a recent job in this state, other than a notice or a debounced job."""
+        jobs = self.query(
+            f"SELECT queue, job_id, CAST(payload AS text) FROM {JOBS_VIEW[self.engine]} "
+            f"WHERE state = '{state}' ORDER BY job_id DESC LIMIT 30"
+        )
+        if jobs := [job for job in jobs if '"task":' in job[2] and DEBOUNCED not in job[2]]:
+            queue, id, _ = self.rng.choice(jobs)
+            self.call(name, lambda: action(self.store.queue(queue), id), id=id)
+
+
+def prepare_process(url: str, folder: Path, name: str) -> None:
+    set_up_process(folder, name)
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # The parent process handles shutdown.
+    os.environ.update(ALKSTORE_URL=url, TORTURE_FOLDER=str(folder), TORTURE_WORKER=name)
+
+
+def run_client(engine: str, url: str, folder: Path, name: str) -> None:
+    prepare_process(url, folder, name)
+    client = Client(engine, url, folder, name)
+    try:
+        client.work_while(lambda: not (folder / DRAINING).exists())
+    except Exception:
+        client.journal.write(crash=traceback.format_exc())
+
+
+def run_worker(role: str, url: str, folder: Path, name: str) -> None:
+    prepare_process(url, folder, name)
+    if role == "loop":
+        os.environ["PGOPTIONS"] = r"-c default_transaction_isolation=repeatable\ read"
+        stop = StopToken.on_signals(signal.SIGTERM)
+        worker = app.worker(concurrency=4, stop=stop, drain_s=DRAIN_S, sweep_s=1, worker_id=name)
+        asyncio.run(worker.arun())
+    else:
+        command = [sys.executable, "-m", "alkstore", "worker", "tests.torture.app_tasks:app"]
+        options = [f"--drain-s={DRAIN_S}", "--sweep-s=1", f"--worker-id={name}"]
+        os.execv(sys.executable, [*command, *options, *WORKER_OPTIONS[role]])
