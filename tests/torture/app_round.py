@@ -36,6 +36,14 @@ CHECKS_WITHOUT_PROGRESS = 600
 CLAIMS_PER_FAULT, CHECKS_PER_FAULT = 20, 15
 MAX_EXTRA_FAULTS = 400  # After the time is up, while a feature has not been exercised.
 
+# A worker compares due times with clock_timestamp(), which must therefore move with the test's
+# clock. Otherwise a worker that polls many tenants would find none of their jobs due.
+MOVE_WORKERS_CLOCK = """
+    CREATE FUNCTION public.clock_timestamp() RETURNS timestamptz LANGUAGE sql VOLATILE AS $$
+      SELECT pg_catalog.clock_timestamp() + make_interval(secs => seconds) FROM public.clock
+    $$;
+    ALTER ROLE CURRENT_USER SET search_path = public, pg_catalog"""
+
 
 class AppRound(FaultInjector):
     def run(self, seconds: float) -> dict[str, Any]:
@@ -43,6 +51,8 @@ class AppRound(FaultInjector):
         with closing(self.connect()) as driver:
             install(driver, self.engine)
             start_logging(driver, self.engine)
+            if self.engine == "postgres":
+                driver.script(MOVE_WORKERS_CLOCK)
         self.run_burst_worker()  # Stores the app's limits and settings before the first job.
         roles = {"client": Role(partial(run_client, self.engine, self.url, self.folder), 2)}
         for role in WORKER_ROLES:
@@ -89,6 +99,7 @@ class AppRound(FaultInjector):
                 "records": driver.history(),
                 "dead": [job["job_id"] for job in all_jobs(driver) if job["state"] == "dead"],
                 "child_jobs": driver.child_jobs(),
+                "live": [job for job in all_jobs(driver) if job["state"] != "dead"],
             }
 
         return self.query(read_tables) | {"thread_errors": self.thread_errors()}

@@ -108,9 +108,10 @@ class Client(Actor):
 
     def debounce(self) -> None:
         queue, tenant = self.rng.choice((("open", None), ("open", "x"), ("paced", "y")))
+        delays = self.rng.choice(({}, {"max_delay_s": 2}, {"max_delay_s": 2, "expires_s": 5}))
         plan = self.planner.job(
             queue=queue, tenant=tenant, max_attempts=9, unique_key="d",
-            debounce_s=self.rng.choice((0, 0, 1)), max_delay_s=self.rng.choice((None, 2)),
+            debounce_s=self.rng.choice((0, 0, 1)), **delays,
         )  # fmt: skip
         self.enqueue(plan._replace(token=DEBOUNCED + plan.token))
 

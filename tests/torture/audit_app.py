@@ -235,6 +235,8 @@ def check_limits(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
     starts: dict[str, Counter[int]] = defaultdict(Counter)
     for change in history.changes:
         queue = change.queue
+        if history.jobs[change.id].token is None:  # Notices are exempt from the app's limits.
+            continue
         if change.kind in ("claimed", "extended"):
             leases[queue][change.id] = change.claim_expires_at
         elif change.kind in ("released", "retried", "removed"):

@@ -27,7 +27,7 @@ SETUP = {
         CREATE TABLE clock (seconds bigint NOT NULL);
         INSERT INTO clock VALUES (0);
         CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz LANGUAGE sql VOLATILE AS $$
-          SELECT date_trunc('second', clock_timestamp()) + make_interval(secs => seconds)
+          SELECT date_trunc('second', pg_catalog.clock_timestamp()) + make_interval(secs => seconds)
           FROM public.clock
         $$""",
     "sqlite": """

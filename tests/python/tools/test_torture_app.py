@@ -366,6 +366,15 @@ def test_a_claim_beyond_the_rate_is_reported(script: Script) -> None:
     assert script.findings() == ["5 jobs of queue paced were claimed within 1 s from 100"]
 
 
+def test_notices_do_not_count_toward_a_limit(script: Script) -> None:
+    for id in (1, 2):
+        script.log("added", id, queue="slots/tenant=notices", payload="{}", attempt=0)
+        script.claim(id)
+    for id in (1, 2):
+        script.log("removed", id)
+    assert script.findings() == []
+
+
 # -- The hook, the schedule and the round
 
 
