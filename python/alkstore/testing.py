@@ -227,7 +227,8 @@ def _prepare(
     app: App, queues: Iterable[str] | None
 ) -> tuple[dict[str, HandlerLookup], Callable[[], None]]:
     """Store the app's queue settings. Return its handlers, and a function that sweeps."""
-    declared, served = app._served(None), app._served(queues)
+    declared = app._served(None)
+    served = app._settings.with_notices(declared, app._served(queues))
     app._settings.store_in(app.store, declared, served)
     sweep = partial(_sweep, app.store, app._settings.swept(declared, served))
     return dict.fromkeys(served, HandlerLookup(app._router())), sweep

@@ -17,7 +17,7 @@ from django.utils.module_loading import import_string
 from ..calls.arguments import split_tenant
 from ..job import JobHandle, Snooze, check_result
 from ..runner.attempts import _current_job, attempt, log, task_name, unknown_task
-from ..runner.dead_jobs import HOOK_NAME, read_dead_job
+from ..runner.dead_jobs import HOOK_NAME, read_dead_job, verify_notice
 from ..runner.declarations import call_signature
 from . import store
 from .connections import overwrite
@@ -109,6 +109,7 @@ def execute(task: Any, job: JobHandle[Any], call: Callable[..., Any]) -> None:
 def execute_hook(notice: JobHandle[Any], call: Callable[..., Any]) -> None:
     """Handle the notice of a dead job. `call` takes the dead job and runs the hook to the end."""
     with attempt(HOOK_NAME, notice), _default_locale():
+        verify_notice(store, notice)
         check_result(call(read_dead_job(store, notice, _signature)))
 
 

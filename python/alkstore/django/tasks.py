@@ -18,7 +18,14 @@ from ..job import JobHandle, is_async
 from ..runner import debounce
 from ..runner.attempts import current_job
 from ..runner.calendars import Cron, Daily, Schedule, validate_schedule
-from ..runner.dead_jobs import OMITTED, DeadJob, dead_hook, hook_function, is_notice
+from ..runner.dead_jobs import (
+    OMITTED,
+    DeadJob,
+    dead_hook,
+    hook_function,
+    is_notice,
+    mark_if_from_hook,
+)
 from ..runner.declarations import (
     QUEUE_ARGUMENTS,
     PeriodicTask,
@@ -220,7 +227,9 @@ class AlkstoreBackend(BaseTaskBackend):
     def enqueue(self, task: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
         self.validate_task(task)
         result = new_result(task, self.alias, args, kwargs)
-        payload = {"task": _name_of(task), "args": result.args, "kwargs": result.kwargs}
+        payload = mark_if_from_hook(
+            {"task": _name_of(task), "args": result.args, "kwargs": result.kwargs}
+        )
         declared = getattr(sys.modules.get(task.func.__module__), task.name, task)
         if getattr(declared, "backend", self.alias) != self.alias:
             payload["backend"] = self.alias

@@ -39,8 +39,8 @@ def run_tasks(*queue: str, fast_forward: bool = False) -> int:
     """
     import_tasks_modules()  # one of them may declare the hook
     declared = queue_settings()
-    served = queue or [*queues(), *declared.notice_queues()]
     listed = [name for each in backends() for name in each.queues]
+    served = declared.with_notices(listed, queue or [*queues(), *declared.notice_queues()])
     declared.store_in(store, listed, served)
 
     def sweep() -> None:

@@ -73,8 +73,11 @@ class AppWorker(Worker[Any]):
     ) -> None:
         lookup = _Lookup(application.route, route_in_child)
         defaults = {"tracebacks": True, "stop_cancelled": True, "lifespan": application.lifespan}
-        handlers = dict.fromkeys(queues, lookup)
         options = defaults | {"tenants": True, "sweep_s": _SWEEP_S} | options
+        served = application.settings.with_notices(
+            application.queues, [*queues], options["tenants"]
+        )
+        handlers = dict.fromkeys(served, lookup)
         super().__init__(application.store, handlers, **options)
         self._also_swept = application.settings.swept(application.queues, handlers)
         self._application = application

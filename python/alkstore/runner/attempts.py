@@ -40,6 +40,11 @@ def current_job() -> JobHandle[Any]:
         ) from None
 
 
+def running_job() -> JobHandle[Any] | None:
+    """Return the job of the running task or hook, if there is one."""
+    return _current_job.get(None)
+
+
 def task_name(job: JobHandle[Any]) -> str:
     """Return the name of the job's task. Raises Fail if the payload is malformed."""
     try:

@@ -9,13 +9,13 @@ from datetime import datetime
 from inspect import Signature
 from typing import Any, NamedTuple, TypeAlias
 
-from ..calls.arguments import public_name, split_tenant
+from ..calls.arguments import public_name, short_repr, split_tenant, tenant_queue_name
 from ..calls.methods import CallExecutor
 from ..calls.rows import to_datetime
-from ..errors import InvalidOption, InvalidPayload
-from ..job import JobHandle, JobRecord, validate_handler
-from .attempts import name_in, wait_for_deploy
-from .declarations import call_signature
+from ..errors import InvalidName, InvalidOption, InvalidPayload
+from ..job import Fail, JobHandle, JobRecord, validate_handler
+from .attempts import log, name_in, running_job, wait_for_deploy
+from .declarations import NOTICE_TENANT, call_signature
 
 # Returns the signature of the task with this name, or None if the worker does not have it.
 FindSignature: TypeAlias = Callable[[str], Signature | None]
@@ -24,6 +24,7 @@ HOOK_NAME = "on_dead"  # stands for a task's name in the log
 OMITTED: Any = ...  # distinguishes @on_dead(...) from on_dead(None)
 
 _NOTICE_KEYS = {"queue": str, "job_id": int, "last_error": str, "died_at": int}
+_FROM_HOOK = "from_hook"  # a key of a task's payload
 
 
 @dataclass(frozen=True)
@@ -58,15 +59,31 @@ class DeadJob:
         """The job's tenant, or None."""
         return split_tenant(self.queue)[1]
 
+    @property
+    def from_hook(self) -> bool:
+        """True if the hook enqueued this task, directly or through other tasks.
+
+        A hook that enqueues a task for such a job can loop forever.
+        """
+        return self.task is not None and self.record is not None and _is_from_hook(self.record)
+
 
 class DeadHook(NamedTuple):
     """The declaration of an `on_dead` hook."""
 
     function: Callable[[DeadJob], Any] | None  # None turns the notices off
-    notice_queue: str | None  # None sends each notice to the dead job's own queue
+    notice_queue: str | None  # None sends each notice to a tenant of the dead job's queue
 
     def notice_queue_of(self, queue: str) -> str | None:
-        return None if self.function is None else self.notice_queue or queue
+        return None if self.function is None else self.notice_queue or default_notice_queue(queue)
+
+
+def default_notice_queue(queue: str) -> str:
+    """A tenant has its own backlog and limits, but the queue's workers, sweeps and shard."""
+    try:
+        return tenant_queue_name(split_tenant(queue)[0], NOTICE_TENANT)
+    except InvalidName:  # the queue's name leaves no room for the tenant
+        return queue
 
 
 def dead_hook(function: Any, notice_queue: str | None, declared: DeadHook | None) -> DeadHook:
@@ -109,6 +126,30 @@ def hook_function(hook: DeadHook | None, notice: JobHandle[Any]) -> Callable[...
     return hook.function
 
 
+def mark_if_from_hook(payload: dict[str, Any]) -> dict[str, Any]:
+    """Mark the payload of a new task if the hook, or a task with that mark, is enqueueing it."""
+    if (job := running_job()) is not None and (is_notice(job) or _is_from_hook(job)):
+        payload[_FROM_HOOK] = True
+    return payload
+
+
+def _is_from_hook(job: JobHandle[Any] | JobRecord) -> bool:
+    return job.payload.get(_FROM_HOOK) is True
+
+
+def verify_notice(store: CallExecutor[Any], notice: JobHandle[Any]) -> Any:
+    """Raise Fail unless the database sent the notice. With an async store, await the result."""
+
+    def check(is_genuine: bool) -> None:
+        if not is_genuine:
+            raise Fail(
+                "invalid_payload: the job looks like the notice of a dead job, but a client "
+                "enqueued it, so the on_dead hook does not run"
+            )
+
+    return store._execute(lambda: store._calls.is_notice(notice.queue, notice.id).then(check))
+
+
 def read_dead_job(store: CallExecutor[Any], notice: JobHandle[Any], find: FindSignature) -> Any:
     """Return the `DeadJob` of a notice. With an async store, await the result."""
     queue, job_id = notice.payload["queue"], notice.payload["job_id"]
@@ -122,6 +163,13 @@ def read_dead_job(store: CallExecutor[Any], notice: JobHandle[Any], find: FindSi
             task = name_in(record.payload)
         except InvalidPayload:
             return DeadJob(*death, record)
+        if _is_from_hook(record):
+            log.warning(
+                "task %s (job %d) is dead, and the on_dead hook enqueued it: this can loop "
+                "forever, unless the hook enqueues nothing when dead.from_hook is true",
+                short_repr(task),
+                job_id,
+            )
         args, kwargs = record.payload.get("args") or [], record.payload.get("kwargs") or {}
         return DeadJob(*death, record, task, args, kwargs, _by_name(find(task), args) | kwargs)
 

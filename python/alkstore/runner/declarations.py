@@ -24,7 +24,7 @@ from ..calls.arguments import (
     whole_seconds,
     whole_seconds_or_none,
 )
-from ..errors import InvalidOption
+from ..errors import InvalidName, InvalidOption
 from ..job import Limit
 from .calendars import Schedule
 
@@ -49,6 +49,7 @@ _MINIMUMS = {
 _MAX_CONCURRENCY = 1000
 _MAX_RATE = 1_000_000
 
+NOTICE_TENANT = "__alkstore_notices"  # the database exempts it from limits per tenant
 NO_LIMIT = Limit(None, None, None)
 
 _VARIADIC = (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
@@ -148,6 +149,8 @@ def describe_limited(name: str) -> str:
 
 def queue_of(queue: str, tenant: str | int | UUID | None) -> str:
     """Return the name of the queue that receives the jobs of a task with this queue and tenant."""
+    if tenant == NOTICE_TENANT:  # a customer with this name would have no limit
+        raise InvalidName(f"invalid_name: tenant {tenant!r} is reserved for notices: use another")
     return queue if tenant is None else tenant_queue_name(queue, tenant)
 
 

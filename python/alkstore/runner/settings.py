@@ -10,7 +10,8 @@ from typing import Any, NamedTuple
 from ..calls.arguments import split_tenant
 from ..errors import AlkstoreError, is_missing_privilege
 from ..store import Store
-from .dead_jobs import DeadHook
+from .dead_jobs import DeadHook, default_notice_queue
+from .declarations import NOTICE_TENANT
 
 log = logging.getLogger("alkstore")
 
@@ -19,6 +20,7 @@ class _Change(NamedTuple):
     call: str  # the name of both the SQL call and the method of Queue
     queue: str
     value: int | str | None
+    is_optional: bool = False  # a worker that may not make this change can still run
 
     def __str__(self) -> str:
         return f"{self.call}({_literal(self.queue)}, {_literal(self.value)})"
@@ -35,6 +37,16 @@ class QueueSettings:
     def notice_queues(self) -> list[str]:
         """Return the queue that the hook names, which a worker serves by default."""
         return [self.hook.notice_queue] if self.hook and self.hook.notice_queue else []
+
+    def with_notices(
+        self, queues: Iterable[str], served: Collection[str], tenants: bool = True
+    ) -> list[str]:
+        """Add to `served` the default notice queues that a worker would not find as tenants."""
+        if self.hook is None or self.hook.function is None or self.hook.notice_queue:
+            return [*served]
+        own = [queue for queue in _not_inheriting([*queues, *served]) if queue in served]
+        unlisted = [queue for queue in own if not tenants or split_tenant(queue)[1] is not None]
+        return list(dict.fromkeys([*served, *map(default_notice_queue, unlisted)]))
 
     def history_of(self, queues: Iterable[str]) -> dict[str, int | None]:
         """Return the declared `keep_s` by queue, given the application's queues."""
@@ -66,7 +78,7 @@ class QueueSettings:
                     "alkstore.grant_operator, or run this as an operator: SELECT "
                 ) + ", ".join(f"alkstore.{each}" for each in changes[index:])
                 affected = {*served, *(split_tenant(queue)[0] for queue in served)}
-                if any(each.queue in affected for each in changes[index:]):
+                if any(each.queue in affected and not each.is_optional for each in changes[index:]):
                     raise AlkstoreError(message) from None
                 log.warning("%s", message)
                 return
@@ -87,13 +99,19 @@ class QueueSettings:
                 yield _Change("set_history", queue, keep_s)
         for queue in _not_inheriting(queues):
             if self.hook and (wanted := self.hook.notice_queue_of(queue)) != notices.get(queue):
-                yield _Change("set_dead_notice", queue, wanted)
+                # Before 0.13.0, the default was the queue itself. The hook still runs with that.
+                was_default = (notices.get(queue), wanted) == (queue, default_notice_queue(queue))
+                yield _Change("set_dead_notice", queue, wanted, is_optional=was_default)
 
 
 def _not_inheriting(queues: list[str]) -> list[str]:
     """Leave out the tenants of these queues. A setting of their own would hide later changes."""
     parts = zip(queues, map(split_tenant, queues), strict=True)
-    return [queue for queue, (base, tenant) in parts if tenant is None or base not in queues]
+    return [
+        queue
+        for queue, (base, tenant) in parts
+        if tenant is None or (base not in queues and tenant != NOTICE_TENANT)
+    ]
 
 
 def _refusal(error: Exception) -> str:

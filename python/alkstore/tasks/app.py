@@ -261,8 +261,8 @@ class App:
         Args:
             function: A function or coroutine function that takes a `DeadJob`. None turns the
                 notices off, whereas deleting the hook leaves them on.
-            notice_queue: The queue for the notices. The default is the dead job's own queue, or
-                the base queue for a tenant's job.
+            notice_queue: The queue for the notices. The default is the tenant `__alkstore_notices`
+                of the dead job's queue, or that queue itself if its name has over 229 bytes.
 
         Raises:
             InvalidName: `notice_queue` is invalid.

@@ -13,7 +13,14 @@ from ..calls.arguments import split_tenant
 from ..errors import InvalidPayload
 from ..job import Fail, JobHandle, check_result, is_async
 from ..runner.attempts import attempt, task_name, unknown_task
-from ..runner.dead_jobs import HOOK_NAME, FindSignature, hook_function, is_notice, read_dead_job
+from ..runner.dead_jobs import (
+    HOOK_NAME,
+    FindSignature,
+    hook_function,
+    is_notice,
+    read_dead_job,
+    verify_notice,
+)
 from ..runner.periodic import is_timer_job, run_timer_job
 from ..runner.settings import QueueSettings
 from ..worker import Route
@@ -64,11 +71,13 @@ def _hook_route(hook: Callable[..., Any], find: FindSignature) -> Route:
 
     def run(notice: JobHandle[Any]) -> None:
         with attempt(HOOK_NAME, notice):
+            verify_notice(notice._store, notice)
             check_result(hook(read_dead_job(notice._store, notice, find)))
 
     async def run_async(notice: JobHandle[Any]) -> None:
         call = _await if is_async(hook) else _call_decorated
         with attempt(HOOK_NAME, notice):
+            await verify_notice(notice._store, notice)
             dead = await read_dead_job(notice._store, notice, find)
             check_result(await call(partial(hook, dead), notice))
 

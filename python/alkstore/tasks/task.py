@@ -28,6 +28,7 @@ from ..errors import InvalidOption, InvalidPayload
 from ..job import Attempt, JobRecord, Limit, Progress
 from ..queue import Queue
 from ..runner import debounce
+from ..runner.dead_jobs import mark_if_from_hook
 from ..runner.declarations import check_expiry, check_tenant_limit, queue_of
 from ..store import Store, StoreCalls
 from .arguments import Parameters
@@ -306,7 +307,7 @@ class Task(Generic[P, R, JobId]):
 
     def _payload(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> dict[str, Any]:
         args, kwargs = self._definition.parameters.encode(args, kwargs)
-        return {"task": self.name, "args": args, "kwargs": kwargs}
+        return mark_if_from_hook({"task": self.name, "args": args, "kwargs": kwargs})
 
     def _job_arguments(self, store: StoreCalls[Any]) -> dict[str, Any]:
         """Return the arguments of the SQL call `enqueue`, except for the payload."""

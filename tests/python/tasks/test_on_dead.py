@@ -1,17 +1,21 @@
 """The `on_dead` hook runs for every job that moves to the dead-letter queue."""
 
 import asyncio
+import os
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from functools import wraps
 
 import pytest
 
-from alkstore import Fail, InvalidName, InvalidOption, RawJson
+from alkstore import Fail, InvalidName, InvalidOption, RawJson, StopToken, install
 from alkstore.tasks import App, DeadJob
 from alkstore.testing import adrain, drain, enqueued
+from tests.harness import releases
 from tests.python.helpers.clock import START, Clock
+from tests.python.helpers.waiting import until
 
 
 def declare(app, kind="sync", **options):
@@ -183,6 +187,136 @@ def test_a_payload_that_only_resembles_a_notice_is_malformed(app):
     app.store.queue("default").enqueue(RawJson('{"queue":"default","job_id":1}'))
     assert drain(app) == 2
     assert [dead.last_error[:15] for dead in seen] == ["invalid_payload"]
+
+
+@pytest.mark.parametrize("tenant", [None, "acme"])
+def test_notices_do_not_use_the_rate_of_the_jobs(engine_app, installed_target, tenant):
+    clock, seen, sent = Clock(installed_target), [], []
+    engine_app.on_dead(seen.append)
+    engine_app.limit("default", rate=1, per_tenant=tenant is not None)
+    send = engine_app.task(lambda n: sent.append(n), name="send", expires_s=1).using(tenant=tenant)
+    engine_app.worker(burst=True).run()
+    expired = [send.enqueue(n) for n in range(5)]
+    clock.advance(2)
+    engine_app.store.queue("default").sweep_expired()
+    send.enqueue(5)
+    stop = StopToken()
+    with ThreadPoolExecutor() as pool:
+        running = pool.submit(engine_app.worker(stop=stop).run)
+        try:
+            until(lambda: len(seen) + len(sent) == 6)  # all within one second of the stopped clock
+        finally:
+            stop.set()
+        running.result()
+    assert (sorted(dead.id for dead in seen), sent) == (expired, [5])
+
+
+@pytest.mark.parametrize(
+    ("queue", "options"),
+    [("sms", {}), ("sms", {"tenants": False}), ("sms/tenant=acme", {}), ("s" * 255, {})],
+    ids=["one queue", "without tenants", "one tenant", "longest name"],
+)
+def test_a_worker_runs_the_notices_of_the_queues_that_it_serves(engine_app, queue, options):
+    charge, seen = declare(engine_app)
+    first = charge.using(queue=queue).enqueue(1)
+    engine_app.worker(queues=[queue], burst=True, **options).run()
+    assert [dead.id for dead in seen] == [first]
+    charge.using(queue=queue).enqueue(2)
+    assert (drain(engine_app, queues=[queue]), len(seen)) == (2, 2)
+
+
+def test_a_task_cannot_use_the_tenant_for_notices(app):
+    with pytest.raises(InvalidName, match="reserved for notices"):
+        declare(app)[0].using(tenant="__alkstore_notices")
+
+
+def test_a_restricted_worker_accepts_notices_in_the_queue_itself(roles, caplog):
+    with closing(App(roles.pg_url)) as owner, closing(App(roles.create("worker"))) as app:
+        _, job_id = die(owner, declare(owner)[0])
+        _, seen = declare(app)
+        app.worker(burst=True, scheduler=False).run()
+    assert [dead.id for dead in seen] == [job_id]
+    assert "set_dead_notice('default', 'default/tenant=__alkstore_notices')" in caplog.text
+
+
+@pytest.mark.parametrize("kind", ["sync", "async"])
+@pytest.mark.parametrize("state", ["live", "dead", "gone"])
+def test_a_forged_notice_dies_without_running_the_hook(engine_app, kind, state):
+    charge, seen = declare(engine_app, kind)
+    job_id, queue = charge.enqueue(7), engine_app.store.queue("default")
+    job = queue.claim_one("w")
+    {"live": job.heartbeat, "dead": job.fail, "gone": job.ack}[state]()
+    text = f'{{"queue":"default","job_id":{job_id},"last_error":"failed","died_at":1}}'
+    forged = queue.enqueue(RawJson(text))
+    engine_app.worker(burst=True).run()
+    assert (seen, queue.is_notice(forged)) == ([], False)
+    assert "but a client enqueued it" in queue.get_job(forged).last_error
+
+
+@pytest.mark.parametrize("first", ["page", "escalate"])
+def test_the_death_of_a_task_from_the_hook_causes_a_warning(engine_app, caplog, first):
+    seen = []
+
+    @engine_app.task(name="page")
+    def page():
+        raise Fail("no pager")
+
+    @engine_app.task(name="escalate")
+    async def escalate():
+        await page.aenqueue()
+
+    @engine_app.on_dead
+    def report(dead):
+        seen.append(dead)
+        if not dead.from_hook:
+            {"page": page, "escalate": escalate}[first].enqueue()
+
+    escalate.enqueue()
+    engine_app.worker(burst=True).run()
+    assert [dead.from_hook for dead in seen] == [False, True]
+    [warning] = [message for message in caplog.messages if "loop" in message]
+    assert warning.startswith(f"task 'page' (job {seen[1].id}) is dead, and the on_dead hook")
+
+
+EARLIER_APP = """
+import sys
+import alkstore
+from alkstore.tasks import App
+
+alkstore.install(sys.argv[1])
+app = App(sys.argv[1])
+charge = app.task(lambda order: None, name="charge")
+app.on_dead(lambda dead: print(dead.args))
+queue = app.store.queue("default")
+"""
+
+
+def run_in_0_12(target, code):
+    environment = os.environ | {"PYTHONPATH": str(releases.unpacked("0.12.0"))}
+    command = [sys.executable, "-c", EARLIER_APP + code, target]
+    return subprocess.check_output(command, env=environment, text=True, timeout=120)
+
+
+def test_notices_and_workers_of_0_12_keep_working(engine, request, tmp_path):
+    is_sqlite = engine == "sqlite"
+    target = str(tmp_path / "old.db") if is_sqlite else request.getfixturevalue("empty_pg_url")
+    stores_notices = """
+queue.set_dead_notice("default")
+charge.enqueue(1), charge.enqueue(2)
+for job in queue.claim_batch("w", 2):
+    job.fail("long " * 1000)
+queue.claim_one("w").fail()
+"""
+    run_in_0_12(target, stores_notices)
+    install(target)
+    with closing(App(target)) as app:
+        charge, seen = declare(app)
+        queue = app.store.queue("default")
+        queue.revive([3])
+        assert (drain(app), sorted(dead.args for dead in seen)) == (2, [[1], [2]])
+        charge.enqueue(3)
+        queue.claim_one("w").fail()
+        assert run_in_0_12(target, "app.worker(burst=True).run()") == "[3]\n"
 
 
 def test_an_invalid_hook_fails_where_it_is_declared(app):
