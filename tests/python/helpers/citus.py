@@ -1,4 +1,7 @@
-"""Stand-ins for Citus's functions on plain PostgreSQL, which record their calls."""
+"""Stand-ins for Citus's functions on plain PostgreSQL, which record their calls.
+
+The stand-in for a shard move takes the shard's lock and rewrites the table, which changes ctids.
+"""
 
 CITUS = """
     SET allow_system_table_mods = on;
@@ -7,6 +10,22 @@ CITUS = """
     RETURNS void LANGUAGE sql AS 'INSERT INTO pg_dist_partition VALUES ($1, $2, $3)';
     CREATE FUNCTION pg_catalog.truncate_local_data_after_distributing_table(regclass)
     RETURNS void LANGUAGE sql AS '';
+    CREATE VIEW pg_catalog.pg_dist_shard AS
+    SELECT logicalrelid, logicalrelid::oid::bigint AS shardid FROM pg_dist_partition;
+    CREATE FUNCTION pg_catalog.get_shard_id_for_distribution_column(regclass)
+    RETURNS bigint LANGUAGE sql AS 'SELECT shardid FROM pg_dist_shard WHERE logicalrelid = $1';
+    CREATE FUNCTION pg_catalog.lock_shard_metadata(int, bigint[])
+    RETURNS void LANGUAGE sql AS 'SELECT pg_advisory_xact_lock_shared($2[1])';
+    CREATE VIEW pg_catalog.pg_dist_placement AS SELECT shardid, 1 AS groupid FROM pg_dist_shard;
+    CREATE VIEW pg_catalog.pg_dist_node (nodeid, groupid, noderole, shouldhaveshards) AS
+    VALUES (1, 1, 'primary', true), (2, 2, 'primary', true);
+    CREATE PROCEDURE pg_catalog.citus_cleanup_orphaned_resources() LANGUAGE sql AS '';
+    CREATE FUNCTION pg_catalog.citus_move_shard_placement(bigint, int, int, text)
+    RETURNS void LANGUAGE plpgsql AS $$
+    BEGIN
+      PERFORM pg_advisory_xact_lock($1);
+      EXECUTE format('CLUSTER %s USING _job_pkey', $1::regclass);
+    END $$;
     CREATE TABLE delegated (function regprocedure, key text, beside text, forced boolean);
     CREATE FUNCTION pg_catalog.create_distributed_function(
       regprocedure, text, colocate_with text, force_delegation boolean)

@@ -1,0 +1,115 @@
+"""Installations on the Citus cluster that `make test-citus` names, or else on stand-ins."""
+
+import os
+import secrets
+from contextlib import closing, contextmanager
+from itertools import count
+from urllib.parse import urlsplit
+
+import psycopg
+
+import alkstore
+from tests.harness import releases
+from tests.harness.releases import ROOT
+from tests.harness.server import Server
+from tests.python.helpers.citus import CITUS
+from tests.python.helpers.commands import run
+from tests.python.helpers.roles import KINDS, PASSWORD
+
+_numbers = count()
+
+
+class Cluster:
+    """Creates roles and schemas whose names start with a random prefix."""
+
+    def __init__(self, url):
+        self.url = url
+        self.prefix = f"alkstore_test_{secrets.token_hex(3)}"
+        self.admin = psycopg.connect(url, autocommit=True)
+        for role in ("owner", *KINDS):
+            self.admin.execute(f"CREATE ROLE {self.prefix}_{role} LOGIN PASSWORD '{PASSWORD}'")
+        database = self.admin.info.dbname
+        self.admin.execute(f'GRANT CREATE ON DATABASE "{database}" TO {self.prefix}_owner')
+
+    def login(self, role):
+        parts = urlsplit(self.url)
+        host = parts.netloc.rpartition("@")[2]
+        return parts._replace(netloc=f"{self.prefix}_{role}:{PASSWORD}@{host}").geturl()
+
+    @contextmanager
+    def installed(self, version=None):
+        """Install a release or else this version, move the jobs, and call each grant function."""
+        # Before 0.5.0, only a superuser could install on Citus.
+        owner = self.url if version == "0.4.1" else self.login("owner")
+        site = Site(self, f"{self.prefix}_{next(_numbers)}", owner)
+        try:
+            with psycopg.connect(owner, autocommit=True) as connection:
+                connection.execute(f"SET alkstore.schema = {site.schema}")
+                if version:
+                    connection.execute(releases.installer(version, "postgres").encode())
+                else:
+                    alkstore.install(owner, schema=site.schema)
+                sql = releases.unpacked(version) / "alkstore/sql" if version else ROOT / "sql"
+                # One role is granted before the move, and the others after it.
+                connection.execute(f"SELECT {site.schema}.grant_viewer('{self.prefix}_viewer')")
+                connection.execute((sql / "postgres/citus.sql").read_bytes())
+                for kind in sorted(set(KINDS) - {"viewer"}):
+                    connection.execute(f"SELECT {site.schema}.grant_{kind}('{self.prefix}_{kind}')")
+            yield site
+        finally:
+            self.admin.execute(f"DROP SCHEMA IF EXISTS {site.schema} CASCADE")
+
+    def close(self):
+        database = self.admin.info.dbname
+        self.admin.execute(f'REVOKE CREATE ON DATABASE "{database}" FROM {self.prefix}_owner')
+        for role in ("owner", *KINDS):
+            self.admin.execute(f"DROP ROLE {self.prefix}_{role}")
+        self.admin.close()
+
+
+class Site:
+    """One installation in the cluster."""
+
+    def __init__(self, cluster, schema, owner):
+        self.cluster, self.schema, self.owner = cluster, schema, owner
+
+    def url(self, role):
+        return self.owner if role == "owner" else self.cluster.login(role)
+
+    def open(self, role):
+        return alkstore.open(self.url(role), schema=self.schema)
+
+    def sql(self, statement, role="owner"):
+        with psycopg.connect(self.url(role)) as connection:
+            cursor = connection.execute(statement.replace("alkstore.", f"{self.schema}."))
+            return cursor.fetchall() if cursor.description else []
+
+    def command(self, capsys, role, line):
+        options = ("--url", self.url(role), "--schema", self.schema)
+        status, output, error = run(capsys, *options, *line.split())
+        assert status == 0 or (line, error) == ("doctor", ""), (line, error)
+        return output
+
+    def burst(self, handlers, **options):
+        with self.open("worker") as store:
+            alkstore.Worker(store, handlers, burst=True, tenants=True, **options).run()
+
+    def moved_tables(self):
+        names = "SELECT logicalrelid::text FROM pg_dist_partition"
+        tables = [name.partition(".") for (name,) in self.cluster.admin.execute(names)]
+        return {table for schema, _, table in tables if schema == self.schema}
+
+
+@contextmanager
+def open_cluster():
+    if url := os.environ.get("ALKSTORE_CITUS_URL"):
+        with closing(Cluster(url)) as cluster:
+            yield cluster
+        return
+    with Server() as server, closing(Cluster(server.url)) as cluster:
+        cluster.admin.execute(CITUS)
+        cluster.admin.execute("GRANT ALL ON pg_dist_partition TO PUBLIC")
+        cluster.admin.execute(
+            f"ALTER ROLE {cluster.prefix}_owner SUPERUSER"
+        )  # for citus.* settings
+        yield cluster

@@ -1,0 +1,237 @@
+"""Calls and workers while Citus moves the job tables to another node.
+
+`make test-citus` needs two nodes with wal_level = logical for these. Otherwise they use stand-ins.
+"""
+
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import psycopg
+import pytest
+
+from tests.lint.citus import MOVED
+from tests.python.helpers.citus_cluster import open_cluster
+from tests.python.helpers.waiting import until
+from tests.python.helpers.workers import running
+
+pytestmark = pytest.mark.slow
+in_both_modes = pytest.mark.parametrize("mode", ["block_writes", "auto"])
+
+# Calls that prepare a test. The first job gets the ID 101.
+JOBS = "enqueue_batch('q', '[1, 2, 3]')"
+SERIAL = "enqueue_batch('q', '[1, 2, 3]', serial_key => 'k')"
+UNIQUE = "enqueue('q', '1', unique_key => 'u')"
+CLAIM = "claim('q', 'w', 3)"
+HISTORY = "set_history('q', 600)"
+CHILDREN = "add_children('q', 101, 'q', '{102, 103}')"
+FAIL = "fail('q', 101, 1)"
+SCHEDULE = "set_schedule('s', '@every 1h', 'q', '1', catch_up => 'latest', serial_key => 'k')"
+LATER = "advance_clock()"
+
+CLAIMED = f"job_id, attempt FROM {CLAIM}"
+ACCEPTED = "job_id FROM settle_batch('q', {}) WHERE result = 'accepted'"
+# The preparation, and the query that meets the move.
+CASES = {
+    "enqueue": ([], "enqueue('q', '1') > 0"),
+    "enqueue_batch": ([], f"count(*) FROM {JOBS}"),
+    "enqueue with a key": ([], f"{UNIQUE} IS NULL"),
+    "claim": ([JOBS], CLAIMED),
+    "claim of lapsed jobs": ([HISTORY, JOBS, CLAIM, LATER], CLAIMED),
+    "claim of a unique job": ([UNIQUE], CLAIMED),
+    "claim of a serial job": ([SERIAL], CLAIMED),
+    "claim of a parent": ([JOBS, CHILDREN, CLAIM, "ack_batch('q', '{102, 103}')"], CLAIMED),
+    "claim with a limit": (["set_limit('q', 2)", JOBS], CLAIMED),
+    "settle_batch": ([JOBS, CLAIM], ACCEPTED.format("'{101, 102}', '{1, 1}'")),
+    "settle_batch with a gap": ([JOBS, CLAIM], ACCEPTED.format("'{101, 103}', '{1, 1}'")),
+    "settle_batch of a serial job": ([SERIAL, CLAIM], ACCEPTED.format("'{101}', '{1}'")),
+    "settle_batch of a retry": ([JOBS, CLAIM], ACCEPTED.format("'{101}', '{1}', '{retry}'")),
+    "ack": ([HISTORY, JOBS, CLAIM], "ack('q', 101, 1)"),
+    "ack_batch": ([HISTORY, JOBS, CLAIM], "ack_batch('q', '{101, 102}')"),
+    "retry": ([JOBS, CLAIM], "retry('q', 101, 1)"),
+    "fail": ([HISTORY, SERIAL, CLAIM], FAIL),
+    "release": ([JOBS, CLAIM], "release('q', 101, 1, 60)"),
+    "heartbeat": ([JOBS, CLAIM], "heartbeat('q', 101, 1, 900)"),
+    "cancel": ([HISTORY, SERIAL, CLAIM], "cancel('q', 101)"),
+    "revive": ([SERIAL, CLAIM, FAIL], "revive('q', 101)"),
+    "discard": ([JOBS, CLAIM, FAIL], "discard('q', 101)"),
+    "replace_job": ([UNIQUE], "replace_job('q', 'u', '2')"),
+    "reschedule": ([JOBS], "reschedule('q', 101, 60)"),
+    "add_children": ([JOBS], CHILDREN),
+    "set_limit": ([JOBS, CLAIM], "set_limit('q', 2)"),
+    "sweep_expired": (
+        [HISTORY, JOBS, CLAIM, FAIL, "enqueue('q', '1', expires_s => 1)", LATER],
+        "expired FROM sweep_expired('q')",
+    ),
+    "fire_schedules": ([SCHEDULE, LATER, "fire_schedules()", LATER], "name FROM fire_schedules()"),
+    "trigger_schedule": ([SCHEDULE], "name FROM trigger_schedule('s')"),
+}
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with open_cluster() as cluster:
+        yield cluster
+
+
+@pytest.fixture(scope="module")
+def site(cluster):
+    """An installation whose clock stands still, until advance_clock() adds an hour."""
+    with cluster.installed() as site:
+        site.sql("""
+            CREATE TABLE alkstore.clock AS SELECT timestamptz '2030-01-01' AS moment;
+            CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz LANGUAGE sql
+            AS 'SELECT moment FROM alkstore.clock';
+            CREATE FUNCTION alkstore.advance_clock() RETURNS void LANGUAGE sql
+            AS $$ UPDATE alkstore.clock SET moment = moment + interval '1 h' $$""")
+        yield site
+
+
+@pytest.fixture
+def pool():
+    with ThreadPoolExecutor() as pool:
+        yield pool
+
+
+def connect(site):
+    return psycopg.connect(site.owner, options=f"-c search_path={site.schema}")
+
+
+def prepare(site, calls):
+    """Make the calls so that a move gives the ctids of their jobs to jobs of another queue."""
+    tables = [*MOVED, "_queue_limit", "_queue_setting", "_schedule", "_schedule_detail"]
+    others = "enqueue_batch('other', to_json(array_fill(0, '{20}')))"
+    with connect(site) as connection:
+        connection.execute(f"TRUNCATE {', '.join(tables)}")
+        connection.execute("SELECT setval('_job_id_seq', 80)")
+        connection.execute(f"SELECT {others}")
+        connection.execute("DELETE FROM _job WHERE id > 90")
+        for call in (*calls, others):
+            connection.execute(f"SELECT {call}")
+
+
+def move(site, mover, mode):
+    """Move the jobs to another node. Writes stay blocked until `mover` commits."""
+    admin = site.cluster.admin
+    admin.execute("CALL citus_cleanup_orphaned_resources()")
+    shard, source, target = admin.execute(f"""
+        SELECT p.shardid, source.nodeid, target.nodeid
+        FROM pg_dist_placement p JOIN pg_dist_node source USING (groupid), pg_dist_node target
+        WHERE p.shardid = get_shard_id_for_distribution_column('{site.schema}._job')
+          AND source.noderole = 'primary' AND target.noderole = 'primary'
+          AND target.groupid <> p.groupid AND target.shouldhaveshards""").fetchone()
+    mover.execute(f"SELECT citus_move_shard_placement({shard}, {source}, {target}, '{mode}')")
+
+
+def until_blocked_or_done(site, connection, future):
+    blocked = f"SELECT pg_blocking_pids({connection.info.backend_pid}) <> '{{}}'"
+    until(lambda: future.done() or site.cluster.admin.execute(blocked).fetchone()[0])
+
+
+def select(connection, query):
+    return connection.execute(f"SELECT {query}").fetchall()
+
+
+def commit(connection, query):
+    try:
+        return select(connection, query)
+    finally:
+        connection.commit()
+
+
+def contents(connection):
+    """The job tables, without random backoffs and the IDs of new jobs."""
+    queries = (
+        "queue, payload::text, created_at, attempts, ready, claim_expires_at, slot FROM _job",
+        "id, last_error FROM _dead_job",
+        "unique_key, serial_key, turn FROM _keyed_job",
+        "job_id, attempt, outcome FROM _attempt",
+        "* FROM _child",
+    )
+    return [sorted(select(connection, query), key=str) for query in queries]
+
+
+@in_both_modes
+@pytest.mark.parametrize("case", CASES)
+def test_two_calls_during_a_move_act_as_if_made_one_after_the_other(site, pool, case, mode):
+    calls, query = CASES[case]
+    prepare(site, calls)
+    with connect(site) as first, connect(site) as second:
+        before = contents(first)
+        expected = sorted(select(first, query) + select(first, query))
+        after = contents(first)
+        assert after != before
+        first.rollback()
+        futures = []
+        with psycopg.connect(site.cluster.url) as mover:
+            move(site, mover, mode)
+            for connection in (first, second):
+                futures.append(pool.submit(commit, connection, query))
+                until_blocked_or_done(site, connection, futures[-1])
+        assert sorted(row for future in futures for row in future.result()) == expected
+        assert contents(first) == after
+
+
+@pytest.mark.parametrize("call", [UNIQUE, "add_children('q', 101, 'q', '{}')"])
+def test_a_move_waits_for_a_transaction_that_has_only_locked_a_job(site, pool, call):
+    prepare(site, [UNIQUE])
+    with psycopg.connect(site.cluster.url, autocommit=True) as mover, connect(site) as caller:
+        select(caller, call)
+        moved = pool.submit(move, site, mover, "block_writes")
+        until_blocked_or_done(site, mover, moved)
+        assert not moved.done()
+        # This would deadlock if the move had got the lock on one table and waited for another.
+        commit(caller, SERIAL)
+        moved.result()
+        assert select(caller, "count(*) FROM _job WHERE queue = 'q'") == [(4,)]
+
+
+@in_both_modes
+@pytest.mark.parametrize("isolation", ["READ COMMITTED", "REPEATABLE READ"])
+@pytest.mark.parametrize("call", [UNIQUE, "add_children('q', 101, 'q', '{}')"])
+def test_a_job_that_was_locked_during_a_move_stays_locked(site, pool, call, isolation, mode):
+    prepare(site, [UNIQUE])
+    with connect(site) as caller, connect(site) as worker:
+        for _ in range(10):  # so that the session has cached its plans
+            commit(caller, call)
+        with psycopg.connect(site.cluster.url) as mover:
+            move(site, mover, mode)
+            caller.execute(f"SET TRANSACTION ISOLATION LEVEL {isolation}")
+            locked = pool.submit(select, caller, call)
+            until_blocked_or_done(site, caller, locked)
+        locked.result()
+        assert commit(worker, CLAIMED) == []
+        caller.commit()
+        assert commit(worker, CLAIMED) == [(101, 1)]
+
+
+@in_both_modes
+def test_a_worker_runs_each_job_once_while_the_jobs_move(cluster, pool, mode):
+    enqueued, done, stop = [], [], threading.Event()
+    with cluster.installed() as site, site.open("producer") as producer:
+
+        def produce():
+            while not stop.is_set():
+                enqueued.extend(producer.queue("q").enqueue_batch(range(50)))
+                enqueued.extend(producer.queue("q").enqueue_batch(range(2), serial_key="k"))
+                until(lambda: stop.is_set() or len(enqueued) - len(done) < 500)
+
+        def until_more_are_done():
+            goal = len(done) + 200
+            until(lambda: len(done) > goal or produced.done())
+
+        others = producer.queue("other").enqueue_batch(range(100))
+        handlers = {"q": lambda job: done.append(job.id)}
+        with site.open("worker") as store, running(store, handlers, concurrency=8):
+            produced = pool.submit(produce)
+            try:
+                for _ in range(3):
+                    cluster.admin.execute(f"VACUUM {site.schema}._job")  # frees low ctids
+                    until_more_are_done()
+                    move(site, cluster.admin, mode)
+            finally:
+                stop.set()
+            produced.result()
+            until(lambda: not site.sql("SELECT id FROM alkstore._job WHERE queue = 'q' LIMIT 1"))
+        assert sorted(done) == sorted(enqueued)
+        left = site.sql("SELECT id, attempts FROM alkstore._job ORDER BY id")
+        assert left == [(job_id, 0) for job_id in others]
