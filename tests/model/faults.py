@@ -24,8 +24,8 @@ POSTGRES = {
     ),
     "attempts not counted": ("attempts = j.attempts + 1", "attempts = greatest(j.attempts, 1)"),
     "a job expires a second early": (
-        "j.ctid = ANY (row_ids) AND (j.expires_at IS NULL OR j.expires_at >= moment)\n",
-        "j.ctid = ANY (row_ids) AND (j.expires_at IS NULL OR j.expires_at > moment)\n",
+        "j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment)\n",
+        "j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at > moment)\n",
     ),
     "heartbeat extends from the old deadline": (
         "claim_expires_at = to_timestamp(date_part('epoch', moment)",

@@ -70,7 +70,7 @@ BEGIN
           _forget_children, _grant, _grant_tables, _has_backlog, _has_settings, _history_s, _hold_parents, _in_step, _interval_s,
           _is_outdated, _is_unchecked, _latest_receipt, _leave, _limit_key, _lock_to_end, _lock_to_end, _lock_tracked, _make_way,
           _mark_key, _mark_scope, _move_to, _next_planned, _notify, _notify_if_always, _now, _opens_at, _outbox_queue,
-          _pages_read, _pick, _pick_from_mark, _pick_from_mark, _pick_merged, _pick_slowly, _place_batch, _plan,
+          _pages_read, _pick, _pick_from_mark, _pick_from_mark, _pick_merged, _pick_slowly, _pin_shard, _place_batch, _plan,
           _prepare_publishing, _promote, _prune_inherited_limits, _prune_locks, _prune_receipts, _publish, _put_aside,
           _record_admitted, _record_attempts, _refuse_name, _rejoin, _release, _release_lock, _request_lock_pruning, _retry,
           _revoke_defaults, _rights, _rows_read, _save_schedule, _send_notices, _set_mark, _settled_offset, _shorten_walk,

@@ -15,7 +15,7 @@ DECLARE
   keep_s bigint;
   recorded bigint[];
 BEGIN
-  queue := alkstore._check_name('queue', queue);
+  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   IF alkstore._has_settings() THEN
     -- This repeats _history_s, because the call would make the acks of all other queues slower.
     SELECT s.history_s INTO keep_s FROM alkstore._queue_setting s WHERE s.queue = ack.queue;
@@ -75,7 +75,7 @@ DECLARE
   keep_s bigint;
   recorded bigint[];
 BEGIN
-  queue := alkstore._check_name('queue', queue);
+  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   IF ack_batch.job_ids IS NULL THEN
     RAISE EXCEPTION 'invalid_option: job_ids is NULL'
       USING ERRCODE = 'AK003', HINT = 'To ack no jobs, pass an empty array.';

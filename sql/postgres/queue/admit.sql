@@ -6,7 +6,7 @@
 --   row in _queue_limit.
 --
 -- Each claim leaves a version of that row, and an old snapshot keeps them all. A lookup by queue name reads every version, so a
--- claim makes one, and then uses the row's ctid.
+-- claim makes one, and then uses the row's ctid. A write also checks the name, with IS NOT DISTINCT FROM, which cannot use the index.
 --
 -- A tenant's queue (tenants.sql) without limits of its own has those of its prefix. Its first claim copies them into an inherited
 -- row, and the first claim after a change updates that row. set_limit therefore locks one queue, however many tenants there are.
@@ -161,5 +161,6 @@ BEGIN
     reopens_at = coalesce(  -- the second of the new next_tick, if that is not the current second
       nullif((greatest(l.next_tick, epoch_s * l.rate) + l.per_s * cardinality(picked)) / l.rate, epoch_s), l.reopens_at),
     held = CASE WHEN l.concurrency IS NULL THEN '{}' ELSE _record_admitted.held || picked END
-  WHERE l.ctid = coalesce(limit_row, (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _record_admitted.queue));
+  WHERE l.ctid = coalesce(limit_row, (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _record_admitted.queue))
+    AND l.queue IS NOT DISTINCT FROM _record_admitted.queue;
 END $$;

@@ -12,6 +12,7 @@ DECLARE
   keep_s bigint := CASE WHEN alkstore._has_settings() THEN alkstore._history_s(queue) END;
   moment timestamptz;
 BEGIN
+  queue := alkstore._pin_shard(queue);
   IF keep_s IS NOT NULL THEN
     PERFORM FROM alkstore._job j WHERE j.id = _cancel.job_id AND j.queue = _cancel.queue FOR UPDATE;
     IF NOT FOUND THEN

@@ -56,7 +56,7 @@ DECLARE
   wrong bigint;
   watched_id bigint;
 BEGIN
-  queue := alkstore._check_public_name('queue', queue);
+  queue := alkstore._pin_shard(alkstore._check_public_name('queue', queue));
   child_queue := alkstore._check_public_name('child_queue', child_queue);
   ids := ARRAY(SELECT DISTINCT c.id FROM unnest(child_ids) c (id) ORDER BY c.id);
   IF child_ids IS NULL OR array_position(ids, NULL) IS NOT NULL THEN

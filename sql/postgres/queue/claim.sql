@@ -126,9 +126,7 @@ DECLARE
   pages bigint := alkstore._pages_read();
   rows_read bigint := alkstore._rows_read();
   picked bigint[];
-  -- For each picked job, its ctid, which is faster to look up than its ID, and the attempt that it is about to get.
-  row_ids tid[];
-  new_attempts bigint[];
+  new_attempts bigint[];  -- the attempt that each picked job is about to get
   longest_s bigint;  -- the longest visibility timeout of the picked jobs
   marked record;
   receipt record;
@@ -139,7 +137,7 @@ DECLARE
   keep_s bigint;
   recorded bigint[];
 BEGIN
-  worker_id := alkstore._check_name('worker_id', worker_id);
+  worker_id := alkstore._pin_shard(alkstore._check_name('worker_id', worker_id));
   IF instance IS NOT NULL OR request IS NOT NULL THEN
     receipt := alkstore._latest_receipt(queue, alkstore._check_request(instance, request), moment);
     IF receipt.request >= request THEN
@@ -172,7 +170,6 @@ BEGIN
   IF current_setting('alkstore._claim_mark', true) <> '' THEN
     marked := alkstore._pick_from_mark(queue, moment, wanted, pages, capacity, idle);
     picked := marked.picked;
-    row_ids := marked.row_ids;
     new_attempts := marked.new_attempts;
     longest_s := marked.longest_s;
   END IF;
@@ -181,11 +178,11 @@ BEGIN
     -- The fast path. It returns no row if jobs outside the ready index are due; OFFSET 0 makes it check that before it locks.
     -- The IDs are collected in an array, because a semi-join could run the locking subquery again and claim more than n jobs.
     -- FOR NO KEY UPDATE does not skip a job that is only locked by a foreign key check.
-    SELECT coalesce(p.ids, '{}'), p.row_ids, p.new_attempts, p.longest_s INTO picked, row_ids, new_attempts, longest_s
+    SELECT coalesce(p.ids, '{}'), p.new_attempts, p.longest_s INTO picked, new_attempts, longest_s
     FROM (
-      SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.attempts + 1), max(l.visibility_timeout_s)
+      SELECT array_agg(l.id), array_agg(l.attempts + 1), max(l.visibility_timeout_s)
       FROM (
-        SELECT j.ctid, j.attempts, j.visibility_timeout_s, CASE
+        SELECT j.attempts, j.visibility_timeout_s, CASE
           WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
             OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR j.gated OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
           ELSE j.id
@@ -195,10 +192,10 @@ BEGIN
         ORDER BY -j.priority, j.run_at, j.id
         LIMIT wanted
         FOR NO KEY UPDATE SKIP LOCKED) l
-      OFFSET 0) p (ids, row_ids, new_attempts, longest_s)
+      OFFSET 0) p (ids, new_attempts, longest_s)
     WHERE NOT EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _claim.queue AND NOT j.ready AND j.due_at <= moment);
     IF picked IS NULL OR 0 > ANY (picked) THEN
-      row_ids := NULL;
+      new_attempts := NULL;
       picked := alkstore._pick_slowly(queue, moment, wanted, picked, NULL, pages, rows_read, capacity, idle);
     ELSIF alkstore._pages_read() - pages > 25 + 3 * cardinality(picked) THEN  -- a long scan; see _shorten_walk
       PERFORM alkstore._shorten_walk(queue, moment, picked, '{}', alkstore._pages_read() - pages, alkstore._rows_read() - rows_read);
@@ -222,9 +219,9 @@ BEGIN
     reason := NULL;  -- the jobs ran out before the limit did
   END IF;
 
-  IF row_ids IS NULL THEN
-    SELECT array_agg(j.id), array_agg(j.ctid), array_agg(j.attempts + 1), max(j.visibility_timeout_s)
-    INTO picked, row_ids, new_attempts, longest_s
+  IF new_attempts IS NULL THEN
+    SELECT array_agg(j.id), array_agg(j.attempts + 1), max(j.visibility_timeout_s)
+    INTO picked, new_attempts, longest_s
     FROM alkstore._job j WHERE j.id = ANY (picked);
   END IF;
 
@@ -240,7 +237,7 @@ BEGIN
     IF keep_s IS NOT NULL THEN
       -- A picked job that has a claim has lapsed, even if the clock has been set back since.
       recorded := ARRAY(
-        SELECT j.id FROM alkstore._job j WHERE j.ctid = ANY (row_ids) AND (j.expires_at IS NULL OR j.expires_at >= moment));
+        SELECT j.id FROM alkstore._job j WHERE j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment));
       PERFORM alkstore._record_attempts(recorded, 'lapsed', NULL, moment, 'infinity', keep_s);
     END IF;
   END IF;
@@ -254,7 +251,7 @@ BEGIN
     slot = CASE WHEN held IS NOT NULL THEN true END,
     due_at = to_timestamp(epoch_s + j.visibility_timeout_s + 1),
     lapsed = j.lapsed OR j.claim_expires_at IS NOT NULL
-  WHERE j.ctid = ANY (row_ids) AND (j.expires_at IS NULL OR j.expires_at >= moment)
+  WHERE j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment)
   RETURNING
     j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
     j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key,

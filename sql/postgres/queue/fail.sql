@@ -11,7 +11,7 @@ DECLARE
   moment timestamptz := alkstore._now();
   ids bigint[];
 BEGIN
-  queue := alkstore._check_name('queue', queue);
+  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   ids := ARRAY(
     SELECT j.id FROM alkstore._job j
     WHERE j.id = fail.job_id AND j.queue = fail.queue AND j.attempts = fail.attempt AND j.claim_expires_at >= moment

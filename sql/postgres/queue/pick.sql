@@ -114,7 +114,8 @@ END $$;
 -- Picks like the fast path, but starts after the session's mark (walk.sql). It does not check the due index, because the claim
 -- that set the mark promoted the jobs that are due in this second.
 -- `picked` is NULL if the mark is from another second or queue, or if no job follows it. The caller then scans from the beginning,
--- since only that can show that the queue is empty. The other results are as in _claim, and `row_ids` is NULL after a slow path.
+-- since only that can show that the queue is empty. The other results are as in _claim, and `new_attempts` is NULL after a slow
+-- path. `row_ids` is always NULL, which makes a claim of 0.9.0 to 0.12.0 that was blocked during an upgrade look up its jobs by ID.
 CREATE OR REPLACE FUNCTION alkstore._pick_from_mark(
   queue text, moment timestamptz, wanted bigint, pages bigint, capacity bigint, idle boolean,
   OUT picked bigint[], OUT row_ids tid[], OUT new_attempts bigint[], OUT longest_s bigint)
@@ -129,10 +130,10 @@ BEGIN
   ELSIF mark[2] <> alkstore._mark_scope(queue) THEN
     RETURN;
   END IF;
-  SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.attempts + 1), max(l.visibility_timeout_s)
-  INTO picked, row_ids, new_attempts, longest_s
+  SELECT array_agg(l.id), array_agg(l.attempts + 1), max(l.visibility_timeout_s)
+  INTO picked, new_attempts, longest_s
   FROM (
-    SELECT j.ctid, j.attempts, j.visibility_timeout_s, CASE
+    SELECT j.attempts, j.visibility_timeout_s, CASE
       WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
         OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR j.gated OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
       ELSE j.id
@@ -144,7 +145,7 @@ BEGIN
     LIMIT wanted
     FOR NO KEY UPDATE SKIP LOCKED) l;
   IF 0 > ANY (picked) THEN
-    row_ids := NULL;
+    new_attempts := NULL;
     picked := nullif(alkstore._pick_slowly(queue, moment, wanted, picked, mark, pages, NULL, capacity, idle), '{}');
   END IF;
   -- Moving the mark costs about as much as reading a few pages, so it moves only after 8 pages more than the 2 for each job.

@@ -16,7 +16,7 @@ DECLARE
   moment timestamptz;
   latest timestamptz;
 BEGIN
-  queue := alkstore._check_public_name('queue', queue);
+  queue := alkstore._pin_shard(alkstore._check_public_name('queue', queue));
   unique_key := alkstore._check_name('unique_key', unique_key);
   checked := alkstore._check_payload(payload);
   delay_s := alkstore._check_option('delay_s', delay_s, 0);

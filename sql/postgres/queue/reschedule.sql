@@ -39,7 +39,7 @@ DECLARE
   moment timestamptz := alkstore._now();
   expires_at timestamptz;
 BEGIN
-  queue := alkstore._check_name('queue', queue);
+  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   PERFORM alkstore._check_options(moment, delay_s, run_at, priority, NULL, NULL, NULL, NULL, NULL);
   -- A job that a claim has set aside as expired (walk.sql) stays expired even if the clock is set back.
   SELECT CASE WHEN j.ready IS NULL AND j.expires_at IS NOT NULL THEN '-infinity' ELSE j.expires_at END INTO expires_at

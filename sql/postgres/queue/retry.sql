@@ -58,7 +58,7 @@ DECLARE
   moment timestamptz := alkstore._now();
   job record;
 BEGIN
-  queue := alkstore._check_name('queue', queue);
+  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   IF delay_s IS NOT NULL THEN
     delay_s := alkstore._check_option('delay_s', delay_s, 0);
   END IF;

@@ -12,7 +12,7 @@ DECLARE
   moment timestamptz := alkstore._now();
   key text;
 BEGIN
-  queue := alkstore._check_name('queue', queue);
+  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   WITH risen AS (
     DELETE FROM alkstore._dead_job d
     WHERE d.id = (

@@ -99,6 +99,7 @@ BEGIN
     END IF;
     PERFORM pg_advisory_xact_lock(alkstore._limit_key(set_limit.queue)) WHERE is_locked = 0;
   END LOOP;
+  queue := alkstore._pin_shard(queue);
   PERFORM alkstore._store_limit(queue, concurrency, rate, per_s, false, old);
   queue := alkstore._wake(queue);
   RETURN true;

@@ -18,7 +18,8 @@ COMMENT ON TYPE alkstore.settled_job IS
   transaction is in the way. Send a `locked` outcome again later.';
 
 -- Locks what it takes to delete or dead-letter these jobs, if their claims are valid at `moment`.
---   locked         The IDs of the jobs for which it got every lock, and in `row_ids` their ctids.
+--   locked         The IDs of the jobs for which it got every lock.
+--   row_ids        Their ctids, only for a settle_batch of 0.9.0 to 0.12.0 that was blocked during an upgrade.
 --   keyed          Those that have a serial_key, or NULL. `has_successor` says whether any of their keys has a blocked job.
 --   has_slot       Whether any of the jobs has a slot (admit.sql).
 --   related        Those that belong to a batch (children.sql), or NULL. `fails` is true unless the jobs are being acked.
@@ -102,12 +103,14 @@ DECLARE
   others bigint[] := '{}'::bigint[];  -- the positions of the outcomes that are sent one at a time
   results text[];
   ending record;
+  first_id bigint;
+  last_id bigint;
   item record;
   job record;
   valid_at timestamptz;
   keep_s bigint;
 BEGIN
-  queue := alkstore._check_name('queue', queue);
+  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   IF job_ids IS NULL OR attempts IS NULL THEN
     RAISE EXCEPTION 'invalid_option: job_ids and attempts must not be NULL'
       USING ERRCODE = 'AK003', HINT = 'To settle no jobs, pass empty arrays.';
@@ -144,7 +147,14 @@ BEGIN
         PERFORM alkstore._record_attempts(ending.locked, 'done', NULL, moment, NULL, keep_s);
       END IF;
     END IF;
-    DELETE FROM alkstore._job j WHERE j.ctid = ANY (ending.row_ids);
+    -- A range scan is faster, as in ack_batch. The locked IDs are distinct, so the condition shows that they fill the range.
+    first_id := ending.locked[1];
+    last_id := ending.locked[cardinality(ending.locked)];
+    IF last_id - first_id < cardinality(ending.locked) AND first_id <= ALL (ending.locked) AND last_id >= ALL (ending.locked) THEN
+      DELETE FROM alkstore._job j WHERE j.id BETWEEN first_id AND last_id;
+    ELSE
+      DELETE FROM alkstore._job j WHERE j.id = ANY (ending.locked);
+    END IF;
     IF ending.related IS NOT NULL THEN
       PERFORM alkstore._end_tracked(ending.related, 'done');
     END IF;

@@ -4,6 +4,7 @@
 --   ack and cancel delete it, and _bury (bury.sql) moves it to _dead_job.
 -- Locks: the row in _job is a job's lock. Calls lock it before they wait for the job's row in _keyed_job (keys.sql).
 --   A lease is not a lock: it is only the column claim_expires_at, so no transaction stays open while the job runs.
+--   On Citus, calls first lock the table's shard; see _pin_shard below.
 --
 -- There is no state column. A job is processing if claim_expires_at is set, and pending otherwise. The clock has whole seconds,
 -- and a lease is valid up to and including the second claim_expires_at. After that, the claim has lapsed.
@@ -102,3 +103,13 @@ BEGIN
   CREATE INDEX IF NOT EXISTS _dead_job_died ON alkstore._dead_job (died_at, id) WHERE attempts >= 0;
   CREATE INDEX IF NOT EXISTS _dead_job_queue_died ON alkstore._dead_job (queue, died_at, id) WHERE max_attempts >= 0;
 END $$;
+
+-- Keeps Citus from moving the job tables until the transaction ends. A move waits for writes but not for row locks, which would
+-- stay behind on the old node. Call this before locking a row of a job table, and before changing any of them other than _job: a
+-- move locks _job first, so the opposite order could deadlock. tests/lint/citus.py checks both rules.
+--
+-- citus.sql replaces this body. The function returns its argument so that it can be part of an assignment, where this body is
+-- inlined and costs nothing.
+CREATE OR REPLACE FUNCTION alkstore._pin_shard(value text) RETURNS text
+LANGUAGE sql VOLATILE
+AS $$ SELECT value $$;

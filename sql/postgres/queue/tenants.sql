@@ -156,6 +156,6 @@ BEGIN
     CONTINUE WHEN NOT pg_try_advisory_xact_lock(alkstore._limit_key(name));
     locks := locks + 1;
     -- This finds nothing if a claim or set_limit has replaced the row since the loop's snapshot.
-    DELETE FROM alkstore._queue_limit l WHERE l.ctid = limit_row;
+    DELETE FROM alkstore._queue_limit l WHERE l.ctid = limit_row AND l.queue IS NOT DISTINCT FROM name;
   END LOOP;
 END $$;

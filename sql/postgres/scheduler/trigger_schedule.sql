@@ -12,7 +12,7 @@ DECLARE
   job record;
   job_id bigint;
 BEGIN
-  name := alkstore._check_public_name('name', name);
+  name := alkstore._pin_shard(alkstore._check_public_name('name', name));
   -- One statement reads both rows, so that they belong to the same version of the schedule.
   SELECT s AS job, d AS detail INTO stored
   FROM alkstore._schedule s LEFT JOIN alkstore._schedule_detail d ON d.name = s.name WHERE s.name = trigger_schedule.name;

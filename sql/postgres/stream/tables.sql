@@ -69,7 +69,7 @@ BEGIN
     IF NEW.batch_id > 0 THEN
       INSERT INTO alkstore._event AS e (batch_id, position, published_at, stream, payload)
       VALUES (-NEW.batch_id, 1, NEW.published_at, NEW.stream, 'null') RETURNING e.ctid INTO reminder;
-      DELETE FROM alkstore._event e WHERE e.ctid = reminder;
+      DELETE FROM alkstore._event e WHERE e.ctid = reminder AND e.batch_id IS NOT DISTINCT FROM -NEW.batch_id;
       RETURN NULL;
     END IF;
     NEW.batch_id := -NEW.batch_id;

@@ -1,6 +1,6 @@
 """Stand-ins for Citus's functions on plain PostgreSQL, which record their calls.
 
-The stand-in for a shard move takes the shard's lock and rewrites the table, which changes ctids.
+The stand-in for a shard move only takes the shard's lock.
 """
 
 CITUS = """
@@ -21,11 +21,7 @@ CITUS = """
     VALUES (1, 1, 'primary', true), (2, 2, 'primary', true);
     CREATE PROCEDURE pg_catalog.citus_cleanup_orphaned_resources() LANGUAGE sql AS '';
     CREATE FUNCTION pg_catalog.citus_move_shard_placement(bigint, int, int, text)
-    RETURNS void LANGUAGE plpgsql AS $$
-    BEGIN
-      PERFORM pg_advisory_xact_lock($1);
-      EXECUTE format('CLUSTER %s USING _job_pkey', $1::regclass);
-    END $$;
+    RETURNS void LANGUAGE sql AS 'SELECT pg_advisory_xact_lock($1)';
     CREATE TABLE delegated (function regprocedure, key text, beside text, forced boolean);
     CREATE FUNCTION pg_catalog.create_distributed_function(
       regprocedure, text, colocate_with text, force_delegation boolean)

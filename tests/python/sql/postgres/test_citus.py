@@ -123,3 +123,16 @@ def test_the_script_refuses_a_database_without_citus(pg_url):
     refused = pytest.raises(psycopg.Error, match="does not have the extension citus")
     with psycopg.connect(pg_url) as connection, refused:
         connection.execute((ROOT / "sql/postgres/citus.sql").read_bytes())
+
+
+@pytest.mark.parametrize(
+    "removal", ["DELETE FROM pg_dist_partition", "DROP VIEW pg_dist_shard CASCADE"]
+)
+def test_calls_work_when_the_jobs_are_no_longer_distributed(empty_pg_url, removal):
+    alkstore.install(empty_pg_url)
+    with psycopg.connect(empty_pg_url, autocommit=True) as connection:
+        connection.execute(CITUS)
+        connection.execute((ROOT / "sql/postgres/citus.sql").read_bytes())
+        connection.execute(removal)
+        connection.execute("DROP FUNCTION get_shard_id_for_distribution_column")
+        make_every_call(connection, "alkstore")

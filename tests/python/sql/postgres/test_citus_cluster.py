@@ -245,13 +245,15 @@ def test_an_operator_changes_the_jobs_that_match_a_filter(site, operator, capsys
     assert is_gone(queue, delayed, *children)
 
 
-@pytest.mark.parametrize("version", ["0.4.1", "0.8.1"])
+@pytest.mark.parametrize("version", ["0.4.1", "0.8.1", "0.12.0"])
 def test_alkstore_install_upgrades_a_release_without_further_steps(cluster, capsys, version):
     with cluster.installed(version) as site:
         site.sql("SELECT alkstore.enqueue('q', '1', serial_key => 'k') FROM generate_series(1, 2)")
         install = [sys.executable, "-m", "alkstore", "install", "--schema", site.schema, site.owner]
         subprocess.run(install, check=True, capture_output=True)
         assert site.moved_tables() == MOVED
+        pin = "SELECT prosrc FROM pg_proc WHERE oid = 'alkstore._pin_shard'::regproc"
+        assert "lock_shard_metadata" in site.sql(pin)[0][0]
         assert "q " in site.command(capsys, "viewer", "stats")
         assert site.sql("SELECT finding FROM alkstore.doctor", "viewer") == [("short sight",)]
         done = []
