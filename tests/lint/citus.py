@@ -6,6 +6,9 @@ row, because the row type has a different name on that node. A view that reads t
 must not read a moved table, and must name a table that stays on the coordinator. Citus reads the
 tables of a view with the caller's rights, so `_grant_tables` must list those of the granted views.
 
+Neither a ctid nor a row lock survives a shard move. A job's ctid is therefore valid only in the
+statement that read it, and a public function must call `_pin_shard` before it locks a job.
+
 Run by `python -m tests.lint`.
 """
 
@@ -17,10 +20,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from pglast import ast, parse_sql
-from pglast.enums import CTEMaterialize
+from pglast.enums import BoolExprType, CTEMaterialize
 from pglast.visitors import Ancestor, Visitor
 
-from tests.lint.postgres import SCHEMA, Statement, parse, queries
+from tests.lint.postgres import SCHEMA, Statement, parse, plpgsql_tree, queries, queries_in
 
 # citus.sql moves these off the coordinator.
 MOVED = {"_job", "_dead_job", "_keyed_job", "_attempt", "_child"}
@@ -72,7 +75,85 @@ def check(files: Mapping[str, str]) -> list[str]:
         if isinstance(statement.node, ast.IndexStmt) and statement.node.relation.relname in MOVED
     ]
     problems += grant_problems(statements, views)
+    problems += [
+        statement.format_problem(text) for statement, tree in found for text in ctid_problems(tree)
+    ]
+    problems += pin_problems(statements)
     return list(dict.fromkeys(problems))
+
+
+def ctid_problems(tree: Any) -> Iterator[str]:
+    """Report the statements that trust a ctid from an earlier statement."""
+    if relations_read(tree, {}) & MOVED and uses_earlier_ctid(tree):
+        yield "a row of a job table is found by a ctid from an earlier statement; use its ID"
+        return
+    for change in find_nodes(tree, ast.UpdateStmt, ast.DeleteStmt):
+        where = change.whereClause
+        if where and uses_earlier_ctid(where):
+            is_and = isinstance(where, ast.BoolExpr) and where.boolop == BoolExprType.AND_EXPR
+            if not is_and or all(uses_earlier_ctid(term) for term in where.args):
+                yield "a row is changed by a ctid from an earlier statement; check its key too"
+
+
+def uses_earlier_ctid(tree: Any) -> bool:
+    """Whether a ctid is compared with anything but a ctid column or a subquery that selects one."""
+
+    def is_ctid(node: Any) -> bool:
+        if isinstance(node, ast.SubLink):
+            return is_ctid(node.subselect)
+        if isinstance(node, ast.SelectStmt):
+            return any(is_ctid(target.val) for target in node.targetList or ())
+        return isinstance(node, ast.ColumnRef) and path(node).rpartition(".")[2] == "ctid"
+
+    pairs = [(term.lexpr, term.rexpr) for term in find_nodes(tree, ast.A_Expr)]
+    pairs += [(s.testexpr, s.subselect) for s in find_nodes(tree, ast.SubLink) if s.testexpr]
+    return any(is_ctid(left) != is_ctid(right) for left, right in pairs)
+
+
+def pin_problems(statements: list[Statement]) -> Iterator[str]:
+    """Report the public functions that can reach a query that needs `_pin_shard` without it."""
+    functions = [
+        (statement.node.funcname[-1].sval, statement, list(unpinned_queries(statement)))
+        for statement in statements
+        if isinstance(statement.node, ast.CreateFunctionStmt)
+    ]
+    unsafe = {name for name, _, trees in functions if any(map(needs_pin, trees))}
+    called = {(name, c) for name, _, trees in functions for t in trees for c, _ in calls(t)}
+    while callers := {name for name, callee in called if callee in unsafe} - unsafe:
+        unsafe |= callers
+    for name, statement, _ in functions:
+        if name in unsafe and not name.startswith("_"):
+            yield statement.format_problem(f"{name} locks or changes jobs before _pin_shard")
+
+
+def unpinned_queries(function: Statement) -> Iterator[Any]:
+    """Yield the queries of a function up to its first `variable := _pin_shard(...)`.
+
+    The assignment must be in the outermost block, because a branch or loop may be skipped and an
+    exception releases the lock.
+    """
+    if options(function.node)["language"].sval != "plpgsql":
+        yield from query_trees(function.node, function.text)
+        return
+    parsed = plpgsql_tree(function.text)[0]["PLpgSQL_function"]
+    block = parsed["action"]["PLpgSQL_stmt_block"]
+    yield from map(parse_sql, queries_in([parsed.get("datums"), block.get("exceptions")]))
+    for step in block["body"]:
+        for query in queries_in(step):
+            yield parse_sql(query)
+            if "PLpgSQL_stmt_assign" in step and re.match(
+                rf"SELECT\s+{SCHEMA}\._pin_shard\(", query
+            ):
+                return
+
+
+def needs_pin(tree: Any) -> bool:
+    """Whether a query locks or changes job tables. A write to only _job pins the shard itself."""
+    moved = relations_read(tree, {}) & MOVED
+    if find_nodes(tree, ast.LockingClause):
+        return bool(moved)
+    writes = find_nodes(tree, ast.InsertStmt, ast.UpdateStmt, ast.DeleteStmt)
+    return bool(writes and moved - {"_job"})
 
 
 def grant_problems(statements: list[Statement], views: Mapping[str, Statement]) -> Iterator[str]:

@@ -163,8 +163,17 @@ def check_plpgsql(statement: Statement, definitions: Definitions) -> Iterator[st
 
 def queries(text: str) -> Iterator[str]:
     """Yield the SQL in a PL/pgSQL function or DO block. Expressions are wrapped in a SELECT."""
+    return queries_in(plpgsql_tree(text))
+
+
+def plpgsql_tree(text: str) -> Any:
     # The parser has no catalog, and accepts types only from pg_catalog and public.
-    for expression in expressions(parse_plpgsql(re.sub(rf"\b{SCHEMA}\.", "public.", text))):
+    return parse_plpgsql(re.sub(rf"\b{SCHEMA}\.", "public.", text))
+
+
+def queries_in(parsed: Any) -> Iterator[str]:
+    """Like `queries`, for any part of a `plpgsql_tree`."""
+    for expression in expressions(parsed):
         query = re.sub(r"\bpublic\.", f"{SCHEMA}.", expression["query"])
         if expression["parseMode"] == 2:  # an expression
             query = f"SELECT {query}"

@@ -20,15 +20,22 @@ CREATE FUNCTION alkstore._delete(ids bigint[]) RETURNS void LANGUAGE plpgsql
 AS $$ BEGIN DELETE FROM alkstore._job j WHERE j.id = ANY (ids); END $$;
 CREATE FUNCTION alkstore._bury(ids bigint[]) RETURNS bigint LANGUAGE plpgsql
 AS $$ BEGIN PERFORM alkstore._delete(ids); RETURN 1; END $$;
+CREATE FUNCTION alkstore._lock_all() RETURNS void LANGUAGE plpgsql
+AS $$ BEGIN PERFORM FROM alkstore._job FOR UPDATE; END $$;
+CREATE FUNCTION alkstore._indirect() RETURNS void LANGUAGE sql AS $$ SELECT alkstore._lock_all() $$;
 """
+PIN = "n := alkstore._pin_shard(n);"
+LOCK = "PERFORM FROM alkstore._job j FOR KEY SHARE;"
+USE_ID = "a row of a job table is found by a ctid from an earlier statement; use its ID"
+CHECK_KEY = "a row is changed by a ctid from an earlier statement; check its key too"
 CALL = "_bury, which uses tables, is called in a query on tables"
 SUM = "an interval and a column are added in a data-modifying statement"
 NOW = "_now, which is not IMMUTABLE, is called in a data-modifying statement"
 
 
-def complaints(body: str) -> list[str]:
+def complaints(body: str, name: str = "_f") -> list[str]:
     function = f"""\
-CREATE FUNCTION alkstore._f(n bigint) RETURNS bigint LANGUAGE plpgsql
+CREATE FUNCTION alkstore.{name}(n bigint) RETURNS bigint LANGUAGE plpgsql
 AS $$ DECLARE ids bigint[]; moment timestamptz; BEGIN {body} END $$;"""
     return citus.check({"schema.sql": SCHEMA, "f.sql": function})
 
@@ -159,8 +166,49 @@ def test_the_findings_in_0_1_0_match_the_errors_of_citus_13() -> None:
     text = installer("0.1.0", "postgres").replace("@alkstore@", "alkstore")
     functions = re.finditer(r"^CREATE FUNCTION alkstore\.(\w+).*?\$\$;", text, re.M | re.S)
     said = citus.check({function[1]: function[0] for function in functions})
-    found = {tuple(complaint.split(":1: ")) for complaint in said}
+    found = {tuple(complaint.split(":1: ")) for complaint in said if "_pin_shard" not in complaint}
     assert found == {
         *((function, SUM) for function in ("_claim", "heartbeat", "_bury")),
         *((function, CALL) for function in ("fail", "_bury_spent", "_sweep_expired")),
     }
+
+
+@pytest.mark.parametrize(
+    ("rest", "expected"),
+    [
+        ("_job j WHERE j.ctid = ANY (ids)", [USE_ID]),
+        ("_job j WHERE n = j.ctid AND j.id = n", [USE_ID]),
+        ("_attempt WHERE ctid IN (SELECT unnest(ids))", [USE_ID]),
+        ("_job j WHERE j.ctid = ANY (ARRAY(SELECT o.ctid FROM alkstore._job o))", []),
+        ("_queue_limit l WHERE l.ctid = n", [CHECK_KEY]),
+        ("_queue_limit l WHERE l.ctid = n OR l.queue = 'q'", [CHECK_KEY]),
+        ("_queue_limit l WHERE l.ctid = n AND l.queue = 'q'", []),
+    ],
+)
+def test_a_ctid_from_an_earlier_statement_is_reported(rest, expected):
+    assert complaints(f"DELETE FROM alkstore.{rest};") == [f"f.sql:1: {text}" for text in expected]
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        LOCK,
+        f"{LOCK} {PIN}",
+        f"IF n > 0 THEN {PIN} END IF; {LOCK}",
+        f"n := coalesce(n, alkstore._pin_shard(n)); {LOCK}",
+        f"BEGIN {PIN} EXCEPTION WHEN OTHERS THEN {LOCK} END;",
+        "PERFORM alkstore._indirect();",
+        "INSERT INTO alkstore._keyed_job VALUES (1);",
+    ],
+)
+def test_a_public_function_must_pin_the_shard_first(body):
+    assert complaints(body, "f") == ["f.sql:1: f locks or changes jobs before _pin_shard"]
+    assert complaints(f"{PIN} {body}", "f") == []
+
+
+def test_reads_writes_to_job_and_locks_on_the_coordinator_need_no_pin():
+    body = """
+    PERFORM FROM alkstore._child;
+    DELETE FROM alkstore._job;
+    PERFORM FROM alkstore._schedule FOR UPDATE;"""
+    assert complaints(body, "f") == []
