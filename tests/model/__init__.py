@@ -33,7 +33,7 @@ The state machine:
     child_steps     add_children, and the ends of parents and children
     limit_steps     set_limit
     tenant_steps    the limits of a prefix, and claims for tenants
-    history_steps   set_history, set_dead_notice, get_history and sweeps in batches
+    history_steps   set_history, set_dead_notice, get_history, is_notice and sweeps in batches
     pending_steps   reschedule and replace_job
     schedule_steps  define, extend, fire and trigger schedules
     stream_steps    publish, subscribe, read and trim

@@ -244,6 +244,9 @@ class Postgres(Driver, streams.Postgres):
     def history(self) -> list[Row]:
         return self.run(f"SELECT {_as_numbers(HISTORY_COLUMNS)} FROM alkstore.job_history")
 
+    def is_notice(self, queue: str, id: int) -> bool:
+        return bool(self.run("SELECT alkstore.is_notice(%s, %s::bigint)", queue, id)[0][0])
+
     def get_history(self, queue: str, id: int) -> list[Row]:
         sql = f"SELECT {_as_numbers(HISTORY_COLUMNS)} FROM alkstore.get_history(%s, %s::bigint)"
         return self.run(sql, queue, id)
@@ -469,6 +472,10 @@ class Sqlite(Driver, streams.Sqlite):
 
     def history(self) -> list[Row]:
         return self.run("SELECT * FROM alkstore_job_history")
+
+    def is_notice(self, queue: str, id: int) -> bool:
+        sql = "SELECT 1 FROM alkstore_notices WHERE queue = ? AND job_id = ?"
+        return bool(self.run(sql, queue, id))
 
     def get_history(self, queue: str, id: int) -> list[Row]:
         sql = "SELECT * FROM alkstore_job_history WHERE queue = ? AND job_id = ? ORDER BY attempt"

@@ -196,6 +196,7 @@ CALLS: dict[str, dict[str, tuple[str, ...]]] = {
         "settle_batch": ("queue", "job_ids", "attempts", "outcomes", "errors", "delays_s"),
         "get_job": ("queue", "job_id"),
         "get_history": ("queue", "job_id"),
+        "is_notice": ("queue", "job_id"),
         "next_due": ("queue",),
         "active_tenants": ("queue", "after", "n"),
         "wake_channel": ("queue",),

@@ -33,6 +33,16 @@ class HistorySteps(ClaimSteps):
             ),
         )
 
+    def is_notice(self, rng: Random) -> None:
+        queue, jobs = self.choose_queue(rng), self.model.live | self.model.dead
+        self.log_step(f"find the notices in {queue}")
+        self.assert_agree(
+            {id for id, job in jobs.items() if job.is_notice and job.queue == queue},
+            lambda driver: {
+                id for id in self.ids if driver.is_notice(queue, self.engine_id(driver, id))
+            },
+        )
+
     def claim_and_fail(self, rng: Random) -> None:
         """Fail jobs of a queue that sends notices. Some of them may be notices themselves."""
         names = dict.fromkeys([*self.model.notice_queues, *self.queues])

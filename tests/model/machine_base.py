@@ -15,7 +15,13 @@ START = 1_000_000_000
 OUTBOX_QUEUE = OUTBOX + "a"  # An outbox with the same name as a queue, to detect mix-ups.
 QUEUES = ("a", "B", OUTBOX_QUEUE)
 # One tenant contains the mark, and the last name, which is no tenant's, sorts right after them.
-TENANT_QUEUES = ("a/tenant=x", "a/tenant=x/tenant=é", "B/tenant=x", "a/tenant>")
+TENANT_QUEUES = (
+    "a/tenant=x",
+    "a/tenant=x/tenant=é",
+    "B/tenant=x",
+    "a/tenant=__alkstore_notices",
+    "a/tenant>",
+)
 PREFIXES = ("a/tenant=", "B/tenant=")
 KEYS = ("k", "l")
 MAX_LIVE = 5  # With few jobs, each one goes through more state changes.
@@ -161,7 +167,7 @@ class MachineBase:
     ) -> str:
         """Choose one of `names`. A run with tenants usually takes a tenant's queue instead."""
         if self.uses_tenants and rng.random() < 0.8:
-            return rng.choices(TENANT_QUEUES, (10, 4, 1, 1))[0]
+            return rng.choices(TENANT_QUEUES, (10, 4, 1, 1, 1))[0]
         return rng.choice(names)
 
     def queue_or_base(self, rng: Random, queue: str) -> str:

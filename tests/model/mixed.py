@@ -19,7 +19,7 @@ from tests.model.tenants import is_tenant
 
 MIXED_WEIGHTS = {
     "enqueue": 12, "enqueue_unique": 12, "enqueue_batch": 3, "use_reserved_name": 1,
-    "reschedule": 6, "replace_job": 12,
+    "reschedule": 6, "replace_job": 12, "debounce": 8,
     "enqueue_parent": 8, "add_children": 24, "end_related": 8, "run_parent": 8,
     "claim": 4, "claim_for_tenant": 4, "claim_with_capacity": 6, "find_claims": 2,
     "ack": 4, "ack_batch": 2, "settle_batch": 4, "retry": 5, "release": 2, "snooze": 2, "fail": 3,
@@ -27,6 +27,7 @@ MIXED_WEIGHTS = {
     "cancel": 2, "cancel_claimed": 2, "revive": 12, "discard": 2, "pause_or_resume": 1,
     "sweep_expired": 3, "sweep_in_batches": 3,
     "set_limit": 2, "set_prefix_limit": 2, "set_history": 2, "set_dead_notice": 2, "get_history": 1,
+    "is_notice": 2,
     "schedule": 1, "set_schedule": 3, "extend_calendar": 1, "unschedule": 1, "fire_schedules": 1,
     "trigger_schedule": 6, "reach_boundary": 2,
     "publish": 1, "subscribe": 1, "unsubscribe": 1, "read_stream": 1, "save_offset": 1,
@@ -55,7 +56,7 @@ FEATURES: dict[str, Callable[[Model, Job], object]] = {
 # The features of the jobs that a method of the machine adds to the live jobs.
 ORIGINS = ("revive", "schedule")
 # The contract rejects these combinations.
-EXCLUSIVE = {("expiry", "parent"), ("expiry", "serial key"), ("parent", "serial key")}
+EXCLUSIVE = {("expiry", "parent"), ("parent", "serial key")}
 PAIRS = set(combinations(sorted([*FEATURES, *ORIGINS]), 2)) - EXCLUSIVE
 
 

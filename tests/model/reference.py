@@ -15,7 +15,7 @@ from tests.model.job import CONDITIONS, Child, Job
 from tests.model.limits import Limit
 from tests.model.requests import Requests
 from tests.model.streams import Streams
-from tests.model.tenants import MARK, base_queue, covers, is_tenant, prefix
+from tests.model.tenants import MARK, NOTICE_TENANT, base_queue, covers, is_tenant, prefix
 
 NO_LIMIT = (None, None, None)
 
@@ -220,6 +220,8 @@ class Model(Streams):
         if n <= 0 or self.is_paused(queue):
             return []
         self.inherit_limit(queue)
+        if self.must_inherit(queue):  # It has no backlog.
+            return []
         if limit := self.current_limit(queue):
             n = limit.allowance(n, self.now, len(self.lease_ends(queue)))
         if n <= 0:
@@ -284,6 +286,8 @@ class Model(Streams):
             return [], None
         allowed = n
         self.inherit_limit(queue)
+        if self.must_inherit(queue):  # It has no backlog.
+            return [], None
         if limit := self.current_limit(queue):
             allowance = limit.allowance(n, self.now, len(self.lease_ends(queue)))
             allowed = max(0, min(capacity, allowance))
@@ -590,7 +594,7 @@ class Model(Streams):
     def must_inherit(self, queue: str) -> bool:
         """Return True for a tenant without limits of its own whose copy differs from its prefix."""
         own = self.own_limits()
-        if not is_tenant(queue) or queue in own:
+        if not is_tenant(queue) or queue in own or queue == prefix(queue) + NOTICE_TENANT:
             return False
         copy = self.limits[queue].settings if queue in self.limits else NO_LIMIT
         return copy != own.get(prefix(queue), NO_LIMIT)

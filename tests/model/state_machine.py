@@ -58,7 +58,7 @@ HISTORY_WEIGHTS = {
 PENDING_WEIGHTS = {
     "reschedule": 16, "replace_job": 16, "enqueue": 5, "enqueue_unique": 12, "claim": 8, "ack": 3,
     "retry": 5, "fail": 1, "revive": 1, "cancel": 2, "move_clock": 6, "jump_to_deadline": 8,
-    "begin_or_savepoint": 1, "commit_or_rollback": 2,
+    "debounce": 12, "begin_or_savepoint": 1, "commit_or_rollback": 2,
 }  # fmt: skip
 CHILD_WEIGHTS = {
     "enqueue_parent": 12, "add_children": 20, "end_related": 14, "enqueue": 8, "enqueue_batch": 2,
@@ -153,6 +153,21 @@ class StateMachine(
     def enqueue_unique(self, rng: Random) -> None:
         self.enqueue(rng, (self.choose_queue(rng, "aaB"), rng.choice(KEYS)))
 
+    def debounce(self, rng: Random) -> None:
+        queue, delay_s = self.choose_queue(rng, "a"), rng.choice((0, 0, 1, 4))
+        arguments = (queue, "debounced", str(len(self.step_log)), delay_s, rng.choice((0, 3)))
+        self.log_step(f"debounce with {arguments}")
+        is_replaced = self.model.replace_job(*arguments)
+        self.assert_agree(is_replaced, lambda driver: driver.replace_job(*arguments))
+        if not is_replaced:
+            self.add_jobs(
+                rng,
+                queue,
+                1,
+                lambda driver, queue, texts, options: [driver.enqueue(queue, texts[0], options)],
+                {"unique_key": "debounced", "serial_key": "debounce=k", "delay_s": delay_s},
+            )
+
     def enqueue_batch(self, rng: Random) -> None:
         self.add_jobs(
             rng,
@@ -168,7 +183,7 @@ class StateMachine(
         queue: str,
         n: int,
         call: Callable[..., list[int | None]],
-        key: dict[str, str],
+        key: dict[str, Any],
     ) -> None:
         """Enqueue `n` jobs in the model, and through `call` in each engine."""
         if self.is_full():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 MARK = "/tenant="
+NOTICE_TENANT = "__alkstore_notices"  # Inherits no limits.
 
 
 def is_tenant(queue: str) -> bool:

@@ -3,7 +3,7 @@
 INSERT OR IGNORE INTO main.__alkstore_notice (id)
 SELECT j.id FROM main.alkstore_version v
 CROSS JOIN (SELECT id, payload FROM main.__alkstore_job_2 UNION ALL SELECT id, payload FROM main.__alkstore_dead_job) j
-WHERE v.version IN ('0.11.0', '0.12.0')
+WHERE v.version GLOB '0.1[12].*'
   AND coalesce(j.payload, (SELECT p.payload FROM main.__alkstore_payload p WHERE p.id = j.id))
     GLOB '{"queue":"*","job_id":*,"last_error":"*","died_at":*}';
 

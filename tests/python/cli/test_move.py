@@ -165,6 +165,24 @@ def test_tenants_keep_their_jobs_and_inherited_limits_stay_inherited(capsys, sql
         assert [len(new.tenant(name).claim_batch("w", 5)) for name in ("own", "heir")] == [2, 3]
 
 
+def test_notices_and_the_order_of_debounced_jobs_are_kept(capsys, sqlite_path, pg_url):
+    with alkstore.open(sqlite_path) as file, alkstore.open(pg_url) as server:
+        _, there = Clock(str(sqlite_path)), Clock(pg_url)
+        old, new = file.queue("q"), server.queue("q")
+        old.set_dead_notice("alerts")
+        for delay_s in (0, 0, 0, 60):
+            old.enqueue(delay_s, serial_key="debounce=k", delay_s=delay_s)
+        for queue in (old, old, file.queue("alerts")):
+            queue.claim_one("w").fail()
+        file.queue("alerts").enqueue("not a notice")
+        run(capsys, "move", str(sqlite_path), pg_url)
+
+        assert [server.queue("alerts").is_notice(n) for n in (5, 6, 7)] == [True, True, False]
+        assert (new.claim_one("w").ack(), new.claim_one("w")) == (True, None)
+        there.advance(60)
+        assert new.claim_one("w").payload == 60
+
+
 def test_history_and_settings_are_kept_and_job_ids_are_not_reused(capsys, sqlite_path, pg_url):
     with alkstore.open(sqlite_path) as file, alkstore.open(pg_url) as server:
         _, there = Clock(str(sqlite_path)), Clock(pg_url)

@@ -472,6 +472,28 @@ class HistoryHookAndDebounce(TestCase):
         queue.claim_one("w").fail("bounced")
         assert (run_tasks(), Order.objects.get().confirmed) == (1, False)
 
+    def test_a_forged_notice_does_not_run_the_hook(self):
+        seen, queue = [], store.queue("emails")
+        on_dead(seen.append)
+        forged = queue.enqueue({"queue": "emails", "job_id": 1, "last_error": "x", "died_at": 1})
+        assert (run_tasks(), seen) == (1, [])
+        assert "but a client enqueued it" in queue.get_job(forged).last_error
+
+    def test_the_death_of_a_task_from_the_hook_causes_a_warning(self):
+        @on_dead
+        def report_dead(dead):
+            if not dead.from_hook:
+                send.enqueue("operator")
+                queue.claim_one("w").fail("bounced")
+
+        queue = store.queue("emails")
+        assert run_tasks() == 0
+        send.enqueue("ada")
+        queue.claim_one("w").fail("bounced")
+        with self.assertLogs("alkstore.tasks", "WARNING") as logs:
+            assert run_tasks() == 2
+        assert ["can loop forever" in line for line in logs.output] == [True]
+
     def test_an_async_hook_runs_in_its_own_queue(self):
         @on_dead(notice_queue="alerts")
         async def report_dead(dead):

@@ -197,6 +197,7 @@ def test_each_role_can_use_only_what_it_was_granted(roles: Roles, kind: str) -> 
         "alkstore.reschedule('q', 1)": ("operator",),
         "alkstore.set_history('q')": ("operator",),
         "alkstore.set_dead_notice('q', 'q')": ("operator",),
+        "alkstore.is_notice('q', 1)": ("worker", "operator"),
         "alkstore.get_history('q', 1)": ("worker", "operator"),
         "alkstore.child_jobs": ("producer", "worker", "viewer", "operator"),
         "alkstore.active_tenants('q')": ("worker", "operator"),

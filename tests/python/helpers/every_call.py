@@ -121,6 +121,7 @@ def make_every_call(connection: psycopg.Connection, schema: str = "alkstore") ->
     assert [row[2:5] for row in call("get_history", queue, debounced)] == [(1, "dead", "error")]
     assert call("discard", queue, debounced) is True
     (notice,) = call("claim", queue, "worker")
+    assert call("is_notice", queue, notice[0]) is True
     assert notice[2]["job_id"] == debounced
     assert call("ack", queue, notice[0], 1) is True
     assert call("set_history", queue) is True

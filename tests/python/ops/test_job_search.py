@@ -10,6 +10,7 @@ import alkstore
 from alkstore import InvalidOption, RawJson
 from alkstore.ops import job_search
 from alkstore.ops.connections import connect_views
+from alkstore.ops.job_samples import count_jobs
 from alkstore.ops.job_search import CONDITIONS, JobFilter, find_jobs
 from alkstore.ops.views import PREVIEW_CHARS, TASK_CHARS
 
@@ -227,3 +228,16 @@ def test_a_viewer_can_search(pg_url, roles):
         job_id = store.queue("q").enqueue("needle")
     with connect_views(roles.create("viewer"), "alkstore") as views:
         assert ids(views, payload="needle") == ids(views, queue="q") == [job_id]
+
+
+def test_a_debounced_job_that_expires_while_it_waits_is_listed_once(store, views, clock):
+    queue = store.queue("q")
+    running, expired, waiting = (
+        queue.enqueue(0, serial_key="debounce=k", expires_s=seconds) for seconds in (9, 1, 9)
+    )
+    queue.claim_batch("w", 9)
+    clock.advance(2)
+    assert ids(views) == [running, waiting, expired]
+    assert ids(views, condition="expired") == [expired]
+    counts = count_jobs(views, "q")
+    assert (counts["waiting"], counts["expired"]) == ((1, True), (1, True))

@@ -54,6 +54,7 @@ CALLS: dict[str, Callable[[Scene, Any], object]] = {
     "Queue.get_limit": lambda s, tx: s.queue.get_limit(tx=tx) is None,
     "Queue.set_limit": lambda s, tx: s.store.queue("limited").set_limit(rate=1, tx=tx),
     "Queue.set_history": lambda s, tx: s.queue.set_history(60, tx=tx),
+    "Queue.is_notice": lambda s, tx: s.queue.is_notice(s.pending, tx=tx) is False,
     "Queue.get_history": lambda s, tx: s.queue.get_history(s.pending, tx=tx) == [],
     "Queue.set_dead_notice": lambda s, tx: s.queue.set_dead_notice("notices", tx=tx),
     "Queue.reschedule": lambda s, tx: s.queue.reschedule(s.pending, priority=1, tx=tx),
@@ -94,6 +95,7 @@ ALL = {**CALLS, **WITHOUT_TX}
 READING = (
     "Queue.get_job",
     "Queue.get_history",
+    "Queue.is_notice",
     "Queue.get_children",
     "Queue.get_progress",
     "JobHandle.children",

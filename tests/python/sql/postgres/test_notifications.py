@@ -135,6 +135,7 @@ CALLS = [
     ("claim('p', 'w')", []),
     ("fail('p', 12, 1)", ["q"]),  # the notice
     ("get_history('p', 12)", []),
+    ("is_notice('p', 12)", []),
     ("active_tenants('p')", []),
     ("enqueue('q', '14')", ["q"]),
     ("enqueue_batch('p', '[15, 16]')", ["p"]),

@@ -88,6 +88,7 @@ CALLS = [
 WRITE_NO_ROW = {
     *("get_job", "outbox_get_job", "next_due", "read_stream", "last_offset", "payload_limit"),
     *("version", "wake_channel", "mute", "notify_default", "get_history", "active_tenants"),
+    "is_notice",
 }
 
 

@@ -115,6 +115,7 @@ WORK = """
     SELECT * FROM alkstore.get_job('q', 3);
     SELECT * FROM alkstore.get_history('q', 3); SELECT * FROM alkstore.job_history; SELECT * FROM alkstore.queue_settings;
     SELECT alkstore.reschedule('q', 3, 0), alkstore.enqueue('keyed', '1', unique_key => 'u');
+    SELECT alkstore.is_notice('q', 3);
     SELECT alkstore.replace_job('keyed', 'u', '2', 1, 600);
     SELECT alkstore.add_children('batch', alkstore.enqueue('batch', '1'), 'batch', ARRAY[alkstore.enqueue('batch', '2')]);
     SELECT alkstore.cancel(queue, job_id) FROM alkstore.child_jobs; SELECT alkstore.claim('batch', 'w');

@@ -354,7 +354,12 @@ def create_role(roles: Roles, *objects: str) -> str:
 
 def assert_roles_of_0_8_1_gain_the_new_calls(url: str, upgrade: Callable[[], object]) -> None:
     """Create roles in a database or router of 0.8.1, and check what `upgrade` grants them."""
-    worker = CLAIM_CALLS | {"outbox_claim_with_capacity", "settle_batch", "get_history"}
+    worker = CLAIM_CALLS | {
+        "outbox_claim_with_capacity",
+        "settle_batch",
+        "get_history",
+        "is_notice",
+    }
     viewer = SCHEDULE_VIEWS | {"_held_queues", "_jobs_by_error", "job_history", "queue_settings"}
     viewer |= TENANT_VIEWS
     producer = {"replace_job", "add_children", "child_jobs"}
