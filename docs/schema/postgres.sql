@@ -152,10 +152,12 @@ CREATE FUNCTION alkstore._add_keyed(queue text, payload json, moment timestamp w
     AS $$
 DECLARE
   new_id bigint;
+  early_id bigint;
   twin bigint;
   twin_expires_at timestamptz;
   judged_at timestamptz;
 BEGIN
+  queue := alkstore._pin_shard(queue);
   -- The ID sequence can be behind the stored jobs after logical replication (core/sequences.sql).
   IF alkstore._is_unchecked('alkstore._job_id_seq'::regclass) THEN
     PERFORM alkstore._advance_job_ids();
@@ -189,6 +191,16 @@ BEGIN
       new_id := nextval('alkstore._job_id_seq'::regclass);
     END IF;
   END LOOP;
+  -- The job that has the unique_key receives the latest payloads, so it must be the last of its debounce key. Other jobs may have
+  -- been added since its ID was drawn.
+  IF unique_key IS NOT NULL AND starts_with(serial_key, 'debounce=') THEN
+    PERFORM FROM alkstore._keyed_job k WHERE k.queue = _add_keyed.queue AND k.serial_key = _add_keyed.serial_key AND k.job_id > new_id;
+    IF FOUND THEN
+      early_id := new_id;
+      new_id := nextval('alkstore._job_id_seq'::regclass);
+      UPDATE alkstore._keyed_job k SET job_id = new_id WHERE k.job_id = early_id;
+    END IF;
+  END IF;
   INSERT INTO alkstore._job (
     id, queue, payload, priority, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s,
     created_at, run_at, expires_at, ready, due_at, unique_key, serial_key)
@@ -214,6 +226,7 @@ DECLARE
   l alkstore._queue_limit%ROWTYPE;
   of_prefix alkstore._queue_limit%ROWTYPE;
   is_tenant boolean := strpos(queue, '/tenant=') > 0;
+  prefix text;  -- NULL for the tenant for notices, which inherits no limits
   is_outdated boolean;  -- the queue has to inherit other limits than those in its row
   has_lapsed boolean;
   tick bigint;
@@ -223,7 +236,9 @@ BEGIN
   SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
   moment := alkstore._now();
   IF is_tenant THEN
-    SELECT * INTO of_prefix FROM alkstore._queue_limit q WHERE q.queue = alkstore._base_queue(_admit.queue) || '/tenant=';
+    prefix := alkstore._base_queue(queue) || '/tenant=';
+    prefix := CASE WHEN queue <> prefix || '__alkstore_notices' THEN prefix END;
+    SELECT * INTO of_prefix FROM alkstore._queue_limit q WHERE q.queue = prefix;
     IF limit_row IS NULL AND of_prefix.queue IS NULL THEN
       RETURN;
     END IF;
@@ -261,7 +276,7 @@ BEGIN
   END IF;
   IF is_tenant AND alkstore._is_outdated(l, of_prefix) THEN
     -- The prefix is read again under the lock. Otherwise this claim could undo a change that another claim has just copied.
-    SELECT * INTO of_prefix FROM alkstore._queue_limit q WHERE q.queue = alkstore._base_queue(_admit.queue) || '/tenant=';
+    SELECT * INTO of_prefix FROM alkstore._queue_limit q WHERE q.queue = prefix;
     IF alkstore._is_outdated(l, of_prefix) THEN
       PERFORM alkstore._store_limit(queue, of_prefix.concurrency, of_prefix.rate, of_prefix.per_s, true, l);
       limit_row := (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _admit.queue);
@@ -374,7 +389,8 @@ CREATE TABLE alkstore._job (
     serial_key text COLLATE pg_catalog."C",
     slot boolean,
     tracked boolean,
-    gated boolean
+    gated boolean,
+    notice boolean
 )
 WITH (autovacuum_vacuum_scale_factor='0.01');
 
@@ -456,13 +472,13 @@ BEGIN
     INSERT INTO alkstore._dead_job (
       id, queue, payload, priority, attempts, released, max_attempts, visibility_timeout_s, backoff_base_s,
       dead_letter_retention_s, created_at, run_at, expires_at, worker_id, claimed_at, claim_expires_at,
-      retry_error, last_error, died_at, prune_at, unique_key, serial_key)
+      retry_error, last_error, died_at, prune_at, unique_key, serial_key, notice)
     SELECT
       coalesce(replacements[array_position(taken, g.id)], g.id),
       g.queue, g.payload, g.priority, g.attempts, g.released, g.max_attempts, g.visibility_timeout_s,
       g.backoff_base_s, g.dead_letter_retention_s, g.created_at, g.run_at, g.expires_at, g.worker_id, g.claimed_at,
       g.claim_expires_at, coalesce(_bury.error, g.retry_error), _bury.last_error, moment,
-      to_timestamp(date_part('epoch', moment) + g.dead_letter_retention_s), g.unique_key, g.serial_key
+      to_timestamp(date_part('epoch', moment) + g.dead_letter_retention_s), g.unique_key, g.serial_key, g.notice
     FROM gone g
   )
   SELECT count(*), array_agg(g.id) FILTER (WHERE coalesce(g.unique_key, g.serial_key) IS NOT NULL), min(g.queue) FILTER (WHERE g.slot),
@@ -520,6 +536,7 @@ DECLARE
   keep_s bigint := CASE WHEN alkstore._has_settings() THEN alkstore._history_s(queue) END;
   moment timestamptz;
 BEGIN
+  queue := alkstore._pin_shard(queue);
   IF keep_s IS NOT NULL THEN
     PERFORM FROM alkstore._job j WHERE j.id = _cancel.job_id AND j.queue = _cancel.queue FOR UPDATE;
     IF NOT FOUND THEN
@@ -718,7 +735,7 @@ CREATE FUNCTION alkstore._check_serial(serial_key text, delay_s bigint, run_at t
     AS $$
 BEGIN
   serial_key := alkstore._check_name('serial_key', serial_key);
-  IF num_nonnulls(delay_s, run_at, expires_s) > 0 THEN
+  IF num_nonnulls(delay_s, run_at, expires_s) > 0 AND NOT starts_with(serial_key, 'debounce=') THEN
     RAISE EXCEPTION 'invalid_option: serial_key cannot be combined with delay_s, run_at or expires_s'
       USING ERRCODE = 'AK003', HINT = 'Such a job would block the later jobs with the same serial_key.';
   END IF;
@@ -813,12 +830,12 @@ BEGIN
       WHERE k.job_id = (SELECT h.job_id FROM alkstore._keyed_job h WHERE h.job_id = line.head FOR UPDATE SKIP LOCKED);
       CONTINUE WHEN NOT FOUND;
       -- Block the picked jobs, and as many further jobs of the key as the budget allows. If only the picked jobs were blocked,
-      -- every claim would meet the next ones. coalesce hides the predicate of the ready index, so that the primary key is used.
+      -- every claim would meet the next ones. A job with a debounce key may be in the due index.
       WITH waiting AS (
         UPDATE alkstore._job j SET ready = NULL
         WHERE j.id = ANY (ARRAY(
           SELECT o.id FROM alkstore._job o
-          WHERE coalesce(o.ready, false) AND o.id <> line.head AND o.id = ANY (ARRAY(
+          WHERE o.ready IS NOT NULL AND o.id <> line.head AND o.id = ANY (ARRAY(
             SELECT unnest(line.job_ids)
             UNION ALL (
               SELECT n.job_id FROM alkstore._keyed_job n
@@ -901,9 +918,7 @@ DECLARE
   pages bigint := alkstore._pages_read();
   rows_read bigint := alkstore._rows_read();
   picked bigint[];
-  -- For each picked job, its ctid, which is faster to look up than its ID, and the attempt that it is about to get.
-  row_ids tid[];
-  new_attempts bigint[];
+  new_attempts bigint[];  -- the attempt that each picked job is about to get
   longest_s bigint;  -- the longest visibility timeout of the picked jobs
   marked record;
   receipt record;
@@ -914,7 +929,7 @@ DECLARE
   keep_s bigint;
   recorded bigint[];
 BEGIN
-  worker_id := alkstore._check_name('worker_id', worker_id);
+  worker_id := alkstore._pin_shard(alkstore._check_name('worker_id', worker_id));
   IF instance IS NOT NULL OR request IS NOT NULL THEN
     receipt := alkstore._latest_receipt(queue, alkstore._check_request(instance, request), moment);
     IF receipt.request >= request THEN
@@ -947,7 +962,6 @@ BEGIN
   IF current_setting('alkstore._claim_mark', true) <> '' THEN
     marked := alkstore._pick_from_mark(queue, moment, wanted, pages, capacity, idle);
     picked := marked.picked;
-    row_ids := marked.row_ids;
     new_attempts := marked.new_attempts;
     longest_s := marked.longest_s;
   END IF;
@@ -956,11 +970,11 @@ BEGIN
     -- The fast path. It returns no row if jobs outside the ready index are due; OFFSET 0 makes it check that before it locks.
     -- The IDs are collected in an array, because a semi-join could run the locking subquery again and claim more than n jobs.
     -- FOR NO KEY UPDATE does not skip a job that is only locked by a foreign key check.
-    SELECT coalesce(p.ids, '{}'), p.row_ids, p.new_attempts, p.longest_s INTO picked, row_ids, new_attempts, longest_s
+    SELECT coalesce(p.ids, '{}'), p.new_attempts, p.longest_s INTO picked, new_attempts, longest_s
     FROM (
-      SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.attempts + 1), max(l.visibility_timeout_s)
+      SELECT array_agg(l.id), array_agg(l.attempts + 1), max(l.visibility_timeout_s)
       FROM (
-        SELECT j.ctid, j.attempts, j.visibility_timeout_s, CASE
+        SELECT j.attempts, j.visibility_timeout_s, CASE
           WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
             OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR j.gated OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
           ELSE j.id
@@ -970,10 +984,10 @@ BEGIN
         ORDER BY -j.priority, j.run_at, j.id
         LIMIT wanted
         FOR NO KEY UPDATE SKIP LOCKED) l
-      OFFSET 0) p (ids, row_ids, new_attempts, longest_s)
+      OFFSET 0) p (ids, new_attempts, longest_s)
     WHERE NOT EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _claim.queue AND NOT j.ready AND j.due_at <= moment);
     IF picked IS NULL OR 0 > ANY (picked) THEN
-      row_ids := NULL;
+      new_attempts := NULL;
       picked := alkstore._pick_slowly(queue, moment, wanted, picked, NULL, pages, rows_read, capacity, idle);
     ELSIF alkstore._pages_read() - pages > 25 + 3 * cardinality(picked) THEN  -- a long scan; see _shorten_walk
       PERFORM alkstore._shorten_walk(queue, moment, picked, '{}', alkstore._pages_read() - pages, alkstore._rows_read() - rows_read);
@@ -997,9 +1011,9 @@ BEGIN
     reason := NULL;  -- the jobs ran out before the limit did
   END IF;
 
-  IF row_ids IS NULL THEN
-    SELECT array_agg(j.id), array_agg(j.ctid), array_agg(j.attempts + 1), max(j.visibility_timeout_s)
-    INTO picked, row_ids, new_attempts, longest_s
+  IF new_attempts IS NULL THEN
+    SELECT array_agg(j.id), array_agg(j.attempts + 1), max(j.visibility_timeout_s)
+    INTO picked, new_attempts, longest_s
     FROM alkstore._job j WHERE j.id = ANY (picked);
   END IF;
 
@@ -1015,7 +1029,7 @@ BEGIN
     IF keep_s IS NOT NULL THEN
       -- A picked job that has a claim has lapsed, even if the clock has been set back since.
       recorded := ARRAY(
-        SELECT j.id FROM alkstore._job j WHERE j.ctid = ANY (row_ids) AND (j.expires_at IS NULL OR j.expires_at >= moment));
+        SELECT j.id FROM alkstore._job j WHERE j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment));
       PERFORM alkstore._record_attempts(recorded, 'lapsed', NULL, moment, 'infinity', keep_s);
     END IF;
   END IF;
@@ -1029,7 +1043,7 @@ BEGIN
     slot = CASE WHEN held IS NOT NULL THEN true END,
     due_at = to_timestamp(epoch_s + j.visibility_timeout_s + 1),
     lapsed = j.lapsed OR j.claim_expires_at IS NOT NULL
-  WHERE j.ctid = ANY (row_ids) AND (j.expires_at IS NULL OR j.expires_at >= moment)
+  WHERE j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment)
   RETURNING
     j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
     j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key,
@@ -1477,6 +1491,7 @@ DECLARE
   next_id bigint;
   name text;
   woken text;
+  moment timestamptz;
 BEGIN
   -- The statement that deletes the keys also finds the next jobs. Its snapshot is recent enough: a claim blocks jobs only while it
   -- holds a lock on their head in _job (choose.sql), and the caller has already deleted that row.
@@ -1493,7 +1508,9 @@ BEGIN
     WHERE d.serial_key IS NOT NULL AND d.turn < 2
     OFFSET 0) e;  -- OFFSET keeps the subquery from running once for each aggregate
   IF blocked > 0 THEN
-    WITH readied AS (UPDATE alkstore._job j SET ready = true WHERE j.id = ANY (next_ids) AND j.ready IS NULL RETURNING j.id)
+    moment := alkstore._now();
+    WITH readied AS (
+      UPDATE alkstore._job j SET ready = (j.due_at <= moment) WHERE j.id = ANY (next_ids) AND j.ready IS NULL RETURNING j.id)
     SELECT coalesce(array_agg(r.id), '{}') INTO unblocked FROM readied r;
     UPDATE alkstore._keyed_job k SET turn = 1 WHERE k.job_id = ANY (unblocked);
     -- While an update waits for a row, another transaction may cancel or unblock the job. Then try the next one of its key.
@@ -1505,7 +1522,7 @@ BEGIN
         LOOP
           next_id := alkstore._successor(line.queue, line.serial_key);
           EXIT WHEN next_id IS NULL;
-          UPDATE alkstore._job j SET ready = true WHERE j.id = next_id AND j.ready IS NULL;
+          UPDATE alkstore._job j SET ready = (j.due_at <= moment) WHERE j.id = next_id AND j.ready IS NULL;
           CONTINUE WHEN NOT FOUND;
           UPDATE alkstore._keyed_job k SET turn = 1 WHERE k.job_id = next_id;
           EXIT;
@@ -1656,7 +1673,7 @@ DECLARE
   due timestamptz := CASE WHEN run_at > moment THEN run_at WHEN run_at <= moment THEN '-infinity' END;
 BEGIN
   IF run_at > moment THEN
-    IF (SELECT j.serial_key IS NOT NULL FROM alkstore._job j WHERE j.id = job_id) THEN
+    IF (SELECT NOT starts_with(j.serial_key, 'debounce=') FROM alkstore._job j WHERE j.id = job_id) THEN
       RAISE EXCEPTION 'invalid_option: a job with a serial_key cannot be delayed'
         USING ERRCODE = 'AK003', HINT = 'It would block the later jobs with the same serial_key.';
     END IF;
@@ -1670,7 +1687,7 @@ BEGIN
     priority = coalesce(_move_to.priority, j.priority),
     run_at = coalesce(_move_to.run_at, j.run_at),
     ready = CASE WHEN j.ready IS NOT NULL THEN coalesce(due <= moment, j.ready) END,
-    due_at = CASE WHEN j.ready IS NULL THEN j.due_at ELSE coalesce(due, j.due_at) END
+    due_at = CASE WHEN j.ready IS NULL AND j.gated THEN j.due_at ELSE coalesce(due, j.due_at) END
   WHERE j.id = job_id;
 END $$;
 
@@ -1767,10 +1784,10 @@ BEGIN
   ELSIF mark[2] <> alkstore._mark_scope(queue) THEN
     RETURN;
   END IF;
-  SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.attempts + 1), max(l.visibility_timeout_s)
-  INTO picked, row_ids, new_attempts, longest_s
+  SELECT array_agg(l.id), array_agg(l.attempts + 1), max(l.visibility_timeout_s)
+  INTO picked, new_attempts, longest_s
   FROM (
-    SELECT j.ctid, j.attempts, j.visibility_timeout_s, CASE
+    SELECT j.attempts, j.visibility_timeout_s, CASE
       WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
         OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR j.gated OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
       ELSE j.id
@@ -1782,7 +1799,7 @@ BEGIN
     LIMIT wanted
     FOR NO KEY UPDATE SKIP LOCKED) l;
   IF 0 > ANY (picked) THEN
-    row_ids := NULL;
+    new_attempts := NULL;
     picked := nullif(alkstore._pick_slowly(queue, moment, wanted, picked, mark, pages, NULL, capacity, idle), '{}');
   END IF;
   -- Moving the mark costs about as much as reading a few pages, so it moves only after 8 pages more than the 2 for each job.
@@ -1807,9 +1824,9 @@ BEGIN
        ORDER BY -j.priority, j.run_at, j.id
        LIMIT max_rows)
       UNION ALL
-      -- IS NOT TRUE makes this branch use the primary key. With NOT ready, the planner could scan all of _job_due instead.
+      -- coalesce makes this branch use the primary key. With NOT ready, the planner could scan all of _job_due instead.
       (SELECT j.id, -j.priority, j.run_at, j.serial_key, j.expires_at FROM alkstore._job j
-       WHERE j.id = ANY (due) AND j.ready IS NOT TRUE
+       WHERE j.id = ANY (due) AND NOT coalesce(j.ready, true)
        ORDER BY -j.priority, j.run_at, j.id OFFSET 0)
       ORDER BY rank, run_at, id) m
     CROSS JOIN LATERAL (
@@ -1878,6 +1895,10 @@ BEGIN
   RETURN CASE WHEN refused IS NULL THEN coalesce(picked, '{}') ELSE picked || -refused END;
 END $$;
 
+CREATE FUNCTION alkstore._pin_shard(value text) RETURNS text
+    LANGUAGE sql
+    AS $$ SELECT value $$;
+
 CREATE FUNCTION alkstore._place_batch() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1897,7 +1918,7 @@ BEGIN
     IF NEW.batch_id > 0 THEN
       INSERT INTO alkstore._event AS e (batch_id, position, published_at, stream, payload)
       VALUES (-NEW.batch_id, 1, NEW.published_at, NEW.stream, 'null') RETURNING e.ctid INTO reminder;
-      DELETE FROM alkstore._event e WHERE e.ctid = reminder;
+      DELETE FROM alkstore._event e WHERE e.ctid = reminder AND e.batch_id IS NOT DISTINCT FROM -NEW.batch_id;
       RETURN NULL;
     END IF;
     NEW.batch_id := -NEW.batch_id;
@@ -2021,7 +2042,7 @@ BEGIN
     CONTINUE WHEN NOT pg_try_advisory_xact_lock(alkstore._limit_key(name));
     locks := locks + 1;
     -- This finds nothing if a claim or set_limit has replaced the row since the loop's snapshot.
-    DELETE FROM alkstore._queue_limit l WHERE l.ctid = limit_row;
+    DELETE FROM alkstore._queue_limit l WHERE l.ctid = limit_row AND l.queue IS NOT DISTINCT FROM name;
   END LOOP;
 END $$;
 
@@ -2121,7 +2142,8 @@ BEGIN
     reopens_at = coalesce(  -- the second of the new next_tick, if that is not the current second
       nullif((greatest(l.next_tick, epoch_s * l.rate) + l.per_s * cardinality(picked)) / l.rate, epoch_s), l.reopens_at),
     held = CASE WHEN l.concurrency IS NULL THEN '{}' ELSE _record_admitted.held || picked END
-  WHERE l.ctid = coalesce(limit_row, (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _record_admitted.queue));
+  WHERE l.ctid = coalesce(limit_row, (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _record_admitted.queue))
+    AND l.queue IS NOT DISTINCT FROM _record_admitted.queue;
 END $$;
 
 CREATE FUNCTION alkstore._record_attempts(job_ids bigint[], outcome text, error text, moment timestamp with time zone, valid_at timestamp with time zone, keep_s bigint) RETURNS boolean
@@ -2343,7 +2365,7 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
       outbox_enqueue,publish,publish_batch,notify,payload_limit}'::text[]),
     ('worker', '{claim,ack,ack_batch,retry,release,fail,heartbeat,get_job,next_due,wake_channel,mute,sweep_expired,
       claim_with_capacity,outbox_claim_with_capacity,settle_batch,find_claims,get_history,queue_settings,child_jobs,_postponed_parents,
-      active_tenants,outbox_claim,outbox_get_job,outbox_sweep_expired,acquire_lock,renew_lock,release_lock,
+      active_tenants,is_notice,outbox_claim,outbox_get_job,outbox_sweep_expired,acquire_lock,renew_lock,release_lock,
       subscribe,read_stream,last_offset,save_offset,trim_stream,check_in,check_out,limits,limit_usage,_now}'),
     -- A scheduler reads schedules and locks to sleep until the next run is due or the leader's lock expires. Functions that a
     -- view calls, such as _now, run with the privileges of the role that reads the view, so they must be granted too.
@@ -2437,23 +2459,32 @@ END $$;
 
 CREATE FUNCTION alkstore._send_notices(dead_ids bigint[], notice_queue text) RETURNS void
     LANGUAGE plpgsql
-    AS $$
+    AS $_$
 DECLARE
-  notice text;
+  moment timestamptz := alkstore._now();
+  form text := format('^[{]"queue":%1$s,"job_id":-?[0-9]+,"last_error":%1$s,"died_at":-?[0-9]+[}]$', E'"(?:[^"\\\\]|\\\\.)*"');
+  dead record;
 BEGIN
   PERFORM alkstore._advance_job_ids();  -- a sequence that is behind must not keep a job from dying (core/sequences.sql)
-  FOREACH notice IN ARRAY ARRAY(
-    SELECT format(
+  FOR dead IN
+    SELECT d.dead_letter_retention_s, format(
       '{"queue":%s,"job_id":%s,"last_error":%s,"died_at":%s}',
-      to_json(d.queue), d.id, to_json(d.last_error), date_part('epoch', d.died_at)::bigint)
+      to_json(d.queue), d.id, to_json(d.last_error), date_part('epoch', d.died_at)::bigint)::json AS report
     FROM alkstore._dead_job d
     WHERE d.id = ANY ((SELECT dead_ids)::bigint[])
-      AND d.payload::text NOT LIKE '{"queue":"%","job!_id":%,"last!_error":"%","died!_at":%}' ESCAPE '!'
-    ORDER BY d.id)
+      -- A regular expression needs four bytes for each character. No notice is this large, because errors are truncated.
+      AND CASE WHEN octet_length(d.payload::text) > 400000 THEN true ELSE d.payload::text !~ form END
+    ORDER BY d.id
   LOOP
-    PERFORM alkstore._enqueue(notice_queue, notice::json, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL);
+    INSERT INTO alkstore._job (
+      queue, payload, priority, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s,
+      created_at, run_at, ready, due_at, notice)
+    VALUES (notice_queue, dead.report, 0, 3, 300, 5, dead.dead_letter_retention_s, moment, moment, true, '-infinity', true);
   END LOOP;
-END $$;
+  IF FOUND THEN
+    notice_queue := alkstore._wake(notice_queue);
+  END IF;
+END $_$;
 
 CREATE FUNCTION alkstore._set_mark(queue text, moment timestamp with time zone, last_picked bigint) RETURNS void
     LANGUAGE plpgsql
@@ -2628,6 +2659,7 @@ DECLARE
   name text;
 BEGIN
   n := alkstore._check_option('n', n, 1);
+  queue := alkstore._pin_shard(queue);
   SELECT s.expired, s.pruned INTO expired, pruned FROM alkstore._sweep_queue(queue, n, n, moment) s;
   IF queue <> alkstore._base_queue(queue) THEN  -- a tenant has no tenants
     RETURN;
@@ -2650,10 +2682,12 @@ CREATE FUNCTION alkstore._sweep_queue(queue text, max_expired bigint, max_pruned
 DECLARE
   ids bigint[];
   related bigint[];
+  keyed bigint[];
 BEGIN
-  SELECT coalesce(array_agg(l.id), '{}'), array_agg(l.id) FILTER (WHERE l.tracked) INTO ids, related
+  SELECT coalesce(array_agg(l.id), '{}'), array_agg(l.id) FILTER (WHERE l.tracked), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL)
+  INTO ids, related, keyed
   FROM (
-    SELECT j.id, j.tracked FROM alkstore._job j
+    SELECT j.id, j.tracked, j.serial_key FROM alkstore._job j
     WHERE j.queue = _sweep_queue.queue AND j.expires_at < moment
     ORDER BY j.expires_at
     LIMIT max_expired
@@ -2661,6 +2695,21 @@ BEGIN
   IF related IS NOT NULL THEN
     related := alkstore._lock_tracked(related, true);
     ids := ARRAY(SELECT i.id FROM unnest(ids) i (id) WHERE i.id NOT IN (SELECT unnest(related)));
+  END IF;
+  IF keyed IS NOT NULL THEN
+    -- _leave (keys.sql) unblocks the next remaining job of each key, which an uncommitted replace_job may have locked.
+    keyed := ARRAY(
+      SELECT k.job_id
+      FROM (
+        SELECT o.job_id, (
+          SELECT b.job_id FROM alkstore._keyed_job b
+          WHERE b.queue = o.queue AND b.serial_key = o.serial_key AND b.turn = 2 AND b.job_id <> ALL (keyed)
+          ORDER BY b.job_id
+          LIMIT 1) AS next_id
+        FROM alkstore._keyed_job o WHERE o.job_id = ANY (keyed)
+        OFFSET 0) k
+      WHERE k.next_id IS NOT NULL AND (SELECT n.id FROM alkstore._job n WHERE n.id = k.next_id FOR NO KEY UPDATE SKIP LOCKED) IS NULL);
+    ids := ARRAY(SELECT i.id FROM unnest(ids) i (id) WHERE i.id NOT IN (SELECT unnest(keyed)));
   END IF;
   expired := alkstore._bury(ids, 'expired', moment);
   ids := ARRAY(
@@ -2777,7 +2826,7 @@ DECLARE
   keep_s bigint;
   recorded bigint[];
 BEGIN
-  queue := alkstore._check_name('queue', queue);
+  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   IF alkstore._has_settings() THEN
     -- This repeats _history_s, because the call would make the acks of all other queues slower.
     SELECT s.history_s INTO keep_s FROM alkstore._queue_setting s WHERE s.queue = ack.queue;
@@ -2838,7 +2887,7 @@ DECLARE
   keep_s bigint;
   recorded bigint[];
 BEGIN
-  queue := alkstore._check_name('queue', queue);
+  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   IF ack_batch.job_ids IS NULL THEN
     RAISE EXCEPTION 'invalid_option: job_ids is NULL'
       USING ERRCODE = 'AK003', HINT = 'To ack no jobs, pass an empty array.';
@@ -3034,7 +3083,7 @@ DECLARE
   wrong bigint;
   watched_id bigint;
 BEGIN
-  queue := alkstore._check_public_name('queue', queue);
+  queue := alkstore._pin_shard(alkstore._check_public_name('queue', queue));
   child_queue := alkstore._check_public_name('child_queue', child_queue);
   ids := ARRAY(SELECT DISTINCT c.id FROM unnest(child_ids) c (id) ORDER BY c.id);
   IF child_ids IS NULL OR array_position(ids, NULL) IS NOT NULL THEN
@@ -3272,7 +3321,7 @@ CREATE FUNCTION alkstore.discard(queue text, job_id bigint) RETURNS boolean
     SET enable_seqscan TO 'off'
     AS $$
 BEGIN
-  queue := alkstore._check_name('queue', queue);
+  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   DELETE FROM alkstore._dead_job d
   WHERE d.id = (
     SELECT l.id FROM alkstore._dead_job l WHERE l.id = discard.job_id AND l.queue = discard.queue FOR UPDATE SKIP LOCKED);
@@ -3343,7 +3392,7 @@ the commit. The options are stored with the job, and NULL selects an option''s d
 - `unique_key`: a deduplication key. While a job with this key is waiting for its first claim, no job is added and the
   function returns NULL.
 - `serial_key`: jobs with the same key run one at a time, in ID order. Cannot be combined with `delay_s`, `run_at` or
-  `expires_s`.
+  `expires_s`, unless it starts with `debounce=`.
 
 Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
 
@@ -3451,7 +3500,7 @@ DECLARE
   moment timestamptz := alkstore._now();
   ids bigint[];
 BEGIN
-  queue := alkstore._check_name('queue', queue);
+  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   ids := ARRAY(
     SELECT j.id FROM alkstore._job j
     WHERE j.id = fail.job_id AND j.queue = fail.queue AND j.attempts = fail.attempt AND j.claim_expires_at >= moment
@@ -3544,6 +3593,7 @@ DECLARE
   stop_at timestamptz := statement_timestamp() + nullif(current_setting('statement_timeout')::interval, '0') / 2;
 BEGIN
   n := alkstore._check_option('n', n, 1);
+  name := alkstore._pin_shard(name);
   -- Skip the rows that another caller is firing. The row lock is what keeps a boundary from firing twice.
   FOR due IN
     SELECT * FROM alkstore._schedule s
@@ -3720,7 +3770,8 @@ CREATE TABLE alkstore._dead_job (
     died_at timestamp with time zone NOT NULL,
     prune_at timestamp with time zone,
     unique_key text COLLATE pg_catalog."C",
-    serial_key text COLLATE pg_catalog."C"
+    serial_key text COLLATE pg_catalog."C",
+    notice boolean
 );
 
 CREATE VIEW alkstore.dead_jobs AS
@@ -3780,7 +3831,7 @@ CREATE VIEW alkstore.jobs AS
     NULL::timestamp with time zone AS died_at,
     released,
         CASE
-            WHEN ((ready IS NULL) AND ((serial_key IS NOT NULL) OR gated)) THEN 'waiting'::text
+            WHEN ((ready IS NULL) AND ((serial_key IS NOT NULL) OR gated) AND ((expires_at < clock.now) IS NOT TRUE)) THEN 'waiting'::text
             WHEN (gated AND (attempts = 0) AND (ready OR (run_at <= clock.now))) THEN
             CASE
                 WHEN (EXISTS ( SELECT 1
@@ -3917,7 +3968,8 @@ CREATE FUNCTION alkstore.grant_worker(role text) RETURNS void
 
 COMMENT ON FUNCTION alkstore.grant_worker(role text) IS 'Allows `role` to process jobs, use locks and consume streams. It grants `claim`, `claim_with_capacity`,
 `find_claims`, `heartbeat`, `ack`, `ack_batch`, `retry`, `release`, `fail`, `settle_batch`, `get_job`, `get_history`,
-`next_due`, `wake_channel`, `mute`, `sweep_expired`, `outbox_claim`, `outbox_claim_with_capacity`, `outbox_get_job`,
+`is_notice`, `active_tenants`, `next_due`, `wake_channel`, `mute`, `sweep_expired`,
+`outbox_claim`, `outbox_claim_with_capacity`, `outbox_get_job`,
 `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`, `last_offset`,
 `save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits`, `limit_usage`,
 `queue_settings` and `child_jobs`. Only the owner of the schema can call this function.
@@ -3970,6 +4022,24 @@ Errors: AK001 invalid_name, AK003 invalid_option.
 
 Example:
   SELECT alkstore.heartbeat(''emails'', 1, 1, 60);';
+
+CREATE FUNCTION alkstore.is_notice(queue text, job_id bigint) RETURNS boolean
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    AS $$
+BEGIN
+  RETURN coalesce(
+    (SELECT j.notice AND j.queue = is_notice.queue FROM alkstore._job j WHERE j.id = job_id),
+    (SELECT d.notice AND d.queue = is_notice.queue FROM alkstore._dead_job d WHERE d.id = job_id),
+    false);
+END $$;
+
+COMMENT ON FUNCTION alkstore.is_notice(queue text, job_id bigint) IS 'Returns true if the live or dead job `job_id` of `queue` is a notice that the database sent; see `set_dead_notice`.
+Returns false for a missing job, and for a job that a client enqueued, whatever its payload.
+
+Example:
+  SELECT alkstore.is_notice(''alerts'', 1);';
 
 CREATE FUNCTION alkstore.last_offset(stream text) RETURNS bigint
     LANGUAGE plpgsql SECURITY DEFINER
@@ -4480,8 +4550,9 @@ DECLARE
   job record;
   moment timestamptz;
   latest timestamptz;
+  is_overdue boolean;
 BEGIN
-  queue := alkstore._check_public_name('queue', queue);
+  queue := alkstore._pin_shard(alkstore._check_public_name('queue', queue));
   unique_key := alkstore._check_name('unique_key', unique_key);
   checked := alkstore._check_payload(payload);
   delay_s := alkstore._check_option('delay_s', delay_s, 0);
@@ -4492,7 +4563,8 @@ BEGIN
   twin := (
     SELECT k.job_id FROM alkstore._keyed_job k WHERE k.queue = replace_job.queue AND k.unique_key = replace_job.unique_key LIMIT 1);
   -- During the wait, the job may be claimed, or another call may find that it has reached its maximum delay.
-  SELECT j.created_at, j.expires_at, j.ready IS NULL AND j.expires_at IS NOT NULL AS is_set_aside INTO job
+  SELECT j.created_at, j.expires_at, j.serial_key, j.ready IS NULL AND j.expires_at IS NOT NULL AND j.serial_key IS NULL AS is_set_aside
+  INTO job
   FROM alkstore._job j WHERE j.id = twin AND j.attempts = 0 AND j.unique_key IS NOT NULL
   FOR NO KEY UPDATE;
   moment := alkstore._now();
@@ -4501,7 +4573,15 @@ BEGIN
   END IF;
   queue := alkstore._wake(queue);
   latest := job.created_at + make_interval(secs => max_delay_s);
-  IF latest < moment THEN
+  is_overdue := latest < moment;
+  -- The third job of a debounce key cannot run yet, and more jobs would pile up behind a slow one. The second is not exempt, because
+  -- the ack of the first needs its lock, which continuous replacements would hold.
+  IF is_overdue AND starts_with(job.serial_key, 'debounce=') AND job.expires_at IS NULL THEN
+    PERFORM FROM alkstore._keyed_job k WHERE k.queue = replace_job.queue AND k.serial_key = job.serial_key AND k.job_id < twin
+    OFFSET 1 LIMIT 1;
+    is_overdue := NOT FOUND;
+  END IF;
+  IF is_overdue THEN
     -- The job must be allowed to run, so the caller's next enqueue adds another one.
     UPDATE alkstore._job j SET unique_key = NULL WHERE j.id = twin;
     DELETE FROM alkstore._keyed_job k WHERE k.job_id = twin AND k.serial_key IS NULL;
@@ -4516,7 +4596,8 @@ BEGIN
 END $$;
 
 COMMENT ON FUNCTION alkstore.replace_job(queue text, unique_key text, payload anycompatible, delay_s bigint, max_delay_s bigint) IS 'Replaces the payload of the job of `queue` that has `unique_key` and is waiting for its first claim. To debounce,
-repeat until one step succeeds: call this function and, if it returns false, `enqueue` with the key.
+repeat until one step succeeds: call this function and, if it returns false, `enqueue` with the key and a
+`serial_key` that starts with `debounce=`.
 
 - `payload`: the new JSON.
 - `delay_s`: seconds from now until the job is due. Default: its `run_at` does not change.
@@ -4539,10 +4620,11 @@ DECLARE
   moment timestamptz := alkstore._now();
   expires_at timestamptz;
 BEGIN
-  queue := alkstore._check_name('queue', queue);
+  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   PERFORM alkstore._check_options(moment, delay_s, run_at, priority, NULL, NULL, NULL, NULL, NULL);
   -- A job that a claim has set aside as expired (walk.sql) stays expired even if the clock is set back.
-  SELECT CASE WHEN j.ready IS NULL AND j.expires_at IS NOT NULL THEN '-infinity' ELSE j.expires_at END INTO expires_at
+  SELECT CASE WHEN j.ready IS NULL AND j.expires_at IS NOT NULL AND j.serial_key IS NULL THEN '-infinity' ELSE j.expires_at END
+  INTO expires_at
   FROM alkstore._job j WHERE j.id = job_id AND j.queue = reschedule.queue AND j.claim_expires_at IS NULL
   FOR NO KEY UPDATE;
   moment := alkstore._now();  -- the lock may have involved a wait, and the delay starts after it
@@ -4558,8 +4640,8 @@ COMMENT ON FUNCTION alkstore.reschedule(queue text, job_id bigint, delay_s bigin
 
 - `delay_s`: seconds from now until the job is due. 0 means now, also during the backoff of a retry. Takes precedence
   over `run_at`.
-- `run_at`: the timestamp at which the job is due. It cannot be in the future if the job has a `serial_key` or waits
-  for children.
+- `run_at`: the timestamp at which the job is due. It cannot be in the future if the job waits for children, or has
+  a `serial_key` that does not start with `debounce=`.
 - `priority`: the new priority.
 
 Returns true if the job is pending, and false if it is missing, processing, expired or dead. In that case nothing
@@ -4616,7 +4698,7 @@ DECLARE
   moment timestamptz := alkstore._now();
   job record;
 BEGIN
-  queue := alkstore._check_name('queue', queue);
+  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   IF delay_s IS NOT NULL THEN
     delay_s := alkstore._check_option('delay_s', delay_s, 0);
   END IF;
@@ -4654,7 +4736,7 @@ DECLARE
   moment timestamptz := alkstore._now();
   key text;
 BEGIN
-  queue := alkstore._check_name('queue', queue);
+  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   WITH risen AS (
     DELETE FROM alkstore._dead_job d
     WHERE d.id = (
@@ -4664,10 +4746,10 @@ BEGIN
   -- Attempt numbers must not be reused, so `attempts` is kept. Setting `released` to the same value restores all max_attempts.
   INSERT INTO alkstore._job (
     id, queue, payload, priority, attempts, released, max_attempts, visibility_timeout_s, backoff_base_s,
-    dead_letter_retention_s, created_at, run_at, retry_error, ready, due_at, serial_key)
+    dead_letter_retention_s, created_at, run_at, retry_error, ready, due_at, serial_key, notice)
   SELECT
     r.id, r.queue, r.payload, r.priority, r.attempts, r.attempts, r.max_attempts, r.visibility_timeout_s,
-    r.backoff_base_s, r.dead_letter_retention_s, r.created_at, moment, r.last_error, true, '-infinity', r.serial_key
+    r.backoff_base_s, r.dead_letter_retention_s, r.created_at, moment, r.last_error, true, '-infinity', r.serial_key, r.notice
   FROM risen r
   RETURNING _job.serial_key INTO key;
   IF NOT FOUND THEN
@@ -4815,7 +4897,7 @@ END $$;
 
 COMMENT ON FUNCTION alkstore.set_dead_notice(queue text, notice_queue text) IS 'Enqueues a notice for every job of `queue` that moves to the dead-letter queue, in the same transaction. A notice is an
 ordinary job, whose payload has the keys `queue`, `job_id`, `last_error` and `died_at` (in Unix seconds). A notice that
-dies causes no further notice.
+dies causes no further notice, and has the `dead_letter_retention_s` of the job that it reports.
 
 - `notice_queue`: the queue that receives the notices, which can be `queue` itself. NULL (the default) stops them.
 
@@ -4887,6 +4969,7 @@ BEGIN
     END IF;
     PERFORM pg_advisory_xact_lock(alkstore._limit_key(set_limit.queue)) WHERE is_locked = 0;
   END LOOP;
+  queue := alkstore._pin_shard(queue);
   PERFORM alkstore._store_limit(queue, concurrency, rate, per_s, false, old);
   queue := alkstore._wake(queue);
   RETURN true;
@@ -5070,12 +5153,14 @@ DECLARE
   others bigint[] := '{}'::bigint[];  -- the positions of the outcomes that are sent one at a time
   results text[];
   ending record;
+  first_id bigint;
+  last_id bigint;
   item record;
   job record;
   valid_at timestamptz;
   keep_s bigint;
 BEGIN
-  queue := alkstore._check_name('queue', queue);
+  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   IF job_ids IS NULL OR attempts IS NULL THEN
     RAISE EXCEPTION 'invalid_option: job_ids and attempts must not be NULL'
       USING ERRCODE = 'AK003', HINT = 'To settle no jobs, pass empty arrays.';
@@ -5112,7 +5197,14 @@ BEGIN
         PERFORM alkstore._record_attempts(ending.locked, 'done', NULL, moment, NULL, keep_s);
       END IF;
     END IF;
-    DELETE FROM alkstore._job j WHERE j.ctid = ANY (ending.row_ids);
+    -- A range scan is faster, as in ack_batch. The locked IDs are distinct, so the condition shows that they fill the range.
+    first_id := ending.locked[1];
+    last_id := ending.locked[cardinality(ending.locked)];
+    IF last_id - first_id < cardinality(ending.locked) AND first_id <= ALL (ending.locked) AND last_id >= ALL (ending.locked) THEN
+      DELETE FROM alkstore._job j WHERE j.id BETWEEN first_id AND last_id;
+    ELSE
+      DELETE FROM alkstore._job j WHERE j.id = ANY (ending.locked);
+    END IF;
     IF ending.related IS NOT NULL THEN
       PERFORM alkstore._end_tracked(ending.related, 'done');
     END IF;
@@ -5264,7 +5356,7 @@ DECLARE
   job record;
   job_id bigint;
 BEGIN
-  name := alkstore._check_public_name('name', name);
+  name := alkstore._pin_shard(alkstore._check_public_name('name', name));
   -- One statement reads both rows, so that they belong to the same version of the schedule.
   SELECT s AS job, d AS detail INTO stored
   FROM alkstore._schedule s LEFT JOIN alkstore._schedule_detail d ON d.name = s.name WHERE s.name = trigger_schedule.name;
@@ -5564,7 +5656,7 @@ CREATE VIEW alkstore._doctor_history AS
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_attempt","_child","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","settled_job","stream_event"], "view" : ["_current_limits","_doctor_batches","_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","activity","child_jobs","consumers","dead_jobs","doctor","job_history","jobs","limit_usage","limits","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedules","streams","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_calendar","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_end_tracked","_enqueue","_enqueue_keyed","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_outdated","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_to_end","_lock_to_end","_lock_tracked","_make_way","_mark_key","_mark_scope","_move_to","_next_planned","_notify","_notify_if_always","_now","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_place_batch","_plan","_prepare_publishing","_promote","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_put_aside","_record_admitted","_record_attempts","_refuse_name","_rejoin","_release","_release_lock","_request_lock_pruning","_retry","_revoke_defaults","_rights","_rows_read","_save_schedule","_send_notices","_set_mark","_settled_offset","_shorten_walk","_stop_row","_store_limit","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_sweep_queue","_unswept_tenants","_wait_for_turn","_wake","_wake_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","extend_calendar","fail","find_claims","fire_schedules","get_history","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_schedule","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_attempt","_child","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","settled_job","stream_event"], "view" : ["_current_limits","_doctor_batches","_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","activity","child_jobs","consumers","dead_jobs","doctor","job_history","jobs","limit_usage","limits","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedules","streams","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_calendar","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_end_tracked","_enqueue","_enqueue_keyed","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_outdated","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_to_end","_lock_to_end","_lock_tracked","_make_way","_mark_key","_mark_scope","_move_to","_next_planned","_notify","_notify_if_always","_now","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_put_aside","_record_admitted","_record_attempts","_refuse_name","_rejoin","_release","_release_lock","_request_lock_pruning","_retry","_revoke_defaults","_rights","_rows_read","_save_schedule","_send_notices","_set_mark","_settled_offset","_shorten_walk","_stop_row","_store_limit","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_sweep_queue","_unswept_tenants","_wait_for_turn","_wake","_wake_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","extend_calendar","fail","find_claims","fire_schedules","get_history","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_schedule","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -6874,7 +6966,13 @@ CREATE VIEW alkstore._jobs_by_serial_key AS
     job_id,
     serial_key,
     turn,
-    (turn = 2) AS blocked
+    (turn = 2) AS blocked,
+        CASE
+            WHEN starts_with(serial_key, 'debounce='::text) THEN ( SELECT expires_at
+               FROM alkstore._job j
+              WHERE (id = job_id))
+            ELSE NULL::timestamp with time zone
+        END AS expires_at
    FROM alkstore._keyed_job k
   WHERE (serial_key IS NOT NULL);
 
@@ -7420,6 +7518,8 @@ REVOKE ALL ON FUNCTION alkstore._pick_merged(queue text, moment timestamp with t
 
 REVOKE ALL ON FUNCTION alkstore._pick_slowly(queue text, moment timestamp with time zone, wanted bigint, picked bigint[], mark bigint[], pages bigint, rows_read bigint, capacity bigint, idle boolean) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._pin_shard(value text) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._place_batch() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._plan(name text, run_times timestamp with time zone[], payloads json, after timestamp with time zone, keeps_until timestamp with time zone) FROM PUBLIC;
@@ -7543,6 +7643,8 @@ REVOKE ALL ON FUNCTION alkstore.grant_viewer(role text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore.grant_worker(role text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.heartbeat(queue text, job_id bigint, attempt bigint, extend_s bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.is_notice(queue text, job_id bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.last_offset(stream text) FROM PUBLIC;
 

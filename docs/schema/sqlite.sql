@@ -247,7 +247,7 @@ CREATE INDEX __alkstore_key_serial ON __alkstore_key (queue, serial_key) WHERE s
 CREATE TRIGGER __alkstore_key_gone AFTER DELETE ON __alkstore_key
 WHEN OLD.serial_key IS NOT NULL
 BEGIN
-  UPDATE __alkstore_job_2 SET ready = 1
+  UPDATE __alkstore_job_2 SET ready = iif(due_at = 0, 1, due_at <= (SELECT now FROM __alkstore_clock))
   WHERE id = (SELECT min(id) FROM __alkstore_key WHERE queue = OLD.queue AND serial_key = OLD.serial_key)
     AND (SELECT ready FROM __alkstore_job_2 WHERE id = OLD.id) < 2;
 END;
@@ -255,7 +255,7 @@ END;
 CREATE TRIGGER __alkstore_key_dead AFTER UPDATE OF queue ON __alkstore_key
 WHEN OLD.serial_key IS NOT NULL
 BEGIN
-  UPDATE __alkstore_job_2 SET ready = 1
+  UPDATE __alkstore_job_2 SET ready = iif(due_at = 0, 1, due_at <= (SELECT now FROM __alkstore_clock))
   WHERE id = (SELECT min(id) FROM __alkstore_key WHERE queue = OLD.queue AND serial_key = OLD.serial_key)
     AND (SELECT ready FROM __alkstore_job_2 WHERE id = OLD.id) < 2;
 END;
@@ -269,7 +269,7 @@ BEGIN
   INSERT INTO __alkstore_check_name(what, name) VALUES ('unique_key', coalesce(NEW.unique_key, 'none'));
   INSERT INTO __alkstore_check_name(what, name) VALUES ('serial_key', coalesce(NEW.serial_key, 'none'));
   SELECT RAISE(ABORT, 'AK003 invalid_option: serial_key cannot be combined with delay_s, run_at or expires_s')
-  WHERE NEW.serial_key IS NOT NULL AND NEW.timed IS NOT NULL;
+  WHERE NEW.serial_key NOT GLOB 'debounce=*' AND NEW.timed IS NOT NULL;
 END;
 
 CREATE VIEW __alkstore_add_keys(id, unique_key, serial_key) AS SELECT NULL, NULL, NULL WHERE 0;
@@ -440,6 +440,46 @@ END;
 
 CREATE VIEW alkstore_child_jobs AS SELECT parent_id, id AS job_id, queue, outcome FROM __alkstore_child;
 
+CREATE TABLE __alkstore_notice (id INTEGER PRIMARY KEY);
+
+CREATE TRIGGER __alkstore_key_notice AFTER DELETE ON __alkstore_key
+BEGIN
+  DELETE FROM __alkstore_notice WHERE id = OLD.id;
+END;
+
+CREATE VIEW __alkstore_send_notice(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_send_notice_call INSTEAD OF INSERT ON __alkstore_send_notice
+WHEN EXISTS (SELECT 1 FROM __alkstore_queue_setting)
+BEGIN
+  INSERT INTO alkstore_enqueue(queue, payload, dead_letter_retention_s)
+  SELECT
+    s.notice_queue, json_object('queue', d.queue, 'job_id', d.id, 'last_error', d.last_error, 'died_at', d.died_at),
+    d.dead_letter_retention_s
+  FROM __alkstore_dead_job d CROSS JOIN __alkstore_queue_setting s ON s.queue = coalesce(
+    (SELECT o.queue FROM __alkstore_queue_setting o WHERE o.queue = d.queue AND o.notice_queue IS NOT NULL),
+    substr(d.queue, 1, instr(d.queue, '/tenant=') - 1))
+  WHERE d.id = NEW.id AND s.notice_queue IS NOT NULL AND NOT (
+    SELECT iif(
+      length(CAST(body AS BLOB)) <= 400000 AND body GLOB '{"queue":"*","job_id":*,"last_error":"*","died_at":*}',
+      body = json(body) AND json_remove(body, '$.queue', '$.job_id', '$.last_error', '$.died_at') = '{}'
+        AND json_type(body, '$.job_id') IS 'integer' AND json_type(body, '$.died_at') IS 'integer',
+      0)
+    FROM (SELECT coalesce(d.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = d.id)) AS body));
+  INSERT INTO __alkstore_notice(id) SELECT last_insert_rowid() WHERE changes() > 0;
+  INSERT INTO __alkstore_key(id) SELECT last_insert_rowid() WHERE changes() > 0;
+  INSERT INTO __alkstore_job_2 (
+    id, queue, payload, priority, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s,
+    created_at, run_at, ready, due_at)
+  SELECT e.job_id, e.queue, e.payload, 0, 3, 300, 5, e.dead_letter_retention_s, c.now, c.now, 1, 0
+  FROM alkstore_enqueue e, __alkstore_clock c;
+  DELETE FROM alkstore_enqueue WHERE job_id > 0;
+END;
+
+CREATE VIEW alkstore_notices(job_id, queue) AS
+SELECT n.id, coalesce(j.queue, d.queue)
+FROM __alkstore_notice n LEFT JOIN __alkstore_job_2 j ON j.id = n.id LEFT JOIN __alkstore_dead_job d ON d.id = n.id;
+
 CREATE VIEW __alkstore_bury(id, last_error, died_at, error) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_bury_call INSTEAD OF INSERT ON __alkstore_bury
@@ -461,25 +501,6 @@ BEGIN
   UPDATE __alkstore_key SET queue = NULL WHERE id = NEW.id;
   DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
   INSERT INTO __alkstore_send_notice(id) VALUES (NEW.id);
-END;
-
-CREATE VIEW __alkstore_send_notice(id) AS SELECT NULL WHERE 0;
-
-CREATE TRIGGER __alkstore_send_notice_call INSTEAD OF INSERT ON __alkstore_send_notice
-WHEN EXISTS (SELECT 1 FROM __alkstore_queue_setting)
-BEGIN
-  INSERT INTO alkstore_enqueue(queue, payload)
-  SELECT s.notice_queue, json_object('queue', d.queue, 'job_id', d.id, 'last_error', d.last_error, 'died_at', d.died_at)
-  FROM __alkstore_dead_job d CROSS JOIN __alkstore_queue_setting s ON s.queue = coalesce(
-    (SELECT o.queue FROM __alkstore_queue_setting o WHERE o.queue = d.queue AND o.notice_queue IS NOT NULL),
-    substr(d.queue, 1, instr(d.queue, '/tenant=') - 1))
-  WHERE d.id = NEW.id AND s.notice_queue IS NOT NULL
-    AND coalesce(d.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = d.id))
-      NOT GLOB '{"queue":"*","job_id":*,"last_error":"*","died_at":*}';
-  INSERT INTO __alkstore_job_2 (
-    id, queue, payload, priority, max_attempts, visibility_timeout_s, backoff_base_s, created_at, run_at, ready, due_at)
-  SELECT e.job_id, e.queue, e.payload, 0, 3, 300, 5, c.now, c.now, 1, 0 FROM alkstore_enqueue e, __alkstore_clock c;
-  DELETE FROM alkstore_enqueue WHERE job_id > 0;
 END;
 
 CREATE TABLE __alkstore_paused_queue (queue TEXT PRIMARY KEY) WITHOUT ROWID;
@@ -639,8 +660,8 @@ BEGIN
     coalesce(NEW.priority, 0), coalesce(NEW.max_attempts, 3), coalesce(NEW.visibility_timeout_s, 300),
     coalesce(NEW.backoff_base_s, 5), NEW.dead_letter_retention_s,
     t.now, t.due, t.now + NEW.expires_s,
-    iif(NEW.serial_key IS NULL, t.due <= t.now, 1 + EXISTS (
-      SELECT 1 FROM __alkstore_key k WHERE k.queue = t.queue AND k.serial_key = NEW.serial_key)),
+    iif(NEW.serial_key IS NOT NULL AND EXISTS (
+      SELECT 1 FROM __alkstore_key k WHERE k.queue = t.queue AND k.serial_key = NEW.serial_key), 2, t.due <= t.now),
     iif(t.due > t.now, t.due, 0)
   FROM (
     SELECT
@@ -818,6 +839,7 @@ BEGIN
   INSERT INTO __alkstore_store_limit(queue, concurrency, rate, per_s, inherited)
   SELECT NEW.queue, prefix.concurrency, prefix.rate, prefix.per_s, 1
   FROM (SELECT 1) LEFT JOIN __alkstore_queue_limit prefix ON prefix.queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') + 7)
+    AND substr(NEW.queue, instr(NEW.queue, '/tenant=') + 8) <> '__alkstore_notices'
   WHERE (prefix.queue IS NOT NULL OR EXISTS (SELECT 1 FROM __alkstore_inherited_limit WHERE queue = NEW.queue))
     AND (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(NEW.queue));
 END;
@@ -842,6 +864,7 @@ BEGIN
     CASE
       WHEN instr(NEW.queue, '/tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue) AND EXISTS (
         SELECT 1 FROM __alkstore_queue_limit WHERE queue IN (NEW.queue, substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') + 7)))
+        AND substr(NEW.queue, instr(NEW.queue, '/tenant=') + 8) <> '__alkstore_notices'
       THEN 0
       ELSE coalesce((SELECT min(NEW.n, jobs) FROM __alkstore_allowance WHERE queue = NEW.queue), NEW.n)
     END,
@@ -987,6 +1010,7 @@ BEGIN
       WHEN EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1)) THEN 0
       WHEN NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue) AND EXISTS (  -- as in __alkstore_admit
         SELECT 1 FROM __alkstore_queue_limit WHERE queue IN (NEW.queue, substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') + 7)))
+        AND substr(NEW.queue, instr(NEW.queue, '/tenant=') + 8) <> '__alkstore_notices'
       THEN 0
       ELSE NEW.n
     END,
@@ -1326,7 +1350,7 @@ CREATE TRIGGER __alkstore_move_to_call INSTEAD OF INSERT ON __alkstore_move_to
 WHEN NEW.run_at IS NOT NULL
 BEGIN
   SELECT RAISE(ABORT, 'AK003 invalid_option: a job with a serial_key cannot be delayed')
-  FROM __alkstore_key WHERE id = NEW.id AND serial_key IS NOT NULL AND NEW.run_at > NEW.now;
+  FROM __alkstore_key WHERE id = NEW.id AND serial_key NOT GLOB 'debounce=*' AND NEW.run_at > NEW.now;
   SELECT RAISE(ABORT, 'AK003 invalid_option: a job that waits for children cannot be delayed')
   FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id AND outcome IS NULL AND NEW.run_at > NEW.now;
   UPDATE __alkstore_job_2 SET
@@ -1349,11 +1373,17 @@ BEGIN
   SELECT RAISE(ABORT, 'AK003 invalid_option: max_delay_s requires delay_s') WHERE NEW.max_delay_s IS NOT NULL AND NEW.delay_s IS NULL;
 
   -- A job that has reached its maximum delay must be allowed to run, so the caller's next enqueue adds another one.
+  -- The third job of a debounce key is exempt: it cannot run yet, and more jobs would pile up behind a slow one.
   UPDATE __alkstore_key SET unique_key = NULL
   WHERE id = (
     SELECT j.id FROM __alkstore_job_2 j, __alkstore_clock c
     WHERE j.id = (SELECT max(id) FROM __alkstore_key WHERE queue = NEW.queue AND unique_key = NEW.unique_key)
-      AND j.attempts = 0 AND (j.expires_at IS NULL OR j.expires_at >= c.now) AND j.created_at + CAST(NEW.max_delay_s AS INTEGER) < c.now);
+      AND j.attempts = 0 AND (j.expires_at IS NULL OR j.expires_at >= c.now) AND j.created_at + CAST(NEW.max_delay_s AS INTEGER) < c.now
+      AND (j.expires_at IS NOT NULL OR (
+        SELECT 1 FROM __alkstore_key o INDEXED BY __alkstore_key_serial
+        WHERE o.queue = NEW.queue AND o.id < j.id
+          AND o.serial_key = (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id AND k.serial_key GLOB 'debounce=*')
+        LIMIT 1 OFFSET 1) IS NULL));
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_job_2
     WHERE id = (SELECT max(id) FROM __alkstore_key WHERE queue = NEW.queue AND unique_key = NEW.unique_key)
@@ -1462,7 +1492,7 @@ BEGIN
     SELECT
       (SELECT count(*) FROM (
         SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
-        WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND ready IN (-1, 0, 1) AND expires_at < NEW.now LIMIT NEW.n)) AS expired,
+        WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND ready IN (-1, 0, 1, 2) AND expires_at < NEW.now LIMIT NEW.n)) AS expired,
       (SELECT count(*) FROM (
         SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune
         WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND prune_at < NEW.now
@@ -1493,7 +1523,7 @@ BEGIN
   INSERT INTO __alkstore_bury(id, last_error, died_at)
   SELECT id, 'expired', NEW.now
   FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
-  WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND ready IN (-1, 0, 1) AND expires_at < NEW.now
+  WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND ready IN (-1, 0, 1, 2) AND expires_at < NEW.now
   LIMIT NEW.n;
 END;
 
@@ -2451,7 +2481,8 @@ SELECT queue, id AS job_id, ready, expires_at
 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires WHERE expires_at IS NOT NULL;
 
 CREATE VIEW __alkstore_jobs_by_serial_key AS
-SELECT k.queue, k.id AS job_id, k.serial_key, (SELECT j.ready = 2 FROM __alkstore_job_2 j WHERE j.id = k.id) AS blocked
+SELECT k.queue, k.id AS job_id, k.serial_key, (SELECT j.ready = 2 FROM __alkstore_job_2 j WHERE j.id = k.id) AS blocked,
+  iif(k.serial_key GLOB 'debounce=*', (SELECT j.expires_at FROM __alkstore_job_2 j WHERE j.id = k.id), NULL) AS expires_at
 FROM __alkstore_key k INDEXED BY __alkstore_key_serial WHERE k.serial_key IS NOT NULL;
 
 CREATE VIEW __alkstore_jobs_by_death AS
@@ -2679,10 +2710,10 @@ FROM json_each('{
   "table": [
     "__alkstore_activity", "__alkstore_attempt", "__alkstore_child", "__alkstore_claim_stop", "__alkstore_claimed",
     "__alkstore_consumer", "__alkstore_dead_job", "__alkstore_event", "__alkstore_fired", "__alkstore_inherited_limit",
-    "__alkstore_job_2", "__alkstore_key", "__alkstore_lock", "__alkstore_message", "__alkstore_paused_queue", "__alkstore_payload",
-    "__alkstore_planned_run", "__alkstore_queue_limit", "__alkstore_queue_setting", "__alkstore_receipt", "__alkstore_schedule_2",
-    "__alkstore_schedule_detail", "__alkstore_setting", "__alkstore_swept", "__alkstore_trimmed", "__alkstore_worker",
-    "alkstore_enqueue"],
+    "__alkstore_job_2", "__alkstore_key", "__alkstore_lock", "__alkstore_message", "__alkstore_notice", "__alkstore_paused_queue",
+    "__alkstore_payload", "__alkstore_planned_run", "__alkstore_queue_limit", "__alkstore_queue_setting", "__alkstore_receipt",
+    "__alkstore_schedule_2", "__alkstore_schedule_detail", "__alkstore_setting", "__alkstore_swept", "__alkstore_trimmed",
+    "__alkstore_worker", "alkstore_enqueue"],
   "index": [
     "__alkstore_attempt_done", "__alkstore_attempt_job", "__alkstore_attempt_prune", "__alkstore_child_parent",
     "__alkstore_dead_job_died", "__alkstore_dead_job_prune", "__alkstore_dead_job_queue_died", "__alkstore_event_stream",
@@ -2713,14 +2744,14 @@ FROM json_each('{
     "alkstore_dead_jobs", "alkstore_discard", "alkstore_doctor", "alkstore_events", "alkstore_extend_calendar", "alkstore_fail",
     "alkstore_find_claims", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_job_history",
     "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits", "alkstore_locks", "alkstore_messages",
-    "alkstore_next_due", "alkstore_notify", "alkstore_pause", "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish",
-    "alkstore_queue_settings", "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_release", "alkstore_release_lock",
-    "alkstore_renew_lock", "alkstore_replace_job", "alkstore_reschedule", "alkstore_resign_schedules", "alkstore_resume",
-    "alkstore_retry", "alkstore_revive", "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details",
-    "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit", "alkstore_set_payload_limit",
-    "alkstore_set_schedule", "alkstore_settle_batch", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired",
-    "alkstore_swept", "alkstore_tenant_stats", "alkstore_trigger_schedule", "alkstore_trim_stream", "alkstore_trimmed",
-    "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
+    "alkstore_next_due", "alkstore_notices", "alkstore_notify", "alkstore_pause", "alkstore_payload_limit", "alkstore_planned_runs",
+    "alkstore_publish", "alkstore_queue_settings", "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_release",
+    "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job", "alkstore_reschedule", "alkstore_resign_schedules",
+    "alkstore_resume", "alkstore_retry", "alkstore_revive", "alkstore_save_offset", "alkstore_schedule",
+    "alkstore_schedule_details", "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit",
+    "alkstore_set_payload_limit", "alkstore_set_schedule", "alkstore_settle_batch", "alkstore_streams", "alkstore_subscribe",
+    "alkstore_sweep_expired", "alkstore_swept", "alkstore_tenant_stats", "alkstore_trigger_schedule", "alkstore_trim_stream",
+    "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
   "trigger": [
     "__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check",
     "__alkstore_add_activity_call", "__alkstore_add_children_call", "__alkstore_add_keys_call", "__alkstore_add_receipt_call",
@@ -2736,22 +2767,23 @@ FROM json_each('{
     "__alkstore_find_claims_call", "__alkstore_fire_call", "__alkstore_fire_latest_call", "__alkstore_fire_schedule_call",
     "__alkstore_fire_schedules_call", "__alkstore_forget_attempt_call", "__alkstore_forget_child_call",
     "__alkstore_forget_event_call", "__alkstore_heartbeat_call", "__alkstore_inherit_limit_call", "__alkstore_key_dead",
-    "__alkstore_key_gone", "__alkstore_key_new", "__alkstore_key_related", "__alkstore_lead_schedules_call", "__alkstore_move_call",
-    "__alkstore_move_to_call", "__alkstore_notify_call", "__alkstore_offer_call", "__alkstore_offer_named",
-    "__alkstore_offer_once_call", "__alkstore_pause_call", "__alkstore_plan_call", "__alkstore_postpone_call",
-    "__alkstore_promote_call", "__alkstore_prune_check_ins_call", "__alkstore_prune_inherited_limits_call",
-    "__alkstore_prune_locks_call", "__alkstore_publish_call", "__alkstore_record_admitted_call", "__alkstore_record_attempt_call",
-    "__alkstore_refuse_payload_call", "__alkstore_release_call", "__alkstore_release_job", "__alkstore_release_lock_call",
-    "__alkstore_renew_lock_call", "__alkstore_replace_job_call", "__alkstore_replace_job_check", "__alkstore_reschedule_call",
-    "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_retry_call", "__alkstore_revive_call",
-    "__alkstore_save_offset_call", "__alkstore_save_schedule_call", "__alkstore_schedule_check", "__alkstore_schedule_failed_call",
-    "__alkstore_schedule_set_call", "__alkstore_send_notice_call", "__alkstore_set_claim_stop_call",
-    "__alkstore_set_dead_notice_call", "__alkstore_set_history_call", "__alkstore_set_limit_call",
-    "__alkstore_set_payload_limit_call", "__alkstore_set_schedule_call", "__alkstore_settle_batch_ack",
-    "__alkstore_settle_batch_call", "__alkstore_settle_fail", "__alkstore_settle_heartbeat", "__alkstore_settle_release",
-    "__alkstore_settle_retry", "__alkstore_store_limit_call", "__alkstore_subscribe_call", "__alkstore_sweep_expired_call",
-    "__alkstore_sweep_expired_check", "__alkstore_take_call", "__alkstore_take_over_call", "__alkstore_trigger_schedule_call",
-    "__alkstore_trim_stream_call", "__alkstore_trim_stream_check", "__alkstore_unschedule_call", "__alkstore_unsubscribe_call"]
+    "__alkstore_key_gone", "__alkstore_key_new", "__alkstore_key_notice", "__alkstore_key_related",
+    "__alkstore_lead_schedules_call", "__alkstore_move_call", "__alkstore_move_to_call", "__alkstore_notify_call",
+    "__alkstore_offer_call", "__alkstore_offer_named", "__alkstore_offer_once_call", "__alkstore_pause_call",
+    "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_check_ins_call",
+    "__alkstore_prune_inherited_limits_call", "__alkstore_prune_locks_call", "__alkstore_publish_call",
+    "__alkstore_record_admitted_call", "__alkstore_record_attempt_call", "__alkstore_refuse_payload_call",
+    "__alkstore_release_call", "__alkstore_release_job", "__alkstore_release_lock_call", "__alkstore_renew_lock_call",
+    "__alkstore_replace_job_call", "__alkstore_replace_job_check", "__alkstore_reschedule_call", "__alkstore_resign_schedules_call",
+    "__alkstore_resume_call", "__alkstore_retry_call", "__alkstore_revive_call", "__alkstore_save_offset_call",
+    "__alkstore_save_schedule_call", "__alkstore_schedule_check", "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call",
+    "__alkstore_send_notice_call", "__alkstore_set_claim_stop_call", "__alkstore_set_dead_notice_call",
+    "__alkstore_set_history_call", "__alkstore_set_limit_call", "__alkstore_set_payload_limit_call", "__alkstore_set_schedule_call",
+    "__alkstore_settle_batch_ack", "__alkstore_settle_batch_call", "__alkstore_settle_fail", "__alkstore_settle_heartbeat",
+    "__alkstore_settle_release", "__alkstore_settle_retry", "__alkstore_store_limit_call", "__alkstore_subscribe_call",
+    "__alkstore_sweep_expired_call", "__alkstore_sweep_expired_check", "__alkstore_take_call", "__alkstore_take_over_call",
+    "__alkstore_trigger_schedule_call", "__alkstore_trim_stream_call", "__alkstore_trim_stream_check", "__alkstore_unschedule_call",
+    "__alkstore_unsubscribe_call"]
 }') kind, json_each(kind.value) name
 WHERE (kind.key, name.value) NOT IN (
   SELECT s.type, s.name FROM sqlite_schema s

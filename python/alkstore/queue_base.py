@@ -125,7 +125,8 @@ class QueueBase(Generic[Tx]):
             max_attempts: How many attempts the job gets. The default is the value passed to
                 `Store.queue()`, or else 3.
             serial_key: An ordering key. Jobs with the same key run one at a time, in the order of
-                their IDs. It cannot be combined with `delay_s`, `run_at` or `expires_s`.
+                their IDs. It cannot be combined with `delay_s`, `run_at` or `expires_s`, unless it
+                starts with `debounce=`.
 
         Returns:
             The job's ID, or None if `unique_key` prevented a duplicate.

@@ -214,6 +214,16 @@ def tenants(store: alkstore.Store) -> None:
     assert queue.set_limit(per_tenant=True)
 
 
+def notices(store: alkstore.Store) -> None:
+    queue = store.queue("reported")
+    assert queue.set_dead_notice("reported")
+    queue.enqueue(1)
+    for is_notice in (False, True):
+        (job,) = queue.claim_batch("worker", 2)
+        assert queue.is_notice(job.id) is is_notice
+        assert job.fail()
+
+
 async def async_calls(url: str) -> None:
     async with alkstore.open_async(url) as store:
         queue = store.queue("awaited")
@@ -244,5 +254,7 @@ if __name__ == "__main__":
             batches(store)
         if version >= [0, 12]:
             tenants(store)
+        if version >= [0, 13]:
+            notices(store)
     asyncio.run(async_calls(sys.argv[1]))
     print(alkstore.__version__)

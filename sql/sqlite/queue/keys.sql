@@ -20,14 +20,14 @@ CREATE INDEX IF NOT EXISTS __alkstore_key_unique ON __alkstore_key (queue, uniqu
 CREATE INDEX IF NOT EXISTS __alkstore_key_serial ON __alkstore_key (queue, serial_key) WHERE serial_key IS NOT NULL;
 
 -- These two triggers unblock the next job of a serial_key when a job is deleted or dead-lettered. A SQLite trigger handles only
--- one kind of event, so the body is repeated. A job that had a delay returns to the _due index, since it may not be due yet.
+-- one kind of event, so the body is repeated. A job that is not due yet goes to the _due index.
 --
 -- Nothing is unblocked if the departing job was itself blocked. That test reads the job's row, so callers must delete or update
 -- the key before they delete the job.
 CREATE TRIGGER IF NOT EXISTS __alkstore_key_gone AFTER DELETE ON __alkstore_key
 WHEN OLD.serial_key IS NOT NULL
 BEGIN
-  UPDATE __alkstore_job_2 SET ready = (due_at = 0)
+  UPDATE __alkstore_job_2 SET ready = iif(due_at = 0, 1, due_at <= (SELECT now FROM __alkstore_clock))
   WHERE id = (SELECT min(id) FROM __alkstore_key WHERE queue = OLD.queue AND serial_key = OLD.serial_key)
     AND (SELECT ready FROM __alkstore_job_2 WHERE id = OLD.id) < 2;
 END;
@@ -35,7 +35,7 @@ END;
 CREATE TRIGGER IF NOT EXISTS __alkstore_key_dead AFTER UPDATE OF queue ON __alkstore_key
 WHEN OLD.serial_key IS NOT NULL
 BEGIN
-  UPDATE __alkstore_job_2 SET ready = (due_at = 0)
+  UPDATE __alkstore_job_2 SET ready = iif(due_at = 0, 1, due_at <= (SELECT now FROM __alkstore_clock))
   WHERE id = (SELECT min(id) FROM __alkstore_key WHERE queue = OLD.queue AND serial_key = OLD.serial_key)
     AND (SELECT ready FROM __alkstore_job_2 WHERE id = OLD.id) < 2;
 END;

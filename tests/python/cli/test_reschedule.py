@@ -79,3 +79,10 @@ def test_invalid_options_are_reported_even_if_no_job_matches(command, store):
         result = command("reschedule", "q", *options)
         assert result[:2] == (status, "")
         assert says in result[2]
+
+
+def test_a_delay_postpones_jobs_with_a_debounce_key(command, store, clock):
+    queue = store.queue("q")
+    job_ids = queue.enqueue_batch([1, 2], serial_key="debounce=k")
+    assert command("reschedule", "q", "--all", "--delay-s", "60", "--yes")[0] == 0
+    assert timings(queue, job_ids) == [(60, 0)] * 2

@@ -226,6 +226,18 @@ def test_commands_and_pages_show_jobs_and_limits(site, operator, capsys, role):
         assert pages.get(f"/{path}").status_code == 200
 
 
+def test_an_expired_debounced_job_sends_a_notice_and_passes_its_turn(operator):
+    queue, alerts = operator.queue("debounced"), operator.queue("debounce alerts")
+    queue.set_dead_notice(alerts.name)
+    queue.enqueue("first", serial_key="debounce=k", delay_s=600, expires_s=1)
+    queue.enqueue("second", unique_key="k", serial_key="debounce=k")
+    assert queue.claim_one("w") is None
+    until(lambda: queue.sweep_expired()[0])
+    assert alerts.is_notice(alerts.claim_one("w").id)
+    until(lambda: not queue.replace_job("k", "second", delay_s=0, max_delay_s=0))
+    assert [job.payload for job in queue.claim_batch("w", 9)] == ["second"]
+
+
 def test_an_operator_changes_the_jobs_that_match_a_filter(site, operator, capsys):
     queue = operator.queue("changed")
     first, second = queue.enqueue_batch([1, 2])

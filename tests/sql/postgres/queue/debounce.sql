@@ -1,6 +1,6 @@
 -- Serial keys with the prefix debounce=
 BEGIN;
-SELECT plan(11);
+SELECT plan(12);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -142,6 +142,16 @@ SELECT pg_temp.expect($$ SELECT job_id, condition FROM alkstore.jobs ORDER BY jo
 SELECT pg_temp.advance(1);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '2');
 SELECT pg_temp.verdict('[debounce] an enqueue takes over the turn of an expired duplicate');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '1', unique_key => 'u', serial_key => 'debounce=u', delay_s => 0, max_attempts => 1);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT alkstore.enqueue('q', '2', unique_key => 'u', serial_key => 'debounce=u', delay_s => 1);
+SELECT pg_temp.advance(1);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$);
+SELECT pg_temp.advance(300);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '2');
+SELECT pg_temp.verdict('[debounce] the claim that dead-letters an exhausted job returns its due successor');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -203,3 +203,18 @@ UPDATE test_clock SET now = now + 1;
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
+
+-- [debounce] the claim that dead-letters an exhausted job returns its due successor
+INSERT INTO alkstore_enqueue(queue, payload, unique_key, serial_key, delay_s, max_attempts) VALUES ('q', '1', 'u', 'debounce=u', 0, 1);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+INSERT INTO alkstore_enqueue(queue, payload, unique_key, serial_key, delay_s) VALUES ('q', '2', 'u', 'debounce=u', 1);
+UPDATE test_clock SET now = now + 1;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> (no rows)
+UPDATE test_clock SET now = now + 300;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
