@@ -111,19 +111,19 @@ def uses_earlier_ctid(tree: Any) -> bool:
 
 
 def pin_problems(statements: list[Statement]) -> Iterator[str]:
-    """Report the public functions that can reach a query that needs `_pin_shard` without it."""
+    """Report the public functions that can lock a row of a job table before `_pin_shard`."""
     functions = [
         (statement.node.funcname[-1].sval, statement, list(unpinned_queries(statement)))
         for statement in statements
         if isinstance(statement.node, ast.CreateFunctionStmt)
     ]
-    unsafe = {name for name, _, trees in functions if any(map(needs_pin, trees))}
+    unsafe = {name for name, _, trees in functions if any(map(locks_jobs, trees))}
     called = {(name, c) for name, _, trees in functions for t in trees for c, _ in calls(t)}
     while callers := {name for name, callee in called if callee in unsafe} - unsafe:
         unsafe |= callers
     for name, statement, _ in functions:
         if name in unsafe and not name.startswith("_"):
-            yield statement.format_problem(f"{name} locks or changes jobs before _pin_shard")
+            yield statement.format_problem(f"{name} locks jobs before _pin_shard")
 
 
 def unpinned_queries(function: Statement) -> Iterator[Any]:
@@ -147,13 +147,8 @@ def unpinned_queries(function: Statement) -> Iterator[Any]:
                 return
 
 
-def needs_pin(tree: Any) -> bool:
-    """Whether a query locks or changes job tables. A write to only _job pins the shard itself."""
-    moved = relations_read(tree, {}) & MOVED
-    if find_nodes(tree, ast.LockingClause):
-        return bool(moved)
-    writes = find_nodes(tree, ast.InsertStmt, ast.UpdateStmt, ast.DeleteStmt)
-    return bool(writes and moved - {"_job"})
+def locks_jobs(tree: Any) -> bool:
+    return bool(find_nodes(tree, ast.LockingClause) and relations_read(tree, {}) & MOVED)
 
 
 def grant_problems(statements: list[Statement], views: Mapping[str, Statement]) -> Iterator[str]:

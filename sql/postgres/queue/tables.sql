@@ -105,8 +105,7 @@ BEGIN
 END $$;
 
 -- Keeps Citus from moving the job tables until the transaction ends. A move waits for writes but not for row locks, which would
--- stay behind on the old node. Call this before locking a row of a job table, and before changing any of them other than _job: a
--- move locks _job first, so the opposite order could deadlock. tests/lint/citus.py checks both rules.
+-- stay behind on the old node. Call this before locking a row of a job table; tests/lint/citus.py checks that.
 --
 -- citus.sql replaces this body. The function returns its argument so that it can be part of an assignment, where this body is
 -- inlined and costs nothing.

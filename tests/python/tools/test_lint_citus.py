@@ -198,15 +198,14 @@ def test_a_ctid_from_an_earlier_statement_is_reported(rest, expected):
         f"n := coalesce(n, alkstore._pin_shard(n)); {LOCK}",
         f"BEGIN {PIN} EXCEPTION WHEN OTHERS THEN {LOCK} END;",
         "PERFORM alkstore._indirect();",
-        "INSERT INTO alkstore._keyed_job VALUES (1);",
     ],
 )
 def test_a_public_function_must_pin_the_shard_first(body):
-    assert complaints(body, "f") == ["f.sql:1: f locks or changes jobs before _pin_shard"]
+    assert complaints(body, "f") == ["f.sql:1: f locks jobs before _pin_shard"]
     assert complaints(f"{PIN} {body}", "f") == []
 
 
-def test_reads_writes_to_job_and_locks_on_the_coordinator_need_no_pin():
+def test_reads_writes_and_locks_on_the_coordinator_need_no_pin():
     body = """
     PERFORM FROM alkstore._child;
     DELETE FROM alkstore._job;

@@ -171,18 +171,17 @@ def test_two_calls_during_a_move_act_as_if_made_one_after_the_other(site, pool, 
         assert contents(first) == after
 
 
-@pytest.mark.parametrize("call", [UNIQUE, "add_children('q', 101, 'q', '{}')"])
+@pytest.mark.parametrize("call", [UNIQUE, "reschedule('q', 102, 60)"])
 def test_a_move_waits_for_a_transaction_that_has_only_locked_a_job(site, pool, call):
-    prepare(site, [UNIQUE])
+    prepare(site, [UNIQUE, "enqueue('q', '1', expires_s => 1)", LATER])
     with psycopg.connect(site.cluster.url, autocommit=True) as mover, connect(site) as caller:
         select(caller, call)
         moved = pool.submit(move, site, mover, "block_writes")
         until_blocked_or_done(site, mover, moved)
         assert not moved.done()
-        # This would deadlock if the move had got the lock on one table and waited for another.
-        commit(caller, SERIAL)
+        commit(caller, SERIAL)  # the waiting move must not block this transaction
         moved.result()
-        assert select(caller, "count(*) FROM _job WHERE queue = 'q'") == [(4,)]
+        assert select(caller, "count(*) FROM _job WHERE queue = 'q'") == [(5,)]
 
 
 @in_both_modes
