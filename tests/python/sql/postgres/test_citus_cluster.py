@@ -3,14 +3,10 @@
 Without a cluster, the tests use stand-ins. That checks only the scripts and the tests themselves.
 """
 
-import os
-import secrets
 import subprocess
 import sys
-from contextlib import closing, contextmanager
+from contextlib import closing
 from datetime import UTC, datetime, timedelta
-from itertools import count
-from urllib.parse import urlsplit
 
 import psycopg
 import pytest
@@ -18,115 +14,21 @@ import pytest
 import alkstore
 from alkstore import web
 from alkstore.tasks import App, Cron
-from tests.harness import releases
 from tests.harness.releases import ROOT
-from tests.harness.server import Server
 from tests.lint.citus import MOVED
-from tests.python.helpers.citus import CITUS
-from tests.python.helpers.commands import run
+from tests.python.helpers.citus_cluster import open_cluster
 from tests.python.helpers.every_call import make_every_call
 from tests.python.helpers.html import SAME_ORIGIN_HEADERS, client
-from tests.python.helpers.roles import KINDS, PASSWORD
+from tests.python.helpers.roles import KINDS
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import is_gone, record, running, until_heartbeat
 
 pytestmark = pytest.mark.slow
-_numbers = count()
-
-
-class Cluster:
-    """Creates roles and schemas whose names start with a random prefix."""
-
-    def __init__(self, url):
-        self.url = url
-        self.prefix = f"alkstore_test_{secrets.token_hex(3)}"
-        self.admin = psycopg.connect(url, autocommit=True)
-        for role in ("owner", *KINDS):
-            self.admin.execute(f"CREATE ROLE {self.prefix}_{role} LOGIN PASSWORD '{PASSWORD}'")
-        database = self.admin.info.dbname
-        self.admin.execute(f'GRANT CREATE ON DATABASE "{database}" TO {self.prefix}_owner')
-
-    def login(self, role):
-        parts = urlsplit(self.url)
-        host = parts.netloc.rpartition("@")[2]
-        return parts._replace(netloc=f"{self.prefix}_{role}:{PASSWORD}@{host}").geturl()
-
-    @contextmanager
-    def installed(self, version=None):
-        """Install a release or else this version, move the jobs, and call each grant function."""
-        # Before 0.5.0, only a superuser could install on Citus.
-        owner = self.url if version == "0.4.1" else self.login("owner")
-        site = Site(self, f"{self.prefix}_{next(_numbers)}", owner)
-        try:
-            with psycopg.connect(owner, autocommit=True) as connection:
-                connection.execute(f"SET alkstore.schema = {site.schema}")
-                if version:
-                    connection.execute(releases.installer(version, "postgres").encode())
-                else:
-                    alkstore.install(owner, schema=site.schema)
-                sql = releases.unpacked(version) / "alkstore/sql" if version else ROOT / "sql"
-                # One role is granted before the move, and the others after it.
-                connection.execute(f"SELECT {site.schema}.grant_viewer('{self.prefix}_viewer')")
-                connection.execute((sql / "postgres/citus.sql").read_bytes())
-                for kind in sorted(set(KINDS) - {"viewer"}):
-                    connection.execute(f"SELECT {site.schema}.grant_{kind}('{self.prefix}_{kind}')")
-            yield site
-        finally:
-            self.admin.execute(f"DROP SCHEMA IF EXISTS {site.schema} CASCADE")
-
-    def close(self):
-        database = self.admin.info.dbname
-        self.admin.execute(f'REVOKE CREATE ON DATABASE "{database}" FROM {self.prefix}_owner')
-        for role in ("owner", *KINDS):
-            self.admin.execute(f"DROP ROLE {self.prefix}_{role}")
-        self.admin.close()
-
-
-class Site:
-    """One installation in the cluster."""
-
-    def __init__(self, cluster, schema, owner):
-        self.cluster, self.schema, self.owner = cluster, schema, owner
-
-    def url(self, role):
-        return self.owner if role == "owner" else self.cluster.login(role)
-
-    def open(self, role):
-        return alkstore.open(self.url(role), schema=self.schema)
-
-    def sql(self, statement, role="owner"):
-        with psycopg.connect(self.url(role)) as connection:
-            cursor = connection.execute(statement.replace("alkstore.", f"{self.schema}."))
-            return cursor.fetchall() if cursor.description else []
-
-    def command(self, capsys, role, line):
-        options = ("--url", self.url(role), "--schema", self.schema)
-        status, output, error = run(capsys, *options, *line.split())
-        assert status == 0 or (line, error) == ("doctor", ""), (line, error)
-        return output
-
-    def burst(self, handlers, **options):
-        with self.open("worker") as store:
-            alkstore.Worker(store, handlers, burst=True, tenants=True, **options).run()
-
-    def moved_tables(self):
-        names = "SELECT logicalrelid::text FROM pg_dist_partition"
-        tables = [name.partition(".") for (name,) in self.cluster.admin.execute(names)]
-        return {table for schema, _, table in tables if schema == self.schema}
 
 
 @pytest.fixture(scope="module")
 def cluster():
-    if url := os.environ.get("ALKSTORE_CITUS_URL"):
-        with closing(Cluster(url)) as cluster:
-            yield cluster
-        return
-    with Server() as server, closing(Cluster(server.url)) as cluster:
-        cluster.admin.execute(CITUS)
-        cluster.admin.execute("GRANT ALL ON pg_dist_partition TO PUBLIC")
-        cluster.admin.execute(
-            f"ALTER ROLE {cluster.prefix}_owner SUPERUSER"
-        )  # for citus.* settings
+    with open_cluster() as cluster:
         yield cluster
 
 
@@ -324,6 +226,18 @@ def test_commands_and_pages_show_jobs_and_limits(site, operator, capsys, role):
         assert pages.get(f"/{path}").status_code == 200
 
 
+def test_an_expired_debounced_job_sends_a_notice_and_passes_its_turn(operator):
+    queue, alerts = operator.queue("debounced"), operator.queue("debounce alerts")
+    queue.set_dead_notice(alerts.name)
+    queue.enqueue("first", serial_key="debounce=k", delay_s=600, expires_s=1)
+    queue.enqueue("second", unique_key="k", serial_key="debounce=k")
+    assert queue.claim_one("w") is None
+    until(lambda: queue.sweep_expired()[0])
+    assert alerts.is_notice(alerts.claim_one("w").id)
+    until(lambda: not queue.replace_job("k", "second", delay_s=0, max_delay_s=0))
+    assert [job.payload for job in queue.claim_batch("w", 9)] == ["second"]
+
+
 def test_an_operator_changes_the_jobs_that_match_a_filter(site, operator, capsys):
     queue = operator.queue("changed")
     first, second = queue.enqueue_batch([1, 2])
@@ -343,13 +257,15 @@ def test_an_operator_changes_the_jobs_that_match_a_filter(site, operator, capsys
     assert is_gone(queue, delayed, *children)
 
 
-@pytest.mark.parametrize("version", ["0.4.1", "0.8.1"])
+@pytest.mark.parametrize("version", ["0.4.1", "0.8.1", "0.12.0"])
 def test_alkstore_install_upgrades_a_release_without_further_steps(cluster, capsys, version):
     with cluster.installed(version) as site:
         site.sql("SELECT alkstore.enqueue('q', '1', serial_key => 'k') FROM generate_series(1, 2)")
         install = [sys.executable, "-m", "alkstore", "install", "--schema", site.schema, site.owner]
         subprocess.run(install, check=True, capture_output=True)
         assert site.moved_tables() == MOVED
+        pin = "SELECT prosrc FROM pg_proc WHERE oid = 'alkstore._pin_shard'::regproc"
+        assert "lock_shard_metadata" in site.sql(pin)[0][0]
         assert "q " in site.command(capsys, "viewer", "stats")
         assert site.sql("SELECT finding FROM alkstore.doctor", "viewer") == [("short sight",)]
         done = []
