@@ -147,6 +147,7 @@ def register(
     queues: Container[str],
     *,
     may_have_moved: bool = False,
+    remove: bool = True,
 ) -> None:
     """Create or update the schedules of `tasks`, and remove the other schedules of `owner`.
 
@@ -154,6 +155,7 @@ def register(
     `queues` are those of the application. A schedule for another queue is never removed, because it
     may belong to a different application with the same default name, such as `main`.
     `may_have_moved` says that `owner` is the name of a module, which changes when the module moves.
+    Without `remove`, schedules are only created and updated.
     Several workers can call this function at the same time.
 
     Raises:
@@ -183,7 +185,7 @@ def register(
             if other.owner != owner and (other.task, other.queue) == (task.task, task.queue)
         ]
         moved = [twin for twin in twins if may_have_moved and twin.schedule == task.schedule]
-        if moved:
+        if moved and remove:
             _take_over(store, task, [twin.name for twin in moved])
         else:
             store.set_schedule(**_arguments(store, task, stored.get(name), now))
@@ -196,7 +198,7 @@ def register(
                     task.task,
                     task.queue,
                 )
-    for name in sorted(owned.keys() - wanted.keys()):
+    for name in sorted(owned.keys() - wanted.keys()) if remove else ():
         if owned[name].queue not in queues:
             log.warning(
                 "schedule %s is for queue %r, which this application does not use: remove it with "
@@ -206,6 +208,17 @@ def register(
             )
         elif store.unschedule(name):
             log.info("removed schedule %s, because its task is no longer periodic", name)
+
+
+def differences(store: Store, owner: str, tasks: Sequence[PeriodicTask]) -> list[str]:
+    """Return the names of the schedules of `tasks` that are missing or stored differently."""
+    stored = stored_schedules(store)[1] if tasks else {}
+    wanted = (Declaration.of(owner, task) for task in tasks)
+    return [
+        task.name
+        for task in wanted
+        if task.name not in stored or stored[task.name].declaration != task
+    ]
 
 
 def _take_over(store: Store, task: Declaration, names: list[str]) -> None:
