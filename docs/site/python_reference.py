@@ -31,7 +31,7 @@ TOPICS = {
     "Workers": "Worker worker:Handler worker:HandlerLookup worker:Route "
     "Retry Snooze Fail StopToken",
     "Tasks": "tasks: tasks:App tasks:Task tasks:PreparedCall tasks:Batch "
-    "tasks:Cron tasks:Daily "
+    "tasks:Cron tasks:Daily tasks:TaskSchedule "
     "tasks:current_job tasks:TaskContext tasks:DeadJob "
     "tasks.tracing:OpenTelemetry",
     "Periodic jobs": "Store@schedules Fired",
@@ -46,7 +46,7 @@ TOPICS = {
     "Testing": "testing: testing:enqueued testing:drain testing:adrain testing:use_database "
     "pytest_plugin:alkstore_url",
     "Django": "django:store django.tasks:AlkstoreBackend django.tasks:task_options "
-    "django.tasks:Cron django.tasks:Daily django.tasks:current_job "
+    "django.tasks:Cron django.tasks:Daily django.tasks:TaskSchedule django.tasks:current_job "
     "django.tasks:on_dead django.tasks:DeadJob "
     "django.tasks:run django.testing:run_tasks django.urls:urlpatterns",
     "Dashboard and command line": "web:app cli:main cli:parser",

@@ -5,11 +5,12 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, fields, replace
+from datetime import datetime
 from functools import partial
-from typing import Any, TypeVar, overload
+from typing import Any, TypeVar, cast, overload
 from uuid import UUID
 
-from asgiref.sync import async_to_sync
+from asgiref.sync import async_to_sync, sync_to_async
 from django.core.exceptions import ImproperlyConfigured
 from django.utils import timezone
 
@@ -35,6 +36,7 @@ from ..runner.declarations import (
     job_options,
     queue_of,
 )
+from ..runner.keyed_schedules import KeyedSchedules, TaskSchedule
 from ..runner.settings import QueueSettings
 from . import store
 from .declarations import declared_history, declared_limits
@@ -46,6 +48,7 @@ __all__ = [
     "Cron",
     "Daily",
     "DeadJob",
+    "TaskSchedule",
     "current_job",
     "on_dead",
     "run",
@@ -130,6 +133,41 @@ class AlkstoreTask(Task):
         }
         task: AlkstoreTask = Task.using(self, **changes)
         return replace(task, **_given(options))
+
+    def schedule(
+        self, key: str | int | UUID, when: str | Cron | Daily, /, *args: Any, **kwargs: Any
+    ) -> datetime:
+        """Like `alkstore.tasks.Task.schedule()`, in the current transaction."""
+        _check_tenant(self)
+        payload = _payload_of(self, new_result(self, self.backend, args, kwargs))
+        options = _schedule_options(self) | {"run_after": self.run_after}
+        return cast(datetime, _schedules_of(self).set(key, when, payload, options))
+
+    async def aschedule(
+        self, key: str | int | UUID, when: str | Cron | Daily, /, *args: Any, **kwargs: Any
+    ) -> datetime:
+        return await sync_to_async(partial(self.schedule, key, when, *args, **kwargs))()
+
+    def unschedule(self, key: str | int | UUID) -> bool:
+        """Remove the schedule with this key. Returns False if there is none."""
+        return cast(bool, _schedules_of(self).remove(key))
+
+    async def aunschedule(self, key: str | int | UUID) -> bool:
+        return await sync_to_async(self.unschedule)(key)
+
+    def get_schedule(self, key: str | int | UUID) -> TaskSchedule | None:
+        """Return the schedule with this key, or None. A task with a tenant finds only its own."""
+        return cast(TaskSchedule | None, _schedules_of(self).get(key))
+
+    async def aget_schedule(self, key: str | int | UUID) -> TaskSchedule | None:
+        return await sync_to_async(self.get_schedule)(key)
+
+    def get_schedules(self) -> list[TaskSchedule]:
+        """Return all schedules that `get_schedule()` can find, in the order of their keys."""
+        return list(_schedules_of(self).all())
+
+    async def aget_schedules(self) -> list[TaskSchedule]:
+        return await sync_to_async(self.get_schedules)()
 
 
 def task_options(
@@ -227,19 +265,12 @@ class AlkstoreBackend(BaseTaskBackend):
     def enqueue(self, task: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
         self.validate_task(task)
         result = new_result(task, self.alias, args, kwargs)
-        payload = mark_if_from_hook(
-            {"task": _name_of(task), "args": result.args, "kwargs": result.kwargs}
-        )
-        declared = getattr(sys.modules.get(task.func.__module__), task.name, task)
-        if getattr(declared, "backend", self.alias) != self.alias:
-            payload["backend"] = self.alias
+        payload = _payload_of(task, result)
         options = _options_of(task)
         queue_options = {name: options.pop(name) for name in QUEUE_ARGUMENTS if name in options}
         options["run_at"] = task.run_after and task.run_after.astimezone()  # naive without USE_TZ
-        name = _queue_of(task)
-        if split_tenant(name)[1]:
-            check_tenant_limit(declared_limits(), name, _PER_TENANT_LIMIT)
-        queue = store.queue(name, **{**self.options, **queue_options})
+        _check_tenant(task)
+        queue = store.queue(_queue_of(task), **{**self.options, **queue_options})
         job_id = debounce.enqueue(queue, payload, options | {"priority": int(task.priority)})
         result = replace(result, id=str(job_id or ""), enqueued_at=timezone.now())
         task_enqueued.send(type(self), task_result=result)
@@ -262,14 +293,9 @@ def queues() -> list[str]:
 def periodic_tasks() -> list[PeriodicTask]:
     """Return the imported tasks that have a schedule and an alkstore backend."""
     return [
-        PeriodicTask.calling(
-            name,
-            schedule,
-            _queue_of(task),
-            {**backend.options, **_options_of(task), "priority": int(task.priority)},
-        )
+        PeriodicTask.calling(name, schedule, _queue_of(task), _schedule_options(task))
         for name, (task, schedule) in _schedules.items()
-        if isinstance(backend := task.get_backend(), AlkstoreBackend)
+        if isinstance(task.get_backend(), AlkstoreBackend)
     ]
 
 
@@ -294,6 +320,29 @@ def _name_of(task: Any) -> str:
     module, _, name = task.module_path.partition(".")
     # A worker's child process imports the main script under another name.
     return f"{'__main__' if module == '__mp_main__' else module}.{name}"
+
+
+def _payload_of(task: Any, result: TaskResult) -> dict[str, Any]:
+    payload = {"task": _name_of(task), "args": result.args, "kwargs": result.kwargs}
+    declared = getattr(sys.modules.get(task.func.__module__), task.name, task)
+    if getattr(declared, "backend", result.backend) != result.backend:
+        payload["backend"] = result.backend
+    return mark_if_from_hook(payload)
+
+
+def _check_tenant(task: Any) -> None:
+    if split_tenant(name := _queue_of(task))[1]:
+        check_tenant_limit(declared_limits(), name, _PER_TENANT_LIMIT)
+
+
+def _schedules_of(task: AlkstoreTask) -> KeyedSchedules:
+    return KeyedSchedules(store, "django", _name_of(task), _queue_of(task))
+
+
+def _schedule_options(task: AlkstoreTask) -> dict[str, Any]:
+    backend = task.get_backend()
+    defaults = backend.options if isinstance(backend, AlkstoreBackend) else {}
+    return {**defaults, **_options_of(task), "priority": int(task.priority)}
 
 
 def _queue_of(task: Any) -> str:

@@ -1,143 +1,38 @@
-"""Periodic tasks: keeps the schedules in the database in step with an application's declarations.
-
-A task's schedule enqueues the task's own job. The `payload` of the schedule holds the declaration,
-from which any scheduler can compute further run times for a calendar.
-"""
+"""Periodic tasks: keeps the stored schedules in step with an application's declarations."""
 
 from __future__ import annotations
 
-import json
 import logging
 import threading
 from collections.abc import Container, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from datetime import datetime, timedelta
-from itertools import islice, takewhile
-from typing import Any, NamedTuple, cast
+from itertools import count
+from typing import Any, cast
 
-from ..calls.arguments import whole_seconds
-from ..calls.rows import to_datetime
-from ..errors import InvalidName, InvalidOption, InvalidSpec, LeadershipLost, is_missing_privilege
-from ..job import JobHandle, scheduled_for_text
+from ..calls.arguments import Duration, whole_seconds
+from ..calls.transaction import Transaction
+from ..errors import InvalidName, LeadershipLost, is_missing_privilege
+from ..job import JobHandle
 from ..stop import StopToken
 from ..store import Store
-from .calendars import (
-    SECOND,
-    Calendar,
-    Cron,
-    Daily,
-    Schedule,
-    latest_run,
-    runs_after,
-    validate_schedule,
-    zone_of,
-)
+from .calendars import SECOND, Calendar, Cron, Daily, runs_after
 from .declarations import QUEUE_ARGUMENTS, PeriodicTask
+from .planning import FEWEST_KEYED_RUNS, FEWEST_RUNS, is_ahead_of_clock, schedule_arguments
+from .schedule_rows import DECLARATION_START, KEYED_START, StoredSchedule
+from .schedule_rows import Declaration as Declaration
+from .schedule_rows import stored_schedules as stored_schedules
+from .upkeep import PlanningScheduler, Upkeep, extend, restart, unless_forbidden
 
 log = logging.getLogger("alkstore")
 
-DECLARATION_START = '{"periodic":'
-_MOST_MISSED = 64  # fire_schedules makes up no more
-# A calendar is filled up to the first number of runs when it falls below the second.
-_RUNS_AHEAD, _FEWEST_RUNS_AHEAD = 256, 192
 _MAINTENANCE_TIMEOUT_S = 1.0
-_MAINTENANCE_S = 30.0  # a calendar with a run every second has more than 64 left after this time
+_MAINTENANCE_S = 30.0  # even a calendar with a run every second lasts longer
+_PASSES_PER_FULL_CHECK = 20  # comparing thousands of schedules with the clock takes a second
 
 # A daily timer job belongs to the run that is nearest to this long before the job's time. That is a
 # run up to 3 hours later (the clocks went back) or up to 21 hours earlier (the job fired late).
 _LOOK_BACK = timedelta(hours=9)
-
-
-class Declaration(NamedTuple):
-    """A periodic task as its schedule stores it.
-
-    Workers of releases before 0.10.0 refuse to start unless they can read this format.
-    """
-
-    owner: str
-    task: str
-    schedule: Schedule | None  # None if this process lacks its time zone, or cronsim
-    queue: str
-    payload: Any
-    options: dict[str, Any]
-
-    @property
-    def name(self) -> str:
-        return f"{self.owner}:{self.task}"
-
-    @classmethod
-    def of(cls, owner: str, task: PeriodicTask) -> Declaration:
-        options = {
-            name: whole_seconds(name, value) if name.endswith("_s") else value
-            for name, value in task.options.items()
-            if value is not None
-        }
-        schedule = validate_schedule(task.schedule)
-        return cls(owner, task.name, schedule, task.queue, task.payload, options)
-
-    @classmethod
-    def parse(cls, queue: str, text: str) -> Declaration | None:
-        """Return the declaration in a payload, or None if it has none."""
-        if not text.startswith(DECLARATION_START):
-            return None
-        try:
-            data, schedule = json.loads(text), None
-            with suppress(InvalidSpec, InvalidOption, ImportError):
-                schedule = _parse_schedule(data)
-            return cls(data["app"], data["name"], schedule, queue, data["job"], data["options"])
-        except (LookupError, TypeError, AttributeError, ValueError, RecursionError):
-            return None
-
-    def stored_form(self) -> dict[str, Any]:
-        schedule = self.schedule
-        when: dict[str, Any] = {"periodic": schedule}
-        if isinstance(schedule, Daily):
-            when = {"periodic": f"{schedule.at} {schedule.zone}", "catch_up": schedule.catch_up}
-        elif isinstance(schedule, Cron):
-            when = {"periodic": "@every 1d"}  # only for the earlier releases
-            when |= {"cron": schedule.expression, "zone": schedule.zone}
-            when |= {"catch_up": schedule.catch_up}
-        task = {"app": self.owner, "name": self.task, "job": self.payload, "options": self.options}
-        return when | task
-
-    def payload_for(self, calendar: Calendar, run_at: datetime) -> Any:
-        return {**self.payload, "scheduled_for": scheduled_for_text(run_at, zone_of(calendar))}
-
-
-def _parse_schedule(data: dict[str, Any]) -> Schedule:
-    when, catch_up = data["periodic"], data.get("catch_up", "all")
-    if "cron" in data:
-        return Cron(data["cron"], data["zone"], catch_up=catch_up)
-    if when.startswith("@"):
-        return validate_schedule(when)
-    at, _, zone = when.partition(" ")
-    return Daily(at, zone, catch_up=catch_up)
-
-
-class StoredSchedule(NamedTuple):
-    declaration: Declaration | None  # None if the schedule does not belong to a periodic task
-    spec: str
-    next_run_at: datetime
-    is_timer: bool  # it enqueues timer jobs, because an earlier release wrote it
-    runs_ahead: int | None  # these two are None for an interval
-    planned_until: datetime | None
-
-
-def stored_schedules(store: Store) -> tuple[datetime, dict[str, StoredSchedule]]:
-    """Return the database's time, and all schedules by name."""
-    rows, schedules = store._execute(store._calls.stored_schedules), {}
-    for _, name, spec, queue, payload, next_run_at, is_timer, runs_ahead, planned_until in rows:
-        if name is not None:
-            declaration = Declaration.parse(queue, payload)
-            schedules[name] = StoredSchedule(
-                declaration if declaration and declaration.name == name else None,
-                spec,
-                to_datetime(next_run_at),
-                bool(is_timer),
-                runs_ahead,
-                None if planned_until is None else to_datetime(planned_until),
-            )
-    return to_datetime(rows[0][0]), schedules
 
 
 def register(
@@ -163,7 +58,7 @@ def register(
         InvalidOption: An option of a task is out of range.
     """
     try:
-        now, stored = stored_schedules(store)
+        stored = _declared(store)
     except Exception as error:
         if tasks or not is_missing_privilege(error):
             raise
@@ -172,7 +67,7 @@ def register(
     owned = {each.name: each for each in declared if each.owner == owner}
     wanted = {each.name: each for each in (Declaration.of(owner, task) for task in tasks)}
     for name, task in wanted.items():
-        if name in stored and name not in owned:
+        if name not in owned and _is_foreign(store, name, owner):
             raise InvalidName(
                 f"invalid_name: periodic task {task.task!r} needs the schedule {name!r}, which "
                 "something else has created. Remove it with `alkstore unschedule`, or rename "
@@ -185,10 +80,11 @@ def register(
             if other.owner != owner and (other.task, other.queue) == (task.task, task.queue)
         ]
         moved = [twin for twin in twins if may_have_moved and twin.schedule == task.schedule]
-        if moved and remove:
+        if moved:
             _take_over(store, task, [twin.name for twin in moved])
         else:
-            store.set_schedule(**_arguments(store, task, stored.get(name), now))
+            now, previous = _brought_up_to_date(store, name)
+            store.set_schedule(**_arguments(store, task, previous, now))
         for twin in twins:
             if twin not in moved:
                 log.warning(
@@ -206,13 +102,13 @@ def register(
                 name,
                 owned[name].queue,
             )
-        elif store.unschedule(name):
-            log.info("removed schedule %s, because its task is no longer periodic", name)
+        else:
+            _remove(store, name)
 
 
 def differences(store: Store, owner: str, tasks: Sequence[PeriodicTask]) -> list[str]:
     """Return the names of the schedules of `tasks` that are missing or stored differently."""
-    stored = stored_schedules(store)[1] if tasks else {}
+    stored = _declared(store) if tasks else {}
     wanted = (Declaration.of(owner, task) for task in tasks)
     return [
         task.name
@@ -221,46 +117,117 @@ def differences(store: Store, owner: str, tasks: Sequence[PeriodicTask]) -> list
     ]
 
 
+def _declared(store: Store) -> dict[str, StoredSchedule]:
+    return stored_schedules(store, payload_prefix=DECLARATION_START)[1]
+
+
+def _is_foreign(store: Store, name: str, owner: str) -> bool:
+    if (stored := stored_schedules(store, name=name)[1].get(name)) is None:
+        return False
+    return (task := stored.declaration) is None or (task.owner, task.key) != (owner, None)
+
+
+def _brought_up_to_date(store: Store, name: str) -> tuple[datetime, StoredSchedule | None]:
+    """Read a schedule, after adding the runs that an outage or a wrong clock has left out."""
+    now, found = stored_schedules(store, name=name)
+    if (stored := found.get(name)) and is_ahead_of_clock(stored, now):
+        restart(store, name, stored)
+    elif stored and stored.runs_ahead == 0:
+        extend(store, name, stored)
+    else:
+        return now, stored
+    now, found = stored_schedules(store, name=name)
+    return now, found.get(name)
+
+
+def _remove(store: Store, name: str) -> None:
+    """Remove the schedule of a task that is no longer periodic, unless it is paused."""
+    now, seen = _brought_up_to_date(store, name)
+    if seen is None or seen.declaration is None:
+        return
+    if seen.next_run_at <= now and not seen.paused:
+        jobs = store.fire_schedules(name)  # removing a schedule drops its due runs
+        log.warning(
+            "schedule %s is no longer declared, but has been due since %s: enqueued %d last "
+            "job(s), which will die unless a worker still has the task %s",
+            name,
+            seen.next_run_at,
+            len(jobs),
+            seen.declaration.task,
+        )
+    with store.transaction() as tx:
+        is_removed = _remove_unless_paused(store, name, tx)
+    if is_removed:
+        log.info("removed schedule %s, because its task is no longer periodic", name)
+    elif seen.paused:  # a rollback would otherwise bring it back without the pause
+        log.warning(
+            "kept schedule %s, because it is paused, although its task is no longer periodic: "
+            "remove it with `alkstore unschedule`",
+            name,
+        )
+
+
+def _remove_unless_paused(store: Store, name: str, tx: Transaction) -> bool:
+    # Unlike a read, pause_schedule waits for a concurrent pause.
+    return store.pause_schedule(name, tx=tx) and store.unschedule(name, tx=tx)
+
+
 def _take_over(store: Store, task: Declaration, names: list[str]) -> None:
     """Replace the schedules that the task had under earlier names of its application."""
     for name in names:
+        _brought_up_to_date(store, name)
         store.fire_schedules(name)  # removing a schedule drops its missed runs
-    now, stored = stored_schedules(store)
+    now, stored = stored_schedules(store, payload_prefix=DECLARATION_START)
     # Continue where a removed schedule stopped, unless the task already has its new schedule.
-    earlier = [stored[name] for name in names if name in stored]
-    previous = stored.get(task.name) or next(iter(earlier), None)
+    earlier = {name: stored[name] for name in sorted(names) if name in stored}
+    previous = stored.get(task.name) or next(iter(earlier.values()), None)
     arguments = _arguments(store, task, previous, now)
     if previous and previous.spec == task.schedule:  # an interval
         arguments["start_at"] = previous.next_run_at
     with store.transaction() as tx:
-        removed = [name for name in names if store.unschedule(name, tx=tx)]
+        removed = [name for name in earlier if _remove_unless_paused(store, name, tx)]
+        paused = [name for name in earlier if store.unschedule(name, tx=tx)]
         store.set_schedule(**arguments, tx=tx)
-    for name in removed:
+        if paused:
+            store.pause_schedule(task.name, tx=tx)
+    for name in removed + paused:
         log.info("replaced schedule %s with %s, because the app has moved", name, task.name)
 
 
-def run_scheduler(store: Store, stop: StopToken, **options: Any) -> None:
+def run_scheduler(store: Store, stop: StopToken, ttl_s: Duration = 30) -> None:
     """Like `Store.run_schedules`, but stand by again after another scheduler has taken over."""
+    scheduler = PlanningScheduler(store, whole_seconds("ttl_s", ttl_s), stop)
     while not stop.is_set():
         try:
-            store.run_schedules(stop, **options)
+            scheduler.run(stop)
         except LeadershipLost as error:
             log.warning("%s", error)
 
 
+def fire_once(store: Store, stop: StopToken) -> None:
+    """Do the work of `maintaining` and `run_scheduler` once, for a burst worker."""
+    with unless_forbidden():
+        maintain(store, None, stop)
+    if not stop.is_set():
+        store.fire_schedules()
+
+
 @contextmanager
 def maintaining(store: Store, owner: str | None) -> Iterator[None]:
-    """Keep the calendars of periodic tasks filled during the block."""
+    """Keep the calendars of tasks filled during the block, if the role has the privileges."""
     stop = StopToken()
 
     def run() -> None:
-        while not stop.is_set():
+        for passes in count():
             try:
-                maintain(store, owner)
+                maintain(store, owner, stop, checks_all=passes % _PASSES_PER_FULL_CHECK == 0)
             except Exception as error:  # the stored runs last until a later try
+                if passes == 0 and is_missing_privilege(error.__cause__ or error):
+                    return  # the scheduler reports this
                 if not stop.is_set():
                     log.warning("cannot plan further runs of periodic tasks: %s", error)
-            stop.wait(_MAINTENANCE_S)
+            if stop.wait(_MAINTENANCE_S):
+                return
 
     thread = threading.Thread(target=run, name="calendars", daemon=True)
     thread.start()
@@ -271,36 +238,35 @@ def maintaining(store: Store, owner: str | None) -> Iterator[None]:
         thread.join(_MAINTENANCE_TIMEOUT_S)
 
 
-def maintain(store: Store, owner: str | None) -> None:
-    """Plan further runs for the periodic tasks of all applications.
+def maintain(
+    store: Store, owner: str | None, stop: StopToken | None = None, *, checks_all: bool = True
+) -> None:
+    """Plan further runs for the tasks of all applications, and follow a corrected clock.
 
     This also rewrites the schedules of `owner` that a worker of an earlier release has replaced.
+    Without `checks_all`, the schedules that were made at run time are not compared with the clock.
     """
-    now, schedules = stored_schedules(store)
-    for name, stored in schedules.items():
-        if (task := stored.declaration) is None or task.schedule is None:
-            continue
-        ahead, until = stored.runs_ahead or 0, stored.planned_until
-        if stored.is_timer and task.owner == owner:
+    now, schedules = stored_schedules(store, payload_prefix=DECLARATION_START)
+    for stored in schedules.values():
+        task = stored.declaration
+        if stored.is_timer and task and task.schedule and task.owner == owner:
             store.set_schedule(**_arguments(store, task, stored, now))
-        elif until and ahead < _FEWEST_RUNS_AHEAD and not isinstance(task.schedule, str):
-            runs = _plan(task, task.schedule, until, now, _RUNS_AHEAD - ahead)
-            store.extend_calendar(name, str(task.schedule), **runs)
+    upkeep = Upkeep(store, stop)
+    upkeep.extend(FEWEST_RUNS, DECLARATION_START)
+    upkeep.extend(FEWEST_KEYED_RUNS, KEYED_START)
+    upkeep.follow_clock(None if checks_all else DECLARATION_START)
 
 
 def _arguments(
     store: Store, task: Declaration, stored: StoredSchedule | None, now: datetime
 ) -> dict[str, Any]:
     """Return the arguments with which `set_schedule` replaces the stored schedule."""
-    schedule, options = task.schedule, dict(task.options)
-    if isinstance(schedule, Daily | Cron):
-        after = _continue_after(store, task.name, schedule, stored, now)
-        options |= _plan(task, schedule, after, now, _RUNS_AHEAD) | {"catch_up": schedule.catch_up}
-    else:
-        # The key also merges a run with a timer job that is still waiting.
-        options = {"unique_key": task.name, **options, "catch_up": "merge"}
-    names = {"name": task.name, "spec": str(schedule), "queue": task.queue}
-    return names | {"payload": task.stored_form(), "job_payload": task.payload} | options
+    after = now
+    if isinstance(task.schedule, Daily | Cron):
+        after = _continue_after(store, task.name, task.schedule, stored, now)
+    elif stored and stored.spec != task.schedule and stored.next_run_at <= now:
+        store.fire_schedules(task.name)  # a new interval drops the due runs
+    return schedule_arguments(task, after, now)
 
 
 def _continue_after(
@@ -322,21 +288,6 @@ def _continue_after(
     # Keep the day of the next run, so that a later time does not run again today.
     after = calendar._run_on(previous._nearest_day(next_run_at)) - SECOND
     return after if is_same and stored.is_timer else max(after, now)
-
-
-def _plan(
-    task: Declaration, calendar: Calendar, after: datetime, now: datetime, ahead: int
-) -> dict[str, Any]:
-    """Return the arguments for the runs after `after`: the missed ones, and `ahead` future ones."""
-    if expires_s := task.options.get("expires_s"):
-        after = max(after, now - timedelta(seconds=expires_s))
-    if calendar.catch_up == "latest":
-        times = [latest] if (latest := latest_run(calendar, after, now)) else []
-    else:
-        missed = takewhile(lambda run: run <= now, runs_after(calendar, after))
-        times = list(islice(missed, _MOST_MISSED))
-    times += islice(runs_after(calendar, max(after, now)), ahead)
-    return {"run_times": times, "payloads": [task.payload_for(calendar, run) for run in times]}
 
 
 # Runs the timer jobs that the schedules of releases 0.7.0 to 0.9.0 enqueue.

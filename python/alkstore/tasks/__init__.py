@@ -24,6 +24,7 @@ except ImportError as error:
 from ..runner.attempts import current_job
 from ..runner.calendars import Cron, Daily
 from ..runner.dead_jobs import DeadJob
+from ..runner.keyed_schedules import TaskSchedule
 from .app import App
 from .batches import Batch, PreparedCall
 from .middleware import TaskContext
@@ -38,5 +39,6 @@ __all__ = [
     "PreparedCall",
     "Task",
     "TaskContext",
+    "TaskSchedule",
     "current_job",
 ]

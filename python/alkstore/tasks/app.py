@@ -370,7 +370,7 @@ class App:
         timeout_s = options.get("timeout_s")
         timeout_s = None if timeout_s is None else seconds("timeout_s", timeout_s)
         declared = job_options(options)
-        find_queue = queue_finder({key: declared.get(key) for key in QUEUE_ARGUMENTS})
+        queue_options = {key: declared.get(key) for key in QUEUE_ARGUMENTS}
         definition = Definition(
             name,
             function,
@@ -378,8 +378,10 @@ class App:
             timeout_s,
             self._database,
             self._middleware,
-            find_queue,
+            queue_finder(queue_options),
             self._limits,
+            self.name,
+            queue_options,
             retry_on=exception_classes(options.get("retry_on")),
         )
         queue = "default" if options.get("queue") is None else options["queue"]

@@ -28,8 +28,10 @@ from ..errors import InvalidOption, InvalidPayload
 from ..job import Attempt, JobRecord, Limit, Progress
 from ..queue import Queue
 from ..runner import debounce
+from ..runner.calendars import Cron, Daily
 from ..runner.dead_jobs import mark_if_from_hook
 from ..runner.declarations import check_expiry, check_tenant_limit, queue_of
+from ..runner.keyed_schedules import KeyedSchedules, TaskSchedule
 from ..store import Store, StoreCalls
 from .arguments import Parameters
 from .batches import Batch, Enqueueing, PreparedCall, shared_tx
@@ -77,6 +79,8 @@ class Definition:
     middleware: Sequence[Middleware]  # the App's own list, which can still grow
     find_queue: QueueFinder
     limits: Mapping[str, Limit]  # also the App's own
+    app_name: str
+    queue_options: Mapping[str, Any]
     retry_on: tuple[type[BaseException], ...] | None = None
 
     def find_tenant_queue(self, store: StoreCalls[Tx], name: str, /) -> Queue[Tx]:
@@ -141,7 +145,7 @@ class Task(Generic[P, R, JobId]):
         same as for `Queue.enqueue()`.
 
         Args:
-            tx: The transaction to enqueue or cancel in. The async methods need an async connection
+            tx: The transaction to make the call in. The async methods need an async connection
                 or session, and the other methods need a sync one.
             queue: The queue to use instead of the task's own. A worker must serve that queue.
             tenant: Use this tenant's queue, so that tenants take turns. An integer or a UUID is
@@ -295,6 +299,75 @@ class Task(Generic[P, R, JobId]):
         """The async version of `Task.cancel()`."""
         store = await self._async_store()
         return await store.queue(self.queue).cancel(job_id, tx=self._options.get("tx"))
+
+    def schedule(
+        self, key: str | int | UUID, when: str | Cron | Daily, /, *args: P.args, **kwargs: P.kwargs
+    ) -> datetime:
+        """Run the task periodically with these arguments, until `Task.unschedule()` is called.
+
+            report.using(tenant=7).schedule("customer-7", Cron("0 8 * * mon", "Asia/Tokyo"), 7)
+
+        This replaces the task's schedule with the same key, but keeps its pause. The jobs get the
+        options from `Task.using()`, and `expires_s` counts from each scheduled time.
+
+        Args:
+            key: Identifies the schedule among those of this task, across all tenants.
+            when: An interval such as `"@every 5m"`, a `Cron` or a `Daily`.
+
+        Returns:
+            The time of the next run.
+
+        Raises:
+            InvalidName: The key is invalid, or its schedule has another tenant.
+            InvalidSpec: `when` is invalid.
+            InvalidPayload: See `Task.enqueue()`.
+            InvalidOption: An option is invalid, or it delays or debounces the job.
+        """
+        return cast(datetime, self._schedule(self._store(), key, when, args, kwargs))
+
+    async def aschedule(
+        self, key: str | int | UUID, when: str | Cron | Daily, /, *args: P.args, **kwargs: P.kwargs
+    ) -> datetime:
+        """The async version of `Task.schedule()`."""
+        store = await self._async_store()
+        return cast(datetime, await self._schedule(store, key, when, args, kwargs))
+
+    def unschedule(self, key: str | int | UUID) -> bool:
+        """Remove a schedule that `Task.schedule()` has stored. Its enqueued jobs stay.
+
+        Returns:
+            False if `Task.get_schedule()` would find none.
+        """
+        return cast(bool, self._schedules(self._store()).remove(key))
+
+    async def aunschedule(self, key: str | int | UUID) -> bool:
+        """The async version of `Task.unschedule()`."""
+        return cast(bool, await self._schedules(await self._async_store()).remove(key))
+
+    def get_schedule(self, key: str | int | UUID) -> TaskSchedule | None:
+        """Return the schedule with this key, or None. A task with a tenant finds only its own."""
+        return cast(TaskSchedule | None, self._schedules(self._store()).get(key))
+
+    async def aget_schedule(self, key: str | int | UUID) -> TaskSchedule | None:
+        """The async version of `Task.get_schedule()`."""
+        return cast(TaskSchedule | None, await self._schedules(await self._async_store()).get(key))
+
+    def get_schedules(self) -> list[TaskSchedule]:
+        """Return all schedules that `Task.get_schedule()` can find, in the order of their keys."""
+        return list(self._schedules(self._store()).all())
+
+    async def aget_schedules(self) -> list[TaskSchedule]:
+        """The async version of `Task.get_schedules()`."""
+        return list(await self._schedules(await self._async_store()).all())
+
+    def _schedules(self, store: StoreCalls[Any]) -> KeyedSchedules:
+        owner, tx = self._definition.app_name, self._options.get("tx")
+        return KeyedSchedules(store, owner, self.name, self.queue, tx)
+
+    def _schedule(self, store: StoreCalls[Any], key: Any, when: Any, args: Any, kwargs: Any) -> Any:
+        self._find_queue(store, self.queue)  # refuses a tenant that would bypass a limit
+        options = {**self._definition.queue_options, **self._options, "tx": None}
+        return self._schedules(store).set(key, when, self._payload(args, kwargs), options)
 
     def _arguments_in(self, payloads: Iterable[Any]) -> list[dict[str, Any]]:
         """Return the arguments, by parameter name, of the payloads that call this task."""

@@ -21,7 +21,7 @@ from shop.tasks import confirm, report
 from alkstore import InvalidName, InvalidOption, InvalidSpec, Limit, Snooze
 from alkstore.django import store
 from alkstore.django.database import target
-from alkstore.django.tasks import current_job, declared_settings, on_dead, run, task_options
+from alkstore.django.tasks import Cron, current_job, declared_settings, on_dead, run, task_options
 from alkstore.django.testing import run_tasks
 from alkstore.testing import drain, enqueued
 
@@ -592,3 +592,30 @@ class Batches(TestCase):
             child_ids = [int(confirm.enqueue(order.pk).id) for order in Order.objects.all()]
             store.queue("default").add_children(parent_id, "emails", child_ids)
         assert [run_tasks(queue) for queue in ("default", "emails", "default")] == [0, 2, 1]
+
+
+class KeyedSchedules(TestCase):
+    def test_a_schedule_belongs_to_the_transaction(self):
+        weekly = Cron("0 8 * * mon", "Asia/Tokyo")
+        next_run_at = send.using(tenant=7, priority=2).schedule(7, weekly, to="ada")
+        with transaction.atomic():
+            assert send.unschedule(7)
+            send.schedule(8, weekly, "nobody")
+            transaction.set_rollback(True)
+        [found] = send.get_schedules()
+        assert (found.schedule, found.tenant, found.next_run_at) == (weekly, "7", next_run_at)
+        assert (found, found.options["priority"]) == (send.get_schedule(7), 2)
+        store.trigger_schedule(found.name)
+        run_tasks()
+        assert Order.objects.get().email == "ada"
+
+    async def test_the_async_methods(self):
+        await echo.aschedule("k", "@every 1h", (1, 2))
+        found = await echo.aget_schedule("k")
+        assert (found.args, found.options["max_attempts"]) == ([[1, 2]], 9)
+        assert await echo.aunschedule("k")
+        assert await echo.aget_schedules() == []
+
+    def test_run_after_is_refused(self):
+        with self.assertRaisesRegex(InvalidOption, "cannot have run_after"):
+            echo.using(run_after=timezone.now()).schedule("k", "@every 1h")

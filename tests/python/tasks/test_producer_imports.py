@@ -67,5 +67,8 @@ def test_a_producer_loads_no_worker_module(program, tmp_path):
         "alkstore.runner.dead_jobs",
         "alkstore.runner.debounce",
         "alkstore.runner.declarations",
+        "alkstore.runner.keyed_schedules",
+        "alkstore.runner.planning",
+        "alkstore.runner.schedule_rows",
         "alkstore.runner.settings",
     ]
