@@ -110,6 +110,9 @@ TOPICS = {
         "extend_calendar": "extend-calendar",
         "unschedule": "schedule",
         "trigger_schedule": "trigger-schedule",
+        "trigger_run": "trigger-run",
+        "pause_schedule": "pause-schedule",
+        "resume_schedule": "pause-schedule",
         "fire_schedules": "fire batch-size",
         "fired_schedule": "fire",
         "fired": "fire",
@@ -117,6 +120,7 @@ TOPICS = {
         "resign_schedules": "leader",
         "schedules": "schedule",
         "schedule_details": "set-schedule extend-calendar",
+        "schedule_status": "schedule-status",
         "planned_runs": "calendar",
     },
     "Named locks": {

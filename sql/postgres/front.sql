@@ -160,6 +160,21 @@ END $$;
 CREATE OR REPLACE FUNCTION alkstore_front.unschedule_elsewhere(text, text) RETURNS SETOF boolean LANGUAGE plproxy
 AS $$ CLUSTER 'alkstore'; RUN ON ALL; SELECT alkstore.unschedule(s.name) FROM alkstore.schedules s WHERE s.name = $1 AND s.queue <> $2; $$;
 
+CREATE OR REPLACE FUNCTION alkstore_front.paused_elsewhere(text, text) RETURNS SETOF boolean LANGUAGE plproxy
+AS $$
+  CLUSTER 'alkstore'; RUN ON ALL;
+  SELECT t.paused FROM alkstore.schedules s JOIN alkstore.schedule_status t USING (name) WHERE s.name = $1 AND s.queue <> $2;
+$$;
+
+-- Copies the pause of a schedule that is moving to the shard of `queue`, and is on both shards at this point.
+CREATE OR REPLACE FUNCTION alkstore_front.keep_pause(name text, queue text) RETURNS void LANGUAGE plpgsql
+AS $$
+BEGIN
+  IF (SELECT bool_or(p) FROM alkstore_front.paused_elsewhere(name, queue) p) THEN
+    PERFORM FROM alkstore_front.pause_schedule(name);
+  END IF;
+END $$;
+
 -- Removes a schedule unless it has the given queue, and first fires its due runs. Returns the time up to which it has fired.
 CREATE OR REPLACE FUNCTION alkstore_front.retire_elsewhere(text, text, OUT old_queue text, OUT fired_until timestamptz)
 RETURNS SETOF record LANGUAGE plproxy
@@ -205,6 +220,7 @@ BEGIN
   PERFORM alkstore_front.set_schedule(
     name, '@every 1d', queue, payload, NULL, NULL, job_payload, catch_up, priority, max_attempts, expires_s, '9999-01-01 00:00:00+00',
     unique_key, serial_key, visibility_timeout_s, backoff_base_s, dead_letter_retention_s);
+  PERFORM alkstore_front.keep_pause(name, queue);
   SELECT max(r.fired_until) INTO retired_at FROM alkstore_front.retire_elsewhere(name, queue) r WHERE alkstore._wake(r.old_queue) IS NOT NULL;
   PERFORM alkstore_front.schedule(
     name, '@every 2147483647s', queue, payload, NULL, NULL, NULL, retired_at + interval '2147483647 seconds', NULL, NULL);
@@ -291,7 +307,8 @@ WITH call AS (
     -- a tenant's queue with its base queue. Streams and locks have no tenants.
     CASE
       WHEN p.proname IN (
-        'unschedule', 'extend_calendar', 'fire_schedules', 'trigger_schedule', 'check_out', 'payload_limit', 'set_payload_limit') THEN NULL
+        'unschedule', 'extend_calendar', 'fire_schedules', 'trigger_schedule', 'trigger_run', 'pause_schedule', 'resume_schedule',
+        'check_out', 'payload_limit', 'set_payload_limit') THEN NULL
       WHEN p.proname IN ('schedule', 'set_schedule', 'check_in') THEN 'split_part(queue, ''/tenant='', 1)'
       WHEN p.proname IN ('lead_schedules', 'resign_schedules') THEN '''__alkstore_scheduler'''
       WHEN p.proargnames[1] = 'outbox' THEN '''__alkstore_outbox_'' || split_part($1, ''/tenant='', 1)'
@@ -338,8 +355,9 @@ SELECT
               'run_times := ' || replace(replace(c.inner_call, '.set_schedule(', '.move_calendar('), '%', '%%') || E';\n  ' END,
             $$start_at := coalesce(start_at, (
     SELECT min(s.next_run_at) FROM alkstore.schedules s
-    WHERE (s.name, s.spec) = (%2$I.name, %2$I.spec) AND starts_with(s.spec, '@every')));
+    WHERE (s.name, s.spec) = (%2$I.name, %2$I.spec) AND starts_with(s.spec, '@every') HAVING bool_or(s.queue <> %2$I.queue)));
   answer := %1$s;
+  PERFORM alkstore_front.keep_pause(name, queue);
   IF start_at IS NULL AND starts_with(spec, '@every') THEN
     start_at := (
       SELECT min(s.next_run_at) FROM alkstore.schedules s
@@ -349,7 +367,10 @@ SELECT
     END IF;
   END IF;
   PERFORM FROM alkstore_front.unschedule_elsewhere(name, queue)$$)
-          WHEN c.name IN ('fire_schedules', 'trigger_schedule') THEN $$RETURN QUERY SELECT f.* FROM %s f WHERE alkstore._wake(f.queue) IS NOT NULL
+          WHEN c.name IN ('pause_schedule', 'resume_schedule') THEN
+            $$PERFORM pg_advisory_xact_lock(hashtextextended('alkstore.schedule ' || name, 0));
+  answer := (SELECT bool_or(a) FROM %s a)$$
+          WHEN c.name IN ('fire_schedules', 'trigger_schedule', 'trigger_run') THEN $$RETURN QUERY SELECT f.* FROM %s f WHERE alkstore._wake(f.queue) IS NOT NULL
   ORDER BY min(f.boundary) OVER (PARTITION BY f.name), f.name COLLATE "C", f.boundary$$
           -- A notice is enqueued on the shard of its dead job, where no worker would look for a queue of another shard.
           WHEN c.name = 'set_dead_notice' THEN $$IF notice_queue IS NOT NULL
@@ -407,7 +428,7 @@ BEGIN
     SELECT format('GRANT SELECT ON alkstore.%I TO %s', n.name, CASE had.grantee WHEN 0 THEN 'PUBLIC' ELSE had.grantee::regrole::text END)
     FROM had JOIN (VALUES
       ('_held_queues', 'queue_stats'), ('_jobs_by_error', 'dead_jobs'), ('job_history', 'jobs'), ('child_jobs', 'jobs'),
-      ('queue_settings', 'queue_stats'), ('queue_totals', 'queue_stats'), ('tenant_stats', 'queue_stats'),
+      ('queue_settings', 'queue_stats'), ('queue_totals', 'queue_stats'), ('tenant_stats', 'queue_stats'), ('schedule_status', 'schedules'),
       ('_postponed_parents', 'claim'), ('queue_settings', 'claim'), ('queue_settings', 'outbox_claim')) n (name, held) ON n.held = ANY (had.names)
     WHERE n.name <> ALL (known)
     UNION ALL
@@ -424,7 +445,7 @@ BEGIN
       ('claim_with_capacity', '{claim}'::text[]), ('outbox_claim_with_capacity', '{outbox_claim}'),
       ('find_claims', '{claim,outbox_claim}'), ('settle_batch', '{ack,ack_batch}'),
       ('set_schedule', '{schedule}'), ('extend_calendar', '{schedule}'), ('active_tenants', '{claim}'),
-      ('is_notice', '{get_job}')) n (name, held) ON had.names && n.held
+      ('is_notice', '{get_job}'), ('pause_schedule', '{unschedule}')) n (name, held) ON had.names && n.held
     WHERE n.name <> ALL (known)
     UNION ALL
     -- A view calls its function with the reader's privileges. The function cannot be called directly, because no other role has

@@ -118,7 +118,9 @@ SET LOCAL client_min_messages = warning;
 \ir scheduler/extend_calendar.sql
 \ir scheduler/set_schedule.sql
 \ir scheduler/unschedule.sql
+\ir scheduler/skips.sql
 \ir scheduler/fire_schedules.sql
+\ir scheduler/pause_schedule.sql
 \ir scheduler/trigger_schedule.sql
 \ir scheduler/leadership.sql
 

@@ -105,7 +105,9 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/scheduler/extend_calendar.sql
 .read sql/sqlite/scheduler/set_schedule.sql
 .read sql/sqlite/scheduler/unschedule.sql
+.read sql/sqlite/scheduler/skips.sql
 .read sql/sqlite/scheduler/fire_schedules.sql
+.read sql/sqlite/scheduler/pause_schedule.sql
 .read sql/sqlite/scheduler/trigger_schedule.sql
 .read sql/sqlite/scheduler/leadership.sql
 

@@ -236,14 +236,22 @@ class Calls(Protocol):
         Here and for `extend_calendar`, `run_times` is a JSON array of Unix times.
         """
 
-    def trigger_schedule(self, name: str) -> Call[Rows]:
-        """Return at most one row, as `fire_schedules` does."""
+    def trigger(self, call_name: str, **arguments: int | str | None) -> Call[Rows]:
+        """Describe `trigger_schedule` or `trigger_run`, whose row is as in `fire_schedules`."""
 
-    def stored_schedules(self) -> Call[Rows]:
+    def stored_schedules(
+        self,
+        name: str | None = None,
+        payload_prefix: str | None = None,
+        runs_below: int | None = None,
+        n: int | None = None,
+        after: str | None = None,
+    ) -> Call[Rows]:
         """Return the database's time with each schedule, or with NULLs if there are no schedules.
 
         The other columns are name, spec, queue, payload, next_run_at, whether `schedule` wrote it,
-        runs_ahead and planned_until.
+        runs_ahead, planned_until and paused. `runs_below` selects the calendars with fewer runs
+        ahead. The rows are sorted by name, and `after` and `n` select a page.
         """
 
     def publish(self, stream: str, payload: str) -> Call[None]: ...

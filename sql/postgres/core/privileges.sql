@@ -138,9 +138,9 @@ LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT alkstore._revoke_defaults(grant_scheduler.role); SELECT alkstore._grant(grant_scheduler.role, 'scheduler') $$;
 COMMENT ON FUNCTION alkstore.grant_scheduler(text) IS
 'Allows `role` to manage schedules and run a scheduler. It grants `schedule`, `set_schedule`, `extend_calendar`,
-`unschedule`, `fire_schedules`, `trigger_schedule`, `lead_schedules`, `resign_schedules`, `payload_limit`, `version`
-and the views `schedules`, `schedule_details`, `planned_runs` and `locks`. Only the owner of the schema can call this
-function.
+`unschedule`, `fire_schedules`, `trigger_schedule`, `trigger_run`, `pause_schedule`, `resume_schedule`,
+`lead_schedules`, `resign_schedules`, `payload_limit`, `version` and the views `schedules`, `schedule_details`,
+`schedule_status`, `planned_runs` and `locks`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_scheduler(''example_app'');';

@@ -36,7 +36,7 @@ BEGIN
   JOIN (VALUES
     (1, NULL, 'ACCESS EXCLUSIVE'),
     (2, '_lock', CASE WHEN earlier < '{0,5,0}' THEN 'SHARE ROW EXCLUSIVE' END),  -- gets an index and a trigger
-    (3, '_schedule', CASE WHEN earlier < '{0,3,0}' THEN 'ACCESS EXCLUSIVE' END),
+    (3, '_schedule', CASE WHEN earlier < '{0,3,0}' THEN 'ACCESS EXCLUSIVE' ELSE 'SHARE' END),
     -- CREATE INDEX IF NOT EXISTS takes SHARE even if the index exists. A claim locks _receipt before _job.
     (4, '_receipt', 'SHARE'),
     (5, '_queue_limit', CASE WHEN earlier < '{0,12,0}' THEN 'ACCESS EXCLUSIVE' END),

@@ -135,6 +135,9 @@ BEGIN
       ('{0,12,0}', 'EXECUTE ON FUNCTION', 'active_tenants', '{claim}'),
       ('{0,12,0}', 'SELECT ON', 'queue_totals', '{queue_stats}'),
       ('{0,12,0}', 'SELECT ON', 'tenant_stats', '{queue_stats}'),
+      ('{0,13,0}', 'SELECT ON', 'schedule_status', '{schedules}'),
+      ('{0,13,0}', 'SELECT ON', '_schedule_state', '{_schedule}'),
+      ('{0,13,0}', 'EXECUTE ON FUNCTION', 'pause_schedule', '{unschedule}'),  -- a renamed schedule keeps its pause
       ('{0,13,0}', 'EXECUTE ON FUNCTION', 'is_notice', '{get_job}')
     ) n (since, privilege, item, held) ON g.name = ANY (n.held)
     WHERE g.privilege IN ('SELECT', 'EXECUTE') AND current_setting('alkstore.upgrade_from')::int[] < n.since

@@ -1,6 +1,7 @@
 -- schedule creates or replaces a schedule, which enqueues a job at a fixed interval. A boundary is one scheduled run time.
 --
 -- Changes: inserts or updates one row of _schedule, clears its row in _schedule_detail, and deletes its rows in _planned_run.
+--   A new next run time is noted in _schedule_state.
 -- Locks: the schedule's row, even if nothing changes; it waits for a concurrent schedule, unschedule or fire_schedules.
 
 -- Returns the interval of '@every <n><unit>' in seconds, or raises AK004. The number is limited to ten digits, so that even a
@@ -42,6 +43,7 @@ DECLARE
   moment timestamptz := alkstore._now();
   boundary timestamptz;
   is_new boolean;
+  is_ahead boolean;
   previous alkstore._schedule%ROWTYPE;
 BEGIN
   IF unique_key IS NOT NULL THEN
@@ -80,14 +82,26 @@ BEGIN
     RETURN NULL;
   END IF;
   SELECT * INTO previous FROM alkstore._schedule s WHERE s.name = _save_schedule.name;
+  -- A step back of more than 3 hours is taken for a correction of the clock, and the schedule starts again from now.
+  moment := alkstore._now();
+  is_ahead := (SELECT c.reached > moment + interval '3 hours' FROM alkstore._schedule_clocks c WHERE c.name = _save_schedule.name);
+  IF is_ahead THEN
+    UPDATE alkstore._schedule_detail d SET fired_until = moment WHERE d.name = _save_schedule.name AND d.fired_until > moment;
+    UPDATE alkstore._schedule_state t SET last_skipped_at = NULL, last_skip_reason = NULL, lost_run_at = NULL, lost_at = NULL
+    WHERE t.name = _save_schedule.name AND t.last_skipped_at > moment;
+  END IF;
   boundary := CASE
     -- An unchanged spec keeps its next boundary. Otherwise an application that registers its schedules at every startup could
     -- postpone them forever.
-    WHEN previous.spec = spec AND alkstore._in_step(previous.next_run_at, start_at, seconds) THEN previous.next_run_at
+    WHEN previous.spec = spec AND alkstore._in_step(previous.next_run_at, start_at, seconds) AND NOT is_ahead THEN previous.next_run_at
     -- A worker of a release before 0.10.0 turns a daily calendar into '@every 1d', and must not skip its next run.
     WHEN previous.interval_s = 0 AND start_at IS NULL THEN least(previous.next_run_at, boundary)
     ELSE boundary
   END;
+  IF is_ahead OR seconds > 0 AND (previous.spec <> spec OR previous.next_run_at <> boundary) THEN
+    INSERT INTO alkstore._schedule_state (name, advanced_at) VALUES (_save_schedule.name, moment)
+    ON CONFLICT ON CONSTRAINT _schedule_state_pkey DO UPDATE SET advanced_at = excluded.advanced_at;
+  END IF;
   UPDATE alkstore._schedule s SET
     spec = _save_schedule.spec,
     interval_s = seconds,

@@ -1,6 +1,6 @@
 -- set_schedule creates or replaces a schedule with an interval or a calendar, and with every option of a job.
 --
--- Changes: the schedule's rows in _schedule, _schedule_detail and _planned_run.
+-- Changes: the schedule's rows in _schedule, _schedule_detail, _schedule_state and _planned_run.
 -- Locks: the schedule's row in _schedule, even if nothing changes; it waits for a concurrent change or firing.
 
 CREATE OR REPLACE FUNCTION alkstore.set_schedule(

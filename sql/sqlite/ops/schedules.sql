@@ -45,3 +45,20 @@ FROM __alkstore_schedule_2 s JOIN __alkstore_schedule_detail d ON d.name = s.nam
 CREATE VIEW IF NOT EXISTS alkstore_planned_runs(name, run_at, payload) AS
 SELECT r.name, r.run_at, coalesce(r.payload, d.job_payload, s.payload)
 FROM __alkstore_planned_run r JOIN __alkstore_schedule_2 s ON s.name = r.name LEFT JOIN __alkstore_schedule_detail d ON d.name = r.name;
+
+-- alkstore_schedule_status: Shows whether each schedule is paused, its last run and its skipped runs.
+--
+-- - `name`: the schedule name.
+-- - `paused`: whether the schedule is paused.
+-- - `last_run_at`, `last_job_id`: the scheduled time and the job of the last run that got a job. Triggered runs do not count.
+-- - `skipped_runs`: the number of runs that got no job, or whose job was replaced by that of a later run.
+-- - `last_skipped_at`: the scheduled time of the last skipped run.
+-- - `last_skip_reason`: `paused`, `expired`, `over limit` (more than 64 were missed), `merged` or `replaced`.
+--
+-- Example:
+--   SELECT name, last_run_at, skipped_runs FROM alkstore_schedule_status;
+CREATE VIEW IF NOT EXISTS alkstore_schedule_status AS
+SELECT
+  s.name, t.paused_at IS NOT NULL AS paused, t.last_run_at, t.last_job_id, coalesce(t.skipped_runs, 0) AS skipped_runs,
+  t.last_skipped_at, t.last_skip_reason
+FROM __alkstore_schedule_2 s LEFT JOIN __alkstore_schedule_state t ON t.name = s.name;

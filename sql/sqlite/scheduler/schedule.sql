@@ -19,7 +19,8 @@
 --   VALUES ('digest', '@every 1d', 'emails', '{}', unixepoch('2030-01-01 03:00'))
 --   RETURNING (SELECT next_run_at FROM alkstore_schedules s WHERE s.name = alkstore_schedule.name);
 
--- Changes: __alkstore_schedule_2. It clears the schedule's rows in __alkstore_schedule_detail and __alkstore_planned_run.
+-- Changes: __alkstore_schedule_2 and __alkstore_schedule_state.
+--   It clears the schedule's rows in __alkstore_schedule_detail and __alkstore_planned_run.
 CREATE VIEW IF NOT EXISTS alkstore_schedule(
   name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
@@ -28,6 +29,7 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_schedule_check INSTEAD OF INSERT ON alks
 BEGIN
   INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name), ('queue', NEW.queue);
   INSERT INTO __alkstore_check_interval(spec) VALUES (NEW.spec);
+  INSERT INTO __alkstore_rewind(name, now) SELECT NEW.name, now FROM __alkstore_clock;
   INSERT INTO __alkstore_save_schedule(name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key)
   VALUES (
     NEW.name, NEW.spec, NEW.queue, NEW.payload, NEW.priority, NEW.max_attempts, NEW.expires_s, NEW.start_at, NEW.unique_key,
@@ -37,6 +39,21 @@ BEGIN
     catch_up = NULL, job_payload = NULL, visibility_timeout_s = NULL, backoff_base_s = NULL, dead_letter_retention_s = NULL, job_ids = '[]'
   WHERE name = NEW.name AND catch_up IS NOT NULL;
   DELETE FROM __alkstore_planned_run WHERE name = NEW.name;
+END;
+
+-- Prepares to replace a schedule. A step back of more than 3 hours is taken for a correction of the clock, and the schedule starts
+-- again from now. An interval loses its spec, so that __alkstore_schedule_set does not keep its next_run_at.
+CREATE VIEW IF NOT EXISTS __alkstore_rewind(name, now) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_rewind_call INSTEAD OF INSERT ON __alkstore_rewind
+WHEN (SELECT reached FROM __alkstore_schedule_clocks WHERE name = NEW.name) > NEW.now + 10800
+BEGIN
+  UPDATE __alkstore_schedule_2 SET spec = '' WHERE name = NEW.name AND interval_s > 0;
+  UPDATE __alkstore_schedule_detail SET fired_until = NEW.now WHERE name = NEW.name AND fired_until > NEW.now;
+  UPDATE __alkstore_schedule_state SET last_skipped_at = NULL, last_skip_reason = NULL, lost_run_at = NULL, lost_at = NULL
+  WHERE name = NEW.name AND last_skipped_at > NEW.now;
+  INSERT INTO __alkstore_schedule_state(name, advanced_at) VALUES (NEW.name, NEW.now)
+  ON CONFLICT (name) DO UPDATE SET advanced_at = excluded.advanced_at;
 END;
 
 -- Raises AK004 unless `spec` is an interval.
@@ -95,6 +112,10 @@ BEGIN
   WHERE NEW.start_at IS NOT NULL AND (
     CAST(NEW.start_at AS INTEGER) IS NOT NEW.start_at
     OR CAST(NEW.start_at AS INTEGER) NOT BETWEEN -62135596800 AND 253402300799);
+  INSERT INTO __alkstore_schedule_state(name, advanced_at)
+  SELECT name, NEW.now FROM __alkstore_schedule_2
+  WHERE name = NEW.name AND NEW.interval_s > 0 AND (spec <> NEW.spec OR (next_run_at - NEW.start_at) % interval_s <> 0)
+  ON CONFLICT (name) DO UPDATE SET advanced_at = excluded.advanced_at;
   INSERT INTO __alkstore_schedule_2(
     name, spec, interval_s, queue, payload, priority, max_attempts, expires_s, created_at, unique_key, serial_key, next_run_at)
   VALUES (

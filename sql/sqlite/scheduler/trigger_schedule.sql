@@ -18,3 +18,34 @@ BEGIN
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name);
   INSERT INTO __alkstore_fire(name, boundary, now, is_extra) SELECT NEW.name, now, now, 1 FROM __alkstore_clock;
 END;
+
+-- alkstore_trigger_run: Enqueues a job of the schedule `name` for a past time, such as that of a skipped run. The job has
+-- the schedule's options, but no `unique_key`, and its expiry counts from now. Each call adds a job.
+--
+-- - `scheduled_for`: the Unix timestamp that becomes the job's `run_at`. It cannot be in the future.
+-- - `payload`: the job's JSON. Default: the schedule's `job_payload` or `payload`.
+--
+-- With `RETURNING`, the statement returns no row if there is no such schedule. Read the job from `alkstore_fired`.
+--
+-- Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_trigger_run(name, scheduled_for) VALUES ('digest', unixepoch('2024-01-01 03:00'));
+
+-- Changes: as alkstore_trigger_schedule, and __alkstore_schedule_state if this is the run that alkstore_doctor reports.
+CREATE VIEW IF NOT EXISTS alkstore_trigger_run(name, scheduled_for, payload) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_trigger_run_call INSTEAD OF INSERT ON alkstore_trigger_run
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  INSERT INTO __alkstore_check_payload(payload) SELECT NEW.payload WHERE NEW.payload IS NOT NULL;
+  SELECT RAISE(ABORT, 'AK003 invalid_option: scheduled_for must be a Unix timestamp in seconds that is not in the future')
+  WHERE NEW.scheduled_for IS NULL OR CAST(NEW.scheduled_for AS INTEGER) IS NOT NEW.scheduled_for
+    OR CAST(NEW.scheduled_for AS INTEGER) NOT BETWEEN -62135596800 AND (SELECT now FROM __alkstore_clock);
+  DELETE FROM __alkstore_fired WHERE position > 0;
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name);
+  UPDATE __alkstore_schedule_state SET lost_run_at = NULL, lost_at = NULL
+  WHERE name = NEW.name AND lost_run_at = CAST(NEW.scheduled_for AS INTEGER);
+  INSERT INTO __alkstore_fire(name, boundary, now, is_extra, payload)
+  VALUES (NEW.name, CAST(NEW.scheduled_for AS INTEGER), CAST(NEW.scheduled_for AS INTEGER), 1, NEW.payload);
+END;

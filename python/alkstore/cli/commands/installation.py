@@ -74,6 +74,7 @@ _TABLES: dict[str, tuple[str, dict[str, str]]] = {
     "_attempt": ("__alkstore_attempt", {}),
     "_schedule": ("__alkstore_schedule_2", {}),
     "_schedule_detail": ("__alkstore_schedule_detail", {}),
+    "_schedule_state": ("__alkstore_schedule_state", {}),
     "_planned_run": ("__alkstore_planned_run", {}),
     "_event": (_EVENTS, {}),
     "_place": (_EVENTS, {}),
