@@ -132,6 +132,11 @@ class Dispatcher:
             )
             self._health.executors = set(self._executors.values())
             stack.callback(self._health.stop)
+            if not self._shutdown.is_requested():  # otherwise the startup may be incomplete
+                stack.enter_context(settings._started(self._shutdown.stop))
+            if self._shutdown.is_requested():
+                yield session
+                return
             stack.enter_context(self._claimers.subscribed())
             if settings.check_in or self._sweeper:
                 maintenance = Maintenance(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Collection
+from contextlib import AbstractContextManager
 from contextvars import Context
 from math import inf
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
@@ -53,6 +54,8 @@ class Settings(Protocol):
     start_timeout_s: float | None
     initializer: Callable[[], object] | None
     lifespan: Lifespan | None
+
+    def _started(self, stop: StopToken) -> AbstractContextManager[object]: ...
 
 
 class Caller(NamedTuple):
