@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import logging
 import threading
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
-from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 
-from ..calls.arguments import split_tenant
 from ..engines.retries import retry
 from ..errors import AlkstoreError, is_missing_privilege
 from ..job import JobHandle, Limit
@@ -17,9 +15,12 @@ from ..stop import StopToken, UntilStopped
 from ..store import Store
 from ..worker import HandlerLookup, Route, Worker
 from ..worker.lifespan import Lifespan
-from .declarations import NO_LIMIT, PeriodicTask, describe_limited
-from .periodic import maintaining, register, run_scheduler
+from .declarations import PeriodicTask
+from .grants import NO_SCHEDULER
+from .periodic import maintaining, run_scheduler
+from .restorer import restoring
 from .settings import QueueSettings
+from .startup import Startup
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop
@@ -86,22 +87,24 @@ class AppWorker(Worker[Any]):
         self.has_drained: bool | None = None  # None until it starts to process jobs
 
     def _until_stopped(self, loop: AbstractEventLoop | None = None) -> UntilStopped[None]:
-        work, application = super()._until_stopped(loop), self._application
+        work = super()._until_stopped(loop)
 
         def run(stop: StopToken) -> None:
-            if not _apply_limits(application, self.handlers, stop):
-                return
-            if not _apply_settings(application, self.handlers, stop):
-                return
-            with (
-                nullcontext(stop) if self._owns_stop else stop._follower() as own,
-                _scheduling(application, own, self.burst) if self._scheduler else nullcontext(),
-            ):
-                self.has_drained = False
+            with nullcontext(stop) if self._owns_stop else stop._follower() as own:
                 work.run(own)
-                self.has_drained = True
+                if self.has_drained is not None:
+                    self.has_drained = True
 
         return UntilStopped(run, work.stop)
+
+    @contextmanager
+    def _started(self, stop: StopToken) -> Iterator[None]:
+        startup = Startup(
+            self._application, self.handlers, scheduler=self._scheduler, burst=self.burst
+        )
+        with restoring(startup, stop), _scheduling(startup, stop, self.burst):
+            self.has_drained = False
+            yield
 
 
 class _Lookup(HandlerLookup):
@@ -119,136 +122,23 @@ def _lookup_in_child(route_in_child: Callable[[], FindRoute]) -> HandlerLookup:
     return HandlerLookup(route_in_child())
 
 
-def _retry(
-    application: Application, work: Callable[[], object], label: str, stop: StopToken
-) -> bool:
-    """Wait for the database during the startup. Returns False if `stop` was set first."""
-    return retry(work, label, application.store._engine.log_throttled, stop)
-
-
-def _apply_limits(application: Application, served: Collection[str], stop: StopToken) -> bool:
-    """Store all declared limits, waiting for the database if necessary.
-
-    Returns:
-        False if `stop` was set first. The worker must then not run.
-
-    Raises:
-        AlkstoreError: The role may not store the limit of a queue in `served`.
-    """
-    for queue, limit in application.limits.items():
-        if limit != NO_LIMIT:
-            _warn_if_unknown(application, served, queue, "a limit")
-        is_served = _is_served(queue, served)
-        work = partial(_apply_limit, application.store, queue, limit, is_served=is_served)
-        label = f"cannot set the limit of {describe_limited(queue)}"
-        if not _retry(application, work, label, stop):
-            return False
-    return True
-
-
-def _is_served(limited: str, served: Collection[str]) -> bool:
-    """True if the limit with this name applies to any jobs of a worker."""
-    base, tenant = split_tenant(limited)
-    if tenant == "":
-        return any(split_tenant(queue)[0] == base for queue in served)
-    return limited in served or base in served
-
-
-def _apply_settings(application: Application, served: Collection[str], stop: StopToken) -> bool:
-    """Like `_apply_limits`, for history and the notices of dead jobs."""
-    for queue, keep_s in application.settings.history_of(()).items():
-        if keep_s is not None:
-            _warn_if_unknown(application, served, queue, "history")
-    work = partial(application.settings.store_in, application.store, application.queues, served)
-    return _retry(application, work, "cannot store the queue settings", stop)
-
-
-def _warn_if_unknown(
-    application: Application, served: Collection[str], queue: str, declaration: str
-) -> None:
-    base = split_tenant(queue)[0]
-    if application.lists_all_queues and {queue, base}.isdisjoint([*application.queues, *served]):
-        log.warning(
-            "queue %r has %s, but no task declares that queue, so check its name; the declared "
-            "queues are: %s",
-            base,
-            declaration,
-            ", ".join(application.queues),
-        )
-
-
-def _apply_limit(store: Store, queue: str, limit: Limit, *, is_served: bool) -> None:
-    stored = None
-    try:
-        # Read first, because a role with only a worker's privileges may not call set_limit.
-        stored = store.queue(queue).get_limit() or NO_LIMIT
-        if stored != limit:
-            store.queue(queue).set_limit(**limit._asdict())
-    except Exception as error:
-        if not is_missing_privilege(error.__cause__ or error):
-            raise
-        message = _refusal(queue, limit, stored, str(error).splitlines()[0])
-        if is_served:
-            raise AlkstoreError(message) from None
-        log.warning("%s", message)
-    else:
-        base, tenant = split_tenant(queue)
-        name = f"{base}, per tenant" if tenant == "" else queue
-        if stored != limit:
-            log.info("queue %s: %s (was: %s)", name, _describe(limit), _describe(stored))
-        elif limit != NO_LIMIT:
-            log.info("queue %s: %s", name, _describe(limit))
-
-
-def _refusal(queue: str, limit: Limit, stored: Limit | None, reason: str) -> str:
-    if stored is None:
-        return (
-            f"cannot read the limit of {describe_limited(queue)}: {reason}; grant the role access "
-            "with alkstore.grant_worker"
-        )
-    arguments = ["'{}'".format(queue.replace("'", "''"))]
-    arguments += [f"{name} => {value}" for name, value in limit._asdict().items() if value]
-    return (
-        f"{describe_limited(queue)} is declared with {_describe(limit)}, but the database has "
-        f"{_describe(stored)}, and the worker cannot change it: {reason}; grant the role access "
-        "with alkstore.grant_operator, or run this as an operator: "
-        f"SELECT alkstore.set_limit({', '.join(arguments)})"
-    )
-
-
-def _describe(limit: Limit) -> str:
-    parts = [f"{limit.concurrency} at once"] if limit.concurrency else []
-    if limit.rate:
-        parts.append(f"{limit.rate} per {limit.per_s} s")
-    return f"a limit of {' and '.join(parts)}" if parts else "no limit"
-
-
 @contextmanager
-def _scheduling(application: Application, stop: StopToken, once: bool) -> Iterator[None]:
+def _scheduling(startup: Startup, stop: StopToken, once: bool) -> Iterator[None]:
     """Run the scheduler during the block, or with `once`, fire the due schedules before it.
 
     If the scheduler fails permanently, it sets `stop`, and the block ends with its error.
     """
-    store = application.store
-    work = partial(
-        register,
-        store,
-        application.name,
-        application.periodic,
-        application.queues,
-        may_have_moved=application.has_default_name,
-    )
-    with _explain_missing_privilege(application):
-        _retry(application, work, "cannot register the periodic tasks", stop)
-        if once:
-            _retry(application, store.fire_schedules, "cannot fire the due schedules", stop)
-    if once:
+    application, store = startup.application, startup.application.store
+    if once and startup.runs_scheduler:
+        label = "cannot fire the due schedules"
+        retry(store.fire_schedules, label, store._engine.log_throttled, stop)
+    if once or not startup.runs_scheduler or stop.is_set():
         yield
         return
     scheduler = _SchedulerThread(application, stop)
     scheduler.start()
     try:
-        with maintaining(store, application.name) if application.periodic else nullcontext():
+        with maintaining(store, application.name) if startup.stores_schedules else nullcontext():
             yield
     finally:
         stop.set()
@@ -284,7 +174,7 @@ def _explain_missing_privilege(application: Application) -> Iterator[None]:
             raise
         message = (
             f"cannot run schedules: {str(error).splitlines()[0]}; grant the role access with "
-            "alkstore.grant_scheduler, or turn the scheduler off (--no-scheduler)"
+            f"alkstore.grant_scheduler, or {NO_SCHEDULER}"
         )
         if application.periodic:
             raise AlkstoreError(message) from None

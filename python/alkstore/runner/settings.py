@@ -1,29 +1,85 @@
-"""The queue settings that an application declares: history, and notices of dead jobs."""
+"""The queue settings that an application declares: limits, history, and notices of dead jobs."""
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeAlias
 
 from ..calls.arguments import split_tenant
-from ..errors import AlkstoreError, is_missing_privilege
+from ..errors import is_missing_privilege
+from ..job import Limit
 from ..store import Store
 from .dead_jobs import DeadHook, default_notice_queue
-from .declarations import NOTICE_TENANT
+from .declarations import NO_LIMIT, NOTICE_TENANT, describe_limited
 
 log = logging.getLogger("alkstore")
 
+Declared: TypeAlias = dict[tuple[str, str], Any]  # values by call and queue
 
-class _Change(NamedTuple):
+_SUBJECTS = {"set_limit": "limit", "set_history": "history", "set_dead_notice": "notice queue"}
+
+
+class Change(NamedTuple):
+    """A declared value that the database does not have. Its text is the SQL call that stores it."""
+
     call: str  # the name of both the SQL call and the method of Queue
     queue: str
-    value: int | str | None
-    is_optional: bool = False  # a worker that may not make this change can still run
+    value: Any
+    stored: Any
 
     def __str__(self) -> str:
-        return f"{self.call}({_literal(self.queue)}, {_literal(self.value)})"
+        values = [literal(self.value)]
+        if self.call == "set_limit":
+            values = [f"{name} => {value}" for name, value in self.value._asdict().items() if value]
+        return f"{self.call}({', '.join([literal(self.queue), *values])})"
+
+    @property
+    def item(self) -> tuple[str, str]:
+        return self.call, self.queue
+
+    @property
+    def subject(self) -> str:
+        return f"the {_SUBJECTS[self.call]} of {describe_limited(self.queue)}"
+
+    @property
+    def replaces_old_default(self) -> bool:
+        """Before 0.13.0, notices went to the queue itself. The hook still runs with that."""
+        return (self.stored, self.value) == (self.queue, default_notice_queue(self.queue))
+
+    def is_needed_for(self, served: Collection[str]) -> bool:
+        """True if a worker for these queues must not run without this change."""
+        bases = {split_tenant(queue)[0] for queue in served}
+        if self.call != "set_limit":
+            return self.queue in {*served, *bases} and not self.replaces_old_default
+        base, tenant = split_tenant(self.queue)
+        return base in bases if tenant == "" else self.queue in served or base in served
+
+    def apply(self, store: Store) -> None:
+        if self.call == "set_limit":
+            store.queue(self.queue).set_limit(**self.value._asdict())
+        else:
+            getattr(store.queue(self.queue), self.call)(self.value)
+
+    def describe(self) -> str:
+        if self.call == "set_limit":
+            return f"{describe_limit(self.queue, self.value)} (was: {_limit_text(self.stored)})"
+        return f"stored a queue setting: {self}"
+
+
+def differing(store: Store, declared: Declared) -> list[Change]:
+    """Compare declared values with the database. A worker's role may read but not change them."""
+    stored: Declared = {
+        (call, queue): store.queue(queue).get_limit() or NO_LIMIT
+        for call, queue in declared
+        if call == "set_limit"
+    }
+    if len(stored) < len(declared):
+        for queue, keep_s, notice_queue in store._execute(store._calls.queue_settings):
+            stored |= {("set_history", queue): keep_s, ("set_dead_notice", queue): notice_queue}
+    changes = (Change(*item, value, stored.get(item)) for item, value in declared.items())
+    return [change for change in changes if change.value != change.stored]
 
 
 @dataclass
@@ -58,50 +114,31 @@ class QueueSettings:
         """Return the queues to sweep: those that a worker serves, and any others with history."""
         return list(dict.fromkeys([*served, *self.history_of([*queues, *served])]))
 
+    def declared(self, queues: Iterable[str], served: Collection[str]) -> Declared:
+        """Return the settings for the application's queues and for those that a worker serves."""
+        queues = list(dict.fromkeys([*queues, *served]))
+        values: Declared = {
+            ("set_history", queue): keep_s for queue, keep_s in self.history_of(queues).items()
+        }
+        if self.hook:
+            for queue in _not_inheriting(queues):
+                values["set_dead_notice", queue] = self.hook.notice_queue_of(queue)
+        return values
+
+    def summary(self) -> object:
+        """Return a value that is equal for all workers of a version, whatever their queues."""
+        hook = self.hook and (self.hook.function is not None, self.hook.notice_queue)
+        return sorted(self.history.items(), key=str), hook
+
     def store_in(self, store: Store, queues: Iterable[str], served: Collection[str]) -> None:
-        """Store the settings for the application's queues and for those that a worker serves.
-
-        Raises:
-            AlkstoreError: The role may not change a setting of a queue in `served`.
-        """
-        if not self.history and self.hook is None:
-            return
-        # Read first, because a role with only a worker's privileges may not change a setting.
-        changes = list(self._changes(store, list(dict.fromkeys([*queues, *served]))))
-        for index, change in enumerate(changes):
+        """Store the settings without a worker, for the test helpers."""
+        for change in differing(store, self.declared(queues, served)):
             try:
-                getattr(store.queue(change.queue), change.call)(change.value)
+                change.apply(store)
             except Exception as error:
-                message = (
-                    "the database does not have the declared queue settings, and the worker cannot "
-                    f"change them: {_refusal(error)}; grant the role access with "
-                    "alkstore.grant_operator, or run this as an operator: SELECT "
-                ) + ", ".join(f"alkstore.{each}" for each in changes[index:])
-                affected = {*served, *(split_tenant(queue)[0] for queue in served)}
-                if any(each.queue in affected and not each.is_optional for each in changes[index:]):
-                    raise AlkstoreError(message) from None
-                log.warning("%s", message)
-                return
-            log.info("stored a queue setting: %s", change)
-
-    def _changes(self, store: Store, queues: list[str]) -> Iterator[_Change]:
-        try:
-            rows: Any = store._execute(store._calls.queue_settings)
-        except Exception as error:
-            raise AlkstoreError(
-                f"cannot read the queue settings: {_refusal(error)}; grant the role access with "
-                "alkstore.grant_worker"
-            ) from None
-        history = {queue: keep_s for queue, keep_s, _ in rows}
-        notices = {queue: notice_queue for queue, _, notice_queue in rows}
-        for queue, keep_s in self.history_of(queues).items():
-            if keep_s != history.get(queue):
-                yield _Change("set_history", queue, keep_s)
-        for queue in _not_inheriting(queues):
-            if self.hook and (wanted := self.hook.notice_queue_of(queue)) != notices.get(queue):
-                # Before 0.13.0, the default was the queue itself. The hook still runs with that.
-                was_default = (notices.get(queue), wanted) == (queue, default_notice_queue(queue))
-                yield _Change("set_dead_notice", queue, wanted, is_optional=was_default)
+                if change.is_needed_for(served) or not is_missing_privilege(error):
+                    raise
+                log.warning("cannot set %s: %s", change.subject, error)
 
 
 def _not_inheriting(queues: list[str]) -> list[str]:
@@ -114,14 +151,20 @@ def _not_inheriting(queues: list[str]) -> list[str]:
     ]
 
 
-def _refusal(error: Exception) -> str:
-    """Return the message of a missing privilege, and raise any other error."""
-    if not is_missing_privilege(error.__cause__ or error):
-        raise error
-    return str(error).splitlines()[0]
+def describe_limit(queue: str, limit: Limit) -> str:
+    base, tenant = split_tenant(queue)
+    name = f"{base}, per tenant" if tenant == "" else queue
+    return f"queue {name}: {_limit_text(limit)}"
 
 
-def _literal(value: int | str | None) -> str:
+def _limit_text(limit: Limit) -> str:
+    parts = [f"{limit.concurrency} at once"] if limit.concurrency else []
+    if limit.rate:
+        parts.append(f"{limit.rate} per {limit.per_s} s")
+    return f"a limit of {' and '.join(parts)}" if parts else "no limit"
+
+
+def literal(value: int | str | None) -> str:
     if isinstance(value, str):
         return "'{}'".format(value.replace("'", "''"))
     return "NULL" if value is None else str(value)
