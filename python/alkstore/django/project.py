@@ -27,6 +27,7 @@ from django.utils.module_loading import module_has_submodule
 from ..job import JobHandle, is_async
 from ..runner.application import Application
 from ..runner.dead_jobs import hook_function, is_notice
+from ..runner.grants import naming_grants
 from ..runner.options import Options
 from ..runner.periodic import is_timer_job, run_timer_job
 from ..store import Store, open
@@ -60,7 +61,9 @@ class Loader:
         import_tasks_modules()
         _check_pools(1 if self._options.processes else self._options.concurrency or 1)
         limits, database = declared_limits(), target()
-        application = _describe(self._cleanup.enter_context(open(database)), self._options.queues)
+        with naming_grants(database, "alkstore", periodic_tasks(), limits, queue_settings()):
+            opened = self._cleanup.enter_context(open(database))
+        application = _describe(opened, self._options.queues)
         return application._replace(database=display_name(database), limits=limits)
 
     def __reduce__(self) -> tuple[Any, ...]:

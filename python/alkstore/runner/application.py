@@ -83,6 +83,7 @@ class AppWorker(Worker[Any]):
         self._also_swept = application.settings.swept(application.queues, handlers)
         self._application = application
         self._scheduler = scheduler
+        self._scheduler_errors: list[Exception] = []
         self._owns_stop = owns_stop
         self.has_drained: bool | None = None  # None until it starts to process jobs
 
@@ -94,6 +95,8 @@ class AppWorker(Worker[Any]):
                 work.run(own)
                 if self.has_drained is not None:
                     self.has_drained = True
+            if self._scheduler_errors:
+                raise self._scheduler_errors.pop()
 
         return UntilStopped(run, work.stop)
 
@@ -102,9 +105,37 @@ class AppWorker(Worker[Any]):
         startup = Startup(
             self._application, self.handlers, scheduler=self._scheduler, burst=self.burst
         )
-        with restoring(startup, stop), _scheduling(startup, stop, self.burst):
+        with restoring(startup, stop), self._scheduling(startup, stop):
             self.has_drained = False
             yield
+
+    @contextmanager
+    def _scheduling(self, startup: Startup, stop: StopToken) -> Iterator[None]:
+        """Run the scheduler during the block, or in a burst, fire the due schedules before it."""
+        store, name = self._application.store, self._application.name
+        if self.burst and startup.runs_scheduler:
+            label = "cannot fire the due schedules"
+            retry(store.fire_schedules, label, store._engine.log_throttled, stop)
+        if self.burst or not startup.runs_scheduler or stop.is_set():
+            yield
+            return
+        thread = threading.Thread(target=self._schedule, args=[stop], name="scheduler", daemon=True)
+        thread.start()
+        try:
+            with maintaining(store, name) if startup.stores_schedules else nullcontext():
+                yield
+        finally:
+            stop.set()
+            thread.join(_RESIGN_TIMEOUT_S)
+
+    def _schedule(self, stop: StopToken) -> None:
+        try:
+            with _explain_missing_privilege(self._application):
+                run_scheduler(self._application.store, stop)
+        except Exception as error:
+            log.error("the scheduler failed, so the worker is shutting down: %s", error)
+            self._scheduler_errors.append(error)
+            stop.set()
 
 
 class _Lookup(HandlerLookup):
@@ -120,48 +151,6 @@ class _Lookup(HandlerLookup):
 
 def _lookup_in_child(route_in_child: Callable[[], FindRoute]) -> HandlerLookup:
     return HandlerLookup(route_in_child())
-
-
-@contextmanager
-def _scheduling(startup: Startup, stop: StopToken, once: bool) -> Iterator[None]:
-    """Run the scheduler during the block, or with `once`, fire the due schedules before it.
-
-    If the scheduler fails permanently, it sets `stop`, and the block ends with its error.
-    """
-    application, store = startup.application, startup.application.store
-    if once and startup.runs_scheduler:
-        label = "cannot fire the due schedules"
-        retry(store.fire_schedules, label, store._engine.log_throttled, stop)
-    if once or not startup.runs_scheduler or stop.is_set():
-        yield
-        return
-    scheduler = _SchedulerThread(application, stop)
-    scheduler.start()
-    try:
-        with maintaining(store, application.name) if startup.stores_schedules else nullcontext():
-            yield
-    finally:
-        stop.set()
-        scheduler.join(_RESIGN_TIMEOUT_S)
-    if scheduler.error is not None:
-        raise scheduler.error
-
-
-class _SchedulerThread(threading.Thread):
-    def __init__(self, application: Application, stop: StopToken) -> None:
-        super().__init__(name="scheduler", daemon=True)
-        self.error: Exception | None = None
-        self._application = application
-        self._token = stop
-
-    def run(self) -> None:
-        try:
-            with _explain_missing_privilege(self._application):
-                run_scheduler(self._application.store, self._token)
-        except Exception as error:
-            log.error("the scheduler failed, so the worker is shutting down: %s", error)
-            self.error = error
-            self._token.set()
 
 
 @contextmanager

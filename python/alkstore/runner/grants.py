@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Sized
+from contextlib import contextmanager
 from typing import Any, NamedTuple, cast
 
 from ..calls import Call, sqlite
-from ..errors import Unavailable
+from ..errors import Unavailable, is_missing_privilege
 from ..store import Store
-from .settings import Change, literal
+from .settings import Change, QueueSettings, literal
 
 # A refused call would log an error on the server, and would reveal only one privilege at a time.
 _DENIED = """
@@ -64,17 +65,23 @@ class Role(NamedTuple):
         return "SELECT " + ", ".join(f"{self.schema}.{call}" for call in calls)
 
 
-def no_access(
-    error: Exception, url: str, schema: str, *, has_schedules: bool, has_settings: bool
-) -> Unavailable:
-    """Explain the error of a role that has no grant at all, and so cannot open the store."""
-    from ..engines.postgres import connections  # psycopg is optional
+@contextmanager
+def naming_grants(
+    target: Any, schema: str, periodic: Sized, limits: Sized, settings: QueueSettings
+) -> Iterator[None]:
+    """Name an application's grants if its role has none, so that the block cannot open a store."""
+    try:
+        yield
+    except Unavailable as error:
+        if not is_missing_privilege(error.__cause__ or error):
+            raise
+        from ..engines.postgres import connections  # psycopg is optional
 
-    with connections.connect_background(connections.parameters(url)) as connection:
-        [row] = connection.execute("SELECT current_user::text, quote_ident(%s)", (schema,))
-    problems = {"worker": str(error)}
-    if has_schedules:
-        problems["scheduler"] = "cannot run schedules"
-    if has_settings:
-        problems["operator"] = "cannot store the declared limits and queue settings"
-    return Unavailable(Role(*row).advice(problems))
+        with connections.connect(connections.parameters(postgres_url(target))) as connection:
+            [row] = connection.execute("SELECT current_user::text, quote_ident(%s)", (schema,))
+        problems = {"worker": str(error)}
+        if periodic:
+            problems["scheduler"] = "cannot run schedules"
+        if limits or settings.history or settings.hook:
+            problems["operator"] = "cannot set the declared limits and queue settings"
+        raise Unavailable(Role(*row).advice(problems)) from None

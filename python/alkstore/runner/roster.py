@@ -11,9 +11,12 @@ import hashlib
 import re
 import secrets
 import time
+from functools import partial
 from typing import NamedTuple
 
 from ..calls import Call, sqlite
+from ..engines.interface import Session
+from ..errors import Busy
 from ..store import Store
 
 _LEASE_S = 45
@@ -75,9 +78,18 @@ class Roster:
 
     def renew(self) -> bool:
         """Extend the lease. Returns False if it had expired, as the others' then may have."""
-        if self._store.renew_lock(self._lease, str(self._own), _LEASE_S):
+        engine = self._store._engine
+        try:
+            return self._renew(engine)
+        except Busy:  # tasks may be using every pooled connection
+            with engine.session() as session:
+                return self._renew(session)
+
+    def _renew(self, session: Session) -> bool:
+        call = partial(session.calls.boolean, name=self._lease, owner=str(self._own), ttl_s=_LEASE_S)
+        if session.execute(call("renew_lock")):
             return True
-        self._store.acquire_lock(self._lease, str(self._own), _LEASE_S)
+        session.execute(call("acquire_lock"))
         return False
 
     def leave(self) -> None:

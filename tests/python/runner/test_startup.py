@@ -11,7 +11,7 @@ import pytest
 import alkstore
 from alkstore import Busy, StopToken, Unavailable
 from alkstore.engines.retries import Backoff
-from alkstore.runner import application
+from alkstore.runner import startup
 from alkstore.runner.periodic import stored_schedules
 from alkstore.tasks import App, Daily
 from tests.python.helpers.consumers import StreamConsumerThread
@@ -34,8 +34,13 @@ def declare(app, schedule="@every 5m", name="refresh"):
 @pytest.mark.parametrize("error", [Busy, Unavailable])
 def test_each_call_before_the_first_claim_is_retried(target, monkeypatch, error):
     monkeypatch.setattr(Backoff, "next_s", lambda _: 0)
-    monkeypatch.setattr("alkstore.worker.worker._supervise", lambda *_: started.append(failing))
     started = []
+
+    def start(worker, stop, _):
+        with worker._started(stop):
+            started.append(failing)
+
+    monkeypatch.setattr("alkstore.worker.worker._supervise", start)
     with closing(App(target, name="shop")) as old, closing(App(target, name="shop")) as new:
         declare(old, name="retired")
         declare(old, Daily("03:00", "UTC"), "moved")
@@ -90,14 +95,14 @@ def test_a_stop_request_ends_the_retries(sqlite_path, caplog, burst):
         task.enqueue()
         with write_lock(sqlite_path):
             worker = pool.submit(app.worker(burst=burst, stop=stop).run)
-            until(lambda: "cannot register the periodic tasks" in caplog.text or worker.done())
+            until(lambda: "cannot register the worker" in caplog.text or worker.done())
             stop.set()
             worker.result(60)
     assert runs == []
 
 
 def test_other_errors_are_not_retried(monkeypatch):
-    monkeypatch.setattr(application, "register", lambda *_, **__: 1 / 0)
+    monkeypatch.setattr(startup, "register", lambda *_, **__: 1 / 0)
     with closing(App(":memory:")) as app:
         declare(app)
         with pytest.raises(ZeroDivisionError):

@@ -106,7 +106,7 @@ def test_a_role_that_cannot_read_the_settings_is_told_what_to_grant(roles):
     with closing(App(roles.create("producer"))) as app:
         declare(app, "a")
         app.history(keep_s=60)
-        with pytest.raises(AlkstoreError, match=r"cannot read the queue settings.*grant_worker"):
+        with pytest.raises(AlkstoreError, match=r"cannot run jobs.*grant_worker"):
             app.worker(burst=True).run()
 
 

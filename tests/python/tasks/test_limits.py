@@ -96,7 +96,7 @@ def test_a_worker_role_needs_the_limit_to_be_stored(roles, caplog):
 def test_a_role_that_cannot_read_limits_is_told_what_to_grant(roles):
     with closing(App(roles.create("producer"))) as app:
         declare(app, rate=10)
-        with pytest.raises(AlkstoreError, match=r"cannot read the limit .*grant_worker"):
+        with pytest.raises(AlkstoreError, match=r"cannot run jobs.*grant_worker"):
             app.worker(burst=True).run()
 
 
@@ -109,7 +109,7 @@ def test_the_worker_waits_for_a_busy_database(sqlite_path, caplog, is_stopped):
         with closing(sqlite3.connect(sqlite_path, timeout=60)) as other:
             other.execute("BEGIN IMMEDIATE")
             worker = pool.submit(app.worker(burst=True, scheduler=False, stop=stop).run)
-            until(lambda: "cannot set the limit of queue 'sms'" in caplog.text)
+            until(lambda: "cannot register the worker" in caplog.text)
             if is_stopped:
                 stop.set()
                 worker.result(60)
