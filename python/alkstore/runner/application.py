@@ -6,6 +6,7 @@ import logging
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
+from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 
 from ..engines.retries import retry
@@ -17,7 +18,7 @@ from ..worker import HandlerLookup, Route, Worker
 from ..worker.lifespan import Lifespan
 from .declarations import PeriodicTask
 from .grants import NO_SCHEDULER
-from .periodic import maintaining, run_scheduler
+from .periodic import fire_once, maintaining, run_scheduler
 from .restorer import restoring
 from .settings import QueueSettings
 from .startup import Startup
@@ -115,14 +116,14 @@ class AppWorker(Worker[Any]):
         store, name = self._application.store, self._application.name
         if self.burst and startup.runs_scheduler:
             label = "cannot fire the due schedules"
-            retry(store.fire_schedules, label, store._engine.log_throttled, stop)
+            retry(partial(fire_once, store, stop), label, store._engine.log_throttled, stop)
         if self.burst or not startup.runs_scheduler or stop.is_set():
             yield
             return
         thread = threading.Thread(target=self._schedule, args=[stop], name="scheduler", daemon=True)
         thread.start()
         try:
-            with maintaining(store, name) if startup.stores_schedules else nullcontext():
+            with maintaining(store, name):
                 yield
         finally:
             stop.set()

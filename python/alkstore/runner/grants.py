@@ -9,6 +9,7 @@ from typing import Any, NamedTuple, cast
 from ..calls import Call, sqlite
 from ..errors import Unavailable, is_missing_privilege
 from ..store import Store
+from ..target import Target, url
 from .settings import Change, QueueSettings, literal
 
 # A refused call would log an error on the server, and would reveal only one privilege at a time.
@@ -67,7 +68,7 @@ class Role(NamedTuple):
 
 @contextmanager
 def naming_grants(
-    target: Any, schema: str, periodic: Sized, limits: Sized, settings: QueueSettings
+    target: Target, schema: str, periodic: Sized, limits: Sized, settings: QueueSettings
 ) -> Iterator[None]:
     """Name an application's grants if its role has none, so that the block cannot open a store."""
     try:
@@ -77,7 +78,7 @@ def naming_grants(
             raise
         from ..engines.postgres import connections  # psycopg is optional
 
-        with connections.connect(connections.parameters(postgres_url(target))) as connection:
+        with connections.connect(connections.parameters(url(target))) as connection:
             [row] = connection.execute("SELECT current_user::text, quote_ident(%s)", (schema,))
         problems = {"worker": str(error)}
         if periodic:

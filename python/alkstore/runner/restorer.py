@@ -10,12 +10,13 @@ import logging
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from datetime import datetime
 from functools import partial
 
-from ..errors import InvalidName, StoreClosed
+from ..errors import StoreClosed
 from ..stop import StopToken
-from .periodic import Declaration, _arguments, register
+from .periodic import register
+from .planning import schedule_arguments
+from .schedule_rows import Declaration, stored_schedules
 from .settings import Change, differing
 from .startup import ADDED, Startup
 
@@ -89,10 +90,14 @@ class Restorer:
             if self._startup.role.may(call)
             if call == "set_dead_notice" or self._roster.is_replaced((call, queue), value)
         }
+        changes = differing(self._store, suspects)
+        for item in suspects.keys() - {change.item for change in changes}:
+            if self._roster.is_replaced(item, suspects[item]):  # as after a lost reply
+                self._roster.announce(item, suspects[item])
         # Any other value comes from an operator, and stays until a worker starts.
         return {
             change: partial(self._restore_setting, change)
-            for change in differing(self._store, suspects)
+            for change in changes
             if change.replaces_old_default or self._roster.is_announced(change.item, change.stored)
         }
 
@@ -103,10 +108,10 @@ class Restorer:
         log.warning("restored %s, which another version had changed: %s", change.subject, change)
 
     def _schedule_repairs(self) -> _Repairs:
-        startup, owner = self._startup, self._application.name
+        startup = self._startup
         if not startup.stores_schedules:
             return {}
-        now, stored = startup.stored_schedules()
+        stored = startup.stored_schedules()[1]
         if not self._roster.decides_schedules():
             return {}
         # A schedule that was not announced may belong to a running worker of an earlier release.
@@ -118,50 +123,44 @@ class Restorer:
         enqueued = {(it.task, it.queue) for each in stored.values() if (it := each.declaration)}
         for name, task in startup.schedules.items():
             if name in stored:
-                if stored[name].declaration != Declaration.of(owner, task):
-                    repairs[name] = partial(self._restore_changed, name)
-            elif (task.name, task.queue) not in enqueued:  # otherwise the app has a new name
-                repairs[name] = partial(self._restore_removed, name, now)
+                if stored[name].declaration != task:
+                    repairs[name] = partial(self._restore_changed, task)
+            elif (task.task, task.queue) not in enqueued:  # otherwise the app has a new name
+                repairs[name] = partial(self._restore_removed, task)
         return repairs
 
     def _remove(self, name: str) -> None:
         if self._store.unschedule(name):
             log.warning("removed schedule %s, because the version that added it has gone", name)
 
-    def _restore_changed(self, name: str) -> None:
-        if self._register(name):
-            log.warning("restored schedule %s, which another version had changed", name)
+    def _restore_changed(self, task: Declaration) -> None:
+        tasks = [each for each in self._application.periodic if each.name == task.task]
+        register(self._store, task.owner, tasks, (), remove=False)
+        log.warning("restored schedule %s, which another version had changed", task.name)
 
-    def _restore_removed(self, name: str, now: datetime) -> None:
-        seen = self._startup.last_seen.get(name)
-        # An interval keeps its times. Otherwise, repeated removals could postpone it forever.
-        is_interval = seen and seen.spec == self._startup.schedules[name].schedule
-        self._roster.announce(name, ADDED)
-        if not self._register(name):
+    def _restore_removed(self, task: Declaration) -> None:
+        name, seen = task.name, self._startup.last_seen.get(task.name)
+        now, found = stored_schedules(self._store, name=name)
+        if found:
+            if name not in self._taken:
+                log.warning("cannot restore schedule %s: something else has replaced it", name)
+            self._taken.add(name)
             return
-        if seen and seen.paused and self._startup.role.may("pause_schedule"):
-            self._store.pause_schedule(name)
-        if seen and is_interval:
-            task = Declaration.of(self._application.name, self._startup.schedules[name])
-            arguments = _arguments(self._store, task, None, now)
-            self._store.set_schedule(**arguments, start_at=seen.next_run_at)
+        arguments = schedule_arguments(task, now, now)
+        if seen and seen.spec == task.schedule:
+            # An interval keeps its times. Otherwise, repeated removals could postpone it forever.
+            arguments["start_at"] = seen.next_run_at
+        self._roster.announce(name, ADDED)
+        with self._store.transaction() as tx:
+            self._store.set_schedule(**arguments, tx=tx)
+            if seen and seen.paused:
+                self._store.pause_schedule(name, tx=tx)
         # The runs are not made up: the other version may have done their work under another name.
         missed = ""
         if seen and not seen.paused and seen.next_run_at <= now:
             missed = f" and may have missed its runs since {seen.next_run_at.isoformat()}"
         log.warning(
-            "restored schedule %s, which was removed%s; to stop a periodic task, pause its schedule",
+            "restored schedule %s, which was removed%s; to stop its task, pause the schedule",
             name,
             missed,
         )
-
-    def _register(self, name: str) -> bool:
-        application, task = self._application, self._startup.schedules[name]
-        try:
-            register(self._store, application.name, [task], application.queues, remove=False)
-        except InvalidName as error:
-            if name not in self._taken:
-                log.warning("cannot restore schedule %s: %s", name, error)
-            self._taken.add(name)
-            return False
-        return True

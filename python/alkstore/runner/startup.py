@@ -15,8 +15,10 @@ from ..errors import AlkstoreError
 from ..stop import StopToken
 from .declarations import NO_LIMIT
 from .grants import READ_SCHEDULES, Role
-from .periodic import DECLARATION_START, Declaration, StoredSchedule, register, stored_schedules
+from .periodic import register
+from .planning import schedule_arguments
 from .roster import Roster, digest
+from .schedule_rows import DECLARATION_START, Declaration, StoredSchedule, stored_schedules
 from .settings import Change, Declared, describe_limit, differing
 
 if TYPE_CHECKING:
@@ -40,15 +42,13 @@ class Startup:
             ("set_limit", queue): limit for queue, limit in application.limits.items()
         }
         self.settings |= application.settings.declared(application.queues, served)
-        self.schedules = {
-            Declaration.of(application.name, task).name: task for task in application.periodic
-        }
+        declarations = (Declaration.of(application.name, task) for task in application.periodic)
+        self.schedules = {task.name: task for task in declarations}
         self.last_seen: dict[str, StoredSchedule] = {}  # includes schedules removed since then
         self._served = served
         self._scheduler = scheduler
         self._firing = ["fire_schedules"] if burst else ["fire_schedules", "lead_schedules"]
         self._changes: list[Change] = []
-        self._added: list[str] = []  # schedules
 
     @property
     def runs_scheduler(self) -> bool:
@@ -91,7 +91,8 @@ class Startup:
                 step(self._register, "cannot register the periodic tasks")
         except Exception:
             with suppress(Exception):
-                self._undo(notices)
+                for change in notices:
+                    self._store(change._replace(value=change.stored, stored=change.value))
             raise
         for change in self._changes:
             if change not in notices:
@@ -171,7 +172,7 @@ class Startup:
         return [
             name
             for name, each in stored.items()
-            if (task := each.declaration) and name not in self.schedules
+            if (task := each.declaration) and name not in self.schedules and not each.paused
             if task.owner == self.application.name and task.queue in self.application.queues
         ]
 
@@ -191,12 +192,12 @@ class Startup:
 
     def _register(self) -> None:
         application = self.application
-        stored = self.stored_schedules()[1]
         if not self.role.may("unschedule") and not self.schedules:
             return
+        now, stored = self.stored_schedules()
+        self._rehearse(now, stored)
         for name in self.schedules.keys() - stored.keys():
             self.roster.announce(name, ADDED)
-            self._added.append(name)
         register(
             application.store,
             application.name,
@@ -207,11 +208,24 @@ class Startup:
         if self.schedules:
             self.stored_schedules()
 
-    def _undo(self, notices: list[Change]) -> None:
-        for change in notices:
-            self._store(change._replace(value=change.stored, stored=change.value))
-        for name in self.stored_schedules()[1].keys() & self._added:
-            self.application.store.unschedule(name)
+    def _rehearse(self, now: datetime, stored: Mapping[str, StoredSchedule]) -> None:
+        """Fail before any schedule is stored if the database refuses one, as for its size."""
+        store = self.application.store
+        changed = [
+            task
+            for name, task in sorted(self.schedules.items())
+            if name not in stored or stored[name].declaration != task
+        ]
+        if len(changed) > 1 and not store._engine.is_router:
+            planned = [schedule_arguments(task, now, now) for task in changed]
+            with suppress(_Rollback), store.transaction() as tx:
+                for arguments in planned:
+                    store.set_schedule(**arguments, tx=tx)
+                raise _Rollback
+
+
+class _Rollback(Exception):
+    pass
 
 
 def _view_of(call: str) -> str:

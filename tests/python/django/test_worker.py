@@ -15,8 +15,10 @@ from pathlib import Path
 import pytest
 
 import alkstore
+from alkstore.runner.periodic import stored_schedules
 from tests.harness.pythons import ROOT
 from tests.python.django.test_django import EXAMPLE, database, manage, output, python, running
+from tests.python.helpers.waiting import until
 
 __all__ = ["database", "manage", "python"]  # fixtures
 
@@ -82,6 +84,18 @@ def test_reload_and_processes_keep_the_settings_option(blog):
         assert worker.wait(60) == 0
 
 
+def test_a_worker_restores_the_schedule_that_another_version_removed(blog):
+    often = "from alkstore.runner import restorer; restorer._CHECK_S = 0.1"
+    Path("src/blog/tasks.py").write_text(TASKS + PERIODIC + often)
+    with running([*DJANGO_ADMIN, "alkstore_worker", *PROJECT]) as worker:
+        assert "hello\n" in worker.stdout
+        Path("src/blog/tasks.py").write_text(TASKS)
+        output([*DJANGO_ADMIN, "alkstore_worker", "--burst", *PROJECT])
+        until(lambda: "django:blog.tasks.refresh" in stored_schedules(blog._store)[1])
+        worker.terminate()
+        assert worker.wait(60) == 0
+
+
 def test_the_worker_serves_health_checks(blog):
     with socket.create_server(("127.0.0.1", 0)) as unused:
         port = unused.getsockname()[1]
@@ -132,7 +146,7 @@ def test_the_worker_waits_for_a_busy_database_at_startup(blog):
         command = [*DJANGO_ADMIN, "alkstore_worker", "--burst", *PROJECT]
         pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
         with subprocess.Popen(command, text=True, **pipes) as worker:
-            is_retrying = any("cannot register the periodic" in line for line in worker.stdout)
+            is_retrying = any("cannot register the worker" in line for line in worker.stdout)
             other.rollback()
             assert is_retrying
             assert "hello\n" in worker.stdout

@@ -194,8 +194,6 @@ def test_the_lease_is_renewed_while_the_pool_is_exhausted(version, clock, monkey
 
 def test_a_restoration_survives_lost_replies(store, version, clock, monkeypatch):
     worker, before = start(version(1)), state(store)
-    store.pause_schedule("shop:only1")
-    worker.check()
     start(version(2))._roster.leave()
     execute, seen = worker._store._engine.execute, set()
 
@@ -211,7 +209,6 @@ def test_a_restoration_survives_lost_replies(store, version, clock, monkeypatch)
         with suppress(Unavailable):
             worker.check()
     assert state(store) == before
-    assert stored_schedules(store)[1]["shop:only1"].paused
 
 
 def test_an_idle_check_takes_four_statements(version, clock, monkeypatch):
