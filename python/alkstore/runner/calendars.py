@@ -14,22 +14,13 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 from ..calls.arguments import short_repr
 from ..calls.specs import invalid_spec
 from ..errors import InvalidOption, InvalidSpec
+from .cron_syntax import ALIASES, normalize, warn_about_steps
 
 CatchUp: TypeAlias = Literal["all", "latest"]
 
 SECOND = timedelta(seconds=1)
 _DAY = timedelta(days=1)
 _UNIT_S = {"s": 1, "m": 60, "h": 3600, "d": 86400}
-_CRON_ALIASES = {
-    "@yearly": "0 0 1 1 *",
-    "@annually": "0 0 1 1 *",
-    "@monthly": "0 0 1 * *",
-    "@weekly": "0 0 * * 0",
-    "@daily": "0 0 * * *",
-    "@midnight": "0 0 * * *",
-    "@hourly": "0 * * * *",
-}
-_LONGEST_EXPRESSION = 900  # a calendar's spec has 1000 bytes, and includes the zone
 _LAST_YEAR = 9000  # the runs of a rare expression must stay within the database's range
 
 
@@ -99,7 +90,9 @@ class Cron:
     expression: str
     """The minute, hour, day of the month, month and day of the week, or an alias such as `@daily`.
 
-    With six fields, the first is the second.
+    With six fields, the first is the second. Days and months can be names, such as `sat-sun` or
+    `january`. Sunday is 0 or 7, and `?` in a day field means `*`. The attribute is the stored
+    spelling, such as `sat-7` or `jan`.
     """
     zone: str | ZoneInfo = "UTC"
     """The time zone, or its IANA name such as `Europe/Berlin`. The attribute is the name."""
@@ -112,19 +105,15 @@ class Cron:
         except ImportError as error:
             raise ImportError(f"Cron requires cronsim: run pip install cronsim ({error})") from None
         _check_shared_fields(self)
-        advice = (
-            "Give the minute, hour, day of the month, month and day of the week, as in "
-            f"'30 7 * * mon-fri', or one of {', '.join(_CRON_ALIASES)}."
-        )
         text = self.expression
-        if not (isinstance(text, str) and text.isascii() and len(text) <= _LONGEST_EXPRESSION):
-            raise _invalid(text, f"is not a valid cron expression. {advice}")
-        object.__setattr__(self, "expression", " ".join(text.split()))
+        try:
+            object.__setattr__(self, "expression", normalize(text))
+        except ValueError as error:
+            raise _invalid(text, f"is not a valid cron expression: {error}") from None
         try:
             first = next(runs_after(self, datetime.now(UTC)), None)
-        except (CronSimError, TypeError, AssertionError) as error:  # the others: `1#2,5L/2`
-            reason = f" ({str(error).lower()})" if isinstance(error, CronSimError) else ""
-            raise _invalid(text, f"is not a valid cron expression{reason}. {advice}") from None
+        except CronSimError:  # each field is valid, but the months do not have the day
+            first = None
         if first is None:
             raise _invalid(text, "never occurs. Check the day of the month, month and weekday.")
 
@@ -136,7 +125,7 @@ class Cron:
         # have moved by half an hour, and applies no daylight saving rules to six fields.
         from cronsim import CronSim
 
-        fields = _CRON_ALIASES.get(self.expression.lower(), self.expression)
+        fields = ALIASES.get(self.expression.lower(), self.expression)
         follows_clock = any(part.startswith("*") for part in fields.split()[-5:-3])
         zone = zone_of(self)
         local = moment.astimezone(zone)
@@ -218,6 +207,8 @@ def _check_shared_fields(calendar: Calendar) -> None:
 
 def validate_schedule(schedule: Schedule) -> Schedule:
     """Return the schedule, or raise InvalidSpec. This does not use the database."""
+    if isinstance(schedule, Cron):  # not in its constructor, which also parses stored schedules
+        warn_about_steps(schedule.expression)
     if isinstance(schedule, Daily | Cron) or interval_s(schedule):
         return schedule
     error = invalid_spec(schedule)
