@@ -50,6 +50,11 @@ _SCHEDULE_COLUMNS = (
     *("name", "spec", "queue", "payload", "priority", "max_attempts", "expires_s", "next_run_at"),
     *("last_error", "created_at", "unique_key", "serial_key"),
 )
+_STATUS_COLUMNS = (
+    *("paused", "last_run_at", "last_job_id"),
+    *("skipped_runs", "last_skipped_at", "last_skip_reason"),
+)
+_MAX_LISTED_NAMES = 1000  # the details of more schedules are read without a list of names
 # Lists truncate payloads, and the first lines of errors, to this many characters. That is more
 # than a table shows.
 PREVIEW_CHARS = 1000
@@ -289,25 +294,38 @@ class Views(ABC):
             row["died"] = row["outcome"] == "dead" or has_cause
         return rows
 
-    def schedules(self) -> tuple[int, list[Row]]:
-        """Return the schedules, sorted by name. SQL: schedules, schedule_details, planned_runs.
+    def schedules(
+        self, where: str = "TRUE", limit: int | None = None
+    ) -> tuple[int, list[Row]]:
+        """Return the first schedules, by name, that meet an SQL condition.
 
         `planned` has the next few run times of a calendar, and is None for an interval.
+        SQL: schedules, schedule_status, schedule_details, planned_runs.
         """
-        source = """(
-            SELECT name, run_at, row_number() OVER (PARTITION BY name ORDER BY run_at) AS n
-            FROM alkstore.planned_runs) runs WHERE n <= %s ORDER BY run_at"""
         with self.snapshot():
-            now, rows = self._select(_SCHEDULE_COLUMNS, "alkstore.schedules ORDER BY name")
+            source = f"alkstore.schedules WHERE {where} ORDER BY name LIMIT {limit or _MAX_BIGINT}"
+            now, rows = self._select(_SCHEDULE_COLUMNS, source)
             by_name = {row["name"]: row for row in rows}
+            listed = "TRUE"
+            if len(rows) <= _MAX_LISTED_NAMES:
+                listed = f"name IN ({', '.join(map(self.literal, by_name)) or 'NULL'})"
             for row in rows:
                 row |= {"catch_up": "all", "job_payload": None, "planned": None}
+                row |= dict.fromkeys(_STATUS_COLUMNS)
             # A role that was granted the schedules view by hand gets its list without these.
+            if self.can_read("schedule_status"):
+                source = f"alkstore.schedule_status WHERE {listed}"
+                for status in self._select(("name", *_STATUS_COLUMNS), source)[1]:
+                    by_name.get(status["name"], {}).update(status, paused=bool(status["paused"]))
             if self.can_read("schedule_details", "planned_runs"):
                 columns = ("name", "catch_up", "job_payload", "runs_ahead")
-                for details in self._select(columns, "alkstore.schedule_details")[1]:
+                source = f"alkstore.schedule_details WHERE {listed}"
+                for details in self._select(columns, source)[1]:
                     planned: list[int] | None = None if details.pop("runs_ahead") is None else []
                     by_name.get(details["name"], {}).update(details, planned=planned)
+                source = f"""(
+                    SELECT name, run_at, row_number() OVER (PARTITION BY name ORDER BY run_at) AS n
+                    FROM alkstore.planned_runs WHERE {listed}) runs WHERE n <= %s ORDER BY run_at"""
                 for run in self._select(("name", "run_at"), source, (NEXT_RUNS,))[1]:
                     with suppress(KeyError, AttributeError):  # a router's reads share no snapshot
                         by_name[run["name"]]["planned"].append(run["run_at"])

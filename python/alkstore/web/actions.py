@@ -17,6 +17,8 @@ from ..errors import AlkstoreError
 from ..ops import bulk
 from ..ops.connections import connect_views, open_existing_store
 from ..ops.job_search import JobFilter, find_jobs, has_tenants
+from ..ops.schedules import run_past_time
+from ..ops.timestamps import timestamp
 from ..ops.views import LIMIT_COLUMNS, Row, Views
 from ..store import Store
 from ..target import Target
@@ -36,6 +38,9 @@ ACTIONS = {
     "limit": "queue",
     "fire": "schedules",
     "trigger": "schedules",
+    "trigger-run": "schedules",
+    "pause-schedule": "schedules",
+    "resume-schedule": "schedules",
 }
 
 _ACTIONS = ("revive", "discard", "cancel", "reschedule")
@@ -78,6 +83,15 @@ def _batches(
         return
     if action == "trigger":
         yield store.trigger_schedule(params["schedule"]) is not None
+        return
+    if action == "trigger-run":
+        with bad_request(), connect_views(target, schema) as views:
+            moment = timestamp(params["scheduled_for"])
+            yield run_past_time(store, views, params["schedule"], moment) is not None
+        return
+    if action in ("pause-schedule", "resume-schedule"):
+        change = store.pause_schedule if action == "pause-schedule" else store.resume_schedule
+        yield change(params["schedule"])
         return
     queue = params["queue"]
     jobs = bulk.queue_or_outbox(store, queue)

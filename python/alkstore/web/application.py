@@ -20,7 +20,7 @@ from ..errors import AlkstoreError, InvalidName, InvalidOption
 from ..target import Target, display_name, is_postgres
 from .actions import ACTIONS, confirm_page, perform_action, perform_confirmed, read_form
 from .middleware import RelativeRedirectMiddleware, SecurityMiddleware
-from .pages import MAX_JOBS, PAGES, CachedViews, Page, jobs_page
+from .pages import MAX_JOBS, PAGES, CachedViews, Page, jobs_page, schedules_position
 from .rendering import create_renderer, page_url
 
 
@@ -39,7 +39,7 @@ def app(
 
     By default the dashboard uses read-only connections. With `write=True` it has buttons to retry,
     discard and cancel jobs and batches, to run delayed jobs now, to sweep, pause and resume queues,
-    to limit tenants, and to run schedules.
+    to limit tenants, and to run, pause and resume schedules.
 
     `payloads=False` hides job payloads, including task names and arguments, and refuses to search
     them. `links` maps labels to URLs that every page shows in its header, such as
@@ -84,7 +84,7 @@ def app(
 
     async def handle_action(action: str, request: Request) -> Response:
         params = dict(request.query_params)
-        if action == "limit":
+        if action in ("limit", "trigger-run"):
             params = dict(await read_form(request)) | params
         try:
             affected = await run_in_threadpool(perform_action, target, schema, action, params)
@@ -98,9 +98,11 @@ def app(
             ) from error
         finally:
             cache.clear()  # a failed action may also have changed some jobs
+        page = ACTIONS[action]
+        position = schedules_position(params) if page == "schedules" else {}
         # The next page reports the action (`did`) and how many items it affected (`took`).
         return RedirectResponse(
-            page_url(ACTIONS[action], params.get("queue"), did=action, took=affected), 303
+            page_url(page, params.get("queue"), **position, did=action, took=affected), 303
         )
 
     def error_page(request: Request, error: Exception) -> Response:

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
+from argparse import ArgumentTypeError
 from collections import defaultdict
-from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import lru_cache, partial
@@ -26,7 +27,7 @@ from ..ops.connections import connect_views
 from ..ops.job_batches import describe_batch, list_children
 from ..ops.job_samples import Count, count_jobs, suggest_names
 from ..ops.job_search import JobFilter, JobPage, find_jobs
-from ..ops.schedules import describe_schedules
+from ..ops.schedules import STATES, ScheduleFilter, describe_schedules
 from ..ops.views import COUNTS, EMPTY_STATS, Row, StepTimeout, Views, base_queue, is_in_queue
 from ..target import Target
 
@@ -303,9 +304,21 @@ def _workers_page(cache: CachedViews, params: QueryParams) -> Context:
     return {"now": now, "workers": by_name, "locks": cache(Views.locks)[1]}
 
 
+def schedules_position(params: Mapping[str, str]) -> dict[str, str]:
+    """Return the URL parameters that select a page of schedules."""
+    return {name: params[name] for name in ScheduleFilter._fields if params.get(name)}
+
+
 def _schedules_page(cache: CachedViews, params: QueryParams) -> Context:
-    now, schedules = cache(describe_schedules)
-    return {"now": now, "schedules": schedules}
+    position = schedules_position(params)
+    selected = ScheduleFilter(**position)
+    if selected.state not in (None, *STATES):
+        raise HTTPException(
+            400, f"The state must be {' or '.join(STATES)}, not {short_repr(selected.state)}."
+        )
+    now, schedules = cache.job_list(describe_schedules, selected, PAGE_SIZE + 1)
+    has_more = len(schedules) > PAGE_SIZE
+    return {"now": now, "schedules": schedules[:PAGE_SIZE], "position": position, "has_more": has_more}
 
 
 def _streams_page(cache: CachedViews, params: QueryParams) -> Context:
@@ -336,7 +349,7 @@ def bad_request() -> Iterator[None]:
     """Turn an invalid value into a response with status 400."""
     try:
         yield
-    except (InvalidName, InvalidOption) as error:
+    except (InvalidName, InvalidOption, ArgumentTypeError) as error:
         reason = str(error).removeprefix("invalid_option: ").removeprefix("invalid_name: ")
         raise HTTPException(400, f"A parameter is invalid: {reason.rstrip('.')}.") from error
 

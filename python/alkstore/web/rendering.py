@@ -15,6 +15,7 @@ from markupsafe import Markup, escape
 from ..calls.arguments import queue_argument
 from ..engines.installers import SCHEMA_VERSION
 from ..ops.formatting import decode_escapes, format_duration, format_utc, printable, relative_time
+from ..ops.schedules import local_time
 from ..ops.views import Row, describe_limit
 from .pages import quantile_range
 
@@ -44,6 +45,7 @@ def create_renderer(**settings: Any) -> Renderer:
         "indented": indented,
         "decode_escapes": decode_escapes,
         "field_value": _field_value,
+        "local_time": local_time,
         "number": _number,
         "verbatim": _verbatim,
         "duration": format_duration,

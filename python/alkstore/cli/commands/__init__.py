@@ -15,7 +15,10 @@ MODULES = {
     "get_job": ("get",),
     "change_jobs": ("enqueue", "cancel", "revive", "discard", "reschedule"),
     "queues": ("sweep", "pause", "resume", "limit", "history", "dead-notice"),
-    "schedules": ("schedule", "unschedule", "schedules", "trigger-schedule", "run-schedules"),
+    "schedules": (
+        *("schedule", "unschedule", "schedules", "trigger-schedule"),
+        *("pause-schedule", "resume-schedule", "run-schedules"),
+    ),
     "streams": ("streams", "tail", "publish", "trim"),
     "metrics": ("metrics",),
 }

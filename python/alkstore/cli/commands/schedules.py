@@ -1,4 +1,4 @@
-"""The commands that create, list, trigger and fire the schedules of periodic jobs."""
+"""The commands that create, list, pause, trigger and fire the schedules of periodic jobs."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import argparse
 import logging
 from collections.abc import Iterable
 from datetime import UTC, datetime
+from functools import partial
 from itertools import groupby
 
 from ...ops.durations import duration
@@ -18,9 +19,10 @@ from ...ops.formatting import (
     relative_time,
     truncate,
 )
-from ...ops.schedules import describe_schedules
+from ...ops.schedules import ScheduleFilter, describe_schedules, local_time, run_past_time, schedules_named
+from ...ops.timestamps import timestamp
 from ...ops.views import Row
-from ...runner.periodic import maintaining, run_scheduler, stored_schedules
+from ...runner.periodic import maintaining, run_scheduler
 from ...stop import StopToken
 from ..arguments import (
     TENANT_HELP,
@@ -38,10 +40,7 @@ from ..errors import NotFoundError
 from ..output import format_listing
 from ..payloads import read_payload
 
-_SCHEDULE_COLUMNS = (
-    *map(Column, ("NAME", "SPEC", "QUEUE", "NEXT")),
-    *(Column(title, truncate=truncate) for title in ("RUNS", "ERROR", "PAYLOAD")),
-)
+_NAME_HELP = "the name of the schedule, or of its periodic task"
 
 
 def register(commands: Subparsers) -> None:
@@ -89,10 +88,18 @@ def register(commands: Subparsers) -> None:
         commands,
         "schedules",
         _schedules,
-        "list the schedules with their next runs and last error",
-        ["alkstore schedules"],
+        "list the schedules with their next, last and skipped runs",
+        ["alkstore schedules", "alkstore schedules --name report --skipped"],
         grant="viewer",
     )
+    command.add_argument(
+        "--name", default="", metavar="TEXT", help="only schedules whose name contains this text"
+    )
+    states = command.add_mutually_exclusive_group()
+    for state, which in (("paused", "are paused"), ("skipped", "have skipped a run")):
+        states.add_argument(
+            f"--{state}", dest="state", action="store_const", const=state, help=f"only schedules that {which}"
+        )
     add_json(command, "one line per schedule")
     add_url(command)
 
@@ -100,16 +107,42 @@ def register(commands: Subparsers) -> None:
         commands,
         "trigger-schedule",
         _trigger_schedule,
-        "run a schedule or periodic task now",
-        ["alkstore trigger-schedule digest", "alkstore trigger-schedule shop:shop.report"],
+        "run a schedule or periodic task now, or make up a missed run",
+        [
+            "alkstore trigger-schedule digest",
+            "alkstore trigger-schedule shop:shop.report --scheduled-for 2026-01-31T07:30+01:00",
+        ],
         grant="scheduler",
-        details="It enqueues one job in addition to the scheduled runs.",
+        details="It enqueues one job in addition to the scheduled runs, even if the schedule is "
+        "paused.",
     )
+    command.add_argument("name", metavar="NAME", help=_NAME_HELP)
     command.add_argument(
-        "name", metavar="NAME", help="the name of the schedule, or of its periodic task"
+        "--scheduled-for",
+        type=timestamp,
+        metavar="TIME",
+        help="the past run time to make up, which a Cron or Daily task sees as scheduled_for",
     )
     add_json(command, "one object")
     add_url(command)
+
+    for verb, summary in (
+        ("pause", "skip the runs of a schedule until it is resumed"),
+        ("resume", "continue a paused schedule with its next run"),
+    ):
+        command = add_command(
+            commands,
+            f"{verb}-schedule",
+            partial(_set_paused, verb == "pause"),
+            summary,
+            [f"alkstore {verb}-schedule digest", f"alkstore {verb}-schedule shop.report"],
+            grant="scheduler",
+            details="A pause survives restarts and deploys. Skipped runs are not made up; see "
+            "trigger-schedule.",
+        )
+        command.add_argument("name", metavar="NAME", help=_NAME_HELP)
+        add_json(command, "one object")
+        add_url(command)
 
     command = add_command(
         commands,
@@ -156,16 +189,40 @@ def _unschedule(options: argparse.Namespace) -> Iterable[str]:
     return [f"removed schedule {printable(options.name)}"]
 
 
+def _find_schedule(options: argparse.Namespace) -> str:
+    """Return the name of the schedule that NAME refers to, which may be the name of its task."""
+    with open_views(options) as views:
+        names = schedules_named(views, options.name)
+    if len(names) != 1:
+        advice = f": name one of {', '.join(map(repr, names))}" if names else ""
+        raise NotFoundError(f"no schedule named {options.name!r}{advice}")
+    return names[0]
+
+
+def _set_paused(paused: bool, options: argparse.Namespace) -> Iterable[str]:
+    name = options.name
+    with open_store(options) as store:
+        change = store.pause_schedule if paused else store.resume_schedule
+        if not (changed := change(name)):
+            name = _find_schedule(options)
+            changed = change(name)
+    if options.json:
+        return [json_line({"name": name, "paused": paused, "changed": changed})]
+    if changed:
+        return [f"{'paused' if paused else 'resumed'} schedule {printable(name)}"]
+    return [f"schedule {printable(name)} is {'already' if paused else 'not'} paused"]
+
+
 def _trigger_schedule(options: argparse.Namespace) -> Iterable[str]:
     with open_store(options) as store:
-        if (job := store.trigger_schedule(options.name)) is None:
-            stored = stored_schedules(store)[1].values()
-            tasks = (each.declaration for each in stored if each.declaration)
-            names = sorted(task.name for task in tasks if task.task == options.name)
-            job = store.trigger_schedule(names[0]) if len(names) == 1 else None
-            if job is None:
-                advice = f": name one of {', '.join(map(repr, names))}" if len(names) > 1 else ""
-                raise NotFoundError(f"no schedule named {options.name!r}{advice}")
+        if options.scheduled_for is not None:
+            name = _find_schedule(options)
+            with open_views(options) as views:
+                job = run_past_time(store, views, name, options.scheduled_for)
+        elif (job := store.trigger_schedule(options.name)) is None:
+            job = store.trigger_schedule(_find_schedule(options))
+    if job is None:
+        raise NotFoundError(f"no schedule named {options.name!r}")
     if options.json:
         return [json_line({"name": job.name, "queue": job.queue, "job_id": job.job_id})]
     return [f"enqueued job {job.job_id} in queue {printable(job.queue)}"]
@@ -173,20 +230,37 @@ def _trigger_schedule(options: argparse.Namespace) -> Iterable[str]:
 
 def _schedules(options: argparse.Namespace) -> Iterable[str]:
     with open_views(options) as views:
-        now, rows = describe_schedules(views)
+        now, rows = describe_schedules(views, ScheduleFilter(options.name, options.state))
     if options.json:
         rows = [row | {"next_runs": [run.isoformat() for run in row["next_runs"]]} for row in rows]
+    has_skips = any(row["skipped_runs"] for row in rows)
+    columns = (
+        *map(Column, ("NAME", "SPEC", "QUEUE", "NEXT", "LAST")),
+        *([Column("SKIPPED")] if has_skips else []),
+        *(Column(title, truncate=truncate) for title in ("RUNS", "ERROR", "PAYLOAD")),
+    )
 
     def cells(row: Row) -> list[str]:
+        next_run = relative_time(row["next_run_at"], now) if row["next_runs"] else "none planned"
         return [
             *(row["name"], f"{row['expression']} {row['zone'] or ''}".strip(), row["queue"]),
-            relative_time(row["next_run_at"], now) if row["next_runs"] else "none planned",
+            "paused" if row["paused"] else next_run,
+            "" if row["last_run_at"] is None else relative_time(row["last_run_at"], now),
+            *([_format_skips(row)] if has_skips else []),
             _format_runs(row["next_runs"]),
             row["last_error"] or "",
             decode_escapes(row["job_payload"] or row["payload"]),
         ]
 
-    return format_listing(options, rows, "no schedules", _SCHEDULE_COLUMNS, cells)
+    empty = "no schedules match" if options.name or options.state else "no schedules"
+    return format_listing(options, rows, empty, columns, cells)
+
+
+def _format_skips(row: Row) -> str:
+    if not row["skipped_runs"]:
+        return ""
+    last = local_time(row["last_skipped_at"], row["zone"])
+    return f"{row['skipped_runs']}, last {last} ({row['last_skip_reason']})"
 
 
 def _format_runs(runs: list[datetime]) -> str:
