@@ -11,13 +11,13 @@ from typing import Any
 import click
 import sqlite_utils
 
-from .cli.arguments import timestamp
 from .cli.payloads import enqueue_lines, read_payload
 from .engines.installers import SCHEMA_VERSION
 from .errors import AlkstoreError
 from .ops.connections import connect_views
 from .ops.durations import duration
 from .ops.job_search import JobFilter, find_pages
+from .ops.timestamps import timestamp
 from .store import open as open_store
 from .store import run_installer
 

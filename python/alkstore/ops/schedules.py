@@ -7,9 +7,9 @@ from typing import NamedTuple
 from zoneinfo import ZoneInfo
 
 from ..errors import AlkstoreError, InvalidOption
+from ..job import Fired
 from ..runner.calendars import Calendar, Cron, Daily, interval_s, latest_run, runs_after
 from ..runner.periodic import Declaration
-from ..schedules import FiredSchedule
 from ..store import Store
 from .views import NEXT_RUNS, Row, Views
 
@@ -77,10 +77,12 @@ def schedules_named(views: Views, name: str) -> list[str]:
     tasks = {found: Declaration.parse(queue, text) for found, queue, text in views.rows(sql, ())}
     if name in tasks:
         return [name]
-    return [found for found, task in tasks.items() if task and found == task.name and task.task == name]
+    return [
+        found for found, task in tasks.items() if task and found == task.name and task.task == name
+    ]
 
 
-def run_past_time(store: Store, views: Views, name: str, moment: datetime) -> FiredSchedule | None:
+def run_past_time(store: Store, views: Views, name: str, moment: datetime) -> Fired | None:
     """Enqueue the job of a past run time. Returns None if there is no such schedule.
 
     Raises:

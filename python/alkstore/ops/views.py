@@ -294,9 +294,7 @@ class Views(ABC):
             row["died"] = row["outcome"] == "dead" or has_cause
         return rows
 
-    def schedules(
-        self, where: str = "TRUE", limit: int | None = None
-    ) -> tuple[int, list[Row]]:
+    def schedules(self, where: str = "TRUE", limit: int | None = None) -> tuple[int, list[Row]]:
         """Return the first schedules, by name, that meet an SQL condition.
 
         `planned` has the next few run times of a calendar, and is None for an interval.

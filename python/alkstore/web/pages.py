@@ -318,7 +318,12 @@ def _schedules_page(cache: CachedViews, params: QueryParams) -> Context:
         )
     now, schedules = cache.job_list(describe_schedules, selected, PAGE_SIZE + 1)
     has_more = len(schedules) > PAGE_SIZE
-    return {"now": now, "schedules": schedules[:PAGE_SIZE], "position": position, "has_more": has_more}
+    return {
+        "now": now,
+        "schedules": schedules[:PAGE_SIZE],
+        "position": position,
+        "has_more": has_more,
+    }
 
 
 def _streams_page(cache: CachedViews, params: QueryParams) -> Context:

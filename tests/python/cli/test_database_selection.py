@@ -43,6 +43,8 @@ QUEUE_COMMANDS = [
 SCHEDULE_COMMANDS = [
     ("schedule", "s", "@every 1h", "q", "1"),
     ("trigger-schedule", "s"),
+    ("pause-schedule", "s"),
+    ("resume-schedule", "s"),
     ("unschedule", "s"),
 ]
 WITH_OUTBOX = [*QUEUE_COMMANDS, *((*command, "--outbox") for command in QUEUE_COMMANDS[1:])]
@@ -62,6 +64,7 @@ GRANTS = {
     **dict.fromkeys(("sweep", "work", "worker", "trim", "tail"), "worker"),
     **dict.fromkeys(("enqueue", "publish"), "producer"),
     **dict.fromkeys(("run-schedules", "schedule", "trigger-schedule", "unschedule"), "scheduler"),
+    **dict.fromkeys(("pause-schedule", "resume-schedule"), "scheduler"),
 }
 
 

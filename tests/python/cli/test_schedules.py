@@ -88,9 +88,9 @@ def test_schedules_lists_the_schedules_as_a_table_or_json(
     assert command("schedules") == (
         0,
         """\
-NAME    SPEC        QUEUE    NEXT       RUNS             ERROR  PAYLOAD
-digest  @every 90s  emails   in 1m 30s  2001-09-09 01:…         []
-hourly  @every 1h   reports  in 59m     2001-09-09 02:…         {"é": "xxxxxxxx…
+NAME    SPEC        QUEUE    NEXT       LAST  RUNS          ERROR  PAYLOAD
+digest  @every 90s  emails   in 1m 30s        2001-09-09 …         []
+hourly  @every 1h   reports  in 59m           2001-09-09 …         {"é": "xxxxx…
 """,
         "",
     )
@@ -111,6 +111,12 @@ hourly  @every 1h   reports  in 59m     2001-09-09 02:…         {"é": "xxxxxx
         "serial_key": None,
         "catch_up": "all",
         "job_payload": None,
+        "paused": False,
+        "last_run_at": None,
+        "last_job_id": None,
+        "skipped_runs": 0,
+        "last_skipped_at": None,
+        "last_skip_reason": None,
         "task": None,
         "expression": "@every 1h",
         "zone": None,

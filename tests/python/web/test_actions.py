@@ -92,7 +92,7 @@ def test_fire_enqueues_the_overdue_runs(store: alkstore.Store, clock: Clock, pre
 
 def test_a_schedule_can_be_run_now(store: alkstore.Store, press: Press) -> None:
     store.schedule("a & <b>", "@every 1h", "q", "now")
-    assert press("/schedules", "trigger") == "Jobs enqueued: 1"
+    assert press("/schedules", "trigger?") == "Jobs enqueued: 1"
     assert [job.payload for job in store.queue("q").claim_batch("w", 9)] == ["now"]
 
 
@@ -122,14 +122,14 @@ def test_an_action_that_no_longer_applies_reports_zero(store: alkstore.Store, ta
         assert (answer.status_code, answer.headers["location"]) == (303, says)
 
 
-def test_a_read_only_dashboard_has_no_forms_and_refuses_actions(
+def test_a_read_only_dashboard_has_no_action_forms_and_refuses_actions(
     store: alkstore.Store, target: str
 ) -> None:
     die(store.queue("q"), "a")
     store.schedule("s", "@every 1h", "q", 1)
     app = client(web.app(target))
     for path in ("/", "/dead", "/schedules", "/queue?queue=q", "/job?queue=q&id=1"):
-        assert Page(app.get(path).text).forms == []
+        assert 'method="post"' not in app.get(path).text
     assert app.post("/discard?queue=q&id=1", headers=SAME_ORIGIN_HEADERS).status_code == 404
     assert [job.id for job in store.queue("q").dead_jobs()] == [1]
 

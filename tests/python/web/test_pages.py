@@ -92,13 +92,14 @@ def test_the_pages_show_an_hour_of_sample_activity(
     days = ("Mon 2001-09-10", "Tue 2001-09-11", "Wed 2001-09-12")
     digests = " ".join(f"{day} 03:00:00 CEST" for day in days)
     assert seen(target, "/schedules").rows == [
-        ["Schedule", "Runs", "Queue", "Next runs", "Details"],
-        ["exchange-rates", "every 5m", "imports", f"7m 30s ago {rates}", ""],
+        ["Schedule", "Runs", "Queue", "Next runs", "Last run", "Details"],
+        ["exchange-rates", "every 5m", "imports", f"7m 30s ago {rates}", "", ""],
         [
             "shop:shop.send_digest",
             "daily at 03:00 Europe/Berlin",
             "emails",
             f"in 22h 12m {digests}",
+            "",
             "Task shop.send_digest",
         ],
     ]
@@ -107,6 +108,7 @@ def test_the_pages_show_an_hour_of_sample_activity(
         "daily at 03:00 Europe/Berlin",
         "emails",
         f"in 22h 12m {digests}",
+        "",
         "",
     ]
     assert seen(target, "/streams").rows == [

@@ -21,6 +21,7 @@ from ...ops.durations import duration
 from ...ops.formatting import json_line, printable
 from ...ops.job_batches import describe_batch
 from ...ops.job_search import CONDITIONS, has_tenants
+from ...ops.timestamps import timestamp
 from ...store import Store
 from ..arguments import (
     Subparsers,
@@ -36,7 +37,6 @@ from ..arguments import (
     open_views,
     queue_name,
     queue_or_outbox,
-    timestamp,
 )
 from ..errors import NotFoundError, UsageError
 from ..job_filters import add_queue_and_filters, describe_scope, given_filters, job_filter

@@ -19,7 +19,13 @@ from ...ops.formatting import (
     relative_time,
     truncate,
 )
-from ...ops.schedules import ScheduleFilter, describe_schedules, local_time, run_past_time, schedules_named
+from ...ops.schedules import (
+    ScheduleFilter,
+    describe_schedules,
+    local_time,
+    run_past_time,
+    schedules_named,
+)
 from ...ops.timestamps import timestamp
 from ...ops.views import Row
 from ...runner.periodic import maintaining, run_scheduler
@@ -98,7 +104,11 @@ def register(commands: Subparsers) -> None:
     states = command.add_mutually_exclusive_group()
     for state, which in (("paused", "are paused"), ("skipped", "have skipped a run")):
         states.add_argument(
-            f"--{state}", dest="state", action="store_const", const=state, help=f"only schedules that {which}"
+            f"--{state}",
+            dest="state",
+            action="store_const",
+            const=state,
+            help=f"only schedules that {which}",
         )
     add_json(command, "one line per schedule")
     add_url(command)
@@ -207,10 +217,10 @@ def _set_paused(paused: bool, options: argparse.Namespace) -> Iterable[str]:
             name = _find_schedule(options)
             changed = change(name)
     if options.json:
-        return [json_line({"name": name, "paused": paused, "changed": changed})]
+        return [json_line({"name": name, "paused": paused})]
     if changed:
         return [f"{'paused' if paused else 'resumed'} schedule {printable(name)}"]
-    return [f"schedule {printable(name)} is {'already' if paused else 'not'} paused"]
+    return [f"schedule {printable(name)} was {'already' if paused else 'not'} paused"]
 
 
 def _trigger_schedule(options: argparse.Namespace) -> Iterable[str]:

@@ -1,0 +1,127 @@
+"""An operator finds, pauses and makes up schedules, on the command line and in the dashboard."""
+
+from datetime import timedelta
+
+import pytest
+
+from alkstore import web
+from alkstore.ops import views
+from alkstore.runner.calendars import Cron
+from alkstore.runner.declarations import PeriodicTask
+from alkstore.runner.periodic import register
+from alkstore.web import pages
+from tests.python.helpers.clock import START
+from tests.python.helpers.commands import objects
+from tests.python.helpers.html import SAME_ORIGIN_HEADERS, Page, client
+
+DAY_S = 86400
+on_sqlite = pytest.mark.parametrize("engine", ["sqlite"])
+
+
+@pytest.fixture
+def report(store, clock):
+    """A daily task whose first run is at 2001-09-09T07:30+02:00."""
+    cron = Cron("30 7 * * *", "Europe/Berlin")
+    task = PeriodicTask(name="report", schedule=cron, queue="q", payload={}, options={})
+    register(store, "shop", [task], ["q"])
+
+
+def scheduled_times(store):
+    return [f"{job.scheduled_for:%F %R %Z}" for job in store.queue("q").claim_batch("w", 9)]
+
+
+def test_a_run_that_a_pause_skipped_is_listed_and_made_up(report, store, clock, command):
+    assert command("pause-schedule", "report") == (0, "paused schedule shop:report\n", "")
+    assert command("pause-schedule", "shop:report")[1].endswith("was already paused\n")
+    clock.advance(2 * DAY_S)
+    store.fire_schedules()
+    listed = " ".join(command("schedules", "--paused")[1].split())
+    assert "q paused 2, last 2001-09-10T07:30+02:00 (paused)" in listed
+    assert command("trigger-schedule", "report", "--scheduled-for", "2001-09-09T05:30")[0] == 0
+    assert scheduled_times(store) == ["2001-09-09 07:30 CEST"]
+
+    resumed = objects(command("resume-schedule", "report", "--json")[1])
+    assert resumed == [{"name": "shop:report", "paused": False}]
+    assert command("schedules", "--paused")[1] == "no schedules match\n"
+    clock.advance(DAY_S)
+    [fired] = store.fire_schedules()
+    [row] = objects(command("schedules", "--skipped", "--name", "rep", "--json")[1])
+    assert (row["last_run_at"], row["last_job_id"]) == ("2001-09-11T05:30:00Z", fired.job_id)
+    assert (row["skipped_runs"], row["last_skipped_at"]) == (2, "2001-09-10T05:30:00Z")
+    for name in ("port", "shop", "a longer name than any"):
+        assert command("pause-schedule", name)[0] == command("resume-schedule", name)[0] == 3
+
+
+def test_only_a_past_run_time_can_be_made_up(report, store, clock, command, target):
+    store.schedule("hourly", "@every 1h", "q", 1)
+    clock.advance(DAY_S)
+    app = client(web.app(target, write=True))
+    for name, at, message in [
+        ("shop:report", "2001-09-10T05:30Z", "is in the future"),
+        ("shop:report", "9999-12-31T23:59-12:00", "is in the future"),
+        ("shop:report", "0001-01-01T00:00+12:00", "is before 1970"),
+        ("shop:report", "2001-09-07T07:30", "2001-09-07T07:30+02:00 and 2001-09-08T07:30+02:00"),
+        ("shop:report", "2001-09-07T05:30:00.5Z", "is not a run time"),
+        ("shop:report", "2001-09-09T05:30Z", "is still waiting for a scheduler"),
+        ("shop:report", "yesterday", "expected ISO 8601"),
+        ("hourly", "2001-09-09T01:00Z", "2001-09-09T00:46:40Z and 2001-09-09T01:46:40Z"),
+    ]:
+        status, _, error = command("trigger-schedule", name, "--scheduled-for", at)
+        assert status and message in error
+        form = {"scheduled_for": at}
+        answer = app.post(f"/trigger-run?schedule={name}", data=form, headers=SAME_ORIGIN_HEADERS)
+        assert answer.status_code == 400 and message in answer.text
+    assert scheduled_times(store) == []
+
+
+def test_schedules_without_a_task_are_made_up_with_their_payload(store, clock, command):
+    store.schedule("interval", "@every 1h", "q", 1)
+    store.set_schedule("calendar", "holidays", "q", 2, run_times=[START + timedelta(days=1)])
+    for name, status in (("interval", 0), ("calendar", 0), ("missing", 3)):
+        assert command("trigger-schedule", name, "--scheduled-for", str(START))[0] == status
+    assert [job.payload for job in store.queue("q").claim_batch("w", 9)] == [1, 2]
+
+
+@on_sqlite
+def test_a_task_is_not_made_up_without_its_time_zone(store, clock, command):
+    task = {"periodic": "03:00 Mars/Gale", "app": "a", "name": "t", "job": {}, "options": {}}
+    store.set_schedule("a:t", "daily", "q", task, run_times=[START + timedelta(days=1)])
+    status, _, error = command("trigger-schedule", "t", "--scheduled-for", str(START))
+    assert status == 1 and "pip install cronsim tzdata" in error
+
+
+def test_the_dashboard_pauses_makes_up_and_resumes(report, store, clock, target):
+    app = client(web.app(target, write=True))
+
+    def press(page, prefix, **form):
+        [action] = (each for each in page.forms if each.startswith(prefix))
+        answer = app.post(f"/{action}", data=form, headers=SAME_ORIGIN_HEADERS)
+        assert answer.headers["location"].startswith("schedules?name=rep&did=")
+        return Page(app.get(f"/{answer.headers['location']}").text)
+
+    page = press(Page(app.get("/schedules?name=rep").text), "pause-schedule")
+    assert (page.said, page.rows[1][3]) == ("Schedules paused: 1", "paused")
+    clock.advance(DAY_S)
+    page = press(page, "fire")
+    assert "1 skipped, last 2001-09-09T07:30+02:00 (paused)" in page.text
+    page = press(page, "trigger-run", scheduled_for=page.fields["scheduled_for"])
+    assert (page.said, scheduled_times(store)) == ("Jobs enqueued: 1", ["2001-09-09 07:30 CEST"])
+    assert press(page, "resume-schedule").said == "Schedules resumed: 1"
+    clock.advance(DAY_S)
+    assert press(page, "fire").rows[1][4].startswith("20h 16m ago job ")
+
+
+def test_the_dashboard_pages_through_the_matching_schedules(store, target, monkeypatch):
+    monkeypatch.setattr(pages, "PAGE_SIZE", 2)
+    monkeypatch.setattr(views, "_MAX_LISTED_NAMES", 2)
+    for name in ("a%", "b", "c%'&é", "d%", "e%"):
+        store.schedule(name, "@every 1h", "q", 1)
+        store.pause_schedule(name)
+    store.resume_schedule("d%")
+    app = client(web.app(target))
+    first = Page(app.get("/schedules?state=paused&name=%25").text)
+    second = Page(app.get(f"/{first.next}").text)
+    listed = [(row[0], row[3]) for row in first.rows[1:] + second.rows[1:]]
+    assert (listed, second.next) == ([(name, "paused") for name in ("a%", "c%'&é", "e%")], None)
+    assert "No schedules match" in app.get("/schedules?name=%00").text
+    assert app.get("/schedules?state=late").status_code == 400
