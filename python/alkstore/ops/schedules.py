@@ -69,7 +69,7 @@ def local_time(at: int, zone: str | ZoneInfo | None) -> str:
 
 
 def schedules_named(views: Views, name: str) -> list[str]:
-    """Return the schedule with this name, or else those that are declared by a task of this name."""
+    """Return the schedule with this name, or else those that a task of this name declares."""
     suffix = views.literal(f":{name}")
     sql = f"""
         SELECT name, queue, CAST(payload AS text) FROM alkstore.schedules
@@ -122,7 +122,7 @@ def _check_time(row: Row, calendar: Calendar | None, moment: datetime, now: int)
 
 
 def _nearest_runs(row: Row, calendar: Calendar | None, at: int) -> list[int]:
-    """Return the last run time up to `at` and the next. They are unknown for a client's calendar."""
+    """Return the last run time up to `at` and the next, or nothing for a list of run times."""
     if calendar:
         moment = datetime.fromtimestamp(at, UTC)
         earlier = latest_run(calendar, moment - _LOOK_BACK, moment)

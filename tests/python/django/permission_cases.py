@@ -109,6 +109,20 @@ def the_admin_and_the_dashboard_link_to_each_other():
         assert entry not in viewer.get("/admin/").text
 
 
+def only_an_operator_controls_schedules():
+    from alkstore.django import store
+
+    store.schedule("s", "@every 1s", "scheduled", 1)
+    form = {"scheduled_for": "2020-01-31T07:30+01:00"}
+    for codename, status in (("view_dashboard", 403), ("change_dashboard", 303)):
+        browser = login(codename, codename)
+        assert ("pause-schedule?" in browser.get("/jobs/schedules").text) == (status == 303)
+        for action in ("pause-schedule", "resume-schedule", "trigger-run"):
+            answer = browser.post(f"/jobs/{action}?schedule=s", form, headers=SAME_ORIGIN)
+            assert answer.status_code == status
+            assert answer.get("location", "").endswith("took=1") == (status == 303)
+
+
 def each_user_has_the_access_that_was_granted():
     assert access(login("root", is_superuser=True)) == FULL_ACCESS
     assert access(login("operator", "change_dashboard")) == FULL_ACCESS

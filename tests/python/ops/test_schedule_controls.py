@@ -67,10 +67,12 @@ def test_only_a_past_run_time_can_be_made_up(report, store, clock, command, targ
         ("hourly", "2001-09-09T01:00Z", "2001-09-09T00:46:40Z and 2001-09-09T01:46:40Z"),
     ]:
         status, _, error = command("trigger-schedule", name, "--scheduled-for", at)
-        assert status and message in error
+        assert status
+        assert message in error
         form = {"scheduled_for": at}
         answer = app.post(f"/trigger-run?schedule={name}", data=form, headers=SAME_ORIGIN_HEADERS)
-        assert answer.status_code == 400 and message in answer.text
+        assert answer.status_code == 400
+        assert message in answer.text
     assert scheduled_times(store) == []
 
 
@@ -87,7 +89,8 @@ def test_a_task_is_not_made_up_without_its_time_zone(store, clock, command):
     task = {"periodic": "03:00 Mars/Gale", "app": "a", "name": "t", "job": {}, "options": {}}
     store.set_schedule("a:t", "daily", "q", task, run_times=[START + timedelta(days=1)])
     status, _, error = command("trigger-schedule", "t", "--scheduled-for", str(START))
-    assert status == 1 and "pip install cronsim tzdata" in error
+    assert status == 1
+    assert "pip install cronsim tzdata" in error
 
 
 def test_the_dashboard_pauses_makes_up_and_resumes(report, store, clock, target):

@@ -62,5 +62,7 @@ def test_a_step_that_exceeds_its_field_is_logged_once_when_it_is_declared(caplog
     for schedule in (parsed, Cron("*/90 * * * *", "Asia/Tokyo"), Cron("0 0 1-23/48 * * *")):
         validate_schedule(schedule)
     minutes, hours = caplog.messages
-    assert "'*/90' matches once every hour" in minutes and "'@every 90m'" in minutes
-    assert "'1-23/48' matches once every day" in hours and "'@every 48h'" in hours
+    assert "'*/90' matches once every hour" in minutes
+    assert "'@every 90m'" in minutes
+    assert "'1-23/48' matches once every day" in hours
+    assert "'@every 48h'" in hours
