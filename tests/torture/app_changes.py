@@ -18,7 +18,8 @@ class Change(NamedTuple):
     """A row of the log, with the job's values after the change. Times are database times.
 
     `kind` is added (also by a revive), claimed, extended, released, retried, changed, removed or
-    died. A job that dies is removed too. A client adds the kind `mark` before a call.
+    died. A job that dies is removed too. A client adds the kind `mark` before a call, and
+    `schedule` after it has changed a schedule.
     """
 
     number: int
@@ -82,3 +83,8 @@ def start_logging(driver: Driver, engine: str) -> None:
 def mark(driver: Driver, token: str) -> None:
     """Log a row that shows whether the current transaction committed, and when the call began."""
     driver.run(f"INSERT INTO changes (kind, payload) VALUES ('mark', '{token}')")
+
+
+def log_schedule_call(driver: Driver, engine: str, text: str) -> None:
+    now = f"date_part('epoch', {NOW[engine]})" if engine == "postgres" else NOW[engine]
+    driver.run(f"INSERT INTO changes (now, kind, payload) VALUES ({now}, 'schedule', '{text}')")

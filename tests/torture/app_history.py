@@ -93,7 +93,8 @@ class AppHistory:
         self.calls, self.final = calls, final
         log = [Change(*row) for row in final["changes"]]
         self.marks = {change.payload: change.number for change in log if change.kind == "mark"}
-        self.changes = [change for change in log if change.kind != "mark"]
+        self.schedule_calls = [change for change in log if change.kind == "schedule"]
+        self.changes = [change for change in log if change.kind not in ("mark", "schedule")]
         self.requests: dict[str | None, Request] = {}
         self.jobs: dict[int, Job] = {}
         self.by_token: dict[str | None, list[Job]] = defaultdict(list)

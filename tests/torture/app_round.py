@@ -94,7 +94,9 @@ class AppRound(FaultInjector):
 
     def state(self) -> dict[str, Any]:
         def read_tables(driver: Driver) -> dict[str, Any]:
+            prefix = "alkstore." if self.engine == "postgres" else "alkstore_"
             return {
+                "schedules": dict(driver.run(f"SELECT name, paused FROM {prefix}schedule_status")),
                 "changes": driver.run("SELECT * FROM changes ORDER BY number"),
                 "records": driver.history(),
                 "dead": [job["job_id"] for job in all_jobs(driver) if job["state"] == "dead"],

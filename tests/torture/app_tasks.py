@@ -17,7 +17,7 @@ from random import Random
 from typing import Any, NamedTuple
 
 import alkstore
-from alkstore.tasks import App, DeadJob, current_job
+from alkstore.tasks import App, Cron, DeadJob, current_job
 from tests.model.tenants import base_queue, is_tenant
 from tests.torture.journal import Journal
 
@@ -32,6 +32,12 @@ LIMITS = {
 BEHAVIOR_WEIGHTS = {"succeed": 60, "continue": 12, "retry": 12, "fail": 8, "snooze": 4}
 DRAINING = "draining"  # Once this file exists, the clients exit and every task succeeds.
 TICK = "tick"  # The periodic task's name, which is also the token of all its jobs.
+DECLARED_SCHEDULE = f"torture:{TICK}"
+# By key, the tenant and the timings of each schedule that the clients give that task at run time.
+KEYED_SCHEDULES = {
+    "cron": ("x", (Cron("*/30 * * * * *"), Cron("* * * * *", "Asia/Tokyo"))),
+    "interval": (None, ("@every 3s", "@every 5s")),
+}
 
 app = App(name="torture")
 app.history(keep_s=2**31 - 1)
@@ -173,7 +179,8 @@ async def async_task(token: str) -> None:
 
 
 @app.task(name=TICK, queue="slots", schedule="@every 1s", visibility_timeout_s=6, backoff_base_s=1)
-def tick() -> None:
+def tick(name: str = DECLARED_SCHEDULE, version: str | None = None) -> None:
+    """The audit reads the arguments, which identify the call that stored the schedule."""
     sync_task(TICK)
 
 

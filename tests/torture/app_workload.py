@@ -8,12 +8,13 @@ import signal
 import sys
 import traceback
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from alkstore import StopToken
-from tests.torture.app_changes import mark
-from tests.torture.app_tasks import DRAINING, Plan, Planner, app
+from tests.torture.app_changes import log_schedule_call, mark
+from tests.torture.app_tasks import DECLARED_SCHEDULE, DRAINING, KEYED_SCHEDULES, TICK, Plan, Planner, app, tick
 from tests.torture.base_actor import Actor
 from tests.torture.binding_workload import DRAIN_S, set_up_process
 from tests.torture.database import JOB_TABLE, JOBS_VIEW, classify_errors
@@ -21,7 +22,7 @@ from tests.torture.database import JOB_TABLE, JOBS_VIEW, classify_errors
 # The relative frequency of each step. Keys are method names of Client.
 STEP_WEIGHTS = {
     "enqueue_job": 2, "enqueue_batch": 5, "enqueue_unique": 2, "add_unique_child": 2, "debounce": 6,
-    "cancel": 2, "revive": 3,
+    "cancel": 2, "revive": 3, "change_schedule": 3, "pause_or_resume": 3,
 }  # fmt: skip
 MAX_LIVE_JOBS = 120  # Clients wait at this backlog, so a slow machine has no more to drain.
 DEBOUNCED = "debounced-"  # Starts the tokens of the jobs that are neither cancelled nor revived.
@@ -114,6 +115,36 @@ class Client(Actor):
             debounce_s=self.rng.choice((0, 0, 1)), **delays,
         )  # fmt: skip
         self.enqueue(plan._replace(token=DEBOUNCED + plan.token))
+
+    # -- Schedules
+
+    def change_schedule(self) -> None:
+        key, (tenant, timings) = self.rng.choice(list(KEYED_SCHEDULES.items()))
+        task, name = tick.using(tx=self.tx, queue="open", tenant=tenant), f"{TICK}/{key}"
+        remove = partial(task.unschedule, key)
+        if self.rng.random() < 0.3 and self.on_schedule("unschedule", name, remove):
+            return
+        when, version = self.rng.choice(timings), self.planner.job().token
+        store = partial(task.schedule, key, when, name=name, version=version)
+        self.on_schedule("schedule", name, store, version)
+
+    def pause_or_resume(self) -> None:
+        """Resume every paused schedule, or else pause one, so that they are mostly active."""
+        names = [DECLARED_SCHEDULE, *(f"{TICK}/{key}" for key in KEYED_SCHEDULES)]
+
+        def change(call: str, name: str) -> bool:
+            return self.on_schedule(call, name, lambda: getattr(self.store, call)(name, tx=self.tx))
+
+        if not sum(change("resume_schedule", name) for name in names):
+            change("pause_schedule", self.rng.choice(names))
+
+    def on_schedule(self, call: str, name: str, action: Callable[[], Any], version: str = "-") -> bool:
+        """Make a call and log its effect, which is atomic only in a transaction."""
+        if not (self.tx and self.call(call, lambda: bool(action()), schedule=name)):
+            return False
+        with classify_errors():
+            log_schedule_call(self.driver, self.engine, f"{call} {name} {version}")
+        return True
 
     # -- Administration
 

@@ -13,6 +13,7 @@ from itertools import combinations, pairwise
 from typing import Any
 
 from tests.model.tenants import is_tenant
+from tests.torture import audit_schedules
 from tests.torture.app_history import AppHistory, Job, token_in
 from tests.torture.app_tasks import LIMITS, TICK
 from tests.torture.app_workload import WORKER_ROLES
@@ -43,7 +44,7 @@ REQUIRED = (
     *(f"runs in {role}" for role in WORKER_ROLES),
     "jobs rolled back", "duplicates", "payloads replaced", "serial jobs that waited",
     "debounced jobs that waited", "claims of the last slot", "seconds at the rate limit",
-    "scheduled jobs that continued", "debounced jobs that continued",
+    "scheduled jobs that continued", "debounced jobs that continued", *audit_schedules.REQUIRED,
 )  # fmt: skip
 # The errors that the tasks raise on purpose, and those that the faults cause.
 EXPECTED_ERROR = re.compile(
@@ -267,14 +268,6 @@ def check_hook(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
         yield f"the hook ran for job {id} of {queue}, which did not die at {died_at}"
 
 
-def check_schedule(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
-    jobs = history.by_token.get(TICK, [])
-    stats["scheduled jobs that continued"] += sum(bool(job.acked("continue_with")) for job in jobs)
-    for run_at, times in Counter(job.changes[0].run_at for job in jobs).items():
-        if times > 1:
-            yield f"the schedule fired {times} times for {run_at}"
-
-
 def check_errors(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
     """Deadlocks are expected, because the clients' transactions take locks in any order."""
     for call in history.calls:
@@ -290,5 +283,5 @@ def check_errors(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
 
 CHECKS = (
     check_enqueues, check_ends, check_runs, check_records, check_batches, check_serial_keys,
-    check_debouncing, check_limits, check_hook, check_schedule, check_errors,
+    check_debouncing, check_limits, check_hook, audit_schedules.check_schedules, check_errors,
 )  # fmt: skip

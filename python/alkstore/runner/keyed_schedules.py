@@ -18,7 +18,7 @@ from .calendars import Cron, Daily, Schedule
 from .debounce import DEBOUNCE_OPTIONS
 from .declarations import PeriodicTask
 from .planning import schedule_arguments
-from .schedule_rows import KEYED_START, Declaration, StoredSchedule, keyed_name, reading
+from .schedule_rows import Declaration, StoredSchedule, keyed_name, reading
 
 ScheduleKey: TypeAlias = str | int | UUID
 
@@ -96,7 +96,8 @@ class KeyedSchedules:
 
     def all(self) -> Any:
         def script() -> Script[list[TaskSchedule]]:
-            found = yield from self._find(payload_prefix=KEYED_START + payload_text(self.task))
+            prefix = payload_text({"scheduled_task": self.task}).removesuffix("}")
+            found = yield from self._find(payload_prefix=prefix)
             return [_describe(*each) for each in found]
 
         return self._run(script)

@@ -21,7 +21,7 @@ _SHORTEST_PLAN = timedelta(minutes=4)  # a frequent calendar needs more runs to 
 # runs, and counts the others as skipped.
 _MOST_MISSED, _MOST_KEYED_MISSED = 1000, 65
 
-CLOCK_TOLERANCE = timedelta(hours=1)
+CLOCK_TOLERANCE = timedelta(hours=3)  # set_schedule takes a larger step back for a correction
 
 
 def schedule_arguments(task: Declaration, after: datetime, now: datetime) -> dict[str, Any]:
@@ -79,6 +79,7 @@ def is_ahead_of_clock(stored: StoredSchedule, now: datetime) -> bool:
         return False
     if isinstance(schedule, str):
         return next_run_at > since + timedelta(seconds=interval_s(schedule))
-    # One omitted run can be the result of a new daily time, or of another time zone database.
-    runs = islice(runs_after(schedule, since), 1, None)
-    return next(runs, next_run_at) < next_run_at
+    if isinstance(schedule, Daily) and stored.declaration and stored.declaration.key is None:
+        since += timedelta(days=1)  # a new daily time can omit one run
+    # Another time zone database can have planned the same run for a slightly later time.
+    return next(runs_after(schedule, since), next_run_at) + CLOCK_TOLERANCE < next_run_at

@@ -16,7 +16,7 @@ from ..calls import Call, Execute
 from ..calls.batches import pause_after
 from ..calls.transaction import Transaction
 from ..consume.scheduler import Scheduler
-from ..errors import Busy, InvalidName, InvalidOption, InvalidPayload, is_missing_privilege
+from ..errors import InvalidName, InvalidOption, InvalidPayload, is_missing_privilege
 from ..locks import unique_owner
 from ..stop import StopToken
 from ..store import Store
@@ -33,12 +33,9 @@ from .schedule_rows import StoredSchedule, in_pages, reading, stored_schedules
 
 log = logging.getLogger("alkstore")
 
-# An application's open transaction on one schedule must not hold up the others. The isolation level
-# makes a read after the lock see the schedule's latest state.
-_POSTGRES_SETTINGS = (
-    "SET TRANSACTION ISOLATION LEVEL READ COMMITTED",
-    "SET LOCAL lock_timeout = '100ms'",
-)
+# An application's open transaction on one schedule must not hold up the others.
+_LOCK_TIMEOUT: Call[object] = Call("SELECT set_config('lock_timeout', '100ms', true)", (), list)
+_CONFLICTS = ("55P03", "40001", "40P01")  # lock timeout, serialization failure and deadlock
 _LONGEST_GAP = timedelta(seconds=30)  # no maintained plan runs out in a shorter time
 _WRITING_S = 0.05  # other writers of a SQLite file get a turn after this time
 
@@ -106,9 +103,7 @@ class Upkeep:
     ) -> None:
         started_at, calls = time.monotonic(), self._store._calls
         try:
-            # On PostgreSQL, only this schedule is locked, and a later pass returns to it.
-            with suppress() if calls.SINGLE_WRITER else suppress(Busy):
-                change(self._store, name, seen)
+            change(self._store, name, seen)
         except (InvalidName, InvalidOption, InvalidPayload, TypeError, AttributeError) as error:
             log.warning("cannot plan further runs of schedule %s: %s", name, error)
         self._writing_s += time.monotonic() - started_at
@@ -171,7 +166,12 @@ class _Outdated(Exception):
 
 @contextmanager
 def _transaction(store: Store) -> Iterator[Transaction]:
-    with store.transaction() as tx:
-        for sql in () if store._calls.SINGLE_WRITER else _POSTGRES_SETTINGS:
-            store._execute(partial(Call(sql, (), list).within, tx))
-        yield tx
+    """Give up quietly if another transaction has the schedule. A later pass returns to it."""
+    try:
+        with store.transaction() as tx:
+            if not store._calls.SINGLE_WRITER:
+                store._execute(partial(_LOCK_TIMEOUT.within, tx))
+            yield tx
+    except Exception as error:
+        if getattr(error.__cause__ or error, "sqlstate", None) not in _CONFLICTS:
+            raise

@@ -13,8 +13,10 @@ import pytest
 import alkstore
 from tests.model.history import Record
 from tests.torture.app_changes import Change, mark, start_logging
-from tests.torture.app_tasks import TICK, Plan
+from tests.torture.app_history import AppHistory
+from tests.torture.app_tasks import DECLARED_SCHEDULE, TICK, Plan
 from tests.torture.audit_app import REQUIRED, audit, unexercised
+from tests.torture.audit_schedules import check_schedules
 from tests.torture.database import open_driver
 from tests.torture.journal import Call
 
@@ -424,3 +426,30 @@ def test_a_feature_that_was_not_exercised_is_reported(script: Script) -> None:
     assert set(REQUIRED) - set(missing) == {"runs in loop"}
     script.final["unexercised"] = unexercised(Counter(REQUIRED), "postgres")
     assert script.findings() == ["the round had no children at REPEATABLE READ"]
+
+
+@pytest.mark.parametrize(
+    ("steps", "finding"),
+    [
+        ("schedule:a run:a pause_schedule schedule:b resume_schedule run:b unschedule", ""),
+        ("schedule:a pause_schedule schedule:b run:b unschedule", "while it was paused"),
+        ("schedule:a unschedule run:a", "paused or removed"),
+        ("schedule:a schedule:b run:a unschedule", "outdated"),
+        ("schedule:a pause_schedule pause_schedule unschedule", "twice in a row"),
+        ("unschedule", "should not exist"),
+        ("schedule:a", "the schedules and their pauses are"),
+    ],
+)
+def test_runs_are_compared_with_the_changes_of_their_schedule(steps: str, finding: str) -> None:
+    script = Script()
+    for step in steps.split():
+        script.now += 1
+        call, _, version = step.partition(":")
+        if call == "run":
+            text = json.dumps({"task": TICK, "kwargs": {"name": "k", "version": version}})
+            script.log("added", script.now, payload=text, run_at=script.now)
+        else:
+            script.log("schedule", 0, payload=f"{call} k {version or '-'}")
+    history = AppHistory([], {**script.final, "schedules": {DECLARED_SCHEDULE: False}})
+    findings = list(check_schedules(history, Counter()))
+    assert [finding in each for each in findings] == ([True] if finding else [])
