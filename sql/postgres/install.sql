@@ -52,6 +52,7 @@ SET LOCAL client_min_messages = warning;
 
 -- The schema, and the upgrade steps for earlier releases
 \ir core/schema.sql
+\ir core/new_tenants.sql
 \ir core/upgrade.sql
 \ir upgrades/0.2.0.sql
 \ir upgrades/0.3.0.sql
@@ -165,6 +166,7 @@ SET LOCAL client_min_messages = warning;
 \ir ops/doctor/sequences.sql
 \ir ops/doctor/waits.sql
 \ir ops/doctor/objects.sql
+\ir ops/doctor/schedules.sql
 \ir ops/doctor.sql
 \ir queue/get_job.sql
 

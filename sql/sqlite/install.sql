@@ -142,6 +142,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/ops/activity.sql
 .read sql/sqlite/ops/held_queues.sql
 .read sql/sqlite/ops/doctor/objects.sql
+.read sql/sqlite/ops/doctor/schedules.sql
 .read sql/sqlite/ops/doctor.sql
 
 -- Data migrations from earlier releases

@@ -29,7 +29,7 @@ MIXED_WEIGHTS = {
     "set_limit": 2, "set_prefix_limit": 2, "set_history": 2, "set_dead_notice": 2, "get_history": 1,
     "is_notice": 2,
     "schedule": 1, "set_schedule": 3, "extend_calendar": 1, "unschedule": 1, "fire_schedules": 1,
-    "trigger_schedule": 6, "reach_boundary": 2,
+    "trigger_schedule": 3, "trigger_run": 3, "pause_or_resume_schedule": 1, "reach_boundary": 2,
     "publish": 1, "subscribe": 1, "unsubscribe": 1, "read_stream": 1, "save_offset": 1,
     "trim_stream": 1,
     "move_clock": 3, "jump_to_deadline": 10, "lapse_claim": 4,

@@ -104,12 +104,24 @@ class ScheduleSteps(MachineBase):
     def trigger_schedule(self, rng: Random) -> None:
         self.enqueue_runs("trigger_schedule", rng.choice(SCHEDULES))
 
-    def enqueue_runs(self, call: str, name: str | None) -> None:
+    def trigger_run(self, rng: Random) -> None:
+        past = self.model.now - rng.choice((0, 1, 500))
+        self.enqueue_runs("trigger_run", rng.choice(SCHEDULES), past, rng.choice((None, *PAYLOADS)))
+
+    def pause_or_resume_schedule(self, rng: Random) -> None:
+        call = rng.choice(("pause_schedule", "resume_schedule", "resume_schedule"))
+        name = rng.choice(SCHEDULES)
+        self.log_step(f"{call} {name}")
+        expected = getattr(self.model, call)(name)
+        self.assert_agree(expected, lambda driver: getattr(driver, call)(name))
+        self.compare_schedules()
+
+    def enqueue_runs(self, call: str, name: str | None, *more: Any) -> None:
         if self.is_full():
             return
-        self.log_step(f"{call} {name or 'all'}")
-        expected = getattr(self.model, call)(name)
-        fired = self.on_each_driver(lambda driver: getattr(driver, call)(name))
+        self.log_step(f"{call} {name or 'all'} {more}")
+        expected = getattr(self.model, call)(name, *more)
+        fired = self.on_each_driver(lambda driver: getattr(driver, call)(name, *more))
         for position, row in enumerate(expected):
             self.map_ids(row[0], [rows[position][0] for rows in fired if position < len(rows)])
         for driver, rows in zip(self.drivers, fired, strict=True):
@@ -121,3 +133,10 @@ class ScheduleSteps(MachineBase):
 
     def compare_schedules(self) -> None:
         self.assert_agree(self.model.schedule_views(), lambda driver: driver.schedule_views())
+        self.assert_agree(self.model.schedule_status(), self.read_status)
+
+    def read_status(self, driver: Any) -> list[tuple[Any, ...]]:
+        return [
+            (*row[:3], row[3] and self.in_model_ids(driver, [row[3:]])[0][0], *row[4:])
+            for row in driver.schedule_status()
+        ]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import abstractmethod
-from dataclasses import dataclass, field
+from dataclasses import astuple, dataclass, field
 from datetime import UTC, datetime
 from typing import Any
 
@@ -18,6 +18,7 @@ COLUMNS = (
 JOB_OPTIONS = ("visibility_timeout_s", "backoff_base_s", "dead_letter_retention_s")
 DETAIL_COLUMNS = ("name", "catch_up", "job_payload", *JOB_OPTIONS, "runs_ahead")
 NEVER = 253370764800  # The start of the year 9999.
+CORRECTION_S = 3 * 3600  # A longer step back of the clock is a correction.
 
 
 @dataclass
@@ -50,6 +51,23 @@ class Details:
 
 
 @dataclass
+class Status:
+    """The columns of schedule_status, which replacing a schedule keeps."""
+
+    paused: bool = False
+    last_run_at: int | None = None
+    last_job_id: int | None = None
+    skipped_runs: int = 0
+    last_skipped_at: int | None = None
+    last_skip_reason: str | None = None
+
+    def skip(self, boundaries: list[int], reason: str) -> None:
+        self.skipped_runs += len(boundaries)
+        if boundaries and boundaries[-1] >= (self.last_skipped_at or 0):
+            self.last_skipped_at, self.last_skip_reason = boundaries[-1], reason
+
+
+@dataclass
 class Schedule:
     name: str
     spec: str
@@ -66,6 +84,9 @@ class Schedule:
     details: Details | None = None
     calendar: Calendar | None = None
     former_calendar: Calendar | None = None  # The last calendar that this schedule has replaced.
+    status: Status = field(default_factory=Status)
+    advanced_at: int = 0
+    starts_again: bool = False
 
     @property
     def interval_s(self) -> int:
@@ -121,7 +142,7 @@ class Schedules:
         *,
         calendar: Calendar | None = None,
     ) -> int:
-        old = self.schedules.get(name)
+        old = self.to_replace(name)
         new = self.schedules[name] = Schedule(
             name, spec, queue, payload, priority or 0, max_attempts or 3, expires_s, 0, None,
             old.created_at if old else self.now, unique_key, serial_key, calendar=calendar,
@@ -130,11 +151,42 @@ class Schedules:
         new.next_run_at = (
             calendar.next_run_at if calendar else self.next_boundary(new, old, start_at)
         )
+        new.advanced_at = self.now
+        if old:
+            new.status = old.status
+            if calendar or (old.spec, old.next_run_at) == (spec, new.next_run_at):
+                new.advanced_at = old.advanced_at
         return new.next_run_at
+
+    def to_replace(self, name: str) -> Schedule | None:
+        """Return a schedule that is being replaced, after undoing the effects of a wrong clock."""
+        if (s := self.schedules.get(name)) is None:
+            return None
+        calendar = s.calendar or s.former_calendar
+        if max(s.advanced_at, calendar.closed_until if calendar else 0) > self.now + CORRECTION_S:
+            s.advanced_at, s.starts_again = self.now, True
+            if calendar:
+                calendar.closed_until = min(calendar.closed_until, self.now)
+            if (s.status.last_skipped_at or 0) > self.now:
+                s.status.last_skipped_at = s.status.last_skip_reason = None
+        return s
+
+    def pause_schedule(self, name: str) -> bool:
+        if (s := self.schedules.get(name)) is None or s.status.paused:
+            return False
+        s.status.paused = True
+        return True
+
+    def resume_schedule(self, name: str) -> bool:
+        if (s := self.schedules.get(name)) is None or not s.status.paused:
+            return False
+        self.fire_schedules(name)
+        s.status.paused = False
+        return True
 
     def next_boundary(self, new: Schedule, old: Schedule | None, start_at: int | None) -> int:
         """Return the next boundary of an interval that replaces `old`."""
-        if old and old.spec == new.spec:
+        if old and old.spec == new.spec and not old.starts_again:
             phase = old.next_run_at if start_at is None else start_at
             if (old.next_run_at - phase) % new.interval_s == 0:
                 return old.next_run_at
@@ -156,7 +208,7 @@ class Schedules:
         catch_up: str | None,
         **options: Any,
     ) -> int:
-        old = self.schedules.get(name)
+        old = self.to_replace(name)
         calendar = None
         if run_times is not None:
             calendar = Calendar(self.closed_until(old, spec))
@@ -211,10 +263,16 @@ class Schedules:
             due = list(range(s.next_run_at, self.now + 1, s.interval_s))
         runs = [t for t in due if not (s.details and s.expires_s and self.now - t >= s.expires_s)]
         fired = []
-        if s.details is None or s.details.catch_up == "all":
+        s.advanced_at = self.now
+        if s.status.paused:
+            s.status.skip(due, "paused")
+        elif s.details is None or s.details.catch_up == "all" or not runs:
+            s.status.skip(due[: len(due) - len(runs)], "expired")
+            s.status.skip(runs[64:], "over limit")
             for run_at in runs[:64]:
                 fired += self.enqueue_run(s, run_at)
-        elif runs:
+        else:
+            s.status.skip(due[:-1], "merged" if s.details.catch_up == "merge" else "replaced")
             fired = self.fire_latest(s, s.details, runs[-1])
         if s.calendar:
             s.calendar.closed_until = max(s.calendar.closed_until, due[-1])
@@ -225,41 +283,61 @@ class Schedules:
     def fire_latest(self, s: Schedule, details: Details, boundary: int) -> list[Row]:
         """Fire one boundary under the catch-up rule `latest` or `merge`."""
         jobs = [j for id in details.earlier_jobs if (j := self.live.get(id)) and j.queue == s.queue]
+        place = boundary
         if details.catch_up == "latest":
             for job in jobs:
                 if job.state == "pending" and not job.attempts_used:
                     self.cancel(job.queue, job.id)
+                    place = min(place, job.run_at)
+                    known = s.status.last_run_at if job.id == s.status.last_job_id else None
+                    s.status.skip([min(known or job.created_at, self.now)], "replaced")
         jobs = [job for job in jobs if job.id in self.live and not job.expired(self.now)]
         waiting = [job for job in jobs if job.state == "pending" or job.attempts > 1]
         is_waiting = len(waiting) >= 2 or any(job.released or not job.attempts for job in jobs)
         if details.catch_up == "merge" and is_waiting:
+            s.status.skip([boundary], "merged")
             return []
-        fired = self.enqueue_run(s, boundary)
+        fired = self.enqueue_run(s, boundary, place)
         details.earlier_jobs = [job.id for job in jobs] + [row[0] for row in fired]
         return fired
 
     def trigger_schedule(self, name: str) -> list[Row]:
-        s = self.schedules.get(name)
-        return self.enqueue_run(s, None) if s else []
+        return self.trigger_run(name, self.now, None)
 
-    def enqueue_run(self, s: Schedule, boundary: int | None) -> list[Row]:
-        """Enqueue the job of a boundary or, without one, that of trigger_schedule."""
-        run_at = self.now if boundary is None else boundary
+    def trigger_run(self, name: str, scheduled_for: int, payload: str | None) -> list[Row]:
+        if (s := self.schedules.get(name)) is None:
+            return []
+        id = self.enqueue_job(s, payload or s.payload_at(None), scheduled_for, s.expires_s, None)
+        return [(id, s.name, s.queue, scheduled_for)]
+
+    def enqueue_run(self, s: Schedule, boundary: int, place: int | None = None) -> list[Row]:
         expires_s = s.expires_s
         if s.details and expires_s is not None:
-            expires_s -= self.now - run_at
-        id = self.enqueue(
+            expires_s -= self.now - boundary
+        id = self.enqueue_job(s, s.payload_at(boundary), place or boundary, expires_s, s.unique_key)
+        if id is None:
+            s.status.skip([boundary], "merged")
+            return []
+        s.status.last_run_at, s.status.last_job_id = boundary, id
+        return [(id, s.name, s.queue, boundary)]
+
+    def enqueue_job(
+        self, s: Schedule, payload: str, run_at: int, expires_s: int | None, unique_key: str | None
+    ) -> int | None:
+        return self.enqueue(
             s.queue,
-            s.payload_at(boundary),
+            payload,
             run_at=run_at,
             priority=s.priority,
             max_attempts=s.max_attempts,
             expires_s=expires_s,
-            unique_key=None if boundary is None else s.unique_key,
+            unique_key=unique_key,
             serial_key=s.serial_key,
             **(s.details.job_options if s.details else {}),
         )
-        return [] if id is None else [(id, s.name, s.queue, run_at)]
+
+    def schedule_status(self) -> list[Row]:
+        return [(name, *astuple(s.status)) for name, s in sorted(self.schedules.items())]
 
     def schedule_views(self) -> tuple[list[Row], list[Row], list[Row]]:
         """Return the rows of schedules, schedule_details and planned_runs."""
@@ -343,6 +421,24 @@ class Postgres(Driver):
         schedules = f"SELECT {columns} FROM alkstore.schedules ORDER BY name"
         return self.run(schedules), self.run(details), self.run(runs)
 
+    def pause_schedule(self, name: str) -> bool:
+        return bool(self.run("SELECT alkstore.pause_schedule(%s)", name)[0][0])
+
+    def resume_schedule(self, name: str) -> bool:
+        return bool(self.run("SELECT alkstore.resume_schedule(%s)", name)[0][0])
+
+    def trigger_run(self, name: str, scheduled_for: int, payload: str | None) -> list[Row]:
+        sql = """
+            SELECT job_id, name, queue, extract(epoch FROM boundary)::bigint
+            FROM alkstore.trigger_run(%s, to_timestamp(%s + 0.75), %s::text)"""
+        return self.run(sql, name, scheduled_for, payload)
+
+    def schedule_status(self) -> list[Row]:
+        return self.run("""
+            SELECT name, paused, extract(epoch FROM last_run_at)::bigint, last_job_id, skipped_runs,
+              extract(epoch FROM last_skipped_at)::bigint, last_skip_reason
+            FROM alkstore.schedule_status ORDER BY name""")
+
 
 class Sqlite(Driver):
     def set_schedule(self, *definition: str, **options: Any) -> int:
@@ -394,3 +490,16 @@ class Sqlite(Driver):
             self.run(f"SELECT {details} FROM alkstore_schedule_details ORDER BY name"),
             self.run("SELECT name, run_at, payload FROM alkstore_planned_runs ORDER BY 1, 2"),
         )
+
+    def pause_schedule(self, name: str) -> bool:
+        return bool(self.run("INSERT INTO alkstore_pause_schedule VALUES (?) RETURNING 1", name))
+
+    def resume_schedule(self, name: str) -> bool:
+        return bool(self.run("INSERT INTO alkstore_resume_schedule VALUES (?) RETURNING 1", name))
+
+    def trigger_run(self, name: str, scheduled_for: int, payload: str | None) -> list[Row]:
+        self.run("INSERT INTO alkstore_trigger_run VALUES (?, ?, ?)", name, scheduled_for, payload)
+        return self.run("SELECT job_id, name, queue, boundary FROM alkstore_fired")
+
+    def schedule_status(self) -> list[Row]:
+        return self.run("SELECT * FROM alkstore_schedule_status ORDER BY name")

@@ -16,7 +16,7 @@ from tests.model.history_steps import HistorySteps
 from tests.model.machine_base import KEYS, OUTBOX_QUEUE
 from tests.model.pending_steps import PendingSteps
 from tests.model.schedule_steps import ScheduleSteps
-from tests.model.schedules import NEVER
+from tests.model.schedules import CORRECTION_S, NEVER
 from tests.model.stream_steps import StreamSteps
 from tests.model.tenant_steps import TenantSteps
 
@@ -45,6 +45,7 @@ SCHEDULE_WEIGHTS = {
     "set_schedule": 10, "extend_calendar": 5, "trigger_schedule": 1, "schedule": 1, "unschedule": 1,
     "fire_schedules": 3, "reach_boundary": 20, "claim": 12, "ack": 3, "retry": 8, "snooze": 2,
     "fail": 1, "revive": 1, "cancel": 2, "sweep_expired": 1, "move_clock": 4,
+    "trigger_run": 1, "pause_or_resume_schedule": 3, "correct_clock": 1,
     "begin_or_savepoint": 1, "commit_or_rollback": 2,
 }  # fmt: skip
 HISTORY_WEIGHTS = {
@@ -266,6 +267,13 @@ class StateMachine(
             late = rng.choice((0, 0, 0, 1, 4, 5, 70, 200))
             self.set_now(max(self.model.now, schedule.next_run_at + late))
             self.fire_schedules(rng, schedule.name)
+
+    def correct_clock(self, rng: Random) -> None:
+        """Store a schedule while the clock is ahead, and set the clock back."""
+        now = self.model.now
+        self.set_now(now + CORRECTION_S + rng.choice((0, 1, 2, 500)))
+        rng.choice((self.schedule, self.set_schedule))(rng)
+        self.set_now(now)
 
     def lapse_claim(self, rng: Random) -> None:
         """Move the clock to the last second of a lease or the first after it, and act."""

@@ -3,7 +3,7 @@
 -- the views are created, because they refer to the sequences.
 --
 -- Changes: _keyed_job if it or _job was lost; _queue_limit, _schedule_detail and _child if _job was lost; _job if _child was
---   lost; _place if _event was lost; _schedule_state if _schedule was lost.
+--   lost; _place if _event was lost.
 -- Locks: ACCESS EXCLUSIVE on each table that it alters, waiting up to the lock_timeout set by core/upgrade.sql.
 DO $$
 DECLARE
@@ -48,9 +48,6 @@ BEGIN
     UPDATE alkstore._queue_limit SET held = '{}';  -- another queue's job could reuse a lost job's ID, and occupy its slot
     UPDATE alkstore._schedule_detail SET job_ids = '{}';  -- a schedule could cancel such a job
     DELETE FROM alkstore._child c WHERE NOT EXISTS (SELECT FROM alkstore._dead_job d WHERE d.id = c.parent_id);
-  END IF;
-  IF strpos(current_setting('alkstore.lost'), '"_schedule"') > 0 THEN
-    DELETE FROM alkstore._schedule_state;  -- a new schedule would inherit the pause and the record of a lost one
   END IF;
   IF strpos(current_setting('alkstore.lost'), '"_child"') > 0 THEN
     UPDATE alkstore._job j SET ready = true, due_at = '-infinity' WHERE j.gated AND j.ready IS NULL;  -- no child would wake it

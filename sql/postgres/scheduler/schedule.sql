@@ -78,6 +78,7 @@ BEGIN
     boundary := alkstore._now() + make_interval(secs => seconds);
   END IF;
   IF is_new THEN
+    DELETE FROM alkstore._schedule_state t WHERE t.name = _save_schedule.name;  -- a leftover; see tables.sql
     UPDATE alkstore._schedule s SET next_run_at = boundary WHERE s.name = _save_schedule.name AND s.next_run_at <> boundary;
     RETURN NULL;
   END IF;

@@ -1,7 +1,7 @@
 -- Makes the remaining rows consistent with tables that the installer had to recreate.
 --
 -- Changes: sqlite_sequence and, after accepted data loss, __alkstore_key, __alkstore_job_2, __alkstore_queue_limit,
---   __alkstore_inherited_limit, __alkstore_schedule_detail, __alkstore_schedule_state, __alkstore_child and __alkstore_payload.
+--   __alkstore_inherited_limit, __alkstore_schedule_detail, __alkstore_child and __alkstore_payload.
 
 -- Dropping alkstore_enqueue also drops the job ID counter. Restart it 1,000,000 above the highest stored ID, to avoid reusing
 -- the IDs of recent jobs that have already been acked. GROUP BY NULL yields no row if there is nothing to repair.
@@ -62,12 +62,7 @@ DELETE FROM main.__alkstore_inherited_limit
 WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
   AND queue NOT IN (SELECT queue FROM main.__alkstore_queue_limit);
 
--- A new schedule would inherit the pause and the record of a lost one.
-DELETE FROM main.__alkstore_schedule_state
-WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
-  AND NOT EXISTS (SELECT 1 FROM main.__alkstore_schedule_2);
-
--- A schedule could cancel a job that reuses a lost job's ID, or wait for it.
+-- A schedule could cancel such a job, or wait for it.
 UPDATE main.__alkstore_schedule_detail SET job_ids = '[]'
 WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
   AND NOT EXISTS (SELECT 1 FROM main.__alkstore_job_2);

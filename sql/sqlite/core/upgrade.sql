@@ -63,6 +63,7 @@ DROP VIEW IF EXISTS main.__alkstore_clock;
 DROP VIEW IF EXISTS main.__alkstore_current_limits;
 DROP VIEW IF EXISTS main.__alkstore_delete_receipt;
 DROP VIEW IF EXISTS main.__alkstore_discard;
+DROP VIEW IF EXISTS main.__alkstore_doctor_schedules;
 DROP VIEW IF EXISTS main.__alkstore_due_boundary;
 DROP VIEW IF EXISTS main.__alkstore_end_child;
 DROP VIEW IF EXISTS main.__alkstore_fire;

@@ -225,34 +225,12 @@ found(severity, finding, subject, since, detail, remedy) AS (
     SELECT 'notice', 'long job', queue, job_id, min(since), 'running: job ' || job_id || ' is still being processed by ' || worker_id
     FROM work, __alkstore_clock WHERE condition = 'processing' AND since < now - 3600 GROUP BY base)
   UNION ALL
-  SELECT
-    'critical', 'overdue schedule', s.name, s.next_run_at,
-    CASE
-      WHEN l.owner IS NULL THEN 'overdue: no scheduler is running'
-      WHEN l.expires_at < c.now THEN 'overdue: no scheduler is running (the last leader was ' || l.owner || ')'
-      ELSE 'overdue: scheduler ' || l.owner || ' is the leader but is not enqueuing jobs'
-    END,
-    'INSERT INTO alkstore_fire_schedules DEFAULT VALUES;  -- then start a scheduler:  alkstore run-schedules'
-  FROM __alkstore_clock c CROSS JOIN alkstore_schedules s LEFT JOIN __alkstore_lock l ON l.name = '__alkstore_scheduler'
-  WHERE s.next_run_at < c.now - 60 AND s.last_error IS NULL
-  UNION ALL
-  SELECT
-    'critical', 'failing schedule', name, next_run_at, 'overdue: the job could not be enqueued: ' || last_error,
-    'INSERT INTO alkstore_fire_schedules(name) VALUES (%quoted);  -- to remove the schedule instead: '
-      || 'INSERT INTO alkstore_unschedule(name) VALUES (%quoted);'
-  FROM alkstore_schedules WHERE last_error IS NOT NULL
+  SELECT * FROM __alkstore_doctor_schedules
   UNION ALL
   SELECT
     'critical', 'stuck worker', worker_id, NULL, 'the worker is running, but cannot start jobs',
     'SELECT * FROM alkstore_jobs WHERE worker_id = %quoted;  -- read the log of this worker, and restart it'
   FROM alkstore_workers GROUP BY worker_id HAVING max(handlers) = 0
-  UNION ALL
-  SELECT
-    iif(runs_ahead = 0, 'critical', 'warning'), 'calendar ending', name, NULL,
-    CASE runs_ahead WHEN 0 THEN 'no runs are planned' WHEN 1 THEN 'only 1 run is planned' ELSE 'only ' || runs_ahead || ' runs are planned' END,
-    'SELECT * FROM alkstore_planned_runs WHERE name = %quoted;  -- add runs with alkstore_extend_calendar or, for a periodic task,'
-      || ' start its worker'
-  FROM alkstore_schedule_details WHERE runs_ahead < 32
   UNION ALL
   SELECT
     'notice', 'idle consumer', stream, min(since),

@@ -143,7 +143,7 @@ BEGIN
     WHERE +j.queue = NEW.queue AND coalesce(j.expires_at >= NEW.now, 1));
   SELECT RAISE(IGNORE) WHERE changes() > 0;
   INSERT INTO __alkstore_record_skips(name, runs, boundary, reason)
-  SELECT t.name, 1, iif(j.id = t.last_job_id, t.last_run_at, j.created_at), 'replaced'
+  SELECT t.name, 1, min(iif(j.id = t.last_job_id, t.last_run_at, j.created_at), NEW.now), 'replaced'
   FROM __alkstore_schedule_state t CROSS JOIN json_each(NEW.job_ids) e CROSS JOIN __alkstore_job_2 j ON j.id = e.value
   WHERE t.name = NEW.name AND NEW.catch_up = 'latest' AND +j.queue = NEW.queue AND j.claim_expires_at IS NULL AND j.attempts = j.released;
   INSERT INTO alkstore_cancel(queue, job_id)

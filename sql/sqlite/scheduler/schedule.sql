@@ -112,6 +112,7 @@ BEGIN
   WHERE NEW.start_at IS NOT NULL AND (
     CAST(NEW.start_at AS INTEGER) IS NOT NEW.start_at
     OR CAST(NEW.start_at AS INTEGER) NOT BETWEEN -62135596800 AND 253402300799);
+  DELETE FROM __alkstore_schedule_state WHERE name = NEW.name AND NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name);
   INSERT INTO __alkstore_schedule_state(name, advanced_at)
   SELECT name, NEW.now FROM __alkstore_schedule_2
   WHERE name = NEW.name AND NEW.interval_s > 0 AND (spec <> NEW.spec OR (next_run_at - NEW.start_at) % interval_s <> 0)

@@ -150,3 +150,23 @@ def test_an_interval_that_moves_keeps_the_next_run(
     moved = rows(pg_url, f"SELECT alkstore.{call}('s', '@every 1m', '{NEW}', '1')")
     assert moved == [(after(next_run),)]
     assert schedules_per_shard(pg_url) == [0, 1]
+
+
+def interval(queue: str) -> str:
+    return f"SELECT alkstore.schedule('s', '@every 10s', '{queue}', '0')"
+
+
+@pytest.mark.parametrize("stored", [calendar, interval])
+def test_a_schedule_that_moves_stays_paused(pg_url: str, clock: Clock, stored) -> None:
+    rows(pg_url, stored(OLD))
+    assert rows(pg_url, "SELECT alkstore.pause_schedule('s')") == [(True,)]
+    rows(pg_url, stored(NEW))
+    assert schedules_per_shard(pg_url) == [0, 1]
+    assert rows(pg_url, "SELECT paused FROM alkstore.schedule_status") == [(True,)]
+
+
+def test_an_interval_starts_again_after_the_clock_is_corrected(pg_url: str, clock: Clock) -> None:
+    clock.advance(86400)
+    rows(pg_url, interval(OLD))
+    clock.advance(-86400)
+    assert rows(pg_url, interval(OLD)) == [(after(10),)]

@@ -84,6 +84,8 @@ def test_a_router_has_the_same_calls_and_views_as_a_shard(pg_url: str, shards: l
         "set_schedule('s', 'c', 'q', '1', '{}', '[1]')",
         "extend_calendar('s', 'c', NULL)",
         "trigger_schedule('')",
+        "trigger_run('s', NULL)",
+        "pause_schedule('')",
     ],
 )
 def test_a_router_raises_the_same_errors_as_a_shard(
@@ -188,6 +190,10 @@ def test_each_role_can_use_only_what_it_was_granted(roles: Roles, kind: str) -> 
         "alkstore.set_schedule('s', 'c', 'q', '1', '{}')": ("scheduler", "operator"),
         "alkstore.extend_calendar('s', 'c', '{}')": ("scheduler", "operator"),
         "alkstore.trigger_schedule('s')": ("scheduler", "operator"),
+        "alkstore.trigger_run('s', '2000-01-01')": ("scheduler", "operator"),
+        "alkstore.pause_schedule('s')": ("scheduler", "operator"),
+        "alkstore.resume_schedule('s')": ("scheduler", "operator"),
+        "alkstore.schedule_status": ("scheduler", "viewer", "operator"),
         "alkstore.jobs": ("viewer", "operator"),
         "alkstore.set_limit('q', 1)": ("operator",),
         "alkstore.release('q', 1, 1, 60)": ("worker", "operator"),

@@ -152,6 +152,10 @@ def make_every_call(connection: psycopg.Connection, schema: str = "alkstore") ->
     assert call("extend_calendar", "every year", "yearly", runs, "[1, 2]") is True
     ((_, _, triggered, _),) = call("trigger_schedule", "every year")
     assert call("cancel", queue, triggered) is True
+    ((_, _, triggered, _),) = call("trigger_run", "every year", runs[0].replace(year=2000), payload)
+    assert call("cancel", queue, triggered) is True
+    assert call("pause_schedule", "every year") is True
+    assert call("resume_schedule", "every year") is True
     assert call("unschedule", "every year") is True
 
     message = call("outbox_enqueue", "every box", payload)

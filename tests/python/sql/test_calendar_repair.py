@@ -15,6 +15,7 @@ from tests.model.machine_base import START
 TABLES = {
     "schedules": ("_schedule", "__alkstore_schedule_2"),
     "schedule options": ("_schedule_detail", "__alkstore_schedule_detail"),
+    "schedule status": ("_schedule_state", "__alkstore_schedule_state"),
     "planned runs": ("_planned_run", "__alkstore_planned_run"),
 }
 
@@ -52,11 +53,13 @@ def test_a_calendar_can_be_set_again_after_a_loss(
 ) -> None:
     on_postgres, on_sqlite = TABLES[holds]
     table = f"alkstore.{on_postgres} CASCADE" if engine == "postgres" else on_sqlite
+    if holds in ("schedules", "schedule status"):  # The pause is lost with either table.
+        assert driver.pause_schedule("s")
     driver.script(f"DROP TABLE {table}")
     with pytest.raises(alkstore.MissingObjects, match=rf"\({holds}\)"):
         alkstore.install(target)
     repair(driver, target)
-    assert fire(driver, 25) == ([20] if holds == "schedule options" else [])
+    assert fire(driver, 25) == ([20] if holds.startswith("schedule ") else [])
     set_calendar(driver, 10, 40)
     assert fire(driver, 39) == []
     assert fire(driver, 40) == [40]

@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import argparse
+import re
 from collections.abc import Iterable
 from typing import Any
 
 from ...engines.inspection import lost_tables, missing_objects
 from ...engines.installers import ENGINES, SCHEMA_VERSION, installer, migration_script
 from ...errors import AlkstoreError, InvalidOption, VersionMismatch
-from ...ops.connections import open_existing_store
+from ...ops.connections import connect_views, open_existing_store
 from ...ops.formatting import printable
 from ...store import run_installer
-from ...target import is_postgres, path
+from ...target import Target, is_postgres, path
 from ..arguments import (
     DEFAULT_SCHEMA,
     Subparsers,
@@ -23,6 +24,8 @@ from ..arguments import (
 )
 from ..errors import UsageError
 from ..output import use_utf8
+
+_MOST_LISTED = 20
 
 # Expressions for the job columns that SQLite stores in separate tables.
 _SIDE_TABLE_COLUMNS = {
@@ -187,9 +190,37 @@ def _install(options: argparse.Namespace) -> Iterable[str]:
         message = f"upgraded alkstore from {earlier} to {SCHEMA_VERSION} in {location}"
     else:
         message = f"alkstore {printable(inspection.version)} is already installed in {location}"
-    if not inspection.lost:
-        return [message]
-    return [message, f"WARNING: the rows of these tables are lost: {lost_tables(inspection.lost)}"]
+    yield message
+    if inspection.lost:
+        yield f"WARNING: the rows of these tables are lost: {lost_tables(inspection.lost)}"
+    if inspection.version and inspection.needs_install and _predates_tenants(inspection.version):
+        yield from _new_tenants(database, options.schema)
+
+
+def _predates_tenants(version: str) -> bool:
+    return [int(number) for number in re.findall(r"\d+", version)] < [0, 12]
+
+
+def _new_tenants(database: Target, schema: str) -> Iterable[str]:
+    """Warn about the queues whose names have gained a meaning in the upgrade."""
+    sources = ("queue_stats", "schedules", "limits", "queue_settings")
+    sql = " UNION ".join(
+        f"SELECT queue FROM alkstore.{view} WHERE replace(queue, '/tenant=', '') <> queue"
+        for view in sources
+    )
+    try:
+        with connect_views(database, schema) as views, views.snapshot():
+            names = sorted(name for (name,) in views.rows(sql, ()))
+    except Exception as error:  # the upgrade has been committed, so the command must not fail
+        yield f"WARNING: cannot list the queues that are now tenants: {printable(str(error))}"
+        return
+    if names:
+        listed, others = ", ".join(map(repr, names[:_MOST_LISTED])), len(names) - _MOST_LISTED
+        yield (
+            "WARNING: these queues are now tenants of the queue before /tenant= in their names: "
+            + (f"{listed} and {others} more" if others > 0 else listed)
+        )
+        yield "That queue's workers, settings, statistics and bulk commands include their jobs."
 
 
 def _register_move(commands: Subparsers) -> None:

@@ -81,6 +81,9 @@ CALLS: dict[str, Callable[[Scene, Any], object]] = {
         "calendar", "c", [LATER], tx=tx
     ),
     "ScheduleCalls.trigger_schedule": lambda s, tx: s.store.trigger_schedule("due", tx=tx),
+    "ScheduleCalls.trigger_run": lambda s, tx: s.store.trigger_run("due", LATER.replace(year=2000), tx=tx),
+    "ScheduleCalls.pause_schedule": lambda s, tx: s.store.pause_schedule("due", tx=tx),
+    "ScheduleCalls.resume_schedule": lambda s, tx: s.store.resume_schedule("calendar", tx=tx),
     "ScheduleCalls.unschedule": lambda s, tx: s.store.unschedule("due", tx=tx),
 }
 WITHOUT_TX: dict[str, Callable[[Scene, Any], object]] = {
@@ -127,6 +130,7 @@ def template(tmp_path_factory: pytest.TempPathFactory) -> Path:
             tx.connection.execute("UPDATE __alkstore_schedule_2 SET next_run_at = unixepoch()")
             tx.connection.execute("CREATE TABLE business (id INTEGER PRIMARY KEY)")
         store.set_schedule("calendar", "c", "q", 1, run_times=[])
+        store.pause_schedule("calendar")
         queue = store.queue("q")
         queue.enqueue("dead")
         assert [job.fail("error") for job in queue.claim_batch("w", 1)] == [True]

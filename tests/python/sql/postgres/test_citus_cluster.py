@@ -174,6 +174,20 @@ def test_a_scheduler_fires_a_calendar_with_keys(site, operator):
     assert operator.queue("reports").claim_one("w").serial_key == "k"
 
 
+def test_a_schedule_replaces_its_run_and_is_paused_and_made_up(site, operator):
+    operator.set_schedule("sync", "@every 1s", "syncs", 1, catch_up="latest")
+    fire = "SELECT job_id, boundary FROM alkstore.fire_schedules('sync')"
+    [(_, first)] = until(lambda: site.sql(fire, "scheduler"))
+    [(job_id, _)] = until(lambda: site.sql(fire, "scheduler"))
+    assert record(operator.queue("syncs"), job_id).run_at == first
+    assert site.sql("SELECT alkstore.pause_schedule('sync')", "scheduler") == [(True,)]
+    status = "SELECT paused, last_skip_reason FROM alkstore.schedule_status WHERE name = 'sync'"
+    assert site.sql(status, "viewer") == [(True, "replaced")]
+    assert operator.trigger_run("sync", first, 2).boundary == first
+    assert operator.resume_schedule("sync")
+    assert operator.unschedule("sync")
+
+
 def test_an_app_runs_a_batch_with_limits_and_a_cron_schedule(site):
     app, done = App(site.url("operator"), schema=site.schema), []
     app.limit("app", per_tenant=True, concurrency=1)

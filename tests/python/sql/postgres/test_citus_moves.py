@@ -64,6 +64,7 @@ CASES = {
     ),
     "fire_schedules": ([SCHEDULE, LATER, "fire_schedules()", LATER], "name FROM fire_schedules()"),
     "trigger_schedule": ([SCHEDULE], "name FROM trigger_schedule('s')"),
+    "trigger_run": ([SCHEDULE], "name FROM trigger_run('s', '2000-01-01')"),
 }
 
 
@@ -99,6 +100,7 @@ def connect(site):
 def prepare(site, calls):
     """Make the calls so that a move gives the ctids of their jobs to jobs of another queue."""
     tables = [*MOVED, "_queue_limit", "_queue_setting", "_schedule", "_schedule_detail"]
+    tables.append("_schedule_state")
     others = "enqueue_batch('other', to_json(array_fill(0, '{20}')))"
     with connect(site) as connection:
         connection.execute(f"TRUNCATE {', '.join(tables)}")

@@ -133,8 +133,8 @@ def test_manual_grants_are_reported_only_if_they_are_unusable(
         "_jobs_by_expiry, _jobs_by_id, _jobs_by_queue_death, _jobs_by_serial_key, _now, "
         "_postponed_parents, _rights, "
         "activity, child_jobs, consumers, dead_jobs, doctor, job_history, jobs, limit_usage, "
-        "limits, locks, planned_runs, queue_settings, queue_totals, schedule_details, schedules, "
-        "streams, tenant_stats, version, workers"
+        "limits, locks, planned_runs, queue_settings, queue_totals, schedule_details, "
+        "schedule_status, schedules, streams, tenant_stats, version, workers"
     )
     assert doctor_db.findings() == [
         (

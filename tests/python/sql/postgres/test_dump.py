@@ -96,6 +96,7 @@ def contents(connection: psycopg.Connection, schema: str) -> dict[str, list[str]
             "schedules",
             "schedule_details",
             "planned_runs",
+            "schedule_status",
             "locks",
             "queue_stats",
             "streams",

@@ -245,10 +245,11 @@ WORK = """
     SELECT {0}.outbox_enqueue('o', '5');
     SELECT {0}.publish_batch('s', '[1, 2]'), {0}.subscribe('s', 'c');
     SELECT {0}.check_in('w', 'q', 1);
+    SELECT {0}.pause_schedule(name) FROM {0}.schedules;
     SELECT {0}.grant_worker('dumper')
 """
 TABLES = ("_job", "_dead_job", "_schedule", "_lock", "_event", "_place", "_consumer", "_activity")
-TABLES += ("_schedule_detail", "_planned_run")
+TABLES += ("_schedule_detail", "_planned_run", "_schedule_state")
 
 
 @pytest.mark.parametrize("schema", ["alkstore", "Jobs-2"])

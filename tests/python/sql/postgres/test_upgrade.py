@@ -211,7 +211,7 @@ LIMIT_VIEWS = {"limits", "limit_usage", "queue_settings"}
 # Every role that can read queue_stats gets these.
 TENANT_VIEWS = {"queue_totals", "tenant_stats"}
 # Every role that can read the schedules view gets these.
-SCHEDULE_VIEWS = {"schedule_details", "planned_runs"}
+SCHEDULE_VIEWS = {"schedule_details", "planned_runs", "schedule_status"}
 # What a role that was granted one object of 0.8.1 by hand gains in an upgrade.
 GAINED_BY_HAND = {
     "FUNCTION alkstore.claim": {
@@ -314,7 +314,7 @@ def test_a_backup_role_keeps_its_privileges(roles: Roles, old: Connection, versi
     assert before > {"_job", "_job_id_seq", "_dead_job", "jobs"}
     old.execute(installer("postgres").encode())
     tables = {"_queue_limit", "_receipt", "_schedule_detail", "_planned_run"}
-    tables |= {"_queue_setting", "_attempt", "_child"}
+    tables |= {"_queue_setting", "_attempt", "_child", "_schedule_state"}
     views = (
         ORDER_VIEWS | LIMIT_VIEWS | SCHEDULE_VIEWS | {"_held_queues", "job_history", "child_jobs"}
     )
@@ -334,6 +334,7 @@ def test_a_backup_role_of_0_8_1_can_still_dump(empty_pg_url: str) -> None:
         "_receipt",
         "_schedule_detail",
         "_planned_run",
+        "_schedule_state",
         "_queue_setting",
         "_attempt",
         "_child",
@@ -365,6 +366,7 @@ def assert_roles_of_0_8_1_gain_the_new_calls(url: str, upgrade: Callable[[], obj
     producer = {"replace_job", "add_children", "child_jobs"}
     operator = producer | {"reschedule", "set_history", "set_dead_notice"}
     scheduler = SCHEDULE_VIEWS | {"set_schedule", "extend_calendar", "trigger_schedule"}
+    scheduler |= {"trigger_run", "pause_schedule", "resume_schedule"}
     expected = {
         "producer": producer,
         "worker": worker | {"child_jobs"},

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
+from contextlib import ExitStack
 
 import psycopg
 import pytest
@@ -349,3 +350,29 @@ def test_a_statement_with_several_enqueues_is_atomic_across_an_upgrade(
             assert producer.execute("SELECT * FROM alkstore.jobs").fetchall() == []
             answer = pool.submit(producer.execute, several.encode())
         assert len(answer.result().fetchall()) == 3
+
+
+@pytest.mark.parametrize("used", [False, True], ids=["new session", "used session"])
+def test_the_schedule_calls_of_0_12_0_resume(empty_pg_url: str, used: bool) -> None:
+    install_release("0.12.0", empty_pg_url)
+    store = "SELECT alkstore.set_schedule('{0}', '@every 1h', '{0}', '1', catch_up => 'latest')"
+    fire = "SELECT * FROM alkstore.fire_schedules('a')"
+    calls = [fire, store.format("b"), "SELECT * FROM alkstore.trigger_schedule('b')"]
+    with ThreadPoolExecutor(len(calls)) as pool, ExitStack() as stack:
+        owner, *sessions = (
+            stack.enter_context(psycopg.connect(empty_pg_url, autocommit=True)) for _ in range(4)
+        )
+        set_clock(owner, -7200)
+        owner.execute(store.format("a"))
+        set_clock(owner, -3600)
+        for session, call in zip(sessions, calls, strict=True):
+            (session if used else owner).execute(call)
+        set_clock(owner, 0)
+        with psycopg.connect(empty_pg_url) as upgrade:
+            upgrade.execute(installer("postgres").encode())
+            answers = pool.map(psycopg.Connection.execute, sessions, calls)
+            waiting = f"SELECT count(DISTINCT pid) {WAITING}"
+            until(lambda: owner.execute(waiting).fetchall() == [(len(calls),)])
+        assert [answer.rowcount for answer in answers] == [1, 1, 1]
+        jobs = owner.execute("SELECT queue FROM alkstore.jobs ORDER BY 1").fetchall()
+        assert jobs == [("a",), ("b",), ("b",)]

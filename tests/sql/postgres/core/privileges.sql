@@ -65,8 +65,8 @@ SELECT is(
   '[privileges] a worker can claim, settle, look at a job, sweep, lock, check in, and read and trim streams, and nothing else');
 SELECT is(
   pg_temp.calls('scheduler'),
-  '{_now,extend_calendar,fire_schedules,lead_schedules,payload_limit,resign_schedules,schedule,set_schedule,trigger_schedule,
-    unschedule,version}',
+  '{_now,extend_calendar,fire_schedules,lead_schedules,pause_schedule,payload_limit,resign_schedules,resume_schedule,schedule,
+    set_schedule,trigger_run,trigger_schedule,unschedule,version}',
   '[privileges] a scheduler can schedule, fire, trigger, lead and resign, and nothing else; the clock is for the views');
 SELECT is(
   pg_temp.calls('viewer'), '{_doctor_jobs,_now,_rights,version}',
@@ -95,7 +95,7 @@ SELECT is(
     SELECT r || ' SELECT relation ' || c.relname FROM unnest('{operator,viewer}'::text[]) r, pg_class c
     WHERE c.relnamespace = 'alkstore'::regnamespace AND c.relkind = 'v' AND c.relname !~ '^_(?!jobs_by_|held_queues|postponed_parents)'
     UNION ALL
-    SELECT 'scheduler SELECT relation ' || v FROM unnest('{locks,planned_runs,schedule_details,schedules}'::text[]) v
+    SELECT 'scheduler SELECT relation ' || v FROM unnest('{locks,planned_runs,schedule_details,schedule_status,schedules}'::text[]) v
     UNION ALL
     SELECT 'worker SELECT relation ' || v FROM unnest('{_postponed_parents,child_jobs,limit_usage,limits,queue_settings}'::text[]) v
     UNION ALL
@@ -153,10 +153,10 @@ SELECT is(
       unnest('{producer,worker,scheduler,viewer,operator}'::text[]) r, pg_class c,
       LATERAL (SELECT pg_temp.tried(r, format('SELECT * FROM %s', c.oid::regclass))) tried (answer)
     WHERE c.relnamespace = 'alkstore'::regnamespace AND c.relkind = 'v' AND c.relname !~ '^_' AND tried.answer <> CASE
-      WHEN r IN ('viewer', 'operator') OR r = 'scheduler' AND c.relname IN ('locks', 'planned_runs', 'schedule_details', 'schedules')
+      WHEN r IN ('viewer', 'operator') OR r = 'scheduler' AND c.relname IN ('locks', 'planned_runs', 'schedule_details', 'schedule_status', 'schedules')
         OR r = 'worker' AND c.relname IN ('limits', 'limit_usage', 'queue_settings')
         OR r IN ('producer', 'worker') AND c.relname = 'child_jobs' THEN 'done' ELSE '42501' END),
-  '{}', '[viewer] the views answer viewer and operator, four the scheduler and the worker, one the producer, and nobody else');
+  '{}', '[viewer] the views answer viewer and operator, five the scheduler, four the worker, one the producer, and nobody else');
 SELECT is(
   ARRAY(SELECT pg_temp.tried(r, 'UPDATE alkstore.limits SET concurrency = 9') FROM unnest('{worker,viewer,operator}'::text[]) r),
   '{42501,42501,42501}', '[privileges] a limit cannot be changed through its view');

@@ -319,7 +319,7 @@ SELECT pg_temp.expect($$SELECT next_run_at FROM alkstore.schedules$$, '100000002
 SELECT pg_temp.expect($$SELECT run_at FROM alkstore.planned_runs ORDER BY run_at$$, '1000000020', '1000000030', '1000000040');
 SELECT pg_temp.expect($$SELECT run_at FROM alkstore.jobs ORDER BY job_id$$, '1000000010');
 SELECT pg_temp.expect($$SELECT boundary FROM alkstore.fire_schedules()$$, '1000000030');
-SELECT pg_temp.expect($$SELECT run_at FROM alkstore.jobs ORDER BY job_id$$, '1000000030');
+SELECT pg_temp.expect($$SELECT run_at FROM alkstore.jobs ORDER BY job_id$$, '1000000010');
 SELECT pg_temp.expect($$SELECT next_run_at, last_error FROM alkstore.schedules$$, '1000000040|NULL');
 SELECT pg_temp.verdict('[fire] a calendar whose job cannot be enqueued stays due and keeps its earlier job');
 

@@ -231,7 +231,7 @@ SELECT pg_temp.expect($$SELECT job_id, boundary FROM alkstore.fire_schedules()$$
 SELECT pg_temp.expect($$SELECT job_id FROM alkstore.claim('q', 'w')$$);
 SELECT pg_temp.set_now(to_timestamp(1000000035));
 SELECT pg_temp.expect($$SELECT job_id, boundary FROM alkstore.fire_schedules()$$, '3|1000000030');
-SELECT pg_temp.expect($$SELECT job_id, run_at FROM alkstore.jobs ORDER BY job_id$$, '1|1000000010', '3|1000000030');
+SELECT pg_temp.expect($$SELECT job_id, run_at FROM alkstore.jobs ORDER BY job_id$$, '1|1000000010', '3|1000000020');
 SELECT pg_temp.expect($$SELECT alkstore.ack(queue => 'q', job_id => 1, attempt => 1)$$, 'true');
 SELECT pg_temp.expect($$SELECT job_id FROM alkstore.claim('q', 'w')$$, '3');
 SELECT pg_temp.verdict('[catch-up] latest replaces the job that waits for the serial_key');

@@ -473,7 +473,7 @@ INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
 SELECT boundary FROM alkstore_fired;
 --> 1000000030
 SELECT run_at FROM alkstore_jobs ORDER BY job_id;
---> 1000000030
+--> 1000000010
 SELECT next_run_at, last_error FROM alkstore_schedules;
 --> 1000000040|NULL
 

@@ -369,7 +369,7 @@ SELECT job_id, boundary FROM alkstore_fired;
 --> 3|1000000030
 SELECT job_id, run_at FROM alkstore_jobs ORDER BY job_id;
 --> 1|1000000010
---> 3|1000000030
+--> 3|1000000020
 INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q', 1, 1) RETURNING job_id;
 --> 1
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
