@@ -214,4 +214,5 @@ if AUTH == "with auth":
     proxy_settings_apply()
     request_bodies_reach_the_dashboard()
     actions_work_under_asgi()
+    only_an_operator_controls_schedules()
 print("all cases passed")
