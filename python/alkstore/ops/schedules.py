@@ -9,7 +9,7 @@ from zoneinfo import ZoneInfo
 from ..errors import AlkstoreError, InvalidOption
 from ..job import Fired
 from ..runner.calendars import Calendar, Cron, Daily, interval_s, latest_run, runs_after
-from ..runner.periodic import Declaration
+from ..runner.schedule_rows import Declaration
 from ..store import Store
 from .views import NEXT_RUNS, Row, Views
 
@@ -116,7 +116,10 @@ def _check_time(row: Row, calendar: Calendar | None, moment: datetime, now: int)
     if (nearest := _nearest_runs(row, calendar, int(at))) and at not in nearest:
         times = " and ".join(local_time(run, calendar and calendar.zone) for run in nearest)
         return f"is not a run time of schedule {row['name']!r}; it runs at {times}"
-    if nearest and at >= row["next_run_at"] and not row["paused"]:
+    is_waiting = at >= row["next_run_at"]
+    if row["planned"] == []:  # the calendar has run out, and a scheduler will plan what it missed
+        is_waiting = at > max(row["last_run_at"] or row["created_at"], row["last_skipped_at"] or 0)
+    if nearest and is_waiting and not row["paused"]:
         return "is still waiting for a scheduler, and could run twice; start a scheduler first"
     return None
 

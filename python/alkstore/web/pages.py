@@ -54,6 +54,9 @@ _FINDING_PAGES = {
     "overdue schedule": "schedules",
     "failing schedule": "schedules",
     "calendar ending": "schedules",
+    "skipped run": "schedules",
+    "paused schedule": "schedules",
+    "schedule ahead": "schedules",
     "stuck worker": "workers",
     "idle consumer": "streams",
 }

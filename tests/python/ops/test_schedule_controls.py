@@ -76,6 +76,14 @@ def test_only_a_past_run_time_can_be_made_up(report, store, clock, command, targ
     assert scheduled_times(store) == []
 
 
+def test_a_time_that_is_yet_to_be_planned_is_not_made_up(report, store, clock, command):
+    clock.advance(400 * DAY_S)
+    store.fire_schedules()
+    error = command("trigger-schedule", "report", "--scheduled-for", "2002-10-01T05:30Z")[2]
+    assert "is still waiting for a scheduler" in error
+    assert command("trigger-schedule", "report", "--scheduled-for", "2002-05-01T05:30Z")[0] == 0
+
+
 def test_schedules_without_a_task_are_made_up_with_their_payload(store, clock, command):
     store.schedule("interval", "@every 1h", "q", 1)
     store.set_schedule("calendar", "holidays", "q", 2, run_times=[START + timedelta(days=1)])
