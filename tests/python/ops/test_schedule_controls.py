@@ -1,5 +1,7 @@
 """An operator finds, pauses and makes up schedules, on the command line and in the dashboard."""
 
+import re
+from contextlib import closing
 from datetime import timedelta
 
 import pytest
@@ -9,6 +11,7 @@ from alkstore.ops import views
 from alkstore.runner.calendars import Cron
 from alkstore.runner.declarations import PeriodicTask
 from alkstore.runner.periodic import register
+from alkstore.tasks import App
 from alkstore.web import pages
 from tests.python.helpers.clock import START
 from tests.python.helpers.commands import objects
@@ -111,7 +114,7 @@ def test_the_dashboard_pauses_makes_up_and_resumes(report, store, clock, target)
         return Page(app.get(f"/{answer.headers['location']}").text)
 
     page = press(Page(app.get("/schedules?name=rep").text), "pause-schedule")
-    assert (page.said, page.rows[1][3]) == ("Schedules paused: 1", "paused")
+    assert (page.said, page.rows[1][1]) == ("Schedules paused: 1", "paused")
     clock.advance(DAY_S)
     page = press(page, "fire")
     assert "1 skipped, last 2001-09-09T07:30+02:00 (paused)" in page.text
@@ -119,7 +122,7 @@ def test_the_dashboard_pauses_makes_up_and_resumes(report, store, clock, target)
     assert (page.said, scheduled_times(store)) == ("Jobs enqueued: 1", ["2001-09-09 07:30 CEST"])
     assert press(page, "resume-schedule").said == "Schedules resumed: 1"
     clock.advance(DAY_S)
-    assert press(page, "fire").rows[1][4].startswith("20h 16m ago job ")
+    assert press(page, "fire").rows[1][2].startswith("20h 16m ago job ")
 
 
 def test_the_dashboard_pages_through_the_matching_schedules(store, target, monkeypatch):
@@ -132,7 +135,35 @@ def test_the_dashboard_pages_through_the_matching_schedules(store, target, monke
     app = client(web.app(target))
     first = Page(app.get("/schedules?state=paused&name=%25").text)
     second = Page(app.get(f"/{first.next}").text)
-    listed = [(row[0], row[3]) for row in first.rows[1:] + second.rows[1:]]
+    listed = [(row[0].split()[0], row[1]) for row in first.rows[1:] + second.rows[1:]]
     assert (listed, second.next) == ([(name, "paused") for name in ("a%", "c%'&é", "e%")], None)
     assert "No schedules match" in app.get("/schedules?name=%00").text
     assert app.get("/schedules?state=late").status_code == 400
+
+
+def test_the_findings_about_schedules_lead_to_their_remedies(store, clock, command, target):
+    def remedies():
+        found = objects(command("doctor", "--json")[1])
+        return {row["finding"]: row["remedy"] for row in found if row["subject"] == "digest/7"}
+
+    with closing(App(target, name="shop")) as shop:
+
+        @shop.task(name="digest", queue="q")
+        def digest(customer: int) -> None: ...
+
+        digest.using(expires_s=60).schedule(7, Cron("0 8 * * *", "Asia/Tokyo"), 7)
+    app = client(web.app(target, write=True))
+    clock.advance(DAY_S)
+    store.fire_schedules()
+    assert "schedules?name=digest%2F7" in Page(app.get("/").text).links
+    [at] = re.findall(r"2001-\S+Z", remedies()["skipped run"])
+    assert command("trigger-schedule", "digest/7", "--scheduled-for", at)[0] == 0
+    assert (scheduled_times(store), remedies()) == (["2001-09-10 08:00 JST"], {})
+
+    store.pause_schedule("digest/7")
+    clock.advance(2 * DAY_S)
+    app.post("/fire", headers=SAME_ORIGIN_HEADERS)
+    assert [*remedies()] == ["paused schedule"]
+    [resume] = (form for form in Page(app.get("/").text).forms if "resume-schedule" in form)
+    app.post(f"/{resume}", headers=SAME_ORIGIN_HEADERS)
+    assert remedies() == {}

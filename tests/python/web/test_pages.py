@@ -92,25 +92,17 @@ def test_the_pages_show_an_hour_of_sample_activity(
     days = ("Mon 2001-09-10", "Tue 2001-09-11", "Wed 2001-09-12")
     digests = " ".join(f"{day} 03:00:00 CEST" for day in days)
     assert seen(target, "/schedules").rows == [
-        ["Schedule", "Runs", "Queue", "Next runs", "Last run", "Details"],
-        ["exchange-rates", "every 5m", "imports", f"7m 30s ago {rates}", "", ""],
+        ["Schedule", "Next runs", "Last run", "Details"],
+        ["exchange-rates every 5m", f"7m 30s ago {rates}", "", "Queue imports"],
         [
-            "shop:shop.send_digest",
-            "daily at 03:00 Europe/Berlin",
-            "emails",
+            "shop:shop.send_digest daily at 03:00 Europe/Berlin",
             f"in 22h 12m {digests}",
             "",
-            "Task shop.send_digest",
+            "Queue emails Task shop.send_digest",
         ],
     ]
     hidden = seen(target, "/schedules", payloads=False)
-    assert hidden.rows[2][1:] == [
-        "daily at 03:00 Europe/Berlin",
-        "emails",
-        f"in 22h 12m {digests}",
-        "",
-        "",
-    ]
+    assert hidden.rows[2][1:] == [f"in 22h 12m {digests}", "", "Queue emails"]
     assert seen(target, "/streams").rows == [
         ["Stream", "Consumer", "Unread events", "Oldest unread", "Offset saved"],
         ["orders", "billing", "17", "30m 30s ago", "1h ago"],
