@@ -209,7 +209,7 @@ class Startup:
             self.stored_schedules()
 
     def _rehearse(self, now: datetime, stored: Mapping[str, StoredSchedule]) -> None:
-        """Fail before any schedule is stored if the database refuses one, as for its size."""
+        """Fail before any schedule is stored if the database refuses one, as for a long name."""
         store = self.application.store
         changed = [
             task

@@ -4,7 +4,7 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 
 import pytest
 
-from alkstore import AlkstoreError, Busy, InvalidName, StopToken, Unavailable
+from alkstore import Busy, InvalidName, StopToken, Unavailable
 from alkstore.runner.periodic import stored_schedules
 from alkstore.runner.restorer import Restorer
 from alkstore.runner.startup import Startup
@@ -45,23 +45,22 @@ def schedules(store):
 
 
 def state(store):
-    settings = sorted(store._execute(store._calls.queue_settings))
+    settings = sorted(map(tuple, store._execute(store._calls.queue_settings)))
     return schedules(store), store.queue("default").get_limit(), settings
 
 
-@pytest.mark.parametrize("fault", ["lifespan", "name", "payload"])
+@pytest.mark.parametrize("fault", ["lifespan", "name", "length"])
 def test_a_failed_start_changes_nothing(store, version, fault):
     version(1).worker(burst=True).run()
     new = version(2)
     if fault == "name":
         store.schedule("shop:only2", "@every 1d", "other", None)
-    elif fault == "payload":  # refused only after other schedules were stored
-        store.set_payload_limit(40_000)
-        new.task(lambda: None, name="x" * 200, schedule=Daily("03:00", "UTC"))
+    elif fault == "length":  # the database refuses only the last schedule
+        new.task(lambda: None, name="x" * 253, schedule=Daily("03:00", "UTC"))
     else:
         new.lifespan(contextmanager(lambda: (yield 1 / 0)))
     before = state(store)
-    with pytest.raises({"name": InvalidName, "payload": AlkstoreError}.get(fault, ZeroDivisionError)):
+    with pytest.raises(ZeroDivisionError if fault == "lifespan" else InvalidName):
         new.worker(burst=True).run()
     assert state(store) == before
 
