@@ -2462,7 +2462,9 @@ CREATE FUNCTION alkstore._send_notices(dead_ids bigint[], notice_queue text) RET
     AS $_$
 DECLARE
   moment timestamptz := alkstore._now();
-  form text := format('^[{]"queue":%1$s,"job_id":-?[0-9]+,"last_error":%1$s,"died_at":-?[0-9]+[}]$', E'"(?:[^"\\\\]|\\\\.)*"');
+  -- Matches a JSON string. A literal backslash would depend on standard_conforming_strings.
+  quoted text := format('"(?:[^"%1$s]|%1$s.)*"', repeat(chr(92), 2));
+  form text := format('^[{]"queue":%1$s,"job_id":-?[0-9]+,"last_error":%1$s,"died_at":-?[0-9]+[}]$', quoted);
   dead record;
 BEGIN
   PERFORM alkstore._advance_job_ids();  -- a sequence that is behind must not keep a job from dying (core/sequences.sql)
