@@ -371,6 +371,7 @@ class _Jobs:
         while turns:
             if jobs := self._claim(name := turns.popleft()):
                 turns.append(name)
+                object.__setattr__(jobs[0], "_is_in_test", True)
                 yield jobs[0]
 
     @contextmanager

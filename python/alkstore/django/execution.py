@@ -16,7 +16,7 @@ from django.utils.module_loading import import_string
 
 from ..calls.arguments import split_tenant
 from ..job import JobHandle, Snooze, check_result
-from ..runner.attempts import _current_job, attempt, log, task_name, unknown_task
+from ..runner.attempts import _current_job, attempt, log, task_name, unknown_task, wait_for_deploy
 from ..runner.dead_jobs import HOOK_NAME, read_dead_job, verify_notice
 from ..runner.declarations import call_signature
 from . import store
@@ -35,7 +35,7 @@ from .framework import (
 
 
 def find_task(job: JobHandle[Any]) -> Any:
-    """Return the task as it was enqueued. Raises Fail if malformed, and Retry if unknown."""
+    """Return the task as enqueued. Raises Fail if malformed, and Snooze or Retry if unknown."""
     name = task_name(job)
     try:
         declared = import_string(name)
@@ -48,7 +48,8 @@ def find_task(job: JobHandle[Any]) -> Any:
         "queue_name": queue,
         "tenant": tenant,
         "priority": job.priority,
-        "serial_key": job.serial_key,
+        # The caller did not pass a debounce key, and it would conflict with another debounce_s.
+        "serial_key": None if (job.serial_key or "").startswith("debounce=") else job.serial_key,
         "max_attempts": job.max_attempts,
     }
     if job.payload.get("backend") in list(task_backends):
@@ -87,6 +88,11 @@ def execute(task: Any, job: JobHandle[Any], call: Callable[..., Any]) -> None:
             task_started.send(sender, task_result=result)
             try:
                 value = call(*context, *result.args, **result.kwargs)
+            except TypeError as error:
+                is_refused = _refused_arguments(task.func, [*context, *args], kwargs, error)
+                if is_refused and (snooze := wait_for_deploy(job, str(error))):
+                    raise snooze from None
+                raise
             finally:
                 if job._timeout:  # whether the task was cancelled, returned or raised
                     raise job._timeout
@@ -104,6 +110,20 @@ def execute(task: Any, job: JobHandle[Any], call: Callable[..., Any]) -> None:
             value = normalize_json(value)
         overwrite(result, _return_value=value)
         _finish(sender, result, TaskResultStatus.SUCCESSFUL)
+
+
+def _refused_arguments(
+    function: Callable[..., Any], args: list[Any], kwargs: dict[str, Any], error: TypeError
+) -> bool:
+    """True if the call failed before the function's body ran.
+
+    The signature alone cannot tell, because a decorator may add or remove arguments.
+    """
+    try:
+        call_signature(function).bind(*args, **kwargs)
+    except TypeError:
+        return f"{function.__name__}() " in str(error)
+    return False
 
 
 def execute_hook(notice: JobHandle[Any], call: Callable[..., Any]) -> None:

@@ -15,8 +15,12 @@ log = logging.getLogger("alkstore.tasks")
 
 _current_job: ContextVar[JobHandle[Any]] = ContextVar("alkstore.tasks.current_job")
 
-# The default backoff would use up a job's attempts in 15 seconds, long before a rolling deploy
-# ends. An unknown task therefore waits longer, and longest before its last attempt.
+# A job that another version of the application may accept is released until it is this old. The
+# delay grows with its age, so that workers do not spin on the jobs of a version that has gone.
+_DEPLOY_S = 3600
+_MIN_DEPLOY_DELAY_S, _MAX_DEPLOY_DELAY_S = 5, 60
+# An older job can meet a deploy too. The default backoff would use up its attempts in 15 seconds,
+# so an unknown task waits longer, and longest before its last attempt.
 _UNKNOWN_TASK_DELAY_S = 60
 _UNKNOWN_TASK_LAST_DELAY_S = 600
 
@@ -69,16 +73,30 @@ def name_in(payload: Any) -> str:
     return str(payload["task"])
 
 
-def unknown_task(job: JobHandle[Any], name: str, explanation: str) -> Retry:
+def unknown_task(job: JobHandle[Any], name: str, explanation: str) -> Snooze | Retry:
     """Log that this worker does not have a task, and return the exception to raise."""
-    return wait_for_deploy(job, f"unknown task {short_repr(name)}: {explanation}")
+    return missing_handler(job, f"unknown task {short_repr(name)}: {explanation}")
 
 
-def wait_for_deploy(job: JobHandle[Any], reason: str) -> Retry:
-    """Log why this worker cannot run a job that a newer one may, and return the exception."""
+def missing_handler(job: JobHandle[Any], reason: str) -> Snooze | Retry:
+    """Log that this worker has no function for a job, and return the exception to raise."""
+    if snooze := wait_for_deploy(job, reason):
+        return snooze
     log.warning("job %d in queue %r: %s", job.id, job.queue, reason)
     is_last = job.counted_attempt + 1 >= job.max_attempts
     return Retry(reason, _UNKNOWN_TASK_LAST_DELAY_S if is_last else _UNKNOWN_TASK_DELAY_S)
+
+
+def wait_for_deploy(job: JobHandle[Any], reason: str) -> Snooze | None:
+    """Return the exception that leaves a job to another version, or None if it must fail now."""
+    age_s = int((job.claimed_at - job.created_at).total_seconds())
+    if abs(age_s) >= _DEPLOY_S or job._is_in_test:  # the age is negative if the clock was set back
+        return None
+    log.warning(
+        "job %d in queue %r: %s; it waits up to %d s for another version of the application",
+        *(job.id, job.queue, reason, _DEPLOY_S - age_s),
+    )
+    return Snooze(min(max(age_s // 4, _MIN_DEPLOY_DELAY_S), _MAX_DEPLOY_DELAY_S))
 
 
 class attempt:

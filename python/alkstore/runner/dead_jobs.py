@@ -14,7 +14,7 @@ from ..calls.methods import CallExecutor
 from ..calls.rows import to_datetime
 from ..errors import InvalidName, InvalidOption, InvalidPayload
 from ..job import Fail, JobHandle, JobRecord, validate_handler
-from .attempts import log, name_in, running_job, wait_for_deploy
+from .attempts import log, missing_handler, name_in, running_job
 from .declarations import NOTICE_TENANT, call_signature
 
 # Returns the signature of the task with this name, or None if the worker does not have it.
@@ -116,9 +116,9 @@ def is_notice(job: JobHandle[Any]) -> bool:
 
 
 def hook_function(hook: DeadHook | None, notice: JobHandle[Any]) -> Callable[..., Any]:
-    """Return the function for a notice. Without one, raise Retry: a newer worker may have it."""
+    """Return the function for a notice. Without one, the notice waits for a newer worker."""
     if hook is None or hook.function is None:
-        raise wait_for_deploy(
+        raise missing_handler(
             notice,
             f"job {notice.payload['job_id']} in queue {notice.payload['queue']!r} is dead, but the "
             "worker has no on_dead hook: declare one, or stop the notices with on_dead(None)",

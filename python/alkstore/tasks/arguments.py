@@ -46,6 +46,10 @@ _SIMPLE_TYPES = frozenset({str, int, float, bool, NoneType, bytes, UUID})
 _SEQUENCES = (list, tuple, deque)
 
 
+class WrongType(InvalidPayload):
+    """A stored value has another type than its parameter, which no compatible change explains."""
+
+
 class Parameters:
     """The parameters of a task. `local_names` are those of the scope that declared it."""
 
@@ -152,9 +156,8 @@ class Parameters:
             raise self._invalid(error) from None
 
     def _invalid(self, reason: Exception) -> InvalidPayload:
-        return InvalidPayload(
-            f"invalid_payload: invalid arguments for task {self._task!r}: {reason}"
-        )
+        kind = WrongType if isinstance(reason, WrongType) else InvalidPayload
+        return kind(f"invalid_payload: invalid arguments for task {self._task!r}: {reason}")
 
 
 class _Codec:
@@ -213,7 +216,8 @@ class _Codec:
         try:
             return self._adapter.validate_json(text, by_name=True)[0]
         except ValidationError as error:
-            raise InvalidPayload(_explain(path, error)) from None
+            kind = WrongType if _has_only_wrong_types(error) else InvalidPayload
+            raise kind(_explain(path, error)) from None
 
     def _is_whole_float(self, value: Any) -> bool:
         """True for an integer in place of a float, if the conversion is exact."""
@@ -274,6 +278,14 @@ def _drop_unset_nulls(encoded: Any, only_set: Any) -> None:
                 _drop_unset_nulls(encoded[key], only_set[key])
             elif encoded[key] is None:
                 del encoded[key]
+
+
+def _has_only_wrong_types(error: ValidationError) -> bool:
+    """None does not count, because a later version often makes a value optional."""
+    return all(
+        each["type"].endswith(("_type", "_parsing")) and each["input"] is not None
+        for each in error.errors()
+    )
 
 
 def _explain(path: str, error: ValidationError) -> str:

@@ -12,7 +12,7 @@ from typing import Any, TypeAlias
 from ..calls.arguments import split_tenant
 from ..errors import InvalidPayload
 from ..job import Fail, JobHandle, check_result, is_async
-from ..runner.attempts import attempt, task_name, unknown_task
+from ..runner.attempts import attempt, task_name, unknown_task, wait_for_deploy
 from ..runner.dead_jobs import (
     HOOK_NAME,
     FindSignature,
@@ -25,6 +25,7 @@ from ..runner.periodic import is_timer_job, run_timer_job
 from ..runner.settings import QueueSettings
 from ..worker import Route
 from ..worker.executors.coroutines import in_thread
+from .arguments import WrongType
 from .middleware import TaskContext, applied, applied_async, is_async_middleware
 from .task import Definition
 
@@ -39,7 +40,7 @@ def route(
     settings: QueueSettings,
     job: JobHandle[Any],
 ) -> Route:
-    """Choose the handler for a job. Raises Fail if it is malformed, and Retry if it is unknown."""
+    """Choose the handler for a job. Raises Fail if malformed, and Snooze or Retry if unknown."""
     if is_timer_job(job):
         return Route(run_timer_job)
     if is_notice(job):
@@ -142,8 +143,10 @@ def _bind(task: Definition, job: JobHandle[Any]) -> partial[Any]:
     payload = None if task.middleware else job.payload  # middleware may have changed it
     try:
         args, kwargs = task.parameters.restore(job.payload_text, payload)
-    except InvalidPayload as error:
+    except WrongType as error:
         raise Fail(str(error)) from None
+    except InvalidPayload as error:
+        raise wait_for_deploy(job, str(error)) or Fail(str(error)) from None
     return partial(task.function, *args, **kwargs)
 
 

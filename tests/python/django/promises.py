@@ -21,6 +21,7 @@ from shop.tasks import confirm, report
 from alkstore import InvalidName, InvalidOption, InvalidSpec, Limit, Snooze
 from alkstore.django import store
 from alkstore.django.database import target
+from alkstore.django.execution import find_task
 from alkstore.django.tasks import current_job, declared_settings, on_dead, run, task_options
 from alkstore.django.testing import run_tasks
 from alkstore.testing import drain, enqueued
@@ -438,6 +439,17 @@ class DjangoApi(TestCase):
         assert [queue.get_job(each).retry_error[:12] for each in unknown] == ["unknown task"] * 5
         assert sent() == []
 
+    def test_a_job_with_a_new_argument_waits_for_another_version(self):
+        queue = store.queue("emails")
+        queue.enqueue({"task": tell.module_path, "args": [1], "kwargs": {"language": "de"}})
+        job = queue.claim_one("w")
+        with self.assertRaises(Snooze), self.assertLogs("alkstore.tasks", "WARNING") as logs:
+            run(job)
+        assert "unexpected keyword argument 'language'; it waits" in logs.output[0]
+        job.release()
+        with self.assertRaisesRegex(TypeError, "language"):
+            run_tasks()
+
     def test_a_task_that_cannot_be_imported_fails_the_test(self):
         store.queue("default").enqueue({"task": "missing.module"})
         with self.assertRaises(ImportError):
@@ -503,6 +515,11 @@ class HistoryHookAndDebounce(TestCase):
         send.enqueue("ada")
         store.queue("emails").claim_one("w").fail("no credit")
         assert (run_tasks("emails"), run_tasks(), sent()) == (0, 1, ["no credit"])
+
+    def test_the_task_of_a_debounced_job_can_be_debounced_again(self):
+        send.using(unique_key="ada", debounce_s=0).enqueue("a")
+        running = find_task(store.queue("emails").claim_one("w"))
+        assert running.using(unique_key="ada", debounce_s=0).enqueue("b").id
 
     def test_a_debounced_task_runs_once_with_the_last_arguments(self):
         debounced = send.using(unique_key="ada", debounce_s=30, max_delay_s=300)

@@ -64,6 +64,7 @@ def test_the_hook_runs_for_every_cause(engine_app, installed_target, kind):
     charge.enqueue(4, how="raise")
     hang.enqueue(5)
     queue.enqueue({"task": "charge", "args": ["six", "fail", "extra"]})
+    clock.advance(3600)  # until then, the extra argument may be that of a newer version
     queue.enqueue([7])
     engine_app.worker(burst=True, scheduler=False).run()
     seen.sort(key=lambda dead: dead.id)
