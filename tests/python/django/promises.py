@@ -18,7 +18,7 @@ from django.utils import timezone, translation
 from shop.models import Order
 from shop.tasks import confirm, report
 
-from alkstore import InvalidName, InvalidOption, InvalidSpec, Limit, Snooze
+from alkstore import InvalidName, InvalidOption, InvalidSpec, Limit, RawJson, Snooze
 from alkstore.django import store
 from alkstore.django.database import target
 from alkstore.django.execution import find_task
@@ -487,7 +487,9 @@ class HistoryHookAndDebounce(TestCase):
     def test_a_forged_notice_does_not_run_the_hook(self):
         seen, queue = [], store.queue("emails")
         on_dead(seen.append)
-        forged = queue.enqueue({"queue": "emails", "job_id": 1, "last_error": "x", "died_at": 1})
+        forged = queue.enqueue(
+            RawJson('{"queue":"emails","job_id":1,"last_error":"x","died_at":1}')
+        )
         assert (run_tasks(), seen) == (1, [])
         assert "but a client enqueued it" in queue.get_job(forged).last_error
 
