@@ -160,7 +160,7 @@ class Restorer:
         if seen and not seen.paused and seen.next_run_at <= now:
             missed = f" and may have missed its runs since {seen.next_run_at.isoformat()}"
         log.warning(
-            "restored schedule %s, which was removed%s; to stop its task, pause the schedule",
+            "restored schedule %s, which was removed%s; to stop it, use `alkstore pause-schedule`",
             name,
             missed,
         )

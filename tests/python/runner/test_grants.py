@@ -34,7 +34,8 @@ def refusals(monkeypatch):
         (["worker", "scheduler"], ["operator"]),
     ],
 )
-def test_one_error_has_the_statement_for_all_grants(roles, refusals, granted, missing):
+@pytest.mark.parametrize("engine", ["postgres"])  # with `target`, it also runs through a router
+def test_one_error_has_the_statement_for_all_grants(target, roles, refusals, granted, missing):
     with closing(App(roles.create(*granted))) as app:
         app.task(lambda: None, name="report", schedule="@every 1h")
         app.limit("default", rate=5)

@@ -30,7 +30,10 @@ def version(installed_target):
 
 
 def start(app, scheduler=True):
-    startup, stop = Startup(app._application(), ["default"], scheduler=scheduler, burst=False), StopToken()
+    startup, stop = (
+        Startup(app._application(), ["default"], scheduler=scheduler, burst=False),
+        StopToken(),
+    )
     startup.run(stop)
     return Restorer(startup, stop)
 
@@ -56,6 +59,8 @@ def test_a_failed_start_changes_nothing(store, version, fault):
     if fault == "name":
         store.schedule("shop:only2", "@every 1d", "other", None)
     elif fault == "length":  # the database refuses only the last schedule
+        if store._engine.is_router:
+            pytest.skip("a router cannot try schedules in a transaction")
         new.task(lambda: None, name="x" * 253, schedule=Daily("03:00", "UTC"))
     else:
         new.lifespan(contextmanager(lambda: (yield 1 / 0)))
@@ -213,6 +218,8 @@ def test_a_restoration_survives_lost_replies(store, version, clock, monkeypatch)
 def test_an_idle_check_takes_four_statements(version, clock, monkeypatch):
     worker, calls = start(version(1)), []
     execute = worker._store._engine.execute
-    monkeypatch.setattr(worker._store._engine, "execute", lambda it: calls.append(it) or execute(it))
+    monkeypatch.setattr(
+        worker._store._engine, "execute", lambda it: calls.append(it) or execute(it)
+    )
     worker.check()
     assert len(calls) == 4
