@@ -124,6 +124,7 @@ AS $$
 DECLARE
   mark bigint[] := current_setting('alkstore._claim_mark')::bigint[];
 BEGIN
+  row_ids := NULL;
   IF mark[1] <> date_part('epoch', moment) THEN
     PERFORM set_config('alkstore._claim_mark', '', false);
     RETURN;

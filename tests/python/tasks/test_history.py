@@ -94,7 +94,8 @@ def test_a_worker_role_needs_the_settings_to_be_stored(roles, caplog):
             app.worker(burst=True, scheduler=False).run()
         roles.owner.execute(str(refused.value).partition("as an operator: ")[2])
         app.worker(burst=True, scheduler=False).run()
-        assert (stored(app), caplog.messages) == ([("ada's", 60, "ada's"), ("b", 60, "b")], [])
+        expected = [(name, 60, f"{name}/tenant=__alkstore_notices") for name in ("ada's", "b")]
+        assert (stored(app), caplog.messages) == (expected, [])
 
         roles.owner.execute("SELECT alkstore.set_history('b')")
         app.worker(["ada's"], burst=True, scheduler=False).run()

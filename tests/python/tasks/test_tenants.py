@@ -209,7 +209,9 @@ def test_a_worker_for_one_tenant_gives_it_no_settings_of_its_own(app):
     deliver.enqueue_batch(deliver.using(tenant=name).prepare() for name in ("acme", "globex"))
     burst(app, ["webhooks/tenant=acme"])
     assert runs == [("acme", 0)]
-    assert app.store._execute(app.store._calls.queue_settings) == [["webhooks", 60, "webhooks"]]
+    assert app.store._execute(app.store._calls.queue_settings) == [
+        ["webhooks", 60, "webhooks/tenant=__alkstore_notices"]
+    ]
 
 
 def test_middleware_gets_the_base_queue_and_the_tenant(app):
