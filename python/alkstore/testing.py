@@ -15,14 +15,8 @@ import asyncio
 import logging
 from collections import deque
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping
-from contextlib import (
-    AbstractAsyncContextManager,
-    AsyncExitStack,
-    closing,
-    contextmanager,
-    nullcontext,
-)
-from contextvars import copy_context
+from contextlib import closing, contextmanager
+from contextvars import Context, copy_context
 from functools import partial
 from inspect import signature
 from typing import TYPE_CHECKING, Any, Protocol, cast, overload
@@ -46,8 +40,8 @@ from .store import Store
 from .target import Target
 from .worker.executors.coroutines import as_async_store
 from .worker.handlers import HandlerLookup, Route, Routes
-from .worker.lifespan import Lifespan, entered
-from .worker.outcomes import Fail, Retry, Snooze, outcome_of
+from .worker.lifespan import Lifespan, LifespanScope
+from .worker.outcomes import Fail, Retry, Snooze, outcome_of, outcome_without_lifespan
 from .worker.worker import queue_name, running_loop
 
 if TYPE_CHECKING:  # tasks need pydantic, and this module does not
@@ -163,6 +157,7 @@ def drain(
         The number of handler calls.
 
     Raises:
+        AlkstoreError: A task group ended the app's lifespan.
         TypeError: A handler is not a function or a coroutine function.
         RuntimeError: With `fast_forward`, jobs remain after 1,000 handler calls.
     """
@@ -184,12 +179,13 @@ def _drain(
     by_queue = {queue_name(queue): handler for queue, handler in handlers.items()}
     routes = Routes(by_queue)
     sync_store = store._sync_store
-    jobs = _Jobs(sync_store, list(by_queue), fast_forward, sweep)
+    scope, context = LifespanScope(lifespan), copy_context()
+    jobs = _Jobs(sync_store, list(by_queue), fast_forward, sweep, scope)
     if store is not sync_store:
         return _drain_async(store, jobs, routes)
     count = 0
     # The loop runs only during async handlers, so that sync handlers can start their own.
-    with closing(jobs), closing(asyncio.Runner()) as runner, entered(lifespan, runner.run):
+    with closing(jobs), closing(asyncio.Runner()) as runner, scope.entered(context, runner.run):
         for job in jobs:
             count += 1
             route = routes.find(job)
@@ -201,9 +197,9 @@ def _drain(
                 )
             with jobs.settling(job):
                 if route._is_async:
-                    runner.run(_await_handler(store, job, route), context=copy_context())
+                    runner.run(_await_handler(store, job, route, scope), context=context.copy())
                 else:
-                    check_result(copy_context().run(route.handler, job))
+                    check_result(context.copy().run(route.handler, job))
     return count
 
 
@@ -212,15 +208,11 @@ async def adrain(
 ) -> int:
     """The version of `drain(app)` for async tests. Async tasks run in the test's event loop."""
     store = await app._database.async_store()
-    async with AsyncExitStack() as stack:
-        lifespan = (app._lifespan or nullcontext)()
-        if isinstance(lifespan, AbstractAsyncContextManager):
-            await stack.enter_async_context(lifespan)
-        else:
-            stack.enter_context(lifespan)
+    scope, context = LifespanScope(app._lifespan), copy_context()
+    async with scope.entered_async(context):
         handlers, sweep = _prepare(app, queues)
-        count: int = await _drain(store, handlers, fast_forward, sweep)
-        return count
+        jobs = _Jobs(store._sync_store, list(handlers), fast_forward, sweep, scope)
+        return await _drain_async(store, jobs, Routes(dict(handlers)), context)
 
 
 def _prepare(
@@ -263,22 +255,28 @@ def use_database(app: App, target: Target) -> Iterator[App]:
         database.switch(*original)
 
 
-async def _drain_async(store: BaseStore[Any], jobs: _Jobs, routes: Routes) -> int:
-    count = 0
+async def _drain_async(
+    store: BaseStore[Any], jobs: _Jobs, routes: Routes, context: Context | None = None
+) -> int:
+    count, context = 0, copy_context() if context is None else context
     with closing(jobs):
         for job in jobs:
             count += 1
             route = routes.find(job)
             with jobs.settling(job):
                 if route._is_async:
-                    # A task copies the context.
-                    await asyncio.create_task(_await_handler(store, job, route))
+                    handling = _await_handler(store, job, route, jobs.lifespan)
+                    await context.copy().run(asyncio.create_task, handling)
                 else:
-                    check_result(copy_context().run(route.handler, job))
+                    check_result(context.copy().run(route.handler, job))
     return count
 
 
-async def _await_handler(store: BaseStore[Any], job: JobHandle[Any], route: Route) -> None:
+async def _await_handler(
+    store: BaseStore[Any], job: JobHandle[Any], route: Route, lifespan: LifespanScope
+) -> None:
+    if task := asyncio.current_task():
+        lifespan.on_early_end = task.cancel  # it might wait for a background task forever
     job._bind(as_async_store(store))
     check_result(await route.handler(job))
 
@@ -292,7 +290,9 @@ class _Jobs:
         queues: list[str],
         fast_forward: bool,
         sweep: Callable[[], None],
+        lifespan: LifespanScope,
     ) -> None:
+        self.lifespan = lifespan
         self._store = cast(Store, store)
         self._calls, self._execute = self._store._calls, self._store._execute
         self._queues = queues
@@ -313,6 +313,8 @@ class _Jobs:
                     f"{job.queue!r}: check for a job that snoozes or enqueues itself forever"
                 )
             yield job
+            if self.lifespan.has_ended_early():
+                return
 
     def _all(self) -> Iterator[JobHandle[Any]]:
         """Yield the ready jobs, and whenever none is left, skip to the next delayed job."""
@@ -379,7 +381,8 @@ class _Jobs:
         try:
             yield
         except BaseException as error:
-            outcome = outcome_of(ClaimedJob(job, 0.0), error)
+            describe = outcome_without_lifespan if self.lifespan.has_ended_early() else outcome_of
+            outcome = describe(ClaimedJob(job, 0.0), error)
             details = {"error": error_text(outcome.error), "delay_s": outcome.delay_s}
             given = {name: value for name, value in details.items() if value is not None}
             self._execute(lambda: job._call(outcome.call, **given))

@@ -186,6 +186,7 @@ class Claimers:
     ) -> None:
         self.by_queue = {queue: Claimer(queue, QueueActivity()) for queue in queues}
         self._named = list(self.by_queue.values())
+        self.unproven = set(self._named)  # no claim has been tried yet, or the last one failed
         self._bases = [q for q in self.by_queue if with_tenants and may_have_tenants(q)]
         self._tenants: set[Claimer] = set()
         self._find_tenants_at = 0.0 if self._bases else inf
@@ -254,6 +255,7 @@ class Claimers:
         for claimer in self._tenants.difference(active, self._due):
             if claimer.served_at < now - _FORGET_TENANT_S and claimer.queue not in self._unanswered:
                 self._tenants.remove(claimer)
+                self.unproven.discard(claimer)
                 self._timers.pop(claimer, None)
                 del self.by_queue[claimer.queue]
         slow_s = min((now - started_at) / _MAX_LISTING_SHARE, self._poll_s)
@@ -363,6 +365,7 @@ class Claimers:
             self._record_error(list(shares), error, is_cause=len(shares) == 1 and not outcomes)
             raise
         took_s = time.monotonic() - requested_at
+        self.unproven.difference_update(shares)
         by_queue: dict[str, list[Sequence[Any]]] = {queue: [] for queue in wanted}
         for row in _with_medium_payloads(session, rows):
             by_queue[row[QUEUE]].append(row)
@@ -472,6 +475,7 @@ class Claimers:
             wait_s = claimer.record_poll(due_s.get(claimer.queue), now)
             if wait_s is None or wait_s > 0:
                 del self._due[claimer]
+                self.unproven.discard(claimer)
                 if wait_s is not None:
                     self._timers[claimer] = now + wait_s
                 if not is_reported:
@@ -482,6 +486,7 @@ class Claimers:
     def _back_off(self, claimers: Iterable[Claimer], error: Exception) -> None:
         now = time.monotonic()
         for claimer in claimers:
+            self.unproven.add(claimer)
             self._postpone(claimer, claimer.record_failure(now))
             self._engine.log_throttled(
                 "queue %r: claim failed: %s; trying again in %.1f s",

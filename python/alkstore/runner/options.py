@@ -72,7 +72,8 @@ def add_options(parser: ArgumentParser) -> None:
         type=duration,
         default=60.0,
         metavar="DURATION",
-        help="replace a child process that takes longer than this to start (default: 60s)",
+        help="replace a child process that takes longer than this to start, and fail /healthz if "
+        "the worker's startup does (default: 60s)",
     )
     parser.add_argument(
         "--timeout-s",

@@ -221,6 +221,8 @@ class _HealthChecks:
             return "the database is not answering"
         if not self._health.is_claiming():
             return "the worker is not claiming jobs"
+        if not self._health.claims_succeed:
+            return "claims are not succeeding"
         return self._why_not_live()
 
     def __call__(self, environ: dict[str, Any], start_response: Callable[..., Any]) -> list[bytes]:

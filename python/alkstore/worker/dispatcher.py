@@ -65,7 +65,7 @@ class Dispatcher:
         self._completer = Completer(self._engine)
         self._in_flight = InFlight(settings.concurrency, settings.prefetch, self._completer)
         self._heartbeats: Heartbeats | None = None
-        self._time_limits = TimeLimits(settings, self._in_flight, self._completer)
+        self._time_limits = TimeLimits(settings, shutdown, self._in_flight, self._completer)
         self._routes = Routes(settings.handlers, settings.timeout_s)
         self._executors: dict[bool, Executor] = {}  # by whether the handler is async
         self._stall: WorkerStalled | None = None
@@ -120,16 +120,17 @@ class Dispatcher:
                 stack.enter_context(self._heartbeats)
             stack.enter_context(self._shutdown.stop._on_stop(self.wake))
             stack.enter_context(default_signals_in_children())
-            self._executors = stack.enter_context(
-                start_executors(
-                    settings,
-                    self._routes,
-                    self._shutdown,
-                    self._caller,
-                    self._on_outcome,
-                    self._on_handlers,
-                )
+            self._shutdown.lifespan.on_early_end = self._on_lifespan_ended
+            executors = start_executors(
+                settings,
+                self._routes,
+                self._shutdown,
+                self._caller,
+                self._on_outcome,
+                self._on_handlers,
             )
+            with self._health.starting(settings.start_timeout_s):
+                self._executors = stack.enter_context(executors)
             self._health.executors = set(self._executors.values())
             stack.callback(self._health.stop)
             if not self._shutdown.is_requested():  # otherwise the startup may be incomplete
@@ -167,6 +168,8 @@ class Dispatcher:
         due, now = self._rounds.due(), time.monotonic()
         # Prefetching for any queue would leave no idle handler for a job that needs one.
         capacity = self._in_flight.capacity(may_prefetch=not any(c.needs_handler(now) for c in due))
+        # A full worker makes no claim that could show that an error has passed.
+        self._health.claims_succeed = not (capacity and self._claimers.unproven)
         if not (capacity and due):
             claim_in_s = self._claimers.due_in_s() if capacity and not self._rounds.paused else inf
         elif not (claim_in_s := self._rounds.run(session, due, capacity)):
@@ -250,6 +253,11 @@ class Dispatcher:
         self._in_flight.set_handlers(ready, max_jobs)
         self._start_jobs()
         self._wakeup.notify()
+
+    def _on_lifespan_ended(self) -> None:
+        self._health.has_lost_lifespan = True
+        self._shutdown.request()
+        self.wake()
 
     def _on_lost(self, claimed: ClaimedJob) -> None:
         """Called in the heartbeat thread when a claim has ended."""

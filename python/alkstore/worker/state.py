@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Collection, Iterator
+from contextlib import AbstractContextManager, contextmanager
 from contextvars import Context
 from math import inf
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
@@ -13,7 +13,7 @@ from ..engines.interface import BaseStore
 from ..job import Handler
 from ..stop import StopToken
 from .handlers import HandlerLookup
-from .lifespan import Lifespan
+from .lifespan import Lifespan, LifespanScope
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop
@@ -61,7 +61,7 @@ class Settings(Protocol):
 class Caller(NamedTuple):
     """What handlers inherit from the code that called `Worker.run`."""
 
-    context: Context  # each job runs in its own copy
+    context: Context  # the lifespan adds its variables, and each job runs in its own copy
     loop: AbstractEventLoop | None  # for async handlers; None makes the worker create one
 
 
@@ -77,7 +77,7 @@ class Shutdown:
         self._settings = settings
         self._requested_at = inf  # by the worker itself, which must not set the caller's token
         self._forced_at = inf
-        self.is_leaving_lifespan = False
+        self.lifespan = LifespanScope(settings.lifespan, stop)
         self.error: BaseException | None = None  # what `run()` raises afterward
 
     def is_requested(self) -> bool:
@@ -115,6 +115,19 @@ class Health:
     def __init__(self) -> None:
         self.executors: Collection[_Executor] = ()
         self._round_at = inf  # while the worker is starting or shutting down
+        self._starting_at = self._start_timeout_s = inf
+        self.has_lost_lifespan = False
+        self.claims_succeed = False
+
+    @contextmanager
+    def starting(self, timeout_s: float | None) -> Iterator[None]:
+        """Report a problem while the block takes longer than `timeout_s`."""
+        self.has_lost_lifespan = self.claims_succeed = False
+        self._start_timeout_s, self._starting_at = timeout_s or inf, time.monotonic()
+        try:
+            yield
+        finally:
+            self._starting_at = inf
 
     def start_round(self) -> None:
         self._round_at = time.monotonic()
@@ -126,7 +139,11 @@ class Health:
         return self._round_at < inf
 
     def problem(self, database_back_at: float = -inf) -> str | None:
-        """Return what is stuck. The dispatcher is excused until the database was last back."""
+        """Return what is stuck. Waiting is excused until the database was last back."""
+        if self.has_lost_lifespan:
+            return "the lifespan ended early"
+        if time.monotonic() - max(self._starting_at, database_back_at) > self._start_timeout_s:
+            return f"the lifespan or a child process has not started in {self._start_timeout_s:g} s"
         if time.monotonic() - max(self._round_at, database_back_at) > STUCK_S:
             return "the dispatcher is stuck"
         if any(executor.is_stuck() for executor in self.executors):

@@ -14,8 +14,8 @@ from ..errors import WorkerStalled
 from .completer import Completer
 from .executors import Executor
 from .in_flight import InFlight
-from .outcomes import outcome_of, timeout_error
-from .state import Settings, spare_threads
+from .outcomes import outcome_of, outcome_without_lifespan, timeout_error
+from .state import Settings, Shutdown, spare_threads
 
 log = logging.getLogger("alkstore")
 
@@ -39,9 +39,12 @@ class TimeLimits:
     key could then overlap it. The worker keeps its claim and uses the handler's own outcome.
     """
 
-    def __init__(self, settings: Settings, in_flight: InFlight, completer: Completer) -> None:
+    def __init__(
+        self, settings: Settings, shutdown: Shutdown, in_flight: InFlight, completer: Completer
+    ) -> None:
         self._concurrency = settings.concurrency
         self._tracebacks = settings.tracebacks
+        self._lifespan = shutdown.lifespan
         self._in_flight = in_flight
         self._completer = completer
         self._limits: dict[ClaimedJob, _Limit] = {}  # any thread adds and removes entries
@@ -113,7 +116,10 @@ class TimeLimits:
             limit.executor.abandon(claimed)
             # Not `error`, whose traceback the handler's thread would change by raising it.
             claimed.job._time_out(claimed.job._timeout or timeout_error(limit.timeout_s))
-            self._completer.add(outcome_of(claimed, error, self._tracebacks))
+            if self._lifespan.has_ended_early():
+                self._completer.add(outcome_without_lifespan(claimed, error))
+            else:
+                self._completer.add(outcome_of(claimed, error, self._tracebacks))
 
     def _replace(self, claimed: ClaimedJob, executor: Executor) -> bool:
         spares = self._in_flight.detached() + 1

@@ -7,7 +7,6 @@ from contextlib import ExitStack, contextmanager
 from typing import Any
 
 from ..handlers import Routes
-from ..lifespan import entered_beside
 from ..outcomes import Outcome
 from ..state import Caller, Settings, Shutdown
 from .base import Executor as Executor
@@ -42,6 +41,5 @@ def start_executors(
             stack.enter_context(each.running())
         if settings.processes is None and settings.lifespan is not None:
             coroutines: Any = executors[True]
-            stack.enter_context(entered_beside(coroutines._loop, settings.lifespan, shutdown.stop))
-            stack.callback(setattr, shutdown, "is_leaving_lifespan", True)
+            stack.enter_context(shutdown.lifespan.entered_beside(caller.context, coroutines._loop))
         yield executors

@@ -15,7 +15,15 @@ from typing import NoReturn
 
 from ...consume.claimed_job import ClaimedJob
 from ..handlers import Route
-from ..outcomes import Fail, Outcome, Retry, Snooze, outcome_of, outcome_of_lost_claim
+from ..outcomes import (
+    Fail,
+    Outcome,
+    Retry,
+    Snooze,
+    outcome_of,
+    outcome_of_lost_claim,
+    outcome_without_lifespan,
+)
 from ..state import STUCK_S as STUCK_S
 from ..state import Caller, Settings, Shutdown
 
@@ -119,6 +127,8 @@ class InProcessExecutor(Executor):
             outcome = outcome_of_lost_claim(claimed)
         elif cancelled and self._shutdown.is_requested():
             outcome = released_at_shutdown(claimed)
+        elif self._shutdown.lifespan.has_ended_early():
+            outcome = outcome_without_lifespan(claimed, error)
         elif is_from_signal(error) and self._start_waiting_for_signal(claimed, error):
             return
         else:

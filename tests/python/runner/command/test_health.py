@@ -3,6 +3,7 @@
 import re
 import signal
 import socket
+import time
 from http.client import HTTPConnection
 
 import pytest
@@ -39,10 +40,35 @@ def until_exists(file):
         time.sleep(0.01)
 """
 
+PATIENT = """
+for name in ("state", "executors.coroutines"):
+    sys.modules[f"alkstore.worker.{name}"].STUCK_S = 45
+"""
 
-def start(project, *options, **arguments):
+HANGING = """
+@app.lifespan
+{prefix}def connect():
+    print("connecting")
+    {wait}
+    yield
+"""
+SYNC_HANG = HANGING.format(prefix="", wait="until_exists('connected')")
+ASYNC_HANG = HANGING.format(prefix="async ", wait="await sys.modules['asyncio'].sleep(3600)")
+
+# File permissions do not stop root, so this denies writes on the worker's connections.
+READ_ONLY_SQLITE = """
+from alkstore.engines.sqlite.engine import SqliteSession
+def enter(session, enter=SqliteSession.__enter__):
+    connection = enter(session)
+    connection.execute(f"PRAGMA query_only = {os.path.exists('read-only')}")
+    return connection
+SqliteSession.__enter__ = enter
+"""
+
+
+def start(project, *options, source="", is_ready=True, **arguments):
     """Start a worker. Return it, and a function that returns the status and text of a path."""
-    project.write(IMPATIENT)
+    project.write(IMPATIENT + source)
     worker = project.start("--health", "127.0.0.1:0", *options, **arguments)
     worker.wait_for("health checks are served")
     [port] = re.findall(r"served on port (\d+)", worker.log)
@@ -56,7 +82,8 @@ def start(project, *options, **arguments):
         finally:
             connection.close()
 
-    until(lambda: get("/readyz") == (200, "ok"))
+    if is_ready:
+        until(lambda: get("/readyz") == (200, "ok"))
     return worker, get
 
 
@@ -104,6 +131,68 @@ def test_a_database_outage_makes_a_worker_unready_but_not_unhealthy(pg_project, 
     assert get("/healthz") == (200, "ok")
     (pg_project.directory / "unblock").touch()
     roles.owner.execute(f'ALTER ROLE "{role}" LOGIN')
+    until(lambda: get("/readyz") == (200, "ok"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("source", "options"),
+    [(SYNC_HANG, []), (ASYNC_HANG, []), (SYNC_HANG, ["--processes", "1"])],
+    ids=["sync", "async", "processes"],
+)
+def test_a_startup_that_hangs_is_unhealthy_and_named_at_shutdown(project, source, options):
+    worker, get = start(project, "--start-timeout-s", "1", *options, source=source, is_ready=False)
+    reason = "the lifespan or a child process has not started in 1 s"
+    until(lambda: get("/healthz") == (503, reason))
+    worker.process.send_signal(signal.SIGTERM)
+    worker.wait_for("lifespan is still starting at shutdown")
+    (project.directory / "connected").touch()
+    assert worker.status() == 0
+
+
+@pytest.mark.slow
+def test_a_startup_may_wait_for_the_database(pg_project, roles):
+    url = roles.create("operator")
+    [role] = roles._made
+    options = ("--start-timeout-s", "1")
+    _, get = start(pg_project, *options, source=SYNC_HANG, is_ready=False, target=url)
+    until(lambda: get("/healthz")[0] == 503)
+    roles.owner.execute(f'ALTER ROLE "{role}" NOLOGIN')
+    sql = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = %s"
+    roles.owner.execute(sql, (role,))
+    until(lambda: get("/healthz") == (200, "ok"))
+    (pg_project.directory / "connected").touch()
+    roles.owner.execute(f'ALTER ROLE "{role}" LOGIN')
+    until(lambda: get("/readyz") == (200, "ok"))
+
+
+def assert_stays_unready(get):
+    until(lambda: get("/readyz") == (503, "claims are not succeeding"))
+    for _ in range(20):  # the reads between the failed claims succeed
+        assert (get("/readyz")[0], get("/healthz")[0]) == (503, 200)
+        time.sleep(0.03)
+
+
+def test_a_worker_is_unready_while_sqlite_is_read_only(project):
+    _, get = start(project, source=READ_ONLY_SQLITE + PATIENT)
+    (project.directory / "read-only").touch()
+    project.enqueue("wait_for", "finish")
+    assert_stays_unready(get)
+    (project.directory / "read-only").unlink()
+    until(lambda: get("/readyz") == (200, "ok"))
+
+
+@pytest.mark.slow
+def test_a_worker_is_unready_while_postgres_is_read_only(pg_project, roles):
+    url = roles.create("operator")
+    [role] = roles._made
+    _, get = start(pg_project, source=PATIENT, target=url)
+    roles.owner.execute(f'ALTER ROLE "{role}" SET default_transaction_read_only = on')
+    sql = "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE usename = %s"
+    roles.owner.execute(sql, (role,))
+    pg_project.enqueue("wait_for", "finish")
+    assert_stays_unready(get)
+    roles.owner.execute(f'ALTER ROLE "{role}" RESET default_transaction_read_only')
     until(lambda: get("/readyz") == (200, "ok"))
 
 

@@ -26,14 +26,15 @@ from ....errors import AlkstoreError, Busy, Unavailable
 from ....job import JobHandle, check_result
 from ...forks import default_signals_in_children
 from ...handlers import Routes
-from ...lifespan import entered
-from ...outcomes import Fail, Retry, Snooze, outcome_of
+from ...lifespan import LifespanScope
+from ...outcomes import Fail, Retry, Snooze, outcome_of, outcome_without_lifespan
 from ..base import exit_forked_child, is_from_signal
 from .messages import (
     ACK,
     ENCODED_ACK,
     HEADER,
     Finished,
+    LifespanEnded,
     Ready,
     Settling,
     Setup,
@@ -113,11 +114,12 @@ def _is_transient(error: BaseException) -> bool:
     return any(isinstance(each, Busy | Unavailable) for each in (error, error.__context__))
 
 
-def _leave(lifespan: AbstractContextManager[None]) -> None:
+def _leave(lifespan: LifespanScope, entered: AbstractContextManager[None]) -> None:
     try:
-        lifespan.__exit__(None, None, None)
+        entered.__exit__(None, None, None)
     except BaseException:
-        log.warning("the lifespan raised an exception at shutdown", exc_info=True)
+        if not lifespan.has_ended_early():  # that has been logged
+            log.warning("the lifespan raised an exception at shutdown", exc_info=True)
 
 
 def refuse_in_child() -> None:
@@ -154,10 +156,12 @@ class _Child:
         self._routes = Routes(pickle.loads(setup.handlers), setup.timeout_s)
         self._store = self._cleanup.enter_context(pickle.loads(setup.store)())
         self._tracebacks = setup.tracebacks
-        lifespan = entered(pickle.loads(setup.lifespan), lambda step: self._loop.run(step))
-        lifespan.__enter__()
-        self._cleanup.callback(_leave, lifespan)
+        self._lifespan = LifespanScope(pickle.loads(setup.lifespan))
+        self._lifespan.on_early_end = partial(self._channel.send, LifespanEnded())
         self._context = copy_context()
+        entered = self._lifespan.entered(self._context, lambda step: self._loop.run(step))
+        entered.__enter__()
+        self._cleanup.callback(_leave, self._lifespan, entered)
         # These come last, because they would interfere with the application's own setup.
         forward_logs(setup.log_levels, self._channel.send)
         if multiprocessing.get_start_method(allow_none=True) is None:
@@ -190,6 +194,11 @@ class _Child:
     def _finish(self, job: _ChildJob, error: BaseException | None) -> Finished:
         if self._channel.is_forked():
             exit_forked_child(ClaimedJob(job, 0.0), error)
+        if self._lifespan.has_ended_early():
+            self._channel.send(LifespanEnded())  # the loop may have stopped before it could do so
+            if error is not None:
+                outcome = outcome_without_lifespan(ClaimedJob(job, 0.0), error)
+                return Finished(outcome.call, delay_s=outcome.delay_s)
         if error is None:
             return ACK
         is_deliberate = isinstance(error, Retry | Snooze | Fail) and not is_from_signal(error)

@@ -25,6 +25,7 @@ from ...outcomes import (
     outcome_of,
     outcome_of_failure,
     outcome_of_lost_claim,
+    outcome_without_lifespan,
     timeout_error,
 )
 from ...state import Settings, Shutdown
@@ -34,6 +35,7 @@ from . import messages
 from .child import refuse_in_child
 from .messages import (
     Finished,
+    LifespanEnded,
     Logged,
     Ready,
     Settling,
@@ -59,6 +61,7 @@ _LIFESPAN_EXIT_TIMEOUT_S = 10.0  # the same with a lifespan, unless the drain pe
 _CLEANUP_TIMEOUT_S = 2.0  # for an async handler and its child, after the time limit
 _PROBE_INTERVAL_S = 1.0
 _MAX_DEATHS_AT_START = 3  # the worker gives up when this many children in a row die while starting
+_MAX_LOST_LIFESPANS = 3  # or when this many lose their lifespan without finishing a job
 _RESTART_PAUSE_S = 1.0  # before replacing a child that has not run a job
 
 
@@ -97,6 +100,8 @@ class ProcessExecutor(base.Executor):
                     pass
             if self._shutdown.error is not None:
                 raise self._shutdown.error
+            if self._settings.lifespan and not all(slot.ready.is_set() for slot in self._slots):
+                log.warning("a child process or its lifespan is still starting at shutdown")
             yield
         finally:
             self._submissions.close()
@@ -284,6 +289,7 @@ class Slot:
         self._submissions = submissions
         self._current: Submission | None = None
         self._deaths_at_start = 0
+        self._lost_lifespans = 0  # since a job last finished
         self._transient_retries = 3.0  # unlimited once a child has started
         self._interrupt, self._interrupter = os.pipe()
         os.set_blocking(self._interrupter, False)
@@ -337,10 +343,21 @@ class Slot:
                 if child.exited and not jobs and not self._submissions.is_closed:
                     self._shutdown.stop.wait(_RESTART_PAUSE_S)
                 self._let_exit(child)
+                if child.has_lost_lifespan:
+                    self._count_lost_lifespan()
             elif self._settings.lifespan and self._submissions.is_closed:
                 self._let_exit(child)  # it may have entered the lifespan already
         finally:
             self._kill(child)
+
+    def _count_lost_lifespan(self) -> None:
+        self._lost_lifespans += 1
+        if self._lost_lifespans == _MAX_LOST_LIFESPANS:
+            raise AlkstoreError(
+                f"the lifespan ended early in {_MAX_LOST_LIFESPANS} child processes in a row: "
+                "see the log for its error"
+            )
+        log.warning("the lifespan of a child process ended early; replacing the child")
 
     def _start(self, child: ChildProcess) -> bool:
         """Return True when the child is ready, or False if it died or is no longer needed."""
@@ -377,14 +394,16 @@ class Slot:
 
     def _serve(self, child: ChildProcess) -> int:
         """Run jobs until the child has ended or is due to exit, and return their number."""
-        jobs = 0
-        while jobs < self._max_jobs and not (child.exited or self._submissions.is_closed):
+        jobs, jobs_left = 0, self._max_jobs
+        while jobs_left and not (child.exited or self._submissions.is_closed):
             if submission := self._submissions.take(self._wake):
                 self._current = submission
                 outcome = self._run(child, submission)
                 jobs += submission.is_started
+                if outcome.call != "release":
+                    self._lost_lifespans = 0
                 # This comes first, because an outcome makes the worker start its next job.
-                jobs_left = 0 if child.exited else self._max_jobs - jobs
+                jobs_left = 0 if child.exited or child.has_lost_lifespan else self._max_jobs - jobs
                 self._submissions.set_jobs_left(self._wake, jobs_left)
                 self._finish(outcome)
                 is_idle = not submission.is_started and not self._must_stop(submission)
@@ -412,6 +431,9 @@ class Slot:
         while not isinstance(end := self._receive(child, deadline), Finished | Exited):
             if isinstance(end, TimedOut):
                 awaiting, deadline = end.stack, time.monotonic() + _CLEANUP_TIMEOUT_S
+            if isinstance(end, LifespanEnded) and (drain_s := self._settings.drain_s) is not None:
+                # The handler may be waiting for a background task that no longer exists.
+                deadline = min(deadline, time.monotonic() + drain_s + _CLEANUP_TIMEOUT_S)
             if submission.is_cancelled and (claimed.job._is_settling or child.has_unread(Settling)):
                 submission.is_cancelled = False  # the handler itself has ended the claim
             if not child.exited and (self._must_stop(submission) or time.monotonic() >= deadline):
@@ -429,6 +451,8 @@ class Slot:
             return self._outcome_of_handler(submission, end)
         if not submission.is_started:
             return Outcome(claimed, "release")
+        if child.has_lost_lifespan:
+            return outcome_without_lifespan(claimed)
         if is_killed:
             return self._outcome_of_kill(submission, awaiting + child.stacks)
         return outcome_of_failure(submission.claimed, f"the handler's process {end}")
@@ -481,6 +505,8 @@ class Slot:
         if isinstance(message, Logged):
             with suppress(Exception):  # a faulty log filter or handler must not end the worker
                 messages.emit(message)
+        elif isinstance(message, LifespanEnded):
+            child.has_lost_lifespan = True
         elif isinstance(message, Settling) and self._current:
             claimed = self._current.claimed
             if claimed.key == (message.job_id, message.attempt):

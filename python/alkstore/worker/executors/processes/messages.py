@@ -2,7 +2,8 @@
 
 The worker sends `Setup`, and the child answers with `Ready` or `StartFailed`. For each job, the
 worker then sends the fields of its handle, and the child answers with `Finished`.
-The child can also send `Logged`, `Settling` and `TimedOut`. It exits when the worker stops sending.
+The child can also send `Logged`, `Settling`, `TimedOut` and `LifespanEnded`. It exits when the
+worker stops sending.
 
 Before it reads a job, the child sets a byte of shared memory as a receipt. If the child dies, the
 job loses an attempt only if there is a receipt. Unlike a message, it costs no system call.
@@ -70,6 +71,10 @@ class TimedOut(NamedTuple):
     """An async handler has reached its time limit, and is about to be cancelled."""
 
     stack: str
+
+
+class LifespanEnded(NamedTuple):
+    """The lifespan has ended early, so the current job is the child's last. This may repeat."""
 
 
 class Finished(NamedTuple):

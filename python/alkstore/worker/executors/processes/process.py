@@ -69,6 +69,7 @@ class ChildProcess:
     def __init__(self, interrupt: int) -> None:
         self.exited: Exited | None = None
         self.pid: int | None = None  # set when the child is ready
+        self.has_lost_lifespan = False
         self.stacks = ""  # set when the child has died of DUMP_SIGNAL
         self._interrupt = interrupt
         self._incoming = bytearray()
