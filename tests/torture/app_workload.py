@@ -14,7 +14,16 @@ from typing import Any
 
 from alkstore import StopToken
 from tests.torture.app_changes import log_schedule_call, mark
-from tests.torture.app_tasks import DECLARED_SCHEDULE, DRAINING, KEYED_SCHEDULES, TICK, Plan, Planner, app, tick
+from tests.torture.app_tasks import (
+    DECLARED_SCHEDULE,
+    DRAINING,
+    KEYED_SCHEDULES,
+    TICK,
+    Plan,
+    Planner,
+    app,
+    tick,
+)
 from tests.torture.base_actor import Actor
 from tests.torture.binding_workload import DRAIN_S, set_up_process
 from tests.torture.database import JOB_TABLE, JOBS_VIEW, classify_errors
@@ -138,7 +147,9 @@ class Client(Actor):
         if not sum(change("resume_schedule", name) for name in names):
             change("pause_schedule", self.rng.choice(names))
 
-    def on_schedule(self, call: str, name: str, action: Callable[[], Any], version: str = "-") -> bool:
+    def on_schedule(
+        self, call: str, name: str, action: Callable[[], Any], version: str = "-"
+    ) -> bool:
         """Make a call and log its effect, which is atomic only in a transaction."""
         if not (self.tx and self.call(call, lambda: bool(action()), schedule=name)):
             return False

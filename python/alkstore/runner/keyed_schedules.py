@@ -23,6 +23,7 @@ from .schedule_rows import Declaration, StoredSchedule, keyed_name, reading
 ScheduleKey: TypeAlias = str | int | UUID
 
 _DELAYS = ("delay_s", "run_at", "run_after", *DEBOUNCE_OPTIONS)
+_MAX_PAYLOAD_BYTES = 65536  # one call stores several hundred copies, within the payload limit
 _NO_RUN_YEAR = 9999  # in the next_run_at of a calendar without planned runs
 
 
@@ -71,6 +72,11 @@ class KeyedSchedules:
                     f"invalid_option: a schedule decides when its jobs run, so it cannot have "
                     f"{option}: remove that option from using()"
                 )
+        if (size := len(payload_text(payload).encode())) > _MAX_PAYLOAD_BYTES:
+            raise InvalidPayload(
+                f"invalid_payload: the call has {size} bytes, but a schedule allows only "
+                f"{_MAX_PAYLOAD_BYTES}, because each planned run has a copy: pass an ID instead"
+            )
         periodic = PeriodicTask(
             name=self.task, schedule=when, queue=self.queue, payload=payload, options=options
         )
@@ -126,15 +132,7 @@ class KeyedSchedules:
         arguments = schedule_arguments(task, after, now)
         describe = unwrap(self.store.set_schedule)  # returns the call instead of executing it
         call: Call[datetime] = describe(self.store, **arguments)
-        try:
-            return (yield from call.as_script())
-        except InvalidPayload as error:
-            if "payloads" in arguments:
-                error.add_note(
-                    f"a schedule stores its arguments with each of {len(arguments['payloads'])} "
-                    "planned runs, which together must fit the payload limit: pass an ID instead"
-                )
-            raise
+        return (yield from call.as_script())
 
     def _check_replaceable(self, name: str, stored: Declaration | None) -> None:
         if stored is None or not self._is_own(stored):

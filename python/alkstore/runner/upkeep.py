@@ -122,16 +122,13 @@ def extend(store: Store, name: str, seen: StoredSchedule) -> None:
         stored = found.get(name)
         if not (stored and (task := stored.declaration) and (until := stored.planned_until)):
             return
-        calendar, ahead, fewest = task.schedule, stored.runs_ahead or 0, fewest_runs(task)
-        if not isinstance(calendar, Cron | Daily) or ahead >= fewest:
+        calendar, ahead = task.schedule, stored.runs_ahead or 0
+        if not isinstance(calendar, Cron | Daily) or ahead >= fewest_runs(task):
             return
         times = missed_times(task, calendar, until, now)
         times += future_times(task, calendar, max(until, now), now, ahead)
-        # The payload limit applies to each call, so none is larger than the first plan was.
-        for start in range(0, len(times), fewest):
-            part = times[start : start + fewest]
-            payloads = [task.payload_for(calendar, run) for run in part]
-            store.extend_calendar(name, stored.spec, part, payloads, tx=tx)
+        payloads = [task.payload_for(calendar, run) for run in times]
+        store.extend_calendar(name, stored.spec, times, payloads, tx=tx)
 
 
 def restart(store: Store, name: str, seen: StoredSchedule) -> None:

@@ -320,7 +320,7 @@ class Task(Generic[P, R, JobId]):
         Raises:
             InvalidName: The key is invalid, or its schedule has another tenant.
             InvalidSpec: `when` is invalid.
-            InvalidPayload: See `Task.enqueue()`.
+            InvalidPayload: The arguments exceed 64 KiB, or `Task.enqueue()` would refuse them.
             InvalidOption: An option is invalid, or it delays or debounces the job.
         """
         return cast(datetime, self._schedule(self._store(), key, when, args, kwargs))

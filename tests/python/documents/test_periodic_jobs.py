@@ -42,6 +42,8 @@ def test_the_worker_runs_each_periodic_task_when_it_is_due(tmp_path: Path) -> No
     clock = Clock(str(tmp_path / "app.db"))
     worker = "alkstore worker shop:app --burst"
     assert run_with_log(worker, tmp_path) == ""
+    for command in re.findall("`(alkstore (?:pause|resume)-schedule .*?)`", PAGE):
+        assert "d schedule shop:shop.invoice" in run_with_log(f"{command} --url app.db", tmp_path)
     clock.advance(23 * 24 * 3600)
     [trigger] = re.findall("`(alkstore trigger-schedule .*?)`", PAGE)
     run_with_log(f"{trigger} --url app.db", tmp_path)
@@ -81,3 +83,14 @@ def test_the_periodic_sweep_removes_expired_jobs(store: alkstore.Store, target: 
         assert emails.get_job(job_id).last_error is None
         page.app.worker(burst=True).run()
     assert emails.get_job(job_id).last_error == "expired"
+
+
+@pytest.mark.usefixtures("clock")
+def test_a_customer_gets_a_schedule_in_their_time_zone(target: str) -> None:
+    with loaded(PAGE, target) as page:
+        page.subscribe(7, "Asia/Tokyo")
+        [found] = page.weekly_report.get_schedules()
+        assert f"`{found.name}`" in PAGE
+        assert (found.tenant, f"{found.next_run_at:%a %H:%M %Z}") == ("7", "Sun 23:00 UTC")
+        page.unsubscribe(7)
+        assert page.weekly_report.get_schedules() == []

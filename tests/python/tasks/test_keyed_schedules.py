@@ -117,14 +117,13 @@ def test_a_key_does_not_reach_the_schedule_of_another_tenant_or_task(app, report
 
 def test_bad_input_is_refused(app, report):
     app.limit("default", concurrency=1)
-    app.store.set_payload_limit(20_000)
     for error, message, options, *arguments in (
         (InvalidName, "first argument", {}, HOURLY, HOURLY, 1),
         (InvalidName, "1 to 248 bytes", {}, "", HOURLY, 1),
         (InvalidSpec, "pass Cron", {}, "k", "0 8 * * *", 1),
         (InvalidSpec, "pass Cron", {}, "k", None, 1),
         (InvalidPayload, "customer", {}, "k", HOURLY),
-        (InvalidPayload, "pass an ID", {}, "k", HOURLY, "x" * 1000),
+        (InvalidPayload, "pass an ID", {}, "k", HOURLY, "x" * 70_000),
         (InvalidOption, "cannot have delay_s", {"delay_s": 0}, "k", HOURLY, 1),
         (InvalidOption, "cannot have run_at", {"run_at": START}, "k", HOURLY, 1),
         (InvalidOption, "cannot have debounce_s", {"debounce_s": 1}, "k", HOURLY, 1),
@@ -154,7 +153,9 @@ def test_a_worker_without_periodic_tasks_extends_the_calendars(app, report, cloc
     with ThreadPoolExecutor(1) as pool:
         worker = pool.submit(app.worker(stop=stop).run)
         try:
-            until(lambda: all(stored(app.store)[n].runs_ahead == first[n].runs_ahead for n in first))
+            until(
+                lambda: all(stored(app.store)[n].runs_ahead == first[n].runs_ahead for n in first)
+            )
         finally:
             stop.set()
         worker.result(60)
