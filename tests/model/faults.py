@@ -121,8 +121,8 @@ POSTGRES = {
     ),
     "a schedule skips its start": ("WHEN start_at >= moment THEN", "WHEN start_at > moment THEN"),
     "a schedule keeps its time whatever its start": (
-        " AND alkstore._in_step(previous.next_run_at, start_at, seconds) THEN",
-        " THEN",
+        " AND alkstore._in_step(previous.next_run_at, start_at, seconds) AND",
+        " AND",
     ),
     "an offset is saved wherever the consumer is": (
         "AND c.event_offset = coalesce(save_offset.after, c.event_offset);",
@@ -383,7 +383,7 @@ SCHEDULES = {
             "j.claim_expires_at IS NULL AND j.attempts = j.released\n",
             "j.claim_expires_at IS NULL\n",
         ),
-        ("j.claim_expires_at IS NULL AND j.attempts = j.released;", "j.claim_expires_at IS NULL;"),
+        ("j.claim_expires_at IS NULL AND j.attempts = j.released;\n  INSERT INTO __", "j.claim_expires_at IS NULL;\n  INSERT INTO __"),
     ),
     "one retry holds back a merge schedule": (
         ("IS NOT NULL THEN 0 ELSE 1 END", "IS NOT NULL THEN 0 ELSE 2 END"),

@@ -32,7 +32,7 @@ MIXED_WEIGHTS = {
     "trigger_schedule": 3, "trigger_run": 3, "pause_or_resume_schedule": 1, "reach_boundary": 2,
     "publish": 1, "subscribe": 1, "unsubscribe": 1, "read_stream": 1, "save_offset": 1,
     "trim_stream": 1,
-    "move_clock": 3, "jump_to_deadline": 10, "lapse_claim": 4,
+    "move_clock": 3, "correct_clock": 1, "jump_to_deadline": 10, "lapse_claim": 4,
     "begin_or_savepoint": 2, "commit_or_rollback": 4,
 }  # fmt: skip
 # Each run starts with these steps. Otherwise most of its jobs would end before any setting exists.
@@ -111,10 +111,10 @@ class MixedMachine(StateMachine):
         for id in dead & self.model.live.keys():
             self.features[id].add("revive")
 
-    def enqueue_runs(self, call: str, name: str | None) -> None:
+    def enqueue_runs(self, call: str, name: str | None, *more: Any) -> None:
         """Keep at most three of the new jobs, because 64 missed runs would leave no room."""
         known = set(self.ids)
-        super().enqueue_runs(call, name)
+        super().enqueue_runs(call, name, *more)
         fired = sorted((self.ids.keys() - known) & self.model.live.keys())
         for id in fired[:3]:
             self.features[id].add("schedule")

@@ -1,4 +1,4 @@
--- The findings about schedules, for ../doctor.sql. There can be thousands of schedules, so each check lists only the first 10, by
+-- The findings about schedules, for ../doctor.sql. There can be thousands of schedules, so each check lists only the first 20, by
 -- severity and name. The last of them has the number of the others.
 CREATE OR REPLACE VIEW alkstore._doctor_schedules AS
 WITH clock AS (SELECT alkstore._now() AS now),
@@ -48,10 +48,10 @@ found AS (
 )
 SELECT
   f.severity, f.finding, f.subject, f.since,
-  f.detail || CASE WHEN f.position = 10 AND f.total > 10 THEN ' (' || f.total - 10 || ' more not listed)' ELSE '' END AS detail, f.remedy
+  f.detail || CASE WHEN f.position = 20 AND f.total > 20 THEN ' (' || f.total - 20 || ' more not listed)' ELSE '' END AS detail, f.remedy
 FROM (
   SELECT
     a.*, count(*) OVER (PARTITION BY a.finding) AS total,
     row_number() OVER (PARTITION BY a.finding ORDER BY array_position('{critical,warning,notice}', a.severity), a.subject) AS position
   FROM found a) f
-WHERE f.position <= 10;
+WHERE f.position <= 20;

@@ -1,4 +1,4 @@
--- The findings about schedules, for ../doctor.sql. There can be thousands of schedules, so each check lists only the first 10, by
+-- The findings about schedules, for ../doctor.sql. There can be thousands of schedules, so each check lists only the first 20, by
 -- severity and name. The last of them has the number of the others.
 CREATE VIEW IF NOT EXISTS __alkstore_doctor_schedules(severity, finding, subject, since, detail, remedy) AS
 WITH found(severity, finding, subject, since, detail, remedy) AS (
@@ -46,10 +46,10 @@ WITH found(severity, finding, subject, since, detail, remedy) AS (
       'check the clock, or wait until it has caught up')
   FROM __alkstore_schedule_clocks, __alkstore_clock WHERE reached > now + 60
 )
-SELECT severity, finding, subject, since, detail || iif(position = 10 AND total > 10, ' (' || (total - 10) || ' more not listed)', ''), remedy
+SELECT severity, finding, subject, since, detail || iif(position = 20 AND total > 20, ' (' || (total - 20) || ' more not listed)', ''), remedy
 FROM (
   SELECT
     *, count(*) OVER (PARTITION BY finding) AS total,
     row_number() OVER (PARTITION BY finding ORDER BY instr('critical warning notice', severity), subject) AS position
   FROM found)
-WHERE position <= 10;
+WHERE position <= 20;

@@ -355,15 +355,16 @@ def test_a_statement_with_several_enqueues_is_atomic_across_an_upgrade(
 @pytest.mark.parametrize("used", [False, True], ids=["new session", "used session"])
 def test_the_schedule_calls_of_0_12_0_resume(empty_pg_url: str, used: bool) -> None:
     install_release("0.12.0", empty_pg_url)
-    store = "SELECT alkstore.set_schedule('{0}', '@every 1h', '{0}', '1', catch_up => 'latest')"
-    fire = "SELECT * FROM alkstore.fire_schedules('a')"
-    calls = [fire, store.format("b"), "SELECT * FROM alkstore.trigger_schedule('b')"]
+    store = "SELECT alkstore.set_schedule('{0}', '@every 1{1}', '{0}', '1', catch_up => '{2}')"
+    fire = "SELECT * FROM alkstore.fire_schedules()"
+    calls = [fire, store.format("c", "d", "all"), "SELECT * FROM alkstore.trigger_schedule('c')"]
     with ThreadPoolExecutor(len(calls)) as pool, ExitStack() as stack:
         owner, *sessions = (
             stack.enter_context(psycopg.connect(empty_pg_url, autocommit=True)) for _ in range(4)
         )
         set_clock(owner, -7200)
-        owner.execute(store.format("a"))
+        owner.execute(store.format("a", "h", "all"))  # `latest` alone would not wait for the lock
+        owner.execute(store.format("b", "h", "latest"))
         set_clock(owner, -3600)
         for session, call in zip(sessions, calls, strict=True):
             (session if used else owner).execute(call)
@@ -373,6 +374,6 @@ def test_the_schedule_calls_of_0_12_0_resume(empty_pg_url: str, used: bool) -> N
             answers = pool.map(psycopg.Connection.execute, sessions, calls)
             waiting = f"SELECT count(DISTINCT pid) {WAITING}"
             until(lambda: owner.execute(waiting).fetchall() == [(len(calls),)])
-        assert [answer.rowcount for answer in answers] == [1, 1, 1]
+        assert [answer.rowcount for answer in answers] == [2, 1, 1]
         jobs = owner.execute("SELECT queue FROM alkstore.jobs ORDER BY 1").fetchall()
-        assert jobs == [("a",), ("b",), ("b",)]
+        assert [queue for (queue,) in jobs] == list("aabcc")

@@ -180,10 +180,10 @@ SELECT pg_temp.expect($$SELECT severity, subject FROM alkstore.doctor WHERE find
 SELECT pg_temp.verdict('[schedule-clock] a schedule that was stored under a wrong clock is corrected, and a future start_at is kept');
 
 SELECT pg_temp.fresh();
-SELECT alkstore.set_schedule('s' || n, 'c', 'q', '1', '{}') FROM generate_series(10, 21) n;
+SELECT alkstore.set_schedule('s' || n, 'c', 'q', '1', '{}') FROM generate_series(10, 31) n;
 SELECT pg_temp.expect($$SELECT count(*), max(subject), max(detail) FROM alkstore.doctor WHERE finding = 'calendar ending'$$,
-  '10|s19|no runs are planned (2 more not listed)');
-SELECT pg_temp.verdict('[doctor] a finding lists at most 10 schedules');
+  '20|s29|no runs are planned (2 more not listed)');
+SELECT pg_temp.verdict('[doctor] a finding lists at most 20 schedules');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -210,8 +210,8 @@ SELECT next_run_at FROM alkstore_schedules;
 SELECT severity, subject FROM alkstore_doctor WHERE finding = 'schedule ahead';
 --> (no rows)
 
--- [doctor] a finding lists at most 10 schedules
+-- [doctor] a finding lists at most 20 schedules
 INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times)
-WITH RECURSIVE t(n) AS (SELECT 10 UNION ALL SELECT n + 1 FROM t WHERE n < 21) SELECT 's' || n, 'c', 'q', '1', '[]' FROM t;
+WITH RECURSIVE t(n) AS (SELECT 10 UNION ALL SELECT n + 1 FROM t WHERE n < 31) SELECT 's' || n, 'c', 'q', '1', '[]' FROM t;
 SELECT count(*), max(subject), max(detail) FROM alkstore_doctor WHERE finding = 'calendar ending';
---> 10|s19|no runs are planned (2 more not listed)
+--> 20|s29|no runs are planned (2 more not listed)
