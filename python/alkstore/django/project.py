@@ -25,8 +25,8 @@ from django.db import DEFAULT_DB_ALIAS, connections
 from django.utils.module_loading import module_has_submodule
 
 from ..job import JobHandle, is_async
-from ..runner.application import Application
 from ..runner.dead_jobs import hook_function, is_notice
+from ..runner.description import Application
 from ..runner.grants import naming_grants
 from ..runner.options import Options
 from ..runner.periodic import is_timer_job, run_timer_job

@@ -4,23 +4,20 @@ from __future__ import annotations
 
 import logging
 import threading
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, nullcontext
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from ..engines.retries import retry
 from ..errors import AlkstoreError, is_missing_privilege
-from ..job import JobHandle, Limit
 from ..stop import StopToken, UntilStopped
-from ..store import Store
-from ..worker import HandlerLookup, Route, Worker
-from ..worker.lifespan import Lifespan
-from .declarations import PeriodicTask
+from ..worker import HandlerLookup, Worker
+from .description import Application as Application
+from .description import FindRoute as FindRoute
 from .grants import NO_SCHEDULER
 from .periodic import fire_once, maintaining, run_scheduler
 from .restorer import restoring
-from .settings import QueueSettings
 from .startup import Startup
 
 if TYPE_CHECKING:
@@ -28,27 +25,8 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("alkstore")
 
-FindRoute: TypeAlias = Callable[[JobHandle[Any]], Route]
-
 _RESIGN_TIMEOUT_S = 5.0  # an unresponsive database must not hold up the shutdown
 _SWEEP_S = 60.0
-
-
-class Application(NamedTuple):
-    """An application's database, tasks, periodic tasks, limits and queue settings."""
-
-    name: str  # identifies the schedules that the application owns
-    store: Store
-    queues: Sequence[str]
-    route: FindRoute  # finds a task by its name, so it also serves queues that are not declared
-    periodic: Sequence[PeriodicTask]
-    task_names: Sequence[str] = ()  # for the log
-    database: str = ""  # for the log, so without a password
-    limits: Mapping[str, Limit] = {}  # by the result of limit_name()
-    lists_all_queues: bool = False  # if so, a limit on any other queue causes a warning
-    has_default_name: bool = False  # such a name changes when the application's module moves
-    lifespan: Lifespan | None = None
-    settings: QueueSettings = QueueSettings()
 
 
 class AppWorker(Worker[Any]):

@@ -7,22 +7,19 @@ from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from datetime import datetime
 from functools import partial
-from typing import TYPE_CHECKING
 
 from ..calls.arguments import split_tenant
 from ..engines.retries import retry
 from ..errors import AlkstoreError
 from ..stop import StopToken
 from .declarations import NO_LIMIT
+from .description import Application
 from .grants import READ_SCHEDULES, Role
 from .periodic import register
 from .planning import schedule_arguments
 from .roster import Roster, digest
 from .schedule_rows import DECLARATION_START, Declaration, StoredSchedule, stored_schedules
 from .settings import Change, Declared, describe_limit, differing
-
-if TYPE_CHECKING:
-    from .application import Application
 
 log = logging.getLogger("alkstore")
 
