@@ -22,6 +22,7 @@ from ..engines.interface import Session
 from ..engines.retries import is_permanent
 from ..engines.wakeup import Wakeup
 from ..errors import WorkerStalled
+from ..stop import StopToken
 from .burst import Burst
 from .completer import Completer
 from .executors import Executor, start_executors
@@ -118,9 +119,11 @@ class Dispatcher:
                     self._claimers.extend_unseen,
                 )
                 stack.enter_context(self._heartbeats)
-            stack.enter_context(self._shutdown.stop._on_stop(self.wake))
             stack.enter_context(default_signals_in_children())
-            self._shutdown.lifespan.on_early_end = self._on_lifespan_ended
+            # The caller's token may have other users, so the worker sets only this one.
+            stop = stack.enter_context(self._shutdown.stop._follower())
+            stack.enter_context(stop._on_stop(self._request_shutdown))
+            self._shutdown.lifespan.on_early_end = partial(self._on_lifespan_ended, stop)
             executors = start_executors(
                 settings,
                 self._routes,
@@ -134,7 +137,7 @@ class Dispatcher:
             self._health.executors = set(self._executors.values())
             stack.callback(self._health.stop)
             if not self._shutdown.is_requested():  # otherwise the startup may be incomplete
-                stack.enter_context(settings._started(self._shutdown.stop))
+                stack.enter_context(settings._started(stop))
             if self._shutdown.is_requested():
                 yield session
                 return
@@ -254,8 +257,11 @@ class Dispatcher:
         self._start_jobs()
         self._wakeup.notify()
 
-    def _on_lifespan_ended(self) -> None:
+    def _on_lifespan_ended(self, stop: StopToken) -> None:
         self._health.has_lost_lifespan = True
+        stop.set()
+
+    def _request_shutdown(self) -> None:
         self._shutdown.request()
         self.wake()
 

@@ -2,7 +2,7 @@
 
 import asyncio
 import threading
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager, nullcontext, suppress
 from contextvars import copy_context
 
 import pytest
@@ -154,3 +154,18 @@ def test_a_closing_event_loop_is_not_a_failure_of_the_lifespan(caplog):
 
     assert asyncio.run(main()).cancelled()
     assert errors(caplog) == []
+
+
+def test_a_failed_lifespan_interrupts_the_wait_to_store_declarations():
+    interrupted = []
+
+    def started(stop):
+        state.loop.call_soon_threadsafe(state.may_fail.set)
+        interrupted.append(stop.wait(20))
+        return nullcontext()
+
+    worker = app.worker()
+    worker._started = started
+    with pytest.raises(AlkstoreError, match=FAILURE):
+        worker.run()
+    assert interrupted == [True]
