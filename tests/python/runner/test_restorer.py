@@ -4,7 +4,7 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 
 import pytest
 
-from alkstore import AlkstoreError, Busy, InvalidName, StopToken, Unavailable
+from alkstore import Busy, InvalidName, StopToken, Unavailable
 from alkstore.runner.periodic import stored_schedules
 from alkstore.runner.restorer import Restorer
 from alkstore.runner.startup import Startup
@@ -30,7 +30,10 @@ def version(installed_target):
 
 
 def start(app, scheduler=True):
-    startup, stop = Startup(app._application(), ["default"], scheduler=scheduler, burst=False), StopToken()
+    startup, stop = (
+        Startup(app._application(), ["default"], scheduler=scheduler, burst=False),
+        StopToken(),
+    )
     startup.run(stop)
     return Restorer(startup, stop)
 
@@ -45,23 +48,24 @@ def schedules(store):
 
 
 def state(store):
-    settings = sorted(store._execute(store._calls.queue_settings))
+    settings = sorted(map(tuple, store._execute(store._calls.queue_settings)))
     return schedules(store), store.queue("default").get_limit(), settings
 
 
-@pytest.mark.parametrize("fault", ["lifespan", "name", "payload"])
+@pytest.mark.parametrize("fault", ["lifespan", "name", "length"])
 def test_a_failed_start_changes_nothing(store, version, fault):
     version(1).worker(burst=True).run()
     new = version(2)
     if fault == "name":
         store.schedule("shop:only2", "@every 1d", "other", None)
-    elif fault == "payload":  # refused only after other schedules were stored
-        store.set_payload_limit(40_000)
-        new.task(lambda: None, name="x" * 200, schedule=Daily("03:00", "UTC"))
+    elif fault == "length":  # the database refuses only the last schedule
+        if store._engine.is_router:
+            pytest.skip("a router cannot try schedules in a transaction")
+        new.task(lambda: None, name="x" * 253, schedule=Daily("03:00", "UTC"))
     else:
         new.lifespan(contextmanager(lambda: (yield 1 / 0)))
     before = state(store)
-    with pytest.raises({"name": InvalidName, "payload": AlkstoreError}.get(fault, ZeroDivisionError)):
+    with pytest.raises(ZeroDivisionError if fault == "lifespan" else InvalidName):
         new.worker(burst=True).run()
     assert state(store) == before
 
@@ -214,6 +218,8 @@ def test_a_restoration_survives_lost_replies(store, version, clock, monkeypatch)
 def test_an_idle_check_takes_four_statements(version, clock, monkeypatch):
     worker, calls = start(version(1)), []
     execute = worker._store._engine.execute
-    monkeypatch.setattr(worker._store._engine, "execute", lambda it: calls.append(it) or execute(it))
+    monkeypatch.setattr(
+        worker._store._engine, "execute", lambda it: calls.append(it) or execute(it)
+    )
     worker.check()
     assert len(calls) == 4
