@@ -11,7 +11,6 @@ from itertools import count
 from typing import Any, cast
 
 from ..calls.arguments import Duration, whole_seconds
-from ..calls.transaction import Transaction
 from ..errors import InvalidName, LeadershipLost, is_missing_privilege
 from ..job import JobHandle
 from ..stop import StopToken
@@ -155,21 +154,14 @@ def _remove(store: Store, name: str) -> None:
             len(jobs),
             seen.declaration.task,
         )
-    with store.transaction() as tx:
-        is_removed = _remove_unless_paused(store, name, tx)
-    if is_removed:
-        log.info("removed schedule %s, because its task is no longer periodic", name)
-    elif seen.paused:  # a rollback would otherwise bring it back without the pause
+    if seen.paused:  # a rollback would otherwise bring it back without the pause
         log.warning(
             "kept schedule %s, because it is paused, although its task is no longer periodic: "
             "remove it with `alkstore unschedule`",
             name,
         )
-
-
-def _remove_unless_paused(store: Store, name: str, tx: Transaction) -> bool:
-    # Unlike a read, pause_schedule waits for a concurrent pause.
-    return store.pause_schedule(name, tx=tx) and store.unschedule(name, tx=tx)
+    elif store.unschedule(name):
+        log.info("removed schedule %s, because its task is no longer periodic", name)
 
 
 def _take_over(store: Store, task: Declaration, names: list[str]) -> None:
@@ -185,12 +177,11 @@ def _take_over(store: Store, task: Declaration, names: list[str]) -> None:
     if previous and previous.spec == task.schedule:  # an interval
         arguments["start_at"] = previous.next_run_at
     with store.transaction() as tx:
-        removed = [name for name in earlier if _remove_unless_paused(store, name, tx)]
-        paused = [name for name in earlier if store.unschedule(name, tx=tx)]
+        removed = [name for name in earlier if store.unschedule(name, tx=tx)]
         store.set_schedule(**arguments, tx=tx)
-        if paused:
+        if any(earlier[name].paused for name in removed):
             store.pause_schedule(task.name, tx=tx)
-    for name in removed + paused:
+    for name in removed:
         log.info("replaced schedule %s with %s, because the app has moved", name, task.name)
 
 

@@ -8,9 +8,10 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from datetime import datetime, timedelta
 from functools import partial
+from weakref import WeakSet
 
 from ..calls import Call, Execute
 from ..calls.batches import pause_after
@@ -38,6 +39,8 @@ _LOCK_TIMEOUT: Call[object] = Call("SELECT set_config('lock_timeout', '100ms', t
 _CONFLICTS = ("55P03", "40001", "40P01")  # lock timeout, serialization failure and deadlock
 _LONGEST_GAP = timedelta(seconds=30)  # no maintained plan runs out in a shorter time
 _WRITING_S = 0.05  # other writers of a SQLite file get a turn after this time
+
+_without_transactions: WeakSet[Store] = WeakSet()
 
 
 class PlanningScheduler(Scheduler):
@@ -162,13 +165,25 @@ class _Outdated(Exception):
 
 
 @contextmanager
-def _transaction(store: Store) -> Iterator[Transaction]:
+def _transaction(store: Store) -> Iterator[Transaction | None]:
     """Give up quietly if another transaction has the schedule. A later pass returns to it."""
     try:
-        with store.transaction() as tx:
-            if not store._calls.SINGLE_WRITER:
-                store._execute(partial(_LOCK_TIMEOUT.within, tx))
-            yield tx
+        with ExitStack() as stack:
+            yield None if store in _without_transactions else _begin(store, stack)
     except Exception as error:
         if getattr(error.__cause__ or error, "sqlstate", None) not in _CONFLICTS:
             raise
+
+
+def _begin(store: Store, stack: ExitStack) -> Transaction | None:
+    """Return None behind PgBouncer in statement mode, where each call has to commit by itself."""
+    try:
+        tx = stack.enter_context(store.transaction())
+    except Exception as error:
+        if "statement pooling mode" not in str(error):
+            raise
+        _without_transactions.add(store)
+        return None
+    if not store._calls.SINGLE_WRITER:
+        store._execute(partial(_LOCK_TIMEOUT.within, tx))
+    return tx

@@ -6,6 +6,7 @@ import time
 from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from urllib.parse import urlsplit
 
 import psycopg
@@ -13,9 +14,12 @@ import pytest
 
 import alkstore
 from alkstore import JobHandle
+from alkstore.runner.periodic import PeriodicTask, maintain, register, stored_schedules
+from alkstore.tasks import App, Cron
 from tests.harness import pgbouncer
 from tests.harness.pgbouncer import PgBouncer
 from tests.python.conftest import Databases
+from tests.python.helpers.clock import Clock, after
 from tests.python.helpers.every_call import make_every_call
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import is_gone, running
@@ -146,3 +150,20 @@ def test_the_claim_mark_of_another_client_does_not_hide_a_job(
         for number in range(8):
             payload = connection.execute("SELECT payload FROM alkstore.claim('q', 'w')").fetchall()
             assert payload == ([(1,)] if number == 0 else [])
+
+
+@pytest.mark.parametrize("mode", ["transaction", "statement"])
+def test_schedules_are_maintained_behind_pgbouncer(
+    poolers: dict[str, PgBouncer], pg_url: str, mode: str
+) -> None:
+    clock, hourly = Clock(pg_url), Cron("0 * * * *")
+    with closing(App(pooled(poolers, mode, pg_url))) as app:
+        app.task(lambda: None, name="report").schedule("k", hourly)
+        register(app.store, "shop", [PeriodicTask.calling("old", hourly, "q", {})], ["q"])
+        register(app.store, "shop", [], ["q"])
+        for hours in (100, -100):
+            clock.advance(hours * 3600)
+            maintain(app.store, None)
+            app.store.fire_schedules()
+            [stored] = stored_schedules(app.store)[1].values()
+            assert stored.next_run_at == after(max(hours, 0) * 3600 + 800)
