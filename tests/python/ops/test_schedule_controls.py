@@ -167,3 +167,16 @@ def test_the_findings_about_schedules_lead_to_their_remedies(store, clock, comma
     [resume] = (form for form in Page(app.get("/").text).forms if "resume-schedule" in form)
     app.post(f"/{resume}", headers=SAME_ORIGIN_HEADERS)
     assert remedies() == {}
+
+
+def test_skipped_runs_are_listed_after_the_clock_was_corrected(store, clock, command, target):
+    store.schedule("s", "@every 1h", "q", 1)
+    store.pause_schedule("s")
+    clock.advance(DAY_S)
+    store.fire_schedules()
+    clock.advance(-DAY_S)
+    assert "schedule ahead: s" in command("doctor")[1]
+    store.schedule("s", "@every 1h", "q", 1)
+    assert "schedule ahead" not in command("doctor")[1]
+    assert "paused 24 " in " ".join(command("schedules")[1].split())
+    assert Page(client(web.app(target)).get("/schedules").text).rows[1][3] == "Queue q 24 skipped"

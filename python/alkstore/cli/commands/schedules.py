@@ -120,7 +120,7 @@ def register(commands: Subparsers) -> None:
         "run a schedule or periodic task now, or make up a missed run",
         [
             "alkstore trigger-schedule digest",
-            "alkstore trigger-schedule shop:shop.report --scheduled-for 2026-01-31T07:30+01:00",
+            "alkstore trigger-schedule shop.report --scheduled-for 2026-01-31T07:30+01:00",
         ],
         grant="scheduler",
         details="It enqueues one job in addition to the scheduled runs, even if the schedule is "
@@ -267,8 +267,8 @@ def _schedules(options: argparse.Namespace) -> Iterable[str]:
 
 
 def _format_skips(row: Row) -> str:
-    if not row["skipped_runs"]:
-        return ""
+    if row["last_skipped_at"] is None:  # a correction of the clock keeps only the count
+        return str(row["skipped_runs"] or "")
     last = local_time(row["last_skipped_at"], row["zone"])
     return f"{row['skipped_runs']}, last {last} ({row['last_skip_reason']})"
 
