@@ -35,8 +35,8 @@ TICK = "tick"  # The periodic task's name, which is also the token of all its jo
 DECLARED_SCHEDULE = f"torture:{TICK}"
 # By key, the tenant and the timings of each schedule that the clients give that task at run time.
 KEYED_SCHEDULES = {
-    "cron": ("x", (Cron("*/30 * * * * *"), Cron("* * * * *", "Asia/Tokyo"))),
-    "interval": (None, ("@every 3s", "@every 5s")),
+    "cron": ("x", (Cron("*/15 * * * * *"), Cron("* * * * *", "Asia/Tokyo"))),
+    "interval": (None, ("@every 1s", "@every 2s")),
 }
 
 app = App(name="torture")

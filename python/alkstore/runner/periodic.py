@@ -57,7 +57,7 @@ def register(
         InvalidOption: An option of a task is out of range.
     """
     try:
-        stored = _declared(store)
+        stored = stored_schedules(store, payload_prefix=DECLARATION_START)[1]
     except Exception as error:
         if tasks or not is_missing_privilege(error):
             raise
@@ -103,21 +103,6 @@ def register(
             )
         else:
             _remove(store, name)
-
-
-def differences(store: Store, owner: str, tasks: Sequence[PeriodicTask]) -> list[str]:
-    """Return the names of the schedules of `tasks` that are missing or stored differently."""
-    stored = _declared(store) if tasks else {}
-    wanted = (Declaration.of(owner, task) for task in tasks)
-    return [
-        task.name
-        for task in wanted
-        if task.name not in stored or stored[task.name].declaration != task
-    ]
-
-
-def _declared(store: Store) -> dict[str, StoredSchedule]:
-    return stored_schedules(store, payload_prefix=DECLARATION_START)[1]
 
 
 def _is_foreign(store: Store, name: str, owner: str) -> bool:

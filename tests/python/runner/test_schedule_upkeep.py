@@ -6,7 +6,7 @@ import pytest
 
 from alkstore import StopToken
 from alkstore.runner.calendars import Cron
-from alkstore.runner.periodic import differences, maintain, register
+from alkstore.runner.periodic import maintain, register
 from alkstore.runner.upkeep import PlanningScheduler
 from alkstore.testing import drain
 from tests.python.helpers.clock import START
@@ -88,9 +88,7 @@ def test_a_pause_survives_a_move_a_change_and_a_version_without_the_task(shop, s
     assert shop.jobs == []
 
 
-def test_differences_are_restored_without_removing_other_schedules(shop):
-    tasks = [task(BERLIN, "same"), task(BERLIN, "changed", priority=1), task(MINUTELY, "missing")]
-    shop.start(tasks[0], task(BERLIN, "changed"), task(BERLIN, "other"))
-    assert differences(shop.store, "shop", tasks) == ["shop:changed", "shop:missing"]
-    register(shop.store, "shop", tasks, ["q"], remove=False)
-    assert (differences(shop.store, "shop", tasks), len(stored(shop.store))) == ([], 4)
+def test_a_schedule_can_be_restored_without_removing_the_others(shop):
+    shop.start(task(BERLIN, "other"))
+    register(shop.store, "shop", [task(BERLIN)], ["q"], remove=False)
+    assert sorted(stored(shop.store)) == ["shop:other", "shop:report"]

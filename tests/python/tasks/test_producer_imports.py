@@ -64,6 +64,7 @@ def test_a_producer_loads_no_worker_module(program, tmp_path):
     assert sorted(name for name in done.stdout.split() if name.startswith(prefixes)) == [
         "alkstore.runner.attempts",
         "alkstore.runner.calendars",
+        "alkstore.runner.cron_syntax",
         "alkstore.runner.dead_jobs",
         "alkstore.runner.debounce",
         "alkstore.runner.declarations",
