@@ -383,7 +383,10 @@ SCHEDULES = {
             "j.claim_expires_at IS NULL AND j.attempts = j.released\n",
             "j.claim_expires_at IS NULL\n",
         ),
-        ("j.claim_expires_at IS NULL AND j.attempts = j.released;\n  INSERT INTO __", "j.claim_expires_at IS NULL;\n  INSERT INTO __"),
+        (
+            "j.claim_expires_at IS NULL AND j.attempts = j.released;\n  INSERT INTO __",
+            "j.claim_expires_at IS NULL;\n  INSERT INTO __",
+        ),
     ),
     "one retry holds back a merge schedule": (
         ("IS NOT NULL THEN 0 ELSE 1 END", "IS NOT NULL THEN 0 ELSE 2 END"),

@@ -222,7 +222,7 @@ def test_calendars_and_catch_up_rules_behave_the_same_afterwards(capsys, sqlite_
             clock.advance(60)
             fired = driver.fire_schedules(None)
             assert {row[1] for row in fired} == {"calendar", "latest", "merge"} - {*held_back}
-            history += [fired, driver.jobs(), driver.schedule_views()]
+            history += [fired, driver.jobs(), driver.schedule_views(), driver.schedule_status()]
             driver.claim("merge", "w", 1)
         return history
 

@@ -81,7 +81,9 @@ CALLS: dict[str, Callable[[Scene, Any], object]] = {
         "calendar", "c", [LATER], tx=tx
     ),
     "ScheduleCalls.trigger_schedule": lambda s, tx: s.store.trigger_schedule("due", tx=tx),
-    "ScheduleCalls.trigger_run": lambda s, tx: s.store.trigger_run("due", LATER.replace(year=2000), tx=tx),
+    "ScheduleCalls.trigger_run": lambda s, tx: s.store.trigger_run(
+        "due", LATER.replace(year=2000), tx=tx
+    ),
     "ScheduleCalls.pause_schedule": lambda s, tx: s.store.pause_schedule("due", tx=tx),
     "ScheduleCalls.resume_schedule": lambda s, tx: s.store.resume_schedule("calendar", tx=tx),
     "ScheduleCalls.unschedule": lambda s, tx: s.store.unschedule("due", tx=tx),

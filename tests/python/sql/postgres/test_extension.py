@@ -270,7 +270,7 @@ def test_a_dump_keeps_rows_sequences_and_grants(
             ).fetchall()
             for table in TABLES
         ]
-        assert [len(table) for table in rows] == [3, 1, 2, 1, 2, 2, 1, 1, 1, 2]
+        assert [len(table) for table in rows] == [3, 1, 2, 1, 2, 2, 1, 1, 1, 2, 2]
         return [*rows, snapshot(connection, schema)]
 
     with psycopg.connect(url, autocommit=True) as connection:

@@ -6,6 +6,7 @@ from statistics import median
 
 import pytest
 
+from alkstore.calls import postgres
 from tests.python.helpers.postgres_costs import READY, Session
 
 TIMES = "ARRAY(SELECT alkstore._now() + n * interval '1 s' FROM generate_series({}, {}) n)"
@@ -43,3 +44,12 @@ def test_a_calendar_costs_about_the_same_among_many_jobs_and_calendars(
     session.run("ANALYZE alkstore._planned_run")
     crowded = costs(session, catch_up)
     assert {name: pages for name, pages in crowded.items() if pages > 3 * alone[name] + 20} == {}
+
+
+def test_an_idle_scheduler_reads_few_pages_among_many_schedules(session: Session) -> None:
+    session.run("""
+        SELECT alkstore.set_schedule(n::text, '@every 1d', 'q', to_json(repeat('x', 1000)))
+        FROM generate_series(1, 1500) n;
+        ANALYZE alkstore._schedule, alkstore._schedule_detail""")
+    for sql in "SELECT * FROM alkstore.fire_schedules()", postgres.next_boundary_s().sql:
+        assert median(session.pages(sql) for _ in range(13)) < 30

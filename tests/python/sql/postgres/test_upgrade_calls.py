@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Collection
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from contextlib import ExitStack
 
 import psycopg
 import pytest
