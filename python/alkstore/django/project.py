@@ -61,7 +61,7 @@ class Loader:
         import_tasks_modules()
         _check_pools(1 if self._options.processes else self._options.concurrency or 1)
         limits, database = declared_limits(), target()
-        with naming_grants(database, "alkstore", periodic_tasks(), limits, queue_settings()):
+        with naming_grants(target, "alkstore", periodic_tasks(), limits, queue_settings()):
             opened = self._cleanup.enter_context(open(database))
         application = _describe(opened, self._options.queues)
         return application._replace(database=display_name(database), limits=limits)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence, Sized
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Sized
 from contextlib import contextmanager
 from typing import Any, NamedTuple, cast
 
@@ -68,7 +68,11 @@ class Role(NamedTuple):
 
 @contextmanager
 def naming_grants(
-    target: Target, schema: str, periodic: Sized, limits: Sized, settings: QueueSettings
+    target: Callable[[], Target],
+    schema: str,
+    periodic: Sized,
+    limits: Sized,
+    settings: QueueSettings,
 ) -> Iterator[None]:
     """Name an application's grants if its role has none, so that the block cannot open a store."""
     try:
@@ -78,7 +82,7 @@ def naming_grants(
             raise
         from ..engines.postgres import connections  # psycopg is optional
 
-        with connections.connect(connections.parameters(url(target))) as connection:
+        with connections.connect(connections.parameters(url(target()))) as connection:
             [row] = connection.execute("SELECT current_user::text, quote_ident(%s)", (schema,))
         problems = {"worker": str(error)}
         if periodic:

@@ -62,7 +62,7 @@ def test_a_role_without_the_scheduler_or_locks_makes_no_refused_call(roles, refu
 
 def test_a_role_without_any_grant_gets_the_statement_too(roles):
     url = roles.create()
-    naming = naming_grants(url, "alkstore", ["report"], {}, QueueSettings())
+    naming = naming_grants(lambda: url, "alkstore", ["report"], {}, QueueSettings())
     with pytest.raises(Unavailable) as refused, naming:
         alkstore.open(url)
     assert re.findall(r"grant_(\w+)", statement(refused)) == ["worker", "scheduler"]
