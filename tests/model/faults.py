@@ -260,9 +260,13 @@ SQLITE = {
     ),
     "the newest job of a serial_key runs next": (
         "AFTER DELETE ON __alkstore_key\nWHEN OLD.serial_key IS NOT NULL\nBEGIN\n"
-        "  UPDATE __alkstore_job_2 SET ready = 1\n  WHERE id = (SELECT min(id)",
+        "  UPDATE __alkstore_job_2 SET ready = "
+        "iif(due_at = 0, 1, due_at <= (SELECT now FROM __alkstore_clock))\n"
+        "  WHERE id = (SELECT min(id)",
         "AFTER DELETE ON __alkstore_key\nWHEN OLD.serial_key IS NOT NULL\nBEGIN\n"
-        "  UPDATE __alkstore_job_2 SET ready = 1\n  WHERE id = (SELECT max(id)",
+        "  UPDATE __alkstore_job_2 SET ready = "
+        "iif(due_at = 0, 1, due_at <= (SELECT now FROM __alkstore_clock))\n"
+        "  WHERE id = (SELECT max(id)",
     ),
     "a finished job does not unblock its serial_key": (
         "AFTER DELETE ON __alkstore_key\nWHEN OLD.serial_key IS NOT NULL",

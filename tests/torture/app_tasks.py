@@ -134,10 +134,6 @@ class Run:
         plans = [self.process.planner.tree(depth) for depth in depths]
         with self.call("continue_with", plans=plans) as outcome:
             yield [plan.prepare() for plan in plans], outcome
-        if not outcome["result"]:
-            # A heartbeat that is still committing can make the claim valid again. If the task
-            # returned, the worker would then ack the job without its continuation.
-            raise alkstore.Retry("planned retry of a rejected continuation")
 
     def call(self, name: str, **arguments: Any) -> Any:
         return self.process.journal.call(

@@ -86,7 +86,9 @@ class Roster:
                 return self._renew(session)
 
     def _renew(self, session: Session) -> bool:
-        call = partial(session.calls.boolean, name=self._lease, owner=str(self._own), ttl_s=_LEASE_S)
+        call = partial(
+            session.calls.boolean, name=self._lease, owner=str(self._own), ttl_s=_LEASE_S
+        )
         if session.execute(call("renew_lock")):
             return True
         session.execute(call("acquire_lock"))

@@ -2,8 +2,9 @@
 
 from datetime import UTC, datetime, timedelta
 
-import alkstore
 import pytest
+
+import alkstore
 
 PAST = datetime(2020, 1, 1, tzinfo=UTC)
 FUTURE = datetime(2100, 1, 1, tzinfo=UTC)

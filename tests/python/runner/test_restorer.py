@@ -30,7 +30,10 @@ def version(installed_target):
 
 
 def start(app, scheduler=True):
-    startup, stop = Startup(app._application(), ["default"], scheduler=scheduler, burst=False), StopToken()
+    startup, stop = (
+        Startup(app._application(), ["default"], scheduler=scheduler, burst=False),
+        StopToken(),
+    )
     startup.run(stop)
     return Restorer(startup, stop)
 
@@ -61,7 +64,9 @@ def test_a_failed_start_changes_nothing(store, version, fault):
     else:
         new.lifespan(contextmanager(lambda: (yield 1 / 0)))
     before = state(store)
-    with pytest.raises({"name": InvalidName, "payload": AlkstoreError}.get(fault, ZeroDivisionError)):
+    with pytest.raises(
+        {"name": InvalidName, "payload": AlkstoreError}.get(fault, ZeroDivisionError)
+    ):
         new.worker(burst=True).run()
     assert state(store) == before
 
@@ -214,6 +219,8 @@ def test_a_restoration_survives_lost_replies(store, version, clock, monkeypatch)
 def test_an_idle_check_takes_four_statements(version, clock, monkeypatch):
     worker, calls = start(version(1)), []
     execute = worker._store._engine.execute
-    monkeypatch.setattr(worker._store._engine, "execute", lambda it: calls.append(it) or execute(it))
+    monkeypatch.setattr(
+        worker._store._engine, "execute", lambda it: calls.append(it) or execute(it)
+    )
     worker.check()
     assert len(calls) == 4

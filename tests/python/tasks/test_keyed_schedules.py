@@ -154,7 +154,9 @@ def test_a_worker_without_periodic_tasks_extends_the_calendars(app, report, cloc
     with ThreadPoolExecutor(1) as pool:
         worker = pool.submit(app.worker(stop=stop).run)
         try:
-            until(lambda: all(stored(app.store)[n].runs_ahead == first[n].runs_ahead for n in first))
+            until(
+                lambda: all(stored(app.store)[n].runs_ahead == first[n].runs_ahead for n in first)
+            )
         finally:
             stop.set()
         worker.result(60)

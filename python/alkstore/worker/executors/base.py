@@ -16,6 +16,7 @@ from typing import NoReturn
 from ...consume.claimed_job import ClaimedJob
 from ..handlers import Route
 from ..outcomes import (
+    REJECTED_ERROR,
     Fail,
     Outcome,
     Retry,
@@ -121,7 +122,9 @@ class InProcessExecutor(Executor):
         """
         if os.getpid() != self._pid:
             exit_forked_child(claimed, error)
-        if error is None:
+        if error is None and claimed.job._was_rejected:
+            outcome = Outcome(claimed, "retry", REJECTED_ERROR)
+        elif error is None:
             outcome = Outcome(claimed, "ack")
         elif cancelled and claimed.lost:
             outcome = outcome_of_lost_claim(claimed)

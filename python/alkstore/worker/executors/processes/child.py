@@ -27,7 +27,7 @@ from ....job import JobHandle, check_result
 from ...forks import default_signals_in_children
 from ...handlers import Routes
 from ...lifespan import LifespanScope
-from ...outcomes import Fail, Retry, Snooze, outcome_of, outcome_without_lifespan
+from ...outcomes import REJECTED_ERROR, Fail, Retry, Snooze, outcome_of, outcome_without_lifespan
 from ..base import exit_forked_child, is_from_signal
 from .messages import (
     ACK,
@@ -200,7 +200,7 @@ class _Child:
                 outcome = outcome_without_lifespan(ClaimedJob(job, 0.0), error)
                 return Finished(outcome.call, delay_s=outcome.delay_s)
         if error is None:
-            return ACK
+            return Finished("retry", REJECTED_ERROR) if job._was_rejected else ACK
         is_deliberate = isinstance(error, Retry | Snooze | Fail) and not is_from_signal(error)
         interrupted = self._is_signalled and not is_deliberate and job._timeout is None
         outcome = outcome_of(ClaimedJob(job, 0.0), error, self._tracebacks, settles=not interrupted)
