@@ -48,6 +48,7 @@ REQUIRED = (
 # The errors that the tasks raise on purpose, and those that the faults cause.
 EXPECTED_ERROR = re.compile(
     r"planned |expired|max attempts exceeded|the handler's process was killed by SIGKILL"
+    r"|the claim had expired when"
     r"|(alkstore\.[\w.]*)?(Busy|Unavailable)\b"
 )
 
