@@ -51,7 +51,7 @@ def describe_schedules(
         if (times := row.pop("planned")) is None:
             step_s = interval_s(row["spec"])
             times = [row["next_run_at"] + n * step_s for n in range(NEXT_RUNS if step_s else 1)]
-        zone = _zone(calendar and calendar.zone)
+        zone = _zone(calendar.zone if calendar else None)
         row |= {
             "task": task and task.task,
             "expression": str(calendar).rpartition(" ")[0] if calendar else row["spec"],
@@ -114,7 +114,9 @@ def _check_time(row: Row, calendar: Calendar | None, moment: datetime, now: int)
     if at in (row["last_skipped_at"], row["last_run_at"]):  # even if the spec has changed since
         return None
     if (nearest := _nearest_runs(row, calendar, int(at))) and at not in nearest:
-        times = " and ".join(local_time(run, calendar and calendar.zone) for run in nearest)
+        times = " and ".join(
+            local_time(run, calendar.zone if calendar else None) for run in nearest
+        )
         return f"is not a run time of schedule {row['name']!r}; it runs at {times}"
     is_waiting = at >= row["next_run_at"]
     if row["planned"] == []:  # the calendar has run out, and a scheduler will plan what it missed
