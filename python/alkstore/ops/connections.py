@@ -227,7 +227,10 @@ class _PostgresViews(Views):
             yield
             return
         with self._errors_by_code(), self.connection.transaction():
-            self.connection.execute(f"SET LOCAL lock_timeout = '{_LOCK_TIMEOUT}'")
+            # With thousands of schedules, compiling doctor takes 100 times as long as running it.
+            self.connection.execute(
+                f"SET LOCAL lock_timeout = '{_LOCK_TIMEOUT}'; SET LOCAL jit = off"
+            )
             self._in_snapshot = True
             try:
                 yield

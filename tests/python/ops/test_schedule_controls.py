@@ -8,6 +8,7 @@ import pytest
 
 from alkstore import web
 from alkstore.ops import views
+from alkstore.ops.connections import connect_views
 from alkstore.runner.calendars import Cron
 from alkstore.runner.declarations import PeriodicTask
 from alkstore.runner.periodic import register
@@ -180,3 +181,9 @@ def test_skipped_runs_are_listed_after_the_clock_was_corrected(store, clock, com
     assert "schedule ahead" not in command("doctor")[1]
     assert "paused 24 " in " ".join(command("schedules")[1].split())
     assert Page(client(web.app(target)).get("/schedules").text).rows[1][3] == "Queue q 24 skipped"
+
+
+@pytest.mark.parametrize("engine", ["postgres"])
+def test_views_are_read_without_jit_compilation(store, target):
+    with connect_views(target, "alkstore") as connected, connected.snapshot():
+        assert [*connected.rows("SELECT current_setting('jit')", ())] == [("off",)]
