@@ -75,7 +75,7 @@ COMMENT ON TYPE alkstore.fired_schedule IS 'A job that a schedule enqueued, as r
 
 - `name`: the schedule name.
 - `queue`, `job_id`: the job that was enqueued.
-- `boundary`: the scheduled time of the run, which is also the job''s `run_at`.';
+- `boundary`: the scheduled time of the run, which is also the job''s `run_at` unless the job replaces an earlier one.';
 
 CREATE TYPE alkstore.settled_job AS (
 	job_id bigint,
@@ -552,6 +552,44 @@ BEGIN
     RETURN true;
   END IF;
   RETURN alkstore._end_keyed(_cancel.queue, _cancel.job_id, NULL, NULL);
+END $$;
+
+CREATE TABLE alkstore._schedule_state (
+    name text NOT NULL COLLATE pg_catalog."C",
+    paused_at timestamp with time zone,
+    advanced_at timestamp with time zone,
+    last_run_at timestamp with time zone,
+    last_job_id bigint,
+    skipped_runs bigint DEFAULT 0 NOT NULL,
+    last_skipped_at timestamp with time zone,
+    last_skip_reason text COLLATE pg_catalog."C",
+    lost_run_at timestamp with time zone,
+    lost_at timestamp with time zone
+);
+
+CREATE FUNCTION alkstore._cancel_unstarted(queue text, job_ids bigint[], state alkstore._schedule_state) RETURNS timestamp with time zone
+    LANGUAGE plpgsql
+    SET lock_timeout TO '10ms'
+    SET enable_seqscan TO 'off'
+    AS $$
+DECLARE
+  job record;
+  earliest timestamptz;
+BEGIN
+  SET LOCAL lock_timeout = '10ms';
+  FOR job IN
+    SELECT j.id, j.run_at, j.created_at FROM alkstore._job j
+    WHERE j.id = ANY (job_ids) AND j.queue = _cancel_unstarted.queue AND j.claim_expires_at IS NULL AND j.attempts = j.released
+    ORDER BY j.id
+    FOR UPDATE SKIP LOCKED
+  LOOP
+    PERFORM alkstore._cancel(queue, job.id);
+    PERFORM alkstore._record_skips(
+      state.name, 1, least(CASE job.id WHEN state.last_job_id THEN state.last_run_at ELSE job.created_at END, state.advanced_at), 'replaced');
+    earliest := least(earliest, job.run_at);
+  END LOOP;
+  SET LOCAL lock_timeout TO DEFAULT;
+  RETURN earliest;
 END $$;
 
 CREATE FUNCTION alkstore._channel(queue text) RETURNS text
@@ -1629,26 +1667,14 @@ END $$;
 
 CREATE FUNCTION alkstore._make_way(queue text, catch_up text, job_ids bigint[], moment timestamp with time zone) RETURNS bigint[]
     LANGUAGE plpgsql
-    SET lock_timeout TO '10ms'
     SET enable_seqscan TO 'off'
     AS $$
 DECLARE
-  job_id bigint;
   live bigint[];
   waiting bigint;
 BEGIN
-  IF catch_up = 'latest' THEN
-    SET LOCAL lock_timeout = '10ms';
-    FOR job_id IN
-      SELECT j.id FROM alkstore._job j
-      WHERE j.id = ANY (job_ids) AND j.queue = _make_way.queue AND j.claim_expires_at IS NULL AND j.attempts = j.released
-      ORDER BY j.id
-      FOR UPDATE SKIP LOCKED
-    LOOP
-      PERFORM alkstore._cancel(queue, job_id);
-    END LOOP;
-    SET LOCAL lock_timeout TO DEFAULT;
-  END IF;
+  -- Only the fire_schedules of a release before 0.13.0 passes 'latest', if it was blocked during an upgrade.
+  PERFORM alkstore._cancel_unstarted(queue, job_ids, NULL) WHERE catch_up = 'latest';
   -- A job that is being retried counts half, so that one failure does not delay the next run. It counts while it runs again too, as
   -- a released job does, because their delays can end at the same second as every interval.
   SELECT coalesce(array_agg(j.id ORDER BY j.id), '{}'),
@@ -1778,6 +1804,7 @@ CREATE FUNCTION alkstore._pick_from_mark(queue text, moment timestamp with time 
 DECLARE
   mark bigint[] := current_setting('alkstore._claim_mark')::bigint[];
 BEGIN
+  row_ids := NULL;
   IF mark[1] <> date_part('epoch', moment) THEN
     PERFORM set_config('alkstore._claim_mark', '', false);
     RETURN;
@@ -2167,6 +2194,21 @@ BEGIN
   RETURN true;
 END $$;
 
+CREATE FUNCTION alkstore._record_skips(name text, runs bigint, boundary timestamp with time zone, reason text) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  is_lost boolean := reason IN ('expired', 'over limit');
+BEGIN
+  UPDATE alkstore._schedule_state t SET
+    skipped_runs = t.skipped_runs + runs,
+    last_skipped_at = greatest(t.last_skipped_at, boundary),
+    last_skip_reason = CASE WHEN t.last_skipped_at > boundary THEN t.last_skip_reason ELSE reason END,
+    lost_run_at = CASE WHEN is_lost THEN boundary ELSE t.lost_run_at END,
+    lost_at = CASE WHEN is_lost THEN t.advanced_at ELSE t.lost_at END
+  WHERE t.name = _record_skips.name AND runs > 0;
+END $$;
+
 CREATE FUNCTION alkstore._refuse_name(what text, name text) RETURNS text
     LANGUAGE plpgsql STABLE
     AS $$
@@ -2370,11 +2412,12 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
     -- A scheduler reads schedules and locks to sleep until the next run is due or the leader's lock expires. Functions that a
     -- view calls, such as _now, run with the privileges of the role that reads the view, so they must be granted too.
     ('scheduler', '{schedule,unschedule,fire_schedules,lead_schedules,resign_schedules,payload_limit,schedules,locks,_now,
-      set_schedule,extend_calendar,trigger_schedule,schedule_details,planned_runs}'),
+      set_schedule,extend_calendar,trigger_schedule,schedule_details,planned_runs,
+      pause_schedule,resume_schedule,trigger_run,schedule_status}'),
     ('viewer', '{jobs,dead_jobs,queue_stats,schedules,locks,streams,consumers,workers,activity,doctor,_now,_rights,_doctor_jobs,
       _jobs_by_claim,_jobs_by_death,_jobs_by_due,_jobs_by_expiry,_jobs_by_id,_jobs_by_queue_death,_jobs_by_serial_key,
       _jobs_by_error,_held_queues,limits,limit_usage,schedule_details,planned_runs,job_history,queue_settings,child_jobs,
-      _postponed_parents,queue_totals,tenant_stats}'),
+      _postponed_parents,queue_totals,tenant_stats,schedule_status}'),
     ('operator', '{cancel,outbox_cancel,revive,discard,pause,resume,set_limit,unsubscribe,set_payload_limit,
       notify_default,set_notify_default,reschedule,set_history,set_dead_notice}'),
     (_rights.kind, '{version}')) r (kind, names), unnest(r.names) name
@@ -2385,6 +2428,18 @@ CREATE FUNCTION alkstore._rows_read() RETURNS bigint
     LANGUAGE sql
     AS $$ SELECT pg_stat_get_xact_tuples_fetched('alkstore._job_ready'::regclass) $$;
 
+CREATE FUNCTION alkstore._runs_until(due alkstore._schedule, until timestamp with time zone, OUT runs bigint, OUT boundary timestamp with time zone) RETURNS record
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+  IF due.interval_s = 0 THEN
+    SELECT count(*), max(r.run_at) INTO runs, boundary FROM alkstore._planned_run r WHERE r.name = due.name AND r.run_at <= until;
+  ELSE
+    runs := floor(extract(epoch FROM until - due.next_run_at) / due.interval_s)::bigint + 1;
+    boundary := due.next_run_at + make_interval(secs => due.interval_s * (runs - 1));
+  END IF;
+END $$;
+
 CREATE FUNCTION alkstore._save_schedule(name text, spec text, seconds bigint, queue text, payload json, priority bigint, max_attempts bigint, expires_s bigint, start_at timestamp with time zone, unique_key text, serial_key text) RETURNS alkstore._schedule
     LANGUAGE plpgsql
     AS $$
@@ -2392,6 +2447,7 @@ DECLARE
   moment timestamptz := alkstore._now();
   boundary timestamptz;
   is_new boolean;
+  is_ahead boolean;
   previous alkstore._schedule%ROWTYPE;
 BEGIN
   IF unique_key IS NOT NULL THEN
@@ -2426,18 +2482,31 @@ BEGIN
     boundary := alkstore._now() + make_interval(secs => seconds);
   END IF;
   IF is_new THEN
+    DELETE FROM alkstore._schedule_state t WHERE t.name = _save_schedule.name;  -- a leftover; see tables.sql
     UPDATE alkstore._schedule s SET next_run_at = boundary WHERE s.name = _save_schedule.name AND s.next_run_at <> boundary;
     RETURN NULL;
   END IF;
   SELECT * INTO previous FROM alkstore._schedule s WHERE s.name = _save_schedule.name;
+  -- A step back of more than 3 hours is taken for a correction of the clock, and the schedule starts again from now.
+  moment := alkstore._now();
+  is_ahead := (SELECT c.reached > moment + interval '3 hours' FROM alkstore._schedule_clocks c WHERE c.name = _save_schedule.name);
+  IF is_ahead THEN
+    UPDATE alkstore._schedule_detail d SET fired_until = moment WHERE d.name = _save_schedule.name AND d.fired_until > moment;
+    UPDATE alkstore._schedule_state t SET last_skipped_at = NULL, last_skip_reason = NULL, lost_run_at = NULL, lost_at = NULL
+    WHERE t.name = _save_schedule.name AND t.last_skipped_at > moment;
+  END IF;
   boundary := CASE
     -- An unchanged spec keeps its next boundary. Otherwise an application that registers its schedules at every startup could
     -- postpone them forever.
-    WHEN previous.spec = spec AND alkstore._in_step(previous.next_run_at, start_at, seconds) THEN previous.next_run_at
+    WHEN previous.spec = spec AND alkstore._in_step(previous.next_run_at, start_at, seconds) AND NOT is_ahead THEN previous.next_run_at
     -- A worker of a release before 0.10.0 turns a daily calendar into '@every 1d', and must not skip its next run.
     WHEN previous.interval_s = 0 AND start_at IS NULL THEN least(previous.next_run_at, boundary)
     ELSE boundary
   END;
+  IF is_ahead OR seconds > 0 AND (previous.spec <> spec OR previous.next_run_at <> boundary) THEN
+    INSERT INTO alkstore._schedule_state (name, advanced_at) VALUES (_save_schedule.name, moment)
+    ON CONFLICT ON CONSTRAINT _schedule_state_pkey DO UPDATE SET advanced_at = excluded.advanced_at;
+  END IF;
   UPDATE alkstore._schedule s SET
     spec = _save_schedule.spec,
     interval_s = seconds,
@@ -2736,6 +2805,25 @@ BEGIN
     RETURNING 1
   )
   SELECT pruned + count(*) INTO pruned FROM forgotten;
+END $$;
+
+CREATE FUNCTION alkstore._trigger(name text, boundary timestamp with time zone, payload json) RETURNS SETOF alkstore.fired_schedule
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  stored record;
+  job record;
+  job_id bigint;
+BEGIN
+  -- One statement reads both rows, so that they belong to the same version of the schedule.
+  SELECT s AS job, d AS detail INTO stored
+  FROM alkstore._schedule s LEFT JOIN alkstore._schedule_detail d ON d.name = s.name WHERE s.name = _trigger.name;
+  IF FOUND THEN
+    job := stored.job;
+    job.unique_key := NULL;
+    job_id := alkstore._fire(job, stored.detail, boundary, payload, boundary);
+    RETURN QUERY SELECT job.name, job.queue, job_id, boundary;
+  END IF;
 END $$;
 
 CREATE FUNCTION alkstore._unswept_tenants(queue text, moment timestamp with time zone) RETURNS text[]
@@ -3579,14 +3667,19 @@ CREATE FUNCTION alkstore.fire_schedules(name text DEFAULT NULL::text, n bigint D
     AS $$
 DECLARE
   moment timestamptz := alkstore._now();
-  due alkstore._schedule%ROWTYPE;
+  due alkstore._schedule;
   detail alkstore._schedule_detail%ROWTYPE;
+  state alkstore._schedule_state%ROWTYPE;
   missed bigint;
   last_due timestamptz;
   next_due timestamptz;
   after timestamptz;
   earlier bigint[];
+  place timestamptz;
+  reason text;
+  skipped record;
   run record;
+  new_id bigint;
   run_times timestamptz[];
   new_ids bigint[];
   boundaries bigint := 0::bigint;
@@ -3604,22 +3697,38 @@ BEGIN
     FOR UPDATE SKIP LOCKED
   LOOP
     SELECT * INTO detail FROM alkstore._schedule_detail d WHERE d.name = due.name;
-    IF due.interval_s = 0 THEN
-      SELECT count(*), max(r.run_at) INTO missed, last_due FROM alkstore._planned_run r WHERE r.name = due.name AND r.run_at <= moment;
-    ELSE
-      missed := floor(extract(epoch FROM moment - due.next_run_at) / due.interval_s)::bigint + 1;
-      last_due := due.next_run_at + make_interval(secs => due.interval_s * (missed - 1));
-    END IF;
+    SELECT u.runs, u.boundary INTO missed, last_due FROM alkstore._runs_until(due, moment) u;
     -- Only boundaries after this time get a job, and only the oldest 64 of them, which limits the backlog after an outage.
     after := greatest(
       due.next_run_at - interval '1 second',
       CASE WHEN detail.catch_up <> 'all' THEN last_due - interval '1 second' END,
       CASE WHEN detail.catch_up IS NOT NULL THEN moment - make_interval(secs => due.expires_s) END);
     BEGIN
+      INSERT INTO alkstore._schedule_state AS t (name, advanced_at) VALUES (due.name, moment)
+      ON CONFLICT ON CONSTRAINT _schedule_state_pkey DO UPDATE SET advanced_at = excluded.advanced_at
+      RETURNING t.* INTO state;
       earlier := NULL;
-      IF detail.catch_up <> 'all' AND last_due > after THEN
-        earlier := alkstore._make_way(due.queue, detail.catch_up, detail.job_ids, moment);
+      place := NULL;
+      reason := 'expired';
+      IF state.paused_at IS NOT NULL THEN
+        reason := 'paused';
+        after := moment;
+      ELSIF detail.catch_up <> 'all' AND last_due > after THEN
+        reason := 'merged';
+        IF detail.catch_up = 'latest' THEN
+          reason := 'replaced';
+          -- The new job takes the place of the cancelled ones in the claim order, or it would never run behind a long backlog.
+          -- _fire counts the expiry from that place.
+          place := least(alkstore._cancel_unstarted(due.queue, detail.job_ids, state), last_due);
+          due.expires_s := due.expires_s + extract(epoch FROM last_due - place)::bigint;
+        END IF;
+        earlier := alkstore._make_way(due.queue, nullif(detail.catch_up, 'latest'), detail.job_ids, moment);
         after := CASE WHEN earlier IS NULL THEN moment ELSE after END;
+      END IF;
+      IF after >= due.next_run_at OR missed > 64 THEN
+        SELECT * INTO skipped FROM alkstore._runs_until(due, after);
+        PERFORM alkstore._record_skips(due.name, skipped.runs, skipped.boundary, reason);
+        PERFORM alkstore._record_skips(due.name, missed - skipped.runs - 64, last_due, 'over limit');
       END IF;
       run_times := '{}';
       new_ids := '{}';
@@ -3633,16 +3742,23 @@ BEGIN
         ORDER BY 1
         LIMIT 64
       LOOP
-        run_times := run_times || run.run_at;
-        new_ids := new_ids || alkstore._fire(due, detail, run.run_at, run.payload, moment);
+        new_id := alkstore._fire(due, detail, coalesce(place, run.run_at), run.payload, moment);
+        IF new_id IS NULL THEN
+          PERFORM alkstore._record_skips(due.name, 1, run.run_at, 'merged');
+        ELSE
+          run_times := run_times || run.run_at;
+          new_ids := new_ids || new_id;
+        END IF;
       END LOOP;
+      UPDATE alkstore._schedule_state t SET last_run_at = run_times[cardinality(run_times)], last_job_id = new_ids[cardinality(new_ids)]
+      WHERE t.name = due.name AND new_ids <> '{}';
       IF due.interval_s = 0 THEN
         DELETE FROM alkstore._planned_run r WHERE r.name = due.name AND r.run_at <= moment;
       END IF;
       IF due.interval_s = 0 OR earlier IS NOT NULL THEN
         UPDATE alkstore._schedule_detail d SET
           fired_until = CASE WHEN due.interval_s = 0 THEN greatest(d.fired_until, last_due) ELSE d.fired_until END,
-          job_ids = CASE WHEN earlier IS NULL THEN d.job_ids ELSE earlier || array_remove(new_ids, NULL) END
+          job_ids = CASE WHEN earlier IS NULL THEN d.job_ids ELSE earlier || new_ids END
         WHERE d.name = due.name;
       END IF;
       next_due := CASE due.interval_s
@@ -3652,7 +3768,7 @@ BEGIN
       UPDATE alkstore._schedule s SET next_run_at = next_due, last_error = NULL WHERE s.name = due.name;
       -- Return the jobs only after the update has succeeded. An error rolls the jobs back, but not rows already returned.
       RETURN QUERY
-      SELECT due.name, due.queue, f.job_id, f.boundary FROM unnest(new_ids, run_times) f (job_id, boundary) WHERE f.job_id IS NOT NULL;
+      SELECT due.name, due.queue, f.job_id, f.boundary FROM unnest(new_ids, run_times) f (job_id, boundary);
       -- Only schedules that have advanced count, so that those which keep failing cannot fill every batch.
       boundaries := boundaries + least(missed, 64);
       EXIT WHEN boundaries >= n OR clock_timestamp() > stop_at;
@@ -3945,9 +4061,9 @@ CREATE FUNCTION alkstore.grant_scheduler(role text) RETURNS void
     AS $$ SELECT alkstore._revoke_defaults(grant_scheduler.role); SELECT alkstore._grant(grant_scheduler.role, 'scheduler') $$;
 
 COMMENT ON FUNCTION alkstore.grant_scheduler(role text) IS 'Allows `role` to manage schedules and run a scheduler. It grants `schedule`, `set_schedule`, `extend_calendar`,
-`unschedule`, `fire_schedules`, `trigger_schedule`, `lead_schedules`, `resign_schedules`, `payload_limit`, `version`
-and the views `schedules`, `schedule_details`, `planned_runs` and `locks`. Only the owner of the schema can call this
-function.
+`unschedule`, `fire_schedules`, `trigger_schedule`, `trigger_run`, `pause_schedule`, `resume_schedule`,
+`lead_schedules`, `resign_schedules`, `payload_limit`, `version` and the views `schedules`, `schedule_details`,
+`schedule_status`, `planned_runs` and `locks`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_scheduler(''example_app'');';
@@ -4351,6 +4467,34 @@ Errors: AK001 invalid_name.
 Example:
   SELECT alkstore.pause(''emails'');';
 
+CREATE FUNCTION alkstore.pause_schedule(name text) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+  name := alkstore._check_public_name('name', name);
+  PERFORM FROM alkstore._schedule s WHERE s.name = pause_schedule.name FOR UPDATE;
+  IF FOUND THEN
+    INSERT INTO alkstore._schedule_state AS t (name, paused_at) VALUES (pause_schedule.name, alkstore._now())
+    ON CONFLICT ON CONSTRAINT _schedule_state_pkey DO UPDATE SET paused_at = excluded.paused_at WHERE t.paused_at IS NULL;
+  END IF;
+  IF NOT FOUND THEN
+    RETURN false;
+  END IF;
+  UPDATE alkstore._schedule s SET spec = s.spec WHERE s.name = pause_schedule.name;  -- for older snapshots; see tables.sql
+  RETURN true;
+END $$;
+
+COMMENT ON FUNCTION alkstore.pause_schedule(name text) IS 'Pauses the schedule `name`. It still advances, but its runs are skipped until it is resumed.
+Replacing the schedule keeps the pause. Jobs that it has already enqueued are not affected.
+
+Returns false if the schedule does not exist or is already paused.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.pause_schedule(''digest'');';
+
 CREATE FUNCTION alkstore.payload_limit() RETURNS bigint
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -4690,6 +4834,31 @@ Errors: AK001 invalid_name.
 
 Example:
   SELECT alkstore.resume(''emails'');';
+
+CREATE FUNCTION alkstore.resume_schedule(name text) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+  name := alkstore._pin_shard(alkstore._check_public_name('name', name));
+  PERFORM FROM alkstore._schedule s WHERE s.name = resume_schedule.name FOR UPDATE;
+  IF NOT FOUND OR NOT EXISTS (SELECT FROM alkstore._schedule_state t WHERE t.name = resume_schedule.name AND t.paused_at IS NOT NULL) THEN
+    RETURN false;
+  END IF;
+  PERFORM FROM alkstore.fire_schedules(resume_schedule.name);  -- skips the due runs, in case no scheduler has done so
+  UPDATE alkstore._schedule_state t SET paused_at = NULL WHERE t.name = resume_schedule.name;
+  UPDATE alkstore._schedule s SET spec = s.spec WHERE s.name = resume_schedule.name;
+  RETURN true;
+END $$;
+
+COMMENT ON FUNCTION alkstore.resume_schedule(name text) IS 'Resumes the paused schedule `name`. The runs that were due during the pause are not made up.
+
+Returns false if the schedule does not exist or is not paused.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.resume_schedule(''digest'');';
 
 CREATE FUNCTION alkstore.retry(queue text, job_id bigint, attempt bigint, error text DEFAULT NULL::text, delay_s bigint DEFAULT NULL::bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -5348,26 +5517,51 @@ Errors: AK001 invalid_name, AK003 invalid_option.
 Example:
   SELECT * FROM alkstore.sweep_expired(''emails'', 1000);';
 
-CREATE FUNCTION alkstore.trigger_schedule(name text) RETURNS SETOF alkstore.fired_schedule
+CREATE FUNCTION alkstore.trigger_run(name text, scheduled_for timestamp with time zone, payload anycompatible DEFAULT NULL::unknown) RETURNS SETOF alkstore.fired_schedule
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
 DECLARE
-  moment timestamptz := alkstore._now();
-  stored record;
-  job record;
-  job_id bigint;
+  content json;
 BEGIN
   name := alkstore._pin_shard(alkstore._check_public_name('name', name));
-  -- One statement reads both rows, so that they belong to the same version of the schedule.
-  SELECT s AS job, d AS detail INTO stored
-  FROM alkstore._schedule s LEFT JOIN alkstore._schedule_detail d ON d.name = s.name WHERE s.name = trigger_schedule.name;
-  IF FOUND THEN
-    job := stored.job;
-    job.unique_key := NULL;
-    job_id := alkstore._fire(job, stored.detail, moment, NULL, moment);
-    RETURN QUERY SELECT job.name, job.queue, job_id, moment;
+  IF payload IS NOT NULL THEN
+    content := alkstore._check_payload(payload);
   END IF;
+  scheduled_for := date_trunc('second', scheduled_for);
+  IF (scheduled_for BETWEEN timestamptz '0001-01-01 00:00:00+00' AND alkstore._now()) IS NOT TRUE THEN
+    RAISE EXCEPTION 'invalid_option: scheduled_for must be a timestamp that is not in the future'
+      USING ERRCODE = 'AK003', HINT = format('The value is %L. It must be between the year 1 and now.', scheduled_for);
+  END IF;
+  PERFORM FROM alkstore._schedule s JOIN alkstore._schedule_state t ON t.name = s.name
+  WHERE s.name = trigger_run.name AND t.lost_run_at = scheduled_for
+  FOR UPDATE OF s SKIP LOCKED;
+  IF FOUND THEN
+    UPDATE alkstore._schedule_state t SET lost_run_at = NULL, lost_at = NULL WHERE t.name = trigger_run.name AND t.lost_run_at = scheduled_for;
+  END IF;
+  RETURN QUERY SELECT * FROM alkstore._trigger(trigger_run.name, scheduled_for, content);
+END $$;
+
+COMMENT ON FUNCTION alkstore.trigger_run(name text, scheduled_for timestamp with time zone, payload anycompatible) IS 'Enqueues a job of the schedule `name` for a past time, such as that of a skipped run. The job has
+the schedule''s options, but no `unique_key`, and its expiry counts from now. Each call adds a job.
+
+- `scheduled_for`: the timestamp that becomes the job''s `run_at`. It cannot be in the future.
+- `payload`: the job''s JSON. Default: the schedule''s `job_payload` or `payload`.
+
+Returns one `fired_schedule` row, or none if there is no such schedule.
+
+Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
+
+Example:
+  SELECT job_id FROM alkstore.trigger_run(''digest'', ''2024-01-01 03:00Z'');';
+
+CREATE FUNCTION alkstore.trigger_schedule(name text) RETURNS SETOF alkstore.fired_schedule
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+  name := alkstore._pin_shard(alkstore._check_public_name('name', name));
+  RETURN QUERY SELECT * FROM alkstore._trigger(trigger_schedule.name, alkstore._now(), NULL);
 END $$;
 
 COMMENT ON FUNCTION alkstore.trigger_schedule(name text) IS 'Enqueues a job of the schedule `name` now, in addition to its scheduled runs. The job has the
@@ -5437,6 +5631,7 @@ BEGIN
   END IF;
   DELETE FROM alkstore._schedule_detail d WHERE d.name = unschedule.name;
   DELETE FROM alkstore._planned_run r WHERE r.name = unschedule.name;
+  DELETE FROM alkstore._schedule_state t WHERE t.name = unschedule.name;
   RETURN true;
 END $$;
 
@@ -5658,7 +5853,7 @@ CREATE VIEW alkstore._doctor_history AS
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_attempt","_child","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","settled_job","stream_event"], "view" : ["_current_limits","_doctor_batches","_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","activity","child_jobs","consumers","dead_jobs","doctor","job_history","jobs","limit_usage","limits","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedules","streams","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_channel","_check_batch","_check_calendar","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_end_tracked","_enqueue","_enqueue_keyed","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_outdated","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_to_end","_lock_to_end","_lock_tracked","_make_way","_mark_key","_mark_scope","_move_to","_next_planned","_notify","_notify_if_always","_now","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_put_aside","_record_admitted","_record_attempts","_refuse_name","_rejoin","_release","_release_lock","_request_lock_pruning","_retry","_revoke_defaults","_rights","_rows_read","_save_schedule","_send_notices","_set_mark","_settled_offset","_shorten_walk","_stop_row","_store_limit","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_sweep_queue","_unswept_tenants","_wait_for_turn","_wake","_wake_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","extend_calendar","fail","find_claims","fire_schedules","get_history","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_schedule","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_attempt","_child","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","settled_job","stream_event"], "view" : ["_current_limits","_doctor_batches","_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","activity","child_jobs","consumers","dead_jobs","doctor","job_history","jobs","limit_usage","limits","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","streams","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_end_tracked","_enqueue","_enqueue_keyed","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_outdated","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_to_end","_lock_to_end","_lock_tracked","_make_way","_mark_key","_mark_scope","_move_to","_next_planned","_notify","_notify_if_always","_now","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_put_aside","_record_admitted","_record_attempts","_record_skips","_refuse_name","_rejoin","_release","_release_lock","_request_lock_pruning","_retry","_revoke_defaults","_rights","_rows_read","_runs_until","_save_schedule","_send_notices","_set_mark","_settled_offset","_shorten_walk","_stop_row","_store_limit","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_sweep_queue","_trigger","_unswept_tenants","_wait_for_turn","_wake","_wake_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","extend_calendar","fail","find_claims","fire_schedules","get_history","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_schedule","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -5710,6 +5905,145 @@ CREATE VIEW alkstore._doctor_objects AS
 
 COMMENT ON VIEW alkstore._doctor_objects IS '0.13.0';
 
+CREATE TABLE alkstore._lock (
+    name text NOT NULL COLLATE pg_catalog."C",
+    owner text NOT NULL COLLATE pg_catalog."C",
+    acquired_at timestamp with time zone NOT NULL,
+    expires_at timestamp with time zone NOT NULL
+);
+
+CREATE TABLE alkstore._planned_run (
+    name text NOT NULL COLLATE pg_catalog."C",
+    run_at timestamp with time zone NOT NULL,
+    payload json
+);
+
+CREATE VIEW alkstore._schedule_clocks AS
+ SELECT name,
+    GREATEST(COALESCE(advanced_at, created_at), fired_until) AS reached
+   FROM ((alkstore._schedule s
+     LEFT JOIN alkstore._schedule_state t ON ((name = name)))
+     LEFT JOIN alkstore._schedule_detail d ON ((name = name)));
+
+CREATE VIEW alkstore._doctor_schedules AS
+ WITH clock AS (
+         SELECT alkstore._now() AS now
+        ), found AS (
+         SELECT 'critical'::text AS severity,
+            'overdue schedule'::text AS finding,
+            name AS subject,
+            next_run_at AS since,
+                CASE
+                    WHEN (owner IS NULL) THEN 'overdue: no scheduler is running'::text
+                    WHEN (expires_at < now) THEN (('overdue: no scheduler is running (the last leader was '::text || owner) || ')'::text)
+                    ELSE (('overdue: scheduler '::text || owner) || ' is the leader but is not enqueuing jobs'::text)
+                END AS detail,
+            'SELECT * FROM %1$fire_schedules();  -- then start a scheduler:  alkstore run-schedules'::text AS remedy
+           FROM ((alkstore._schedule s
+             CROSS JOIN clock c)
+             LEFT JOIN alkstore._lock l ON ((name = '__alkstore_scheduler'::text)))
+          WHERE ((next_run_at < (now - '00:01:00'::interval)) AND (last_error IS NULL))
+        UNION ALL
+         SELECT 'critical'::text,
+            'failing schedule'::text,
+            name,
+            next_run_at,
+            ('overdue: the job could not be enqueued: '::text || last_error),
+            'SELECT * FROM %1$fire_schedules(%2$s);  -- to remove the schedule instead: SELECT %1$unschedule(%2$s);'::text
+           FROM alkstore._schedule s
+          WHERE (last_error IS NOT NULL)
+        UNION ALL
+         SELECT
+                CASE runs_ahead
+                    WHEN 0 THEN 'critical'::text
+                    ELSE 'warning'::text
+                END AS "case",
+            'calendar ending'::text,
+            name,
+            NULL::timestamp with time zone,
+                CASE runs_ahead
+                    WHEN 0 THEN 'no runs are planned'::text
+                    WHEN 1 THEN 'only 1 run is planned'::text
+                    ELSE (('only '::text || runs_ahead) || ' runs are planned'::text)
+                END AS "case",
+            'SELECT * FROM %1$planned_runs WHERE name = %2$s;  -- add runs with extend_calendar or, for a periodic task, start its worker'::text
+           FROM ( SELECT name,
+                    COALESCE(runs, (0)::bigint) AS runs_ahead
+                   FROM (alkstore._schedule s
+                     LEFT JOIN ( SELECT name,
+                            count(*) AS runs
+                           FROM alkstore._planned_run r
+                          WHERE (run_at > ( SELECT now
+                                   FROM clock c))
+                          GROUP BY name) p USING (name))
+                  WHERE (interval_s = 0)) d
+          WHERE (runs_ahead < 32)
+        UNION ALL
+         SELECT
+                CASE
+                    WHEN (last_run_at > lost_run_at) THEN 'notice'::text
+                    ELSE 'warning'::text
+                END AS "case",
+            'skipped run'::text,
+            name,
+            lost_run_at,
+            'ago, a run was due that got no job, because the scheduler was too late'::text,
+            ('SELECT * FROM %1$schedule_status WHERE name = %2$s;  -- to make it up:  alkstore trigger-schedule NAME --scheduled-for '::text || to_char((lost_run_at AT TIME ZONE 'UTC'::text), 'YYYY-MM-DD"T"HH24":"MI":"SS"Z"'::text))
+           FROM (alkstore._schedule_state t
+             JOIN alkstore._schedule s USING (name)),
+            clock c
+          WHERE ((lost_at >= (now - '24:00:00'::interval)) AND (lost_at <= now))
+        UNION ALL
+         SELECT 'notice'::text,
+            'paused schedule'::text,
+            name,
+            paused_at,
+            'paused: its runs are skipped'::text,
+            'SELECT * FROM %1$schedule_status WHERE name = %2$s;  -- to resume it: SELECT %1$resume_schedule(%2$s);'::text
+           FROM (alkstore._schedule_state t
+             JOIN alkstore._schedule s USING (name)),
+            clock c
+          WHERE (paused_at < (now - '24:00:00'::interval))
+        UNION ALL
+         SELECT
+                CASE
+                    WHEN (reached > (now + '03:00:00'::interval)) THEN 'critical'::text
+                    ELSE 'warning'::text
+                END AS "case",
+            'schedule ahead'::text,
+            name,
+            (now - (reached - now)),
+            'ahead of the clock, which was set back: the schedule does not run meanwhile'::text,
+            ('SELECT * FROM %1$schedules WHERE name = %2$s;  -- '::text ||
+                CASE
+                    WHEN (reached > (now + '03:00:00'::interval)) THEN 'check the clock, then store the schedule again or, for a periodic task, restart a worker'::text
+                    ELSE 'check the clock, or wait until it has caught up'::text
+                END)
+           FROM alkstore._schedule_clocks k,
+            clock c
+          WHERE (reached > (now + '00:01:00'::interval))
+        )
+ SELECT severity,
+    finding,
+    subject,
+    since,
+    (detail ||
+        CASE
+            WHEN ((f."position" = 20) AND (total > 20)) THEN ((' ('::text || (total - 20)) || ' more not listed)'::text)
+            ELSE ''::text
+        END) AS detail,
+    remedy
+   FROM ( SELECT severity,
+            finding,
+            subject,
+            since,
+            detail,
+            remedy,
+            count(*) OVER (PARTITION BY finding) AS total,
+            row_number() OVER (PARTITION BY finding ORDER BY (array_position('{critical,warning,notice}'::text[], severity)), subject) AS "position"
+           FROM found a) f
+  WHERE (f."position" <= 20);
+
 CREATE TABLE alkstore._event (
     batch_id bigint NOT NULL,
     "position" bigint NOT NULL,
@@ -5718,24 +6052,11 @@ CREATE TABLE alkstore._event (
     payload json NOT NULL
 );
 
-CREATE TABLE alkstore._lock (
-    name text NOT NULL COLLATE pg_catalog."C",
-    owner text NOT NULL COLLATE pg_catalog."C",
-    acquired_at timestamp with time zone NOT NULL,
-    expires_at timestamp with time zone NOT NULL
-);
-
 CREATE TABLE alkstore._place (
     stream text NOT NULL COLLATE pg_catalog."C",
     event_offset bigint NOT NULL,
     batch_id bigint NOT NULL,
     "position" bigint NOT NULL
-);
-
-CREATE TABLE alkstore._planned_run (
-    name text NOT NULL COLLATE pg_catalog."C",
-    run_at timestamp with time zone NOT NULL,
-    payload json
 );
 
 CREATE VIEW alkstore.consumers AS
@@ -5766,40 +6087,6 @@ COMMENT ON VIEW alkstore.consumers IS 'Lists the consumers of each stream. A str
 Example:
   SELECT * FROM alkstore.consumers WHERE lag > 0;';
 
-CREATE VIEW alkstore.schedule_details AS
- SELECT name,
-    catch_up,
-    job_payload,
-    visibility_timeout_s,
-    backoff_base_s,
-    dead_letter_retention_s,
-        CASE
-            WHEN (interval_s = 0) THEN ( SELECT count(*) AS count
-               FROM alkstore._planned_run r
-              WHERE ((name = name) AND (run_at > ( SELECT alkstore._now() AS _now))))
-            ELSE NULL::bigint
-        END AS runs_ahead,
-        CASE
-            WHEN (interval_s = 0) THEN GREATEST(fired_until, ( SELECT max(run_at) AS max
-               FROM alkstore._planned_run r
-              WHERE (name = name)))
-            ELSE NULL::timestamp with time zone
-        END AS planned_until
-   FROM (alkstore._schedule s
-     JOIN alkstore._schedule_detail d ON ((name = name)))
-  WHERE (catch_up IS NOT NULL);
-
-COMMENT ON VIEW alkstore.schedule_details IS 'Lists what `set_schedule` stores for a schedule in addition to the columns of `schedules`. A schedule that
-was last written by `schedule` has no row.
-
-- `name`, `catch_up`, `job_payload`, `visibility_timeout_s`, `backoff_base_s`, `dead_letter_retention_s`: the
-  schedule''s settings. NULL selects the default.
-- `runs_ahead`: the number of planned runs that are not yet due. NULL for an interval.
-- `planned_until`: the time after which `extend_calendar` accepts runs. NULL for an interval.
-
-Example:
-  SELECT name, runs_ahead, planned_until FROM alkstore.schedule_details;';
-
 CREATE VIEW alkstore.workers AS
  SELECT DISTINCT ON (worker_id, queue) worker_id,
     queue,
@@ -5825,29 +6112,13 @@ CREATE VIEW alkstore._doctor_others AS
  WITH clock AS (
          SELECT alkstore._now() AS now
         )
- SELECT 'critical'::text AS severity,
-    'overdue schedule'::text AS finding,
-    name AS subject,
-    next_run_at AS since,
-        CASE
-            WHEN (owner IS NULL) THEN 'overdue: no scheduler is running'::text
-            WHEN (expires_at < now) THEN (('overdue: no scheduler is running (the last leader was '::text || owner) || ')'::text)
-            ELSE (('overdue: scheduler '::text || owner) || ' is the leader but is not enqueuing jobs'::text)
-        END AS detail,
-    'SELECT * FROM %1$fire_schedules();  -- then start a scheduler:  alkstore run-schedules'::text AS remedy
-   FROM ((alkstore._schedule s
-     CROSS JOIN clock c)
-     LEFT JOIN alkstore._lock l ON ((name = '__alkstore_scheduler'::text)))
-  WHERE ((next_run_at < (now - '00:01:00'::interval)) AND (last_error IS NULL))
-UNION ALL
- SELECT 'critical'::text AS severity,
-    'failing schedule'::text AS finding,
-    name AS subject,
-    next_run_at AS since,
-    ('overdue: the job could not be enqueued: '::text || last_error) AS detail,
-    'SELECT * FROM %1$fire_schedules(%2$s);  -- to remove the schedule instead: SELECT %1$unschedule(%2$s);'::text AS remedy
-   FROM alkstore._schedule s
-  WHERE (last_error IS NOT NULL)
+ SELECT _doctor_schedules.severity,
+    _doctor_schedules.finding,
+    _doctor_schedules.subject,
+    _doctor_schedules.since,
+    _doctor_schedules.detail,
+    _doctor_schedules.remedy
+   FROM alkstore._doctor_schedules
 UNION ALL
  SELECT 'critical'::text AS severity,
     'stuck worker'::text AS finding,
@@ -5858,23 +6129,6 @@ UNION ALL
    FROM alkstore.workers w
   GROUP BY worker_id
  HAVING (max(handlers) = 0)
-UNION ALL
- SELECT
-        CASE runs_ahead
-            WHEN 0 THEN 'critical'::text
-            ELSE 'warning'::text
-        END AS severity,
-    'calendar ending'::text AS finding,
-    name AS subject,
-    NULL::timestamp with time zone AS since,
-        CASE runs_ahead
-            WHEN 0 THEN 'no runs are planned'::text
-            WHEN 1 THEN 'only 1 run is planned'::text
-            ELSE (('only '::text || runs_ahead) || ' runs are planned'::text)
-        END AS detail,
-    'SELECT * FROM %1$planned_runs WHERE name = %2$s;  -- add runs with extend_calendar or, for a periodic task, start its worker'::text AS remedy
-   FROM alkstore.schedule_details d
-  WHERE (runs_ahead < 32)
 UNION ALL
  SELECT 'notice'::text AS severity,
     'idle consumer'::text AS finding,
@@ -7225,6 +7479,63 @@ COMMENT ON VIEW alkstore.queue_totals IS 'Counts the jobs of each queue together
 Example:
   SELECT queue, tenants, ready FROM alkstore.queue_totals;';
 
+CREATE VIEW alkstore.schedule_details AS
+ SELECT name,
+    catch_up,
+    job_payload,
+    visibility_timeout_s,
+    backoff_base_s,
+    dead_letter_retention_s,
+        CASE
+            WHEN (interval_s = 0) THEN ( SELECT count(*) AS count
+               FROM alkstore._planned_run r
+              WHERE ((name = name) AND (run_at > ( SELECT alkstore._now() AS _now))))
+            ELSE NULL::bigint
+        END AS runs_ahead,
+        CASE
+            WHEN (interval_s = 0) THEN GREATEST(fired_until, ( SELECT max(run_at) AS max
+               FROM alkstore._planned_run r
+              WHERE (name = name)))
+            ELSE NULL::timestamp with time zone
+        END AS planned_until
+   FROM (alkstore._schedule s
+     JOIN alkstore._schedule_detail d ON ((name = name)))
+  WHERE (catch_up IS NOT NULL);
+
+COMMENT ON VIEW alkstore.schedule_details IS 'Lists what `set_schedule` stores for a schedule in addition to the columns of `schedules`. A schedule that
+was last written by `schedule` has no row.
+
+- `name`, `catch_up`, `job_payload`, `visibility_timeout_s`, `backoff_base_s`, `dead_letter_retention_s`: the
+  schedule''s settings. NULL selects the default.
+- `runs_ahead`: the number of planned runs that are not yet due. NULL for an interval.
+- `planned_until`: the time after which `extend_calendar` accepts runs. NULL for an interval.
+
+Example:
+  SELECT name, runs_ahead, planned_until FROM alkstore.schedule_details;';
+
+CREATE VIEW alkstore.schedule_status AS
+ SELECT name,
+    (paused_at IS NOT NULL) AS paused,
+    last_run_at,
+    last_job_id,
+    COALESCE(skipped_runs, (0)::bigint) AS skipped_runs,
+    last_skipped_at,
+    last_skip_reason
+   FROM (alkstore._schedule s
+     LEFT JOIN alkstore._schedule_state t ON ((name = name)));
+
+COMMENT ON VIEW alkstore.schedule_status IS 'Shows whether each schedule is paused, its last run and its skipped runs.
+
+- `name`: the schedule name.
+- `paused`: whether the schedule is paused.
+- `last_run_at`, `last_job_id`: the scheduled time and the job of the last run that got a job. Triggered runs do not count.
+- `skipped_runs`: the number of runs that got no job, or whose job was replaced by that of a later run.
+- `last_skipped_at`: the scheduled time of the last skipped run.
+- `last_skip_reason`: `paused`, `expired`, `over limit` (more than 64 were missed), `merged` or `replaced`.
+
+Example:
+  SELECT name, last_run_at, skipped_runs FROM alkstore.schedule_status;';
+
 CREATE VIEW alkstore.schedules AS
  SELECT name,
     spec,
@@ -7327,6 +7638,9 @@ ALTER TABLE ONLY alkstore._schedule_detail
 ALTER TABLE ONLY alkstore._schedule
     ADD CONSTRAINT _schedule_pkey PRIMARY KEY (name);
 
+ALTER TABLE ONLY alkstore._schedule_state
+    ADD CONSTRAINT _schedule_state_pkey PRIMARY KEY (name);
+
 ALTER TABLE ONLY alkstore._setting
     ADD CONSTRAINT _setting_pkey PRIMARY KEY (name);
 
@@ -7357,6 +7671,8 @@ CREATE UNIQUE INDEX _keyed_job_unique ON alkstore._keyed_job USING btree (queue,
 CREATE INDEX _lock_expires ON alkstore._lock USING btree (expires_at);
 
 CREATE INDEX _receipt_kept ON alkstore._receipt USING btree (kept_until);
+
+CREATE INDEX _schedule_due ON alkstore._schedule USING btree (next_run_at, name);
 
 CREATE CONSTRAINT TRIGGER _place_batch AFTER INSERT ON alkstore._event DEFERRABLE INITIALLY DEFERRED FOR EACH ROW WHEN (((new."position" = 1) AND (current_setting('alkstore._marks'::text, true) <> ''::text))) EXECUTE FUNCTION alkstore._place_batch();
 
@@ -7403,6 +7719,8 @@ REVOKE ALL ON FUNCTION alkstore._bury(ids bigint[], last_error text, moment time
 REVOKE ALL ON FUNCTION alkstore._bury_exhausted(job_ids bigint[], moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._cancel(queue text, job_id bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._cancel_unstarted(queue text, job_ids bigint[], state alkstore._schedule_state) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._channel(queue text) FROM PUBLIC;
 
@@ -7544,6 +7862,8 @@ REVOKE ALL ON FUNCTION alkstore._record_admitted(queue text, moment timestamp wi
 
 REVOKE ALL ON FUNCTION alkstore._record_attempts(job_ids bigint[], outcome text, error text, moment timestamp with time zone, valid_at timestamp with time zone, keep_s bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._record_skips(name text, runs bigint, boundary timestamp with time zone, reason text) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._refuse_name(what text, name text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._rejoin(queue text, serial_key text, job_id bigint) FROM PUBLIC;
@@ -7561,6 +7881,8 @@ REVOKE ALL ON FUNCTION alkstore._revoke_defaults(role text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore._rights(kind text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._rows_read() FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._runs_until(due alkstore._schedule, until timestamp with time zone, OUT runs bigint, OUT boundary timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._save_schedule(name text, spec text, seconds bigint, queue text, payload json, priority bigint, max_attempts bigint, expires_s bigint, start_at timestamp with time zone, unique_key text, serial_key text) FROM PUBLIC;
 
@@ -7585,6 +7907,8 @@ REVOKE ALL ON FUNCTION alkstore._sweep_expired(queue text, OUT expired bigint, O
 REVOKE ALL ON FUNCTION alkstore._sweep_expired(queue text, n bigint, OUT expired bigint, OUT pruned bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._sweep_queue(queue text, max_expired bigint, max_pruned bigint, moment timestamp with time zone, OUT expired bigint, OUT pruned bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._trigger(name text, boundary timestamp with time zone, payload json) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._unswept_tenants(queue text, moment timestamp with time zone) FROM PUBLIC;
 
@@ -7676,6 +8000,8 @@ REVOKE ALL ON FUNCTION alkstore.outbox_sweep_expired(outbox text, n bigint, OUT 
 
 REVOKE ALL ON FUNCTION alkstore.pause(queue text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore.pause_schedule(name text) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore.payload_limit() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.publish(stream text, payload anycompatible) FROM PUBLIC;
@@ -7699,6 +8025,8 @@ REVOKE ALL ON FUNCTION alkstore.reschedule(queue text, job_id bigint, delay_s bi
 REVOKE ALL ON FUNCTION alkstore.resign_schedules(owner text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.resume(queue text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.resume_schedule(name text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.retry(queue text, job_id bigint, attempt bigint, error text, delay_s bigint) FROM PUBLIC;
 
@@ -7729,6 +8057,8 @@ REVOKE ALL ON FUNCTION alkstore.subscribe(stream text, consumer text, after bigi
 REVOKE ALL ON FUNCTION alkstore.sweep_expired(queue text, OUT expired bigint, OUT pruned bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.sweep_expired(queue text, n bigint, OUT expired bigint, OUT pruned bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.trigger_run(name text, scheduled_for timestamp with time zone, payload anycompatible) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.trigger_schedule(name text) FROM PUBLIC;
 

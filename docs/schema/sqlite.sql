@@ -1725,6 +1725,8 @@ CREATE TABLE __alkstore_schedule_2 (
   serial_key   TEXT
 ) WITHOUT ROWID;
 
+CREATE INDEX __alkstore_schedule_2_due ON __alkstore_schedule_2 (next_run_at, name);
+
 CREATE TABLE __alkstore_schedule_detail (
   name                    TEXT PRIMARY KEY,
   catch_up                TEXT, -- NULL after alkstore_schedule
@@ -1743,6 +1745,24 @@ CREATE TABLE __alkstore_planned_run (
   PRIMARY KEY (name, run_at)
 ) WITHOUT ROWID;
 
+CREATE TABLE __alkstore_schedule_state (
+  name             TEXT PRIMARY KEY,
+  paused_at        INTEGER,
+  advanced_at      INTEGER,  -- the clock at the last firing, or when an interval last got a new next_run_at
+  last_run_at      INTEGER,
+  last_job_id      INTEGER,
+  skipped_runs     INTEGER NOT NULL DEFAULT 0,
+  last_skipped_at  INTEGER,
+  last_skip_reason TEXT,
+  lost_run_at      INTEGER,  -- for doctor: the last run that was skipped as expired or over limit
+  lost_at          INTEGER  -- when that happened
+) WITHOUT ROWID;
+
+CREATE VIEW __alkstore_schedule_clocks(name, reached) AS
+SELECT s.name, max(coalesce(t.advanced_at, s.created_at), coalesce(d.fired_until, -1 << 62))
+FROM __alkstore_schedule_2 s
+LEFT JOIN __alkstore_schedule_state t ON t.name = s.name LEFT JOIN __alkstore_schedule_detail d ON d.name = s.name;
+
 CREATE VIEW alkstore_schedule(
   name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
@@ -1751,6 +1771,7 @@ CREATE TRIGGER __alkstore_schedule_check INSTEAD OF INSERT ON alkstore_schedule
 BEGIN
   INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name), ('queue', NEW.queue);
   INSERT INTO __alkstore_check_interval(spec) VALUES (NEW.spec);
+  INSERT INTO __alkstore_rewind(name, now) SELECT NEW.name, now FROM __alkstore_clock;
   INSERT INTO __alkstore_save_schedule(name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key)
   VALUES (
     NEW.name, NEW.spec, NEW.queue, NEW.payload, NEW.priority, NEW.max_attempts, NEW.expires_s, NEW.start_at, NEW.unique_key,
@@ -1760,6 +1781,19 @@ BEGIN
     catch_up = NULL, job_payload = NULL, visibility_timeout_s = NULL, backoff_base_s = NULL, dead_letter_retention_s = NULL, job_ids = '[]'
   WHERE name = NEW.name AND catch_up IS NOT NULL;
   DELETE FROM __alkstore_planned_run WHERE name = NEW.name;
+END;
+
+CREATE VIEW __alkstore_rewind(name, now) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_rewind_call INSTEAD OF INSERT ON __alkstore_rewind
+WHEN (SELECT reached FROM __alkstore_schedule_clocks WHERE name = NEW.name) > NEW.now + 10800
+BEGIN
+  UPDATE __alkstore_schedule_2 SET spec = '' WHERE name = NEW.name AND interval_s > 0;
+  UPDATE __alkstore_schedule_detail SET fired_until = NEW.now WHERE name = NEW.name AND fired_until > NEW.now;
+  UPDATE __alkstore_schedule_state SET last_skipped_at = NULL, last_skip_reason = NULL, lost_run_at = NULL, lost_at = NULL
+  WHERE name = NEW.name AND last_skipped_at > NEW.now;
+  INSERT INTO __alkstore_schedule_state(name, advanced_at) VALUES (NEW.name, NEW.now)
+  ON CONFLICT (name) DO UPDATE SET advanced_at = excluded.advanced_at;
 END;
 
 CREATE VIEW __alkstore_check_interval(spec) AS SELECT NULL WHERE 0;
@@ -1806,6 +1840,11 @@ BEGIN
   WHERE NEW.start_at IS NOT NULL AND (
     CAST(NEW.start_at AS INTEGER) IS NOT NEW.start_at
     OR CAST(NEW.start_at AS INTEGER) NOT BETWEEN -62135596800 AND 253402300799);
+  DELETE FROM __alkstore_schedule_state WHERE name = NEW.name AND NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name);
+  INSERT INTO __alkstore_schedule_state(name, advanced_at)
+  SELECT name, NEW.now FROM __alkstore_schedule_2
+  WHERE name = NEW.name AND NEW.interval_s > 0 AND (spec <> NEW.spec OR (next_run_at - NEW.start_at) % interval_s <> 0)
+  ON CONFLICT (name) DO UPDATE SET advanced_at = excluded.advanced_at;
   INSERT INTO __alkstore_schedule_2(
     name, spec, interval_s, queue, payload, priority, max_attempts, expires_s, created_at, unique_key, serial_key, next_run_at)
   VALUES (
@@ -1912,6 +1951,7 @@ BEGIN
   INSERT INTO __alkstore_check_payload(payload) SELECT NEW.job_payload WHERE NEW.job_payload IS NOT NULL;
   INSERT INTO __alkstore_check_options(visibility_timeout_s, backoff_base_s, dead_letter_retention_s)
   VALUES (NEW.visibility_timeout_s, NEW.backoff_base_s, NEW.dead_letter_retention_s);
+  INSERT INTO __alkstore_rewind(name, now) SELECT NEW.name, now FROM __alkstore_clock;
   INSERT INTO __alkstore_schedule_detail(
     name, catch_up, job_payload, visibility_timeout_s, backoff_base_s, dead_letter_retention_s, job_ids, fired_until)
   SELECT
@@ -1957,6 +1997,39 @@ BEGIN
   DELETE FROM __alkstore_schedule_2 WHERE name = NEW.name;
   DELETE FROM __alkstore_schedule_detail WHERE name = NEW.name;
   DELETE FROM __alkstore_planned_run WHERE name = NEW.name;
+  DELETE FROM __alkstore_schedule_state WHERE name = NEW.name;
+END;
+
+CREATE VIEW __alkstore_record_skips(name, runs, boundary, reason) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_record_skips_call INSTEAD OF INSERT ON __alkstore_record_skips
+WHEN NEW.runs > 0
+BEGIN
+  UPDATE __alkstore_schedule_state SET
+    skipped_runs = skipped_runs + NEW.runs,
+    last_skipped_at = iif(last_skipped_at > NEW.boundary, last_skipped_at, NEW.boundary),
+    last_skip_reason = iif(last_skipped_at > NEW.boundary, last_skip_reason, NEW.reason),
+    lost_run_at = iif(NEW.reason IN ('expired', 'over limit'), NEW.boundary, lost_run_at),
+    lost_at = iif(NEW.reason IN ('expired', 'over limit'), advanced_at, lost_at)
+  WHERE name = NEW.name;
+END;
+
+CREATE VIEW __alkstore_skip_until(name, until, reason, missed, last_due) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_skip_until_call INSTEAD OF INSERT ON __alkstore_skip_until
+BEGIN
+  INSERT INTO __alkstore_record_skips(name, runs, boundary, reason)
+  SELECT NEW.name, iif(is_rest, NEW.missed - runs - 64, runs), iif(is_rest, NEW.last_due, boundary), iif(is_rest, 'over limit', NEW.reason)
+  FROM (
+    SELECT
+      iif(
+        s.interval_s = 0, (SELECT count(*) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at <= NEW.until),
+        (NEW.until - s.next_run_at + s.interval_s) / s.interval_s) AS runs,
+      iif(
+        s.interval_s = 0, (SELECT max(r.run_at) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at <= NEW.until),
+        NEW.until - (NEW.until - s.next_run_at) % s.interval_s) AS boundary
+    FROM __alkstore_schedule_2 s WHERE s.name = NEW.name), (SELECT 0 AS is_rest UNION ALL SELECT 1)
+  ORDER BY is_rest;
 END;
 
 CREATE TABLE __alkstore_fired (
@@ -1977,13 +2050,13 @@ BEGIN
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('batch size', NEW.n, 1, 2147483647);
   -- Without a WHERE clause, SQLite would write a page even if the table is empty, which wakes idle workers.
   DELETE FROM __alkstore_fired WHERE position > 0;
-  INSERT INTO __alkstore_fire_schedule(name, queue, next_run_at, interval_s, catch_up, last_due, expired_until, now)
+  INSERT INTO __alkstore_fire_schedule(name, queue, next_run_at, interval_s, catch_up, last_due, expired_until, missed, now)
   SELECT
-    s.name, s.queue, s.next_run_at, s.interval_s, coalesce(d.catch_up, 'all'),
+    s.name, s.queue, s.next_run_at, s.interval_s, iif(t.paused_at IS NULL, coalesce(d.catch_up, 'all'), 'paused'),
     iif(
       s.interval_s = 0, (SELECT max(r.run_at) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at <= s.now),
       s.next_run_at + (s.missed - 1) * s.interval_s),
-    iif(d.catch_up IS NULL, NULL, s.now - s.expires_s), s.now
+    iif(d.catch_up IS NULL, NULL, s.now - s.expires_s), s.missed, s.now
   FROM (
     SELECT *, sum(min(missed, 64)) OVER (ORDER BY next_run_at, name) - min(missed, 64) AS boundaries_before
     FROM (
@@ -1997,15 +2070,29 @@ BEGIN
       ORDER BY s.next_run_at, s.name
       LIMIT coalesce(CAST(NEW.n AS INTEGER), -1))) s
   LEFT JOIN __alkstore_schedule_detail d ON d.name = s.name
+  LEFT JOIN __alkstore_schedule_state t ON t.name = s.name
   WHERE NEW.n IS NULL OR s.boundaries_before < CAST(NEW.n AS INTEGER)
   ORDER BY s.next_run_at, s.name;
 END;
 
-CREATE VIEW __alkstore_fire_schedule(name, queue, next_run_at, interval_s, catch_up, last_due, expired_until, now) AS
-SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_fire_schedule(name, queue, next_run_at, interval_s, catch_up, last_due, expired_until, missed, now) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_fire_schedule_call INSTEAD OF INSERT ON __alkstore_fire_schedule
 BEGIN
+  INSERT INTO __alkstore_schedule_state(name, advanced_at) VALUES (NEW.name, NEW.now)
+  ON CONFLICT (name) DO UPDATE SET advanced_at = excluded.advanced_at;
+  INSERT INTO __alkstore_skip_until(name, until, reason, missed, last_due)
+  SELECT
+    NEW.name,
+    max(NEW.next_run_at - 1, CASE reason WHEN 'paused' THEN NEW.now WHEN 'expired' THEN coalesce(NEW.expired_until, -1 << 62) ELSE NEW.last_due - 1 END),
+    reason, NEW.missed, NEW.last_due
+  FROM (
+    SELECT CASE
+      WHEN NEW.catch_up = 'paused' THEN 'paused'
+      WHEN NEW.catch_up = 'all' OR NEW.last_due <= NEW.expired_until THEN 'expired'
+      ELSE iif(NEW.catch_up = 'latest', 'replaced', 'merged')
+    END AS reason);
   INSERT INTO __alkstore_fire(name, boundary, now)
   SELECT NEW.name, boundary, NEW.now
   FROM (
@@ -2021,9 +2108,12 @@ BEGIN
   WHERE NEW.catch_up = 'all' AND boundary <= NEW.last_due AND coalesce(boundary > NEW.expired_until, 1)
   ORDER BY boundary
   LIMIT 64;
-  INSERT INTO __alkstore_fire_latest(name, queue, catch_up, job_ids, boundary, now)
-  SELECT name, NEW.queue, catch_up, job_ids, NEW.last_due, NEW.now FROM __alkstore_schedule_detail
-  WHERE name = NEW.name AND catch_up <> 'all' AND NEW.last_due > coalesce(NEW.expired_until, NEW.last_due - 1);
+  INSERT INTO __alkstore_fire_latest(name, queue, catch_up, job_ids, boundary, now, place)
+  SELECT name, NEW.queue, catch_up, job_ids, NEW.last_due, NEW.now, (
+    SELECT min(min(j.run_at, NEW.last_due)) FROM json_each(d.job_ids) e CROSS JOIN __alkstore_job_2 j ON j.id = e.value
+    WHERE NEW.catch_up = 'latest' AND +j.queue = NEW.queue AND j.claim_expires_at IS NULL AND j.attempts = j.released)
+  FROM __alkstore_schedule_detail d
+  WHERE name = NEW.name AND NEW.catch_up IN ('latest', 'merge') AND NEW.last_due > coalesce(NEW.expired_until, NEW.last_due - 1);
   DELETE FROM __alkstore_planned_run WHERE name = NEW.name AND run_at <= NEW.now;
   UPDATE __alkstore_schedule_detail SET fired_until = NEW.last_due WHERE NEW.interval_s = 0 AND name = NEW.name AND fired_until < NEW.last_due;
   UPDATE __alkstore_schedule_2 SET
@@ -2034,19 +2124,27 @@ BEGIN
   WHERE name = NEW.name;
 END;
 
-CREATE VIEW __alkstore_fire_latest(name, queue, catch_up, job_ids, boundary, now) AS
-SELECT NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_fire_latest(name, queue, catch_up, job_ids, boundary, now, place) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_fire_latest_call INSTEAD OF INSERT ON __alkstore_fire_latest
-WHEN NEW.catch_up = 'latest' OR 2 > (
-  SELECT total(CASE WHEN j.attempts = 0 OR j.released > 0 THEN 2 WHEN j.attempts = 1 AND j.claim_expires_at IS NOT NULL THEN 0 ELSE 1 END)
-  FROM json_each(NEW.job_ids) e CROSS JOIN __alkstore_job_2 j ON j.id = e.value
-  WHERE +j.queue = NEW.queue AND coalesce(j.expires_at >= NEW.now, 1))
 BEGIN
+  UPDATE __alkstore_schedule_state SET skipped_runs = skipped_runs + 1,
+    last_skipped_at = iif(last_skipped_at > NEW.boundary, last_skipped_at, NEW.boundary),
+    last_skip_reason = iif(last_skipped_at > NEW.boundary, last_skip_reason, 'merged')
+  WHERE name = NEW.name AND NEW.catch_up = 'merge' AND 2 <= (
+    SELECT total(CASE WHEN j.attempts = 0 OR j.released > 0 THEN 2 WHEN j.attempts = 1 AND j.claim_expires_at IS NOT NULL THEN 0 ELSE 1 END)
+    FROM json_each(NEW.job_ids) e CROSS JOIN __alkstore_job_2 j ON j.id = e.value
+    WHERE +j.queue = NEW.queue AND coalesce(j.expires_at >= NEW.now, 1));
+  SELECT RAISE(IGNORE) WHERE changes() > 0;
+  INSERT INTO __alkstore_record_skips(name, runs, boundary, reason)
+  SELECT t.name, 1, min(iif(j.id = t.last_job_id, t.last_run_at, j.created_at), NEW.now), 'replaced'
+  FROM __alkstore_schedule_state t CROSS JOIN json_each(NEW.job_ids) e CROSS JOIN __alkstore_job_2 j ON j.id = e.value
+  WHERE t.name = NEW.name AND NEW.catch_up = 'latest' AND +j.queue = NEW.queue AND j.claim_expires_at IS NULL AND j.attempts = j.released;
   INSERT INTO alkstore_cancel(queue, job_id)
   SELECT j.queue, j.id FROM json_each(NEW.job_ids) e CROSS JOIN __alkstore_job_2 j ON j.id = e.value
   WHERE NEW.catch_up = 'latest' AND +j.queue = NEW.queue AND j.claim_expires_at IS NULL AND j.attempts = j.released;
-  INSERT INTO __alkstore_fire(name, boundary, now) VALUES (NEW.name, NEW.boundary, NEW.now);
+  INSERT INTO __alkstore_fire(name, boundary, now, place) VALUES (NEW.name, NEW.boundary, NEW.now, NEW.place);
   UPDATE __alkstore_schedule_detail SET job_ids = (
     SELECT json_group_array(id) FROM (
       SELECT j.id FROM json_each(NEW.job_ids) e CROSS JOIN __alkstore_job_2 j ON j.id = e.value
@@ -2056,7 +2154,7 @@ BEGIN
   WHERE name = NEW.name;
 END;
 
-CREATE VIEW __alkstore_fire(name, boundary, now, is_extra) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_fire(name, boundary, now, is_extra, place, payload) AS SELECT NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_fire_call INSTEAD OF INSERT ON __alkstore_fire
 BEGIN
@@ -2064,7 +2162,7 @@ BEGIN
     queue, payload, run_at, priority, expires_s, max_attempts, unique_key, serial_key, visibility_timeout_s, backoff_base_s,
     dead_letter_retention_s)
   SELECT
-    s.queue, coalesce(r.payload, d.job_payload, s.payload), iif(s.serial_key IS NULL, NEW.boundary, NULL), s.priority,
+    s.queue, coalesce(NEW.payload, r.payload, d.job_payload, s.payload), iif(s.serial_key IS NULL, NEW.boundary, NULL), s.priority,
     s.expires_s - iif(d.catch_up IS NULL, 0, NEW.now - NEW.boundary), s.max_attempts, iif(NEW.is_extra, NULL, s.unique_key), s.serial_key,
     d.visibility_timeout_s, d.backoff_base_s, d.dead_letter_retention_s
   FROM __alkstore_schedule_2 s
@@ -2073,9 +2171,14 @@ BEGIN
   WHERE s.name = NEW.name;
   INSERT INTO __alkstore_fired(name, queue, job_id, boundary)
   SELECT name, queue, last_insert_rowid(), NEW.boundary FROM __alkstore_schedule_2 WHERE name = NEW.name AND changes() > 0;
-  UPDATE __alkstore_job_2 SET run_at = NEW.boundary
-  WHERE changes() > 0 AND run_at <> NEW.boundary
+  UPDATE __alkstore_job_2 SET run_at = coalesce(NEW.place, NEW.boundary)
+  WHERE changes() > 0 AND run_at <> coalesce(NEW.place, NEW.boundary)
     AND id = (SELECT job_id FROM __alkstore_fired WHERE position = last_insert_rowid());
+  UPDATE __alkstore_schedule_state SET last_run_at = NEW.boundary, last_job_id = (SELECT job_id FROM __alkstore_fired WHERE position = last_insert_rowid())
+  WHERE name = NEW.name AND NEW.is_extra IS NULL
+    AND (NEW.name, NEW.boundary) = (SELECT f.name, f.boundary FROM __alkstore_fired f WHERE f.position = last_insert_rowid());
+  INSERT INTO __alkstore_record_skips(name, runs, boundary, reason)
+  SELECT NEW.name, 1, NEW.boundary, 'merged' WHERE changes() = 0 AND NEW.is_extra IS NULL;
 END;
 
 CREATE VIEW __alkstore_schedule_failed(name, error) AS SELECT NULL, NULL WHERE 0;
@@ -2086,6 +2189,26 @@ BEGIN
   WHERE name = NEW.name AND last_error IS NOT substr(NEW.error, 1, 65536);
 END;
 
+CREATE VIEW alkstore_pause_schedule(name) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_pause_schedule_call INSTEAD OF INSERT ON alkstore_pause_schedule
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM alkstore_schedule_status WHERE name = NEW.name AND NOT paused);
+  INSERT INTO __alkstore_schedule_state(name, paused_at) VALUES (NEW.name, (SELECT now FROM __alkstore_clock))
+  ON CONFLICT (name) DO UPDATE SET paused_at = excluded.paused_at;
+END;
+
+CREATE VIEW alkstore_resume_schedule(name) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_resume_schedule_call INSTEAD OF INSERT ON alkstore_resume_schedule
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM alkstore_schedule_status WHERE name = NEW.name AND paused);
+  INSERT INTO alkstore_fire_schedules(name) VALUES (NEW.name);
+  UPDATE __alkstore_schedule_state SET paused_at = NULL WHERE name = NEW.name;
+END;
+
 CREATE VIEW alkstore_trigger_schedule(name) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_trigger_schedule_call INSTEAD OF INSERT ON alkstore_trigger_schedule
@@ -2094,6 +2217,23 @@ BEGIN
   DELETE FROM __alkstore_fired WHERE position > 0;
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name);
   INSERT INTO __alkstore_fire(name, boundary, now, is_extra) SELECT NEW.name, now, now, 1 FROM __alkstore_clock;
+END;
+
+CREATE VIEW alkstore_trigger_run(name, scheduled_for, payload) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_trigger_run_call INSTEAD OF INSERT ON alkstore_trigger_run
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  INSERT INTO __alkstore_check_payload(payload) SELECT NEW.payload WHERE NEW.payload IS NOT NULL;
+  SELECT RAISE(ABORT, 'AK003 invalid_option: scheduled_for must be a Unix timestamp in seconds that is not in the future')
+  WHERE NEW.scheduled_for IS NULL OR CAST(NEW.scheduled_for AS INTEGER) IS NOT NEW.scheduled_for
+    OR CAST(NEW.scheduled_for AS INTEGER) NOT BETWEEN -62135596800 AND (SELECT now FROM __alkstore_clock);
+  DELETE FROM __alkstore_fired WHERE position > 0;
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name);
+  UPDATE __alkstore_schedule_state SET lost_run_at = NULL, lost_at = NULL
+  WHERE name = NEW.name AND lost_run_at = CAST(NEW.scheduled_for AS INTEGER);
+  INSERT INTO __alkstore_fire(name, boundary, now, is_extra, payload)
+  VALUES (NEW.name, CAST(NEW.scheduled_for AS INTEGER), CAST(NEW.scheduled_for AS INTEGER), 1, NEW.payload);
 END;
 
 CREATE VIEW alkstore_lead_schedules(owner, ttl_s) AS SELECT NULL, NULL WHERE 0;
@@ -2654,6 +2794,12 @@ CREATE VIEW alkstore_planned_runs(name, run_at, payload) AS
 SELECT r.name, r.run_at, coalesce(r.payload, d.job_payload, s.payload)
 FROM __alkstore_planned_run r JOIN __alkstore_schedule_2 s ON s.name = r.name LEFT JOIN __alkstore_schedule_detail d ON d.name = r.name;
 
+CREATE VIEW alkstore_schedule_status AS
+SELECT
+  s.name, t.paused_at IS NOT NULL AS paused, t.last_run_at, t.last_job_id, coalesce(t.skipped_runs, 0) AS skipped_runs,
+  t.last_skipped_at, t.last_skip_reason
+FROM __alkstore_schedule_2 s LEFT JOIN __alkstore_schedule_state t ON t.name = s.name;
+
 CREATE VIEW alkstore_locks AS
 SELECT l.name, l.owner, l.acquired_at, l.expires_at
 FROM __alkstore_lock l, __alkstore_clock c
@@ -2712,13 +2858,14 @@ FROM json_each('{
     "__alkstore_consumer", "__alkstore_dead_job", "__alkstore_event", "__alkstore_fired", "__alkstore_inherited_limit",
     "__alkstore_job_2", "__alkstore_key", "__alkstore_lock", "__alkstore_message", "__alkstore_notice", "__alkstore_paused_queue",
     "__alkstore_payload", "__alkstore_planned_run", "__alkstore_queue_limit", "__alkstore_queue_setting", "__alkstore_receipt",
-    "__alkstore_schedule_2", "__alkstore_schedule_detail", "__alkstore_setting", "__alkstore_swept", "__alkstore_trimmed",
-    "__alkstore_worker", "alkstore_enqueue"],
+    "__alkstore_schedule_2", "__alkstore_schedule_detail", "__alkstore_schedule_state", "__alkstore_setting", "__alkstore_swept",
+    "__alkstore_trimmed", "__alkstore_worker", "alkstore_enqueue"],
   "index": [
     "__alkstore_attempt_done", "__alkstore_attempt_job", "__alkstore_attempt_prune", "__alkstore_child_parent",
     "__alkstore_dead_job_died", "__alkstore_dead_job_prune", "__alkstore_dead_job_queue_died", "__alkstore_event_stream",
     "__alkstore_job_2_alone", "__alkstore_job_2_due", "__alkstore_job_2_expires", "__alkstore_job_2_ready", "__alkstore_key_serial",
-    "__alkstore_key_unique", "__alkstore_lock_expires", "__alkstore_receipt_kept", "__alkstore_receipt_request"],
+    "__alkstore_key_unique", "__alkstore_lock_expires", "__alkstore_receipt_kept", "__alkstore_receipt_request",
+    "__alkstore_schedule_2_due"],
   "view": [
     "__alkstore_acquire_lock", "__alkstore_add_activity", "__alkstore_add_keys", "__alkstore_add_receipt", "__alkstore_admit",
     "__alkstore_allowance", "__alkstore_backlog_of", "__alkstore_before_ack", "__alkstore_bury", "__alkstore_check_calendar",
@@ -2727,16 +2874,17 @@ FROM json_each('{
     "__alkstore_check_outcome", "__alkstore_check_payload", "__alkstore_check_public_name", "__alkstore_check_request",
     "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_claim", "__alkstore_claim_fitting",
     "__alkstore_claimable", "__alkstore_clock", "__alkstore_current_limits", "__alkstore_delete_receipt", "__alkstore_discard",
-    "__alkstore_end_child", "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule", "__alkstore_forget_attempt",
-    "__alkstore_forget_child", "__alkstore_forget_event", "__alkstore_held", "__alkstore_held_queues", "__alkstore_inherit_limit",
-    "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due", "__alkstore_jobs_by_error",
-    "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_serial_key", "__alkstore_missing",
-    "__alkstore_move", "__alkstore_move_to", "__alkstore_next_due_of", "__alkstore_offer", "__alkstore_offer_once",
-    "__alkstore_past_activity", "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins",
-    "__alkstore_prune_inherited_limits", "__alkstore_prune_locks", "__alkstore_queues", "__alkstore_record_admitted",
-    "__alkstore_record_attempt", "__alkstore_refuse_payload", "__alkstore_release", "__alkstore_replace_job",
-    "__alkstore_save_schedule", "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_send_notice",
-    "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_store_limit", "__alkstore_sweep_expired", "__alkstore_swept_with",
+    "__alkstore_doctor_schedules", "__alkstore_end_child", "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule",
+    "__alkstore_forget_attempt", "__alkstore_forget_child", "__alkstore_forget_event", "__alkstore_held", "__alkstore_held_queues",
+    "__alkstore_inherit_limit", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
+    "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_serial_key",
+    "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_next_due_of", "__alkstore_offer",
+    "__alkstore_offer_once", "__alkstore_past_activity", "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote",
+    "__alkstore_prune_check_ins", "__alkstore_prune_inherited_limits", "__alkstore_prune_locks", "__alkstore_queues",
+    "__alkstore_record_admitted", "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_refuse_payload",
+    "__alkstore_release", "__alkstore_replace_job", "__alkstore_rewind", "__alkstore_save_schedule", "__alkstore_schedule_clocks",
+    "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_send_notice", "__alkstore_set_claim_stop",
+    "__alkstore_settle", "__alkstore_skip_until", "__alkstore_store_limit", "__alkstore_sweep_expired", "__alkstore_swept_with",
     "__alkstore_take", "__alkstore_take_over", "__alkstore_trim_stream", "alkstore_ack", "alkstore_ack_batch",
     "alkstore_acquire_lock", "alkstore_active_tenants", "alkstore_activity", "alkstore_add_children", "alkstore_cancel",
     "alkstore_check_in", "alkstore_check_out", "alkstore_child_jobs", "alkstore_claim", "alkstore_claim_stop",
@@ -2744,13 +2892,14 @@ FROM json_each('{
     "alkstore_dead_jobs", "alkstore_discard", "alkstore_doctor", "alkstore_events", "alkstore_extend_calendar", "alkstore_fail",
     "alkstore_find_claims", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_job_history",
     "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits", "alkstore_locks", "alkstore_messages",
-    "alkstore_next_due", "alkstore_notices", "alkstore_notify", "alkstore_pause", "alkstore_payload_limit", "alkstore_planned_runs",
-    "alkstore_publish", "alkstore_queue_settings", "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_release",
-    "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job", "alkstore_reschedule", "alkstore_resign_schedules",
-    "alkstore_resume", "alkstore_retry", "alkstore_revive", "alkstore_save_offset", "alkstore_schedule",
-    "alkstore_schedule_details", "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit",
-    "alkstore_set_payload_limit", "alkstore_set_schedule", "alkstore_settle_batch", "alkstore_streams", "alkstore_subscribe",
-    "alkstore_sweep_expired", "alkstore_swept", "alkstore_tenant_stats", "alkstore_trigger_schedule", "alkstore_trim_stream",
+    "alkstore_next_due", "alkstore_notices", "alkstore_notify", "alkstore_pause", "alkstore_pause_schedule",
+    "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish", "alkstore_queue_settings", "alkstore_queue_stats",
+    "alkstore_queue_totals", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job",
+    "alkstore_reschedule", "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule", "alkstore_retry",
+    "alkstore_revive", "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details", "alkstore_schedule_status",
+    "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit", "alkstore_set_payload_limit",
+    "alkstore_set_schedule", "alkstore_settle_batch", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired",
+    "alkstore_swept", "alkstore_tenant_stats", "alkstore_trigger_run", "alkstore_trigger_schedule", "alkstore_trim_stream",
     "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
   "trigger": [
     "__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check",
@@ -2770,25 +2919,80 @@ FROM json_each('{
     "__alkstore_key_gone", "__alkstore_key_new", "__alkstore_key_notice", "__alkstore_key_related",
     "__alkstore_lead_schedules_call", "__alkstore_move_call", "__alkstore_move_to_call", "__alkstore_notify_call",
     "__alkstore_offer_call", "__alkstore_offer_named", "__alkstore_offer_once_call", "__alkstore_pause_call",
-    "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_check_ins_call",
-    "__alkstore_prune_inherited_limits_call", "__alkstore_prune_locks_call", "__alkstore_publish_call",
-    "__alkstore_record_admitted_call", "__alkstore_record_attempt_call", "__alkstore_refuse_payload_call",
-    "__alkstore_release_call", "__alkstore_release_job", "__alkstore_release_lock_call", "__alkstore_renew_lock_call",
-    "__alkstore_replace_job_call", "__alkstore_replace_job_check", "__alkstore_reschedule_call", "__alkstore_resign_schedules_call",
-    "__alkstore_resume_call", "__alkstore_retry_call", "__alkstore_revive_call", "__alkstore_save_offset_call",
-    "__alkstore_save_schedule_call", "__alkstore_schedule_check", "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call",
-    "__alkstore_send_notice_call", "__alkstore_set_claim_stop_call", "__alkstore_set_dead_notice_call",
-    "__alkstore_set_history_call", "__alkstore_set_limit_call", "__alkstore_set_payload_limit_call", "__alkstore_set_schedule_call",
-    "__alkstore_settle_batch_ack", "__alkstore_settle_batch_call", "__alkstore_settle_fail", "__alkstore_settle_heartbeat",
-    "__alkstore_settle_release", "__alkstore_settle_retry", "__alkstore_store_limit_call", "__alkstore_subscribe_call",
+    "__alkstore_pause_schedule_call", "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call",
+    "__alkstore_prune_check_ins_call", "__alkstore_prune_inherited_limits_call", "__alkstore_prune_locks_call",
+    "__alkstore_publish_call", "__alkstore_record_admitted_call", "__alkstore_record_attempt_call", "__alkstore_record_skips_call",
+    "__alkstore_refuse_payload_call", "__alkstore_release_call", "__alkstore_release_job", "__alkstore_release_lock_call",
+    "__alkstore_renew_lock_call", "__alkstore_replace_job_call", "__alkstore_replace_job_check", "__alkstore_reschedule_call",
+    "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_resume_schedule_call", "__alkstore_retry_call",
+    "__alkstore_revive_call", "__alkstore_rewind_call", "__alkstore_save_offset_call", "__alkstore_save_schedule_call",
+    "__alkstore_schedule_check", "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call", "__alkstore_send_notice_call",
+    "__alkstore_set_claim_stop_call", "__alkstore_set_dead_notice_call", "__alkstore_set_history_call", "__alkstore_set_limit_call",
+    "__alkstore_set_payload_limit_call", "__alkstore_set_schedule_call", "__alkstore_settle_batch_ack",
+    "__alkstore_settle_batch_call", "__alkstore_settle_fail", "__alkstore_settle_heartbeat", "__alkstore_settle_release",
+    "__alkstore_settle_retry", "__alkstore_skip_until_call", "__alkstore_store_limit_call", "__alkstore_subscribe_call",
     "__alkstore_sweep_expired_call", "__alkstore_sweep_expired_check", "__alkstore_take_call", "__alkstore_take_over_call",
-    "__alkstore_trigger_schedule_call", "__alkstore_trim_stream_call", "__alkstore_trim_stream_check", "__alkstore_unschedule_call",
-    "__alkstore_unsubscribe_call"]
+    "__alkstore_trigger_run_call", "__alkstore_trigger_schedule_call", "__alkstore_trim_stream_call",
+    "__alkstore_trim_stream_check", "__alkstore_unschedule_call", "__alkstore_unsubscribe_call"]
 }') kind, json_each(kind.value) name
 WHERE (kind.key, name.value) NOT IN (
   SELECT s.type, s.name FROM sqlite_schema s
   -- Rails' schema.rb can recreate this index without its DESC. Every claim would then sort the whole queue.
   WHERE s.name <> '__alkstore_job_2_ready' OR instr(upper(s.sql), ' DESC'));
+
+CREATE VIEW __alkstore_doctor_schedules(severity, finding, subject, since, detail, remedy) AS
+WITH found(severity, finding, subject, since, detail, remedy) AS (
+  SELECT
+    'critical', 'overdue schedule', s.name, s.next_run_at,
+    CASE
+      WHEN l.owner IS NULL THEN 'overdue: no scheduler is running'
+      WHEN l.expires_at < c.now THEN 'overdue: no scheduler is running (the last leader was ' || l.owner || ')'
+      ELSE 'overdue: scheduler ' || l.owner || ' is the leader but is not enqueuing jobs'
+    END,
+    'INSERT INTO alkstore_fire_schedules DEFAULT VALUES;  -- then start a scheduler:  alkstore run-schedules'
+  FROM __alkstore_clock c CROSS JOIN alkstore_schedules s LEFT JOIN __alkstore_lock l ON l.name = '__alkstore_scheduler'
+  WHERE s.next_run_at < c.now - 60 AND s.last_error IS NULL
+  UNION ALL
+  SELECT
+    'critical', 'failing schedule', name, next_run_at, 'overdue: the job could not be enqueued: ' || last_error,
+    'INSERT INTO alkstore_fire_schedules(name) VALUES (%quoted);  -- to remove the schedule instead: '
+      || 'INSERT INTO alkstore_unschedule(name) VALUES (%quoted);'
+  FROM alkstore_schedules WHERE last_error IS NOT NULL
+  UNION ALL
+  SELECT
+    iif(runs_ahead = 0, 'critical', 'warning'), 'calendar ending', name, NULL,
+    CASE runs_ahead WHEN 0 THEN 'no runs are planned' WHEN 1 THEN 'only 1 run is planned' ELSE 'only ' || runs_ahead || ' runs are planned' END,
+    'SELECT * FROM alkstore_planned_runs WHERE name = %quoted;  -- add runs with alkstore_extend_calendar or, for a periodic task,'
+      || ' start its worker'
+  FROM alkstore_schedule_details WHERE runs_ahead < 32
+  UNION ALL
+  SELECT
+    iif(last_run_at > lost_run_at, 'notice', 'warning'), 'skipped run', name, lost_run_at,
+    'ago, a run was due that got no job, because the scheduler was too late',
+    'SELECT * FROM alkstore_schedule_status WHERE name = %quoted;  -- to make it up:  alkstore trigger-schedule NAME --scheduled-for '
+      || replace(datetime(lost_run_at, 'unixepoch'), ' ', 'T') || 'Z'
+  FROM __alkstore_schedule_state JOIN __alkstore_schedule_2 USING (name), __alkstore_clock WHERE lost_at BETWEEN now - 86400 AND now
+  UNION ALL
+  SELECT
+    'notice', 'paused schedule', name, paused_at, 'paused: its runs are skipped',
+    'SELECT * FROM alkstore_schedule_status WHERE name = %quoted;  -- to resume it: INSERT INTO alkstore_resume_schedule(name) VALUES (%quoted);'
+  FROM __alkstore_schedule_state JOIN __alkstore_schedule_2 USING (name), __alkstore_clock WHERE paused_at < now - 86400
+  UNION ALL
+  SELECT
+    iif(reached > now + 10800, 'critical', 'warning'), 'schedule ahead', name, now - (reached - now),
+    'ahead of the clock, which was set back: the schedule does not run meanwhile',
+    'SELECT * FROM alkstore_schedules WHERE name = %quoted;  -- ' || iif(
+      reached > now + 10800, 'check the clock, then store the schedule again or, for a periodic task, restart a worker',
+      'check the clock, or wait until it has caught up')
+  FROM __alkstore_schedule_clocks, __alkstore_clock WHERE reached > now + 60
+)
+SELECT severity, finding, subject, since, detail || iif(position = 20 AND total > 20, ' (' || (total - 20) || ' more not listed)', ''), remedy
+FROM (
+  SELECT
+    *, count(*) OVER (PARTITION BY finding) AS total,
+    row_number() OVER (PARTITION BY finding ORDER BY instr('critical warning notice', severity), subject) AS position
+  FROM found)
+WHERE position <= 20;
 
 CREATE VIEW alkstore_doctor(severity, finding, subject, detail, remedy) AS
 WITH
@@ -2978,34 +3182,12 @@ found(severity, finding, subject, since, detail, remedy) AS (
     SELECT 'notice', 'long job', queue, job_id, min(since), 'running: job ' || job_id || ' is still being processed by ' || worker_id
     FROM work, __alkstore_clock WHERE condition = 'processing' AND since < now - 3600 GROUP BY base)
   UNION ALL
-  SELECT
-    'critical', 'overdue schedule', s.name, s.next_run_at,
-    CASE
-      WHEN l.owner IS NULL THEN 'overdue: no scheduler is running'
-      WHEN l.expires_at < c.now THEN 'overdue: no scheduler is running (the last leader was ' || l.owner || ')'
-      ELSE 'overdue: scheduler ' || l.owner || ' is the leader but is not enqueuing jobs'
-    END,
-    'INSERT INTO alkstore_fire_schedules DEFAULT VALUES;  -- then start a scheduler:  alkstore run-schedules'
-  FROM __alkstore_clock c CROSS JOIN alkstore_schedules s LEFT JOIN __alkstore_lock l ON l.name = '__alkstore_scheduler'
-  WHERE s.next_run_at < c.now - 60 AND s.last_error IS NULL
-  UNION ALL
-  SELECT
-    'critical', 'failing schedule', name, next_run_at, 'overdue: the job could not be enqueued: ' || last_error,
-    'INSERT INTO alkstore_fire_schedules(name) VALUES (%quoted);  -- to remove the schedule instead: '
-      || 'INSERT INTO alkstore_unschedule(name) VALUES (%quoted);'
-  FROM alkstore_schedules WHERE last_error IS NOT NULL
+  SELECT * FROM __alkstore_doctor_schedules
   UNION ALL
   SELECT
     'critical', 'stuck worker', worker_id, NULL, 'the worker is running, but cannot start jobs',
     'SELECT * FROM alkstore_jobs WHERE worker_id = %quoted;  -- read the log of this worker, and restart it'
   FROM alkstore_workers GROUP BY worker_id HAVING max(handlers) = 0
-  UNION ALL
-  SELECT
-    iif(runs_ahead = 0, 'critical', 'warning'), 'calendar ending', name, NULL,
-    CASE runs_ahead WHEN 0 THEN 'no runs are planned' WHEN 1 THEN 'only 1 run is planned' ELSE 'only ' || runs_ahead || ' runs are planned' END,
-    'SELECT * FROM alkstore_planned_runs WHERE name = %quoted;  -- add runs with alkstore_extend_calendar or, for a periodic task,'
-      || ' start its worker'
-  FROM alkstore_schedule_details WHERE runs_ahead < 32
   UNION ALL
   SELECT
     'notice', 'idle consumer', stream, min(since),

@@ -420,8 +420,8 @@ HISTORY = {
         ("c.now + s.history_s,", "c.now + s.history_s + 1,"),
     ),
     "a dead notice causes another notice": (
-        (""" NOT LIKE '{"queue":""", """ NOT LIKE '{"other":"""),
-        (""" NOT GLOB '{"queue":""", """ NOT GLOB '{"other":"""),
+        ("::text !~ form END", "::text <> form END"),
+        ("""body GLOB '{"queue":""", """body GLOB '{"other":"""),
     ),
 }
 
@@ -435,7 +435,7 @@ PENDING = {
         ),
     ),
     "the maximum delay ends a second early": (
-        ("IF latest < moment THEN", "IF latest <= moment THEN"),
+        (":= latest < moment;", ":= latest <= moment;"),
         ("max_delay_s AS INTEGER) < c.now", "max_delay_s AS INTEGER) <= c.now"),
     ),
     "the maximum delay counts from the latest change": (

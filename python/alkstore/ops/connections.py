@@ -227,7 +227,7 @@ class _PostgresViews(Views):
             yield
             return
         with self._errors_by_code(), self.connection.transaction():
-            # With thousands of schedules, compiling doctor takes 100 times as long as running it.
+            # Compiling doctor can take 100 times as long as running it.
             self.connection.execute(
                 f"SET LOCAL lock_timeout = '{_LOCK_TIMEOUT}'; SET LOCAL jit = off"
             )

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import threading
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -37,7 +37,6 @@ class AppWorker(Worker[Any]):
         queues: The queues to serve, with their tenants.
         route_in_child: A picklable function that returns `application.route` in a child process.
         scheduler: Whether to register the periodic tasks and run the scheduler.
-        owns_stop: Whether the scheduler may set `stop`. A caller's token may have other users.
         **options: The settings of `Worker`.
     """
 
@@ -48,7 +47,6 @@ class AppWorker(Worker[Any]):
         route_in_child: Callable[[], FindRoute],
         *,
         scheduler: bool,
-        owns_stop: bool,
         **options: Any,
     ) -> None:
         lookup = _Lookup(application.route, route_in_child)
@@ -63,17 +61,15 @@ class AppWorker(Worker[Any]):
         self._application = application
         self._scheduler = scheduler
         self._scheduler_errors: list[Exception] = []
-        self._owns_stop = owns_stop
         self.has_drained: bool | None = None  # None until it starts to process jobs
 
     def _until_stopped(self, loop: AbstractEventLoop | None = None) -> UntilStopped[None]:
         work = super()._until_stopped(loop)
 
         def run(stop: StopToken) -> None:
-            with nullcontext(stop) if self._owns_stop else stop._follower() as own:
-                work.run(own)
-                if self.has_drained is not None:
-                    self.has_drained = True
+            work.run(stop)
+            if self.has_drained is not None:
+                self.has_drained = True
             if self._scheduler_errors:
                 raise self._scheduler_errors.pop()
 

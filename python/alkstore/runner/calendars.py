@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import warnings
 from collections import deque
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -14,7 +15,7 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 from ..calls.arguments import short_repr
 from ..calls.specs import invalid_spec
 from ..errors import InvalidOption, InvalidSpec
-from .cron_syntax import ALIASES, normalize, warn_about_steps
+from .cron_syntax import ALIASES, StoredExpression, normalize, step_warnings
 
 CatchUp: TypeAlias = Literal["all", "latest"]
 
@@ -116,6 +117,9 @@ class Cron:
             first = None
         if first is None:
             raise _invalid(text, "never occurs. Check the day of the month, month and weekday.")
+        if not isinstance(text, StoredExpression):
+            for warning in step_warnings(self.expression):
+                warnings.warn(warning, stacklevel=3)
 
     def __str__(self) -> str:
         return f"{self.expression} {self.zone}"
@@ -207,8 +211,6 @@ def _check_shared_fields(calendar: Calendar) -> None:
 
 def validate_schedule(schedule: Schedule) -> Schedule:
     """Return the schedule, or raise InvalidSpec. This does not use the database."""
-    if isinstance(schedule, Cron):  # not in its constructor, which also parses stored schedules
-        warn_about_steps(schedule.expression)
     if isinstance(schedule, Daily | Cron) or interval_s(schedule):
         return schedule
     error = invalid_spec(schedule)

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import logging
 import re
+from collections.abc import Iterator
 from datetime import UTC, datetime
 from functools import lru_cache
 from typing import NamedTuple
 
 from ..calls.arguments import short_repr
-
-log = logging.getLogger("alkstore")
 
 ALIASES = {
     "@yearly": "0 0 1 1 *",
@@ -98,18 +96,18 @@ def _normalize_field(field: _Field, text: str) -> str | None:
     return text
 
 
-def warn_about_steps(expression: str) -> None:
-    """Log each step of a normalized expression that is longer than its field, as in `*/90`."""
+class StoredExpression(str):
+    """An expression from the database. Its author has already been warned about its steps."""
+
+
+def step_warnings(expression: str) -> Iterator[str]:
+    """Describe each step of a normalized expression that exceeds its field, as in `*/90`."""
     for field, text in zip(reversed(_FIELDS), reversed(expression.split()), strict=False):
         # In a list, such a step is an idiom: `*/100,1-7` makes both day fields apply.
         if (step := re.fullmatch(r"[^,]+/([0-9]+)", text)) and int(step[1]) > field.size:
-            _warn_once(expression, field, text, int(step[1]))
-
-
-@lru_cache(1024)
-def _warn_once(expression: str, field: _Field, text: str, step: int) -> None:
-    log.warning(
-        "cron expression %r: the %s %r matches once every %s, because a step restarts each %s; %s",
-        *(expression, field.name, text, field.cycle, field.cycle),
-        f"for an interval, use '@every {step}{field.unit}'" if field.unit else "remove the step",
-    )
+            interval = f"for an interval, use '@every {int(step[1])}{field.unit}'"
+            yield (
+                f"cron expression {expression!r}: the {field.name} {text!r} matches once every "
+                f"{field.cycle}, because a step restarts each {field.cycle}; "
+                f"{interval if field.unit else 'remove the step'}"
+            )

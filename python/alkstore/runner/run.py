@@ -117,7 +117,6 @@ def _create_worker(
         options.queues or application.queues,
         _loaded_route,
         scheduler=options.scheduler,
-        owns_stop=True,
         concurrency=options.concurrency or options.processes or 1,
         processes=options.processes,
         max_jobs_per_process=options.max_jobs_per_process,

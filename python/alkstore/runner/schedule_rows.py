@@ -20,6 +20,7 @@ from ..errors import InvalidOption, InvalidSpec
 from ..job import scheduled_for_text
 from ..store import Store
 from .calendars import Calendar, CatchUp, Cron, Daily, Schedule, validate_schedule, zone_of
+from .cron_syntax import StoredExpression
 from .declarations import PeriodicTask
 
 DECLARATION_START = '{"periodic":'
@@ -101,7 +102,7 @@ def keyed_name(task: str, key: str) -> str:
 @lru_cache(4096)  # validating a cron expression is slow, and many schedules have the same one
 def _parse_schedule(when: str, cron: str | None, zone: str, catch_up: CatchUp) -> Schedule:
     if cron is not None:
-        return Cron(cron, zone, catch_up=catch_up)
+        return Cron(StoredExpression(cron), zone, catch_up=catch_up)
     if when.startswith("@"):
         return validate_schedule(when)
     at, _, zone = when.partition(" ")

@@ -357,7 +357,6 @@ class App:
             self._served(queues),
             self._router,
             scheduler=scheduler,
-            owns_stop=False,
             **options,
         )
 
@@ -412,7 +411,8 @@ class App:
 
     def _application(self) -> Application:
         """Describe the app to a worker."""
-        from ..runner.application import Application
+        from ..runner.description import Application
+        from ..runner.grants import naming_grants
 
         if not self._definitions:
             raise InvalidOption(
@@ -421,9 +421,12 @@ class App:
             )
         for definition in self._definitions.values():
             definition.parameters.resolve()
+        database, declared = self._database, (self._periodic, self._limits, self._settings)
+        with naming_grants(database.resolved_target, database.options["schema"], *declared):
+            store = self.store
         return Application(
             self.name,
-            self.store,
+            store,
             sorted(self._queues),
             self._router(),
             self._periodic,

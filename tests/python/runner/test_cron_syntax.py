@@ -4,7 +4,7 @@ import pytest
 
 from alkstore import InvalidSpec
 from alkstore.runner import cron_syntax
-from alkstore.runner.calendars import Cron, validate_schedule
+from alkstore.runner.calendars import Cron
 
 
 @pytest.mark.parametrize(
@@ -53,15 +53,13 @@ def test_an_error_quotes_the_field_that_is_wrong(expression, message):
     assert caught.value.spec == expression
 
 
-def test_a_step_that_exceeds_its_field_is_logged_once_when_it_is_declared(caplog):
-    cron_syntax._warn_once.cache_clear()
-    parsed = Cron("*/90 * * * *")
-    for expression in ("*/60 */24 * */12 */7", "@daily", "0 0 */100,1-7 * mon"):
-        validate_schedule(Cron(expression))
-    assert caplog.messages == []
-    for schedule in (parsed, Cron("*/90 * * * *", "Asia/Tokyo"), Cron("0 0 1-23/48 * * *")):
-        validate_schedule(schedule)
-    minutes, hours = caplog.messages
+def test_a_step_that_exceeds_its_field_causes_a_warning_where_it_is_written():
+    harmless = ("*/60 */24 * */12 */7", "@daily", "0 0 */100,1-7 * mon")
+    stored = cron_syntax.StoredExpression("*/90 * * * *")
+    with pytest.warns(UserWarning, match="a step restarts") as caught:
+        [Cron(text) for text in (*harmless, stored, "*/90 * * * *", "0 0 1-23/48 * * *")]
+    assert {each.filename for each in caught} == {__file__}
+    minutes, hours = (str(each.message) for each in caught)
     assert "'*/90' matches once every hour" in minutes
     assert "'@every 90m'" in minutes
     assert "'1-23/48' matches once every day" in hours

@@ -23,7 +23,13 @@ found AS (
     CASE d.runs_ahead WHEN 0 THEN 'critical' ELSE 'warning' END, 'calendar ending', d.name, NULL,
     CASE d.runs_ahead WHEN 0 THEN 'no runs are planned' WHEN 1 THEN 'only 1 run is planned' ELSE 'only ' || d.runs_ahead || ' runs are planned' END,
     'SELECT * FROM %1$s.planned_runs WHERE name = %2$s;  -- add runs with extend_calendar or, for a periodic task, start its worker'
-  FROM alkstore.schedule_details d WHERE d.runs_ahead < 32
+  -- schedule_details counts with a subquery, whose estimated cost for thousands of calendars would trigger JIT compilation.
+  FROM (
+    SELECT s.name, coalesce(p.runs, 0) AS runs_ahead
+    FROM alkstore._schedule s LEFT JOIN (
+      SELECT r.name, count(*) AS runs FROM alkstore._planned_run r WHERE r.run_at > (SELECT c.now FROM clock c) GROUP BY r.name) p USING (name)
+    WHERE s.interval_s = 0) d
+  WHERE d.runs_ahead < 32
   UNION ALL
   SELECT
     CASE WHEN t.last_run_at > t.lost_run_at THEN 'notice' ELSE 'warning' END, 'skipped run', t.name, t.lost_run_at,

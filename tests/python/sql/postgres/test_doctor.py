@@ -376,3 +376,15 @@ def test_doctor_is_estimated_too_cheap_for_jit_compilation(pg_url):
         [([explained],)] = connection.execute("EXPLAIN (FORMAT JSON) TABLE alkstore.doctor")
         [(threshold,)] = connection.execute("SELECT current_setting('jit_above_cost')::float8")
     assert explained["Plan"]["Total Cost"] < threshold / 2
+
+
+def test_ten_thousand_calendars_do_not_make_doctor_costly_enough_for_jit(pg_url):
+    with psycopg.connect(pg_url) as connection:
+        connection.execute("""
+            SELECT count(alkstore.set_schedule('s' || n, 'daily', 'q', '1', run_times => ARRAY(
+                SELECT now() + make_interval(days => d) FROM generate_series(1, 40) d)))
+            FROM generate_series(1, 10000) n""")
+        connection.execute("ANALYZE")
+        [([explained],)] = connection.execute("EXPLAIN (FORMAT JSON) TABLE alkstore.doctor")
+        [(threshold,)] = connection.execute("SELECT current_setting('jit_above_cost')::float8")
+    assert explained["Plan"]["Total Cost"] < threshold
