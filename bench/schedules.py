@@ -3,8 +3,8 @@
     python -m bench schedules [--schedules 10000] [--idle-s 60] [--engine sqlite]
 
 All schedules run daily at the same minute. The benchmark adds them, starts `alkstore worker`, and
-measures the CPU time of the idle worker and its database. It then moves the database's clock to
-that minute, and waits until every job has run. Last, it skips ahead until every calendar needs more
+measures the CPU time of the idle worker and its database. It then makes their next run
+due, and waits until every job has run. Last, it skips ahead until every calendar needs more
 runs, which happens about once in eight runs, and times the planning.
 """
 
@@ -33,6 +33,23 @@ SIZE = {
     "PostgreSQL": "SELECT pg_database_size(current_database())",
     "SQLite": "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size",
 }
+# Moving the clock would not do here, because the scheduler computes its sleep from the real one.
+MAKE_DUE = [
+    "UPDATE {runs} SET run_at = {now} WHERE run_at = (SELECT min(next_run_at) FROM {schedules})",
+    "UPDATE {schedules} SET next_run_at = (SELECT min(run_at) FROM {runs})",
+]
+NAMES = {
+    "PostgreSQL": {
+        "runs": "alkstore._planned_run",
+        "schedules": "alkstore._schedule",
+        "now": "date_trunc('second', now())",
+    },
+    "SQLite": {
+        "runs": "__alkstore_planned_run",
+        "schedules": "__alkstore_schedule_2",
+        "now": "unixepoch()",
+    },
+}
 MOVE_CLOCK = {
     "PostgreSQL": [
         "CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz LANGUAGE sql AS "
@@ -55,7 +72,14 @@ def customer_report(customer_id: int) -> None:
 @contextmanager
 def worker(url: str, jobs: int) -> Iterator[Path]:
     """Start a worker, wait until it has run this many jobs, and yield its folder in /proc."""
-    command = [sys.executable, "-m", "alkstore", "worker", "bench.schedules:app"]
+    command = [
+        sys.executable,
+        "-m",
+        "alkstore",
+        "worker",
+        "bench.schedules:app",
+        "--log-level=warning",
+    ]
     environment = os.environ | {"ALKSTORE_URL": url}
     with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE) as process:
         try:
@@ -101,7 +125,9 @@ def measure(database: Database, count: int, idle_s: float) -> dict[str, float]:
         used_s = process_cpu_s(process) + database.cpu_s() - before
         results["Idle worker and database (% of a core)"] = 100 * used_s / idle_s
 
-    move_clock(database, 1)
+    with database.connect(NAME) as connection:
+        for statement in MAKE_DUE:
+            connection.execute(statement.format(**NAMES[database.engine]))
     started_at = time.monotonic()
     with worker(url, jobs=count):
         results["Run all at the same minute (s)"] = time.monotonic() - started_at

@@ -3667,7 +3667,7 @@ CREATE FUNCTION alkstore.fire_schedules(name text DEFAULT NULL::text, n bigint D
     AS $$
 DECLARE
   moment timestamptz := alkstore._now();
-  due alkstore._schedule;
+  due alkstore._schedule%ROWTYPE;
   detail alkstore._schedule_detail%ROWTYPE;
   state alkstore._schedule_state%ROWTYPE;
   missed bigint;
@@ -3718,9 +3718,7 @@ BEGIN
         IF detail.catch_up = 'latest' THEN
           reason := 'replaced';
           -- The new job takes the place of the cancelled ones in the claim order, or it would never run behind a long backlog.
-          -- _fire counts the expiry from that place.
           place := least(alkstore._cancel_unstarted(due.queue, detail.job_ids, state), last_due);
-          due.expires_s := due.expires_s + extract(epoch FROM last_due - place)::bigint;
         END IF;
         earlier := alkstore._make_way(due.queue, nullif(detail.catch_up, 'latest'), detail.job_ids, moment);
         after := CASE WHEN earlier IS NULL THEN moment ELSE after END;
@@ -3742,7 +3740,10 @@ BEGIN
         ORDER BY 1
         LIMIT 64
       LOOP
-        new_id := alkstore._fire(due, detail, coalesce(place, run.run_at), run.payload, moment);
+        -- _fire shortens the expiry by the time between its two timestamps, which an earlier place must not change.
+        new_id := alkstore._fire(
+          due, detail, coalesce(place, run.run_at), run.payload,
+          coalesce(place + make_interval(secs => date_part('epoch', moment - run.run_at)), moment));
         IF new_id IS NULL THEN
           PERFORM alkstore._record_skips(due.name, 1, run.run_at, 'merged');
         ELSE

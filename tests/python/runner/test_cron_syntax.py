@@ -25,6 +25,7 @@ def test_other_spellings_are_stored_in_the_syntax_of_earlier_releases(written, s
 
 
 @pytest.mark.parametrize("days", ["sun-sun", "0-0", "00-SUN", "0-07", "Mon-Fri", "5L", "*/9"])
+@pytest.mark.filterwarnings("ignore:.*a step restarts")
 def test_an_expression_that_earlier_releases_accepted_is_unchanged(days):
     assert str(Cron(f"0 9 * MAY {days}")) == f"0 9 * MAY {days} UTC"
 

@@ -255,7 +255,7 @@ def test_a_sweep_reads_only_the_jobs_that_it_moves(database: Database) -> None:
     database.store(READY, 100_000, expires_at=later)
     database.store(CLAIMED, 100_000, expires_at=later)
     database.store(DELAYED, 100_000)
-    assert database.steps(SWEEP)[0] <= nothing + 60
+    assert database.steps(SWEEP)[0] <= nothing + 4 * 20  # probes for each value of `ready`
     database.connection.execute("UPDATE test_clock SET now = now + 11")
     twenty, _ = database.steps(SWEEP)
     assert database.connection.execute("SELECT * FROM alkstore_swept").fetchall() == [(20, 0)]
