@@ -2429,7 +2429,7 @@ CREATE FUNCTION alkstore._rows_read() RETURNS bigint
     AS $$ SELECT pg_stat_get_xact_tuples_fetched('alkstore._job_ready'::regclass) $$;
 
 CREATE FUNCTION alkstore._runs_until(due alkstore._schedule, until timestamp with time zone, OUT runs bigint, OUT boundary timestamp with time zone) RETURNS record
-    LANGUAGE plpgsql
+    LANGUAGE plpgsql STABLE
     AS $$
 BEGIN
   IF due.interval_s = 0 THEN

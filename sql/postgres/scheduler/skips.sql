@@ -21,7 +21,7 @@ END $$;
 
 -- Returns the number of a schedule's unfired runs up to `until`, and the last of them.
 CREATE OR REPLACE FUNCTION alkstore._runs_until(due alkstore._schedule, until timestamptz, OUT runs bigint, OUT boundary timestamptz)
-LANGUAGE plpgsql VOLATILE
+LANGUAGE plpgsql STABLE
 AS $$
 BEGIN
   IF due.interval_s = 0 THEN
