@@ -18,8 +18,9 @@ _current_job: ContextVar[JobHandle[Any]] = ContextVar("alkstore.tasks.current_jo
 # A job that another version of the application may accept is released until it is this old. The
 # delay grows with its age, so that workers do not spin on the jobs of a version that has gone.
 _DEPLOY_S = 3600
+_MIN_RELEASES = 10  # for a job that is already older at its first claim, as after a delay
 _MIN_DEPLOY_DELAY_S, _MAX_DEPLOY_DELAY_S = 5, 60
-# An older job can meet a deploy too. The default backoff would use up its attempts in 15 seconds,
+# After that, attempts count. The default backoff would use them up in 15 seconds,
 # so an unknown task waits longer, and longest before its last attempt.
 _UNKNOWN_TASK_DELAY_S = 60
 _UNKNOWN_TASK_LAST_DELAY_S = 600
@@ -89,13 +90,12 @@ def missing_handler(job: JobHandle[Any], reason: str) -> Snooze | Retry:
 
 def wait_for_deploy(job: JobHandle[Any], reason: str) -> Snooze | None:
     """Return the exception that leaves a job to another version, or None if it must fail now."""
-    age_s = int((job.claimed_at - job.created_at).total_seconds())
-    if abs(age_s) >= _DEPLOY_S or job._is_in_test:  # the age is negative if the clock was set back
+    age_s = abs(int((job.claimed_at - job.created_at).total_seconds()))  # the clock may go back
+    has_waited = age_s >= _DEPLOY_S and job.attempt - job.counted_attempt >= _MIN_RELEASES
+    if has_waited or job._is_in_test:
         return None
-    log.warning(
-        "job %d in queue %r: %s; it waits up to %d s for another version of the application",
-        *(job.id, job.queue, reason, _DEPLOY_S - age_s),
-    )
+    message = "job %d in queue %r: %s; it waits for another version of the application"
+    log.warning(message, job.id, job.queue, reason)
     return Snooze(min(max(age_s // 4, _MIN_DEPLOY_DELAY_S), _MAX_DEPLOY_DELAY_S))
 
 

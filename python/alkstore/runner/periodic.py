@@ -21,7 +21,14 @@ from .planning import FEWEST_KEYED_RUNS, FEWEST_RUNS, is_ahead_of_clock, schedul
 from .schedule_rows import DECLARATION_START, KEYED_START, StoredSchedule
 from .schedule_rows import Declaration as Declaration
 from .schedule_rows import stored_schedules as stored_schedules
-from .upkeep import PlanningScheduler, Upkeep, extend, restart, unless_forbidden
+from .upkeep import (
+    PlanningScheduler,
+    Upkeep,
+    extend,
+    optional_transaction,
+    restart,
+    unless_forbidden,
+)
 
 log = logging.getLogger("alkstore")
 
@@ -161,7 +168,7 @@ def _take_over(store: Store, task: Declaration, names: list[str]) -> None:
     arguments = _arguments(store, task, previous, now)
     if previous and previous.spec == task.schedule:  # an interval
         arguments["start_at"] = previous.next_run_at
-    with store.transaction() as tx:
+    with optional_transaction(store) as tx:
         removed = [name for name in earlier if store.unschedule(name, tx=tx)]
         store.set_schedule(**arguments, tx=tx)
         if any(earlier[name].paused for name in removed):

@@ -11,6 +11,7 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
+from typing import Any
 
 from ..errors import StoreClosed
 from ..stop import StopToken
@@ -19,6 +20,7 @@ from .planning import schedule_arguments
 from .schedule_rows import Declaration, stored_schedules
 from .settings import Change, differing
 from .startup import ADDED, Startup
+from .upkeep import optional_transaction
 
 log = logging.getLogger("alkstore")
 
@@ -133,9 +135,20 @@ class Restorer:
         if self._store.unschedule(name):
             log.warning("removed schedule %s, because the version that added it has gone", name)
 
+    def _alignment(self, task: Declaration) -> dict[str, Any]:
+        """An interval keeps its times. Otherwise, repeated rollbacks could postpone it forever."""
+        seen = self._startup.last_seen.get(task.name)
+        return {"start_at": seen.next_run_at} if seen and seen.spec == task.schedule else {}
+
     def _restore_changed(self, task: Declaration) -> None:
-        tasks = [each for each in self._application.periodic if each.name == task.task]
-        register(self._store, task.owner, tasks, (), remove=False)
+        now, found = stored_schedules(self._store, name=task.name)
+        is_retimed = task.name in found and found[task.name].spec != task.schedule
+        if is_retimed and (alignment := self._alignment(task)):
+            self._store.fire_schedules(task.name)  # a new interval drops the due runs
+            self._store.set_schedule(**schedule_arguments(task, now, now) | alignment)
+        else:
+            tasks = [each for each in self._application.periodic if each.name == task.task]
+            register(self._store, task.owner, tasks, (), remove=False)
         log.warning("restored schedule %s, which another version had changed", task.name)
 
     def _restore_removed(self, task: Declaration) -> None:
@@ -146,12 +159,9 @@ class Restorer:
                 log.warning("cannot restore schedule %s: something else has replaced it", name)
             self._taken.add(name)
             return
-        arguments = schedule_arguments(task, now, now)
-        if seen and seen.spec == task.schedule:
-            # An interval keeps its times. Otherwise, repeated removals could postpone it forever.
-            arguments["start_at"] = seen.next_run_at
+        arguments = schedule_arguments(task, now, now) | self._alignment(task)
         self._roster.announce(name, ADDED)
-        with self._store.transaction() as tx:
+        with optional_transaction(self._store) as tx:
             self._store.set_schedule(**arguments, tx=tx)
             if seen and seen.paused:
                 self._store.pause_schedule(name, tx=tx)

@@ -20,6 +20,7 @@ from .planning import schedule_arguments
 from .roster import Roster, digest
 from .schedule_rows import DECLARATION_START, Declaration, StoredSchedule, stored_schedules
 from .settings import Change, Declared, describe_limit, differing
+from .upkeep import optional_transaction
 
 log = logging.getLogger("alkstore")
 
@@ -161,7 +162,12 @@ class Startup:
     def stored_schedules(self) -> tuple[datetime, dict[str, StoredSchedule]]:
         """Return the database's time and the schedules of periodic tasks. Updates `last_seen`."""
         now, stored = stored_schedules(self.application.store, payload_prefix=DECLARATION_START)
-        self.last_seen |= {name: stored[name] for name in self.schedules if name in stored}
+        for name in self.schedules.keys() & stored.keys():
+            seen = stored[name]
+            # The times of another version's schedule are of no use for restoring this one's.
+            if seen.spec != str(self.schedules[name].schedule) and name in self.last_seen:
+                seen = self.last_seen[name]._replace(paused=seen.paused)
+            self.last_seen[name] = seen
         return now, stored
 
     def undeclared(self, stored: Mapping[str, StoredSchedule]) -> list[str]:
@@ -215,8 +221,8 @@ class Startup:
         ]
         if len(changed) > 1 and not store._engine.is_router:
             planned = [schedule_arguments(task, now, now) for task in changed]
-            with suppress(_Rollback), store.transaction() as tx:
-                for arguments in planned:
+            with suppress(_Rollback), optional_transaction(store) as tx:
+                for arguments in planned if tx is not None else ():
                     store.set_schedule(**arguments, tx=tx)
                 raise _Rollback
 

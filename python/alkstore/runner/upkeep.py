@@ -168,22 +168,25 @@ class _Outdated(Exception):
 def _transaction(store: Store) -> Iterator[Transaction | None]:
     """Give up quietly if another transaction has the schedule. A later pass returns to it."""
     try:
-        with ExitStack() as stack:
-            yield None if store in _without_transactions else _begin(store, stack)
+        with optional_transaction(store) as tx:
+            if tx is not None and not store._calls.SINGLE_WRITER:
+                store._execute(partial(_LOCK_TIMEOUT.within, tx))
+            yield tx
     except Exception as error:
         if getattr(error.__cause__ or error, "sqlstate", None) not in _CONFLICTS:
             raise
 
 
-def _begin(store: Store, stack: ExitStack) -> Transaction | None:
-    """Return None behind PgBouncer in statement mode, where each call has to commit by itself."""
-    try:
-        tx = stack.enter_context(store.transaction())
-    except Exception as error:
-        if "statement pooling mode" not in str(error):
-            raise
-        _without_transactions.add(store)
-        return None
-    if not store._calls.SINGLE_WRITER:
-        store._execute(partial(_LOCK_TIMEOUT.within, tx))
-    return tx
+@contextmanager
+def optional_transaction(store: Store) -> Iterator[Transaction | None]:
+    """Yield None behind PgBouncer in statement mode, where each call has to commit by itself."""
+    with ExitStack() as stack:
+        tx = None
+        try:
+            if store not in _without_transactions:
+                tx = stack.enter_context(store.transaction())
+        except Exception as error:
+            if "statement pooling mode" not in str(error):
+                raise
+            _without_transactions.add(store)
+        yield tx

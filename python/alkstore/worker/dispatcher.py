@@ -132,12 +132,15 @@ class Dispatcher:
                 self._on_outcome,
                 self._on_handlers,
             )
-            with self._health.starting(settings.start_timeout_s):
+            self._health.has_lost_lifespan = self._health.claims_succeed = False
+            starting = partial(self._health.starting, settings.start_timeout_s)
+            with starting("the lifespan or a child process has not started"):
                 self._executors = stack.enter_context(executors)
             self._health.executors = set(self._executors.values())
             stack.callback(self._health.stop)
             if not self._shutdown.is_requested():  # otherwise the startup may be incomplete
-                stack.enter_context(settings._started(stop))
+                with starting("the app's declarations have not been stored"):
+                    stack.enter_context(settings._started(stop))
             if self._shutdown.is_requested():
                 yield session
                 return

@@ -116,13 +116,14 @@ class Health:
         self.executors: Collection[_Executor] = ()
         self._round_at = inf  # while the worker is starting or shutting down
         self._starting_at = self._start_timeout_s = inf
+        self._start_problem = ""
         self.has_lost_lifespan = False
         self.claims_succeed = False
 
     @contextmanager
-    def starting(self, timeout_s: float | None) -> Iterator[None]:
-        """Report a problem while the block takes longer than `timeout_s`."""
-        self.has_lost_lifespan = self.claims_succeed = False
+    def starting(self, timeout_s: float | None, problem: str) -> Iterator[None]:
+        """Report `problem` while the block takes longer than `timeout_s`."""
+        self._start_problem = problem
         self._start_timeout_s, self._starting_at = timeout_s or inf, time.monotonic()
         try:
             yield
@@ -143,7 +144,7 @@ class Health:
         if self.has_lost_lifespan:
             return "the lifespan ended early"
         if time.monotonic() - max(self._starting_at, database_back_at) > self._start_timeout_s:
-            return f"the lifespan or a child process has not started in {self._start_timeout_s:g} s"
+            return f"{self._start_problem} in {self._start_timeout_s:g} s"
         if time.monotonic() - max(self._round_at, database_back_at) > STUCK_S:
             return "the dispatcher is stuck"
         if any(executor.is_stuck() for executor in self.executors):

@@ -1,5 +1,6 @@
 """Versions of an application side by side. The tests run each worker's checks themselves."""
 
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager, suppress
 
 import pytest
@@ -10,6 +11,7 @@ from alkstore.runner.restorer import Restorer
 from alkstore.runner.startup import Startup
 from alkstore.tasks import App, Cron, Daily
 from tests.python.helpers.clock import after
+from tests.python.helpers.waiting import until
 
 
 @pytest.fixture
@@ -223,3 +225,32 @@ def test_an_idle_check_takes_four_statements(version, clock, monkeypatch):
     )
     worker.check()
     assert len(calls) == 4
+
+
+def test_a_restored_interval_keeps_its_next_run(store, version, clock):
+    def started(spec):
+        app = version(1)
+        app.task(lambda: None, name="changed", schedule=spec)
+        return start(app)
+
+    old = started("@every 1d")
+    clock.advance(30)
+    new = started("@every 2d")
+    check(old, new)
+    new._roster.leave()
+    check(old)
+    restored = stored_schedules(store)[1]["shop:changed"]
+    assert (restored.spec, restored.next_run_at) == ("@every 1d", after(86_400))
+
+
+def test_a_start_that_hangs_while_storing_declarations_is_unhealthy(version, monkeypatch):
+    stop = StopToken()
+    monkeypatch.setattr(Startup, "_register", lambda self: stop.wait(60))
+    worker = version(1).worker(stop=stop, start_timeout_s=0.1)
+    with ThreadPoolExecutor() as pool:
+        running = pool.submit(worker.run)
+        try:
+            until(lambda: "declarations" in (worker._health.problem() or ""), 20)
+        finally:
+            stop.set()
+        running.result()

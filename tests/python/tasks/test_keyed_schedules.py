@@ -251,3 +251,11 @@ def test_a_worker_of_an_earlier_release_runs_and_keeps_them(report, target, cloc
     done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=120)
     assert (done.returncode, done.stdout.split()) == (0, ["1", "2"]), done.stderr
     assert [each.key for each in report.get_schedules()] == ["a", "b"]
+
+
+@pytest.mark.parametrize("new", [HOURLY, "@every 2h"])
+def test_a_new_timing_keeps_the_due_run_of_an_interval(report, clock, new):
+    report.schedule("k", "@every 1h", "old")
+    clock.advance(HOUR)
+    report.schedule("k", new, "new")
+    assert enqueued(report) == [{"customer": "old"}]

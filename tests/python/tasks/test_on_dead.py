@@ -63,8 +63,7 @@ def test_the_hook_runs_for_every_cause(engine_app, installed_target, kind):
     charge.enqueue(3)
     charge.enqueue(4, how="raise")
     hang.enqueue(5)
-    queue.enqueue({"task": "charge", "args": ["six", "fail", "extra"]})
-    clock.advance(3600)  # until then, the extra argument may be that of a newer version
+    queue.enqueue({"task": "charge", "args": ["six", "fail"]})
     queue.enqueue([7])
     engine_app.worker(burst=True, scheduler=False).run()
     seen.sort(key=lambda dead: dead.id)
@@ -77,7 +76,7 @@ def test_the_hook_runs_for_every_cause(engine_app, installed_target, kind):
         ("charge", {"order": "six", "how": "fail"}, "invalid_paylo"),
         (None, {}, "invalid_paylo"),
     ]
-    assert (seen[5].args, seen[6].record.payload) == (["six", "fail", "extra"], [7])
+    assert (seen[5].args, seen[6].record.payload) == (["six", "fail"], [7])
     assert (len(queue.dead_jobs()), enqueued(engine_app.store, "default")) == (7, [])
 
 
@@ -125,6 +124,14 @@ def test_the_hook_learns_of_a_job_that_was_revived(engine_app):
     assert drain(engine_app) == 1
     [dead] = seen
     assert (dead.last_error, dead.args, dead.record.state) == ("no credit", [7], "pending")
+
+
+def test_the_hook_learns_of_a_job_with_too_many_arguments(app):
+    _, seen = declare(app)
+    app.store.queue("default").enqueue({"task": "charge", "args": [6, "fail", "extra"]})
+    drain(app)
+    [dead] = seen
+    assert (dead.args, dead.arguments) == ([6, "fail", "extra"], {"order": 6, "how": "fail"})
 
 
 def test_the_app_serves_a_notice_queue_by_default(engine_app):

@@ -45,7 +45,7 @@ def test_a_newer_worker_runs_what_an_older_one_released(
     clock, jobs = Clock(installed_target), enqueue(engine_app, NEWER, function)
     engine_app.worker(burst=True).run()
     assert {(job.attempts, job.released, job.run_at) for job in jobs()} == {(1, 1, after(5))}
-    assert caplog.text.count("it waits up to 3600 s for another version") == len(NEWER)
+    assert caplog.text.count("it waits for another version") == len(NEWER)
     clock.advance(5)
     with closing(App(installed_target)) as new:
         for name in ("added", "send"):
@@ -54,13 +54,16 @@ def test_a_newer_worker_runs_what_an_older_one_released(
     assert jobs() == [None] * len(NEWER)
 
 
-def test_the_jobs_of_a_version_that_has_gone_die_after_an_hour(engine_app, installed_target):
+@pytest.mark.parametrize(("age_s", "releases"), [(2880, 12), (86_400, 10)])
+def test_jobs_wait_for_an_hour_and_at_least_ten_times(
+    engine_app, installed_target, age_s, releases
+):
     clock, jobs = Clock(installed_target), enqueue(engine_app, NEWER)
-    clock.advance(3599)
-    engine_app.worker(burst=True).run()
-    assert {(job.state, job.run_at) for job in jobs()} == {("pending", after(3659))}
-    clock.advance(60)
-    engine_app.worker(burst=True).run()
+    clock.advance(age_s)
+    for _ in range(releases + 1):
+        engine_app.worker(burst=True, scheduler=False).run()
+        clock.advance(60)
+    assert {job.released for job in jobs()} == {releases}
     assert [job.last_error[:12] for job in jobs()] == ["unknown task"] + ["invalid_payl"] * 5
 
 

@@ -15,6 +15,8 @@ import pytest
 import alkstore
 from alkstore import JobHandle
 from alkstore.runner.periodic import PeriodicTask, maintain, register, stored_schedules
+from alkstore.runner.restorer import Restorer
+from alkstore.runner.startup import Startup
 from alkstore.tasks import App, Cron
 from tests.harness import pgbouncer
 from tests.harness.pgbouncer import PgBouncer
@@ -167,3 +169,19 @@ def test_schedules_are_maintained_behind_pgbouncer(
             app.store.fire_schedules()
             [stored] = stored_schedules(app.store)[1].values()
             assert stored.next_run_at == after(max(hours, 0) * 3600 + 800)
+
+
+@pytest.mark.parametrize("mode", ["transaction", "statement"])
+def test_declarations_are_stored_and_restored_behind_pgbouncer(poolers, pg_url, mode):
+    with closing(App(pooled(poolers, mode, pg_url), name="shop")) as app:
+        for name in "ab":
+            app.task(lambda: None, name=name, schedule="@every 1h")
+        stop = alkstore.StopToken()
+        startup = Startup(app._application(), ["default"], scheduler=True, burst=False)
+        startup._register()  # run() would retry a refused transaction forever
+        startup.run(stop)
+        assert app.store.unschedule("shop:a")
+        restorer = Restorer(startup, stop)
+        restorer.check()
+        restorer.check()
+        assert sorted(stored_schedules(app.store)[1]) == ["shop:a", "shop:b"]
