@@ -320,16 +320,20 @@ class _Jobs:
         """Yield the ready jobs, and whenever none is left, skip to the next delayed job."""
         while True:
             yield from self._ready()
-            if not self._skip_to_next_job() and not self._set_aside:
-                # A job may have become due between the last claim and the list of delayed jobs.
-                if (job := next(self._ready(), None)) is None and not self._set_aside:
-                    return
-                yield from [job] if job else []
+            delayed = self._delayed()
+            # A job may have become due between the last claim and the list of delayed jobs.
+            if (job := next(self._ready(), None)) is not None:
+                yield job
+                continue
+            if delayed:
+                self._skip_to(*min(delayed))
+            elif not self._set_aside:
+                return
             self.close()
             self._snoozed.clear()
 
-    def _skip_to_next_job(self) -> bool:
-        """Make the next delayed job due. Return False if there is none."""
+    def _delayed(self) -> list[tuple[float, int, int, str, float]]:
+        """Return the arguments of `_skip_to` for each delayed job. They sort in running order."""
         select = _SQLITE_DELAYS if self._calls.SINGLE_WRITER else _POSTGRES_DELAYS
         delayed = []
         rows = self._execute(lambda: Call(f"{select} WHERE {_IS_DELAYED}", (), list))
@@ -338,13 +342,14 @@ class _Jobs:
                 # A delay starts at the simulated time at which it was set.
                 simulated = self._due_at.setdefault((job_id, attempts), due_at + self._skipped_s)
                 delayed.append((simulated, -priority, job_id, queue, now))
-        if delayed:
-            simulated, _, job_id, queue, now = min(delayed)
-            self._skipped_s = max(self._skipped_s, simulated - now)
-            self._execute(
-                lambda: self._calls.boolean("reschedule", queue=queue, job_id=job_id, delay_s=0)
-            )
-        return bool(delayed)
+        return delayed
+
+    def _skip_to(self, simulated: float, rank: int, job_id: int, queue: str, now: float) -> None:
+        """Make a delayed job due."""
+        self._skipped_s = max(self._skipped_s, simulated - now)
+        self._execute(
+            lambda: self._calls.boolean("reschedule", queue=queue, job_id=job_id, delay_s=0)
+        )
 
     def _ready(self) -> Iterator[JobHandle[Any]]:
         """Claim one job at a time until all queues are empty, including jobs that handlers add."""

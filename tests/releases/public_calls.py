@@ -224,6 +224,14 @@ def notices(store: alkstore.Store) -> None:
         assert job.fail()
 
 
+def schedule_controls(store: alkstore.Store) -> None:
+    store.schedule("paused", "@every 1h", "made up", {})
+    assert store.pause_schedule("paused")
+    assert store.resume_schedule("paused")
+    assert store.trigger_run("paused", datetime.now(UTC) - timedelta(hours=1)) is not None
+    assert store.unschedule("paused")
+
+
 async def async_calls(url: str) -> None:
     async with alkstore.open_async(url) as store:
         queue = store.queue("awaited")
@@ -256,5 +264,6 @@ if __name__ == "__main__":
             tenants(store)
         if version >= [0, 13]:
             notices(store)
+            schedule_controls(store)
     asyncio.run(async_calls(sys.argv[1]))
     print(alkstore.__version__)

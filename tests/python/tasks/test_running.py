@@ -15,7 +15,7 @@ from pydantic import TypeAdapter, ValidationError
 from alkstore import RawJson, Retry
 from alkstore.runner.periodic import stored_schedules
 from alkstore.tasks import App, current_job
-from alkstore.testing import adrain, drain
+from alkstore.testing import _Jobs, adrain, drain
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, execute
@@ -248,3 +248,19 @@ def test_drain_in_a_running_loop_names_adrain_and_uses_no_attempt(engine_app):
         assert await adrain(engine_app) == 1
 
     asyncio.run(main())
+
+
+def test_fast_forward_does_not_skip_over_a_job_that_has_just_become_due(
+    engine_app, target, monkeypatch
+):
+    def ready_then_tick(self):
+        yield from ready(self)
+        clock.advance(1)
+
+    clock, ready, ran = Clock(target), _Jobs._ready, []
+    note = engine_app.task(lambda delay_s: ran.append(delay_s), name="note")
+    for delay_s in (1, 3600):
+        note.using(delay_s=delay_s).enqueue(delay_s)
+    monkeypatch.setattr(_Jobs, "_ready", ready_then_tick)
+    drain(engine_app, fast_forward=True)
+    assert ran == [1, 3600]

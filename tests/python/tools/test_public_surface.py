@@ -196,6 +196,8 @@ def test_each_kind_of_removal_from_the_schemas_is_found(url, current_sql):
         "postgres function next_due returning timestamp with time zone: removed",
         "postgres function pause: name text is new and required",
         "postgres function pause: queue text removed",
+        "postgres function trigger_run returning SETOF alkstore.fired_schedule: "
+        "boundary timestamp with time zone removed",
         "postgres function trigger_schedule returning SETOF alkstore.fired_schedule: "
         "boundary timestamp with time zone removed",
         "postgres type fired_schedule: boundary timestamp with time zone removed",
