@@ -259,7 +259,7 @@ def test_fast_forward_does_not_skip_over_a_job_that_has_just_become_due(
 
     clock, ready, ran = Clock(target), _Jobs._ready, []
     note = engine_app.task(lambda delay_s: ran.append(delay_s), name="note")
-    for delay_s in (1, 3600):
+    for delay_s in (3600, 1):
         note.using(delay_s=delay_s).enqueue(delay_s)
     monkeypatch.setattr(_Jobs, "_ready", ready_then_tick)
     drain(engine_app, fast_forward=True)
