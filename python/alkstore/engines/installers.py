@@ -19,7 +19,7 @@ SCHEMA_VERSION: str = re.findall(
 )[0]
 
 #: The oldest schema that has every call and column that this package uses.
-OLDEST_SCHEMA = "0.13.0"
+OLDEST_SCHEMA = "0.14.0"
 
 # All earlier releases. PostgreSQL needs an extension upgrade script named after each.
 _EARLIER_RELEASES = [
@@ -37,6 +37,7 @@ _EARLIER_RELEASES = [
     "0.10.0",
     "0.11.0",
     "0.12.0",
+    "0.13.0",
 ]
 
 # Matches the schema name as an identifier, or in a literal that names the schema or one of its
