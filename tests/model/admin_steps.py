@@ -32,6 +32,9 @@ class AdminSteps(MachineBase):
             # Prefer a job whose serial_key has live jobs.
             job = rng.choice([job for job in dead if self.model.same_serial_key(job)] or dead)
             queue, id = queue if rng.random() < 0.2 else job.queue, job.id
+        self.change_dead_job(call, queue, id)
+
+    def change_dead_job(self, call: str, queue: str, id: int) -> None:
         self.log_step(f"{call} {id} in {queue}")
         expected = getattr(self.model, call)(queue, id)
         self.assert_agree(

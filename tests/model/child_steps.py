@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 from random import Random
+from typing import Any
 
+from tests.model.admin_steps import AdminSteps
 from tests.model.claim_steps import ClaimSteps
 from tests.model.machine_base import OUTBOX_QUEUE
 
+MAX_CANCEL_CALLS = 100  # Far more than a batch of the model needs, even with n = 1.
 
-class ChildSteps(ClaimSteps):
+
+class ChildSteps(ClaimSteps, AdminSteps):
     def enqueue_parent(self, rng: Random) -> None:
         """Enqueue a job that can be given children."""
         if self.is_full():
@@ -28,7 +32,7 @@ class ChildSteps(ClaimSteps):
         """Make a valid call if one is possible, and sometimes replace one of its arguments."""
         jobs = [job for job in self.model.live.values() if job.queue != OUTBOX_QUEUE]
         pairs = [(parent, child) for parent in jobs for child in jobs if parent.id < child.id]
-        valid = [(p, c) for p, c in pairs if p.attempts == 0 and self.model.can_adopt(p, c)]
+        valid = [(p, c) for p, c in pairs if not p.started and self.model.can_adopt(p, c)]
         if not (pairs := valid if valid and rng.random() < 0.8 else pairs):
             return
         parent, child = rng.choice(pairs)
@@ -85,3 +89,71 @@ class ChildSteps(ClaimSteps):
                 else:
                     self.cancel_job(queue, id)
         self.claim(rng, parent.queue)
+
+    def fail_and_revive(self, rng: Random) -> None:
+        """Fail a batch's children and perhaps its parent, and revive some of them in any order."""
+        if not (parents := [job for job in self.model.live.values() if job.is_parent]):
+            return
+        parent = rng.choice(parents)
+        jobs = [*self.model.live_children(parent), parent]
+        for job in jobs if rng.random() < 0.7 else jobs[:-1]:
+            self.claim(rng, job.queue)
+            if job is not parent or rng.random() < 0.6:
+                self.fail(rng, job.claim)
+            self.cancel_unordered(self.map_notices())
+        for job in rng.sample(jobs, rng.randint(1, len(jobs))):
+            self.change_dead_job("revive", job.queue, job.id)
+
+    def choose_batch(self, rng: Random) -> tuple[str, int]:
+        """Usually choose a parent, and otherwise any job or a wrong queue."""
+        batches = self.model.batches()
+        if batches and rng.random() < 0.85:
+            id, queue, *_ = rng.choice([b for b in batches if b.ended_at is None] * 4 + batches)
+            return queue, id
+        return self.choose_queue(rng, "aB"), rng.choice([0, *self.ids])
+
+    def mark_batch(self, rng: Random) -> None:
+        queue, id = self.choose_batch(rng)
+        self.log_step(f"mark the batch {id} in {queue} as cancelled")
+        self.assert_agree(
+            (0, self.model.mark_batch(queue, id)),
+            lambda driver: driver.cancel_batch(queue, self.engine_id(driver, id), 0),
+        )
+
+    def cancel_batch(self, rng: Random) -> None:
+        """Repeat the call until it is done, because the work of a single call is unspecified."""
+        (queue, id), n = self.choose_batch(rng), rng.choice((None, 1, 1, 2))
+        self.log_step(f"cancel the batch {id} in {queue}, {n} jobs at a time")
+
+        def cancel(driver: Any) -> int:
+            total = 0
+            for _ in range(MAX_CANCEL_CALLS):
+                cancelled, done = driver.cancel_batch(queue, self.engine_id(driver, id), n)
+                assert n is None or cancelled <= n, f"one call cancelled {cancelled} jobs"
+                total += cancelled
+                if done:
+                    return total
+            raise AssertionError(f"{type(driver).__name__}: cancel_batch does not finish")
+
+        self.assert_agree(self.model.cancel_batch(queue, id), cancel)
+
+    def get_batch(self, rng: Random) -> None:
+        queue, id = self.choose_batch(rng)
+        self.log_step(f"get the batch {id} in {queue}")
+        self.assert_agree(
+            [batch for batch in self.model.batches() if batch[:2] == (id, queue)],
+            lambda driver: self.in_model_ids(
+                driver, driver.get_batch(queue, self.engine_id(driver, id))
+            ),
+        )
+
+    def get_parent(self, rng: Random) -> None:
+        queue = self.choose_queue(rng, "aaB")
+        self.log_step(f"get the parent of each job in {queue}")
+        self.assert_agree(
+            [self.model.get_parent(queue, id) for id in self.ids],
+            lambda driver: [
+                self.in_model_ids(driver, driver.get_parent(queue, self.engine_id(driver, id)))
+                for id in self.ids
+            ],
+        )

@@ -88,6 +88,10 @@ class Comparison(MachineBase):
 
         if self.uses_children:
             self.assert_agree(self.model.child_jobs(), observe)
+            self.assert_agree(
+                self.model.batches(),
+                lambda driver: sorted(self.in_model_ids(driver, driver.batches())),
+            )
 
     def compare_tenants(self, rng: Random) -> None:
         if not self.uses_tenants:

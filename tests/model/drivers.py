@@ -14,7 +14,7 @@ import psycopg
 
 from tests.model import streams
 from tests.model.history import Record
-from tests.model.job import CONDITIONS
+from tests.model.job import CONDITIONS, Batch
 
 CLAIM_COLUMNS = [
     "job_id", "queue", "payload", "attempt", "claim_expires_at", "priority", "max_attempts",
@@ -28,6 +28,7 @@ JOB_COLUMNS = [
     "died_at", "released", "condition", "unique_key", "serial_key",
 ]  # fmt: skip
 HISTORY_COLUMNS = list(Record._fields)
+BATCH_COLUMNS = list(Batch._fields)
 OUTBOX = "__alkstore_outbox_"  # Prefix of the reserved queue that stores an outbox's messages.
 STATS = (*CONDITIONS, "paused")
 TOTALS_COLUMNS = ["queue", *CONDITIONS, "oldest_ready_at", "paused", "tenants"]
@@ -231,6 +232,21 @@ class Postgres(Driver, streams.Postgres):
 
     def child_jobs(self) -> list[Row]:
         return self.run("SELECT * FROM alkstore.child_jobs")
+
+    def cancel_batch(self, queue: str, id: int, n: int | None) -> Row:
+        sql = "SELECT * FROM alkstore.cancel_batch(%s, %s::bigint, %s::bigint)"
+        return self.run(sql, queue, id, n)[0]
+
+    def batches(self) -> list[Row]:
+        return self.run(f"SELECT {_as_numbers(BATCH_COLUMNS)} FROM alkstore.batches")
+
+    def get_batch(self, queue: str, id: int) -> list[Row]:
+        sql = f"SELECT {_as_numbers(BATCH_COLUMNS)} FROM alkstore.get_batch(%s, %s::bigint)"
+        return self.run(sql, queue, id)
+
+    def get_parent(self, queue: str, id: int) -> list[Row]:
+        sql = "SELECT parent_id, parent_queue, state FROM alkstore.get_parent(%s, %s::bigint)"
+        return self.run(sql, queue, id)
 
     def set_history(self, queue: str, keep_s: int | None) -> bool:
         return bool(self.run("SELECT alkstore.set_history(%s, %s::bigint)", queue, keep_s)[0][0])
@@ -458,6 +474,23 @@ class Sqlite(Driver, streams.Sqlite):
 
     def child_jobs(self) -> list[Row]:
         return self.run("SELECT * FROM alkstore_child_jobs")
+
+    def cancel_batch(self, queue: str, id: int, n: int | None) -> Row:
+        sql = (
+            "INSERT INTO alkstore_cancel_batch(queue, job_id, n) VALUES (?, ?, ?) RETURNING "
+            "(SELECT cancelled FROM alkstore_cancelled), (SELECT done FROM alkstore_cancelled)"
+        )
+        return self.run(sql, queue, id, n)[0]
+
+    def batches(self) -> list[Row]:
+        return self.run("SELECT * FROM alkstore_batches")
+
+    def get_batch(self, queue: str, id: int) -> list[Row]:
+        return self.run("SELECT * FROM alkstore_batches WHERE queue = ? AND job_id = ?", queue, id)
+
+    def get_parent(self, queue: str, id: int) -> list[Row]:
+        sql = "SELECT parent_id, parent_queue, state FROM alkstore_parents"
+        return self.run(f"{sql} WHERE queue = ? AND job_id = ?", queue, id)
 
     def set_history(self, queue: str, keep_s: int | None) -> bool:
         sql = "INSERT INTO alkstore_set_history(queue, keep_s) VALUES (?, ?) RETURNING queue"

@@ -18,6 +18,7 @@ import psycopg
 
 from tests.model.drivers import JOB_COLUMNS, Postgres, Sqlite
 from tests.model.history import Record
+from tests.model.job import Batch
 from tests.model.schedules import COLUMNS as SCHEDULE_COLUMNS
 from tests.model.schedules import NEVER
 from tests.model.tenants import is_tenant, prefix
@@ -157,6 +158,7 @@ COMMON_CALLS: dict[str, tuple[str, ...]] = {
     "retry": ("queue", "job_id", "attempt", "error", "delay_s"),
     "heartbeat": ("queue", "job_id", "attempt", "extend_s"),
     "cancel": ("queue", "job_id"),
+    "cancel_batch": ("queue", "job_id", "n"),
     "reschedule": ("queue", "job_id", "delay_s", "run_at", "priority"),
     "replace_job": ("queue", "unique_key", "payload", "delay_s", "max_delay_s"),
     "set_history": ("queue", "keep_s"),
@@ -200,6 +202,8 @@ CALLS: dict[str, dict[str, tuple[str, ...]]] = {
         "settle_batch": ("queue", "job_ids", "attempts", "outcomes", "errors", "delays_s"),
         "get_job": ("queue", "job_id"),
         "get_history": ("queue", "job_id"),
+        "get_batch": ("queue", "job_id"),
+        "get_parent": ("queue", "job_id"),
         "is_notice": ("queue", "job_id"),
         "next_due": ("queue",),
         "active_tenants": ("queue", "after", "n"),
@@ -362,6 +366,8 @@ class PostgresFuzzer(Fuzzer):
             had_effect = any(any(row) for row in rows) and not re.search(READ_ONLY_CALLS, statement)
             if "alkstore.settle_batch(" in statement:
                 had_effect = any(result == "accepted" for _, _, result in rows)
+            if "alkstore.cancel_batch(" in statement:
+                had_effect = rows != [(0, True)]
             # These calls can change something without returning a row.
             had_effect |= bool(re.search(r"alkstore\.(check_in|find_claims)\(", statement))
             after, invalid = self.state(), list(invariant_violations(self.driver))
@@ -431,7 +437,7 @@ class SqliteFuzzer(Fuzzer):
         after, invalid = self.state(), list(invariant_violations(self.driver))
         connection.execute("ROLLBACK TO one")
         connection.execute("RELEASE one")
-        if re.search(r"alkstore_(claim|find_claims|sweep|fire)", statement) and not error:
+        if re.search(r"alkstore_(claim|find_claims|sweep|fire|cancel_batch)", statement) and not error:
             had_effect = after != self.before  # These calls return a row even when they do nothing.
         return had_effect, error, after, invalid
 
@@ -504,6 +510,11 @@ def invariant_violations(driver: Postgres | Sqlite) -> Iterator[str]:
             valid = valid and jobs[parent_id]["condition"] == "waiting"
         if not valid:
             yield f"child_jobs has the row {row!r:.300}"
+    for batch in map(Batch._make, driver.batches()):
+        counts = batch.remaining, batch.succeeded, batch.dead, batch.cancelled
+        has_ended = batch.ended_at is not None
+        if min(counts) < 0 or sum(counts) != batch.total or has_ended == (batch.job_id in jobs):
+            yield f"batches has the row {batch!r:.300}"
     for job in jobs.values():
         for name, minimum in MINIMUMS.items():
             value = job[name]

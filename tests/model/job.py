@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import NamedTuple
 
 CONDITIONS = ("ready", "delayed", "processing", "lapsed", "expired", "dead", "waiting")
 
@@ -14,6 +15,21 @@ class Child:
     parent_id: int
     queue: str
     outcome: str | None = None
+
+
+class Batch(NamedTuple):
+    """A row of the view batches."""
+
+    job_id: int
+    queue: str
+    state: str
+    total: int
+    remaining: int
+    succeeded: int
+    dead: int
+    cancelled: int
+    created_at: int
+    ended_at: int | None
 
 
 @dataclass
@@ -43,6 +59,10 @@ class Job:
     is_notice: bool = False
     immediate: bool = False  # Has no delay, so it stays ready even if the clock goes back.
     blocked: bool = False  # Waits for its children, or for another job of its serial_key.
+    started: bool = False  # Was claimed since it was enqueued or last revived.
+    is_parent: bool = False  # Was ever given a child.
+    acked_children: int = 0
+    cancelling: bool = False  # Was marked by cancel_batch.
 
     @property
     def state(self) -> str:
@@ -58,6 +78,12 @@ class Job:
     @property
     def waits_for_children(self) -> bool:
         return self.blocked and self.serial_key is None
+
+    @property
+    def batch_state(self) -> str:
+        if self.cancelling:
+            return "cancelling"
+        return "dead" if self.state == "dead" else "started" if self.started else "waiting"
 
     @property
     def is_debounced(self) -> bool:

@@ -21,6 +21,7 @@ MIXED_WEIGHTS = {
     "enqueue": 12, "enqueue_unique": 12, "enqueue_batch": 3, "use_reserved_name": 1,
     "reschedule": 6, "replace_job": 12, "debounce": 8,
     "enqueue_parent": 8, "add_children": 24, "end_related": 8, "run_parent": 8,
+    "fail_and_revive": 6, "mark_batch": 4, "cancel_batch": 4, "get_batch": 1, "get_parent": 1,
     "claim": 4, "claim_for_tenant": 4, "claim_with_capacity": 6, "find_claims": 2,
     "ack": 4, "ack_batch": 2, "settle_batch": 4, "retry": 5, "release": 2, "snooze": 2, "fail": 3,
     "heartbeat": 2, "claim_and_fail": 8,
@@ -53,8 +54,8 @@ FEATURES: dict[str, Callable[[Model, Job], object]] = {
     "history": lambda model, job: any(record.job_id == job.id for record in model.history),
     "notice": lambda model, job: job.died_at == model.now and model.notice_queue(job.queue),
 }
-# The features of the jobs that a method of the machine adds to the live jobs.
-ORIGINS = ("revive", "schedule")
+# The features of the jobs that a method of the machine adds to the live jobs, or removes.
+ORIGINS = ("revive", "schedule", "cancel batch")
 # The contract rejects these combinations.
 EXCLUSIVE = {("expiry", "parent"), ("parent", "serial key")}
 PAIRS = set(combinations(sorted([*FEATURES, *ORIGINS]), 2)) - EXCLUSIVE
@@ -106,10 +107,19 @@ class MixedMachine(StateMachine):
         return "a" if rng.random() < 0.25 else super().choose_queue(rng, *names)
 
     def revive(self, rng: Random) -> None:
-        dead = set(self.model.dead)
         self.revive_or_discard(rng, "revive")
-        for id in dead & self.model.live.keys():
+
+    def change_dead_job(self, call: str, queue: str, id: int) -> None:
+        dead = set(self.model.dead)
+        super().change_dead_job(call, queue, id)
+        if id in dead and id in self.model.live:
             self.features[id].add("revive")
+
+    def cancel_batch(self, rng: Random) -> None:
+        live = set(self.model.live)
+        super().cancel_batch(rng)
+        for id in live - self.model.live.keys():
+            self.features[id].add("cancel batch")
 
     def enqueue_runs(self, call: str, name: str | None, *more: Any) -> None:
         """Keep at most three of the new jobs, because 64 missed runs would leave no room."""

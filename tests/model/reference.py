@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from tests.model.history import NOTICE, Record, notice_payload
-from tests.model.job import CONDITIONS, Child, Job
+from tests.model.job import CONDITIONS, Batch, Child, Job
 from tests.model.limits import Limit
 from tests.model.requests import Requests
 from tests.model.streams import Streams
@@ -39,6 +39,7 @@ class Model(Streams):
         self.history_s: dict[str, int | None] = {}
         self.notice_queues: dict[str, str | None] = {}
         self.history: dict[Record, int] = {}  # The last second in which each record is kept.
+        self.ended_batches: dict[Batch, int] = {}  # Likewise.
         # By instance and queue
         self.requests: dict[tuple[str, str], Requests] = defaultdict(Requests)
         self.last_id = 0
@@ -114,6 +115,7 @@ class Model(Streams):
         del self.live[job.id]
         self.end_child(job.id, outcome)
         if outcome != "dead":
+            self.record_batch(job, outcome)
             self.forget_children(job.id)
         if not job.blocked and (rest := self.same_serial_key(job)):
             min(rest, key=lambda other: other.id).blocked = False
@@ -128,14 +130,16 @@ class Model(Streams):
     def add_children(self, queue: str, id: int, child_queue: str, ids: list[int | None]) -> bool:
         if None in ids:
             raise InvalidOption
-        parent = self.live.get(id)
-        if parent is None or parent.queue != queue or parent.attempts > 0:
+        parent = self.get_job(queue, id)
+        if parent and parent.cancelling:
+            raise InvalidOption
+        if parent is None or parent.batch_state != "waiting":
             return False
         jobs = [job for job in self.queued(child_queue) if job.id in ids]
         if len(jobs) < len(set(ids)) or not all(self.can_adopt(parent, job) for job in jobs):
             raise InvalidOption
         self.children |= {job.id: Child(id, child_queue) for job in jobs}
-        parent.blocked = parent.immediate = True
+        parent.is_parent = parent.blocked = parent.immediate = True
         return True
 
     def can_adopt(self, parent: Job, job: Job) -> bool:
@@ -148,16 +152,61 @@ class Model(Streams):
         )
 
     def end_child(self, id: int, outcome: str) -> None:
-        """Record a job's outcome if a parent waits for it. A revived child keeps its outcome."""
+        if parent := self.parent_of(id):
+            self.children[id].outcome = outcome
+            if outcome == "done":
+                del self.children[id]
+                parent.acked_children += 1
+            self.update_parent(parent)
+
+    def update_parent(self, job: Job) -> None:
+        """Block or unblock a parent after a change to it or to its children."""
+        if job.is_parent:
+            job.blocked = job.cancelling or (not job.started and bool(self.live_children(job)))
+
+    def parent_of(self, id: int) -> Job | None:
         child = self.children.get(id)
-        if child is None or child.outcome is not None:
-            return
-        child.outcome = outcome
-        if outcome == "done":
-            del self.children[id]
-        self.live[child.parent_id].blocked = any(
-            c.parent_id == child.parent_id and c.outcome is None for c in self.children.values()
-        )
+        return (self.live | self.dead)[child.parent_id] if child else None
+
+    def live_children(self, parent: Job) -> list[Job]:
+        return [job for job in self.live.values() if self.parent_of(job.id) is parent]
+
+    def mark_batch(self, queue: str, id: int) -> bool:
+        """Apply cancel_batch with n = 0, and return `done`."""
+        if (job := self.get_job(queue, id)) is None:
+            return True
+        done = job.state == "dead" and not self.live_children(job)
+        job.cancelling = job.is_parent and not done
+        self.update_parent(job)
+        return done
+
+    def cancel_batch(self, queue: str, id: int) -> int:
+        """Apply cancel_batch until it is done, and return the number of cancelled jobs."""
+        if (job := self.get_job(queue, id)) is None:
+            return 0
+        job.cancelling = False
+        descendants = sum(self.cancel_batch(c.queue, c.id) for c in self.live_children(job))
+        return descendants + self.cancel(queue, id)
+
+    def batch(self, job: Job) -> Batch:
+        rows = [child.outcome for child in self.children.values() if child.parent_id == job.id]
+        counts = rows.count(None), job.acked_children, rows.count("dead"), rows.count("cancelled")
+        return Batch(job.id, job.queue, job.batch_state, sum(counts), *counts, job.created_at, None)
+
+    def record_batch(self, job: Job, state: str) -> None:
+        if job.is_parent and (keep_s := self.keep_s(job.queue)):
+            batch = self.batch(job)._replace(state=state, ended_at=self.now)
+            self.ended_batches[batch] = self.now + keep_s
+
+    def batches(self) -> list[Batch]:
+        current = [self.batch(job) for job in (self.live | self.dead).values() if job.is_parent]
+        return sorted([*current, *self.ended_batches])
+
+    def get_parent(self, queue: str, id: int) -> list[tuple[int, str, str]]:
+        parent = self.parent_of(id)
+        if parent is None or self.children[id].queue != queue:
+            return []
+        return [(parent.id, parent.queue, parent.batch_state)]
 
     def forget_children(self, parent_id: int) -> None:
         self.children = {id: c for id, c in self.children.items() if c.parent_id != parent_id}
@@ -252,6 +301,7 @@ class Model(Streams):
             job.worker_id = worker_id
             job.claimed_at = self.now
             job.attempts += 1
+            job.started = True
             job.claim_expires_at = self.now + job.visibility_timeout_s
             if limit := self.limits.get(job.queue):
                 limit.spend(self.now)
@@ -460,15 +510,17 @@ class Model(Streams):
         old = [job for job in self.dead.values() if covers(queue, job.queue) and self.prunable(job)]
         for job in old:
             self.discard(job.queue, job.id)
-        records = [
-            r for r, until in self.history.items() if covers(queue, r.queue) and until < self.now
-        ]
-        for record in records:
-            del self.history[record]
+        records = self.prune(self.history, queue) + self.prune(self.ended_batches, queue)
         for name, limit in self.inherited_limits(queue).items():
             if limit.is_idle(self.now, len(self.lease_ends(name))):
                 del self.limits[name]
-        return len(expired), len(old) + len(records)
+        return len(expired), len(old) + records
+
+    def prune(self, records: dict[Any, int], queue: str) -> int:
+        old = [r for r, until in records.items() if covers(queue, r.queue) and until < self.now]
+        for record in old:
+            del records[record]
+        return len(old)
 
     def prunable(self, job: Job) -> bool:
         return job.pruned_after is not None and job.pruned_after < self.now
@@ -485,7 +537,12 @@ class Model(Streams):
         job.run_at, job.immediate, job.has_lapsed = self.now, True, False
         job.retry_error, job.last_error = job.last_error, None
         job.expires_at = job.unique_key = job.died_at = None
+        job.started = job.cancelling = False
         self.add_live(job)
+        self.update_parent(job)
+        if parent := self.parent_of(id):
+            self.children[id].outcome = None
+            self.update_parent(parent)
         return True
 
     def discard(self, queue: str, id: int) -> bool:
@@ -508,6 +565,9 @@ class Model(Streams):
         self.notice_queues[queue] = notice_queue
         return changed
 
+    def keep_s(self, queue: str) -> int | None:
+        return self.history_s.get(queue) or self.history_s.get(base_queue(queue))
+
     def notice_queue(self, queue: str) -> str | None:
         return self.notice_queues.get(queue) or self.notice_queues.get(base_queue(queue))
 
@@ -518,7 +578,7 @@ class Model(Streams):
 
     def record(self, job: Job, outcome: str, error: str | None = None) -> None:
         """Record the end of the job's claim, if it has one and its queue has history."""
-        keep_s = self.history_s.get(job.queue) or self.history_s.get(base_queue(job.queue))
+        keep_s = self.keep_s(job.queue)
         if keep_s and job.claim_expires_at is not None:
             self.history[Record.of(job, outcome, error, self.now)] = self.now + keep_s
 
@@ -648,6 +708,10 @@ class Model(Streams):
         return [*map(len, run_times.values()), min(run_times["ready"], default=None)]
 
     # -- Inspection
+
+    def get_job(self, queue: str, id: int) -> Job | None:
+        job = self.live.get(id) or self.dead.get(id)
+        return job if job and job.queue == queue else None
 
     def queued(self, queue: str) -> list[Job]:
         return [job for job in self.live.values() if job.queue == queue]

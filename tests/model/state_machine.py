@@ -65,6 +65,8 @@ CHILD_WEIGHTS = {
     "enqueue_parent": 12, "add_children": 20, "end_related": 14, "enqueue": 8, "enqueue_batch": 2,
     "claim": 3, "claim_with_capacity": 1, "ack": 2, "ack_batch": 2, "settle_batch": 3, "retry": 2,
     "cancel": 2, "revive": 5, "discard": 2, "sweep_expired": 2, "reschedule": 3, "move_clock": 2,
+    "fail_and_revive": 8, "mark_batch": 3, "cancel_batch": 4, "get_batch": 1, "get_parent": 2,
+    "set_history": 3, "release": 1,
     "jump_to_deadline": 6, "begin_or_savepoint": 1, "commit_or_rollback": 2,
 }  # fmt: skip
 TENANT_WEIGHTS = {
@@ -243,7 +245,7 @@ class StateMachine(
             add(job.claim_expires_at, CLAIM_OPERATIONS, job.claim)
         for job in self.model.dead.values():
             add(job.pruned_after, ("sweep_expired",), job.queue)
-        for record, until in self.model.history.items():
+        for record, until in (self.model.history | self.model.ended_batches).items():
             if until < self.model.now + 3600:
                 add(until, ("sweep_in_batches",), record.queue)
         for schedule in self.model.schedules.values():

@@ -533,7 +533,7 @@ SELECT job_id FROM alkstore_claimed;
 INSERT INTO alkstore_add_children(queue, job_id) VALUES ('p', 1) RETURNING queue;
 --> (no rows)
 
--- [add-children] a parent that is missing, dead, in another queue or was ever claimed gets no children
+-- [add-children] a parent that is missing, dead, in another queue or has started gets no children
 INSERT INTO alkstore_enqueue(queue, payload) SELECT 'p', value FROM json_each('[1, 2, 3]');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('other', '4');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '5');
@@ -663,7 +663,7 @@ INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES (
 INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, '__alkstore_outbox_o', 2);
 --! AK001 invalid_name
 
--- [child-jobs] the outcome stays dead after a revive, a discard or pruning
+-- [child-jobs] the outcome stays dead after a discard or pruning, but not after a revive
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
 INSERT INTO alkstore_enqueue(queue, payload, dead_letter_retention_s) SELECT 'c', value, 1 FROM json_each('[2, 3, 4]');
 INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2), ('p', 1, 'c', 3), ('p', 1, 'c', 4);
@@ -680,18 +680,17 @@ INSERT INTO alkstore_discard(queue, job_id) VALUES ('c', 3);
 UPDATE test_clock SET now = now + 2;
 INSERT INTO alkstore_sweep_expired(queue) VALUES ('c');
 SELECT job_id, condition FROM alkstore_jobs ORDER BY 1;
---> 1|ready
+--> 1|waiting
 --> 2|ready
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed;
 --> 2
 INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c', 2, 2);
 SELECT * FROM alkstore_child_jobs ORDER BY job_id;
---> 1|2|c|dead
 --> 1|3|c|dead
 --> 1|4|c|dead
 
--- [child-jobs] a parent waits for a revived child that is added again
+-- [child-jobs] adding a revived child again has no effect
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
 INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
@@ -726,11 +725,11 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed;
 --> 3
 INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('c', 3, 1);
-INSERT INTO alkstore_revive(queue, job_id) VALUES ('c', 3);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
 SELECT job_id FROM alkstore_claimed;
 --> 1
 INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('p', 1, 1);
+INSERT INTO alkstore_revive(queue, job_id) VALUES ('c', 3);
 INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('other', 2, 'c', 3);
 --! AK003 invalid_option
 INSERT INTO alkstore_discard(queue, job_id) VALUES ('p', 1);
