@@ -320,7 +320,7 @@ WITH call AS (
     CASE
       WHEN p.proname IN (
         'enqueue', 'enqueue_batch', 'retry', 'release', 'revive', 'resume', 'set_limit', 'ack', 'ack_batch', 'fail', 'cancel',
-        'sweep_expired', 'settle_batch', 'reschedule', 'replace_job') THEN '$1'
+        'sweep_expired', 'settle_batch', 'reschedule', 'replace_job', 'cancel_batch') THEN '$1'
       WHEN p.proname IN ('outbox_enqueue', 'outbox_cancel', 'outbox_sweep_expired') THEN '''__alkstore_outbox_'' || $1'
       WHEN p.proname IN ('publish', 'publish_batch') THEN '''__alkstore_stream_'' || $1'
     END AS wakes
@@ -339,7 +339,7 @@ SELECT
     concat_ws(
       E';\n  ',
       -- The router checks for a read-only transaction, because the shard runs the call in a transaction of its own.
-      CASE WHEN c.name !~ 'get_job|get_history|is_notice|active_tenants|next_due|read_stream|last_offset|^payload_limit' THEN
+      CASE WHEN c.name !~ 'get_job|get_history|get_batch|get_parent|is_notice|active_tenants|next_due|read_stream|last_offset|^payload_limit' THEN
         $$IF current_setting('transaction_read_only')::boolean THEN
     RAISE read_only_sql_transaction USING MESSAGE = 'cannot make this call in a read-only transaction';
   END IF$$ END,
@@ -392,6 +392,7 @@ SELECT
         END, c.inner_call, c.name),
       'PERFORM alkstore._wake(' || c.wakes || ')' || CASE
         WHEN c.name ~ 'sweep_expired$' THEN ' WHERE expired > 0'
+        WHEN c.name = 'cancel_batch' THEN ' WHERE cancelled > 0'
         WHEN c.name = 'settle_batch' THEN ' WHERE FOUND AND (''heartbeat'' = ALL (outcomes)) IS NOT TRUE'
         WHEN c.result = 'boolean' THEN ' WHERE answer' WHEN c.result = 'bigint' THEN ' WHERE answer > 0' ELSE ' WHERE FOUND' END,
       CASE c.shape WHEN 'value' THEN 'RETURN answer' END))
@@ -427,7 +428,7 @@ BEGIN
     UNION ALL
     SELECT format('GRANT SELECT ON alkstore.%I TO %s', n.name, CASE had.grantee WHEN 0 THEN 'PUBLIC' ELSE had.grantee::regrole::text END)
     FROM had JOIN (VALUES
-      ('_held_queues', 'queue_stats'), ('_jobs_by_error', 'dead_jobs'), ('job_history', 'jobs'), ('child_jobs', 'jobs'),
+      ('_held_queues', 'queue_stats'), ('_jobs_by_error', 'dead_jobs'), ('job_history', 'jobs'), ('child_jobs', 'jobs'), ('batches', 'jobs'),
       ('queue_settings', 'queue_stats'), ('queue_totals', 'queue_stats'), ('tenant_stats', 'queue_stats'), ('schedule_status', 'schedules'),
       ('_postponed_parents', 'claim'), ('queue_settings', 'claim'), ('queue_settings', 'outbox_claim')) n (name, held) ON n.held = ANY (had.names)
     WHERE n.name <> ALL (known)
@@ -445,6 +446,7 @@ BEGIN
       ('claim_with_capacity', '{claim}'::text[]), ('outbox_claim_with_capacity', '{outbox_claim}'),
       ('find_claims', '{claim,outbox_claim}'), ('settle_batch', '{ack,ack_batch}'),
       ('set_schedule', '{schedule}'), ('extend_calendar', '{schedule}'), ('active_tenants', '{claim}'),
+      ('cancel_batch', '{cancel}'), ('get_batch', '{child_jobs,jobs}'), ('get_parent', '{add_children,claim}'),
       ('is_notice', '{get_job}'), ('pause_schedule', '{unschedule}')) n (name, held) ON had.names && n.held
     WHERE n.name <> ALL (known)
     UNION ALL

@@ -25,6 +25,7 @@
 --   alkstore.revive / discard('emails', job_id)        retries or deletes a dead job
 --   alkstore.pause / resume('emails')                  stops or resumes claims on the queue
 --   alkstore.add_children('reports', 7, 'parts', ids)  makes job 7 wait until those jobs have ended
+--   alkstore.cancel_batch, get_batch, get_parent(…)    cancels such a batch, counts it, or finds it from a child
 --   alkstore.reschedule, replace_job(…)                changes when a pending job is due, or its payload
 --   alkstore.set_history, set_dead_notice(…)           records a queue's attempts, or reports its dead jobs
 --   alkstore.schedule('digest', '@every 1h', 'emails', '{}'), fire_schedules()     enqueues a job periodically
@@ -39,7 +40,7 @@
 -- change the job: its ack, heartbeat, retry, release and fail return false.
 --
 -- Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option, AK004 invalid_spec.
--- Views: jobs, dead_jobs, job_history, queue_stats, schedules, locks, streams, consumers, workers, activity, and doctor for health checks.
+-- Views: jobs, dead_jobs, job_history, batches, queue_stats, schedules, locks, streams, consumers, workers, activity, and doctor for health checks.
 
 \set ON_ERROR_STOP on
 BEGIN ISOLATION LEVEL READ COMMITTED;
@@ -83,6 +84,7 @@ SET LOCAL client_min_messages = warning;
 \ir queue/settings.sql
 \ir queue/history.sql
 \ir queue/tenants.sql
+\ir queue/batch_records.sql
 \ir queue/children.sql
 \ir queue/notices.sql
 \ir queue/bury.sql
@@ -102,6 +104,7 @@ SET LOCAL client_min_messages = warning;
 \ir queue/heartbeat.sql
 \ir queue/settle_batch.sql
 \ir queue/cancel.sql
+\ir queue/cancel_batch.sql
 \ir queue/reschedule.sql
 \ir queue/replace_job.sql
 \ir queue/revive.sql
@@ -143,12 +146,14 @@ SET LOCAL client_min_messages = warning;
 -- On Citus, new job tables must be moved before the views read them.
 \ir citus.sql
 
--- Repairs of the tables above
+-- Repairs of the tables above, and the upgrade step that fills new ones
 \ir core/repair.sql
+\ir upgrades/0.14.0.sql
 
 -- Views and health checks. get_job is here because it returns a row of the jobs view.
 \ir ops/dead_jobs.sql
 \ir ops/jobs.sql
+\ir ops/batches.sql
 \ir ops/job_order.sql
 \ir ops/error_groups.sql
 \ir ops/queue_stats.sql

@@ -112,8 +112,8 @@ LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT alkstore._revoke_defaults(grant_producer.role); SELECT alkstore._grant(grant_producer.role, 'producer') $$;
 COMMENT ON FUNCTION alkstore.grant_producer(text) IS
 'Allows `role` to enqueue jobs and to publish events and messages. It grants `enqueue`, `enqueue_batch`,
-`replace_job`, `add_children`, `outbox_enqueue`, `publish`, `publish_batch`, `notify`, `payload_limit`, `version` and
-the view `child_jobs`. Only the owner of the schema can call this function.
+`replace_job`, `add_children`, `get_batch`, `get_parent`, `outbox_enqueue`, `publish`, `publish_batch`, `notify`,
+`payload_limit`, `version` and the view `child_jobs`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_producer(''example_app'');';
@@ -124,7 +124,7 @@ AS $$ SELECT alkstore._revoke_defaults(grant_worker.role); SELECT alkstore._gran
 COMMENT ON FUNCTION alkstore.grant_worker(text) IS
 'Allows `role` to process jobs, use locks and consume streams. It grants `claim`, `claim_with_capacity`,
 `find_claims`, `heartbeat`, `ack`, `ack_batch`, `retry`, `release`, `fail`, `settle_batch`, `get_job`, `get_history`,
-`is_notice`, `active_tenants`, `next_due`, `wake_channel`, `mute`, `sweep_expired`,
+`get_batch`, `get_parent`, `is_notice`, `active_tenants`, `next_due`, `wake_channel`, `mute`, `sweep_expired`,
 `outbox_claim`, `outbox_claim_with_capacity`, `outbox_get_job`,
 `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`, `last_offset`,
 `save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits`, `limit_usage`,
@@ -149,8 +149,8 @@ CREATE OR REPLACE FUNCTION alkstore.grant_viewer(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT alkstore._revoke_defaults(grant_viewer.role); SELECT alkstore._grant(grant_viewer.role, 'viewer') $$;
 COMMENT ON FUNCTION alkstore.grant_viewer(text) IS
-'Gives `role` read-only access to all views, including job payloads, and to `version`. Only the owner of the schema can
-call this function.
+'Gives `role` read-only access to all views, including job payloads, and to `get_batch` and `version`. Only the owner of
+the schema can call this function.
 
 Example:
   SELECT alkstore.grant_viewer(''example_app'');';
@@ -159,9 +159,10 @@ CREATE OR REPLACE FUNCTION alkstore.grant_operator(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT alkstore._revoke_defaults(grant_operator.role); SELECT alkstore._grant(grant_operator.role, 'operator') $$;
 COMMENT ON FUNCTION alkstore.grant_operator(text) IS
-'Gives `role` the privileges of a producer, worker, scheduler and viewer. It also grants `cancel`, `outbox_cancel`,
-`reschedule`, `revive`, `discard`, `pause`, `resume`, `set_limit`, `set_history`, `set_dead_notice`, `unsubscribe`,
-`set_payload_limit`, `notify_default` and `set_notify_default`. Only the owner of the schema can call this function.
+'Gives `role` the privileges of a producer, worker, scheduler and viewer. It also grants `cancel`, `cancel_batch`,
+`outbox_cancel`, `reschedule`, `revive`, `discard`, `pause`, `resume`, `set_limit`, `set_history`, `set_dead_notice`,
+`unsubscribe`, `set_payload_limit`, `notify_default` and `set_notify_default`. Only the owner of the schema can call
+this function.
 
 Example:
   SELECT alkstore.grant_operator(''example_app'');';

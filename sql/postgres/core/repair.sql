@@ -2,13 +2,14 @@
 -- cannot, and makes the remaining rows consistent with tables that were recreated empty (listed in alkstore.lost). It runs before
 -- the views are created, because they refer to the sequences.
 --
--- Changes: _keyed_job if it or _job was lost; _queue_limit, _schedule_detail and _child if _job was lost; _job if _child was
---   lost; _place if _event was lost.
+-- Changes: _keyed_job if it or _job was lost; _queue_limit and _schedule_detail if _job was lost; the rows of batches if _job or
+--   _dead_job was lost; _job if _child or _batch was lost; _place if _event was lost.
 -- Locks: ACCESS EXCLUSIVE on each table that it alters, waiting up to the lock_timeout set by core/upgrade.sql.
 DO $$
 DECLARE
   schema_id regnamespace := to_regnamespace('alkstore');
   part record;
+  orphans bigint[];
 BEGIN
   IF current_setting('alkstore.upgrade_from') = '' THEN
     RETURN;
@@ -17,9 +18,12 @@ BEGIN
     SELECT p.relation, p.change FROM (VALUES
       ('_activity', '_pkey', 'ADD PRIMARY KEY (worker_id, minute, queue)'),
       ('_attempt', '_pkey', 'ADD PRIMARY KEY (job_id, attempt)'),
+      ('_batch', '_pkey', 'ADD PRIMARY KEY (job_id)'),
+      ('_batch_tally', '_pkey', 'ADD PRIMARY KEY (parent_id, first_id)'),
       ('_child', '_pkey', 'ADD PRIMARY KEY (job_id)'),
       ('_consumer', '_pkey', 'ADD PRIMARY KEY (stream, name)'),
       ('_dead_job', '_pkey', 'ADD PRIMARY KEY (id)'),
+      ('_ended_batch', '_pkey', 'ADD PRIMARY KEY (job_id)'),
       ('_event', '_pkey', 'ADD PRIMARY KEY (batch_id, position)'),
       ('_job', '_pkey', 'ADD PRIMARY KEY (id) WITH (deduplicate_items = off)'),
       ('_keyed_job', '_pkey', 'ADD PRIMARY KEY (job_id)'),
@@ -47,9 +51,14 @@ BEGIN
     DELETE FROM alkstore._keyed_job;  -- the key of a lost job would block its serial_key forever
     UPDATE alkstore._queue_limit SET held = '{}';  -- another queue's job could reuse a lost job's ID, and occupy its slot
     UPDATE alkstore._schedule_detail SET job_ids = '{}';  -- a schedule could cancel such a job
-    DELETE FROM alkstore._child c WHERE NOT EXISTS (SELECT FROM alkstore._dead_job d WHERE d.id = c.parent_id);
+    DELETE FROM alkstore._child c WHERE c.outcome = 'live' OR NOT EXISTS (SELECT FROM alkstore._dead_job d WHERE d.id = c.parent_id);
   END IF;
-  IF strpos(current_setting('alkstore.lost'), '"_child"') > 0 THEN
+  IF current_setting('alkstore.lost') ~ '"_(dead_)?job"' THEN
+    orphans := ARRAY(
+      SELECT b.job_id FROM alkstore._batch b EXCEPT SELECT j.id FROM alkstore._job j EXCEPT SELECT d.id FROM alkstore._dead_job d);
+    PERFORM alkstore._forget_children(orphans);
+  END IF;
+  IF current_setting('alkstore.lost') ~ '"_(child|batch)"' THEN
     UPDATE alkstore._job j SET ready = true, due_at = '-infinity' WHERE j.gated AND j.ready IS NULL;  -- no child would wake it
   END IF;
   IF strpos(current_setting('alkstore.lost'), '"_keyed_job"') > 0 THEN

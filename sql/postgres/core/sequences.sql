@@ -41,7 +41,8 @@ BEGIN
   -- Without the lower bound, the search would walk back over the index entries of all jobs deleted since the last vacuum.
   highest := greatest(
     (SELECT max(j.id) FROM alkstore._job j WHERE j.id > drawn), (SELECT max(d.id) FROM alkstore._dead_job d WHERE d.id > drawn),
-    (SELECT max(a.job_id) FROM alkstore._attempt a WHERE a.job_id > drawn), (SELECT max(c.job_id) FROM alkstore._child c WHERE c.job_id > drawn));
+    (SELECT max(a.job_id) FROM alkstore._attempt a WHERE a.job_id > drawn), (SELECT max(c.job_id) FROM alkstore._child c WHERE c.job_id > drawn),
+    (SELECT max(e.job_id) FROM alkstore._ended_batch e WHERE e.job_id > drawn));
   PERFORM alkstore._advance_sequence('alkstore._job_id_seq'::regclass, highest);
 END $$;
 

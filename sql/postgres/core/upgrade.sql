@@ -45,7 +45,9 @@ BEGIN
     (8, '_dead_job', CASE WHEN earlier < '{0,13,0}' THEN 'ACCESS EXCLUSIVE' ELSE 'SHARE' END),
     (9, '_keyed_job', 'SHARE'),
     (10, '_attempt', 'SHARE'),
-    (11, '_child', 'SHARE')
+    (11, '_child', 'SHARE'),
+    (12, '_batch', 'SHARE'),
+    (13, '_ended_batch', 'SHARE')
   ) n (position, name, mode) ON coalesce(c.relname = n.name, c.relkind = 'v')
   WHERE c.relnamespace = schema_id AND n.mode IS NOT NULL;
   tables := ARRAY(SELECT c.oid::regclass FROM pg_catalog.pg_class c WHERE c.oid = ANY (relations) AND c.relkind = 'r');

@@ -138,7 +138,14 @@ BEGIN
       ('{0,13,0}', 'SELECT ON', 'schedule_status', '{schedules}'),
       ('{0,13,0}', 'SELECT ON', '_schedule_state', '{_schedule}'),
       ('{0,13,0}', 'EXECUTE ON FUNCTION', 'pause_schedule', '{unschedule}'),  -- a renamed schedule keeps its pause
-      ('{0,13,0}', 'EXECUTE ON FUNCTION', 'is_notice', '{get_job}')
+      ('{0,13,0}', 'EXECUTE ON FUNCTION', 'is_notice', '{get_job}'),
+      ('{0,14,0}', 'EXECUTE ON FUNCTION', 'cancel_batch', '{cancel}'),
+      ('{0,14,0}', 'EXECUTE ON FUNCTION', 'get_batch', '{child_jobs,jobs}'),
+      ('{0,14,0}', 'EXECUTE ON FUNCTION', 'get_parent', '{add_children,claim}'),
+      ('{0,14,0}', 'SELECT ON', 'batches', '{jobs}'),
+      ('{0,14,0}', 'SELECT ON', '_batch', '{_job}'),
+      ('{0,14,0}', 'SELECT ON', '_batch_tally', '{_job}'),
+      ('{0,14,0}', 'SELECT ON', '_ended_batch', '{_job}')
     ) n (since, privilege, item, held) ON g.name = ANY (n.held)
     WHERE g.privilege IN ('SELECT', 'EXECUTE') AND current_setting('alkstore.upgrade_from')::int[] < n.since
   LOOP

@@ -10,13 +10,15 @@ SELECT
     -- ready is NULL for a job that claims must skip: it is blocked by its serial_key or its children, or it is expired.
     WHEN j.ready IS NULL AND (j.serial_key IS NOT NULL OR j.gated) AND (j.expires_at < clock.now) IS NOT TRUE THEN 'waiting'
     -- A parent is not parked between the end of its watched child and the next claim (children.sql).
-    WHEN j.gated AND j.attempts = 0 AND (j.ready OR j.run_at <= clock.now) THEN CASE WHEN EXISTS (
+    WHEN j.gated AND (j.claim_expires_at >= clock.now) IS NOT TRUE THEN CASE WHEN EXISTS (
       -- The planner charges this subquery to every job, which would trigger JIT compilation for a few thousand jobs. The first
       -- branch returns no row, but is expected to return one at almost no cost.
-      SELECT 1 FROM generate_series(1, j.attempts)
+      SELECT 1 FROM generate_series(1, -j.attempts)
       UNION ALL
-      (SELECT 1 FROM alkstore._child c WHERE c.parent_id = j.id AND c.outcome = 'live' ORDER BY -c.job_id LIMIT 1))
-      THEN 'waiting' ELSE 'ready' END
+      SELECT 1 FROM alkstore._batch b
+      WHERE b.job_id = j.id AND (b.marked_at IS NOT NULL OR b.earlier_attempts = j.attempts AND (
+        SELECT true FROM alkstore._child c WHERE c.parent_id = j.id AND c.outcome = 'live' ORDER BY -c.job_id LIMIT 1)))
+      THEN 'waiting' WHEN j.claim_expires_at IS NOT NULL THEN 'lapsed' WHEN j.ready OR j.run_at <= clock.now THEN 'ready' ELSE 'delayed' END
     WHEN j.expires_at < clock.now OR j.ready IS NULL THEN 'expired'
     WHEN j.claim_expires_at IS NULL AND j.due_at <= clock.now THEN 'ready'
     WHEN j.claim_expires_at IS NULL THEN 'delayed'

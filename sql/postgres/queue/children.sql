@@ -1,10 +1,11 @@
 -- Batches: add_children makes a job, the parent, wait until other jobs, its children, have ended.
 --
--- Changes: _child, and the columns tracked, gated, ready and due_at in _job.
+-- Changes: _child, the tables of batch_records.sql, and the columns tracked, gated, ready and due_at in _job.
 -- Locks: add_children locks the parent FOR KEY SHARE, which keeps claims away without blocking other producers. Its first call for a
 --   parent also updates that row. It then locks the children in _job in ID order, and their rows in _child. It waits for each.
 --   A call that ends a child locks the child's row in _child, and then the parent if the child is watched. If the child was not
 --   acked, it first locks the parent FOR KEY SHARE. A claim and a call that deletes a parent skip locked rows of _child.
+--   batch_records.sql describes the locks on _batch.
 --
 -- Problem: an ack cannot tell whether it was the last one. Two concurrent acks would each see the other's child, and the parent
 --   would never run. A counter would make all acks of a batch wait for each other.
@@ -38,7 +39,7 @@ succeeded. The rows are deleted with the parent.
 
 - `parent_id`: the parent''s job ID.
 - `job_id`, `queue`: the child.
-- `outcome`: NULL while the parent waits for the child, and then `dead` or `cancelled`.
+- `outcome`: NULL while the child is live, also after a `revive`, and then `dead` or `cancelled`.
 
 Example:
   SELECT job_id, outcome FROM alkstore.child_jobs WHERE parent_id = 1;';
@@ -50,9 +51,13 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bit
 AS $$
 DECLARE
   parent record;
+  batch record;
   ids bigint[];
   live bigint[];
+  nested bigint[];
   adopted bigint[];
+  repeated bigint[];
+  new_ids bigint[];
   wrong bigint;
   watched_id bigint;
 BEGIN
@@ -69,10 +74,14 @@ BEGIN
     WHERE j.id = add_children.job_id AND j.queue = add_children.queue AND j.attempts = 0 AND j.gated IS NULL;
     watched_id := CASE WHEN FOUND THEN ids[cardinality(ids)] END;
   END IF;
-  SELECT j.run_at, j.serial_key, j.expires_at INTO parent FROM alkstore._job j
-  WHERE j.id = add_children.job_id AND j.queue = add_children.queue AND j.attempts = 0
+  SELECT j.run_at, j.serial_key, j.expires_at, j.attempts, j.gated INTO parent FROM alkstore._job j
+  WHERE j.id = add_children.job_id AND j.queue = add_children.queue AND j.attempts = j.released
   FOR KEY SHARE;
-  IF NOT FOUND THEN
+  SELECT b.queue, b.marked_at, b.earlier_attempts INTO batch FROM alkstore._batch b WHERE b.job_id = add_children.job_id;
+  IF batch.marked_at IS NOT NULL AND batch.queue = queue THEN
+    RAISE EXCEPTION 'invalid_option: the batch has been cancelled'
+      USING ERRCODE = 'AK003', HINT = 'Roll back the transaction that enqueued the children.';
+  ELSIF parent.attempts IS DISTINCT FROM coalesce(batch.earlier_attempts, 0) THEN
     RETURN false;
   ELSIF parent.serial_key IS NOT NULL OR parent.expires_at IS NOT NULL OR parent.run_at > alkstore._now() THEN
     RAISE EXCEPTION 'invalid_option: a parent cannot have a serial_key, an expiry or a delay'
@@ -81,8 +90,14 @@ BEGIN
     RAISE EXCEPTION 'invalid_option: a child must have a higher ID than its parent'
       USING ERRCODE = 'AK003', HINT = format('Enqueue the parent first. The child is job %s.', ids[1]);
   END IF;
+  IF batch.queue IS NOT NULL THEN
+    PERFORM FROM alkstore._batch b WHERE b.job_id = add_children.job_id FOR KEY SHARE;  -- for _waiting_parents
+  ELSIF parent.gated THEN
+    PERFORM alkstore._open_batch(job_id);
+  END IF;
 
-  live := ARRAY(SELECT j.id FROM alkstore._job j WHERE j.id = ANY (ids) AND j.queue = child_queue FOR NO KEY UPDATE);
+  SELECT coalesce(array_agg(l.id), '{}'), array_agg(l.id) FILTER (WHERE l.gated) INTO live, nested
+  FROM (SELECT j.id, j.gated FROM alkstore._job j WHERE j.id = ANY (ids) AND j.queue = child_queue FOR NO KEY UPDATE) l;
   IF cardinality(live) < cardinality(ids) THEN
     wrong := (SELECT unnest(ids) EXCEPT SELECT unnest(live) ORDER BY 1 LIMIT 1);
     RAISE EXCEPTION 'invalid_option: a child must be a pending or processing job of child_queue'
@@ -91,8 +106,10 @@ BEGIN
   -- Jobs that are already tracked are updated too. A transaction that ends one with an older snapshot would not see its row in _child,
   -- and the parent would wait forever. The update gives that transaction a serialization failure.
   UPDATE alkstore._job j SET tracked = true WHERE j.id = ANY (ids);
-  adopted := ARRAY(SELECT c.job_id FROM alkstore._child c WHERE c.job_id = ANY (ids) AND c.parent_id <> add_children.job_id);
-  IF adopted <> '{}' THEN
+  SELECT array_agg(c.job_id) FILTER (WHERE c.parent_id <> add_children.job_id), array_agg(c.job_id) FILTER (WHERE c.parent_id = add_children.job_id)
+  INTO adopted, repeated
+  FROM alkstore._child c WHERE c.job_id = ANY (ids);
+  IF adopted IS NOT NULL THEN
     wrong := (
       SELECT min(c.job_id) FROM alkstore._child c
       WHERE c.job_id = ANY (adopted) AND coalesce(
@@ -106,6 +123,16 @@ BEGIN
   INSERT INTO alkstore._child AS c (job_id, parent_id, watched, queue, outcome)
   SELECT i.id, add_children.job_id, i.id IS NOT DISTINCT FROM watched_id, child_queue, 'live' FROM unnest(ids) i (id)
   ON CONFLICT ON CONSTRAINT _child_pkey DO UPDATE SET outcome = 'live', watched = excluded.watched WHERE c.outcome <> 'live';
+  new_ids := ids;
+  IF repeated IS NOT NULL THEN
+    new_ids := ARRAY(SELECT unnest(ids) EXCEPT SELECT unnest(repeated));
+  END IF;
+  IF new_ids <> '{}' THEN
+    PERFORM alkstore._tally_children(job_id, new_ids[1], cardinality(new_ids));
+  END IF;
+  IF nested IS NOT NULL THEN
+    UPDATE alkstore._batch b SET parent_id = add_children.job_id WHERE b.job_id = ANY (nested);
+  END IF;
   IF watched_id IS NULL THEN
     queue := alkstore._wake(queue);  -- claims skip the parent until this transaction ends
   END IF;
@@ -119,37 +146,87 @@ parent first, and create the batch in one transaction. A running child can add m
 - `child_queue`, `child_ids`: the children. They must be pending or processing, have higher IDs than the parent, and
   have no other parent.
 
-Returns true if the children were added, and false if the parent is missing or dead, or was ever claimed. In that case
-nothing changes. A parent cannot have a `serial_key`, an expiry or a future `run_at`.
+Returns true if the children were added, and false if the parent is missing or dead, or has been claimed. In that case
+nothing changes. A revived parent accepts children until its next claim. A parent cannot have a `serial_key`, an expiry
+or a future `run_at`. The call raises AK003 if `cancel_batch` has marked the batch.
 
 Errors: AK001 invalid_name, AK003 invalid_option.
 
 Example:
   SELECT alkstore.add_children(''emails'', 1, ''parts'', ARRAY(SELECT alkstore.enqueue_batch(''parts'', ''[1, 2]'')));';
 
--- For _choose: parks those of the parents that have a live child, and returns their IDs. The caller has locked them FOR UPDATE.
+-- The order makes the planner use _child_parent.
+CREATE OR REPLACE FUNCTION alkstore._has_live_child(parent bigint) RETURNS boolean
+LANGUAGE plpgsql VOLATILE
+AS $$
+BEGIN
+  PERFORM FROM alkstore._child c WHERE c.parent_id = parent AND c.outcome = 'live' ORDER BY -c.job_id LIMIT 1;
+  RETURN FOUND;
+END $$;
+
+-- For _choose: returns those of the jobs that have a unique_key and are held back by their batch. That includes a batch to which
+-- an open transaction is adding children.
+CREATE OR REPLACE FUNCTION alkstore._waiting_parents(job_ids bigint[]) RETURNS bigint[]
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  parent bigint;
+  waiting bigint[] := '{}'::bigint[];
+BEGIN
+  FOR parent IN SELECT j.id FROM alkstore._job j WHERE j.id = ANY (job_ids) AND j.gated AND j.unique_key IS NOT NULL LOOP
+    IF NOT alkstore._has_live_child(parent) THEN
+      PERFORM FROM alkstore._batch b WHERE b.job_id = parent AND b.marked_at IS NULL FOR UPDATE SKIP LOCKED;
+      CONTINUE WHEN FOUND AND NOT alkstore._has_live_child(parent);  -- a child may have been committed just before the lock
+    END IF;
+    waiting := waiting || parent;
+  END LOOP;
+  RETURN waiting;
+END $$;
+
+-- For _choose: parks those of the parents that are marked (cancel_batch.sql), or have a live child and have not started, and returns
+-- their IDs. The caller has locked them FOR UPDATE.
 CREATE OR REPLACE FUNCTION alkstore._hold_parents(parent_ids bigint[], moment timestamptz) RETURNS bigint[]
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
   parent bigint;
+  is_marked boolean;
+  has_started boolean;
+  is_locked boolean;
+  parks boolean;
   next_check timestamptz := moment + interval '1 s';
   held bigint[] := '{}'::bigint[];
 BEGIN
   FOREACH parent IN ARRAY parent_ids LOOP
-    UPDATE alkstore._child c SET watched = true
-    WHERE c.job_id = (
-      SELECT l.job_id FROM alkstore._child l WHERE l.parent_id = parent AND l.outcome = 'live'
-      ORDER BY -l.job_id
-      LIMIT 1
-      FOR UPDATE SKIP LOCKED);
-    IF FOUND THEN
+    SELECT b.marked_at IS NOT NULL, b.earlier_attempts < (SELECT j.attempts FROM alkstore._job j WHERE j.id = parent)
+    INTO is_marked, has_started
+    FROM alkstore._batch b WHERE b.job_id = parent
+    FOR UPDATE SKIP LOCKED;
+    is_locked := false;
+    IF NOT FOUND THEN
+      PERFORM FROM alkstore._batch b WHERE b.job_id = parent;
+      is_locked := FOUND;  -- by a transaction that revived or ended a child while the parent was dead
+      IF NOT is_locked THEN
+        PERFORM alkstore._open_batch(parent);
+      END IF;
+    END IF;
+    parks := is_marked IS TRUE;
+    IF NOT (parks OR is_locked) THEN
+      CONTINUE WHEN has_started;
+      UPDATE alkstore._child c SET watched = true
+      WHERE c.job_id = (
+        SELECT l.job_id FROM alkstore._child l WHERE l.parent_id = parent AND l.outcome = 'live'
+        ORDER BY -l.job_id
+        LIMIT 1
+        FOR UPDATE SKIP LOCKED);
+      parks := FOUND;
+    END IF;
+    IF parks THEN
       -- With a due_at that has passed, _pick_merged would select the parent again if it was among the due jobs.
       UPDATE alkstore._job j SET ready = NULL, due_at = 'infinity' WHERE j.id = parent;
     ELSE
       -- Any remaining children are ending in open transactions, which will not wake the parent and may still roll back.
-      PERFORM FROM alkstore._child l WHERE l.parent_id = parent AND l.outcome = 'live' ORDER BY -l.job_id LIMIT 1;
-      CONTINUE WHEN NOT FOUND;
+      CONTINUE WHEN NOT (is_locked OR alkstore._has_live_child(parent));
       UPDATE alkstore._job j SET ready = false, due_at = next_check WHERE j.id = parent;
     END IF;
     held := held || parent;
@@ -161,18 +238,31 @@ END $$;
 -- waits for them, so keep the view's name and column.
 CREATE OR REPLACE VIEW alkstore._postponed_parents AS
 SELECT j.queue FROM alkstore._job j
-WHERE NOT j.ready AND j.due_at <= (SELECT alkstore._now() + interval '1 s') AND j.gated AND j.attempts = 0 AND j.run_at < j.due_at;
+WHERE NOT j.ready AND j.due_at <= (SELECT alkstore._now() + interval '1 s') AND j.gated AND j.claim_expires_at IS NULL AND j.run_at < j.due_at;
 
--- Deletes the rows of parents that have been deleted. A locked row belongs to an ack in progress, which may be waiting for the
--- parent. If that ack rolls back, its row stays until the child ends or is given another parent.
-CREATE OR REPLACE FUNCTION alkstore._forget_children(parent_ids bigint[]) RETURNS void
+-- Makes a revived job a waiting parent again if it has a batch, and a live child again if its parent still exists. Neither needs to
+-- park the parent, because the claim that reaches it checks its children.
+CREATE OR REPLACE FUNCTION alkstore._rejoin_batches(revived bigint, attempts bigint) RETURNS void
 LANGUAGE plpgsql VOLATILE
-SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off SET jit = off
 AS $$
+DECLARE
+  parent bigint := (SELECT c.parent_id FROM alkstore._child c WHERE c.job_id = revived);
+  parent_queue text;
 BEGIN
-  DELETE FROM alkstore._child c
-  WHERE c.job_id = ANY (ARRAY(
-    SELECT l.job_id FROM alkstore._child l WHERE l.parent_id = ANY (parent_ids) ORDER BY l.parent_id FOR UPDATE SKIP LOCKED));
+  IF parent IS NOT NULL THEN
+    SELECT j.queue INTO parent_queue FROM alkstore._job j WHERE j.id = parent FOR KEY SHARE;
+    PERFORM FROM alkstore._batch b WHERE b.job_id = parent FOR KEY SHARE;
+    UPDATE alkstore._child c SET outcome = 'live', watched = false WHERE c.job_id = revived;
+    UPDATE alkstore._job j SET tracked = true WHERE j.id = revived;
+    IF parent_queue IS NOT NULL THEN
+      PERFORM alkstore._wake(parent_queue);  -- claims skip the parent until this transaction ends
+    END IF;
+  END IF;
+  UPDATE alkstore._batch b SET earlier_attempts = attempts, marked_at = NULL, resume_in = NULL, resume_after = NULL, resume_deleting = NULL
+  WHERE b.job_id = revived;
+  IF FOUND THEN
+    UPDATE alkstore._job j SET tracked = true, gated = true WHERE j.id = revived;
+  END IF;
 END $$;
 
 -- For calls that must not wait: takes the locks that _end_tracked needs for these jobs, and returns the IDs of those for which it
@@ -186,7 +276,9 @@ BEGIN
     WHERE c.outcome = 'live' AND (
       SELECT CASE
         WHEN NOT (l.watched OR fails) THEN true
-        WHEN (SELECT p.id FROM alkstore._job p WHERE p.id = l.parent_id) IS NULL THEN true
+        WHEN (SELECT p.id FROM alkstore._job p WHERE p.id = l.parent_id) IS NULL THEN CASE
+          WHEN (SELECT b.job_id FROM alkstore._batch b WHERE b.job_id = l.parent_id) IS NULL THEN true
+          ELSE (SELECT true FROM alkstore._batch b WHERE b.job_id = l.parent_id FOR KEY SHARE SKIP LOCKED) END
         WHEN l.watched THEN (SELECT true FROM alkstore._job p WHERE p.id = l.parent_id FOR NO KEY UPDATE SKIP LOCKED)
         ELSE (SELECT true FROM alkstore._job p WHERE p.id = l.parent_id FOR KEY SHARE SKIP LOCKED)
       END
@@ -201,6 +293,7 @@ LANGUAGE plpgsql VOLATILE
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
 DECLARE
+  wanted bigint[];
   parents bigint[];
   watchers bigint[];
   queues text[] := '{}'::text[];
@@ -208,12 +301,16 @@ DECLARE
 BEGIN
   IF ending <> 'done' THEN
     -- These rows stay, so a cancel of the parent must not skip them. This lock makes it wait. Claims skip the parent meanwhile.
+    wanted := ARRAY(
+      SELECT DISTINCT o.parent_id
+      FROM (SELECT c.parent_id FROM alkstore._child c WHERE c.job_id = ANY (job_ids) AND c.outcome NOT IN ('dead', 'cancelled') OFFSET 0) o);
     SELECT coalesce(array_agg(l.id), '{}'), coalesce(array_agg(DISTINCT l.queue), '{}') INTO parents, queues
-    FROM (
-      SELECT p.id, p.queue FROM alkstore._job p
-      WHERE p.id = ANY (ARRAY(
-        SELECT c.parent_id FROM alkstore._child c WHERE c.job_id = ANY (job_ids) AND c.outcome NOT IN ('dead', 'cancelled')))
-      FOR KEY SHARE) l;
+    FROM (SELECT p.id, p.queue FROM alkstore._job p WHERE p.id = ANY (wanted) FOR KEY SHARE) l;
+    IF cardinality(parents) < cardinality(wanted) THEN  -- the others are dead or gone
+      wanted := ARRAY(SELECT unnest(wanted) EXCEPT SELECT unnest(parents));
+      wanted := ARRAY(SELECT b.job_id FROM alkstore._batch b WHERE b.job_id = ANY (wanted) FOR KEY SHARE);
+      parents := parents || wanted;
+    END IF;
     WITH ended AS (
       UPDATE alkstore._child c SET outcome = ending
       WHERE c.job_id = ANY (job_ids) AND c.outcome NOT IN ('dead', 'cancelled') AND array_position(parents, c.parent_id) IS NOT NULL
@@ -229,7 +326,9 @@ BEGIN
   SELECT watchers || array_agg(e.parent_id) FILTER (WHERE e.watched) INTO watchers FROM ended e;
   IF watchers IS NOT NULL THEN
     WITH readied AS (
-      UPDATE alkstore._job j SET ready = true, due_at = '-infinity' WHERE j.id = ANY (watchers) AND j.ready IS NULL RETURNING j.queue
+      UPDATE alkstore._job j SET ready = true, due_at = '-infinity'
+      WHERE j.id = ANY (watchers) AND j.ready IS NULL AND (SELECT b.marked_at FROM alkstore._batch b WHERE b.job_id = j.id) IS NULL
+      RETURNING j.queue
     )
     SELECT queues || array_agg(DISTINCT r.queue) INTO queues FROM readied r;
   END IF;
@@ -237,6 +336,12 @@ BEGIN
     name := alkstore._wake(name);
   END LOOP;
   IF ending <> 'dead' THEN
-    PERFORM alkstore._forget_children(job_ids);
+    parents := ARRAY(SELECT b.job_id FROM alkstore._batch b WHERE b.job_id = ANY (job_ids));
+    IF parents <> '{}' THEN
+      IF alkstore._has_settings() THEN
+        PERFORM alkstore._record_batches(parents, ending);
+      END IF;
+      PERFORM alkstore._forget_children(parents);
+    END IF;
   END IF;
 END $$;

@@ -76,10 +76,12 @@ BEGIN
     FOR UPDATE SKIP LOCKED) l;
   IF cardinality(free) < cardinality(picked) THEN
     -- The locked jobs cannot start yet. Clear their unique_key, or a series of overlapping enqueues could delay them forever.
+    -- A parent that could not start anyway keeps its key.
+    parents := alkstore._waiting_parents(ARRAY(SELECT unnest(picked) EXCEPT SELECT unnest(free)));
     UPDATE alkstore._keyed_job k SET unique_key = NULL
     WHERE k.job_id = ANY (ARRAY(
       SELECT o.job_id FROM alkstore._keyed_job o
-      WHERE o.job_id = ANY (picked) AND o.job_id <> ALL (free) AND o.unique_key IS NOT NULL
+      WHERE o.job_id = ANY (picked) AND o.job_id <> ALL (free) AND o.job_id <> ALL (parents) AND o.unique_key IS NOT NULL
       FOR UPDATE SKIP LOCKED));
     picked := NULL;
     passed := '{}';

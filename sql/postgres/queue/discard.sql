@@ -1,7 +1,8 @@
 -- discard deletes a job from the dead-letter queue.
 --
--- Changes: _dead_job, and _child for a parent.
--- Locks: the job's row in _dead_job. If the row is already locked, the call returns false without waiting.
+-- Changes: _dead_job, and for a parent the rows of its batch (batch_records.sql).
+-- Locks: the job's row in _dead_job. If the row is already locked, the call returns false without waiting. Then a parent's
+--   row in _batch, for which it waits.
 
 CREATE OR REPLACE FUNCTION alkstore.discard(queue text, job_id bigint) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp

@@ -112,8 +112,16 @@ BEGIN
       SELECT f.queue, f.prune_at FROM history e, LATERAL (
         SELECT a.queue, a.prune_at FROM alkstore._attempt a WHERE a.queue > e.name AND a.queue < bound
         ORDER BY a.queue, a.prune_at LIMIT 1) f
+    ), batch (name, due) AS (
+      (SELECT b.queue, b.prune_at FROM alkstore._ended_batch b WHERE b.queue >= first AND b.queue < bound
+       ORDER BY b.queue, b.prune_at LIMIT 1)
+      UNION ALL
+      SELECT f.queue, f.prune_at FROM batch e, LATERAL (
+        SELECT b.queue, b.prune_at FROM alkstore._ended_batch b WHERE b.queue > e.name AND b.queue < bound
+        ORDER BY b.queue, b.prune_at LIMIT 1) f
     )
-    SELECT DISTINCT t.name FROM (TABLE expiring UNION ALL TABLE dead UNION ALL TABLE history) t WHERE t.due < moment ORDER BY 1);
+    SELECT DISTINCT t.name FROM (TABLE expiring UNION ALL TABLE dead UNION ALL TABLE history UNION ALL TABLE batch) t
+    WHERE t.due < moment ORDER BY 1);
 END $$;
 
 -- True if a claim would find a job if the queue had no limit and were not paused.

@@ -1,0 +1,268 @@
+-- cancel_batch cancels a parent and all of its descendants, in steps of bounded size.
+--
+-- Changes: _batch, and the tables that cancel changes.
+-- Locks: the call that marks the batch first waits for FOR KEY SHARE on the parent. Every other lock is taken with SKIP LOCKED
+--   before anything changes, so a step cannot deadlock: each parent and its row in _batch, and then the locks of cancel.
+--
+-- Problem: a batch can be too large for one transaction, and its running children keep adding to it.
+-- Approach: a mark in _batch keeps the parent from starting (children.sql) and makes add_children fail. The steps walk the nested
+--   batches depth first, twice. The first pass only marks them, which stops the growth. The second deletes the children of each
+--   and then the parent, and is repeated while locked jobs remain. The position is saved between steps.
+-- Bound: a step deletes n jobs, makes 4n + 100 moves between batches, and deletes 50 * max(n, 1000) rows of ended children.
+
+-- Cancels up to n of the jobs without waiting, and returns their number. `parents` says whether to cancel parents or other jobs.
+CREATE OR REPLACE FUNCTION alkstore._cancel_unlocked(job_ids bigint[], n bigint, parents boolean) RETURNS bigint
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  ids bigint[];
+  keyed bigint[];
+  blocked bigint[];
+  claims record;
+  keep_s bigint;
+BEGIN
+  SELECT array_agg(l.id), array_agg(l.id) FILTER (WHERE l.has_key) INTO ids, keyed
+  FROM (
+    SELECT j.id, coalesce(j.unique_key, j.serial_key) IS NOT NULL AS has_key FROM alkstore._job j
+    WHERE j.id = ANY (job_ids) AND (parents OR j.gated IS NULL)
+    LIMIT n
+    FOR UPDATE SKIP LOCKED) l;
+  IF ids IS NULL THEN
+    RETURN 0::bigint;
+  END IF;
+  blocked := alkstore._lock_tracked(ids, true);
+  IF keyed IS NOT NULL THEN
+    blocked := blocked || alkstore._lock_keyed(keyed);
+  END IF;
+  ids := ARRAY(SELECT unnest(ids) EXCEPT SELECT unnest(blocked));
+  FOR claims IN
+    SELECT j.queue, array_agg(j.id) AS ids, bool_or(j.slot) AS has_slot FROM alkstore._job j
+    WHERE j.id = ANY (ids) AND j.claim_expires_at IS NOT NULL
+    GROUP BY j.queue
+  LOOP
+    keep_s := CASE WHEN alkstore._has_settings() THEN alkstore._history_s(claims.queue) END;
+    IF keep_s IS NOT NULL THEN
+      PERFORM alkstore._record_attempts(claims.ids, 'cancelled', NULL, moment, moment, keep_s);
+    END IF;
+    IF claims.has_slot THEN
+      PERFORM alkstore._wake(claims.queue);
+    END IF;
+  END LOOP;
+  DELETE FROM alkstore._job j WHERE j.id = ANY (ids);
+  PERFORM alkstore._end_tracked(ids, 'cancelled');
+  IF keyed IS NOT NULL THEN
+    PERFORM alkstore._leave(ids);
+  END IF;
+  RETURN cardinality(ids)::bigint;
+END $$;
+
+-- Locks a batch without waiting, and marks it if the parent's state, live or dead, is in `states`. Returns true if the batch is
+-- now locked and marked.
+CREATE OR REPLACE FUNCTION alkstore._mark_batch(parent bigint, states text[]) RETURNS boolean
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  is_live boolean;
+  is_marked boolean;
+BEGIN
+  PERFORM FROM alkstore._job j WHERE j.id = parent FOR KEY SHARE SKIP LOCKED;
+  is_live := FOUND;
+  SELECT b.marked_at IS NOT NULL INTO is_marked FROM alkstore._batch b
+  WHERE b.job_id = parent AND (is_live OR (SELECT j.id FROM alkstore._job j WHERE j.id = parent) IS NULL)
+  FOR NO KEY UPDATE SKIP LOCKED;
+  IF NOT is_marked AND (CASE WHEN is_live THEN 'live' ELSE 'dead' END) = ANY (states) THEN
+    UPDATE alkstore._batch b SET marked_at = moment WHERE b.job_id = parent;
+    -- This spares claims the check. They park a parent that is skipped here, or that becomes ready again.
+    UPDATE alkstore._job j SET gated = true, ready = NULL, due_at = 'infinity'
+    WHERE j.id = (
+      SELECT l.id FROM alkstore._job l WHERE l.id = parent AND l.ready IS NOT NULL AND l.claim_expires_at IS NULL
+      FOR NO KEY UPDATE SKIP LOCKED);
+    RETURN true;
+  END IF;
+  RETURN is_marked IS TRUE;
+END $$;
+
+-- Deletes up to n of the rows that _forget_children would delete all at once, and returns their number. The counts do not change.
+CREATE OR REPLACE FUNCTION alkstore._purge_batch(parent bigint, n bigint) RETURNS bigint
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  children bigint;
+  dead bigint;
+  tallies bigint;
+  tallied bigint;
+BEGIN
+  WITH purged AS (
+    DELETE FROM alkstore._child c
+    WHERE c.job_id = ANY (ARRAY(
+      SELECT l.job_id FROM alkstore._child l WHERE l.parent_id = parent ORDER BY l.outcome, -l.job_id LIMIT n FOR UPDATE SKIP LOCKED))
+    RETURNING c.outcome
+  )
+  SELECT count(*), count(*) FILTER (WHERE p.outcome = 'dead') INTO children, dead FROM purged p;
+  WITH purged AS (
+    DELETE FROM alkstore._batch_tally t
+    WHERE t.parent_id = parent AND t.first_id <= (
+      SELECT max(f.first_id)
+      FROM (SELECT l.first_id FROM alkstore._batch_tally l WHERE l.parent_id = parent ORDER BY l.first_id LIMIT n - children) f)
+    RETURNING t.added
+  )
+  SELECT count(*), coalesce(sum(p.added), 0)::bigint INTO tallies, tallied FROM purged p;
+  UPDATE alkstore._batch b
+  SET added = b.added + tallied, purged_dead = b.purged_dead + dead, purged_cancelled = b.purged_cancelled + children - dead
+  WHERE b.job_id = parent;
+  RETURN children + tallies;
+END $$;
+
+-- Cancels the children of a marked batch that are not parents. If no live child remains, it then cancels the parent, or removes the
+-- mark of a dead one, and sets `done`. The two budgets are reduced by the jobs and the rows of _purge_batch that were deleted.
+CREATE OR REPLACE FUNCTION alkstore._empty_batch(parent bigint, INOUT job_budget bigint, INOUT row_budget bigint, OUT done boolean)
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  ids bigint[];
+  nested bigint;
+  is_live boolean;
+BEGIN
+  done := false;
+  -- The spare candidates take the place of locked jobs.
+  ids := ARRAY(
+    SELECT c.job_id FROM alkstore._child c WHERE c.parent_id = parent AND c.outcome = 'live' ORDER BY -c.job_id LIMIT job_budget + 100);
+  IF ids <> '{}' THEN
+    job_budget := job_budget - alkstore._cancel_unlocked(ids, job_budget, false);
+  END IF;
+  IF alkstore._has_live_child(parent) THEN
+    FOR nested IN
+      SELECT j.id FROM alkstore._job j
+      WHERE j.id = ANY (ids) AND j.gated AND (SELECT b.parent_id FROM alkstore._batch b WHERE b.job_id = j.id) IS DISTINCT FROM parent
+      FOR UPDATE SKIP LOCKED
+    LOOP
+      PERFORM alkstore._open_batch(nested);
+      UPDATE alkstore._batch b SET parent_id = parent WHERE b.job_id = nested;
+    END LOOP;
+    RETURN;
+  END IF;
+  -- A transaction that is still adding or reviving a child holds these locks. One may also have committed since the check above.
+  PERFORM FROM alkstore._job j WHERE j.id = parent FOR UPDATE SKIP LOCKED;
+  is_live := FOUND;
+  PERFORM FROM alkstore._batch b
+  WHERE b.job_id = parent AND (is_live OR (SELECT j.id FROM alkstore._job j WHERE j.id = parent) IS NULL)
+  FOR UPDATE SKIP LOCKED;
+  IF NOT FOUND OR alkstore._has_live_child(parent) THEN
+    RETURN;
+  ELSIF NOT is_live THEN
+    UPDATE alkstore._batch b SET marked_at = NULL, resume_in = NULL, resume_after = NULL, resume_deleting = NULL WHERE b.job_id = parent;
+    done := true;
+  ELSIF job_budget > 0 THEN
+    row_budget := row_budget - alkstore._purge_batch(parent, row_budget);
+    IF row_budget > 0 THEN
+      done := alkstore._cancel_unlocked(ARRAY[parent], 1, true) = 1;
+      job_budget := job_budget - done::int;
+    END IF;
+  END IF;
+END $$;
+
+CREATE OR REPLACE FUNCTION alkstore.cancel_batch(queue text, job_id bigint, n bigint DEFAULT 1000, OUT cancelled bigint, OUT done boolean)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+-- ack_batch explains these settings. enable_sort = off makes the queries read their index in order and stop at their limit.
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off SET jit = off
+AS $$
+DECLARE
+  root bigint := job_id;
+  batch record;
+  is_parent boolean;
+  here bigint;  -- the batch that the walk is in
+  passed bigint;  -- the last of its nested batches that the walk has left; they are visited from the highest ID down
+  is_deleting boolean;
+  next_id bigint;
+  moves bigint;
+  row_budget bigint;
+  emptied record;
+BEGIN
+  queue := alkstore._pin_shard(alkstore._check_public_name('queue', queue));
+  n := coalesce(alkstore._check_option('n', n, 0), 1000);
+  cancelled := 0::bigint;
+  done := false;
+  SELECT b.queue, b.marked_at INTO batch FROM alkstore._batch b WHERE b.job_id = root;
+  IF batch.queue IS DISTINCT FROM queue THEN
+    SELECT j.gated INTO is_parent FROM alkstore._job j WHERE j.id = root AND j.queue = cancel_batch.queue FOR UPDATE;
+    IF NOT FOUND THEN
+      done := true;
+      RETURN;
+    ELSIF is_parent IS NULL THEN
+      cancelled := alkstore._cancel_unlocked(ARRAY[root], n, false);
+      done := cancelled = 1;
+      RETURN;
+    END IF;
+    PERFORM alkstore._open_batch(root);
+  ELSIF batch.marked_at IS NULL THEN
+    PERFORM FROM alkstore._job j WHERE j.id = root FOR KEY SHARE;
+  END IF;
+  IF NOT alkstore._mark_batch(root, '{live,dead}') THEN
+    PERFORM FROM alkstore._batch b WHERE b.job_id = root;
+    done := NOT FOUND;
+    RETURN;
+  ELSIF n = 0 THEN
+    RETURN;
+  END IF;
+
+  SELECT b.resume_in, b.resume_after, b.resume_deleting IS TRUE INTO here, passed, is_deleting FROM alkstore._batch b WHERE b.job_id = root;
+  moves := 4 * n + 100;
+  row_budget := 50 * greatest(n, 1000);
+  WHILE moves > 0 LOOP
+    moves := moves - 1;
+    -- Since the last step, another call may have deleted, revived or locked a batch on the path.
+    IF here IS NULL OR here < root OR here > root AND NOT alkstore._mark_batch(here, '{}') THEN
+      here := root;
+      passed := NULL;
+    END IF;
+    next_id := (
+      SELECT b.job_id FROM alkstore._batch b WHERE b.parent_id = here AND -b.job_id > -coalesce(passed, 9223372036854775807)
+      ORDER BY -b.job_id
+      LIMIT 1);
+    IF next_id IS NOT NULL THEN
+      IF alkstore._mark_batch(next_id, '{live}') THEN
+        here := next_id;
+        passed := NULL;
+      ELSE
+        passed := next_id;
+      END IF;
+      CONTINUE;
+    END IF;
+    next_id := (SELECT b.parent_id FROM alkstore._batch b WHERE b.job_id = here);
+    IF is_deleting THEN
+      emptied := alkstore._empty_batch(here, n - cancelled, row_budget);
+      cancelled := n - emptied.job_budget;
+      row_budget := emptied.row_budget;
+      IF emptied.done AND here = root THEN
+        done := true;
+        RETURN;
+      END IF;
+      EXIT WHEN NOT emptied.done AND (cancelled = n OR row_budget = 0);
+    END IF;
+    IF here = root THEN
+      passed := NULL;
+      EXIT WHEN is_deleting;
+      is_deleting := true;
+    ELSE
+      passed := here;
+      here := next_id;
+    END IF;
+  END LOOP;
+  UPDATE alkstore._batch b SET resume_in = here, resume_after = passed, resume_deleting = is_deleting WHERE b.job_id = root;
+END $$;
+COMMENT ON FUNCTION alkstore.cancel_batch(text, bigint, bigint) IS
+'Cancels the job `job_id` of `queue` and its live children, including nested batches. Repeat the call, in a new
+transaction each time, until `done` is true. From the first call on, the parent cannot be claimed and `add_children`
+fails for it. A parent is deleted after its children, and dead jobs stay dead.
+
+- `n`: the maximum number of jobs to delete in this call. Default: 1000. With 0, the call only marks the batch.
+
+Returns the number of jobs that this call deleted as `cancelled`. It can be 0 before the batch is `done`, for example
+because jobs that other transactions have locked are left for the next call. If there is no such job, `done` is true.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT * FROM alkstore.cancel_batch(''emails'', 1);';
