@@ -31,7 +31,7 @@
 --   AK002 invalid_payload, AK003 invalid_option or AK004 invalid_spec. Before SQLite 3.47 it must be a literal, which is why
 --   the checks spell out one message per argument.
 -- - RETURNING on a view only echoes the arguments. A call with a larger result stores it in a result table (__alkstore_claimed,
---   __alkstore_fired, __alkstore_swept or __alkstore_trimmed), which the caller reads in the same transaction.
+--   __alkstore_cancelled, __alkstore_fired, __alkstore_swept or __alkstore_trimmed), which the caller reads in the same transaction.
 --
 -- Locking
 --
@@ -70,6 +70,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/queue/settings.sql
 .read sql/sqlite/queue/history.sql
 .read sql/sqlite/queue/children.sql
+.read sql/sqlite/queue/batches.sql
 .read sql/sqlite/queue/notices.sql
 .read sql/sqlite/queue/bury.sql
 .read sql/sqlite/queue/pause.sql
@@ -87,6 +88,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/queue/heartbeat.sql
 .read sql/sqlite/queue/settle_batch.sql
 .read sql/sqlite/queue/cancel.sql
+.read sql/sqlite/queue/cancel_batch.sql
 .read sql/sqlite/queue/reschedule.sql
 .read sql/sqlite/queue/replace_job.sql
 .read sql/sqlite/queue/revive.sql
@@ -149,6 +151,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/upgrades/0.2.0.sql
 .read sql/sqlite/upgrades/0.3.0.sql
 .read sql/sqlite/upgrades/0.13.0.sql
+.read sql/sqlite/upgrades/0.14.0.sql
 
 -- Repairs, the version number and the final check
 .read sql/sqlite/core/repair.sql

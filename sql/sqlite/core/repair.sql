@@ -1,7 +1,7 @@
 -- Makes the remaining rows consistent with tables that the installer had to recreate.
 --
 -- Changes: sqlite_sequence and, after accepted data loss, __alkstore_key, __alkstore_job_2, __alkstore_queue_limit,
---   __alkstore_inherited_limit, __alkstore_schedule_detail, __alkstore_child and __alkstore_payload.
+--   __alkstore_inherited_limit, __alkstore_schedule_detail, __alkstore_child, __alkstore_batch and __alkstore_payload.
 
 -- Dropping alkstore_enqueue also drops the job ID counter. Restart it 1,000,000 above the highest stored ID, to avoid reusing
 -- the IDs of recent jobs that have already been acked. GROUP BY NULL yields no row if there is nothing to repair.
@@ -10,12 +10,13 @@
 DELETE FROM main.sqlite_sequence
 WHERE name = 'alkstore_enqueue' AND seq = 0
   AND (EXISTS (SELECT 1 FROM main.__alkstore_job_2) OR EXISTS (SELECT 1 FROM main.__alkstore_dead_job)
-    OR EXISTS (SELECT 1 FROM main.__alkstore_attempt));
+    OR EXISTS (SELECT 1 FROM main.__alkstore_attempt) OR EXISTS (SELECT 1 FROM main.__alkstore_ended_batch));
 INSERT INTO main.sqlite_sequence (name, seq)
 SELECT 'alkstore_enqueue', max(id) + 1000000
 FROM (
   SELECT max(id) AS id FROM main.__alkstore_job_2 UNION ALL SELECT max(id) FROM main.__alkstore_dead_job
-  UNION ALL SELECT max(job_id) FROM main.__alkstore_attempt UNION ALL SELECT max(id) FROM main.__alkstore_child)
+  UNION ALL SELECT max(job_id) FROM main.__alkstore_attempt UNION ALL SELECT max(id) FROM main.__alkstore_child
+  UNION ALL SELECT max(id) FROM main.__alkstore_ended_batch)
 WHERE id IS NOT NULL AND NOT EXISTS (SELECT 1 FROM main.sqlite_sequence WHERE name = 'alkstore_enqueue')
 GROUP BY NULL;
 
@@ -38,9 +39,22 @@ DELETE FROM main.__alkstore_child
 WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
   AND parent_id NOT IN (SELECT id FROM main.__alkstore_job_2) AND parent_id NOT IN (SELECT id FROM main.__alkstore_dead_job);
 
+DELETE FROM main.__alkstore_batch
+WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+  AND id NOT IN (SELECT id FROM main.__alkstore_job_2) AND id NOT IN (SELECT id FROM main.__alkstore_dead_job);
+
+-- Once revived, a dead parent would wait forever for a lost child.
+UPDATE main.__alkstore_child SET outcome = 'cancelled'
+WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+  AND outcome IS NULL AND id NOT IN (SELECT id FROM main.__alkstore_job_2);
+
+UPDATE main.__alkstore_batch SET parent_id = NULL
+WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+  AND id NOT IN (SELECT id FROM main.__alkstore_child);
+
 INSERT OR IGNORE INTO main.__alkstore_key (id, queue)
 SELECT c.id, (SELECT j.queue FROM main.__alkstore_job_2 j WHERE j.id = c.id)
-FROM (SELECT id FROM main.__alkstore_child WHERE outcome IS NULL UNION SELECT parent_id FROM main.__alkstore_child) c
+FROM (SELECT id FROM main.__alkstore_child WHERE outcome IS NULL UNION SELECT id FROM main.__alkstore_batch) c
 WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss');
 
 -- The previous statement could enqueue a notice, so it creates the job ID counter. Leave a new database without one.
@@ -50,7 +64,8 @@ DELETE FROM main.sqlite_sequence WHERE name = 'alkstore_enqueue' AND seq = 0;
 UPDATE main.__alkstore_job_2 SET ready = (due_at = 0)
 WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
   AND ready = 2 AND id NOT IN (SELECT id FROM main.__alkstore_key WHERE serial_key IS NOT NULL)
-  AND id NOT IN (SELECT parent_id FROM main.__alkstore_child WHERE outcome IS NULL);
+  AND id NOT IN (SELECT parent_id FROM main.__alkstore_child WHERE outcome IS NULL)
+  AND id NOT IN (SELECT id FROM main.__alkstore_batch WHERE cancelled_at IS NOT NULL);
 
 -- Another queue's job could reuse a lost job's ID, and occupy its slot.
 UPDATE main.__alkstore_queue_limit SET held = '[]'

@@ -184,6 +184,14 @@ found(severity, finding, subject, since, detail, remedy) AS (
     GROUP BY substr(p.queue, 1, instr(p.queue || '/tenant=', '/tenant=') - 1))
   UNION ALL
   SELECT
+    'warning', 'unfinished cancel', queue, cancelled_at, 'cancelling: the batch of job ' || id || ' has not been cancelled completely',
+    'INSERT INTO alkstore_cancel_batch(queue, job_id) VALUES (%quoted, ' || id
+      || ') RETURNING (SELECT done FROM alkstore_cancelled);  -- repeat until it returns 1'
+  FROM (
+    SELECT queue, min(id) AS id, cancelled_at FROM __alkstore_batch WHERE cancelled_at < (SELECT now FROM __alkstore_clock) - 60
+    GROUP BY substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1))
+  UNION ALL
+  SELECT
     'warning', 'dead letters', queue, NULL,
     sum(jobs) || iif(sum(jobs) = 1, ' dead job,', ' dead jobs, ' || max(jobs))
       || iif(error = other_error, ' with the error: ', ' with an error like: ') || error,
@@ -244,7 +252,8 @@ found(severity, finding, subject, since, detail, remedy) AS (
   WHERE since < now - 3600 GROUP BY stream
 ),
 marked AS MATERIALIZED (
-  SELECT *, iif(finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch'), instr(subject, '/tenant='), 0) AS tenant_at
+  SELECT *, iif(
+    finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch', 'unfinished cancel'), instr(subject, '/tenant='), 0) AS tenant_at
   FROM found
 ),
 -- This is a union, because an expression would lose the column's declared type, which comes from the last part.

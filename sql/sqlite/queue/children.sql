@@ -6,8 +6,9 @@
 -- - `child_queue`, `child_id`: a child; insert one row for each. It must be pending or processing, have a higher ID than
 --   the parent, and have no other parent. A row that omits both adds no child, and only checks the parent.
 --
--- With `RETURNING`, the statement returns a row for each child, and no row if the parent is missing or dead, or was ever
--- claimed. In that case nothing changes. A parent cannot have a `serial_key`, an expiry or a future `run_at`.
+-- With `RETURNING`, the statement returns a row for each child, and no row if the parent is missing or dead, or has been
+-- claimed since it was enqueued or last revived. In that case nothing changes. A parent cannot have a `serial_key`, an
+-- expiry or a future `run_at`. Adding to a batch that `alkstore_cancel_batch` has marked is an error.
 --
 -- Errors: AK001 invalid_name, AK003 invalid_option.
 --
@@ -15,7 +16,7 @@
 --   INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id)
 --   VALUES ('emails', 1, 'parts', 2), ('emails', 1, 'parts', 3) RETURNING queue;
 
--- Changes: __alkstore_child, __alkstore_key, and `ready` of the parent in __alkstore_job_2.
+-- Changes: __alkstore_child, __alkstore_batch, __alkstore_key, and `ready` of the parent in __alkstore_job_2.
 --
 -- A waiting parent is blocked with ready = 2. Parents and children also get a row in __alkstore_key, even without a key. Every ack
 -- deletes that row anyway, so a trigger on it ends the child at no cost to other jobs.
@@ -37,7 +38,11 @@ BEGIN
   INSERT INTO __alkstore_check_public_name(what, name)
   VALUES ('queue', NEW.queue), ('child_queue', iif(NEW.child_id IS NULL, coalesce(NEW.child_queue, 'none'), NEW.child_queue));
   SELECT RAISE(ABORT, 'AK003 invalid_option: a child ID is NULL') WHERE NEW.child_id IS NULL AND NEW.child_queue IS NOT NULL;
-  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.job_id AND queue = NEW.queue AND attempts = 0);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: the batch has been cancelled')
+  FROM __alkstore_batch WHERE id = NEW.job_id AND +queue = NEW.queue AND cancelled_at IS NOT NULL;
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_job_2
+    WHERE id = NEW.job_id AND queue = NEW.queue AND attempts IN (0, (SELECT revived_attempts FROM __alkstore_batch WHERE id = NEW.job_id)));
   SELECT CASE
     WHEN p.expires_at IS NOT NULL OR p.run_at > (SELECT now FROM __alkstore_clock)
       OR (SELECT serial_key FROM __alkstore_key WHERE id = p.id) IS NOT NULL THEN
@@ -51,36 +56,65 @@ BEGIN
   END
   FROM __alkstore_job_2 p WHERE p.id = NEW.job_id;
 
-  INSERT INTO __alkstore_child(id, parent_id, queue) SELECT NEW.child_id, NEW.job_id, NEW.child_queue WHERE NEW.child_id IS NOT NULL
-  ON CONFLICT (id) DO UPDATE SET outcome = NULL WHERE outcome IS NOT NULL;
-  INSERT INTO __alkstore_key(id, queue)
-  SELECT id, queue FROM __alkstore_job_2 WHERE id IN (NEW.job_id, NEW.child_id) AND NEW.child_id IS NOT NULL
-  ON CONFLICT (id) DO NOTHING;
-  UPDATE __alkstore_job_2 SET ready = 2, due_at = 0 WHERE id = NEW.job_id AND ready <> 2 AND NEW.child_id IS NOT NULL;
+  INSERT INTO __alkstore_add_child(id, queue, parent_id, parent_queue) VALUES (NEW.child_id, NEW.child_queue, NEW.job_id, NEW.queue);
 END;
 
--- Records that the job `id` has ended, if a parent is waiting for it. `outcome` is NULL for an ack.
+-- Adds the child `id`, unless it is NULL or has been added before. The caller has validated the arguments.
+CREATE VIEW IF NOT EXISTS __alkstore_add_child(id, queue, parent_id, parent_queue) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_add_child_call INSTEAD OF INSERT ON __alkstore_add_child
+WHEN NEW.id IS NOT NULL AND NOT EXISTS (SELECT 1 FROM __alkstore_child WHERE id = NEW.id)
+BEGIN
+  INSERT INTO __alkstore_child(id, parent_id, queue) VALUES (NEW.id, NEW.parent_id, NEW.queue);
+  INSERT INTO __alkstore_key(id, queue) VALUES (NEW.id, NEW.queue) ON CONFLICT (id) DO NOTHING;
+  UPDATE __alkstore_job_2 SET ready = 2, due_at = 0 WHERE id = NEW.parent_id AND ready <> 2;
+  UPDATE __alkstore_batch SET parent_id = NEW.parent_id WHERE id = NEW.id;
+  UPDATE __alkstore_batch SET total = total + 1 WHERE id = NEW.parent_id;
+  SELECT RAISE(IGNORE) WHERE changes() = 1;
+  INSERT INTO __alkstore_batch(id, queue, parent_id, created_at, total)
+  SELECT id, queue, (SELECT parent_id FROM __alkstore_child WHERE id = NEW.parent_id), created_at, 1
+  FROM __alkstore_job_2 WHERE id = NEW.parent_id;
+  INSERT INTO __alkstore_key(id, queue) VALUES (NEW.parent_id, NEW.parent_queue) ON CONFLICT (id) DO NOTHING;
+END;
+
+-- Makes the revived job `id` a live child again, and blocks its parent unless that has started. The child's row in __alkstore_key
+-- can be missing after data loss.
+CREATE VIEW IF NOT EXISTS __alkstore_rejoin_batch(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_rejoin_batch_call INSTEAD OF INSERT ON __alkstore_rejoin_batch
+WHEN EXISTS (SELECT 1 FROM __alkstore_child WHERE id = NEW.id)
+BEGIN
+  UPDATE __alkstore_child SET outcome = NULL WHERE id = NEW.id;
+  INSERT INTO __alkstore_key(id, queue) SELECT id, queue FROM __alkstore_child WHERE id = NEW.id ON CONFLICT (id) DO NOTHING;
+  UPDATE __alkstore_job_2 SET ready = 2
+  WHERE id = (SELECT parent_id FROM __alkstore_child WHERE id = NEW.id) AND ready <> 2
+    AND attempts = (SELECT b.revived_attempts FROM __alkstore_batch b WHERE b.id = __alkstore_job_2.id);
+END;
+
+-- Records that the job `id` has ended, if it is a live child. `outcome` is NULL for an ack. The last child unblocks the parent,
+-- unless the batch is being cancelled.
 CREATE VIEW IF NOT EXISTS __alkstore_end_child(id, outcome) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_end_child_call INSTEAD OF INSERT ON __alkstore_end_child
 WHEN EXISTS (SELECT 1 FROM __alkstore_child WHERE id = NEW.id AND +outcome IS NULL)
 BEGIN
-  UPDATE __alkstore_job_2 SET ready = 1
+  UPDATE __alkstore_job_2 SET ready = iif(due_at = 0, 1, due_at <= (SELECT now FROM __alkstore_clock))
   WHERE id = (
     SELECT c.parent_id FROM __alkstore_child c
     WHERE c.id = NEW.id AND NOT EXISTS (
       SELECT 1 FROM __alkstore_child o INDEXED BY __alkstore_child_parent
-      WHERE o.parent_id = c.parent_id AND o.outcome IS NULL AND o.id <> c.id));
+      WHERE o.parent_id = c.parent_id AND o.outcome IS NULL AND o.id <> c.id))
+    AND ready = 2 AND (SELECT b.cancelled_at FROM __alkstore_batch b WHERE b.id = __alkstore_job_2.id) IS NULL;
   DELETE FROM __alkstore_child WHERE id = NEW.id AND NEW.outcome IS NULL;
   UPDATE __alkstore_child SET outcome = NEW.outcome WHERE id = NEW.id;
 END;
 
 -- A job has been acked, cancelled or discarded. Cancel and __alkstore_bury have already recorded their outcome.
 CREATE TRIGGER IF NOT EXISTS __alkstore_key_related AFTER DELETE ON __alkstore_key
-WHEN EXISTS (SELECT 1 FROM __alkstore_child)
+WHEN EXISTS (SELECT 1 FROM __alkstore_batch)
 BEGIN
   INSERT INTO __alkstore_end_child(id) VALUES (OLD.id);
-  INSERT INTO __alkstore_forget_child(id) SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = OLD.id;
+  INSERT INTO __alkstore_end_batch(id, state) VALUES (OLD.id, 'done');
 END;
 
 -- Deletes one row. A trigger's DELETE cannot name its index, and after ANALYZE has seen one large batch it would scan the table.
@@ -96,7 +130,7 @@ END;
 --
 -- - `parent_id`: the parent's job ID.
 -- - `job_id`, `queue`: the child.
--- - `outcome`: NULL while the parent waits for the child, and then `dead` or `cancelled`.
+-- - `outcome`: NULL while the child is live, also after a revive, and otherwise `dead` or `cancelled`.
 --
 -- Example:
 --   SELECT job_id, outcome FROM alkstore_child_jobs WHERE parent_id = 1;

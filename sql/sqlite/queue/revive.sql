@@ -1,5 +1,6 @@
 -- alkstore_revive: Retries the dead job `job_id` of `queue`. The job keeps its ID, is ready immediately and can use all
 -- of its attempts again. Its `last_error` becomes its `retry_error`, and it loses its `expires_at` and `unique_key`.
+-- A revived child rejoins its batch, and a revived parent waits for its live children.
 --
 -- With `RETURNING`, the statement returns a row if the job was revived, and no row if the queue has no such dead job.
 --
@@ -9,7 +10,7 @@
 --   INSERT INTO alkstore_revive(queue, job_id)
 --   SELECT queue, job_id FROM alkstore_dead_jobs WHERE last_error LIKE 'TimeoutError%';
 
--- Changes: moves a row from __alkstore_dead_job to __alkstore_job_2, and updates __alkstore_key.
+-- Changes: moves a row from __alkstore_dead_job to __alkstore_job_2, and updates __alkstore_key, __alkstore_child and __alkstore_batch.
 --
 -- Jobs with the same serial_key run in ID order. If the first live job of the key has a higher ID and has used no attempt, the
 -- first UPDATE blocks it and the revived job runs in its place. Otherwise (changes() = 0), the revived job is blocked if the
@@ -42,4 +43,10 @@ BEGIN
   WHERE id = NEW.job_id;
   DELETE FROM __alkstore_dead_job WHERE id = NEW.job_id;
   UPDATE __alkstore_key SET queue = NEW.queue, unique_key = NULL WHERE id = NEW.job_id;
+  INSERT INTO __alkstore_rejoin_batch(id) VALUES (NEW.job_id);
+  UPDATE __alkstore_batch SET cancelled_at = NULL, revived_attempts = (SELECT attempts FROM __alkstore_job_2 WHERE id = NEW.job_id)
+  WHERE id = NEW.job_id;
+  UPDATE __alkstore_job_2 SET ready = 2
+  WHERE id = NEW.job_id
+    AND EXISTS (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.job_id AND outcome IS NULL);
 END;

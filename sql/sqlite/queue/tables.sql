@@ -14,7 +14,7 @@
 --                1  Claimable. The job is in the _ready index, which is sorted in claim order.
 --                0  Delayed or in flight. The job is in the _due index until a claim finds that due_at has arrived.
 --               -1  Past expires_at, as found by a claim. The job is in neither index, and waits for a sweep.
---                2  Blocked by its serial_key (keys.sql) or its children (children.sql). The job is in neither index.
+--                2  Blocked by its serial_key (keys.sql), its children (children.sql) or cancel_batch. The job is in neither index.
 --
 -- A claim therefore never scans delayed, in-flight, expired or blocked jobs, however many there are. In exchange, `ready`
 -- becomes stale as time passes, and each claim first brings it up to date (see promote.sql).

@@ -74,8 +74,18 @@ SELECT e.json, (
     SELECT (
       SELECT min(t.queue) FROM __alkstore_attempt t INDEXED BY __alkstore_attempt_prune
       WHERE t.queue > prev.queue AND t.queue < e.value || '/tenant>')
-    FROM history prev WHERE prev.queue IS NOT NULL)
-  SELECT json_group_array(queue) FROM (SELECT e.value AS queue UNION SELECT * FROM expiring UNION SELECT * FROM dead UNION SELECT * FROM history)
+    FROM history prev WHERE prev.queue IS NOT NULL),
+  batches(queue) AS (
+    SELECT (
+      SELECT min(t.queue) FROM __alkstore_ended_batch t INDEXED BY __alkstore_ended_batch_prune
+      WHERE t.queue >= e.value || '/tenant=' AND t.queue < e.value || '/tenant>')
+    UNION ALL
+    SELECT (
+      SELECT min(t.queue) FROM __alkstore_ended_batch t INDEXED BY __alkstore_ended_batch_prune
+      WHERE t.queue > prev.queue AND t.queue < e.value || '/tenant>')
+    FROM batches prev WHERE prev.queue IS NOT NULL)
+  SELECT json_group_array(queue) FROM (
+    SELECT e.value AS queue UNION SELECT * FROM expiring UNION SELECT * FROM dead UNION SELECT * FROM history UNION SELECT * FROM batches)
   WHERE queue = e.value OR queue IS NOT NULL AND NOT instr(e.value, '/tenant='))
 FROM json_each e;
 

@@ -1,0 +1,122 @@
+-- The state and counts of batches. children.sql creates them, and cancel_batch.sql cancels them.
+--
+-- Changes: __alkstore_batch, __alkstore_ended_batch and __alkstore_child.
+
+-- One row for each live or dead job that was given a child. The ack of a child does not change it.
+--
+--   parent_id         The batch in which this one is nested. That batch may have ended.
+--   total             The number of children ever added.
+--   revived_attempts  The parent's `attempts` when it was last revived. The parent has started if it has more now.
+--   cancelled_at      When cancel_batch marked the batch.
+--   dead, cancelled   The ended children whose rows cancel_batch has already deleted.
+--   pass, at_id, after_id  Where cancel_batch continues.
+CREATE TABLE IF NOT EXISTS __alkstore_batch (
+  id               INTEGER PRIMARY KEY,
+  queue            TEXT NOT NULL,
+  parent_id        INTEGER,
+  created_at       INTEGER NOT NULL,
+  total            INTEGER NOT NULL,
+  revived_attempts INTEGER NOT NULL DEFAULT 0,
+  cancelled_at     INTEGER,
+  dead             INTEGER NOT NULL DEFAULT 0,
+  cancelled        INTEGER NOT NULL DEFAULT 0,
+  pass             INTEGER NOT NULL DEFAULT 1,
+  at_id            INTEGER,
+  after_id         INTEGER
+);
+
+CREATE INDEX IF NOT EXISTS __alkstore_batch_queue ON __alkstore_batch (queue);
+CREATE INDEX IF NOT EXISTS __alkstore_batch_nested ON __alkstore_batch (parent_id) WHERE parent_id IS NOT NULL;
+
+-- The final counts of batches whose parent was acked or cancelled while its queue recorded history.
+CREATE TABLE IF NOT EXISTS __alkstore_ended_batch (
+  id         INTEGER PRIMARY KEY,
+  queue      TEXT NOT NULL,
+  state      TEXT NOT NULL,
+  total      INTEGER NOT NULL,
+  remaining  INTEGER NOT NULL,
+  dead       INTEGER NOT NULL,
+  cancelled  INTEGER NOT NULL,
+  created_at INTEGER NOT NULL,
+  ended_at   INTEGER NOT NULL,
+  prune_at   INTEGER NOT NULL
+);
+
+CREATE INDEX IF NOT EXISTS __alkstore_ended_batch_prune ON __alkstore_ended_batch (queue, prune_at);
+
+-- These are two views, so that calls that need only the state do not have to compile the counts.
+CREATE VIEW IF NOT EXISTS __alkstore_batch_state(id, queue, state) AS
+SELECT b.id, b.queue, iif(b.cancelled_at IS NOT NULL, 'cancelling', coalesce(
+  (SELECT iif(j.attempts > b.revived_attempts, 'started', 'waiting') FROM __alkstore_job_2 j WHERE j.id = b.id), 'dead'))
+FROM __alkstore_batch b;
+
+CREATE VIEW IF NOT EXISTS __alkstore_batch_counts(id, queue, created_at, total, remaining, dead, cancelled) AS
+SELECT
+  b.id, b.queue, b.created_at, b.total,
+  (SELECT count(*) FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = b.id AND outcome IS NULL),
+  (SELECT count(*) FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = b.id AND outcome = 'dead') + b.dead,
+  (SELECT count(*) FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = b.id AND outcome = 'cancelled') + b.cancelled
+FROM __alkstore_batch b;
+
+-- Deletes the batch of the job `id`, if it has one. Call it before deleting the job, because only a live parent leaves a record.
+CREATE VIEW IF NOT EXISTS __alkstore_end_batch(id, state) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_end_batch_call INSTEAD OF INSERT ON __alkstore_end_batch
+WHEN EXISTS (SELECT 1 FROM __alkstore_batch WHERE id = NEW.id)
+BEGIN
+  INSERT INTO __alkstore_ended_batch(id, queue, state, total, remaining, dead, cancelled, created_at, ended_at, prune_at)
+  SELECT b.id, b.queue, NEW.state, b.total, b.remaining, b.dead, b.cancelled, b.created_at, c.now, c.now + s.history_s
+  FROM __alkstore_batch_counts b CROSS JOIN __alkstore_queue_setting s ON s.queue = coalesce(
+    (SELECT o.queue FROM __alkstore_queue_setting o WHERE o.queue = b.queue AND o.history_s IS NOT NULL),
+    substr(b.queue, 1, instr(b.queue, '/tenant=') - 1))
+  CROSS JOIN __alkstore_clock c
+  WHERE b.id = NEW.id AND s.history_s IS NOT NULL AND EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.id);
+  INSERT INTO __alkstore_forget_child(id) SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id;
+  DELETE FROM __alkstore_batch WHERE id = NEW.id;
+END;
+
+-- Deletes one record. promote.sql explains why a sweep does not use DELETE ... WHERE id IN (...).
+CREATE VIEW IF NOT EXISTS __alkstore_forget_batch(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_forget_batch_call INSTEAD OF INSERT ON __alkstore_forget_batch
+BEGIN
+  DELETE FROM __alkstore_ended_batch WHERE id = NEW.id;
+END;
+
+-- alkstore_batches: Lists the jobs that were given a child, with the counts of their direct children. If the parent's
+-- queue records history, the final counts stay for its `keep_s` after the parent is acked or cancelled.
+--
+-- - `job_id`, `queue`: the parent.
+-- - `state`: `waiting` until the parent is claimed, `started`, `cancelling` (see `alkstore_cancel_batch`) or `dead`. With
+--   history, also `done` or `cancelled`.
+-- - `total`: the number of children, which is the sum of the next four columns.
+-- - `remaining`, `succeeded`, `dead`, `cancelled`: how many are live, were acked, died and were cancelled.
+-- - `created_at`, `ended_at`: when the parent was enqueued, and when it was acked or cancelled (NULL until then).
+--
+-- Example:
+--   SELECT state, total, remaining, dead FROM alkstore_batches WHERE queue = 'emails' AND job_id = 1;
+
+-- ops/jobs.sql explains the cast and the unary plus signs.
+CREATE VIEW IF NOT EXISTS alkstore_batches(job_id, queue, state, total, remaining, succeeded, dead, cancelled, created_at, ended_at) AS
+SELECT
+  id, queue, +(SELECT s.state FROM __alkstore_batch_state s WHERE s.id = b.id), total, +remaining,
+  total - remaining - dead - cancelled, +dead, +cancelled, created_at, CAST(NULL AS INTEGER)
+FROM __alkstore_batch_counts b
+UNION ALL
+SELECT id, queue, +state, total, +remaining, total - remaining - dead - cancelled, +dead, +cancelled, created_at, ended_at
+FROM __alkstore_ended_batch;
+
+-- alkstore_parents: Shows the parent of each child that has not been acked, while that parent is live or dead. A worker
+-- can pass it to `alkstore_add_children` to add jobs to its own job's batch.
+--
+-- - `queue`, `job_id`: the child.
+-- - `parent_queue`, `parent_id`: the parent.
+-- - `state`: the state of the batch, as in `alkstore_batches`.
+--
+-- Example:
+--   SELECT parent_queue, parent_id, state FROM alkstore_parents WHERE queue = 'parts' AND job_id = 2;
+CREATE VIEW IF NOT EXISTS alkstore_parents(queue, job_id, parent_queue, parent_id, state) AS
+SELECT
+  c.queue, c.id, (SELECT b.queue FROM __alkstore_batch b WHERE b.id = c.parent_id), c.parent_id,
+  (SELECT s.state FROM __alkstore_batch_state s WHERE s.id = c.parent_id)
+FROM __alkstore_child c;
