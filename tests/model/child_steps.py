@@ -114,11 +114,20 @@ class ChildSteps(ClaimSteps, AdminSteps):
 
     def mark_batch(self, rng: Random) -> None:
         queue, id = self.choose_batch(rng)
+        job = self.model.get_job(queue, id)
+        if job and job.state == "dead" and any(c.is_parent for c in self.model.children_of(job)):
+            return  # `done` is unspecified, because the call does not look into nested batches.
         self.log_step(f"mark the batch {id} in {queue} as cancelled")
         self.assert_agree(
             (0, self.model.mark_batch(queue, id)),
             lambda driver: driver.cancel_batch(queue, self.engine_id(driver, id), 0),
         )
+        # End the claim now: the condition of a marked parent whose claim has lapsed is unspecified.
+        if job and job.cancelling and job.state == "processing":
+            if self.model.held(*job.claim):
+                rng.choice((self.ack, self.fail, self.release))(rng, job.claim)
+            else:
+                self.cancel_job(queue, id)
 
     def cancel_batch(self, rng: Random) -> None:
         """Repeat the call until it is done, because the work of a single call is unspecified."""

@@ -97,6 +97,9 @@ class Postgres(Driver, streams.Postgres):
         self.run("DELETE FROM alkstore._attempt")
         self.run("DELETE FROM alkstore._keyed_job")
         self.run("DELETE FROM alkstore._child")
+        self.run("DELETE FROM alkstore._batch")
+        self.run("DELETE FROM alkstore._batch_tally")
+        self.run("DELETE FROM alkstore._ended_batch")
         self.run("DELETE FROM alkstore._receipt")
         self.run("DELETE FROM alkstore._event")
         self.run("DELETE FROM alkstore._place")
@@ -325,7 +328,8 @@ class Sqlite(Driver, streams.Sqlite):
     def reset(self) -> None:
         jobs = ("job_2", "dead_job", "payload", "schedule_2", "paused_queue", "queue_limit", "key")
         others = ("schedule_detail", "planned_run", "receipt", "queue_setting", "attempt")
-        for table in (*jobs, *others, "inherited_limit", "child", "event", "consumer"):
+        batches = ("child", "batch", "ended_batch")
+        for table in (*jobs, *others, *batches, "inherited_limit", "event", "consumer"):
             self.run(f"DELETE FROM __alkstore_{table}")
 
     def set_now(self, now: int) -> None:

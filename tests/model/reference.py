@@ -168,8 +168,11 @@ class Model(Streams):
         child = self.children.get(id)
         return (self.live | self.dead)[child.parent_id] if child else None
 
+    def children_of(self, parent: Job) -> list[Job]:
+        return [job for job in (self.live | self.dead).values() if self.parent_of(job.id) is parent]
+
     def live_children(self, parent: Job) -> list[Job]:
-        return [job for job in self.live.values() if self.parent_of(job.id) is parent]
+        return [job for job in self.children_of(parent) if job.id in self.live]
 
     def mark_batch(self, queue: str, id: int) -> bool:
         """Apply cancel_batch with n = 0, and return `done`."""
@@ -185,7 +188,7 @@ class Model(Streams):
         if (job := self.get_job(queue, id)) is None:
             return 0
         job.cancelling = False
-        descendants = sum(self.cancel_batch(c.queue, c.id) for c in self.live_children(job))
+        descendants = sum(self.cancel_batch(c.queue, c.id) for c in self.children_of(job))
         return descendants + self.cancel(queue, id)
 
     def batch(self, job: Job) -> Batch:

@@ -1,6 +1,6 @@
 -- Cancelling a batch. A call with n = 0 only marks the parent. Parents are in queue p and children in queue c.
 BEGIN;
-SELECT plan(30);
+SELECT plan(32);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -374,6 +374,35 @@ SELECT pg_temp.expect($$ SELECT * FROM alkstore.cancel_batch('p', 1) $$, '2|true
 SELECT pg_temp.expect(
   $$ SELECT severity, subject FROM alkstore.doctor WHERE finding = 'unfinished cancel' AND detail LIKE '%ob 1%' $$);
 SELECT pg_temp.verdict('[doctor] unfinished cancel reports a batch that was marked over a minute ago');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue_batch('p', '[1, 2]');
+SELECT alkstore.enqueue_batch('c', '[3, 4]');
+SELECT alkstore.add_children('p', 1, 'p', '{2}');
+SELECT alkstore.add_children('p', 2, 'c', '{3, 4}');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '3', '4');
+SELECT alkstore.ack('c', 3, 1);
+SELECT alkstore.fail('c', 4, 1);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '2');
+SELECT alkstore.fail('p', 2, 1);
+SELECT alkstore.revive('c', 4);
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.cancel_batch('p', 1) $$, '2|true');
+SELECT pg_temp.expect($$ SELECT job_id, condition FROM alkstore.jobs ORDER BY 1 $$, '2|dead');
+SELECT pg_temp.expect($$ SELECT job_id, state FROM alkstore.batches ORDER BY 1 $$, '2|dead');
+SELECT pg_temp.verdict('[cancel-batch] the live children of a dead nested parent are cancelled');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('p', '1');
+SELECT alkstore.enqueue('c', '2');
+SELECT alkstore.add_children('p', 1, 'c', '{2}');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
+SELECT alkstore.fail('c', 2, 1);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
+SELECT alkstore.cancel_batch('p', 1, 0);
+SELECT pg_temp.expect($$ SELECT job_id, condition FROM alkstore.jobs ORDER BY 1 $$, '1|processing', '2|dead');
+SELECT alkstore.ack('p', 1, 1);
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.cancel_batch('p', 1) $$, '0|true');
+SELECT pg_temp.verdict('[cancel-batch] a running parent can still be acked after it is marked');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -529,3 +529,47 @@ SELECT * FROM alkstore_cancelled;
 --> 2|1
 SELECT severity, subject FROM alkstore_doctor WHERE finding = 'unfinished cancel' AND detail LIKE '%ob 1%';
 --> (no rows)
+
+-- [cancel-batch] the live children of a dead nested parent are cancelled
+INSERT INTO alkstore_enqueue(queue, payload) SELECT 'p', value FROM json_each('[1, 2]');
+INSERT INTO alkstore_enqueue(queue, payload) SELECT 'c', value FROM json_each('[3, 4]');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'p', 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 2, 'c', 3), ('p', 2, 'c', 4);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 3
+--> 4
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c', 3, 1);
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('c', 4, 1);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('p', 2, 1);
+INSERT INTO alkstore_revive(queue, job_id) VALUES ('c', 4);
+INSERT INTO alkstore_cancel_batch(queue, job_id) VALUES ('p', 1);
+SELECT * FROM alkstore_cancelled;
+--> 2|1
+SELECT job_id, condition FROM alkstore_jobs ORDER BY 1;
+--> 2|dead
+SELECT job_id, state FROM alkstore_batches ORDER BY 1;
+--> 2|dead
+
+-- [cancel-batch] a running parent can still be acked after it is marked
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('c', 2, 1);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+INSERT INTO alkstore_cancel_batch(queue, job_id, n) VALUES ('p', 1, 0);
+SELECT job_id, condition FROM alkstore_jobs ORDER BY 1;
+--> 1|processing
+--> 2|dead
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('p', 1, 1);
+INSERT INTO alkstore_cancel_batch(queue, job_id) VALUES ('p', 1);
+SELECT * FROM alkstore_cancelled;
+--> 0|1
