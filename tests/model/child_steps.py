@@ -32,7 +32,7 @@ class ChildSteps(ClaimSteps, AdminSteps):
         """Make a valid call if one is possible, and sometimes replace one of its arguments."""
         jobs = [job for job in self.model.live.values() if job.queue != OUTBOX_QUEUE]
         pairs = [(parent, child) for parent in jobs for child in jobs if parent.id < child.id]
-        valid = [(p, c) for p, c in pairs if not p.started and self.model.can_adopt(p, c)]
+        valid = [(p, c) for p, c in pairs if p.accepts_children and self.model.can_adopt(p, c)]
         if not (pairs := valid if valid and rng.random() < 0.8 else pairs):
             return
         parent, child = rng.choice(pairs)

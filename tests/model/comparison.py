@@ -41,8 +41,9 @@ class Comparison(MachineBase):
                 if seen_due[row[1]] == max(seems_due, self.model.opens_at(row[1])):
                     seen_due[row[1]] = due[row[1]]
             if driver.blocks_lazily:
-                for q in self.queues_of_waiting_parents():
-                    if seen_due[q] == self.model.opens_at(q):
+                for parent in filter(lambda job: job.waits_for_children, self.model.live.values()):
+                    q, opens_at = parent.queue, self.model.opens_at(parent.queue)
+                    if seen_due[q] in (opens_at, max(opens_at, parent.run_at)):
                         seen_due[q] = due[q]
                 jobs, requested = (
                     [*map(self.normalize_blocked, jobs)],

@@ -80,6 +80,10 @@ class Job:
         return self.blocked and self.serial_key is None
 
     @property
+    def accepts_children(self) -> bool:
+        return self.batch_state == "waiting" and (self.is_parent or self.attempts == 0)
+
+    @property
     def batch_state(self) -> str:
         if self.cancelling:
             return "cancelling"

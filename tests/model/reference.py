@@ -133,7 +133,7 @@ class Model(Streams):
         parent = self.get_job(queue, id)
         if parent and parent.cancelling:
             raise InvalidOption
-        if parent is None or parent.batch_state != "waiting":
+        if parent is None or not parent.accepts_children:
             return False
         jobs = [job for job in self.queued(child_queue) if job.id in ids]
         if len(jobs) < len(set(ids)) or not all(self.can_adopt(parent, job) for job in jobs):
@@ -162,7 +162,10 @@ class Model(Streams):
     def update_parent(self, job: Job) -> None:
         """Block or unblock a parent after a change to it or to its children."""
         if job.is_parent:
-            job.blocked = job.cancelling or (not job.started and bool(self.live_children(job)))
+            job.blocked = job.cancelling or self.awaits_child(job)
+
+    def awaits_child(self, job: Job) -> bool:
+        return not job.started and bool(self.live_children(job))
 
     def parent_of(self, id: int) -> Job | None:
         child = self.children.get(id)
@@ -257,7 +260,7 @@ class Model(Streams):
         return True
 
     def move_to(self, job: Job, run_at: int) -> None:
-        can_wait = job.is_debounced or (job.serial_key is None and not job.waits_for_children)
+        can_wait = job.is_debounced or (job.serial_key is None and not self.awaits_child(job))
         if run_at > self.now and not can_wait:
             raise InvalidOption
         job.run_at, job.immediate = run_at, run_at <= self.now

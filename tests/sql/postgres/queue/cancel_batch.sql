@@ -1,6 +1,6 @@
 -- Cancelling a batch. A call with n = 0 only marks the parent. Parents are in queue p and children in queue c.
 BEGIN;
-SELECT plan(32);
+SELECT plan(35);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -403,6 +403,43 @@ SELECT pg_temp.expect($$ SELECT job_id, condition FROM alkstore.jobs ORDER BY 1 
 SELECT alkstore.ack('p', 1, 1);
 SELECT pg_temp.expect($$ SELECT * FROM alkstore.cancel_batch('p', 1) $$, '0|true');
 SELECT pg_temp.verdict('[cancel-batch] a running parent can still be acked after it is marked');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('p', '1');
+SELECT alkstore.enqueue('c', '2');
+SELECT alkstore.add_children('p', 1, 'c', '{2}');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
+SELECT alkstore.fail('c', 2, 1);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
+SELECT alkstore.release('p', 1, 1);
+SELECT alkstore.revive('c', 2);
+SELECT alkstore.cancel_batch('p', 1, 0);
+SELECT alkstore.reschedule('p', 1, delay_s => 9);
+SELECT pg_temp.advance(10);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$);
+SELECT pg_temp.verdict('[cancel-batch] delaying a marked parent that has started does not make it claimable');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_history('p', 60);
+SELECT alkstore.enqueue('p', '1');
+SELECT alkstore.add_children('p', 1, 'c', ARRAY(SELECT alkstore.enqueue('c', '0') FROM generate_series(1, 60)));
+SELECT alkstore.claim('c', 'w', 2);
+SELECT alkstore.ack('c', 2, 1);
+SELECT alkstore.fail('c', 3, 1);
+SELECT alkstore.cancel_batch('p', 1, 10) FROM generate_series(1, 20);
+SELECT pg_temp.expect(
+  $$ SELECT job_id, state, total, remaining, succeeded, dead, cancelled FROM alkstore.batches ORDER BY 1 $$,
+  '1|cancelled|60|0|1|1|58');
+SELECT pg_temp.verdict('[cancel-batch] the final counts include every child of a large batch');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue_batch('p', '[1, 2]');
+SELECT alkstore.enqueue_batch('c', '[3, 4]');
+SELECT alkstore.add_children('p', 2, 'c', '{3, 4}');
+SELECT alkstore.add_children('p', 1, 'p', '{2}');
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.cancel_batch('p', 1) $$, '4|true');
+SELECT pg_temp.expect($$ SELECT job_id, condition FROM alkstore.jobs ORDER BY 1 $$);
+SELECT pg_temp.verdict('[cancel-batch] a job that became a parent before it became a child is cancelled with its children');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -1,6 +1,6 @@
 -- Reviving the children and the parent of a batch. Parents are in queue p and children in queue c.
 BEGIN;
-SELECT plan(14);
+SELECT plan(16);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -251,6 +251,28 @@ SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2')
 SELECT alkstore.ack('c', 2, 2);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
 SELECT pg_temp.verdict('[revive-child] a revived child waits for the running job of its serial_key');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('p', '1');
+SELECT alkstore.enqueue('c', '2');
+SELECT alkstore.add_children('p', 1, 'c', '{2}');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
+SELECT alkstore.fail('c', 2, 1);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
+SELECT alkstore.release('p', 1, 1);
+SELECT alkstore.revive('c', 2);
+SELECT alkstore.reschedule('p', 1, delay_s => 9);
+SELECT pg_temp.expect($$ SELECT job_id, condition FROM alkstore.jobs ORDER BY 1 $$, '1|delayed', '2|ready');
+SELECT pg_temp.verdict('[reschedule] a started parent can be delayed although it has a live child');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('p', '1');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
+SELECT alkstore.fail('p', 1, 1);
+SELECT alkstore.revive('p', 1);
+SELECT alkstore.enqueue('c', '2');
+SELECT pg_temp.expect_effect($$ alkstore.add_children('p', 1, 'c', '{2}') $$, 'false, untouched');
+SELECT pg_temp.verdict('[add-children] a revived job that was claimed and never had a child gets no children');
 
 SELECT * FROM finish();
 ROLLBACK;

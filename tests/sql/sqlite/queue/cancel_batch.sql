@@ -573,3 +573,48 @@ INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('p', 1, 1);
 INSERT INTO alkstore_cancel_batch(queue, job_id) VALUES ('p', 1);
 SELECT * FROM alkstore_cancelled;
 --> 0|1
+
+-- [cancel-batch] delaying a marked parent that has started does not make it claimable
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('c', 2, 1);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('p', 1, 1);
+INSERT INTO alkstore_revive(queue, job_id) VALUES ('c', 2);
+INSERT INTO alkstore_cancel_batch(queue, job_id, n) VALUES ('p', 1, 0);
+INSERT INTO alkstore_reschedule(queue, job_id, delay_s) VALUES ('p', 1, 9);
+UPDATE test_clock SET now = now + 10;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> (no rows)
+
+-- [cancel-batch] the final counts include every child of a large batch
+INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('p', 60);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
+INSERT INTO alkstore_enqueue(queue, payload)
+WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 60) SELECT 'c', '0' FROM s;
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) SELECT 'p', 1, 'c', job_id FROM alkstore_jobs WHERE queue = 'c';
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 2);
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c', 2, 1);
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('c', 3, 1);
+INSERT INTO alkstore_cancel_batch(queue, job_id, n)
+WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 20) SELECT 'p', 1, 10 FROM s;
+SELECT job_id, state, total, remaining, succeeded, dead, cancelled FROM alkstore_batches ORDER BY 1;
+--> 1|cancelled|60|0|1|1|58
+
+-- [cancel-batch] a job that became a parent before it became a child is cancelled with its children
+INSERT INTO alkstore_enqueue(queue, payload) SELECT 'p', value FROM json_each('[1, 2]');
+INSERT INTO alkstore_enqueue(queue, payload) SELECT 'c', value FROM json_each('[3, 4]');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 2, 'c', 3), ('p', 2, 'c', 4);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'p', 2);
+INSERT INTO alkstore_cancel_batch(queue, job_id) VALUES ('p', 1);
+SELECT * FROM alkstore_cancelled;
+--> 4|1
+SELECT job_id, condition FROM alkstore_jobs ORDER BY 1;
+--> (no rows)

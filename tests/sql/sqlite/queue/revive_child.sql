@@ -359,3 +359,32 @@ INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c', 2, 2);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 1
+
+-- [reschedule] a started parent can be delayed although it has a live child
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('c', 2, 1);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('p', 1, 1);
+INSERT INTO alkstore_revive(queue, job_id) VALUES ('c', 2);
+INSERT INTO alkstore_reschedule(queue, job_id, delay_s) VALUES ('p', 1, 9);
+SELECT job_id, condition FROM alkstore_jobs ORDER BY 1;
+--> 1|delayed
+--> 2|ready
+
+-- [add-children] a revived job that was claimed and never had a child gets no children
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('p', 1, 1);
+INSERT INTO alkstore_revive(queue, job_id) VALUES ('p', 1);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2) RETURNING queue;
+--> (no rows)
