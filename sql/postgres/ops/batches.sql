@@ -68,7 +68,7 @@ COMMENT ON TYPE alkstore.parent_job IS
 - `state`: `waiting`, `started`, `cancelling` or `dead`, as in `batches`. Only a `waiting` parent accepts children.';
 
 CREATE OR REPLACE FUNCTION alkstore.get_parent(queue text, job_id bigint) RETURNS SETOF alkstore.parent_job
-LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
 DECLARE

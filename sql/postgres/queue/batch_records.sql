@@ -44,7 +44,7 @@ CREATE TABLE IF NOT EXISTS alkstore._ended_batch (
   ended_at   timestamptz NOT NULL,
   prune_at   timestamptz NOT NULL,
   queue      text COLLATE "C" NOT NULL,
-  state      text NOT NULL  -- done or cancelled
+  state      text COLLATE "C" NOT NULL  -- done or cancelled
 );
 DO $$
 BEGIN

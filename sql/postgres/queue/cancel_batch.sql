@@ -204,6 +204,8 @@ BEGIN
     done := NOT FOUND;
     RETURN;
   ELSIF n = 0 THEN
+    emptied := alkstore._empty_batch(root, 0, 0);  -- a dead parent may have nothing to cancel
+    done := emptied.done;
     RETURN;
   END IF;
 

@@ -157,7 +157,7 @@ Example:
 
 -- The order makes the planner use _child_parent.
 CREATE OR REPLACE FUNCTION alkstore._has_live_child(parent bigint) RETURNS boolean
-LANGUAGE plpgsql VOLATILE
+LANGUAGE plpgsql STABLE
 AS $$
 BEGIN
   PERFORM FROM alkstore._child c WHERE c.parent_id = parent AND c.outcome = 'live' ORDER BY -c.job_id LIMIT 1;

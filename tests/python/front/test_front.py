@@ -205,6 +205,10 @@ def test_each_role_can_use_only_what_it_was_granted(roles: Roles, kind: str) -> 
         "alkstore.set_dead_notice('q', 'q')": ("operator",),
         "alkstore.is_notice('q', 1)": ("worker", "operator"),
         "alkstore.get_history('q', 1)": ("worker", "operator"),
+        "alkstore.cancel_batch('q', 1)": ("operator",),
+        "alkstore.get_batch('q', 1)": ("producer", "worker", "viewer", "operator"),
+        "alkstore.get_parent('q', 1)": ("producer", "worker", "operator"),
+        "alkstore.batches": ("viewer", "operator"),
         "alkstore.child_jobs": ("producer", "worker", "viewer", "operator"),
         "alkstore.active_tenants('q')": ("worker", "operator"),
         "alkstore.queue_totals": ("viewer", "operator"),
@@ -459,6 +463,17 @@ def test_a_batch_is_created_on_its_shard_and_runs_through_the_router(
         assert shard.queue("a").add_children(parent, "a", [child])
         assert [job.fail() for job in queue.claim_batch("w", 2)] == [True]
         assert queue.claim_one("w").children() == [(child, "a", "dead")]
+    with psycopg.connect(pg_url) as connection:
+
+        def select(query: str) -> list[tuple]:
+            return connection.execute(f"SELECT {query}".encode()).fetchall()
+
+        connection.execute("SET TRANSACTION READ ONLY")
+        assert select(f"* FROM alkstore.get_parent('a', {child})") == [("a", parent, "started")]
+        assert select(f"total, dead FROM alkstore.get_batch('a', {parent})") == [(1, 1)]
+        connection.commit()
+        assert select(f"* FROM alkstore.cancel_batch('a', {parent})") == [(1, True)]
+        assert select("* FROM alkstore.batches") == []
 
 
 def test_a_changed_limit_and_a_freed_slot_wake_workers(pg_url: str) -> None:

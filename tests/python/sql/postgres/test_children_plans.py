@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.python.helpers.postgres_costs import CLAIMED, READY, Session
 
 # Job 1 is the parent. It watches the last child.
@@ -16,6 +18,9 @@ CALLS = {
     "fail": ["SELECT alkstore.fail('q', 53, 1)"],
     "cancel": ["SELECT alkstore.cancel('q', 54)"],
     "add_children": ["SELECT alkstore.add_children('q', 1, 'q', '{{55}}')"],
+    "cancel_batch": ["SELECT alkstore.cancel_batch('q', 1, 10)"],
+    "revive": ["SELECT alkstore.fail('q', 56, 1)", "SELECT alkstore.revive('q', 56)"],
+    "get_parent": ["SELECT alkstore.get_parent('q', 57)"],
     "get_job": [ACK_LAST, "SELECT alkstore.get_job('q', 1)"],
     "claim": [ACK_LAST, "SELECT alkstore.claim('q', 'w')"],
 }
@@ -23,7 +28,7 @@ CALLS = {
 
 def create_batch(session: Session, children: int) -> None:
     session.empty()
-    session.run("TRUNCATE alkstore._child")
+    session.run("TRUNCATE alkstore._child, alkstore._batch, alkstore._batch_tally")
     session.store(READY, 1)
     session.store(CLAIMED, children)
     ids = f"ARRAY(SELECT generate_series(2, {children + 1}))"
@@ -77,3 +82,56 @@ def test_batches_add_little_to_the_estimated_cost_of_the_jobs_view(session: Sess
         return float(plan[0]["Plan"]["Total Cost"])
 
     assert estimate("condition") < 2 * estimate("state")
+
+
+def create_tree(session: Session, jobs: int, parent_of_n: str) -> None:
+    session.store(READY, jobs)
+    session.run(f"""
+        SELECT alkstore.add_children('q', {parent_of_n}, 'q', ARRAY[n])
+        FROM generate_series(2, {jobs}) n""")
+
+
+@pytest.mark.parametrize(
+    "parent_of_n", ["n - 1", "CASE n % 2 WHEN 0 THEN 1 ELSE n - 1 END"], ids=["deep", "wide"]
+)
+def test_each_step_of_a_cancel_is_bounded_in_a_large_tree(session: Session, parent_of_n: str) -> None:
+    create_tree(session, 1001, parent_of_n)
+    with session.connection.transaction(force_rollback=True):  # plans the statements
+        assert session.run("SELECT * FROM alkstore.cancel_batch('q', 1000)") == [(2, True)]
+    pages = []
+    while session.run("SELECT alkstore.get_job('q', 1)"):
+        pages.append(session.pages("SELECT alkstore.cancel_batch('q', 1, 10)"))
+        assert len(pages) < 130
+    assert max(pages) < 6000
+    for table in ("_job", "_child", "_batch", "_batch_tally"):
+        assert session.run(f"TABLE alkstore.{table}") == []
+
+
+def test_a_cancel_deletes_the_rows_of_ended_children_in_steps(session: Session) -> None:
+    create_batch(session, 1)
+    session.run("""
+        SELECT alkstore.set_history('q', 60);
+        INSERT INTO alkstore._child
+        SELECT n, 1, false, 'q', CASE n % 2 WHEN 0 THEN 'dead' ELSE 'cancelled' END
+        FROM generate_series(3, 50002) n;
+        UPDATE alkstore._batch_tally SET added = added + 50007""")
+    for done, rows in [(False, 1), (True, 0)]:
+        assert session.run("SELECT * FROM alkstore.cancel_batch('q', 1)") == [(1, done)]
+        assert session.run("SELECT count(*) FROM alkstore.child_jobs") == [(rows,)]
+        counts = session.run("SELECT succeeded, dead, cancelled FROM alkstore.batches")
+        assert counts == [(7, 25_000, 25_001)]
+
+
+def test_a_batch_is_found_by_id_or_queue_among_many(session: Session) -> None:
+    create_tree(session, 3000, "n - 1")
+    session.run("""
+        INSERT INTO alkstore._ended_batch
+        SELECT n, 1, 0, 0, 0, now(), now(), 'infinity', 'q', 'done' FROM generate_series(5000, 9000) n;
+        ANALYZE""")
+    for source in ("get_batch('q', 7)", "batches WHERE job_id = 7", "batches WHERE queue = 'p'"):
+        assert session.costs(f"SELECT * FROM alkstore.{source}", 2)[-1] < 25, source
+
+
+def test_successive_additions_share_one_tally(session: Session) -> None:
+    create_tree(session, 50, "1")
+    assert session.run("SELECT added FROM alkstore._batch_tally") == [(49,)]

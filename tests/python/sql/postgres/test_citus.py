@@ -33,6 +33,9 @@ def test_the_job_tables_are_moved_to_one_node_only_once(empty_pg_url: str) -> No
             ("mail._keyed_job", None, "mail._dead_job"),
             ("mail._attempt", None, "mail._keyed_job"),
             ("mail._child", None, "mail._attempt"),
+            ("mail._batch", None, "mail._child"),
+            ("mail._batch_tally", None, "mail._batch"),
+            ("mail._ended_batch", None, "mail._batch_tally"),
         ]
         assert {name.removeprefix("mail.") for name, *_ in moved} == MOVED
 

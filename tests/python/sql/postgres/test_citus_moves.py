@@ -57,6 +57,7 @@ CASES = {
     "replace_job": ([UNIQUE], "replace_job('q', 'u', '2')"),
     "reschedule": ([JOBS], "reschedule('q', 101, 60)"),
     "add_children": ([JOBS], CHILDREN),
+    "cancel_batch": ([HISTORY, JOBS, CHILDREN, CLAIM], "done FROM cancel_batch('q', 101)"),
     "set_limit": ([JOBS, CLAIM], "set_limit('q', 2)"),
     "sweep_expired": (
         [HISTORY, JOBS, CLAIM, FAIL, "enqueue('q', '1', expires_s => 1)", LATER],

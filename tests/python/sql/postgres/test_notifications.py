@@ -142,6 +142,9 @@ CALLS = [
     ("add_children('q', 14, 'p', '{15}')", []),  # the parent is parked
     ("add_children('q', 14, 'p', '{16}')", ["q"]),  # a claim may have skipped it
     ("cancel('p', 15)", ["q"]),
+    ("get_batch('q', 14)", []),
+    ("get_parent('p', 16)", []),
+    ("cancel_batch('q', 14, 0)", []),
     ("schedule('s', '@every 1d', 'q', '1')", []),
     ("fire_schedules()", []),  # it is not due
     ("set_schedule('s', 'yearly', 'q', '1', '{3000-01-01}')", []),

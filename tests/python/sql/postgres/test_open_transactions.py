@@ -14,8 +14,8 @@ from tests.python.helpers.waiting import until
 # Job 7 runs. Job 8 of key "c" is dead. Then, in claim order: 9 has expired, 10 has a unique_key,
 # 11 and 12 are of key "c", and 13 is due. Job 14 is in an outbox.
 BEFORE = """
-    TRUNCATE alkstore._job, alkstore._dead_job, alkstore._keyed_job, alkstore._child
-      RESTART IDENTITY;
+    TRUNCATE alkstore._job, alkstore._dead_job, alkstore._keyed_job, alkstore._child,
+      alkstore._batch, alkstore._batch_tally RESTART IDENTITY;
     SELECT alkstore.enqueue_batch(
       'q', '[1, 2, 3]', serial_key => 'a', max_attempts => 1, visibility_timeout_s => 1);
     SELECT alkstore.enqueue_batch('q', '[4, 5, 6]', serial_key => 'b');
@@ -49,6 +49,7 @@ CALLS = [
     "replace_job('q', 'u', '0', 60)",
     "replace_job('q', 'u', '0', 0, 0)",
     "add_children('q', 10, 'q', '{11, 12, 13}')",
+    "cancel_batch('q', 4)",
     "set_history('q', 60)",
     "set_dead_notice('q', 'q')",
     "revive('q', 8)",
@@ -91,7 +92,7 @@ CALLS = [
 WRITE_NO_ROW = {
     *("get_job", "outbox_get_job", "next_due", "read_stream", "last_offset", "payload_limit"),
     *("version", "wake_channel", "mute", "notify_default", "get_history", "active_tenants"),
-    "is_notice",
+    *("is_notice", "get_batch", "get_parent"),
 }
 
 
@@ -125,6 +126,25 @@ def test_claims_and_enqueues_wait_for_no_open_transaction(session: Session) -> N
                     UNION ALL SELECT payload FROM alkstore.outbox_claim('o', 'other', 100)""")
                 assert {("plain",), ("unique",), ("serial",), ("out",)} <= set(claimed), call
                 session.run("SELECT alkstore.sweep_expired('q'), alkstore.fire_schedules()")
+
+
+def test_cancel_batch_waits_for_no_call_on_a_child(session: Session) -> None:
+    """[cancel-batch]"""
+    session.run("SET lock_timeout = '5s'")
+    session.run(BEFORE)
+    session.run("""
+        SELECT alkstore.enqueue('p', '0');
+        UPDATE alkstore._job SET id = 0 WHERE queue = 'p';
+        SELECT alkstore.add_children('p', 0, 'q', '{1, 2, 4, 7, 9, 10, 11, 13}')""")
+    with Session(session.url) as holder:
+        session.advance(2)
+        holder.advance(2)
+        for call in (call for call in CALLS if not call.startswith("add_children")):
+            with holder.connection.transaction(force_rollback=True):
+                holder.run(f"SELECT alkstore.{call}")
+                with session.connection.transaction(force_rollback=True):
+                    [(cancelled, done)] = session.run("SELECT * FROM alkstore.cancel_batch('p', 0)")
+                assert done == (cancelled == 9), call
 
 
 def test_settle_batch_waits_for_no_call(session: Session) -> None:

@@ -48,14 +48,15 @@ def test_each_role_can_call_its_own_functions_and_no_other(roles: Roles) -> None
         with psycopg.connect(roles.create(kind), autocommit=True) as connection:
             can[kind] = {name for name, call in calls.items() if not refused(connection, call)}
     adds = {"enqueue", "enqueue_batch", "outbox_enqueue", "publish", "publish_batch", "notify"}
-    assert can["producer"] == adds | {"replace_job", "add_children", "payload_limit", "version"}
+    shared = {"get_batch", "get_parent", "version"}
+    assert can["producer"] == adds | shared | {"replace_job", "add_children", "payload_limit"}
     assert can["worker"] >= {"claim", "ack", "sweep_expired", "acquire_lock", "version"}
     assert can["worker"] >= {"claim_with_capacity", "settle_batch", "find_claims", "active_tenants"}
-    assert can["worker"] & can["producer"] == {"version"}
+    assert can["worker"] & can["producer"] == shared
     assert can["scheduler"] & (can["worker"] | can["producer"]) == {
         *("payload_limit", "version", "_now")
     }
-    assert can["viewer"] == {"version", "_now", "_rights", "_doctor_jobs"}
+    assert can["viewer"] == {"version", "_now", "_rights", "_doctor_jobs", "get_batch"}
     assert can["operator"] == (public - OWNER_ONLY) | {"_now", "_rights", "_doctor_jobs"}
     others = can["producer"] | can["worker"] | can["scheduler"] | can["viewer"]
     dead_or_paused = {"revive", "discard", "pause", "resume"}
@@ -119,6 +120,8 @@ WORK = """
     SELECT alkstore.replace_job('keyed', 'u', '2', 1, 600);
     SELECT alkstore.add_children('batch', alkstore.enqueue('batch', '1'), 'batch', ARRAY[alkstore.enqueue('batch', '2')]);
     SELECT alkstore.cancel(queue, job_id) FROM alkstore.child_jobs; SELECT alkstore.claim('batch', 'w');
+    SELECT alkstore.get_parent(queue, job_id), alkstore.get_batch(queue, parent_id) FROM alkstore.child_jobs;
+    SELECT alkstore.set_history('batch', 60); SELECT alkstore.cancel_batch(queue, job_id) FROM alkstore.batches;
     SELECT alkstore.set_limit('q/tenant=', 1), alkstore.enqueue('q/tenant=a', '1');
     SELECT alkstore.claim(name, 'w') FROM alkstore.active_tenants('q') name;
     SELECT * FROM alkstore.queue_totals; SELECT * FROM alkstore.tenant_stats;

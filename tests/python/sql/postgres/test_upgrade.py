@@ -16,6 +16,7 @@ import alkstore
 from alkstore.engines.installers import SCHEMA_VERSION, installer
 from tests.harness import releases
 from tests.python.conftest import Databases
+from tests.python.helpers.old_batches import OLD_BATCHES, assert_old_batches_work
 from tests.python.helpers.catalog import snapshot
 from tests.python.helpers.releases import SAMPLED_RELEASES
 from tests.python.helpers.roles import KINDS, Roles
@@ -283,7 +284,7 @@ def test_roles_keep_their_privileges_and_gain_the_new_calls(roles: Roles, old: C
     assert "mute" in rights(old, of_kinds["worker"])
     assert (
         rights(old, single)
-        == {"USAGE", "claim*", "_now*", "jobs", "job_history", "child_jobs"}
+        == {"USAGE", "claim*", "_now*", "jobs", "job_history", "child_jobs", "batches", "get_batch"}
         | ORDER_VIEWS
         | LIMIT_VIEWS
         | CLAIM_CALLS
@@ -315,9 +316,11 @@ def test_a_backup_role_keeps_its_privileges(roles: Roles, old: Connection, versi
     old.execute(installer("postgres").encode())
     tables = {"_queue_limit", "_receipt", "_schedule_detail", "_planned_run"}
     tables |= {"_queue_setting", "_attempt", "_child", "_schedule_state"}
+    tables |= {"_batch", "_batch_tally", "_ended_batch"}
     views = (
         ORDER_VIEWS | LIMIT_VIEWS | SCHEDULE_VIEWS | {"_held_queues", "job_history", "child_jobs"}
     )
+    views |= {"batches", "get_batch"}
     clock = {"_now"} if [int(part) for part in version.split(".")] < [0, 10] else set()
     assert rights(old, backup) == before | tables | views | TENANT_VIEWS | clock
 
@@ -360,11 +363,12 @@ def assert_roles_of_0_8_1_gain_the_new_calls(url: str, upgrade: Callable[[], obj
         "settle_batch",
         "get_history",
         "is_notice",
+        "get_batch",
     }
     viewer = SCHEDULE_VIEWS | {"_held_queues", "_jobs_by_error", "job_history", "queue_settings"}
-    viewer |= TENANT_VIEWS
-    producer = {"replace_job", "add_children", "child_jobs"}
-    operator = producer | {"reschedule", "set_history", "set_dead_notice"}
+    viewer |= TENANT_VIEWS | {"batches", "get_batch"}
+    producer = {"replace_job", "add_children", "child_jobs", "get_batch", "get_parent"}
+    operator = producer | {"cancel_batch", "reschedule", "set_history", "set_dead_notice"}
     scheduler = SCHEDULE_VIEWS | {"set_schedule", "extend_calendar", "trigger_schedule"}
     scheduler |= {"trigger_run", "pause_schedule", "resume_schedule"}
     expected = {
@@ -475,6 +479,18 @@ def test_jobs_and_roles_of_0_10_0_can_form_a_batch(empty_pg_url: str) -> None:
             assert worker.queue("p").claim_one("w") is None
             assert worker.queue("c").ack_batch([2]) == 1
             assert worker.queue("p").claim_one("w").children() == []
+
+
+def test_batches_of_0_13_0_are_counted_repaired_and_cancelled(empty_pg_url: str) -> None:
+    install_release("0.13.0", empty_pg_url)
+    with psycopg.connect(empty_pg_url, autocommit=True) as connection:
+
+        def run(query: str) -> list[tuple]:
+            return connection.execute(query.encode()).fetchall()
+
+        run(OLD_BATCHES)
+        by_one_file(empty_pg_url)
+        assert_old_batches_work(run)
 
 
 def test_an_upgrade_preserves_the_owner(roles: Roles) -> None:

@@ -55,11 +55,11 @@ CREATE ROLE operator;
 SELECT alkstore.grant_producer('producer'), alkstore.grant_worker('worker'), alkstore.grant_scheduler('scheduler'),
   alkstore.grant_viewer('viewer'), alkstore.grant_operator('operator');
 
-SELECT is(pg_temp.calls('producer'), '{add_children,enqueue,enqueue_batch,notify,outbox_enqueue,payload_limit,publish,publish_batch,replace_job,version}',
+SELECT is(pg_temp.calls('producer'), '{add_children,enqueue,enqueue_batch,get_batch,get_parent,notify,outbox_enqueue,payload_limit,publish,publish_batch,replace_job,version}',
   '[privileges] a producer can enqueue, replace a job, add children, publish and notify, and nothing else');
 SELECT is(
   pg_temp.calls('worker'),
-  '{_now,ack,ack_batch,acquire_lock,active_tenants,check_in,check_out,claim,claim_with_capacity,fail,find_claims,get_history,get_job,
+  '{_now,ack,ack_batch,acquire_lock,active_tenants,check_in,check_out,claim,claim_with_capacity,fail,find_claims,get_batch,get_history,get_job,get_parent,
     heartbeat,is_notice,last_offset,mute,next_due,outbox_claim,outbox_claim_with_capacity,outbox_get_job,outbox_sweep_expired,read_stream,release,release_lock,
     renew_lock,retry,save_offset,settle_batch,subscribe,sweep_expired,trim_stream,version,wake_channel}',
   '[privileges] a worker can claim, settle, look at a job, sweep, lock, check in, and read and trim streams, and nothing else');
@@ -69,14 +69,14 @@ SELECT is(
     set_schedule,trigger_run,trigger_schedule,unschedule,version}',
   '[privileges] a scheduler can schedule, fire, trigger, lead and resign, and nothing else; the clock is for the views');
 SELECT is(
-  pg_temp.calls('viewer'), '{_doctor_jobs,_now,_rights,version}',
-  '[viewer] a viewer can call version, and nothing else; what is private is for the views');
+  pg_temp.calls('viewer'), '{_doctor_jobs,_now,_rights,get_batch,version}',
+  '[viewer] a viewer can call get_batch and version, and nothing else; what is private is for the views');
 SELECT is(
   pg_temp.calls('operator'),
   ARRAY(
     SELECT unnest(pg_temp.calls('producer')) UNION SELECT unnest(pg_temp.calls('worker'))
     UNION SELECT unnest(pg_temp.calls('scheduler')) UNION SELECT unnest(pg_temp.calls('viewer'))
-    UNION SELECT unnest('{cancel,outbox_cancel,revive,discard,pause,resume,set_limit,reschedule,set_history,set_dead_notice,
+    UNION SELECT unnest('{cancel,cancel_batch,outbox_cancel,revive,discard,pause,resume,set_limit,reschedule,set_history,set_dead_notice,
       unsubscribe,set_payload_limit,notify_default,set_notify_default}'::text[])
     ORDER BY 1),
   '[privileges] an operator can do all of that, cancel, revive, discard, pause, resume, set limits and unsubscribe');
@@ -219,7 +219,7 @@ BEGIN
 END $$;
 SELECT alkstore.grant_producer(name) FROM names;
 SELECT is(
-  ARRAY(SELECT name FROM names WHERE pg_temp.calls(name) = '{add_children,enqueue,enqueue_batch,notify,outbox_enqueue,payload_limit,publish,publish_batch,replace_job,version}'),
+  ARRAY(SELECT name FROM names WHERE pg_temp.calls(name) = '{add_children,enqueue,enqueue_batch,get_batch,get_parent,notify,outbox_enqueue,payload_limit,publish,publish_batch,replace_job,version}'),
   ARRAY(SELECT name FROM names), '[privileges] a role''s name may need quotes');
 SELECT alkstore.grant_operator(name) FROM names;
 SELECT alkstore.revoke_all(name) FROM names;
@@ -257,7 +257,7 @@ SET LOCAL client_min_messages = error;
 SELECT pg_temp.tried('stranger', s) FROM unnest(ARRAY[
   'SELECT alkstore.grant_operator(''producer'')', 'SELECT alkstore.revoke_all(''producer'')']) s;
 SELECT is(
-  pg_temp.calls('producer'), '{add_children,enqueue,enqueue_batch,notify,outbox_enqueue,payload_limit,publish,publish_batch,replace_job,version}',
+  pg_temp.calls('producer'), '{add_children,enqueue,enqueue_batch,get_batch,get_parent,notify,outbox_enqueue,payload_limit,publish,publish_batch,replace_job,version}',
   '[privileges] a caller who does not own the schema changes nothing by granting and revoking');
 
 -- citus.sql gives _begin this setting.

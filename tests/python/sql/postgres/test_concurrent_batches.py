@@ -1,0 +1,66 @@
+"""[cancel-batch] Two sessions cancel a tree of batches while workers keep adding to it."""
+
+from __future__ import annotations
+
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import psycopg
+
+from tests.python.helpers.waiting import until
+
+# Replaces a child with a sibling and a nested batch, so that no batch ever finishes.
+CONTINUE = """
+    DO $$
+    DECLARE
+      parent bigint := (SELECT parent_id FROM alkstore.get_parent('c', {0}));
+      nested bigint := alkstore.enqueue('p', '0');
+    BEGIN
+      PERFORM alkstore.add_children('p', nested, 'c', ARRAY[alkstore.enqueue('c', '0')]);
+      PERFORM alkstore.add_children('p', parent, 'p', ARRAY[nested]);
+      PERFORM alkstore.add_children(
+        'p', parent, 'c', ARRAY[alkstore.enqueue('c', '0', serial_key => ({0} % 5)::text)]);
+      IF NOT alkstore.ack('c', {0}, 1) THEN
+        RAISE SQLSTATE 'AK003';
+      END IF;
+    END $$"""
+
+
+def test_a_growing_tree_is_cancelled_completely_and_no_parent_starts(pg_url: str) -> None:
+    stop = threading.Event()
+
+    def work() -> None:
+        with psycopg.connect(pg_url, autocommit=True) as worker:
+            while not stop.is_set():
+                assert worker.execute("SELECT alkstore.claim('p', 'w', 5)").fetchall() == []
+                for (job_id,) in worker.execute("SELECT job_id FROM alkstore.claim('c', 'w', 3)"):
+                    try:
+                        worker.execute(CONTINUE.format(job_id).encode())
+                    except psycopg.Error as error:
+                        if error.sqlstate != "AK003":
+                            raise
+
+    def cancel() -> None:
+        with psycopg.connect(pg_url, autocommit=True) as operator:
+            step = "SELECT done FROM alkstore.cancel_batch('p', 1, 20)"
+            until(lambda: operator.execute(step).fetchone() == (True,))
+
+    with psycopg.connect(pg_url, autocommit=True) as connection, ThreadPoolExecutor(5) as pool:
+
+        def count(table: str) -> int:
+            return len(connection.execute(f"SELECT 1 FROM alkstore.{table}".encode()).fetchall())
+
+        connection.execute("""
+            SELECT alkstore.enqueue('p', '1');
+            SELECT alkstore.add_children('p', 1, 'c', ARRAY[alkstore.enqueue('c', '2')])""")
+        workers = [pool.submit(work) for _ in range(3)]
+        try:
+            until(lambda: count("batches") > 60)
+            for canceller in [pool.submit(cancel) for _ in range(2)]:
+                canceller.result()
+        finally:
+            stop.set()
+            for worker in workers:
+                worker.result()
+        tables = ("_job", "_keyed_job", "_child", "_batch", "_batch_tally")
+        assert [table for table in tables if count(table)] == []
