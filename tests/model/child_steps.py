@@ -12,7 +12,7 @@ from tests.model.machine_base import OUTBOX_QUEUE
 MAX_CANCEL_CALLS = 100  # Far more than a batch of the model needs, even with n = 1.
 
 
-class ChildSteps(ClaimSteps, AdminSteps):
+class ChildSteps(AdminSteps, ClaimSteps):
     def enqueue_parent(self, rng: Random) -> None:
         """Enqueue a job that can be given children."""
         if self.is_full():

@@ -456,15 +456,38 @@ CHILDREN = {
     ),
     "a cancelled child counts as acked": (
         ("WHEN attempt IS NULL THEN 'cancelled'", "WHEN attempt IS NULL THEN 'done'"),
-        ("INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.job_id, 'cancelled');", ""),
+        ("INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'cancelled');", ""),
     ),
     "the rows of children outlive their parent": (
-        ("PERFORM alkstore._forget_children(job_ids);", ""),
-        ("WHERE parent_id = OLD.id;", "WHERE parent_id = OLD.id AND 0;"),
+        ("PERFORM alkstore._forget_children(parents);", ""),
+        ("INSERT INTO __alkstore_end_batch(id, state) VALUES (OLD.id, 'done');", ""),
     ),
     "a job can be its own child": (
         ("ids[1] <= job_id", "ids[1] < job_id"),
         ("p.id >= NEW.child_id", "p.id > NEW.child_id"),
+    ),
+    "a revived child still counts as dead": (
+        (
+            "SET outcome = 'live', watched = false WHERE c.job_id = revived",
+            "SET watched = false WHERE false",
+        ),
+        ("INSERT INTO __alkstore_rejoin_batch(id) VALUES (NEW.job_id);", ""),
+    ),
+    "a revived parent still counts as started": (
+        ("SET earlier_attempts = attempts,", "SET"),
+        ("NULL, revived_attempts = (", "NULL, revived_attempts = 0 * ("),
+    ),
+    "a marked parent accepts children": (
+        ("IF batch.marked_at IS NOT NULL AND batch.queue = queue", "IF false"),
+        ("+queue = NEW.queue AND cancelled_at IS NOT NULL;", "0;"),
+    ),
+    "cancel_batch deletes more than n jobs": (
+        ("_check_option('n', n, 0), 1000)", "_check_option('n', n, 0), 1000) * 2"),
+        ("FROM __alkstore_cancelled) < NEW.n", "FROM __alkstore_cancelled) < NEW.n * 2"),
+    ),
+    "a cancelled batch is recorded as done": (
+        ("_record_batches(parents, ending)", "_record_batches(parents, 'done')"),
+        ("INSERT INTO __alkstore_end_batch(id, state) VALUES (NEW.id, 'cancelled');", ""),
     ),
 }
 

@@ -440,7 +440,10 @@ class SqliteFuzzer(Fuzzer):
         after, invalid = self.state(), list(invariant_violations(self.driver))
         connection.execute("ROLLBACK TO one")
         connection.execute("RELEASE one")
-        if re.search(r"alkstore_(claim|find_claims|sweep|fire|cancel_batch)", statement) and not error:
+        if (
+            re.search(r"alkstore_(claim|find_claims|sweep|fire|cancel_batch)", statement)
+            and not error
+        ):
             had_effect = after != self.before  # These calls return a row even when they do nothing.
         return had_effect, error, after, invalid
 

@@ -7,7 +7,6 @@ from collections.abc import Callable
 from random import Random
 from typing import Any
 
-from tests.model.admin_steps import AdminSteps
 from tests.model.batch_steps import BatchSteps
 from tests.model.child_steps import ChildSteps
 from tests.model.comparison import Comparison
@@ -86,7 +85,6 @@ STREAM_WEIGHTS = {
 class StateMachine(
     BatchSteps,
     ChildSteps,
-    AdminSteps,
     TenantSteps,
     HistorySteps,
     PendingSteps,
