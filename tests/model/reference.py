@@ -172,7 +172,8 @@ class Model(Streams):
         return (self.live | self.dead)[child.parent_id] if child else None
 
     def children_of(self, parent: Job) -> list[Job]:
-        return [job for job in (self.live | self.dead).values() if self.parent_of(job.id) is parent]
+        ids = {id for id, child in self.children.items() if child.parent_id == parent.id}
+        return [job for job in (self.live | self.dead).values() if job.id in ids]
 
     def live_children(self, parent: Job) -> list[Job]:
         return [job for job in self.children_of(parent) if job.id in self.live]
