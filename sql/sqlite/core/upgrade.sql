@@ -68,6 +68,7 @@ DROP VIEW IF EXISTS main.__alkstore_claim_fitting;
 DROP VIEW IF EXISTS main.__alkstore_claimable;
 DROP VIEW IF EXISTS main.__alkstore_clock;
 DROP VIEW IF EXISTS main.__alkstore_current_limits;
+DROP VIEW IF EXISTS main.__alkstore_delete_batch;
 DROP VIEW IF EXISTS main.__alkstore_delete_receipt;
 DROP VIEW IF EXISTS main.__alkstore_discard;
 DROP VIEW IF EXISTS main.__alkstore_doctor_schedules;

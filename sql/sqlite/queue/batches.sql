@@ -64,13 +64,21 @@ CREATE VIEW IF NOT EXISTS __alkstore_end_batch(id, state) AS SELECT NULL, NULL W
 CREATE TRIGGER IF NOT EXISTS __alkstore_end_batch_call INSTEAD OF INSERT ON __alkstore_end_batch
 WHEN EXISTS (SELECT 1 FROM __alkstore_batch WHERE id = NEW.id)
 BEGIN
+  INSERT INTO __alkstore_delete_batch(id, state) VALUES (NEW.id, NEW.state);
+END;
+
+-- The ack of every child would pay for the size of this body in the trigger above (see "Performance rules" in install.sql).
+CREATE VIEW IF NOT EXISTS __alkstore_delete_batch(id, state) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_delete_batch_call INSTEAD OF INSERT ON __alkstore_delete_batch
+BEGIN
   INSERT INTO __alkstore_ended_batch(id, queue, state, total, remaining, dead, cancelled, created_at, ended_at, prune_at)
   SELECT b.id, b.queue, NEW.state, b.total, b.remaining, b.dead, b.cancelled, b.created_at, c.now, c.now + s.history_s
   FROM __alkstore_batch_counts b CROSS JOIN __alkstore_queue_setting s ON s.queue = coalesce(
     (SELECT o.queue FROM __alkstore_queue_setting o WHERE o.queue = b.queue AND o.history_s IS NOT NULL),
     substr(b.queue, 1, instr(b.queue, '/tenant=') - 1))
   CROSS JOIN __alkstore_clock c
-  WHERE b.id = NEW.id AND s.history_s IS NOT NULL AND EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.id);
+  WHERE b.id = NEW.id AND s.history_s IS NOT NULL AND (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.id);
   INSERT INTO __alkstore_forget_child(id) SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id;
   DELETE FROM __alkstore_batch WHERE id = NEW.id;
 END;

@@ -48,5 +48,5 @@ BEGIN
   WHERE id = NEW.job_id;
   UPDATE __alkstore_job_2 SET ready = 2
   WHERE id = NEW.job_id
-    AND EXISTS (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.job_id AND outcome IS NULL);
+    AND (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.job_id AND outcome IS NULL);
 END;

@@ -449,3 +449,49 @@ def test_reinstalling_costs_the_same_with_any_number_of_jobs(tmp_path: Path) -> 
         pages(tmp_path / str(n), installer("sqlite"), JOBS.format(n)) for n in (100, 10_000)
     )
     assert few == many
+
+
+@pytest.mark.parametrize("release", ["0.11.0", "0.13.0"])
+def test_an_upgrade_counts_batches_and_rejoins_revived_children(
+    release: str, sqlite_path: Path
+) -> None:
+    # The children of job 1 are acked, cancelled, dead and revived. The parents 6 (running) and 8
+    # (dead) each have a revived child. Job 10 waits for batch 11.
+    queues = ["p", "c", "c", "c", "c", "s", "c", "s", "c", "n", "n", "n"]
+    with closing(connect(sqlite_path)) as connection:
+        connection.executescript(releases.installer(release, "sqlite"))
+        connection.executemany("INSERT INTO alkstore_enqueue(queue, payload) VALUES (?, 1)", queues)
+        connection.executescript("""
+            INSERT INTO alkstore_add_children VALUES
+              ('p', 1, 'c', 2), ('p', 1, 'c', 3), ('p', 1, 'c', 4), ('p', 1, 'c', 5),
+              ('s', 6, 'c', 7), ('s', 8, 'c', 9), ('n', 10, 'n', 11), ('n', 11, 'n', 12);
+            INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
+            INSERT INTO alkstore_ack VALUES ('c', 2, 1);
+            INSERT INTO alkstore_cancel(queue, job_id) VALUES ('c', 3);
+            INSERT INTO alkstore_fail(queue, job_id, attempt)
+            VALUES ('c', 4, 1), ('c', 5, 1), ('c', 7, 1), ('c', 9, 1);
+            INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('s', 'w', 9);
+            INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('s', 8, 1);
+            INSERT INTO alkstore_revive VALUES ('c', 5), ('c', 7), ('c', 9);""")
+        batches = """
+            SELECT job_id, b.state, condition, total, remaining, succeeded, dead, cancelled
+            FROM alkstore_batches b JOIN alkstore_jobs USING (job_id) ORDER BY job_id"""
+        connection.executescript(installer("sqlite"))
+        assert connection.execute(batches).fetchall() == [
+            (1, "waiting", "waiting", 3, 1, 0, 1, 1),
+            (6, "started", "processing", 1, 1, 0, 0, 0),
+            (8, "dead", "dead", 1, 1, 0, 0, 0),
+            (10, "waiting", "waiting", 1, 1, 0, 0, 0),
+            (11, "waiting", "waiting", 1, 1, 0, 0, 0),
+        ]
+        connection.executescript("""
+            INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
+            INSERT INTO alkstore_ack VALUES ('c', 5, 2), ('c', 7, 2);
+            INSERT INTO alkstore_revive VALUES ('s', 8);
+            INSERT INTO alkstore_cancel_batch(queue, job_id) VALUES ('n', 10);""")
+        connection.executescript(installer("sqlite"))  # must not count again
+        assert connection.execute(batches).fetchall() == [
+            (1, "waiting", "ready", 3, 0, 1, 1, 1),
+            (6, "started", "processing", 1, 0, 1, 0, 0),
+            (8, "waiting", "waiting", 1, 1, 0, 0, 0),
+        ]
