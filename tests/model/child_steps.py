@@ -12,7 +12,7 @@ from tests.model.machine_base import OUTBOX_QUEUE
 MAX_CANCEL_CALLS = 100  # Far more than a batch of the model needs, even with n = 1.
 
 
-class ChildSteps(ClaimSteps, AdminSteps):
+class ChildSteps(AdminSteps, ClaimSteps):
     def enqueue_parent(self, rng: Random) -> None:
         """Enqueue a job that can be given children."""
         if self.is_full():
@@ -32,7 +32,7 @@ class ChildSteps(ClaimSteps, AdminSteps):
         """Make a valid call if one is possible, and sometimes replace one of its arguments."""
         jobs = [job for job in self.model.live.values() if job.queue != OUTBOX_QUEUE]
         pairs = [(parent, child) for parent in jobs for child in jobs if parent.id < child.id]
-        valid = [(p, c) for p, c in pairs if not p.started and self.model.can_adopt(p, c)]
+        valid = [(p, c) for p, c in pairs if p.accepts_children and self.model.can_adopt(p, c)]
         if not (pairs := valid if valid and rng.random() < 0.8 else pairs):
             return
         parent, child = rng.choice(pairs)
@@ -114,11 +114,20 @@ class ChildSteps(ClaimSteps, AdminSteps):
 
     def mark_batch(self, rng: Random) -> None:
         queue, id = self.choose_batch(rng)
+        job = self.model.get_job(queue, id)
+        if job and job.state == "dead" and any(c.is_parent for c in self.model.children_of(job)):
+            return  # `done` is unspecified, because the call does not look into nested batches.
         self.log_step(f"mark the batch {id} in {queue} as cancelled")
         self.assert_agree(
             (0, self.model.mark_batch(queue, id)),
             lambda driver: driver.cancel_batch(queue, self.engine_id(driver, id), 0),
         )
+        # End the claim now: the condition of a marked parent whose claim has lapsed is unspecified.
+        if job and job.cancelling and job.state == "processing":
+            if self.model.held(*job.claim):
+                rng.choice((self.ack, self.fail, self.release))(rng, job.claim)
+            else:
+                self.cancel_job(queue, id)
 
     def cancel_batch(self, rng: Random) -> None:
         """Repeat the call until it is done, because the work of a single call is unspecified."""

@@ -383,6 +383,9 @@ class PostgresFuzzer(Fuzzer):
             "_dead_job",
             "_keyed_job",
             "_child",
+            "_batch",
+            "_batch_tally",
+            "_ended_batch",
             "_paused_queue",
             "_queue_limit",
             "_queue_setting",
@@ -437,7 +440,10 @@ class SqliteFuzzer(Fuzzer):
         after, invalid = self.state(), list(invariant_violations(self.driver))
         connection.execute("ROLLBACK TO one")
         connection.execute("RELEASE one")
-        if re.search(r"alkstore_(claim|find_claims|sweep|fire|cancel_batch)", statement) and not error:
+        if (
+            re.search(r"alkstore_(claim|find_claims|sweep|fire|cancel_batch)", statement)
+            and not error
+        ):
             had_effect = after != self.before  # These calls return a row even when they do nothing.
         return had_effect, error, after, invalid
 
@@ -448,6 +454,8 @@ class SqliteFuzzer(Fuzzer):
             "payload",
             "key",
             "child",
+            "batch",
+            "ended_batch",
             "paused_queue",
             "queue_limit",
             "inherited_limit",
