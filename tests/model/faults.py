@@ -36,8 +36,8 @@ POSTGRES = {
         "false AS alone,",
     ),
     "retention a second short": (
-        "p.prune_at < moment\n    ORDER",
-        "p.prune_at <= moment\n    ORDER",
+        "p.prune_at < moment\n    ORDER BY p.prune_at\n    LIMIT max_pruned\n",
+        "p.prune_at <= moment\n    ORDER BY p.prune_at\n    LIMIT max_pruned\n",
     ),
     "release costs an attempt": ("released = j.released + 1", "released = j.released"),
     "backoff from zero": ("RETURN low + floor(random()", "RETURN floor(random()"),
@@ -499,7 +499,7 @@ TENANTS = {
     ),
     "a tenant does not inherit history": (
         ("s.queue = alkstore._base_queue(_history_s.queue)", "false"),
-        ("AND o.history_s IS NOT NULL),", "AND o.history_s IS NOT NULL), '',"),
+        ("j.queue AND o.history_s IS NOT NULL),", "j.queue AND o.history_s IS NOT NULL), '',"),
     ),
     "a tenant does not inherit notices": (
         ("s.queue = alkstore._base_queue(queue_name)", "false"),
