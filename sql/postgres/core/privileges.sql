@@ -209,7 +209,7 @@ BEGIN
       REVOKE ALL ON ALL TABLES IN SCHEMA %1$s FROM %2$s CASCADE;
       REVOKE ALL ON ALL SEQUENCES IN SCHEMA %1$s FROM %2$s CASCADE;
       REVOKE ALL ON ALL FUNCTIONS IN SCHEMA %1$s FROM %2$s CASCADE;
-      REVOKE ALL ON TYPE %3$s, %4$s, %5$s, %6$s, %7$s FROM %2$s CASCADE',
+      REVOKE ALL ON TYPE %3$s, %4$s, %5$s, %6$s, %7$s, %8$s FROM %2$s CASCADE',
       to_regnamespace('alkstore'), grantee, 'alkstore.claimed_job'::regtype, 'alkstore.fired_schedule'::regtype,
       'alkstore.stream_event'::regtype, 'alkstore.claim_result'::regtype, 'alkstore.settled_job'::regtype, 'alkstore.parent_job'::regtype);
   END LOOP;

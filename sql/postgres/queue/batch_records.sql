@@ -18,8 +18,9 @@ CREATE TABLE IF NOT EXISTS alkstore._batch (
   queue            text COLLATE "C" NOT NULL,
   parent_id        bigint,  -- set for a nested batch, so that it can be found without reading its siblings
   marked_at        timestamptz,  -- when cancel_batch first reached the batch
-  resume_in        bigint,  -- these three say where the next cancel_batch with this ID continues
+  resume_in        bigint,  -- these four say where the next cancel_batch with this ID continues
   resume_after     bigint,
+  resume_blocked   bigint,
   resume_deleting  boolean
 )
 WITH (autovacuum_vacuum_scale_factor = 0.01);

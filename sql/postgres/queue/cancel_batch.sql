@@ -57,9 +57,8 @@ BEGIN
   RETURN cardinality(ids)::bigint;
 END $$;
 
--- Locks a batch without waiting, and marks it if the parent's state, live or dead, is in `states`. Returns true if the batch is
--- now locked and marked.
-CREATE OR REPLACE FUNCTION alkstore._mark_batch(parent bigint, states text[]) RETURNS boolean
+-- Locks a batch without waiting, and marks it if `may_mark` is true. Returns true if the batch is now locked and marked.
+CREATE OR REPLACE FUNCTION alkstore._mark_batch(parent bigint, may_mark boolean) RETURNS boolean
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
@@ -72,8 +71,8 @@ BEGIN
   SELECT b.marked_at IS NOT NULL INTO is_marked FROM alkstore._batch b
   WHERE b.job_id = parent AND (is_live OR (SELECT j.id FROM alkstore._job j WHERE j.id = parent) IS NULL)
   FOR NO KEY UPDATE SKIP LOCKED;
-  IF NOT is_marked AND (CASE WHEN is_live THEN 'live' ELSE 'dead' END) = ANY (states) THEN
-    UPDATE alkstore._batch b SET marked_at = moment WHERE b.job_id = parent;
+  IF NOT is_marked AND may_mark THEN
+    UPDATE alkstore._batch b SET marked_at = moment, resume_in = NULL, resume_deleting = false WHERE b.job_id = parent;
     -- This spares claims the check. They park a parent that is skipped here, or that becomes ready again.
     UPDATE alkstore._job j SET gated = true, ready = NULL, due_at = 'infinity'
     WHERE j.id = (
@@ -117,7 +116,9 @@ END $$;
 
 -- Cancels the children of a marked batch that are not parents. If no live child remains, it then cancels the parent, or removes the
 -- mark of a dead one, and sets `done`. The two budgets are reduced by the jobs and the rows of _purge_batch that were deleted.
-CREATE OR REPLACE FUNCTION alkstore._empty_batch(parent bigint, INOUT job_budget bigint, INOUT row_budget bigint, OUT done boolean)
+-- `is_blocked` keeps the parent because a nested batch is unfinished. If that batch's parent is dead, no live child shows this.
+CREATE OR REPLACE FUNCTION alkstore._empty_batch(
+  parent bigint, is_blocked boolean, INOUT job_budget bigint, INOUT row_budget bigint, OUT done boolean)
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
@@ -132,7 +133,10 @@ BEGIN
   IF ids <> '{}' THEN
     job_budget := job_budget - alkstore._cancel_unlocked(ids, job_budget, false);
   END IF;
-  IF alkstore._has_live_child(parent) THEN
+  IF is_blocked THEN
+    RETURN;
+  ELSIF alkstore._has_live_child(parent) THEN
+    -- The walk cannot find a nested batch that was being created during an upgrade; see _open_batch.
     FOR nested IN
       SELECT j.id FROM alkstore._job j
       WHERE j.id = ANY (ids) AND j.gated AND (SELECT b.parent_id FROM alkstore._batch b WHERE b.job_id = j.id) IS DISTINCT FROM parent
@@ -152,7 +156,7 @@ BEGIN
   IF NOT FOUND OR alkstore._has_live_child(parent) THEN
     RETURN;
   ELSIF NOT is_live THEN
-    UPDATE alkstore._batch b SET marked_at = NULL, resume_in = NULL, resume_after = NULL, resume_deleting = NULL WHERE b.job_id = parent;
+    UPDATE alkstore._batch b SET marked_at = NULL WHERE b.job_id = parent;
     done := true;
   ELSIF job_budget > 0 THEN
     row_budget := row_budget - alkstore._purge_batch(parent, row_budget);
@@ -174,6 +178,7 @@ DECLARE
   is_parent boolean;
   here bigint;  -- the batch that the walk is in
   passed bigint;  -- the last of its nested batches that the walk has left; they are visited from the highest ID down
+  blocked bigint;  -- the deepest batch on the path in which this pass has left a nested batch unfinished
   is_deleting boolean;
   next_id bigint;
   moves bigint;
@@ -199,52 +204,58 @@ BEGIN
   ELSIF batch.marked_at IS NULL THEN
     PERFORM FROM alkstore._job j WHERE j.id = root FOR KEY SHARE;
   END IF;
-  IF NOT alkstore._mark_batch(root, '{live,dead}') THEN
+  IF NOT alkstore._mark_batch(root, true) THEN
     PERFORM FROM alkstore._batch b WHERE b.job_id = root;
     done := NOT FOUND;
     RETURN;
   ELSIF n = 0 THEN
-    emptied := alkstore._empty_batch(root, 0, 0);  -- a dead parent may have nothing to cancel
+    PERFORM FROM alkstore._batch b WHERE b.parent_id = root ORDER BY -b.job_id LIMIT 1;
+    emptied := alkstore._empty_batch(root, FOUND, 0, 0);  -- a dead parent may have nothing to cancel
     done := emptied.done;
     RETURN;
   END IF;
 
-  SELECT b.resume_in, b.resume_after, b.resume_deleting IS TRUE INTO here, passed, is_deleting FROM alkstore._batch b WHERE b.job_id = root;
+  SELECT b.resume_in, b.resume_after, b.resume_blocked, b.resume_deleting INTO here, passed, blocked, is_deleting
+  FROM alkstore._batch b WHERE b.job_id = root;
   moves := 4 * n + 100;
   row_budget := 50 * greatest(n, 1000);
   WHILE moves > 0 LOOP
     moves := moves - 1;
-    -- Since the last step, another call may have deleted, revived or locked a batch on the path.
-    IF here IS NULL OR here < root OR here > root AND NOT alkstore._mark_batch(here, '{}') THEN
+    -- A pass starts at the root. It starts again if another call has deleted, revived or locked a batch on the path.
+    IF here IS NULL OR here < root OR here > root AND NOT alkstore._mark_batch(here, false) THEN
       here := root;
       passed := NULL;
+      blocked := NULL;
     END IF;
     next_id := (
       SELECT b.job_id FROM alkstore._batch b WHERE b.parent_id = here AND -b.job_id > -coalesce(passed, 9223372036854775807)
       ORDER BY -b.job_id
       LIMIT 1);
     IF next_id IS NOT NULL THEN
-      IF alkstore._mark_batch(next_id, '{live}') THEN
+      IF alkstore._mark_batch(next_id, true) THEN
         here := next_id;
         passed := NULL;
       ELSE
         passed := next_id;
+        blocked := here;
       END IF;
       CONTINUE;
     END IF;
     next_id := (SELECT b.parent_id FROM alkstore._batch b WHERE b.job_id = here);
     IF is_deleting THEN
-      emptied := alkstore._empty_batch(here, n - cancelled, row_budget);
+      emptied := alkstore._empty_batch(here, blocked IS NOT DISTINCT FROM here, n - cancelled, row_budget);
       cancelled := n - emptied.job_budget;
       row_budget := emptied.row_budget;
-      IF emptied.done AND here = root THEN
+      IF NOT emptied.done THEN
+        EXIT WHEN cancelled = n OR row_budget = 0;
+        blocked := next_id;
+      ELSIF here = root THEN
         done := true;
         RETURN;
       END IF;
-      EXIT WHEN NOT emptied.done AND (cancelled = n OR row_budget = 0);
     END IF;
     IF here = root THEN
-      passed := NULL;
+      here := NULL;
       EXIT WHEN is_deleting;
       is_deleting := true;
     ELSE
@@ -252,7 +263,8 @@ BEGIN
       here := next_id;
     END IF;
   END LOOP;
-  UPDATE alkstore._batch b SET resume_in = here, resume_after = passed, resume_deleting = is_deleting WHERE b.job_id = root;
+  UPDATE alkstore._batch b SET resume_in = here, resume_after = passed, resume_blocked = blocked, resume_deleting = is_deleting
+  WHERE b.job_id = root;
 END $$;
 COMMENT ON FUNCTION alkstore.cancel_batch(text, bigint, bigint) IS
 'Cancels the job `job_id` of `queue` and its live children, including nested batches. Repeat the call, in a new

@@ -258,8 +258,7 @@ BEGIN
       PERFORM alkstore._wake(parent_queue);  -- claims skip the parent until this transaction ends
     END IF;
   END IF;
-  UPDATE alkstore._batch b SET earlier_attempts = attempts, marked_at = NULL, resume_in = NULL, resume_after = NULL, resume_deleting = NULL
-  WHERE b.job_id = revived;
+  UPDATE alkstore._batch b SET earlier_attempts = attempts, marked_at = NULL WHERE b.job_id = revived;
   IF FOUND THEN
     UPDATE alkstore._job j SET tracked = true, gated = true WHERE j.id = revived;
   END IF;

@@ -15,7 +15,7 @@ session child
 step begin      { BEGIN; }
 step revive2    { SELECT alkstore.revive('c', 2); }
 step ack2       { SELECT alkstore.ack('c', job_id, attempt) FROM alkstore.claim('c', 'w'); }
-step fail2      { SELECT s.result FROM alkstore.claim('c', 'w'), alkstore.settle_batch('c', '{2}', '{2}', '{fail}') s; }
+step fail2      { SELECT s.result FROM alkstore.claim('c', 'w'), alkstore.settle_batch('c', ARRAY[2], ARRAY[2], ARRAY['fail']) s; }
 step add        { SELECT alkstore.add_children('p', 1, 'c', ARRAY[alkstore.enqueue('c', '3')]); }
 step duplicate  { SELECT alkstore.enqueue('p', '0', unique_key => 'u') IS NULL AS deduplicated; }
 step commit     { COMMIT; }
@@ -25,7 +25,7 @@ session parent
 step pbegin     { BEGIN; }
 step claim      { SELECT job_id FROM alkstore.claim('p', 'w'); }
 step ack1       { SELECT alkstore.ack('p', 1, 1); }
-step settle1    { SELECT result FROM alkstore.settle_batch('p', '{1}', '{1}'); }
+step settle1    { SELECT result FROM alkstore.settle_batch('p', ARRAY[1], ARRAY[1]); }
 step fail1      { SELECT alkstore.fail('p', 1, 1); }
 step revive1    { SELECT alkstore.revive('p', 1); }
 step discard    { SELECT alkstore.discard('p', 1); }

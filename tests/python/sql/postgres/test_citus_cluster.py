@@ -19,6 +19,7 @@ from tests.lint.citus import MOVED
 from tests.python.helpers.citus_cluster import open_cluster
 from tests.python.helpers.every_call import make_every_call
 from tests.python.helpers.html import SAME_ORIGIN_HEADERS, client
+from tests.python.helpers.old_batches import OLD_BATCHES, assert_old_batches_work
 from tests.python.helpers.roles import KINDS
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import is_gone, record, running, until_heartbeat
@@ -139,6 +140,26 @@ def test_history_notices_revives_and_sweeps_cover_a_tenant(site, operator):
     site.burst(handlers)
     assert [attempt.outcome for attempt in tenant.get_history(job_id)] == ["dead", "done"]
     assert notices == [job_id, expiring]
+
+
+def test_batches_of_0_13_0_are_counted_repaired_and_cancelled(cluster):
+    with cluster.installed("0.13.0") as site:
+
+        def run(statement):
+            return site.sql(statement, "operator")
+
+        run(OLD_BATCHES)
+        alkstore.install(site.owner, schema=site.schema)
+        run("SELECT alkstore.set_history('p', 600)")
+        assert_old_batches_work(run)
+        run("SELECT alkstore.revive('c', 8), alkstore.revive('p', 3)")
+        keyed = "ARRAY(SELECT alkstore.enqueue_batch('c', '[1, 2]', serial_key => 'k'))"
+        assert site.sql(f"SELECT alkstore.add_children('p', 3, 'c', {keyed})", "producer") == [(True,)]
+        assert site.sql("SELECT * FROM alkstore.get_parent('c', 8)", "worker") == [("p", 3, "waiting")]
+        steps = [run("SELECT * FROM alkstore.cancel_batch('p', 3, 2)") for _ in range(2)]
+        assert steps == [[(2, False)], [(2, True)]]
+        ended = "SELECT job_id, cancelled FROM alkstore.batches WHERE state = 'cancelled' ORDER BY 1"
+        assert site.sql(ended, "viewer") == [(1, 2), (2, 1), (3, 3)]
 
 
 def test_a_batch_runs_its_parent_last_and_a_revived_parent_keeps_its_children(site, operator):

@@ -61,6 +61,7 @@ def test_each_role_can_call_its_own_functions_and_no_other(roles: Roles) -> None
     others = can["producer"] | can["worker"] | can["scheduler"] | can["viewer"]
     dead_or_paused = {"revive", "discard", "pause", "resume"}
     assert can["operator"] - others == {
+        "cancel_batch",
         *("cancel", "outbox_cancel", "unsubscribe", "set_payload_limit"),
         *("notify_default", "set_notify_default", "set_limit"),
         *("reschedule", "set_history", "set_dead_notice"),
