@@ -78,6 +78,7 @@ TOPICS = {
         "batches": "batches",
         "get_batch": "batches",
         "get_parent": "get-parent",
+        "parent_job": "get-parent",
         "parents": "get-parent",
     },
     "History and notices of dead jobs": {

@@ -70,7 +70,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/queue/settings.sql
 .read sql/sqlite/queue/history.sql
 .read sql/sqlite/queue/children.sql
-.read sql/sqlite/queue/batches.sql
+.read sql/sqlite/queue/batch_records.sql
 .read sql/sqlite/queue/notices.sql
 .read sql/sqlite/queue/bury.sql
 .read sql/sqlite/queue/pause.sql
@@ -131,6 +131,7 @@ SAVEPOINT alkstore_install;
 -- Monitoring views
 .read sql/sqlite/ops/dead_jobs.sql
 .read sql/sqlite/ops/jobs.sql
+.read sql/sqlite/ops/batches.sql
 .read sql/sqlite/ops/job_order.sql
 .read sql/sqlite/ops/error_groups.sql
 .read sql/sqlite/ops/queue_stats.sql

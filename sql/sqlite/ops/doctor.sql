@@ -184,7 +184,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
     GROUP BY substr(p.queue, 1, instr(p.queue || '/tenant=', '/tenant=') - 1))
   UNION ALL
   SELECT
-    'warning', 'unfinished cancel', queue, cancelled_at, 'cancelling: the batch of job ' || id || ' has not been cancelled completely',
+    'warning', 'unfinished cancel', queue, cancelled_at, 'cancelling: the batch of job ' || id || ' is only partly cancelled',
     'INSERT INTO alkstore_cancel_batch(queue, job_id) VALUES (%quoted, ' || id
       || ') RETURNING (SELECT done FROM alkstore_cancelled);  -- repeat until it returns 1'
   FROM (

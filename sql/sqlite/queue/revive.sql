@@ -26,7 +26,7 @@ BEGIN
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_dead_job WHERE id = NEW.job_id AND queue = NEW.queue);
   UPDATE __alkstore_job_2 SET ready = 2
   WHERE id = (
-      SELECT min(id) FROM __alkstore_key
+      SELECT min(id) FROM __alkstore_key INDEXED BY __alkstore_key_serial
       WHERE queue = NEW.queue AND serial_key = (SELECT serial_key FROM __alkstore_key WHERE id = NEW.job_id))
     AND id > NEW.job_id AND ready < 2 AND attempts = released;
   INSERT INTO __alkstore_job_2 (
@@ -36,7 +36,7 @@ BEGIN
     id, queue, payload, priority, attempts, attempts, max_attempts, visibility_timeout_s, backoff_base_s,
     dead_letter_retention_s, created_at, (SELECT now FROM __alkstore_clock), last_error,
     iif(changes() = 0 AND EXISTS (
-      SELECT 1 FROM __alkstore_key
+      SELECT 1 FROM __alkstore_key INDEXED BY __alkstore_key_serial
       WHERE queue = NEW.queue AND serial_key = (SELECT serial_key FROM __alkstore_key WHERE id = NEW.job_id)), 2, 1),
     0
   FROM __alkstore_dead_job

@@ -263,7 +263,7 @@ def test_every_table_is_either_copied_or_deliberately_skipped(pg_url: str) -> No
     with psycopg.connect(pg_url) as connection:
         assert {name for (name,) in connection.execute(sql)} == {
             *installation._TABLES,
-            *("_lock", "_receipt", "_setting"),
+            *("_batch_tally", "_lock", "_receipt", "_setting"),
         }
 
 
@@ -399,6 +399,43 @@ def test_move_needs_the_privileges_of_the_owner(
     alkstore.install(sqlite_path)
     error = failure(capsys, "move", str(sqlite_path), roles.create("operator"))
     assert error == "alkstore: permission denied for table _job\n"
+
+
+def test_moved_batches_keep_their_counts_and_states(
+    capsys: pytest.CaptureFixture[str], sqlite_path: Path, pg_url: str
+) -> None:
+    with alkstore.open(sqlite_path) as old:
+        parts = old.queue("parts")
+        execute(old, "INSERT INTO alkstore_set_history VALUES ('done', 3600) RETURNING 1")
+        for name in ("done", "revived", "marked", "delayed"):  # jobs 1, 4, 7 and 10
+            queue = old.queue(name)
+            queue.add_children(queue.enqueue(0), "parts", parts.enqueue_batch([1, 2]))
+            parts.claim_one("w").ack()
+            parts.claim_one("w").fail("no")
+        old.queue("done").claim_one("w").ack()
+        old.queue("revived").claim_one("w").fail("no")
+        old.queue("revived").revive([4])
+        execute(old, "INSERT INTO alkstore_cancel_batch VALUES ('marked', 7, 0) RETURNING 1")
+        old.queue("delayed").reschedule(10, delay_s=3600)
+        parts.revive([12])
+    assert run(capsys, "move", str(sqlite_path), pg_url)[0] == 0
+    with alkstore.open(pg_url) as new:
+        counts = "SELECT state, total, succeeded, dead FROM alkstore.batches ORDER BY job_id"
+        assert execute(new, counts) == [
+            ("done", 2, 1, 1),
+            ("waiting", 2, 1, 1),
+            ("cancelling", 2, 1, 1),
+            ("waiting", 2, 1, 0),
+        ]
+        parts = new.queue("parts")
+        assert parts.claim_one("w").ack()
+        assert parts.revive([6])
+        for name in ("revived", "marked", "delayed"):
+            assert new.queue(name).claim_one("w") is None
+        assert parts.claim_one("w").ack()
+        assert new.queue("revived").claim_one("w").ack()
+        assert execute(new, "SELECT * FROM alkstore.cancel_batch('marked', 7)") == [(1, True)]
+        assert execute(new, counts) == [("done", 2, 1, 1), ("waiting", 2, 2, 0)]
 
 
 def test_a_moved_batch_runs_to_its_end(

@@ -75,3 +75,20 @@ def test_a_sqlite_batch_survives_a_dump(tmp_path: Path) -> None:
     dump = subprocess.check_output(["sqlite3", source, ".dump"])
     subprocess.run(["sqlite3", "-bail", copy], input=dump, check=True)
     assert_the_batch_runs(copy)
+
+
+@pytest.mark.parametrize("table", ["_batch", "_ended_batch"])
+def test_a_batch_survives_the_loss_of_the_counts(engine: str, target: str, table: str) -> None:
+    create_batch(target)
+    lose(engine, target, table, f"__alkstore{table}")
+    assert_the_batch_runs(target)
+
+
+def test_a_cancelled_sqlite_parent_stays_blocked_after_data_loss(tmp_path: Path) -> None:
+    target = str(tmp_path / "app.db")
+    create_batch(target)
+    with closing(sqlite3.connect(target)) as database, database:
+        database.execute("INSERT INTO alkstore_cancel_batch VALUES ('q', 1, 1)")
+    lose("sqlite", target, "", "__alkstore_key")
+    with alkstore.open(target) as store:
+        assert store.queue("q").claim_one("w") is None

@@ -41,17 +41,21 @@ _KEYED_JOBS = """(
       k.serial_key, iif(j.ready = 2 AND k.serial_key IS NOT NULL, 2, 0) AS turn
     FROM __alkstore_job_2 j JOIN __alkstore_key k USING (id)
     WHERE k.serial_key IS NOT NULL OR (k.unique_key IS NOT NULL AND j.attempts = 0))"""
-_CHILDREN = "SELECT 1 FROM __alkstore_child c INDEXED BY __alkstore_child_parent"
-_IS_WAITING_PARENT = f"EXISTS ({_CHILDREN} WHERE c.parent_id = t.id AND c.outcome IS NULL)"
-# A waiting parent arrives in the ready index, and the next claim parks it (queue/children.sql).
+_IS_PARENT = "id IN (SELECT id FROM __alkstore_batch)"
+# A waiting parent arrives unblocked, and a claim parks it once it is due (queue/children.sql).
 _JOB_STATE_COLUMNS = {
-    "ready": f"iif(ready = 2 AND NOT {_IS_WAITING_PARENT}, NULL, ready <> 0)",
+    "ready": f"CASE WHEN ready <> 2 THEN ready <> 0 WHEN {_IS_PARENT} THEN due_at = 0 END",
     "slot": "NULL",
-    "gated": f"nullif({_IS_WAITING_PARENT}, 0)",
-    "tracked": f"""nullif(
-        EXISTS ({_CHILDREN} WHERE c.parent_id = t.id)
-        OR EXISTS (SELECT 1 FROM __alkstore_child c WHERE c.id = t.id), 0)""",
+    "gated": f"nullif({_IS_PARENT}, 0)",
+    "tracked": f"nullif({_IS_PARENT} OR id IN (SELECT id FROM __alkstore_child), 0)",
 }
+# An unfinished cancel_batch keeps its marks, and starts again at the root.
+_BATCHES = """(
+    SELECT id AS job_id, queue, created_at, revived_attempts AS earlier_attempts, total AS added,
+      dead AS purged_dead, cancelled AS purged_cancelled, cancelled_at AS marked_at,
+      (SELECT c.parent_id FROM __alkstore_child c WHERE c.id = b.id) AS parent_id,
+      NULL AS resume_in, NULL AS resume_after, NULL AS resume_deleting
+    FROM __alkstore_batch b)"""
 _IS_INHERITED = "queue IN (SELECT queue FROM __alkstore_inherited_limit)"
 _EVENTS = "(SELECT *, event_offset AS batch_id, 1 AS position FROM __alkstore_event)"
 _ACTIVITY = """(
@@ -70,6 +74,8 @@ _TABLES: dict[str, tuple[str, dict[str, str]]] = {
         "__alkstore_child",
         {"job_id": "id", "watched": "0", "outcome": "coalesce(outcome, 'live')"},
     ),
+    "_batch": (_BATCHES, {}),  # `added` is the whole total, so _batch_tally stays empty
+    "_ended_batch": ("__alkstore_ended_batch", {"job_id": "id"}),
     "_paused_queue": ("__alkstore_paused_queue", {}),
     # No job is in flight, so none holds a slot. next_tick is copied, so a rate keeps its pace.
     "_queue_limit": ("__alkstore_queue_limit", {"held": "'[]'", "inherited": _IS_INHERITED}),

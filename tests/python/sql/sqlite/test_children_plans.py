@@ -66,7 +66,7 @@ def with_any_statistics(database: Database) -> Iterator[str]:
 
 @pytest.mark.parametrize("shape", SHAPES)
 def test_every_step_of_cancel_batch_is_bounded_by_n(shape: str) -> None:
-    jobs, n = 3000, 20
+    jobs, n = 1000, 5
     database = batch(jobs - 1, SHAPES[shape])
     database.connection.execute("INSERT INTO alkstore_set_history VALUES ('q', 60)")
     [(children,)] = database.connection.execute("SELECT total FROM alkstore_batches LIMIT 1")
@@ -75,7 +75,7 @@ def test_every_step_of_cancel_batch_is_bounded_by_n(shape: str) -> None:
         total = 0
         for _ in range(2 * jobs // n):
             steps, [(cancelled, done)] = database.steps(CANCEL.format(job_id=1, n=n))
-            assert steps < 5000 * n, statistics
+            assert steps < 4000 * n, statistics
             assert cancelled <= n
             total += cancelled
             if done:

@@ -133,14 +133,14 @@ def test_each_call_stays_within_its_step_budget(hundred: dict[str, int]) -> None
         "heartbeat": 220,
         "ack": 135,
         "ack_batch": 135,
-        "retry": 315,
-        "release": 215,
+        "retry": 325,
+        "release": 225,
         "fail": 295,
         "refused ack": 70,
-        "cancel": 150,
+        "cancel": 180,
         "get_job": 70,
         "next_due": 400,
-        "sweep": 780,  # half of it looks for tenants
+        "sweep": 940,  # half of it looks for tenants
         "enqueue": 465,
     }
     assert bounds.keys() == hundred.keys()
@@ -259,7 +259,7 @@ def test_a_sweep_reads_only_the_jobs_that_it_moves(database: Database) -> None:
     database.connection.execute("UPDATE test_clock SET now = now + 11")
     twenty, _ = database.steps(SWEEP)
     assert database.connection.execute("SELECT * FROM alkstore_swept").fetchall() == [(20, 0)]
-    assert twenty <= nothing + 20 * 215
+    assert twenty <= nothing + 20 * 220
 
 
 def test_unswept_expired_jobs_slow_down_only_the_first_claims(

@@ -451,9 +451,9 @@ def test_reinstalling_costs_the_same_with_any_number_of_jobs(tmp_path: Path) -> 
     assert few == many
 
 
-@pytest.mark.parametrize("release", ["0.11.0", "0.13.0"])
+@pytest.mark.parametrize(("release", "revived"), [("0.11.0", False), ("0.13.0", True)])
 def test_an_upgrade_counts_batches_and_rejoins_revived_children(
-    release: str, sqlite_path: Path
+    release: str, revived: bool, sqlite_path: Path
 ) -> None:
     # The children of job 1 are acked, cancelled, dead and revived. The parents 6 (running) and 8
     # (dead) each have a revived child. Job 10 waits for batch 11.
@@ -473,6 +473,9 @@ def test_an_upgrade_counts_batches_and_rejoins_revived_children(
             INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('s', 'w', 9);
             INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('s', 8, 1);
             INSERT INTO alkstore_revive VALUES ('c', 5), ('c', 7), ('c', 9);""")
+        if revived:
+            connection.execute("INSERT INTO alkstore_revive VALUES ('s', 8)")
+        state = "waiting" if revived else "dead"
         batches = """
             SELECT job_id, b.state, condition, total, remaining, succeeded, dead, cancelled
             FROM alkstore_batches b JOIN alkstore_jobs USING (job_id) ORDER BY job_id"""
@@ -480,7 +483,7 @@ def test_an_upgrade_counts_batches_and_rejoins_revived_children(
         assert connection.execute(batches).fetchall() == [
             (1, "waiting", "waiting", 3, 1, 0, 1, 1),
             (6, "started", "processing", 1, 1, 0, 0, 0),
-            (8, "dead", "dead", 1, 1, 0, 0, 0),
+            (8, state, state, 1, 1, 0, 0, 0),
             (10, "waiting", "waiting", 1, 1, 0, 0, 0),
             (11, "waiting", "waiting", 1, 1, 0, 0, 0),
         ]

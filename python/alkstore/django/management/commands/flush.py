@@ -21,7 +21,8 @@ from ...connections import overwrite
 # Settings and ID sequences stay. With a reused ID, a running worker could ack the wrong job.
 _POSTGRES_TABLES = (
     "_job _dead_job _keyed_job _paused_queue _schedule _event _place _consumer _lock _activity "
-    "_queue_limit _receipt _schedule_detail _planned_run _attempt _child _schedule_state"
+    "_queue_limit _receipt _schedule_detail _planned_run _attempt _child _schedule_state "
+    "_batch _batch_tally _ended_batch"
 )
 _SQLITE_TABLES = (
     "_job_2 _dead_job _payload _key _paused_queue _schedule_2 _event _consumer _lock _activity "

@@ -1,4 +1,4 @@
--- The state and counts of batches. children.sql creates them, and cancel_batch.sql cancels them.
+-- The state and counts of batches, which ops/batches.sql shows. children.sql creates them, and cancel_batch.sql cancels them.
 --
 -- Changes: __alkstore_batch, __alkstore_ended_batch and __alkstore_child.
 
@@ -68,17 +68,19 @@ BEGIN
 END;
 
 -- The ack of every child would pay for the size of this body in the trigger above (see "Performance rules" in install.sql).
+-- The query has no join, in which SQLite would scan all batches if ANALYZE ran while there was only one.
 CREATE VIEW IF NOT EXISTS __alkstore_delete_batch(id, state) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_delete_batch_call INSTEAD OF INSERT ON __alkstore_delete_batch
 BEGIN
   INSERT INTO __alkstore_ended_batch(id, queue, state, total, remaining, dead, cancelled, created_at, ended_at, prune_at)
-  SELECT b.id, b.queue, NEW.state, b.total, b.remaining, b.dead, b.cancelled, b.created_at, c.now, c.now + s.history_s
-  FROM __alkstore_batch_counts b CROSS JOIN __alkstore_queue_setting s ON s.queue = coalesce(
-    (SELECT o.queue FROM __alkstore_queue_setting o WHERE o.queue = b.queue AND o.history_s IS NOT NULL),
-    substr(b.queue, 1, instr(b.queue, '/tenant=') - 1))
-  CROSS JOIN __alkstore_clock c
-  WHERE b.id = NEW.id AND s.history_s IS NOT NULL AND (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.id);
+  SELECT id, queue, NEW.state, total, remaining, dead, cancelled, created_at, now, now + history_s
+  FROM (
+    SELECT b.*, (SELECT now FROM __alkstore_clock) AS now, coalesce(
+      (SELECT s.history_s FROM __alkstore_queue_setting s WHERE s.queue = b.queue),
+      (SELECT s.history_s FROM __alkstore_queue_setting s WHERE s.queue = substr(b.queue, 1, instr(b.queue, '/tenant=') - 1))) AS history_s
+    FROM __alkstore_batch_counts b WHERE b.id = NEW.id)
+  WHERE history_s IS NOT NULL AND (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.id);
   INSERT INTO __alkstore_forget_child(id) SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id;
   DELETE FROM __alkstore_batch WHERE id = NEW.id;
 END;
@@ -90,41 +92,3 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_forget_batch_call INSTEAD OF INSERT ON _
 BEGIN
   DELETE FROM __alkstore_ended_batch WHERE id = NEW.id;
 END;
-
--- alkstore_batches: Lists the jobs that were given a child, with the counts of their direct children. If the parent's
--- queue records history, the final counts stay for its `keep_s` after the parent is acked or cancelled.
---
--- - `job_id`, `queue`: the parent.
--- - `state`: `waiting` until the parent is claimed, `started`, `cancelling` (see `alkstore_cancel_batch`) or `dead`. With
---   history, also `done` or `cancelled`.
--- - `total`: the number of children, which is the sum of the next four columns.
--- - `remaining`, `succeeded`, `dead`, `cancelled`: how many are live, were acked, died and were cancelled.
--- - `created_at`, `ended_at`: when the parent was enqueued, and when it was acked or cancelled (NULL until then).
---
--- Example:
---   SELECT state, total, remaining, dead FROM alkstore_batches WHERE queue = 'emails' AND job_id = 1;
-
--- ops/jobs.sql explains the cast and the unary plus signs.
-CREATE VIEW IF NOT EXISTS alkstore_batches(job_id, queue, state, total, remaining, succeeded, dead, cancelled, created_at, ended_at) AS
-SELECT
-  id, queue, +(SELECT s.state FROM __alkstore_batch_state s WHERE s.id = b.id), total, +remaining,
-  total - remaining - dead - cancelled, +dead, +cancelled, created_at, CAST(NULL AS INTEGER)
-FROM __alkstore_batch_counts b
-UNION ALL
-SELECT id, queue, +state, total, +remaining, total - remaining - dead - cancelled, +dead, +cancelled, created_at, ended_at
-FROM __alkstore_ended_batch;
-
--- alkstore_parents: Shows the parent of each child that has not been acked, while that parent is live or dead. A worker
--- can pass it to `alkstore_add_children` to add jobs to its own job's batch.
---
--- - `queue`, `job_id`: the child.
--- - `parent_queue`, `parent_id`: the parent.
--- - `state`: the state of the batch, as in `alkstore_batches`.
---
--- Example:
---   SELECT parent_queue, parent_id, state FROM alkstore_parents WHERE queue = 'parts' AND job_id = 2;
-CREATE VIEW IF NOT EXISTS alkstore_parents(queue, job_id, parent_queue, parent_id, state) AS
-SELECT
-  c.queue, c.id, (SELECT b.queue FROM __alkstore_batch b WHERE b.id = c.parent_id), c.parent_id,
-  (SELECT s.state FROM __alkstore_batch_state s WHERE s.id = c.parent_id)
-FROM __alkstore_child c;
