@@ -21,7 +21,7 @@ CREATE TABLE IF NOT EXISTS alkstore._batch (
   resume_in        bigint,  -- these four say where the next cancel_batch with this ID continues
   resume_after     bigint,
   resume_blocked   bigint,
-  resume_deleting  boolean
+  resume_phase     text COLLATE "C"
 )
 WITH (autovacuum_vacuum_scale_factor = 0.01);
 

@@ -6,9 +6,11 @@
 --
 -- Problem: a batch can be too large for one transaction, and its running children keep adding to it.
 -- Approach: a mark in _batch keeps the parent from starting (children.sql) and makes add_children fail. The steps walk the nested
---   batches depth first, twice. The first pass only marks them, which stops the growth. The second deletes the children of each
---   and then the parent, and is repeated while locked jobs remain. The position is saved between steps.
--- Bound: a step deletes n jobs, makes 4n + 100 moves between batches, and deletes 50 * max(n, 1000) rows of ended children.
+--   batches depth first, and save their position. Marking is faster than deleting and stops the growth, so it comes first:
+--     checking  This pass has found only marked batches. If it ends that way, the next pass deletes.
+--     marking   This pass has marked a batch, and others may have been added behind it. The next pass checks again.
+--     deleting  This pass deletes the children of each batch and then its parent. It is repeated while locked jobs remain.
+-- Bound: a step deletes n jobs, makes 6n + 100 moves between batches, and deletes 50 * max(n, 1000) rows of ended children.
 
 -- Cancels up to n of the jobs without waiting, and returns their number. `parents` says whether to cancel parents or other jobs.
 CREATE OR REPLACE FUNCTION alkstore._cancel_unlocked(job_ids bigint[], n bigint, parents boolean) RETURNS bigint
@@ -72,7 +74,7 @@ BEGIN
   WHERE b.job_id = parent AND (is_live OR (SELECT j.id FROM alkstore._job j WHERE j.id = parent) IS NULL)
   FOR NO KEY UPDATE SKIP LOCKED;
   IF NOT is_marked AND may_mark THEN
-    UPDATE alkstore._batch b SET marked_at = moment, resume_in = NULL, resume_deleting = false WHERE b.job_id = parent;
+    UPDATE alkstore._batch b SET marked_at = moment, resume_in = NULL, resume_phase = 'checking' WHERE b.job_id = parent;
     -- This spares claims the check. They park a parent that is skipped here, or that becomes ready again.
     UPDATE alkstore._job j SET gated = true, ready = NULL, due_at = 'infinity'
     WHERE j.id = (
@@ -179,7 +181,8 @@ DECLARE
   here bigint;  -- the batch that the walk is in
   passed bigint;  -- the last of its nested batches that the walk has left; they are visited from the highest ID down
   blocked bigint;  -- the deepest batch on the path in which this pass has left a nested batch unfinished
-  is_deleting boolean;
+  phase text;
+  was_marked boolean;
   next_id bigint;
   moves bigint;
   row_budget bigint;
@@ -215,9 +218,9 @@ BEGIN
     RETURN;
   END IF;
 
-  SELECT b.resume_in, b.resume_after, b.resume_blocked, b.resume_deleting INTO here, passed, blocked, is_deleting
+  SELECT b.resume_in, b.resume_after, b.resume_blocked, b.resume_phase INTO here, passed, blocked, phase
   FROM alkstore._batch b WHERE b.job_id = root;
-  moves := 4 * n + 100;
+  moves := 6 * n + 100;
   row_budget := 50 * greatest(n, 1000);
   WHILE moves > 0 LOOP
     moves := moves - 1;
@@ -227,12 +230,13 @@ BEGIN
       passed := NULL;
       blocked := NULL;
     END IF;
-    next_id := (
-      SELECT b.job_id FROM alkstore._batch b WHERE b.parent_id = here AND -b.job_id > -coalesce(passed, 9223372036854775807)
-      ORDER BY -b.job_id
-      LIMIT 1);
+    SELECT b.job_id, b.marked_at IS NOT NULL INTO next_id, was_marked FROM alkstore._batch b
+    WHERE b.parent_id = here AND -b.job_id > -coalesce(passed, 9223372036854775807)
+    ORDER BY -b.job_id
+    LIMIT 1;
     IF next_id IS NOT NULL THEN
       IF alkstore._mark_batch(next_id, true) THEN
+        phase := CASE WHEN was_marked THEN phase ELSE 'marking' END;
         here := next_id;
         passed := NULL;
       ELSE
@@ -242,7 +246,7 @@ BEGIN
       CONTINUE;
     END IF;
     next_id := (SELECT b.parent_id FROM alkstore._batch b WHERE b.job_id = here);
-    IF is_deleting THEN
+    IF phase = 'deleting' THEN
       emptied := alkstore._empty_batch(here, blocked IS NOT DISTINCT FROM here, n - cancelled, row_budget);
       cancelled := n - emptied.job_budget;
       row_budget := emptied.row_budget;
@@ -256,14 +260,14 @@ BEGIN
     END IF;
     IF here = root THEN
       here := NULL;
-      EXIT WHEN is_deleting;
-      is_deleting := true;
+      EXIT WHEN phase = 'deleting';
+      phase := CASE phase WHEN 'marking' THEN 'checking' ELSE 'deleting' END;
     ELSE
       passed := here;
       here := next_id;
     END IF;
   END LOOP;
-  UPDATE alkstore._batch b SET resume_in = here, resume_after = passed, resume_blocked = blocked, resume_deleting = is_deleting
+  UPDATE alkstore._batch b SET resume_in = here, resume_after = passed, resume_blocked = blocked, resume_phase = phase
   WHERE b.job_id = root;
 END $$;
 COMMENT ON FUNCTION alkstore.cancel_batch(text, bigint, bigint) IS

@@ -134,7 +134,10 @@ def make_every_call(connection: psycopg.Connection, schema: str = "alkstore") ->
         assert call("add_children", queue, parent, queue, [child]) is True
     assert call("cancel", queue, child) is True
     assert call.claim(queue) == (parent, 1)
+    assert len(call("get_batch", queue, parent)) == (not call.is_router())
+    assert len(call("get_parent", queue, child)) == (not call.is_router())
     assert call("ack", queue, parent, 1) is True
+    assert call("cancel_batch", queue, call("enqueue", queue, payload)) == [(1, True)]
     assert call("sweep_expired", queue)[0][0] == 0
     assert call("wake_channel", queue) == queue
     assert call("mute", queue) in (True, False)  # a pooler may have given it another session

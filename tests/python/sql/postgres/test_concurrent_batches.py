@@ -43,7 +43,7 @@ def test_a_growing_tree_is_cancelled_completely_and_no_parent_starts(pg_url: str
     def cancel() -> None:
         with psycopg.connect(pg_url, autocommit=True) as operator:
             step = "SELECT done FROM alkstore.cancel_batch('p', 1, 100)"
-            assert any(operator.execute(step).fetchone() == (True,) for _ in range(2000))
+            until(lambda: operator.execute(step).fetchone() == (True,))
 
     with psycopg.connect(pg_url, autocommit=True) as connection, ThreadPoolExecutor(5) as pool:
 

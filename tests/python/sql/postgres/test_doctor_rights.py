@@ -132,7 +132,8 @@ def test_manual_grants_are_reported_only_if_they_are_unusable(
         "_doctor_jobs, _held_queues, _jobs_by_claim, _jobs_by_death, _jobs_by_due, _jobs_by_error, "
         "_jobs_by_expiry, _jobs_by_id, _jobs_by_queue_death, _jobs_by_serial_key, _now, "
         "_postponed_parents, _rights, "
-        "activity, batches, child_jobs, consumers, dead_jobs, doctor, job_history, jobs, limit_usage, "
+        "activity, batches, child_jobs, consumers, dead_jobs, doctor, get_batch, "
+        "job_history, jobs, limit_usage, "
         "limits, locks, planned_runs, queue_settings, queue_totals, schedule_details, "
         "schedule_status, schedules, streams, tenant_stats, version, workers"
     )

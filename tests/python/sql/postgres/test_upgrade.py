@@ -216,6 +216,7 @@ SCHEDULE_VIEWS = {"schedule_details", "planned_runs", "schedule_status"}
 # What a role that was granted one object of 0.8.1 by hand gains in an upgrade.
 GAINED_BY_HAND = {
     "FUNCTION alkstore.claim": {
+        "get_parent",
         "claim_with_capacity",
         "find_claims",
         "queue_settings",
@@ -229,6 +230,7 @@ GAINED_BY_HAND = {
     },
     "FUNCTION alkstore.ack": {"settle_batch"},
     "FUNCTION alkstore.ack_batch": {"settle_batch"},
+    "FUNCTION alkstore.cancel": {"cancel_batch"},
     "FUNCTION alkstore.heartbeat": set(),
     "FUNCTION alkstore.enqueue": set(),
     "FUNCTION alkstore.schedule": {"set_schedule", "extend_calendar"},
