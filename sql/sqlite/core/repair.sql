@@ -54,7 +54,9 @@ WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_dat
 
 INSERT OR IGNORE INTO main.__alkstore_key (id, queue)
 SELECT c.id, (SELECT j.queue FROM main.__alkstore_job_2 j WHERE j.id = c.id)
-FROM (SELECT id FROM main.__alkstore_child WHERE outcome IS NULL UNION SELECT id FROM main.__alkstore_batch) c
+FROM (
+  SELECT id FROM main.__alkstore_child WHERE outcome IS NULL OR id IN (SELECT id FROM main.__alkstore_dead_job)
+  UNION SELECT id FROM main.__alkstore_batch) c
 WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss');
 
 -- The previous statement could enqueue a notice, so it creates the job ID counter. Leave a new database without one.

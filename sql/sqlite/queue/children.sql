@@ -77,15 +77,13 @@ BEGIN
   INSERT INTO __alkstore_key(id, queue) VALUES (NEW.parent_id, NEW.parent_queue) ON CONFLICT (id) DO NOTHING;
 END;
 
--- Makes the revived job `id` a live child again, and blocks its parent unless that has started. The child's row in __alkstore_key
--- can be missing after data loss.
+-- Makes the revived job `id` a live child again, and blocks its parent unless that has started.
 CREATE VIEW IF NOT EXISTS __alkstore_rejoin_batch(id) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_rejoin_batch_call INSTEAD OF INSERT ON __alkstore_rejoin_batch
 WHEN EXISTS (SELECT 1 FROM __alkstore_child WHERE id = NEW.id)
 BEGIN
   UPDATE __alkstore_child SET outcome = NULL WHERE id = NEW.id;
-  INSERT INTO __alkstore_key(id, queue) SELECT id, queue FROM __alkstore_child WHERE id = NEW.id ON CONFLICT (id) DO NOTHING;
   UPDATE __alkstore_job_2 SET ready = 2
   WHERE id = (SELECT parent_id FROM __alkstore_child WHERE id = NEW.id) AND ready <> 2
     AND attempts = (SELECT b.revived_attempts FROM __alkstore_batch b WHERE b.id = __alkstore_job_2.id);

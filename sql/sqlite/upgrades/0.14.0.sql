@@ -12,7 +12,13 @@ SELECT
 FROM main.__alkstore_old_parent p LEFT JOIN main.__alkstore_job_2 j ON j.id = p.id LEFT JOIN main.__alkstore_dead_job d ON d.id = p.id
 WHERE coalesce(j.id, d.id) IS NOT NULL;
 
--- Those releases kept the outcome `dead` for a revived child.
+-- After data loss, those releases did not restore the row in __alkstore_key that a revived child now needs.
+INSERT OR IGNORE INTO main.__alkstore_key (id, queue)
+SELECT c.id, (SELECT j.queue FROM main.__alkstore_job_2 j WHERE j.id = c.id)
+FROM main.__alkstore_old_parent p CROSS JOIN main.__alkstore_child c INDEXED BY __alkstore_child_parent ON c.parent_id = p.id
+WHERE c.outcome = 'dead' AND (c.id IN (SELECT id FROM main.__alkstore_job_2) OR c.id IN (SELECT id FROM main.__alkstore_dead_job));
+
+-- They also kept the outcome `dead` for a revived child.
 INSERT INTO main.__alkstore_rejoin_batch (id)
 SELECT c.id
 FROM main.__alkstore_old_parent p CROSS JOIN main.__alkstore_child c INDEXED BY __alkstore_child_parent ON c.parent_id = p.id

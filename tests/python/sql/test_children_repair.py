@@ -92,3 +92,14 @@ def test_a_cancelled_sqlite_parent_stays_blocked_after_data_loss(tmp_path: Path)
     lose("sqlite", target, "", "__alkstore_key")
     with alkstore.open(target) as store:
         assert store.queue("q").claim_one("w") is None
+
+
+def test_a_dead_sqlite_child_can_rejoin_after_the_loss_of_the_keys(tmp_path: Path) -> None:
+    target = str(tmp_path / "app.db")
+    create_batch(target)
+    with alkstore.open(target) as store:
+        assert store.queue("q").claim_one("w").fail("no")
+    lose("sqlite", target, "", "__alkstore_key")
+    with alkstore.open(target) as store:
+        assert store.queue("q").revive([2])
+    assert_the_batch_runs(target)

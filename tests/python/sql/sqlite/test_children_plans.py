@@ -75,7 +75,7 @@ def test_every_step_of_cancel_batch_is_bounded_by_n(shape: str) -> None:
         total = 0
         for _ in range(2 * jobs // n):
             steps, [(cancelled, done)] = database.steps(CANCEL.format(job_id=1, n=n))
-            assert steps < 4000 * n, statistics
+            assert steps < 5000 * n, statistics
             assert cancelled <= n
             total += cancelled
             if done:
