@@ -54,7 +54,7 @@ _BATCHES = """(
     SELECT id AS job_id, queue, created_at, revived_attempts AS earlier_attempts, total AS added,
       dead AS purged_dead, cancelled AS purged_cancelled, cancelled_at AS marked_at,
       (SELECT c.parent_id FROM __alkstore_child c WHERE c.id = b.id) AS parent_id,
-      NULL AS resume_in, NULL AS resume_after, NULL AS resume_deleting, NULL AS resume_blocked
+      NULL AS resume_in, NULL AS resume_after, NULL AS resume_phase, NULL AS resume_blocked
     FROM __alkstore_batch b)"""
 _IS_INHERITED = "queue IN (SELECT queue FROM __alkstore_inherited_limit)"
 _EVENTS = "(SELECT *, event_offset AS batch_id, 1 AS position FROM __alkstore_event)"
