@@ -107,9 +107,13 @@ class ChildSteps(AdminSteps, ClaimSteps):
     def choose_batch(self, rng: Random) -> tuple[str, int]:
         """Usually choose a parent, and otherwise any job or a wrong queue."""
         batches = self.model.batches()
-        if batches and rng.random() < 0.85:
+        if batches and rng.random() < 0.75:
             id, queue, *_ = rng.choice([b for b in batches if b.ended_at is None] * 4 + batches)
             return queue, id
+        jobs = [job for job in self.model.live.values() if job.queue != OUTBOX_QUEUE]
+        if jobs and rng.random() < 0.7:
+            job = rng.choice([j for j in jobs if j.attempts or j.expired(self.model.now)] or jobs)
+            return job.queue, job.id
         return self.choose_queue(rng, "aB"), rng.choice([0, *self.ids])
 
     def mark_batch(self, rng: Random) -> None:
