@@ -94,7 +94,9 @@ def create_tree(session: Session, jobs: int, parent_of_n: str) -> None:
 @pytest.mark.parametrize(
     "parent_of_n", ["n - 1", "CASE n % 2 WHEN 0 THEN 1 ELSE n - 1 END"], ids=["deep", "wide"]
 )
-def test_each_step_of_a_cancel_is_bounded_in_a_large_tree(session: Session, parent_of_n: str) -> None:
+def test_each_step_of_a_cancel_is_bounded_in_a_large_tree(
+    session: Session, parent_of_n: str
+) -> None:
     create_tree(session, 1001, parent_of_n)
     with session.connection.transaction(force_rollback=True):  # plans the statements
         assert session.run("SELECT * FROM alkstore.cancel_batch('q', 1000)") == [(2, True)]
@@ -126,7 +128,8 @@ def test_a_batch_is_found_by_id_or_queue_among_many(session: Session) -> None:
     create_tree(session, 3000, "n - 1")
     session.run("""
         INSERT INTO alkstore._ended_batch
-        SELECT n, 1, 0, 0, 0, now(), now(), 'infinity', 'q', 'done' FROM generate_series(5000, 9000) n;
+        SELECT n, 1, 0, 0, 0, now(), now(), 'infinity', 'q', 'done'
+        FROM generate_series(5000, 9000) n;
         ANALYZE""")
     for source in ("get_batch('q', 7)", "batches WHERE job_id = 7", "batches WHERE queue = 'p'"):
         assert session.costs(f"SELECT * FROM alkstore.{source}", 2)[-1] < 25, source

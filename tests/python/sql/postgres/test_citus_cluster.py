@@ -154,11 +154,17 @@ def test_batches_of_0_13_0_are_counted_repaired_and_cancelled(cluster):
         assert_old_batches_work(run)
         run("SELECT alkstore.revive('c', 8), alkstore.revive('p', 3)")
         keyed = "ARRAY(SELECT alkstore.enqueue_batch('c', '[1, 2]', serial_key => 'k'))"
-        assert site.sql(f"SELECT alkstore.add_children('p', 3, 'c', {keyed})", "producer") == [(True,)]
-        assert site.sql("SELECT * FROM alkstore.get_parent('c', 8)", "worker") == [("p", 3, "waiting")]
+        assert site.sql(f"SELECT alkstore.add_children('p', 3, 'c', {keyed})", "producer") == [
+            (True,)
+        ]
+        assert site.sql("SELECT * FROM alkstore.get_parent('c', 8)", "worker") == [
+            ("p", 3, "waiting")
+        ]
         steps = [run("SELECT * FROM alkstore.cancel_batch('p', 3, 2)") for _ in range(2)]
         assert steps == [[(2, False)], [(2, True)]]
-        ended = "SELECT job_id, cancelled FROM alkstore.batches WHERE state = 'cancelled' ORDER BY 1"
+        ended = (
+            "SELECT job_id, cancelled FROM alkstore.batches WHERE state = 'cancelled' ORDER BY 1"
+        )
         assert site.sql(ended, "viewer") == [(1, 2), (2, 1), (3, 3)]
 
 

@@ -57,7 +57,8 @@ CASES = {
     "replace_job": ([UNIQUE], "replace_job('q', 'u', '2')"),
     "reschedule": ([JOBS], "reschedule('q', 101, 60)"),
     "add_children": ([JOBS], CHILDREN),
-    "cancel_batch": ([HISTORY, JOBS, CHILDREN, CLAIM], "done FROM cancel_batch('q', 101)"),
+    "cancel_batch": ([HISTORY, JOBS, CHILDREN, CLAIM], "cancelled FROM cancel_batch('q', 102)"),
+    "cancel_batch that marks": ([JOBS, CHILDREN], "done FROM cancel_batch('q', 101, 0)"),
     "set_limit": ([JOBS, CLAIM], "set_limit('q', 2)"),
     "sweep_expired": (
         [HISTORY, JOBS, CLAIM, FAIL, "enqueue('q', '1', expires_s => 1)", LATER],
@@ -149,6 +150,7 @@ def contents(connection):
         "unique_key, serial_key, turn FROM _keyed_job",
         "job_id, attempt, outcome FROM _attempt",
         "* FROM _child",
+        "job_id, marked_at FROM _batch",
     )
     return [sorted(select(connection, query), key=str) for query in queries]
 

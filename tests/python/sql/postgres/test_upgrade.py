@@ -16,8 +16,8 @@ import alkstore
 from alkstore.engines.installers import SCHEMA_VERSION, installer
 from tests.harness import releases
 from tests.python.conftest import Databases
-from tests.python.helpers.old_batches import OLD_BATCHES, assert_old_batches_work
 from tests.python.helpers.catalog import snapshot
+from tests.python.helpers.old_batches import OLD_BATCHES, assert_old_batches_work
 from tests.python.helpers.releases import SAMPLED_RELEASES
 from tests.python.helpers.roles import KINDS, Roles
 from tests.python.helpers.waiting import until

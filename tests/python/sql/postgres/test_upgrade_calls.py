@@ -376,3 +376,29 @@ def test_the_schedule_calls_of_0_12_0_resume(empty_pg_url: str, used: bool) -> N
         assert [answer.rowcount for answer in answers] == [2, 1, 1]
         jobs = owner.execute("SELECT queue FROM alkstore.jobs ORDER BY 1").fetchall()
         assert [queue for (queue,) in jobs] == list("aabcc")
+
+
+def test_the_batch_calls_of_0_13_0_resume(empty_pg_url: str) -> None:
+    """The blocked calls of add_children create parents that have no row in _batch."""
+    install_release("0.13.0", empty_pg_url)
+    setup = """
+        SELECT alkstore.enqueue_batch('p', '[1, 2, 3, 4]');
+        SELECT alkstore.enqueue_batch('c', '[5, 6, 7]'); SELECT alkstore.claim('c', 'w', 3);
+        SELECT alkstore.add_children('p', 1, 'c', '{5}');
+        SELECT alkstore.add_children('p', 3, 'p', '{4}')"""
+    expected: dict[str, list[object]] = {
+        "SELECT alkstore.ack('c', 5, 1)": [True],
+        "SELECT alkstore.add_children('p', 2, 'c', '{6}')": [True],
+        "SELECT alkstore.add_children('p', 4, 'c', '{7}')": [True],
+    }
+    assert results_after_upgrade(empty_pg_url, expected, setup, used=False) == expected
+    with psycopg.connect(empty_pg_url, autocommit=True) as connection:
+        for query, rows in [
+            ("* FROM alkstore.get_parent('c', 6)", [("p", 2, "waiting")]),
+            ("* FROM alkstore.cancel_batch('p', 3)", [(0, False)]),
+            ("* FROM alkstore.cancel_batch('p', 3)", [(3, True)]),
+            ("alkstore.fail('c', 6, 1)", [(True,)]),
+            ("job_id FROM alkstore.claim('p', 'w', 4)", [(1,), (2,)]),
+            ("succeeded, dead FROM alkstore.batches ORDER BY job_id", [(1, 0), (0, 1)]),
+        ]:
+            assert connection.execute(f"SELECT {query}".encode()).fetchall() == rows, query
