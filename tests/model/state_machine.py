@@ -292,6 +292,10 @@ class StateMachine(
         for job in self.model.live.values() if self.expiry_is_final else ():
             if job.expires_at is not None and job.expired(self.model.now):
                 self.earliest_now = max(self.earliest_now, job.expires_at + 1)
+        for job in self.model.live.values():
+            # Whether a parent that was due while it waited is delayed again is unspecified.
+            if job.is_parent and not job.immediate and job.run_at <= self.model.now:
+                self.earliest_now = max(self.earliest_now, job.run_at)
         self.model.now = now = max(now, self.earliest_now)
         self.on_each_driver(lambda driver: driver.set_now(now))
 
