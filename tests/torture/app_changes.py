@@ -12,14 +12,15 @@ from tests.torture.database import JOB_TABLE, Driver
 
 NOW = {"postgres": "alkstore._now()", "sqlite": "(SELECT now FROM __alkstore_clock)"}
 DEAD_JOB_TABLE = {"postgres": "alkstore._dead_job", "sqlite": "__alkstore_dead_job"}
+CHILD_ID = {"postgres": ("alkstore._child", "job_id"), "sqlite": ("__alkstore_child", "id")}
 
 
 class Change(NamedTuple):
     """A row of the log, with the job's values after the change. Times are database times.
 
     `kind` is added (also by a revive), claimed, extended, released, retried, changed, removed or
-    died. A job that dies is removed too. A client adds the kind `mark` before a call, and
-    `schedule` after it has changed a schedule.
+    died. A job that dies is removed too. A client adds the kind `mark` before or after a call, and
+    `schedule` after it has changed a schedule. The kind `joined` has only the ID of a new child.
     """
 
     number: int
@@ -78,10 +79,13 @@ def start_logging(driver: Driver, engine: str) -> None:
             values |= {"died_at": seconds("NEW.died_at"), "last_error": "NEW.last_error"}
         row = f"({', '.join(values)}) VALUES ({', '.join(values.values())})"
         driver.script(TRIGGER[engine].format(name=name, event=event, table=tables[engine], row=row))
+    table, column = CHILD_ID[engine]
+    row = f"(kind, id) VALUES ('joined', NEW.{column})"
+    driver.script(TRIGGER[engine].format(name="log_join", event="INSERT", table=table, row=row))
 
 
 def mark(driver: Driver, token: str) -> None:
-    """Log a row that shows whether the current transaction committed, and when the call began."""
+    """Log a row that shows whether the current transaction committed, and how far it had come."""
     driver.run(f"INSERT INTO changes (kind, payload) VALUES ('mark', '{token}')")
 
 

@@ -7,7 +7,8 @@ import math
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from typing import Any
+from itertools import pairwise
+from typing import Any, NamedTuple
 
 from tests.model.history import Record
 from tests.model.tenants import MARK
@@ -35,7 +36,18 @@ class Request:
 
     @property
     def queue(self) -> str:
-        return MARK.join(filter(None, (self.options["queue"], self.options.get("tenant"))))
+        tenant = self.options.get("tenant") or self.call.arguments.get("inherited")
+        return MARK.join(filter(None, (self.options["queue"], tenant)))
+
+
+class Life(NamedTuple):
+    """The numbers of a job's changes from an enqueue or revive to its end. A missing one is inf."""
+
+    added: float
+    # A revive logs `added` before it locks the parent. Only a later change proves that it has.
+    established: float
+    started: float
+    removed: float
 
 
 @dataclass(eq=False)
@@ -49,6 +61,7 @@ class Job:
     changes: list[Change] = field(default_factory=list)
     records: list[Record] = field(default_factory=list)
     calls: list[Call] = field(default_factory=list)  # Those with its ID as the argument `id`.
+    marks: list[Change] = field(default_factory=list)  # The kind is the mark's first word.
 
     @property
     def options(self) -> dict[str, Any]:
@@ -57,9 +70,10 @@ class Job:
     def logged(self, *kinds: str) -> list[Change]:
         return [change for change in self.changes if change.kind in kinds]
 
-    def first(self, *kinds: str) -> float:
-        """Return the number of the first such change, or inf."""
-        return min((change.number for change in self.logged(*kinds)), default=math.inf)
+    def first(self, *kinds: str, after: float = 0, before: float = math.inf) -> float:
+        """Return the number of the first such change or mark, or inf."""
+        numbers = (change.number for change in self.changes + self.marks if change.kind in kinds)
+        return min((number for number in numbers if after < number < before), default=math.inf)
 
     def named(self, name: str) -> list[Call]:
         return [call for call in self.calls if call.name == name]
@@ -80,9 +94,22 @@ class Job:
         return "done" if any(r.outcome == "done" for r in self.records) else "cancelled"
 
     @property
-    def outcome(self) -> str:
-        """How the job ended for its parent, which a revive does not change."""
-        return "dead" if self.logged("died") else self.state
+    def lives(self) -> list[Life]:
+        lives: list[Life] = []
+        for added, following in pairwise([*(c.number for c in self.logged("added")), math.inf]):
+            revived, started, removed = (
+                self.first(kind, after=added, before=following)
+                for kind in ("revived", "claimed", "removed")
+            )
+            lives.append(Life(added, min(revived, started) if lives else added, started, removed))
+        return lives
+
+    @property
+    def is_in_cancelled_batch(self) -> bool:
+        """A failed call counts too, because its earlier steps may have committed."""
+        if any(call.possible or not call.transaction for call in self.named("cancel_batch")):
+            return True
+        return self.parent is not None and self.parent.is_in_cancelled_batch
 
     def __str__(self) -> str:
         return f"job {self.id} ({self.token or 'a notice'})"
@@ -94,13 +121,18 @@ class AppHistory:
         log = [Change(*row) for row in final["changes"]]
         self.marks = {change.payload: change.number for change in log if change.kind == "mark"}
         self.schedule_calls = [change for change in log if change.kind == "schedule"]
-        self.changes = [change for change in log if change.kind not in ("mark", "schedule")]
+        self.joined = {change.id for change in log if change.kind == "joined"}
+        self.changes = [c for c in log if c.kind not in ("mark", "schedule", "joined")]
         self.requests: dict[str | None, Request] = {}
         self.jobs: dict[int, Job] = {}
         self.by_token: dict[str | None, list[Job]] = defaultdict(list)
         for call in self.named("enqueue", "continue_with"):
             self._collect_requests(call, call.arguments["plans"], None)
         self._collect_jobs()
+        for change in log:
+            if change.kind == "mark" and " " in change.payload:
+                kind, id = change.payload.split()
+                self.jobs[int(id)].marks.append(change._replace(kind=kind))
         for job in self.jobs.values():  # A job comes after the one that it continues.
             if parent := self._find_parent(job):
                 job.parent = parent
@@ -147,5 +179,5 @@ class AppHistory:
         if job.request.parent:
             return next(iter(self.by_token.get(job.request.parent.token, ())), None)
         continued = self.jobs.get(job.request.call.arguments.get("id", 0))
-        # A revived child has left its batch.
-        return continued.parent if continued and continued.outcome != "dead" else None
+        # A revived child may continue after its parent has started; see check_continuations.
+        return continued.parent if continued and job.id in self.joined else None

@@ -46,6 +46,10 @@ MOVE_WORKERS_CLOCK = """
 
 
 class AppRound(FaultInjector):
+    @property
+    def prefix(self) -> str:
+        return "alkstore." if self.engine == "postgres" else "alkstore_"
+
     def run(self, seconds: float) -> dict[str, Any]:
         """Run the round on an empty database, and return the final state."""
         with closing(self.connect()) as driver:
@@ -94,13 +98,14 @@ class AppRound(FaultInjector):
 
     def state(self) -> dict[str, Any]:
         def read_tables(driver: Driver) -> dict[str, Any]:
-            prefix = "alkstore." if self.engine == "postgres" else "alkstore_"
+            prefix, counts = self.prefix, "total, remaining, succeeded, dead, cancelled"
             return {
                 "schedules": dict(driver.run(f"SELECT name, paused FROM {prefix}schedule_status")),
                 "changes": driver.run("SELECT * FROM changes ORDER BY number"),
                 "records": driver.history(),
                 "dead": [job["job_id"] for job in all_jobs(driver) if job["state"] == "dead"],
                 "child_jobs": driver.child_jobs(),
+                "batches": driver.run(f"SELECT job_id, state, {counts} FROM {prefix}batches"),
                 "live": [job for job in all_jobs(driver) if job["state"] != "dead"],
             }
 
@@ -145,11 +150,18 @@ class AppRound(FaultInjector):
 
     # -- Draining
 
+    def finish_cancels(self, driver: Driver) -> None:
+        """Continue the cancels that the clients have left unfinished."""
+        sql = f"SELECT queue, job_id FROM {self.prefix}batches WHERE state = 'cancelling'"
+        for queue, id in driver.run(sql):
+            driver.cancel_batch(queue, id, 1000)
+
     def wait_for_workers(self) -> bool:
         """Wait for as long as jobs keep ending. Return True if only the schedule's jobs remain."""
         fewest, checks = math.inf, 0
         while checks < CHECKS_WITHOUT_PROGRESS:
             self.supervisor.reap()
+            self.query(self.finish_cancels)
             if not (left := sum(token != TICK for token in self.query(unfinished_jobs))):
                 return True
             fewest, checks = min(fewest, left), 0 if left < fewest else checks + 1

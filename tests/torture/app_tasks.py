@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 
 import alkstore
 from alkstore.tasks import App, Cron, DeadJob, current_job
-from tests.model.tenants import base_queue, is_tenant
+from tests.model.tenants import MARK, base_queue, is_tenant
 from tests.torture.journal import Journal
 
 QUEUES = ("open", "slots", "paced")
@@ -76,7 +76,8 @@ class Planner:
             "max_attempts": self.rng.choice((1, 3, 3)),
         }
         token = f"{self.actor}-{next(self.numbers)}"
-        return Plan(token, self.rng.random() < 0.5, defaults | options, [])
+        options = {name: value for name, value in (defaults | options).items() if value is not None}
+        return Plan(token, self.rng.random() < 0.5, options, [])
 
     def tree(self, depth: int) -> Plan:
         """Return a single job if `depth` is 0, and otherwise a batch of at most that depth."""
@@ -111,6 +112,7 @@ class Run:
         rng = self.process.rng
         [self.behavior] = rng.choices(list(BEHAVIOR_WEIGHTS), list(BEHAVIOR_WEIGHTS.values()))
         self.seconds = rng.choice((0, 0, 0.01, 0.05, 0.3))
+        self.inherit_tenant = rng.random() < 0.5
         if token == TICK and self.behavior == "succeed":  # A round has few scheduled jobs.
             self.behavior = "continue"
         if (self.process.folder / DRAINING).exists():
@@ -138,7 +140,8 @@ class Run:
         """Yield the calls for continue_with(), and the journal's place for its result."""
         depths = self.process.rng.choice(([0], [0, 0], [1]))
         plans = [self.process.planner.tree(depth) for depth in depths]
-        with self.call("continue_with", plans=plans) as outcome:
+        inherited = self.job.queue.partition(MARK)[2] if self.inherit_tenant else None
+        with self.call("continue_with", plans=plans, inherited=inherited) as outcome:
             yield [plan.prepare() for plan in plans], outcome
 
     def call(self, name: str, **arguments: Any) -> Any:
@@ -161,7 +164,7 @@ def sync_task(token: str) -> None:
         time.sleep(run.seconds)
     if run.behavior == "continue":
         with run.continuing() as (calls, outcome):
-            outcome["result"] = app.continue_with(calls)
+            outcome["result"] = app.continue_with(calls, inherit_tenant=run.inherit_tenant)
 
 
 @app.task(name="async", queue="paced", visibility_timeout_s=6, backoff_base_s=1)
@@ -171,7 +174,7 @@ async def async_task(token: str) -> None:
         await asyncio.sleep(run.seconds)
     if run.behavior == "continue":
         with run.continuing() as (calls, outcome):
-            outcome["result"] = await app.acontinue_with(calls)
+            outcome["result"] = await app.acontinue_with(calls, inherit_tenant=run.inherit_tenant)
 
 
 @app.task(name=TICK, queue="slots", schedule="@every 1s", visibility_timeout_s=6, backoff_base_s=1)

@@ -32,6 +32,7 @@ from tests.torture.database import JOB_TABLE, JOBS_VIEW, classify_errors
 STEP_WEIGHTS = {
     "enqueue_job": 2, "enqueue_batch": 5, "enqueue_unique": 2, "add_unique_child": 2, "debounce": 6,
     "cancel": 2, "revive": 3, "change_schedule": 3, "pause_or_resume": 3,
+    "revive_child": 4, "cancel_batch": 4, "finish_cancel": 1, "count_batch": 2,
 }  # fmt: skip
 MAX_LIVE_JOBS = 120  # Clients wait at this backlog, so a slow machine has no more to drain.
 DEBOUNCED = "debounced-"  # Starts the tokens of the jobs that are neither cancelled nor revived.
@@ -51,6 +52,7 @@ class Client(Actor):
     def __init__(self, engine: str, url: str, folder: Path, name: str) -> None:
         super().__init__(engine, url, folder, name)
         self.planner = Planner(name, self.rng)
+        self.prefix = "alkstore." if engine == "postgres" else "alkstore_"
         self.isolation: str | None = None
 
     @property
@@ -81,12 +83,15 @@ class Client(Actor):
         with classify_errors():
             return self.driver.run(sql)
 
+    def mark(self, text: str) -> None:
+        with classify_errors():
+            mark(self.driver, text)
+
     # -- Enqueuing
 
     def enqueue(self, plan: Plan, action: Callable[[], int | None] | None = None) -> None:
         if self.tx:
-            with classify_errors():
-                mark(self.driver, plan.token)
+            self.mark(plan.token)
         send = action or (lambda: plan.task(self.tx).enqueue(plan.token))
         self.call("enqueue", lambda: [send()], plans=[plan], isolation=self.isolation)
 
@@ -104,7 +109,7 @@ class Client(Actor):
         """Use add_children(), because after() does not accept a unique_key."""
         if not self.tx:
             return
-        parent = self.planner.job(tenant=None)  # continue_with() does not search tenants for it.
+        parent = self.planner.job()
         child = self.planner.job(queue="slots", unique_key="u", delay_s=1)
 
         def create() -> int:
@@ -161,16 +166,64 @@ class Client(Actor):
 
     def cancel(self) -> None:
         state = self.rng.choice(("pending", "pending", "processing"))
-        self.on_some_job("cancel", state, lambda queue, id: queue.cancel(id, tx=self.tx))
+        self.on_some_job(
+            "cancel", f"state = '{state}'", lambda queue, id: queue.cancel(id, tx=self.tx)
+        )
 
-    def revive(self) -> None:
-        self.on_some_job("revive", "dead", lambda queue, id: bool(queue.revive([id], tx=self.tx)))
+    def revive(self, where: str = "TRUE") -> None:
+        def revive(queue: Any, id: int) -> bool:
+            is_revived = bool(queue.revive([id], tx=self.tx))
+            if is_revived and self.tx:
+                self.mark(f"revived {id}")
+            return is_revived
 
-    def on_some_job(self, name: str, state: str, action: Callable[[Any, int], bool]) -> None:
-        """Journal a call on a recent job in this state, other than a notice or a debounced job."""
+        self.on_some_job("revive", f"state = 'dead' AND {where}", revive)
+
+    def revive_child(self) -> None:
+        parents = self.parents(self.rng.choice(("waiting", "waiting", "waiting", "dead")))
+        self.revive(
+            f"job_id IN (SELECT job_id FROM {self.prefix}child_jobs WHERE parent_id IN {parents})"
+        )
+
+    def cancel_batch(self) -> None:
+        """Mostly stop after one small step, as an interrupted caller would."""
+        state = self.rng.choice(("waiting", "waiting", "waiting", "started", "dead"))
+        self.cancel_some_batch(state, self.rng.choice((0, 1, 2, None)))
+
+    def finish_cancel(self) -> None:
+        self.cancel_some_batch("cancelling", None)
+
+    def cancel_some_batch(self, state: str, n: int | None) -> None:
+        def cancel(queue: Any, id: int) -> bool:
+            if self.tx or n is not None:
+                _, done = self.driver.cancel_batch(queue.name, id, n)
+            else:
+                queue.cancel_batch(id)
+                done = True
+            if done:
+                self.mark(f"cancelled {id}")
+            elif self.query(f"SELECT {id} IN {self.parents('cancelling')}")[0][0]:
+                self.mark(f"{'cancelling' if self.tx else 'interrupted'} {id}")
+            return bool(done)
+
+        if self.isolation != "REPEATABLE READ":  # A step would miss the children added since.
+            self.on_some_job("cancel_batch", f"job_id IN {self.parents(state)}", cancel)
+
+    def count_batch(self) -> None:
+        def count(queue: Any, id: int) -> list[int]:
+            p = queue.get_progress(id, tx=self.tx)
+            return [p.total, p.remaining, p.succeeded, p.dead, p.cancelled] if p else []
+
+        self.on_some_job("get_progress", f"job_id IN {self.parents('waiting')}", count)
+
+    def parents(self, state: str) -> str:
+        return f"(SELECT job_id FROM {self.prefix}batches WHERE state = '{state}')"
+
+    def on_some_job(self, name: str, where: str, action: Callable[[Any, int], object]) -> None:
+        """Journal a call on a recent job that matches, other than a notice or a debounced job."""
         jobs = self.query(
             f"SELECT queue, job_id, CAST(payload AS text) FROM {JOBS_VIEW[self.engine]} "
-            f"WHERE state = '{state}' ORDER BY job_id DESC LIMIT 30"
+            f"WHERE {where} ORDER BY job_id DESC LIMIT 30"
         )
         if jobs := [job for job in jobs if '"task":' in job[2] and DEBOUNCED not in job[2]]:
             queue, id, _ = self.rng.choice(jobs)

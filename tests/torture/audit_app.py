@@ -13,7 +13,7 @@ from itertools import combinations, pairwise
 from typing import Any
 
 from tests.model.tenants import is_tenant
-from tests.torture import audit_schedules
+from tests.torture import audit_app_batches, audit_schedules
 from tests.torture.app_history import AppHistory, Job, token_in
 from tests.torture.app_tasks import LIMITS, TICK
 from tests.torture.app_workload import WORKER_ROLES
@@ -34,7 +34,7 @@ CHILD_FEATURES = {
     "a continuation": lambda job: job.acked("continue_with"),
     "an expiry": lambda job: any(death.last_error == "expired" for death in job.logged("died")),
     "a lapse": lambda job: any(record.outcome == "lapsed" for record in job.records),
-    "a cancel": lambda job: job.outcome == "cancelled",
+    "a cancel": lambda job: job.state == "cancelled",
     "a revive": lambda job: len(job.logged("added")) > 1,
     "a notice": lambda job: job.named("on_dead"),
 }
@@ -45,6 +45,7 @@ REQUIRED = (
     "jobs rolled back", "duplicates", "payloads replaced", "serial jobs that waited",
     "debounced jobs that waited", "claims of the last slot", "seconds at the rate limit",
     "scheduled jobs that continued", "debounced jobs that continued", *audit_schedules.REQUIRED,
+    *audit_app_batches.REQUIRED,
 )  # fmt: skip
 # The errors that the tasks raise on purpose, and those that the faults cause.
 EXPECTED_ERROR = re.compile(
@@ -101,7 +102,7 @@ def check_ends(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
         if job.token is None:
             continue
         cancels, revives = accepted(job.named("cancel")), accepted(job.named("revive"))
-        if job.state == "cancelled" and 1 not in cancels:
+        if job.state == "cancelled" and 1 not in cancels and not job.is_in_cancelled_batch:
             yield f"{job} was lost"
         if job.state != "cancelled" and 0 not in cancels:
             yield f"{job} was cancelled, but is {job.state}"
@@ -151,18 +152,12 @@ def check_records(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
 
 
 def check_batches(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
-    """A parent starts after its children have ended, and sees those that were not acked."""
+    """The rows of a parent's children are deleted with it. audit_app_batches checks the rest."""
     for job in history.jobs.values():
         for child in job.children if job.logged("claimed") else ():
-            if job.first("claimed") < child.first("removed"):
-                yield f"{job} was claimed before its child, {child}, had ended"
             stats.update(f"children with {n}" for n, has in CHILD_FEATURES.items() if has(child))
             if isolation := child.request.call.arguments.get("isolation"):
                 stats[f"children at {isolation}"] += 1
-        if run := job.acked("run"):
-            failed = sorted([c.id, c.queue, c.outcome] for c in job.children if c.outcome != "done")
-            if run.arguments["children"] != failed:
-                yield f"{job} saw the children {run.arguments['children']} instead of {failed}"
     for id in {row[0] for row in history.final["child_jobs"]} & history.jobs.keys():
         if history.jobs[id].state in ("done", "cancelled"):
             yield f"{history.jobs[id]} is gone, but still has rows in child_jobs"
@@ -285,4 +280,5 @@ def check_errors(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
 CHECKS = (
     check_enqueues, check_ends, check_runs, check_records, check_batches, check_serial_keys,
     check_debouncing, check_limits, check_hook, audit_schedules.check_schedules, check_errors,
+    *audit_app_batches.CHECKS,
 )  # fmt: skip

@@ -39,7 +39,7 @@ class Script:
         self.now = 100
         self.calls: list[Call] = []
         self.jobs: dict[int, Change] = {}
-        names = ("changes", "records", "dead", "child_jobs", "thread_errors")
+        names = ("changes", "records", "dead", "child_jobs", "batches", "thread_errors")
         self.final: dict[str, list[Any]] = {name: [] for name in names}
 
     def call(self, name: str, result: Any = True, **arguments: Any) -> Call:
@@ -109,8 +109,13 @@ class Script:
 
     def revive(self, id: int) -> Call:
         self.log("added", id)
+        self.log("mark", 0, payload=f"revived {id}")
         self.final["dead"].remove(id)
         return self.call("revive", id=id)
+
+    def count(self, id: int, state: str = "done", **counts: int) -> None:
+        parts = [counts.get(name, 0) for name in ("remaining", "succeeded", "dead", "cancelled")]
+        self.final["batches"].append([id, state, sum(parts), *parts])
 
     def findings(self) -> list[str]:
         return audit(self.calls, self.final).findings
@@ -245,6 +250,8 @@ def test_each_attempt_needs_a_record_unless_it_was_released(script: Script) -> N
 def test_nested_parents_wait(script: Script, order: tuple[int, ...], findings: list[str]) -> None:
     script.enqueue("a", plan("b", plan("c")))
     script.complete(*order)
+    for id in (1, 2):
+        script.count(id, succeeded=1)
     assert script.findings() == findings
 
 
@@ -253,10 +260,13 @@ def test_a_continuation_commits_with_the_ack_and_joins_the_batch(script: Script)
     script.claim(2)
     script.ack(2, "continue")
     script.call("continue_with", [], id=2, attempt=1, plans=[plan("c")])
-    script.complete(1)
-    assert script.findings() == ["c was committed to open, but stored in []"]
+    script.count(1, succeeded=1)
+    assert "c was committed to open, but stored in []" in script.findings()
     script.store(plan("c"))
-    script.complete(3)
+    script.complete(1, 3)
+    assert script.findings() == ["job 3 (c) did not join the batch of job 1 (a)"]
+    script.log("joined", 3)
+    script.count(1, succeeded=2)
     assert script.findings() == ["job 1 (a) was claimed before its child, job 3 (c), had ended"]
 
 
@@ -269,20 +279,59 @@ def test_a_continuation_without_its_ack_is_reported(script: Script) -> None:
     assert script.findings() == ["b was stored, but its continue_with did not commit"]
 
 
-def test_a_parent_sees_a_revived_child_as_dead(script: Script) -> None:
+def test_a_continuation_must_be_stored_for_its_inherited_tenant(script: Script) -> None:
+    script.enqueue("a")
+    script.complete(1)
+    script.call("continue_with", id=1, attempt=1, plans=[plan("b")], inherited="x")
+    script.store(plan("b"))
+    script.complete(2)
+    assert script.findings() == ["b was committed to open/tenant=x, but stored in ['open']"]
+
+
+@pytest.mark.parametrize("has_started", [False, True])
+def test_a_revived_child_rejoins_a_parent_that_has_not_started(
+    script: Script, has_started: bool
+) -> None:
     script.enqueue("a", plan("b"))
     script.fail(2)
+    if has_started:
+        script.retry(1)
     script.revive(2)
     script.claim(1)
-    run = script.ack(1, children=[[2, "open", "dead"]])
+    script.ack(1, children=[[2, "open", "dead"]])
     script.complete(2)
-    assert script.findings() == []
-    run.arguments["children"] = []
-    script.final["child_jobs"].append([1, 2, "open", "dead"])
-    assert script.findings() == [
-        "job 1 (a) saw the children [] instead of [[2, 'open', 'dead']]",
-        "job 1 (a) is gone, but still has rows in child_jobs",
+    script.count(1, dead=1)
+    found = [
+        "job 1 (a) was claimed before its child, job 2 (b), had ended",
+        "job 1 (a) saw job 2 (b) as dead instead of done",
+        "job 1 (a) is done, but its batch is done with the counts [1, 0, 0, 1, 0]",
     ]
+    assert script.findings() == ([] if has_started else found)
+    script.final["child_jobs"].append([1, 2, "open", "dead"])
+    assert "job 1 (a) is gone, but still has rows in child_jobs" in script.findings()
+
+
+@pytest.mark.parametrize(
+    ("steps", "findings"),
+    [
+        ("cancelling 2 1 cancelled", []),
+        ("1 2", ["job 2 (b) outlived the cancelled batch of job 1 (a)"]),
+        ("2 cancelled 1", ["the cancel of job 1 (a) was reported as done too early"]),
+        ("cancelling 2 claim 1", ["job 1 (a) was claimed after its batch was cancelled"]),
+    ],
+)
+def test_a_cancelled_parent_is_deleted_last(script: Script, steps: str, findings: Any) -> None:
+    script.enqueue("a", plan("b"))
+    script.call("cancel_batch", id=1)
+    for step in steps.split():
+        if step.isdigit():
+            script.log("removed", int(step))
+        elif step == "claim":
+            script.retry(1)
+        else:
+            script.log("mark", 0, payload=f"{step} 1")
+    script.count(1, "cancelled", cancelled=1)
+    assert script.findings() == findings
 
 
 # -- Keys
@@ -422,8 +471,9 @@ def test_unexpected_errors_and_exits_are_reported(script: Script) -> None:
 def test_a_feature_that_was_not_exercised_is_reported(script: Script) -> None:
     script.enqueue("a", plan("b"))
     script.complete(2, 1)
+    script.count(1, succeeded=1)
     missing = unexercised(audit(script.calls, script.final).stats, "sqlite")
-    assert set(REQUIRED) - set(missing) == {"runs in loop"}
+    assert set(REQUIRED) - set(missing) == {"runs in loop", "final counts"}
     script.final["unexercised"] = unexercised(Counter(REQUIRED), "postgres")
     assert script.findings() == ["the round had no children at REPEATABLE READ"]
 
