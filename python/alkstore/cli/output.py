@@ -68,15 +68,18 @@ class Progress:
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        if self._width:
-            print(f"\r{' ' * self._width}\r", end="", file=sys.stderr, flush=True)
+        self._erase()
         if error is not None and self._commits and self.done:
             # "At least": the last batch may have been committed before its result arrived.
-            print(
-                f"alkstore: stopped early; {self._label}: at least {self._count()}; "
-                "run the command again to continue",
-                file=sys.stderr,
+            self.report(
+                f"stopped early; {self._label}: at least {self._count()}; "
+                "run the command again to continue"
             )
+
+    def report(self, message: str) -> None:
+        """Print a message on a line of its own."""
+        self._erase()
+        print(f"alkstore: {message}", file=sys.stderr, flush=True)
 
     def add(self, count: int) -> None:
         self.done += count
@@ -91,6 +94,11 @@ class Progress:
         for item in items:
             self.add(1)
             yield item
+
+    def _erase(self) -> None:
+        if self._width:
+            print(f"\r{' ' * self._width}\r", end="", file=sys.stderr, flush=True)
+            self._width = 0
 
     def _count(self) -> str:
         return str(self.done) if self._total is None else f"{self.done} of {self._total}"

@@ -19,12 +19,12 @@ from typing import IO, NamedTuple, TypeAlias, TypeVar
 from ..calls import batches
 from ..calls.arguments import queue_argument, short_repr
 from ..calls.transaction import Transaction
-from ..errors import AlkstoreError, InvalidOption
+from ..errors import InvalidOption
 from ..outbox import Outbox
 from ..queue import Queue
 from ..store import Store
 from .dead_jobs import retrying
-from .job_batches import has_batches, parents_among, remaining_children
+from .job_batches import has_batches, parents_among
 from .job_search import JobFilter, find_pages
 from .views import COUNTS, Views
 
@@ -71,16 +71,6 @@ class Preview:
     is_complete: bool  # False if more jobs may match than were counted
     # Names the counted jobs. It is URL-safe, but can be 300 kB long and belongs in a POST body.
     bound: str
-
-
-class PartlyCancelled(AlkstoreError):
-    """A batch has lost its parent, so repeating the action cannot cancel the other children."""
-
-    def __init__(self, job_id: int, reason: object) -> None:
-        super().__init__(
-            f"job {job_id} was cancelled, but not all of its children were: {reason}. They are now "
-            "ordinary jobs; cancel them by queue, task or payload."
-        )
 
 
 class _Changed(Exception):
@@ -210,49 +200,52 @@ def apply_to_found(
             raise _Changed
         return changed
 
-    if action == "cancel" and has_batches(views) and [*views.rows(_ANY_CHILD, ())]:
+    if action == "revive":
+        return _in_batches(store, _parents_last(views, job_ids, int), change)
+    if action == "cancel" and _has_children(views):
+        # A parent is cancelled before its children, in a transaction of its own. If the children
+        # went first, the parent could start. A transaction that held the parent and then waited for
+        # a child could deadlock with that child's ack, which locks them in the opposite order.
         parents = _parents(views, job_ids)
         others = (job_id for job_id in job_ids if job_id not in parents)
         return chain(_singly(store, sorted(parents), change), _in_batches(store, others, change))
     return _in_batches(store, job_ids, change)
 
 
-# A parent is cancelled before its children, in a transaction of its own. If the children went
-# first, the parent could start. A transaction that held the parent and then waited for a child
-# could deadlock with that child's ack, which locks them in the opposite order.
+def revive(store: Store, views: Views, jobs: Iterable[Job]) -> Iterator[int]:
+    """Revive the given jobs, children before their parents. Yields as `apply` does."""
+    return apply_to(store, "revive", _parents_last(views, jobs, itemgetter(1)))
 
 
-def cancel_batch(store: Store, views: Views, queue: str, job_id: int) -> Iterator[int]:
-    """Cancel a job and its remaining children at any depth. Yields a count after each commit."""
-    found: list[Job] = []
+def cancel_batch(store: Store, queue: str, job_id: int) -> Iterator[int]:
+    """Cancel a job and its live children at any depth. SQL: cancel_batch.
 
-    def change(batch: list[Job], tx: Transaction) -> list[int]:
-        # Cancelling a job deletes the list of its children, which must be read when no more can be
-        # added. SQLite's transaction already excludes other writers. On PostgreSQL the cancel locks
-        # the jobs, and the views' connection sees their children until the commit.
-        children = partial(remaining_children, views)
-        if store._calls.SINGLE_WRITER:
-            found.extend(children([job_id for _, job_id in batch]))
-            return _change(store, "cancel", batch, tx, RUN_NOW)
-        changed = _change(store, "cancel", batch, tx, RUN_NOW)
-        found.extend(children(changed))
-        return changed
+    Yields a count after each commit, which is 0 while the remaining jobs are locked.
+    """
+    target = queue_or_outbox(store, queue)
+    if isinstance(target, Outbox):  # its jobs cannot have children
+        return apply_to(store, "cancel", [(queue, job_id)])
+    return batches.cancel_batch(store._calls, store._engine.execute, queue, job_id)
 
-    cancelled = sum(_in_batches(store, [(queue, job_id)], change))
-    yield cancelled
-    others: set[Job] = set()
-    try:
-        while cancelled and (found or others):
-            if found:
-                jobs, found[:] = set(found), []
-                parents = _parents(views, (job_id for _, job_id in jobs))
-                others.update(job for job in jobs if job[1] not in parents)
-                yield from _singly(store, sorted(job for job in jobs if job[1] in parents), change)
-            else:
-                newest_first, others = sorted(others, key=itemgetter(1), reverse=True), set()
-                yield from _in_batches(store, newest_first, change)
-    except AlkstoreError as error:
-        raise PartlyCancelled(job_id, error) from error
+
+def _has_children(views: Views) -> bool:
+    return has_batches(views) and bool([*retrying(views.rows)(_ANY_CHILD, ())])
+
+
+def _parents_last(views: Views, jobs: Iterable[T], id_of: Callable[[T], int]) -> Iterator[T]:
+    """Move the parents to the end, because a revived parent waits only for live children.
+
+    The newest parent comes first, as a nested parent has a higher ID than its own parent.
+    """
+    if not _has_children(views):
+        yield from jobs
+        return
+    parents: list[T] = []
+    for chunk in _chunks(jobs, _CHUNK):
+        parent_ids = _parents(views, map(id_of, chunk))
+        parents += (job for job in chunk if id_of(job) in parent_ids)
+        yield from (job for job in chunk if id_of(job) not in parent_ids)
+    yield from sorted(parents, key=id_of, reverse=True)
 
 
 def _parents(views: Views, job_ids: Iterable[int]) -> set[int]:

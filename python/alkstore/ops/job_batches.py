@@ -1,11 +1,12 @@
-"""Reads the parents and children of batches. SQL: child_jobs."""
+"""Reads the parents and children of batches. SQL: batches, child_jobs."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
-from .views import Row, Views
+from .views import Row, Views, is_in_queue
 
+_COUNTS = ("total", "remaining", "succeeded", "dead", "cancelled")
 _OUTCOMES = {"remaining": "IS NULL", "dead": "= 'dead'", "cancelled": "= 'cancelled'"}
 
 
@@ -40,51 +41,53 @@ def scan_parents(
 
 
 def parents_among(views: Views, job_ids: Sequence[int]) -> list[int]:
-    """Return those of the live jobs that have a child that was not acked."""
+    """Return those of the jobs that have a child that was not acked."""
     sql = f"""
         SELECT j.job_id FROM alkstore.jobs j
-        WHERE j.job_id IN ({_listed(job_ids)}) AND j.state <> 'dead' AND j.job_id = (
+        WHERE j.job_id IN ({_listed(job_ids)}) AND j.job_id = (
           SELECT min(c.parent_id) FROM alkstore.child_jobs c WHERE c.parent_id >= j.job_id)"""
     with views.search_step(None):
         return [job_id for (job_id,) in views.rows(sql, ())]
 
 
-def remaining_children(views: Views, job_ids: Sequence[int]) -> list[tuple[str, int]]:
-    """Return the queue and ID of each child that these jobs wait for."""
-    # Statistics that have seen one large batch would turn a query for many parents into a scan.
-    sql = "SELECT queue, job_id FROM alkstore.child_jobs WHERE parent_id = %s AND outcome IS NULL"
-    with views.search_step(None):
-        return [
-            row for job_id in parents_among(views, job_ids) for row in views.rows(sql, (job_id,))
-        ]
+def find_batch(views: Views, queue: str | None, job_id: int) -> Row | None:
+    """Return the batch of which a job is the parent. With history, it outlives the job."""
+    if views.is_router or not views.can_read("batches"):
+        return None
+    columns = ("job_id", "queue", "state", *_COUNTS, "created_at", "ended_at")
+    _, rows = views._select(columns, f"alkstore.batches WHERE job_id = {job_id:d}")
+    return rows[0] if rows and is_in_queue(rows[0]["queue"], queue) else None
 
 
-def describe_batch(views: Views, job_id: int) -> Row:
-    """Return a job's `parent_id`, and the counts of its `children`. Either may be None.
+def describe_batch(views: Views, job_id: int, batch: Row | None) -> Row:
+    """Return a job's `parent_id`, its `batch_state` and the counts of its `children`.
 
-    An acked child leaves no row, so it has no parent and is not counted.
+    `batch` is the result of `find_batch`. An acked child leaves no row, so its parent is None.
     """
-    if not has_batches(views):
-        return {"parent_id": None, "children": None}
     sql = f"SELECT parent_id FROM alkstore.child_jobs WHERE job_id = {job_id:d}"
+    parent_ids = [parent_id for (parent_id,) in views.rows(sql, ())] if has_batches(views) else []
     # On PostgreSQL, a child's row can outlast a cancelled parent.
-    parents = views.jobs([parent_id for (parent_id,) in views.rows(sql, ())], "TRUE", whole=False)
-    sql = f"""
-        SELECT coalesce(outcome, 'remaining'), count(*) FROM alkstore.child_jobs
-        WHERE parent_id = {job_id:d} GROUP BY 1"""
-    counts = dict(views.rows(sql, ()))
+    parents = views.jobs(parent_ids, "TRUE", whole=False)
     return {
         "parent_id": parents[0]["job_id"] if parents else None,
-        "children": dict.fromkeys(_OUTCOMES, 0) | counts if counts else None,
+        "batch_state": batch and batch["state"],
+        "children": batch and {name: batch[name] for name in _COUNTS},
     }
 
 
-def list_children(views: Views, parent_id: int, group: str, limit: int) -> list[Row]:
-    """Return the `job_id` and `queue` of the oldest remaining, dead or cancelled children.
+def list_children(views: Views, batch: Row | None, limit: int) -> dict[str, list[Row]]:
+    """Return the `job_id` and `queue` of the oldest remaining, dead and cancelled children.
 
     `job` is the child's row of Views.jobs, or None if the child has been deleted. `is_recorded` is
-    true if the history has an attempt of the child.
+    true if the history has an attempt of the child. A finished batch keeps only its counts.
     """
+    if batch is None or batch["ended_at"] is not None or not has_batches(views):
+        return {}
+    groups = (group for group in _OUTCOMES if batch[group])
+    return {group: _list_group(views, batch["job_id"], group, limit) for group in groups}
+
+
+def _list_group(views: Views, parent_id: int, group: str, limit: int) -> list[Row]:
     # The addition keeps the planner from scanning the children of all parents in ID order.
     sql = f"""
         SELECT job_id, queue FROM alkstore.child_jobs

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from functools import partial
 from itertools import islice
 from operator import itemgetter
+from time import monotonic
 from urllib.parse import unquote
 
 from starlette.datastructures import QueryParams
@@ -13,7 +14,7 @@ from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
 from ..calls.arguments import at_least, integer, short_repr
-from ..errors import AlkstoreError
+from ..errors import AlkstoreError, Busy, Unavailable
 from ..ops import bulk
 from ..ops.connections import connect_views, open_existing_store
 from ..ops.job_search import JobFilter, find_jobs, has_tenants
@@ -45,6 +46,9 @@ ACTIONS = {
 
 _ACTIONS = ("revive", "discard", "cancel", "reschedule")
 _COUNT_TIME_LIMIT_S = 10.0
+_CANCEL_WAIT_S = (
+    10.0  # without progress; an open transaction could otherwise hold a request forever
+)
 _MAX_FORM_BYTES = 1_000_000
 
 
@@ -54,7 +58,27 @@ def perform_action(target: Target, schema: str, action: str, params: Mapping[str
     A job or queue whose state has changed since the page was rendered may not be counted.
     """
     with open_existing_store(target, schema) as store:
+        if action == "cancel-batch":
+            return _cancel_batch(store, params["queue"], integer("id", int(params["id"])))
         return total_affected(action, _batches(store, target, schema, action, params))
+
+
+def _cancel_batch(store: Store, queue: str, job_id: int) -> int:
+    cancelled, progress_at = 0, monotonic()
+    try:
+        for count in bulk.cancel_batch(store, queue, job_id):
+            cancelled += count
+            if count:
+                progress_at = monotonic()
+            elif monotonic() - progress_at >= _CANCEL_WAIT_S:
+                raise Busy("another transaction has locked some of its jobs")
+    except (Busy, Unavailable) as error:
+        # The batch may have been marked even if no job was counted.
+        raise AlkstoreError(
+            f"Cancelling the batch of job {job_id} stopped after at least {cancelled} jobs: "
+            f"{error}. Repeat it to continue."
+        ) from error
+    return cancelled
 
 
 def total_affected(action: str, batches: Iterator[int]) -> int:
@@ -64,7 +88,7 @@ def total_affected(action: str, batches: Iterator[int]) -> int:
         for count in batches:
             affected += count
     except AlkstoreError as error:
-        if not affected or isinstance(error, bulk.PartlyCancelled):
+        if not affected:
             raise
         raise AlkstoreError(
             f"The action '{action}' stopped after at least {affected} jobs: {error}. "
@@ -97,9 +121,6 @@ def _batches(
     jobs = bulk.queue_or_outbox(store, queue)
     if action == "sweep":
         yield from map(sum, bulk.sweep(store, queue))
-    elif action == "cancel-batch":
-        with connect_views(target, schema) as views:
-            yield from bulk.cancel_batch(store, views, queue, integer("id", int(params["id"])))
     elif action in ("pause", "resume"):
         yield getattr(jobs, action)()
     elif action == "limit":
@@ -115,7 +136,10 @@ def _batches(
         with connect_views(target, schema) as views:
             group = views.error_group(queue, params["error"])
             shown = ((name, job_id) for died_at, job_id, name in group if died_at <= until)
-            yield from bulk.apply_to(store, action, islice(shown, limit))
+            if action == "revive":
+                yield from bulk.revive(store, views, islice(shown, limit))
+            else:
+                yield from bulk.apply_to(store, action, islice(shown, limit))
     elif "id" in params:
         yield from bulk.apply_to(store, action, [(queue, int(params["id"]))])
 
@@ -168,6 +192,9 @@ def perform_confirmed(
             with connect_views(target, schema) as views:
                 batches = bulk.apply(store, views, action, job_filter, form["bound"])
                 affected = total_affected(action, batches)
+        elif action == "revive":
+            with connect_views(target, schema) as views:
+                affected = total_affected(action, bulk.revive(store, views, _selection(form)))
         elif action == "cancel":
             # A parent, which has the lower ID, must be cancelled and committed before its child.
             jobs = sorted(_selection(form), key=itemgetter(1))

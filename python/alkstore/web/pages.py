@@ -24,7 +24,7 @@ from ..errors import Busy, InvalidName, InvalidOption
 from ..ops.cache import QueryCache
 from ..ops.completed_jobs import find_completed
 from ..ops.connections import connect_views
-from ..ops.job_batches import describe_batch, list_children
+from ..ops.job_batches import describe_batch, find_batch, list_children
 from ..ops.job_samples import Count, count_jobs, suggest_names
 from ..ops.job_search import JobFilter, JobPage, find_jobs
 from ..ops.schedules import STATES, ScheduleFilter, describe_schedules
@@ -254,14 +254,19 @@ def _read_job(views: Views, queue: str | None, job_id: int) -> Context | None:
         removed = "deleted" if last["payload"] is None else "cancelled"
         condition = "completed" if last["outcome"] == "done" else removed
         job = {**last, "state": "finished", "condition": condition}
+    batch = find_batch(views, queue, job_id)
+    if batch and batch["ended_at"] is not None:
+        # A parent that was cancelled while it waited has no attempt.
+        job = job or {**batch, "state": "finished", "payload": None, "error": None, "outcome": None}
+        job["condition"] = "completed" if batch["state"] == "done" else "cancelled"
     if job is None:
         return None
-    payload, batch = job["payload"], describe_batch(views, job_id)
-    groups = [group for group, count in (batch["children"] or {}).items() if count]
+    payload = job["payload"]
     return {
         "now": views.now(),
-        **batch,
-        "listed": {group: list_children(views, job_id, group, _MAX_CHILDREN) for group in groups},
+        **describe_batch(views, job_id, batch),
+        "batch": batch,
+        "listed": list_children(views, batch, _MAX_CHILDREN),
         "job": {
             **job,
             "payload": payload and payload[:_MAX_PAYLOAD_CHARS],

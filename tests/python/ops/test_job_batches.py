@@ -1,22 +1,22 @@
 """Parents and children in job lists, counts, bulk actions, the dashboard and the CLI."""
 
-from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 
 import pytest
 
 import alkstore
 from alkstore import web
+from alkstore.cli.commands import change_jobs
+from alkstore.cli.output import Progress
 from alkstore.ops import bulk, job_samples, job_search
 from alkstore.ops.connections import connect_views
 from alkstore.ops.job_samples import Count, count_jobs, suggest_names
 from alkstore.ops.job_search import JobFilter, find_jobs, find_pages
-from alkstore.web import pages
-from tests.python.helpers.batches import set_batch_size
+from alkstore.web import actions, pages
+from tests.python.helpers.batches import raise_after, record_results, set_batch_size
 from tests.python.helpers.commands import feed, objects
 from tests.python.helpers.html import SAME_ORIGIN_HEADERS, Page, client
 from tests.python.helpers.job_mixes import cost
-from tests.python.helpers.waiting import until
-from tests.python.helpers.workers import execute
 
 
 @pytest.fixture
@@ -122,7 +122,7 @@ def test_no_parent_can_start_while_its_batch_is_cancelled(store, views, action, 
     root, (nested,) = batch(store, 1, child_queue="reports")
     add_children(store, "reports", nested, 5)
     if action == "batch":
-        commits = bulk.cancel_batch(store, views, "reports", root)
+        commits = bulk.cancel_batch(store, "reports", root)
     else:
         bound = bulk.preview(views, "cancel", JobFilter(), time_limit_s=None).bound
         commits = bulk.apply(store, views, "cancel", JobFilter(), bound)
@@ -130,51 +130,131 @@ def test_no_parent_can_start_while_its_batch_is_cancelled(store, views, action, 
     for count in commits:
         counts.append(count)
         assert store.queue("reports").claim_one("w") is None
-    assert (counts, listed(views)) == ([1, 1, 2, 2, 1], [])
+    assert (sum(counts), max(counts), listed(views)) == (7, 2, [])
 
 
-def test_cancelling_a_batch_includes_children_that_are_added_meanwhile(store, views, monkeypatch):
+CANCEL = ("cancel", "reports", "1", "--batch", "--yes")
+CANCEL_FORM = "cancel-batch?queue=reports&id=1"
+
+
+@pytest.mark.parametrize("error", [KeyboardInterrupt(), alkstore.Unavailable("gone")])
+def test_an_interrupted_cancel_can_be_repeated(command, store, views, monkeypatch, error):
     set_batch_size(monkeypatch, 2)
-    root, child_ids = batch(store, 3)
-    unrelated = store.queue("parts").enqueue(0)
-    commits = bulk.cancel_batch(store, views, "reports", root)
-    assert [next(commits), next(commits)] == [1, 2]
-    add_children(store, "parts", child_ids[0], 2)
-    assert (sum(commits), listed(views)) == (3, [unrelated])
+    batch(store, 5, "reports/tenant=a")
+    with monkeypatch.context() as patch:
+        record_results(patch, "cancel_batch", raise_after(1, error))
+        status, output, message = command(*CANCEL)
+    assert (bool(status), output) == (True, "")
+    assert "at least 2; run the command again" in message
+    assert objects(command("get", "1", "--json")[1])[0]["batch_state"] == "cancelling"
+    assert command(*CANCEL) == (0, "cancelled job 1 in queue reports; children cancelled: 3\n", "")
+    assert listed(views) == []
+
+
+def test_a_lost_reply_to_the_first_step_asks_to_repeat_the_cancel(
+    command, store, target, views, monkeypatch
+):
+    set_batch_size(monkeypatch, 2)
+    batch(store, 5)
+    app, steps = client(web.app(target, write=True)), bulk.cancel_batch
+
+    def lose_reply(*arguments):
+        next(steps(*arguments))
+        raise alkstore.Unavailable("gone")
+        yield
+
+    with monkeypatch.context() as patch:
+        patch.setattr(bulk, "cancel_batch", lose_reply)
+        status, output, message = command(*CANCEL)
+        response = app.post(f"/{CANCEL_FORM}", headers=SAME_ORIGIN_HEADERS)
+    assert (bool(status), output, response.status_code) == (True, "", 503)
+    assert "run the command again" in message
+    assert "gone. Repeat it to continue." in response.text
+    page = Page(app.get("/job?id=1").text)
+    assert ("The batch is being cancelled" in page.text, page.forms) == (True, [CANCEL_FORM])
+    app.post(f"/{CANCEL_FORM}", headers=SAME_ORIGIN_HEADERS)
+    assert listed(views) == []
 
 
 @pytest.mark.parametrize("engine", ["postgres"])
-def test_cancelling_a_batch_does_not_deadlock_with_a_running_child(store, views):
-    root, _ = batch(store, 2)
-    first, last = store.queue("parts").claim_batch("w", 2)
-    waits = """
-        SELECT 1 FROM pg_stat_activity
-        WHERE datname = current_database() AND wait_event_type = 'Lock'"""
-    with ThreadPoolExecutor(1) as pool:
-        with store.transaction() as tx:
-            first.ack(tx=tx)
-            cancelled = pool.submit(sum, bulk.cancel_batch(store, views, "reports", root))
-            until(lambda: execute(store, waits))
-            # The cancel waits for the first child, and the parent is no longer locked.
-            assert not store.queue("reports").add_children(root, "parts", [last.id], tx=tx)
-        assert (cancelled.result(), listed(views)) == (2, [])
-
-
-def test_a_failure_after_the_parent_says_that_children_remain(store, target, monkeypatch):
+def test_a_cancel_does_not_succeed_while_a_child_is_locked(
+    command, store, target, views, monkeypatch, roles
+):
+    monkeypatch.setattr(actions, "_CANCEL_WAIT_S", 0)
+    monkeypatch.setattr(change_jobs, "_REPORT_WAIT_S", 0)
     batch(store, 2)
-    change = bulk._change
+    app = client(web.app(roles.create("operator"), write=True))
+    child = store.queue("parts").claim_one("w")
+    with ExitStack() as stack:
+        child.heartbeat(9000, tx=stack.enter_context(store.transaction()))
+        response = app.post(f"/{CANCEL_FORM}", headers=SAME_ORIGIN_HEADERS)
+        assert response.status_code == 503
+        assert "has locked some of its jobs. Repeat it" in response.text
+        # The transaction ends when the command reports that it is waiting.
+        monkeypatch.setattr(Progress, "report", lambda *_: stack.close())
+        assert command(*CANCEL)[1] == "cancelled job 1 in queue reports; children cancelled: 1\n"
+    assert listed(views) == []
 
-    def fail_for_children(store, action, jobs, *rest):
-        if jobs != [("reports", 1)]:
-            raise alkstore.Unavailable("gone")
-        return change(store, action, jobs, *rest)
 
-    monkeypatch.setattr(bulk, "_change", fail_for_children)
+def fail_all(store, *queues):
+    for queue in queues:
+        while job := store.queue(queue).claim_one("w"):
+            job.fail("no")
+
+
+def test_the_live_children_of_a_dead_parent_can_be_cancelled(command, store, target, views):
+    batch(store, 2)
+    fail_all(store, "parts", "reports")
+    store.queue("parts").revive([2])
+    assert CANCEL_FORM in Page(client(web.app(target, write=True)).get("/job?id=1").text).forms
+    assert command(*CANCEL)[1] == "job 1 in queue reports stays dead; children cancelled: 1\n"
+    assert (command(*CANCEL)[0], sorted(listed(views))) == (3, [1, 3])
+
+
+@pytest.mark.parametrize("way", ["command", "error group", "selection"])
+def test_a_bulk_revive_commits_children_before_their_parents(
+    command, store, target, monkeypatch, way
+):
+    batch(store, 2, "q", "q")
+    add_children(store, "q", 2, 2, "q")
+    fail_all(store, "q")
+    set_batch_size(monkeypatch, 1)
+    results = record_results(monkeypatch, "for_each_job")
     app = client(web.app(target, write=True))
-    response = app.post("/cancel-batch?queue=reports&id=1", headers=SAME_ORIGIN_HEADERS)
-    assert response.status_code == 503
-    assert "job 1 was cancelled, but not all of its children were: gone." in response.text
-    assert "Repeat" not in response.text
+    if way == "command":
+        command("revive", "q", "--all")
+    elif way == "error group":
+        app.post(f"/revive?queue=q&error=no&until={2**40}", headers=SAME_ORIGIN_HEADERS)
+    else:
+        form = {"action": "revive", "job": [f"{n}:q" for n in range(1, 6)]}
+        app.post("/apply", data=form, headers=SAME_ORIGIN_HEADERS)
+    assert results == [[3], [4], [5], [2], [1]]
+    assert [job.id for job in store.queue("q").claim_batch("w", 9)] == [3, 4, 5]
+
+
+@pytest.mark.parametrize("end", ["ack", "cancel", "retry and cancel"])
+def test_a_finished_batch_is_shown_from_the_history(command, store, target, end):
+    command("history", "reports", "--keep", "1d")
+    reports = store.queue("reports/tenant=a")
+    batch(store, 3, reports.name)
+    store.queue("parts").claim_one("w").ack()
+    fail_all(store, "parts")
+    if end == "ack":
+        reports.claim_one("w").ack()
+    elif end == "retry and cancel":
+        reports.claim_one("w").retry("later")
+    command(*CANCEL)
+    state = "done" if end == "ack" else "cancelled"
+    [job] = objects(command("get", "reports", "1", "--json")[1])
+    assert (job["queue"], job["state"], job["batch_state"]) == (reports.name, state, state)
+    assert job.keys() == objects(command("get", "3", "--json")[1])[0].keys()
+    assert "3 total, 0 remaining, 1 succeeded, 2 dead, 0 cancelled" in command("get", "1")[1]
+    app = client(web.app(target, write=True))
+    page = Page(app.get("/job?id=1").text)
+    assert f"batch state: {state} Total 3 Remaining 0 Succeeded 1 Dead 2 Cancelled 0" in page.text
+    assert ("Dead children" in page.text, "Deleted" in page.text, page.forms) == (False, False, [])
+    assert command("get", "reports", "1", "--tenant", "b")[0] == 3
+    assert app.get("/job?queue=parts&id=1").status_code == 404
 
 
 @pytest.fixture
@@ -195,7 +275,7 @@ def test_the_pages_of_a_batch_link_to_each_other(engine, target, request, monkey
         target = request.getfixturevalue("roles").create("viewer")
     app = client(web.app(target))
     page = Page(app.get("/job?id=1").text)
-    assert "Children Remaining 3 Dead 1 Cancelled 1" in page.text
+    assert "batch state: waiting Total 6 Remaining 3 Succeeded 1 Dead 1 Cancelled 1" in page.text
     assert "Waiting for its children" in page.text
     assert "Deleted: job 4 Remaining children the first 2 of 3" in page.text
     links = [link for link in page.links if link.startswith("job?")]
@@ -220,11 +300,12 @@ def test_the_dashboard_cancels_a_batch(target, views):
 def test_get_shows_the_parent_and_the_progress(command):
     found = [objects(command("get", job_id, "--json")[1])[0] for job_id in ("1", "8")]
     assert [(job["parent_id"], job["children"]) for job in found] == [
-        (None, {"remaining": 3, "dead": 1, "cancelled": 1}),
+        (None, {"total": 6, "remaining": 3, "succeeded": 1, "dead": 1, "cancelled": 1}),
         (5, None),
     ]
     assert (
-        "\nparent_id             1\nchildren              1 remaining, 0 dead, 0 cancelled\n"
+        "\nparent_id             1\nbatch_state           waiting\n"
+        "children              1 total, 1 remaining, 0 succeeded, 0 dead, 0 cancelled\n"
         in command("get", "5")[1]
     )
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import sys
 from collections.abc import Iterable, Iterator
+from time import monotonic
 
 from ...calls.arguments import (
     integer,
@@ -14,12 +15,12 @@ from ...calls.arguments import (
     unix_seconds,
     whole_seconds_or_none,
 )
-from ...errors import AlkstoreError
+from ...errors import AlkstoreError, Busy, Unavailable
 from ...ops import bulk
 from ...ops.bulk import id_spool
 from ...ops.durations import duration
 from ...ops.formatting import json_line, printable
-from ...ops.job_batches import describe_batch
+from ...ops.job_batches import find_batch
 from ...ops.job_search import CONDITIONS, has_tenants
 from ...ops.timestamps import timestamp
 from ...store import Store
@@ -45,6 +46,7 @@ from ..payloads import enqueue_lines, read_payload
 from ..typos import warn_if_unknown_queue
 
 _SELECTION_HELP = "Select the jobs by ID, with filters, or with --all."
+_REPORT_WAIT_S = 2.0  # how long `cancel --batch` makes no progress before it explains why
 _ONE_WAY = "select the jobs in exactly one way: by ID, with filters such as --error, or with --all"
 _PAST = {
     "revive": "revived",
@@ -236,42 +238,60 @@ def _cancel(options: argparse.Namespace) -> Iterable[str]:
             return _report(options, _apply_to_matches(store, options))
         queue_or_outbox(store, options)  # checks the name
         if options.batch:
-            changed = _cancel_batch(store, options)
-        else:
-            changed = sum(bulk.apply_to(store, "cancel", _locate(options, [options.job_id])))
-    if not changed:
-        raise NotFoundError(
-            f"no pending or running job {options.job_id} in {describe_queue(options)}"
-        )
+            return [_cancel_batch(store, options)]
+        if not sum(bulk.apply_to(store, "cancel", _locate(options, [options.job_id]))):
+            raise _no_live_job(options)
     if options.json:
-        total = {"cancelled": changed} if options.batch else {}
-        return [json_line({"queue": queue_name(options), "job_id": options.job_id, **total})]
-    children = f"; children cancelled: {changed - 1}" if options.batch else ""
-    return [f"cancelled job {options.job_id} in {printable(describe_queue(options))}{children}"]
+        return [json_line({"queue": queue_name(options), "job_id": options.job_id})]
+    return [f"cancelled job {options.job_id} in {printable(describe_queue(options))}"]
 
 
-def _cancel_batch(store: Store, options: argparse.Namespace) -> int:
+def _no_live_job(options: argparse.Namespace) -> NotFoundError:
+    return NotFoundError(f"no pending or running job {options.job_id} in {describe_queue(options)}")
+
+
+def _cancel_batch(store: Store, options: argparse.Namespace) -> str:
     queue, job_id = queue_name(options), integer("job_id", options.job_id)
-    with open_views(options) as views:
-        job = views.job(queue, job_id)
-        if job is None or job["state"] == "dead":
-            return 0
-        count = (describe_batch(views, job_id)["children"] or {}).get("remaining", 0)
+    with open_views(options) as views, views.snapshot():
+        job, batch = views.job(queue, job_id), find_batch(views, queue, job_id)
+    if job is None or (job["state"] == "dead" and batch is None):
+        raise _no_live_job(options)
+    is_dead = job["state"] == "dead"
     if not options.yes:
-        _ask(
-            options,
-            f"Permanently delete job {job_id} and its {count} remaining "
-            f"{'child' if count == 1 else 'children'}, including any nested batches?",
+        count = batch["remaining"] if batch else 0
+        children = f"{count} remaining {'child' if count == 1 else 'children'}"
+        jobs = (
+            f"the {children} of dead job {job_id}"
+            if is_dead
+            else f"job {job_id} and its {children}"
         )
-    # The usual advice after an interruption, to run the command again, would be wrong here.
-    progress = Progress("jobs cancelled", commits=False)
+        _ask(options, f"Permanently delete {jobs}, including any nested batches?")
+    cancelled = _show_cancel_progress(bulk.cancel_batch(store, job["queue"], job_id))
+    if not cancelled and not (batch and batch["state"] == "cancelling"):
+        raise _no_live_job(options)
+    if options.json:
+        return json_line({"queue": queue, "job_id": job_id, "cancelled": cancelled})
+    parent = f"job {job_id} in {printable(describe_queue(options))}"
+    if is_dead:
+        return f"{parent} stays dead; children cancelled: {cancelled}"
+    return f"cancelled {parent}; children cancelled: {max(0, cancelled - 1)}"
+
+
+def _show_cancel_progress(steps: Iterator[int]) -> int:
+    """Run the steps of a batch's cancel, and return their total."""
+    progress, progress_at, has_reported = Progress("jobs cancelled"), monotonic(), False
     try:
-        with open_views(options) as views, progress:
-            for count in bulk.cancel_batch(store, views, job["queue"], job_id):
+        with progress:
+            for count in steps:
                 progress.add(count)
-    except KeyboardInterrupt:
-        if progress.done:
-            print(f"alkstore: {bulk.PartlyCancelled(job_id, 'interrupted')}", file=sys.stderr)
+                if count:
+                    progress_at = monotonic()
+                elif not has_reported and monotonic() - progress_at >= _REPORT_WAIT_S:
+                    has_reported = True
+                    progress.report("waiting for jobs that another transaction has locked")
+    except (Busy, Unavailable, KeyboardInterrupt):
+        if not progress.done:  # the batch may have been marked nevertheless
+            progress.report("stopped early; run the command again to continue")
         raise
     return progress.done
 

@@ -16,7 +16,7 @@ from ...ops.formatting import (
     relative_time,
     with_iso_times,
 )
-from ...ops.job_batches import describe_batch
+from ...ops.job_batches import describe_batch, find_batch
 from ...ops.views import JOB_COLUMNS, Row, Views, base_queue, is_in_queue, task_name
 from ..arguments import (
     Subparsers,
@@ -69,13 +69,14 @@ def _get(options: argparse.Namespace) -> Iterable[str]:
         attempts = [
             row for row in views.attempts(options.job_id) if is_in_queue(row["queue"], queue)
         ]
-        if job is None and not attempts:
+        batch = find_batch(views, queue, options.job_id)
+        if not (job or attempts or batch):
             scope = "any queue" if queue is None else describe_queue(options)
             hint = _history_hint(views, options, queue)
             raise NotFoundError(f"no job {options.job_id} in {scope}{hint}")
         is_live = job is not None and job["state"] != "dead"
-        job = job or _finished_job(attempts[-1], views.now())
-        job |= describe_batch(views, options.job_id)
+        job = job or _finished_job(attempts, batch, views.now())
+        job |= describe_batch(views, options.job_id, batch)
     history = [
         {name: row[name] for name in _ATTEMPT_KEYS}
         | {"revived": row["died"] and (is_live or row is not attempts[-1])}
@@ -99,14 +100,16 @@ def _history_hint(views: Views, options: argparse.Namespace, queue: str | None) 
     return f"; history is off: to record finished jobs, run `alkstore history {name} --keep 7d`"
 
 
-def _finished_job(last: Row, now: int) -> Row:
+def _finished_job(attempts: list[Row], batch: Row | None, now: int) -> Row:
     """Describe a job that exists only in the history, with the keys of any other job."""
+    # A parent that was cancelled while it waited has no attempt.
+    last: Row = attempts[-1] if attempts else {"attempt": 0, "outcome": None, "payload": None}
     # Only an ack or a cancel stores the payload. Otherwise the job was deleted after this attempt.
     state = "done" if last["outcome"] == "done" else "cancelled" if last["payload"] else "deleted"
-    return {name: last.get(name) for name in JOB_COLUMNS} | {
+    known = last | (batch or {"state": state})
+    return {name: known.get(name) for name in JOB_COLUMNS} | {
         "now": now,
-        "state": state,
-        "condition": state,
+        "condition": known["state"],
         "attempts": last["attempt"],
         "task": task_name(last["payload"] or ""),
     }
