@@ -84,6 +84,7 @@ class Call(NamedTuple, Generic[T]):
     script: Callable[[], Script[T]] | None = None
     # Work to do while a PostgreSQL server runs the statement. It must not use the database.
     meanwhile: Callable[[], None] | None = None
+    read_committed: bool = False  # without a `tx`, override PostgreSQL's default isolation level
 
     def __call__(self, execute: Execute, /) -> T:
         if self.script is None:
@@ -204,8 +205,14 @@ class Calls(Protocol):
     def children(self, parent_id: int) -> Call[Rows]:
         """Return the parent's rows of child_jobs as (job_id, queue, outcome), in order of ID."""
 
-    def count_children(self, parent_id: int) -> Call[Sequence[int]]:
-        """Return the numbers of the parent's remaining, dead and cancelled children."""
+    def get_batch(self, queue: str, job_id: int) -> Call[Sequence[Any] | None]:
+        """Return a row of BATCH_COLUMNS, or None."""
+
+    def get_parent(self, queue: str, job_id: int) -> Call[Sequence[Any] | None]:
+        """Return (parent_queue, parent_id, state), or None."""
+
+    def cancel_batch(self, queue: str, job_id: int, n: int | None) -> Call[tuple[int, bool]]:
+        """Run one step, and return (cancelled, done)."""
 
     def sweep_expired(self, queue: str, n: int | None) -> Call[tuple[int, int]]:
         """Return the numbers of expired and pruned jobs."""

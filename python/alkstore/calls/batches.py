@@ -12,11 +12,13 @@ from itertools import islice
 from typing import TypeVar
 
 from ..errors import Busy
-from . import Calls, Execute
+from . import Call, Calls, Execute, Operation, Script
 
 T = TypeVar("T")
 
 BATCH_SIZE = 1000
+LOCKED_TIMEOUT_S = 30.0  # the holder of a lock may be waiting for the caller's own transaction
+_LOCKED_PAUSE_S = 0.02
 _QUERY_CANCELED = "57014"  # the SQLSTATE that a statement_timeout raises
 _LONGEST_RETRY_S = 0.1  # a writer that waits for SQLite's lock tries at least this often
 
@@ -62,6 +64,44 @@ def sweep(calls: Calls, execute: Execute, queue: str) -> Iterator[tuple[int, int
 def trim(calls: Calls, execute: Execute, stream: str, event_offset: int | None) -> Iterator[int]:
     """Trim a stream. Yields how many events each batch deleted."""
     return in_batches(calls, lambda n: execute(calls.trim_stream(stream, event_offset, n)), int)
+
+
+def cancel_batch(calls: Calls, execute: Execute, queue: str, job_id: int) -> Iterator[int]:
+    """Cancel a parent and its descendants. Yields how many jobs each step deleted, even if 0."""
+    for cancelled, done in in_batches(
+        calls, lambda n: execute(calls.cancel_batch(queue, job_id, n)), lambda _: BATCH_SIZE
+    ):
+        yield cancelled
+        if done:
+            return
+        time.sleep(0 if cancelled else _LOCKED_PAUSE_S)
+
+
+def cancel_whole_batch(calls: Calls, queue: str, job_id: int, tx: object) -> Operation[int]:
+    """Describe all steps of `cancel_batch`. They raise Busy if they stop making progress."""
+    progress_at = time.monotonic()
+
+    def checked(cancelled: int) -> int:
+        nonlocal progress_at
+        if cancelled:
+            progress_at = time.monotonic()
+        elif time.monotonic() - progress_at > LOCKED_TIMEOUT_S:
+            raise Busy(f"another transaction has locked jobs of batch {job_id}: cancel it again")
+        return cancelled
+
+    def in_tx() -> Script[int]:
+        total = 0
+        while True:
+            cancelled, done = yield calls.cancel_batch(queue, job_id, BATCH_SIZE)
+            if done:
+                return total + int(cancelled)
+            total += checked(cancelled)
+            if not cancelled and not calls.SINGLE_WRITER:  # time.sleep() could block an event loop
+                yield Call(f"SELECT 1 FROM pg_sleep({_LOCKED_PAUSE_S})", (), list)
+
+    if tx is not None:
+        return Call("", (), len, tx, in_tx)
+    return lambda execute: sum(map(checked, cancel_batch(calls, execute, queue, job_id)))
 
 
 def change_in_batches(

@@ -59,9 +59,7 @@ ATTEMPT_COLUMNS = (
 )
 
 # In the order of the fields of Progress.
-CHILD_COUNTS = """
-    count(*) FILTER (WHERE outcome IS NULL), count(*) FILTER (WHERE outcome = 'dead'),
-    count(*) FILTER (WHERE outcome = 'cancelled')"""
+BATCH_COLUMNS = "remaining, dead, cancelled, total, succeeded, state"
 
 # In the order of the fields of Event.
 EVENT_COLUMNS = ("stream", "event_offset", "payload", "published_at", "after")

@@ -243,10 +243,10 @@ class Task(Generic[P, R, JobId]):
         return await store.queue(self.queue).get_history(job_id, tx=self._options.get("tx"))
 
     def get_progress(self, job_id: int) -> Progress:
-        """Count the remaining, dead and cancelled children of the parent with this job ID.
+        """Count the children of the parent with this ID in the task's queue or tenant.
 
-        All counts are 0 once the parent has been acked or cancelled. The ID can be that of any
-        queue or tenant, so check with `get_job()` whose job it is.
+        The counts outlive the parent if its queue has a history; see `App.history()`. Without a
+        batch of this ID, all counts are 0 and `state` is None.
         """
         return self._store().queue(self.queue).get_progress(job_id, tx=self._options.get("tx"))
 
@@ -299,6 +299,19 @@ class Task(Generic[P, R, JobId]):
         """The async version of `Task.cancel()`."""
         store = await self._async_store()
         return await store.queue(self.queue).cancel(job_id, tx=self._options.get("tx"))
+
+    def cancel_batch(self, job_id: int) -> int:
+        """Cancel a parent in the task's queue or tenant, and its live children at any depth.
+
+        Returns:
+            The number of cancelled jobs, including parents. See also `Queue.cancel_batch()`.
+        """
+        return self._store().queue(self.queue).cancel_batch(job_id, tx=self._options.get("tx"))
+
+    async def acancel_batch(self, job_id: int) -> int:
+        """The async version of `Task.cancel_batch()`."""
+        store = await self._async_store()
+        return await store.queue(self.queue).cancel_batch(job_id, tx=self._options.get("tx"))
 
     def schedule(
         self, key: str | int | UUID, when: str | Cron | Daily, /, *args: P.args, **kwargs: P.kwargs

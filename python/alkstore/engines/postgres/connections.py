@@ -147,9 +147,9 @@ def _with_timeout(gen: Generator[Any, Any, T], seconds: float) -> Generator[Any,
 
 def execute(connection: Connection, call: Call[Any]) -> Rows:
     """Execute a call outside a transaction, and return its rows."""
-    if connection.statements is not None:
+    if connection.statements is not None and not call.read_committed:
         return connection.statements.execute(connection, call)
-    if connection.sets_isolation:
+    if connection.sets_isolation or call.read_committed:
         return read_committed_rows(connection, call)
     try:
         return postgres_rows(connection, call)

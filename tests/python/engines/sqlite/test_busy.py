@@ -64,6 +64,7 @@ CALLS: dict[str, Callable[[Scene, Any], object]] = {
     ),
     "Queue.get_children": lambda s, tx: s.queue.get_children(s.pending, tx=tx) == [],
     "Queue.get_progress": lambda s, tx: s.queue.get_progress(s.pending, tx=tx),
+    "Queue.cancel_batch": lambda s, tx: s.queue.cancel_batch(s.pending, tx=tx),
     "JobHandle.children": lambda s, tx: s.claimed.children(tx=tx) == [],
     "JobHandle.parent_id": lambda s, tx: s.claimed.parent_id(tx=tx) is None,
     "Queue.sweep_expired": lambda s, tx: s.queue.sweep_expired(tx=tx),
