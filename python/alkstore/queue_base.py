@@ -23,6 +23,7 @@ from .calls.arguments import (
     with_syntax_errors,
 )
 from .calls.methods import call_method, execute_in_tx
+from .calls.payloads import bounded
 from .calls.transaction import AsyncTx, SyncTx, Tx
 from .engines.interface import BaseStore
 from .job import Attempt, JobRecord, Limit, Swept
@@ -248,7 +249,7 @@ class QueueBase(Generic[Tx]):
 
     def _each(self, name: str, job_ids: Iterable[int]) -> Call[list[int]]:
         check_ids("job_ids", job_ids)
-        ids = sorted(integer("job_id", job_id) for job_id in job_ids)
+        ids = sorted(integer("job_id", job_id) for job_id in bounded("job_ids", job_ids))
         return self._calls.for_each_job(name, self._queue, ids)
 
     @call_method

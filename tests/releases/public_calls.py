@@ -204,6 +204,14 @@ def batches(store: alkstore.Store) -> None:
     assert job.ack()
 
 
+def cancelled_batches(store: alkstore.Store) -> None:
+    queue = store.queue("batch")
+    parent, *children = queue.enqueue_batch(["parent", 1, 2])
+    assert queue.add_children(parent, "batch", children)
+    assert queue.get_progress(parent).total == 2
+    assert queue.cancel_batch(parent) == 3
+
+
 def tenants(store: alkstore.Store) -> None:
     queue = store.queue("shared")
     assert queue.set_limit(concurrency=1, per_tenant=True)
@@ -265,5 +273,7 @@ if __name__ == "__main__":
         if version >= [0, 13]:
             notices(store)
             schedule_controls(store)
+        if version >= [0, 14]:
+            cancelled_batches(store)
     asyncio.run(async_calls(sys.argv[1]))
     print(alkstore.__version__)

@@ -212,7 +212,9 @@ class Client(Actor):
     def count_batch(self) -> None:
         def count(queue: Any, id: int) -> list[int]:
             p = queue.get_progress(id, tx=self.tx)
-            return [p.total, p.remaining, p.succeeded, p.dead, p.cancelled] if p else []
+            if p.state in (None, "done", "cancelled"):  # It has ended since it was chosen.
+                return []
+            return [p.total, p.remaining, p.succeeded, p.dead, p.cancelled]
 
         self.on_some_job("get_progress", f"job_id IN {self.parents('waiting')}", count)
 

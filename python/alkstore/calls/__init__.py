@@ -107,6 +107,10 @@ class Call(NamedTuple, Generic[T]):
         return Call(self.sql, self.values, lambda rows: convert(read(rows)), self.tx, converted)
 
 
+def no_rows(rows: Rows) -> None:
+    """The `read` of a statement without a result set, which psycopg must not be asked to fetch."""
+
+
 def _converted(script: Script[T], convert: Callable[[T], U]) -> Script[U]:
     return convert((yield from script))
 

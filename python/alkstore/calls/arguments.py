@@ -19,7 +19,14 @@ from uuid import UUID
 
 from ..errors import InvalidName, InvalidOption, InvalidPayload
 from . import Call
-from .payloads import TOO_DEEP, byte_size, check_batch_size, on_empty_stack, with_explanation
+from .payloads import (
+    TOO_DEEP,
+    bounded,
+    byte_size,
+    check_batch_size,
+    on_empty_stack,
+    with_explanation,
+)
 from .rows import EPOCH
 from .specs import invalid_spec
 
@@ -272,7 +279,7 @@ def batch_of(payloads: Iterable[Any]) -> Iterable[Any]:
 def batch_texts(payloads: Iterable[Any]) -> tuple[list[str], bool]:
     """Encode a batch, and return whether it has RawJson. An oversized batch is not read further."""
     texts, total, has_raw = [], 0, False
-    for payload in payloads:
+    for payload in bounded("payloads", payloads):
         texts.append(text := payload_text(payload))
         check_batch_size(total := total + byte_size(text) + 2)
         has_raw = has_raw or isinstance(payload, RawJson)

@@ -5,11 +5,12 @@ from __future__ import annotations
 import json
 import re
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
+from itertools import islice
 from typing import Any, NamedTuple, TypeVar
 
-from ..errors import InvalidPayload
+from ..errors import InvalidOption, InvalidPayload
 from . import Call, Jobs, Rows, Script
 
 T = TypeVar("T")
@@ -19,6 +20,9 @@ MESSAGE_LIMIT = 7999  # the largest payload of PostgreSQL's NOTIFY, in bytes
 # The most bytes that a batch may send. SQLite limits a value to 10**9 bytes, and PostgreSQL to less
 # than 2**30.
 STATEMENT_LIMIT = 999_000_000
+# Tiny items would fill the memory long before that limit. These many take about a gigabyte.
+MAX_ITEMS = 10_000_000  # payloads or job IDs
+MAX_CALLS = 2_000_000  # prepared calls of tasks
 _ENGINE_DEPTH = 1000  # both engines accept at least this many levels
 TOO_DEEP = "the payload is nested too deeply: use at most 500 levels of arrays and objects"
 
@@ -129,6 +133,22 @@ def check_batch_size(total: int) -> None:
             f"for one statement is {STATEMENT_LIMIT} bytes. Send smaller batches, in one "
             "transaction if they must be added together."
         )
+
+
+def check_calls(count: int, size: int) -> None:
+    check_batch_size(size)
+    if count > MAX_CALLS:
+        raise InvalidPayload(f"invalid_payload: more than {MAX_CALLS} jobs: send smaller batches")
+
+
+def bounded(name: str, items: Iterable[T]) -> Iterator[T]:
+    """Yield the items of an argument, and raise after MAX_ITEMS unless they are in memory."""
+    yield from islice(rest := iter(items), None if isinstance(items, list | tuple) else MAX_ITEMS)
+    for _ in rest:
+        problem = f"{name} has more than {MAX_ITEMS} items: send smaller batches"
+        if name == "payloads":
+            raise InvalidPayload(f"invalid_payload: {problem}")
+        raise InvalidOption(f"invalid_option: {problem}")
 
 
 def call_with_jobs(

@@ -15,7 +15,7 @@ from inspect import getattr_static, iscoroutinefunction, isdatadescriptor
 from operator import attrgetter
 from typing import Any
 
-from ..calls import Call, Rows
+from ..calls import Call, Rows, no_rows
 from ..calls.transaction import AsyncTransaction, Transaction
 from ..errors import Unavailable, driver_error
 
@@ -72,7 +72,7 @@ async def execute_on_async(tx: Any, call: Call[Any], dialect: str) -> Rows:
             if isinstance(tx, psycopg.AsyncConnection):
                 async with psycopg.AsyncRawCursor(tx, row_factory=tuple_row) as cursor:
                     await cursor.execute(call.sql.encode(), call.values)
-                    return await cursor.fetchall()
+                    return [] if call.read is no_rows else await cursor.fetchall()
     raise _unsupported_tx(tx, dialect, "an async")
 
 
@@ -99,7 +99,8 @@ def postgres_rows(connection: Any, call: Call[Any]) -> Rows:
         call.meanwhile()
     # Override the cursor and row factories of the caller's connection.
     with RawCursor(connection, row_factory=tuple_row) as cursor:
-        return cursor.execute(call.sql.encode(), call.values).fetchall()
+        cursor.execute(call.sql.encode(), call.values)
+        return [] if call.read is no_rows else cursor.fetchall()
 
 
 def read_committed_rows(connection: Any, call: Call[Any]) -> Rows:

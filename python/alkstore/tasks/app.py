@@ -33,7 +33,8 @@ from ..runner.settings import QueueSettings
 from ..store import DEFAULT_BUSY_TIMEOUT_S, Store, validate_schema
 from ..target import Target, is_postgres
 from .arguments import Parameters
-from .batches import Continuation, PreparedCall, Tree
+from .batches import PreparedCall, Tree
+from .continuation import Continuation
 from .database import Database
 from .middleware import Middleware, lifespan_function, validate_middleware
 from .task import Definition, Task, queue_finder
@@ -108,6 +109,7 @@ class App:
         self._queues: set[str] = set()
         self._periodic: list[PeriodicTask] = []
         self._limits: dict[str, Limit] = {}  # by the result of limit_name()
+        self._escaped_limits: dict[str, object] = {}  # see Continuation.warned
         self._settings = QueueSettings()
         self._middleware: list[Middleware] = []
         self._lifespan: Any = None
@@ -158,7 +160,9 @@ class App:
             return lambda function: self._declare(function, options, _caller())
         return self._declare(function, options, _caller())
 
-    def continue_with(self, calls: Iterable[PreparedCall]) -> list[int]:
+    def continue_with(
+        self, calls: Iterable[PreparedCall], *, inherit_tenant: bool | None = None
+    ) -> list[int]:
         """Ack the running job and enqueue these calls, in one transaction.
 
             app.continue_with(crawl.prepare(link) for link in links)
@@ -167,22 +171,30 @@ class App:
         however often the task is attempted. Make this the last step of the task, because an acked
         job is not retried. If any call has a `tx`, that transaction is used.
 
+        Args:
+            inherit_tenant: True gives the running job's tenant to every call that names none,
+                including nested calls. Otherwise such jobs have no tenant, and with None, the
+                first that escapes the tenant's limit in a queue logs a warning.
+
         Returns:
-            The job IDs, in the order of the calls. The list is empty if the claim is no longer
-            valid, for example because the job was cancelled or has already been acked.
+            The job IDs, in the order of the calls. The list is empty if the claim has expired, or
+            if the job or its batch was cancelled.
 
         Raises:
-            RuntimeError: No task is running.
+            RuntimeError: No task is running, or the task has already continued, acked, retried,
+                released or failed its job.
             InvalidOption: `tx` is a PostgreSQL connection in autocommit mode, outside a
                 transaction. See also `Batch.enqueue()`.
         """
-        after = Continuation(current_job(), sorted(self._queues))
-        return Tree(self._database, calls).enqueue(after)
+        after = Continuation(current_job(), inherit_tenant, self._limits, self._escaped_limits)
+        return Tree(self._database, calls, after).enqueue()
 
-    async def acontinue_with(self, calls: Iterable[PreparedCall]) -> list[int]:
+    async def acontinue_with(
+        self, calls: Iterable[PreparedCall], *, inherit_tenant: bool | None = None
+    ) -> list[int]:
         """The async version of `App.continue_with()`."""
-        after = Continuation(current_job(), sorted(self._queues))
-        return await Tree(self._database, calls).aenqueue(after)
+        after = Continuation(current_job(), inherit_tenant, self._limits, self._escaped_limits)
+        return await Tree(self._database, calls, after).aenqueue()
 
     def limit(
         self,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from contextlib import (
     AbstractAsyncContextManager,
     AbstractContextManager,
@@ -14,21 +14,22 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, Generic, ParamSpec, Protocol, TypeAlias
 
-from ..calls import Call, Calls, Execute, Operation, Script
+from ..calls import Call, Execute, Operation, no_rows, run_script
 from ..calls.arguments import payload_text, short_repr, whole_seconds_or_none
 from ..calls.methods import execute_in_tx
+from ..calls.payloads import check_calls
 from ..errors import InvalidOption, InvalidPayload
-from ..job import JobHandle
 from ..runner.debounce import DEBOUNCE_OPTIONS
 from ..store import StoreCalls
+from .continuation import Continuation
 from .database import Database
 
 P = ParamSpec("P")
 
 Enqueueing: TypeAlias = tuple[list[dict[str, Any]], list[int]]  # the payloads and the job IDs
 
-# A key of a child's payload. add_children needs the parent's queue, which child_jobs does not show.
-_PARENT_QUEUE = "parent_queue"
+# At a stricter level, a heartbeat or another child's continuation causes a serialization failure.
+_READ_COMMITTED = Call("SET TRANSACTION ISOLATION LEVEL READ COMMITTED", (), no_rows)
 
 
 class _Task(Protocol):
@@ -36,6 +37,7 @@ class _Task(Protocol):
 
     name: str
     queue: str
+    tenant: str | None
     _options: Mapping[str, Any]
 
     @property
@@ -60,6 +62,8 @@ class PreparedCall:
     # The task as it was declared, because a copy from using() cannot be pickled.
     _task: Any = field(default=None, repr=False, compare=False)
     _children: tuple[PreparedCall, ...] = field(default=(), repr=False)
+    # The number of all descendants, and the bytes of their payloads.
+    _size: tuple[int, int] = field(default=(0, 0), repr=False, compare=False)
 
 
 class Batch(Generic[P]):
@@ -68,7 +72,7 @@ class Batch(Generic[P]):
     def __init__(self, parent: _Task, children: Iterable[PreparedCall]) -> None:
         _check_parent(parent)
         self._parent = parent
-        self._children = _checked_calls(children)
+        self._children, self._size = _checked_calls(children)
 
     def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> int:
         """Atomically add the children, and a parent job that calls the task with these arguments.
@@ -91,19 +95,23 @@ class Batch(Generic[P]):
 
     def prepare(self, /, *args: P.args, **kwargs: P.kwargs) -> PreparedCall:
         """Return the batch as a call for `Task.after()`, to nest it in another batch."""
-        return replace(self._parent.prepare(*args, **kwargs), _children=self._children)
+        call = self._parent.prepare(*args, **kwargs)
+        return replace(call, _children=self._children, _size=self._size)
 
 
 class Tree:
     """The jobs of some calls and of all their descendants. Parents precede their children."""
 
-    def __init__(self, database: Database, calls: Iterable[PreparedCall]) -> None:
+    def __init__(
+        self, database: Database, calls: Iterable[PreparedCall], after: Continuation | None = None
+    ) -> None:
         self._database = database
+        self._after = after
         self._tx: Any = None
         self._tasks: list[_Task] = []
         self._payloads: list[dict[str, Any]] = []
         self._positions: dict[str, list[int]] = defaultdict(list)  # by task name, for middleware
-        pending = list(_checked_calls(calls))
+        pending = list(_checked_calls(calls)[0])
         self._roots = len(pending)
         self._parents: list[int | None] = [None] * len(pending)  # positions
         tasks: dict[tuple[int, int], _Task] = {}  # most calls share their task and options
@@ -124,9 +132,11 @@ class Tree:
                 "jobs of a batch must be in the same one"
             )
         self._tx = shared_tx(self._tx, task._options)
+        if task.tenant is None and self._after and (tenant := self._after.tenant):
+            return task._overridden({"tenant": tenant})
         return task
 
-    def enqueue(self, after: Continuation | None = None) -> list[int]:
+    def enqueue(self) -> list[int]:
         """Enqueue all jobs, and return the IDs of the outermost calls."""
         store = self._database.store(self._tx)
         with ExitStack() as stack:
@@ -134,17 +144,17 @@ class Tree:
                 stack.enter_context(tasks[0]._enqueueing(payloads, tasks))
                 for tasks, payloads in self._groups()
             ]
-            job_ids = execute_in_tx(store, partial(self._describe, store, contexts, after))
+            job_ids = execute_in_tx(store, partial(self._describe, store, contexts))
             return self._report(contexts, job_ids)
 
-    async def aenqueue(self, after: Continuation | None = None) -> list[int]:
+    async def aenqueue(self) -> list[int]:
         store = await self._database.async_store(self._tx)
         async with AsyncExitStack() as stack:
             contexts = [
                 await stack.enter_async_context(tasks[0]._aenqueueing(payloads, tasks))
                 for tasks, payloads in self._groups()
             ]
-            job_ids = await execute_in_tx(store, partial(self._describe, store, contexts, after))
+            job_ids = await execute_in_tx(store, partial(self._describe, store, contexts))
             return self._report(contexts, job_ids)
 
     def _groups(self) -> list[tuple[list[_Task], list[dict[str, Any]]]]:
@@ -154,15 +164,16 @@ class Tree:
         ]
 
     def _report(self, contexts: list[Enqueueing], job_ids: list[int]) -> list[int]:
-        """Give the middleware the IDs of each task's jobs."""
+        """Give the middleware the IDs of each task's jobs, and warn of escaped limits."""
         if job_ids:
             for positions, (_, own_ids) in zip(self._positions.values(), contexts, strict=True):
                 own_ids += [job_ids[position] for position in positions]
+        if job_ids and self._after:
+            for queue in {task.queue for task in self._tasks}:
+                self._after.warn_if_escaping(queue)
         return job_ids[: self._roots]
 
-    def _describe(
-        self, store: StoreCalls[Any], contexts: list[Enqueueing], after: Continuation | None
-    ) -> Operation[list[int]]:
+    def _describe(self, store: StoreCalls[Any], contexts: list[Enqueueing]) -> Operation[list[int]]:
         if store._engine.is_router:
             raise InvalidOption(
                 "invalid_option: a batch needs a transaction, which the calls through a router do "
@@ -171,74 +182,28 @@ class Tree:
         for positions, (payloads, _) in zip(self._positions.values(), contexts, strict=True):
             for position, payload in zip(positions, payloads, strict=True):
                 self._payloads[position] = payload
-        calls, describe = store._calls, partial(self._enqueue_call, store)
-        if after is None:
-            call = calls.atomically(describe(None).as_script, is_one_statement=True)
-        else:
-            call = calls.atomically(partial(after.script, calls, describe, self._root_queues()))
+        calls, after, enqueue = store._calls, self._after, self._enqueue_call(store)
+        queues = [task.queue for task in self._tasks[: self._roots]]
+        script = partial(after.script, calls, enqueue, queues) if after else enqueue.as_script
         if self._tx is not None or (after is None and not calls.SINGLE_WRITER):
-            return call.within(self._tx)
+            return calls.atomically(script, is_one_statement=after is None).within(self._tx)
         sync_store: Any = store._sync_store
 
         def in_own_transaction(execute: Execute) -> list[int]:
             with sync_store.transaction() as tx:
-                return call.within(tx)(execute)
+                if not calls.SINGLE_WRITER:
+                    execute(_READ_COMMITTED.within(tx))
+                return run_script(script(), execute, tx)
 
         return in_own_transaction
 
-    def _root_queues(self) -> list[str]:
-        return [task.queue for task in self._tasks[: self._roots]]
-
-    def _enqueue_call(self, store: StoreCalls[Any], outer_queue: str | None) -> Call[list[int]]:
-        """`outer_queue` is that of the existing parent that the outermost calls will be given."""
+    def _enqueue_call(self, store: StoreCalls[Any]) -> Call[list[int]]:
         arguments = {task: task._job_arguments(store) for task in dict.fromkeys(self._tasks)}
-        jobs = []
-        for task, payload, parent in zip(self._tasks, self._payloads, self._parents, strict=True):
-            queue = outer_queue if parent is None else self._tasks[parent].queue
-            text = payload_text(payload if queue is None else payload | {_PARENT_QUEUE: queue})
-            jobs.append(arguments[task] | {"payload": text})
+        jobs = [
+            arguments[task] | {"payload": payload_text(payload)}
+            for task, payload in zip(self._tasks, self._payloads, strict=True)
+        ]
         return store._calls.enqueue_tree(jobs, self._parents)
-
-
-@dataclass(frozen=True)
-class Continuation:
-    """A running job that is acked with the enqueue of new jobs, which then join its batch."""
-
-    job: JobHandle[Any]
-    known_queues: Sequence[str]  # where else to look for the parent
-
-    def script(self, calls: Calls, describe: Any, queues: list[str]) -> Script[list[int]]:
-        parent_queue, parent_id = yield from self._find_parent(calls)
-        enqueue = describe(parent_queue)  # validates the options before the ack
-        # The ack comes first, so that a lost claim leaves nothing to undo. Other sessions see a
-        # live child until the commit, which also adds the new ones.
-        if not (yield self.job._settle_call("ack")) or not queues:
-            return []
-        job_ids: list[int] = yield from enqueue.as_script()
-        by_queue: dict[str, list[int | None]] = defaultdict(list)
-        for queue, job_id in zip(queues, job_ids, strict=False):
-            by_queue[queue].append(job_id)
-        if parent_queue is not None:
-            for queue, child_ids in by_queue.items():
-                # This is false if the parent has just been cancelled. Its children still run.
-                yield calls.add_children(parent_queue, parent_id, queue, child_ids)
-        return job_ids
-
-    def _find_parent(self, calls: Calls) -> Script[tuple[str | None, int]]:
-        """Return the parent's queue and ID. The queue is None if no parent waits for the job."""
-        if (parent_id := (yield calls.parent_id(self.job.id))) is None:
-            return None, 0
-        named = self.job.payload.get(_PARENT_QUEUE)
-        likely = [named] if isinstance(named, str) else []
-        for queue in dict.fromkeys([*likely, *self.known_queues, self.job.queue]):
-            if (yield calls.get_job(queue, parent_id)) is not None:
-                return queue, parent_id
-        if named is None and (yield calls.parent_id(self.job.id)) is not None:
-            raise InvalidOption(
-                f"invalid_option: the parent of this job, job {parent_id}, is in none of the app's "
-                f'queues: add its queue to the payload of each child as "{_PARENT_QUEUE}"'
-            )
-        return None, 0
 
 
 def shared_tx(tx: object, options: Mapping[str, Any]) -> Any:
@@ -251,17 +216,24 @@ def shared_tx(tx: object, options: Mapping[str, Any]) -> Any:
     return own_tx
 
 
-def _checked_calls(calls: Iterable[PreparedCall]) -> tuple[PreparedCall, ...]:
+def _checked_calls(
+    calls: Iterable[PreparedCall],
+) -> tuple[tuple[PreparedCall, ...], tuple[int, int]]:
+    """Return the calls and their `_size`. An oversized batch is not read further."""
     if isinstance(calls, PreparedCall | Batch):
         raise TypeError("expected an iterable of calls from prepare(): put a single one in a list")
-    checked = tuple(calls)
-    for call in checked:
+    checked, jobs, size = [], 0, 0
+    for call in calls:
         if not isinstance(call, PreparedCall):
             raise InvalidPayload(
                 "invalid_payload: each item of a batch must come from a prepare() method, but one "
                 f"is {short_repr(call)}"
             )
-    return checked
+        jobs += 1 + call._size[0]
+        size += len(payload_text(call._payload)) + call._size[1]
+        check_calls(jobs, size)
+        checked.append(call)
+    return tuple(checked), (jobs, size)
 
 
 def _check_no_deduplication(task: _Task) -> None:

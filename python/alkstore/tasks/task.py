@@ -22,7 +22,7 @@ from typing_extensions import TypeVar
 
 from ..calls.arguments import Duration, payload_text, public_name, short_repr, split_tenant
 from ..calls.methods import execute_in_tx
-from ..calls.payloads import check_batch_size
+from ..calls.payloads import check_calls
 from ..calls.transaction import AsyncTx, SyncTx, Tx
 from ..errors import InvalidOption, InvalidPayload
 from ..job import Attempt, JobRecord, Limit, Progress
@@ -219,7 +219,7 @@ class Task(Generic[P, R, JobId]):
             children: Calls from `Task.prepare()` or `Batch.prepare()`, of any tasks.
 
         Raises:
-            InvalidPayload: An item is not a prepared call.
+            InvalidPayload: An item is not a prepared call, or the batch is too large.
             InvalidOption: This task has a delay, an expiry, a `serial_key` or a `unique_key`.
         """
         return Batch(self, children)
@@ -465,7 +465,7 @@ class Task(Generic[P, R, JobId]):
                     "invalid_payload: each item of a batch must come from the prepare() method of "
                     f"task {self.name!r}, but one is {short_repr(call)}"
                 )
-            check_batch_size(size := size + len(payload_text(call._payload)))
+            check_calls(len(payloads) + 1, size := size + len(payload_text(call._payload)))
             if call._children:
                 raise InvalidPayload(
                     "invalid_payload: enqueue_batch() cannot add a call that has children: pass "

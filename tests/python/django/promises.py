@@ -595,6 +595,16 @@ class Batches(TestCase):
         emails = Order.objects.order_by("pk").values_list("email", flat=True)
         assert list(emails) == ["ada", "bob", "summary"]
 
+    def test_a_batch_can_be_counted_and_cancelled(self):
+        parent_id, queue = int(report.enqueue().id), store.queue("default")
+        queue.add_children(parent_id, "emails", [int(send.enqueue("ada").id)])
+        with transaction.atomic():
+            assert queue.cancel_batch(parent_id) == 2
+            transaction.set_rollback(True)
+        progress = queue.get_progress(parent_id)
+        assert (progress.total, progress.state) == (1, "waiting")
+        assert (queue.cancel_batch(parent_id), run_tasks()) == (2, 0)
+
     def test_a_parent_runs_after_its_child_has_expired(self):
         parent_id, emails = int(report.enqueue().id), store.queue("emails")
         child_id = emails.enqueue({"task": send.module_path, "args": ["ada"]}, expires_s=1)

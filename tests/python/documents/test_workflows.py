@@ -40,14 +40,21 @@ def test_each_parent_runs_after_its_children(page: ModuleType, store: Store) -> 
     page.app.worker(queues=["rows"], burst=True).run()
     assert page.finish.get_progress(page.job_id).remaining == 0
     assert drain(page.app) == 4
+    first, last = page.progress, page.finish.get_progress(page.job_id)
+    assert (first.state, first.succeeded, first.total) == ("waiting", 0, 200)
+    assert (last.state, last.succeeded, last.total) == ("done", 200, 200)
 
 
-def test_sql_creates_a_batch(store: Store, engine: str, target: str) -> None:
+def test_sql_creates_and_continues_a_batch(store: Store, engine: str, target: str) -> None:
     reports = store.queue("reports")
     if engine == "sqlite":
         assert reports.enqueue({"import": 8}) == 1
         assert store.queue("parts").enqueue_batch([3, 4]) == [2, 3]
-    run_sql(PAGE, target, for_engine(engine, *blocks(PAGE, "sql")))
+    create, proceed = (for_engine(engine, block) for block in blocks(PAGE, "sql"))
+    run_sql(PAGE, target, create)
+    assert store.queue("parts").claim_one("a test").id == 2
+    assert run_sql("grant_producer grant_worker", target, proceed)[0] == "reports|1|waiting"
+    assert [child.job_id for child in reports.get_children(1)] == [3, 4]
     assert reports.claim_one("a test") is None
     assert drain(store, {"parts": lambda job: None}) == 2
     assert reports.claim_one("a test").payload == {"import": 8}

@@ -287,12 +287,14 @@ def test_a_child_adds_to_its_batch_once_despite_retries(shop, is_async):
     def split():
         parents.append(current_job().parent_id())
         shop.log.append(len(app.continue_with(more())))
-        assert app.continue_with(more()) == []
+        with pytest.raises(RuntimeError, match="cannot continue after its ack"):
+            app.continue_with(more())
 
     async def split_async():
         parents.append(await current_job().parent_id())
         shop.log.append(len(await app.acontinue_with(more())))
-        assert await app.acontinue_with(more()) == []
+        with pytest.raises(RuntimeError, match="cannot continue after its ack"):
+            await app.acontinue_with(more())
 
     child = app.task(split_async if is_async else split)
     job_id = shop.finish.using(queue="elsewhere").after([child.prepare()]).enqueue()
@@ -330,9 +332,9 @@ def test_a_child_finds_a_parent_that_the_store_created(shop):
     assert drain(shop.app, queues=["default", "reports"]) == 1
 
     unknown = store.queue("unknown")
-    unknown.add_children(unknown.enqueue(None), "default", [split.enqueue()])
-    with pytest.raises(InvalidOption, match="is in none of the app's queues"):
-        drain(shop.app)
+    unknown.add_children(job_id := unknown.enqueue(None), "default", [split.enqueue()])
+    drain(shop.app)
+    assert unknown.get_progress(job_id).succeeded == 2
 
 
 def test_a_child_continues_in_its_own_transaction(shop):
