@@ -144,12 +144,15 @@ class AppHistory:
     def committed(self, request: Request) -> bool:
         """Return whether the call took effect. If it never returned, the database decides."""
         call = request.call
+        first_token = call.arguments["plans"][0][0]
         if call.name == "continue_with":
             job = self.jobs.get(call.arguments["id"])
+            in_cancelled_batch = job and job.parent and job.parent.is_in_cancelled_batch
+            if in_cancelled_batch and not call.result and not self.by_token.get(first_token):
+                return False  # The call acks its job there, but adds nothing.
             return bool(call.result) or (job is not None and job.acked(call.name) is call)
         if call.happened is not None:
             return call.happened
-        first_token = call.arguments["plans"][0][0]
         return first_token in self.marks or bool(self.by_token.get(first_token))
 
     def _collect_requests(self, call: Call, plans: list[Any], parent: Request | None) -> None:
