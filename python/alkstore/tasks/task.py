@@ -22,7 +22,7 @@ from typing_extensions import TypeVar
 
 from ..calls.arguments import Duration, payload_text, public_name, short_repr, split_tenant
 from ..calls.methods import execute_in_tx
-from ..calls.payloads import check_batch_size
+from ..calls.payloads import check_calls
 from ..calls.transaction import AsyncTx, SyncTx, Tx
 from ..errors import InvalidOption, InvalidPayload
 from ..job import Attempt, JobRecord, Limit, Progress
@@ -219,7 +219,7 @@ class Task(Generic[P, R, JobId]):
             children: Calls from `Task.prepare()` or `Batch.prepare()`, of any tasks.
 
         Raises:
-            InvalidPayload: An item is not a prepared call.
+            InvalidPayload: An item is not a prepared call, or the batch is too large.
             InvalidOption: This task has a delay, an expiry, a `serial_key` or a `unique_key`.
         """
         return Batch(self, children)
@@ -243,10 +243,10 @@ class Task(Generic[P, R, JobId]):
         return await store.queue(self.queue).get_history(job_id, tx=self._options.get("tx"))
 
     def get_progress(self, job_id: int) -> Progress:
-        """Count the remaining, dead and cancelled children of the parent with this job ID.
+        """Count the children of the parent with this ID in the task's queue or tenant.
 
-        All counts are 0 once the parent has been acked or cancelled. The ID can be that of any
-        queue or tenant, so check with `get_job()` whose job it is.
+        The counts outlive the parent if its queue has a history; see `App.history()`. Without a
+        batch of this ID, all counts are 0 and `state` is None.
         """
         return self._store().queue(self.queue).get_progress(job_id, tx=self._options.get("tx"))
 
@@ -299,6 +299,19 @@ class Task(Generic[P, R, JobId]):
         """The async version of `Task.cancel()`."""
         store = await self._async_store()
         return await store.queue(self.queue).cancel(job_id, tx=self._options.get("tx"))
+
+    def cancel_batch(self, job_id: int) -> int:
+        """Cancel a parent in the task's queue or tenant, and its live children at any depth.
+
+        Returns:
+            The number of cancelled jobs, including parents. See also `Queue.cancel_batch()`.
+        """
+        return self._store().queue(self.queue).cancel_batch(job_id, tx=self._options.get("tx"))
+
+    async def acancel_batch(self, job_id: int) -> int:
+        """The async version of `Task.cancel_batch()`."""
+        store = await self._async_store()
+        return await store.queue(self.queue).cancel_batch(job_id, tx=self._options.get("tx"))
 
     def schedule(
         self, key: str | int | UUID, when: str | Cron | Daily, /, *args: P.args, **kwargs: P.kwargs
@@ -452,7 +465,7 @@ class Task(Generic[P, R, JobId]):
                     "invalid_payload: each item of a batch must come from the prepare() method of "
                     f"task {self.name!r}, but one is {short_repr(call)}"
                 )
-            check_batch_size(size := size + len(payload_text(call._payload)))
+            check_calls(len(payloads) + 1, size := size + len(payload_text(call._payload)))
             if call._children:
                 raise InvalidPayload(
                     "invalid_payload: enqueue_batch() cannot add a call that has children: pass "
