@@ -36,7 +36,7 @@ def execute_on(tx: Any, call: Call[Any], dialect: str) -> Rows:
         connection = tx.connection() if hasattr(tx, "get_bind") else tx  # unwrap a Session
         if _is_sqlalchemy(connection, dialect):
             return _sqlalchemy_rows(
-                connection.exec_driver_sql(*_in_driver_paramstyle(connection, call))
+                connection.exec_driver_sql(*_in_driver_paramstyle(connection, call)), call
             )
         if dialect == POSTGRES:
             import psycopg
@@ -55,7 +55,7 @@ async def execute_on_async(tx: Any, call: Call[Any], dialect: str) -> Rows:
         connection = await tx.connection() if hasattr(tx, "get_bind") else tx
         if _is_sqlalchemy(connection, dialect):
             return _sqlalchemy_rows(
-                await connection.exec_driver_sql(*_in_driver_paramstyle(connection, call))
+                await connection.exec_driver_sql(*_in_driver_paramstyle(connection, call)), call
             )
         if dialect == SQLITE and hasattr(tx, "execute_fetchall"):  # aiosqlite
             async with tx.cursor() as cursor:
@@ -128,10 +128,14 @@ def _django_rows(connection: Any, call: Call[Any]) -> Rows:
     )
     with connection.cursor() as cursor:
         cursor.execute(sql, values)
+        if call.read is no_rows:
+            return []
         return cursor.fetchall() if cursor.description else [(cursor.lastrowid,)]
 
 
-def _sqlalchemy_rows(result: Any) -> Rows:
+def _sqlalchemy_rows(result: Any, call: Call[Any]) -> Rows:
+    if call.read is no_rows:
+        return []
     return list(result.fetchall()) if result.returns_rows else [(result.lastrowid,)]
 
 

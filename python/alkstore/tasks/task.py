@@ -459,13 +459,13 @@ class Task(Generic[P, R, JobId]):
     ) -> tuple[Task[P, R, Any], list[dict[str, Any]], list[Task[P, R, Any]]]:
         """Return the task that enqueues a batch, the payloads, and their tasks if those differ."""
         payloads, changes, size, tx = [], [], 0, self._options.get("tx")
-        for call in calls:
+        for count, call in enumerate(calls, 1):
             if not isinstance(call, PreparedCall) or call._payload["task"] != self.name:
                 raise InvalidPayload(
                     "invalid_payload: each item of a batch must come from the prepare() method of "
                     f"task {self.name!r}, but one is {short_repr(call)}"
                 )
-            check_calls(len(payloads) + 1, size := size + len(payload_text(call._payload)))
+            check_calls(count, size := size + len(payload_text(call._payload)))
             if call._children:
                 raise InvalidPayload(
                     "invalid_payload: enqueue_batch() cannot add a call that has children: pass "
